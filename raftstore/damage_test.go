@@ -1,12 +1,14 @@
 package raftstore_test
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
 	"time"
 
@@ -21,20 +23,7 @@ func TestTornLog(t *testing.T) {
 		runs = 40
 	}
 	dir := inMemory(t)
-	var whole string
-	inBubble(t, func(t *testing.T) {
-		l := rafttest.NewClusterOver(t, rafttest.NewLines(rand.New(rand.NewPCG(0, 0))), dir, nil, "a").Leader()
-		for i := range 200 {
-			if _, err := write(l, fmt.Sprint("k", i%30), fmt.Sprintf("%*d", 1+i*i%3000, i)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		time.Sleep(2 * time.Second) // until it is on disk how far the log is committed
-		var err error
-		if whole, _, err = l.Digest(0); err != nil {
-			t.Fatal(err)
-		}
-	})
+	whole := written(t, dir, 200)
 	log := filepath.Join(dir, "a", "raft.db")
 	content, err := os.ReadFile(log)
 	if err != nil {
@@ -97,4 +86,52 @@ func openAgain(t *testing.T, dir, digest string) error {
 	}
 	stop()
 	return errors.Join(err, <-ended)
+}
+
+// Raft's record of an entry is read by a decoder that misses no field, so damage may take the checksum with it.
+func TestEveryBitOfAnEntry(t *testing.T) {
+	dir := inMemory(t)
+	whole := written(t, dir, 3)
+	log := filepath.Join(dir, "a", "raft.db")
+	content, err := os.ReadFile(log)
+	if err != nil {
+		t.Fatal(err)
+	}
+	length := 100 // of the record
+	if testing.Short() {
+		length = 1 // how many fields it has
+	}
+	for bit := range 8 * length {
+		torn, records := bytes.Clone(content), 0
+		for _, at := range regexp.MustCompile(`\x00{7}\x05(?s:.).AppendedAt`).FindAllIndex(content, -1) { // also in pages that are free
+			torn[at[0]+8+bit/8] ^= 1 << (bit % 8)
+			records++
+		}
+		if err := os.WriteFile(log, torn, 0o600); err != nil || records == 0 {
+			t.Fatalf("%d records were changed: %v", records, err)
+		}
+		inBubble(t, func(t *testing.T) {
+			if err := openAgain(t, dir, whole); err != nil && !errors.As(err, new(*raftstore.DamagedError)) {
+				t.Errorf("bit %d: %v", bit, err)
+			}
+		})
+	}
+}
+
+// written has a peer that is alone take some writes, and returns the digest of its state.
+func written(t *testing.T, dir string, writes int) (whole string) {
+	inBubble(t, func(t *testing.T) {
+		l := rafttest.NewClusterOver(t, rafttest.NewLines(rand.New(rand.NewPCG(0, 0))), dir, nil, "a").Leader()
+		for i := range writes {
+			if _, err := write(l, fmt.Sprint("k", i%30), fmt.Sprintf("%*d", 1+i*i%3000, i)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(2 * time.Second) // until it is on disk how far the log is committed
+		var err error
+		if whole, _, err = l.Digest(0); err != nil {
+			t.Fatal(err)
+		}
+	})
+	return whole
 }

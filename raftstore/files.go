@@ -144,9 +144,6 @@ func (f *files) load(m *fsm) (err error) {
 			return &DamagedError{Path: path, Cause: fmt.Errorf("log entry %d of %d: %w", i, last, err)}
 		}
 		m.disk.hasRead(len(l.Data))
-		if err := whole(&l); err != nil {
-			return &DamagedError{Path: path, Cause: fmt.Errorf("log entry %d of %d: %w", i, last, err)}
-		}
 		if l.Type == raft.LogCommand {
 			if _, err := decodeEntry(l.Data); errors.Is(err, errChecksum) || errors.Is(err, errMalformed) {
 				return &DamagedError{Path: path, Cause: fmt.Errorf("log entry %d of %d: %w", i, last, err)}

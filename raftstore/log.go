@@ -101,11 +101,15 @@ func (l *logDB) LastIndex() (uint64, error) {
 	return l.db.LastIndex()
 }
 
-// GetLog implements [raft.LogStore].
+// GetLog implements [raft.LogStore]. What the disk has changed is an error, and so never gets to another peer.
 func (l *logDB) GetLog(index uint64, log *raft.Log) error {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
-	return l.db.GetLog(index, log)
+	*log = raft.Log{} // the decoder leaves the fields alone that it does not find
+	if err := l.db.GetLog(index, log); err != nil {
+		return err
+	}
+	return whole(index, log)
 }
 
 // StoreLog implements [raft.LogStore].

@@ -39,9 +39,10 @@ func summed(logs []*raft.Log) []*raft.Log {
 	return out
 }
 
-// whole returns errChecksum if an entry is not what was written.
-func whole(l *raft.Log) error {
-	if len(l.Extensions) == sumBytes && string(l.Extensions) != string(sumOf(l)) {
+// whole returns errChecksum if an entry is not what was written under that index. A record that has lost its end reads as one
+// of a version without checksums, but its index and term, which come later, are gone too.
+func whole(index uint64, l *raft.Log) error {
+	if l.Index != index || l.Term == 0 || len(l.Extensions) > 0 && string(l.Extensions) != string(sumOf(l)) {
 		return errChecksum
 	}
 	return nil
