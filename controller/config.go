@@ -33,6 +33,7 @@ type Member struct {
 	// cluster's first family before the other; none if it does not (or not known).
 	Addresses []netip.AddrPort
 	Witness   bool // votes, and runs no pods: it has no Node
+	Replica   bool // does not vote
 }
 
 // Members is who belongs to the cluster and who of them lives.

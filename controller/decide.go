@@ -40,14 +40,14 @@ type verdict struct {
 // A node's peer that is dead makes all its conditions Unknown; the taints follow
 // from the conditions, as upstream's node lifecycle controller has them, so a
 // node that returns is used again as soon as its agent says Ready. While fewer
-// than a majority of all peers live, nothing is held against a node: it is this
+// than a majority of the voters live, nothing is held against a node: it is this
 // peer that is cut off, and its term is about to end.
 func decide(nodes []*corev1.Node, members map[string]Member, settled bool, now time.Time) map[string]verdict {
 	verdicts := map[string]verdict{}
 	if len(members) == 0 {
 		return verdicts
 	}
-	majority := 2*countAlive(members) > len(members)
+	majority := mostVotersLive(members)
 	for _, node := range nodes {
 		member, known := members[node.Name]
 		switch {
@@ -73,14 +73,18 @@ func ofPeer(node *corev1.Node) bool {
 	return strings.HasSuffix(node.Status.NodeInfo.KubeletVersion, "+rookery")
 }
 
-func countAlive(members map[string]Member) int {
-	n := 0
+// mostVotersLive tells whether gossip sees a quorum.
+func mostVotersLive(members map[string]Member) bool {
+	voters, alive := 0, 0
 	for _, m := range members {
-		if m.Liveness == Alive {
-			n++
+		if m.Replica {
+			continue
+		}
+		if voters++; m.Liveness == Alive {
+			alive++
 		}
 	}
-	return n
+	return 2*alive > voters
 }
 
 // lost is the verdict on a node whose peer is dead.

@@ -95,6 +95,7 @@ func TestDecide(t *testing.T) {
 		{"cut off: who is alive is still judged", "a+ b- c-", "a ready=True" + bothTaints, "taints="},
 		{"half is no majority", "a+ b- c- d+", "b ready=True", "-"},
 		{"a witness counts", "a+ b- w+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
+		{"replicas do not: the second of two, or all after a recovery", "a+ r-", "r ready=True", "ready=Unknown " + unreachable + " silence"},
 		{"not heard of yet", "a+ b? c+", "b ready=True", "-"},
 		{"never heard of", "settled a+ b? c+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
 	} {
@@ -105,7 +106,7 @@ func TestDecide(t *testing.T) {
 					settled = true
 					continue
 				}
-				members[m[:1]] = Member{Liveness: map[byte]Liveness{'+': Alive, '-': Dead, '?': Unknown}[m[1]], Witness: m[0] == 'w'}
+				members[m[:1]] = Member{Liveness: map[byte]Liveness{'+': Alive, '-': Dead, '?': Unknown}[m[1]], Witness: m[0] == 'w', Replica: m[0] == 'r'}
 			}
 			node := testNode(t, tt.node)
 			before := fmt.Sprint(node)

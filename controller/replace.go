@@ -166,7 +166,7 @@ func (r *replacer) tell(pv *corev1.PersistentVolume, kind, reason, message strin
 // replicated volumes that need not wait. By node.
 func stranded(pods []*corev1.Pod, volumes []*corev1.PersistentVolume, nodes []*corev1.Node, members map[string]Member,
 	once func(*corev1.Pod) bool, waits func(*corev1.PersistentVolume) bool) map[string]*leftovers {
-	if 2*countAlive(members) <= len(members) {
+	if !mostVotersLive(members) {
 		return nil // it is this peer that is cut off
 	}
 	dead, known := map[string]bool{}, map[string]bool{}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -134,10 +135,11 @@ func (m membership) Snapshot() map[string]controller.Member {
 		return nil
 	}
 	all := map[string]controller.Member{}
+	voting := m.store.Status().Voters
 	var hidden []string
 	reached := 0 // peers that live, with addresses that lead there
 	for _, r := range records {
-		member := controller.Member{Witness: r.Witness}
+		member := controller.Member{Witness: r.Witness, Replica: !slices.Contains(voting, r.Name)}
 		seen, ok := m.members.Member(r.Name)
 		if ok {
 			switch {
