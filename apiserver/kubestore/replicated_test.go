@@ -4,8 +4,13 @@ import (
 	"context"
 	"errors"
 	"net"
+	"sync"
 	"testing"
 	"time"
+
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/apis/example"
+	"k8s.io/apiserver/pkg/storage"
 
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -68,5 +73,28 @@ func TestConformanceReplicated(t *testing.T) {
 			h := newHarness(t, openReplicated, false)
 			plainTests()[name](h.ctx, t, h)
 		})
+	}
+}
+
+// Many update one object at once. The log gets what was written, and not each attempt.
+func TestContendedUpdates(t *testing.T) {
+	const writers = 30
+	h := newHarness(t, openReplicated, false)
+	var all sync.WaitGroup
+	for range writers {
+		all.Go(func() {
+			err := h.GuaranteedUpdate(h.ctx, "/pods/a/b", &example.Pod{}, true, nil, storage.SimpleUpdate(func(obj runtime.Object) (runtime.Object, error) {
+				obj.(*example.Pod).Generation++
+				return obj, nil
+			}), nil)
+			if err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	all.Wait()
+	var pod example.Pod
+	if err := h.Get(h.ctx, "/pods/a/b", storage.GetOptions{}, &pod); err != nil || pod.Generation != writers || h.store.txns.Load() > 3*writers {
+		t.Errorf("%d updates in %d transactions: %v", pod.Generation, h.store.txns.Load(), err)
 	}
 }

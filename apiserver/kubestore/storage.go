@@ -88,6 +88,7 @@ type Storage struct {
 	sizes       atomic.Bool
 
 	superseded supersededObjects
+	committing sync.Map // by key: a chan struct{} that is closed when its transaction has ended
 
 	open  context.Context // ends with Close
 	close context.CancelFunc

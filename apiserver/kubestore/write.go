@@ -229,8 +229,20 @@ func (c *change) refuse(err error) (again bool, _ error) {
 // commit writes op if the key still is as the attempt started from. If not, it
 // returns done == false and the next attempt starts from what was found instead.
 func (c *change) commit(op raftstore.Op) (rev int64, done bool, err error) {
+	// Of all that start from one state only one can win, and each of the others would put its whole object into the log for nothing.
+	mine := make(chan struct{})
+	defer close(mine)
+	if first, busy := c.s.committing.LoadOrStore(c.key, mine); busy {
+		<-first.(chan struct{}) // the store answers within seconds
+	} else {
+		defer c.s.committing.Delete(c.key)
+	}
 	if c.kv != nil {
 		op.If = c.kv.ModRevision
+	}
+	if kv, _ := c.s.store.Get(c.key); kv != nil && kv.ModRevision > op.If {
+		c.kv = kv
+		return 0, false, nil
 	}
 	res, err := c.s.store.Txn(c.ctx, raftstore.Txn{op})
 	if err != nil {
