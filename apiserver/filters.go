@@ -14,7 +14,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/apiserver/pkg/authentication/authenticator"
-	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/endpoints/filters"
 	"k8s.io/apiserver/pkg/endpoints/filters/impersonation"
@@ -140,36 +139,6 @@ func (s *Server) withBodyLimit(h http.Handler) http.Handler {
 			}
 			s.noDeadline(c.SetReadDeadline(time.Time{}))
 		}
-		h.ServeHTTP(w, r)
-	})
-}
-
-// withMaxInFlight bounds what a small machine does at once, and shares it among
-// users; what finds no place in a second is refused with 429. Components of this
-// process and administrators always get through.
-func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
-	reads, writes := newTurns(s.cfg.MaxReads), newTurns(s.cfg.MaxWrites)
-	readVerbs := sets.New("get", "list", "watch")
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		info, ok := request.RequestInfoFrom(r.Context())
-		u, known := request.UserFrom(r.Context())
-		if !ok || longRunning(r, info) || isInProcess(r) || known && slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup) {
-			h.ServeHTTP(w, r)
-			return
-		}
-		name := ""
-		if known {
-			name = u.GetName()
-		}
-		slots := writes
-		if readVerbs.Has(info.Verb) {
-			slots = reads
-		}
-		if !slots.take(r.Context(), name) {
-			s.fail(w, r, apierrors.NewTooManyRequests("this peer is serving as many requests as it can, please try again", 1))
-			return
-		}
-		defer slots.give(name)
 		h.ServeHTTP(w, r)
 	})
 }

@@ -21,7 +21,7 @@ import (
 // bring such objects along, so they are taken, with a warning.
 //
 // Of upstream's own objects there are the mandatory ones, which say what is so
-// here too: system:masters wait for nobody, all others are told apart by user.
+// here too: system:masters wait for no other user, all others are told apart by user.
 func (b *builder) flowControl() group {
 	schemas, schemasStatus, err := flowschema.NewREST(b.options)
 	b.note(err)

@@ -49,6 +49,8 @@ type Server struct {
 	extensions *aggregation.Aggregator // APIs of extension servers
 	custom     *customresources.API    // kinds that users define
 
+	refused refusals
+
 	life context.Context // ends when Run ends
 	end  context.CancelFunc
 

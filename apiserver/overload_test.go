@@ -1,0 +1,47 @@
+package apiserver_test
+
+import (
+	"io"
+	"sync"
+	"testing"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/raftstore"
+)
+
+// An administrator's client that has run away is refused, while another one of that user is served.
+func TestOverload(t *testing.T) {
+	t.Parallel()
+	p := start(t, raftstore.NewMemory(), func(c *apiserver.Config) { c.MaxWrites = 2 })
+	cfg := p.listen(t)
+	connect := func() func(resource string, body any) error {
+		cfg.TLSClientConfig = p.ca.sign(t, time.Now().Add(time.Hour), "admin", "system:masters")
+		api := client(t, cfg).CoreV1().RESTClient()
+		return func(resource string, body any) error {
+			return api.Post().Namespace("default").Resource(resource).Body(body).MaxRetries(0).Do(t.Context()).Error()
+		}
+	}
+	script, person, object := connect(), connect(), []byte(`{"metadata": {"generateName": "x"}}`)
+	if err := script("configmaps", object); err != nil {
+		t.Fatal(err)
+	}
+	endless, end := io.Pipe()
+	var waits sync.WaitGroup
+	defer waits.Wait()
+	defer end.Close()
+	waits.Go(func() { _ = script("configmaps", endless) }) // it only takes its share
+	eventually(t, "the script is refused", func() bool { return apierrors.IsTooManyRequests(script("configmaps", object)) })
+	if err := person("configmaps", object); err != nil {
+		t.Error(err)
+	}
+
+	events := 0
+	for ; events < 2000 && person("events", object) == nil; events++ {
+	}
+	if r := p.Refusals(); events < 1000 || r.Events != 1 || r.Requests != 1 || r.User != "admin" {
+		t.Errorf("%d events were taken; refused are %+v", events, r)
+	}
+}
