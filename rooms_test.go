@@ -18,7 +18,8 @@ const module = "github.com/rundigitalplatform/rookery/"
 // a wall; the reasons are those of docs/design/rooms.md.
 var rooms = map[string][]string{
 	"raftstore":  {},                                       // knows neither Kubernetes, nor who is here, nor how bytes travel
-	"cluster":    {"raftstore"},                            // peer records and tokens are keys in the store
+	"spare":      {},                                       // second copies of small files
+	"cluster":    {"raftstore", "spare"},                   // peer records and tokens are keys in the store
 	"keyring":    {"raftstore"},                            // which key Secrets are written with is in the store
 	"fence":      {},                                       // who may run what must not run twice
 	"volume":     {"follow"},                               // lasting data on this machine
@@ -40,7 +41,7 @@ var rooms = map[string][]string{
 	"configs":    {},                                       // the sample is a user's program
 	"machines":   {"configs"},                              // other machines, over SSH
 	"peer":       {"raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console"},
-	"cmd":        {"peer", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "test"},
+	"cmd":        {"peer", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume"}, // the lab drives the real binary; bench measures the engine beside it
 }
 

@@ -199,7 +199,10 @@ func (id *Identity) SetAuthorities(certs, keys []byte) error {
 		close(id.changed)
 		id.changed = make(chan struct{})
 	}
-	return id.settle()
+	if err := id.settle(); err != nil {
+		return err
+	}
+	return id.keepSpare()
 }
 
 // settle makes the other files fit the CAs, as far as they do not: it may have been cut off. The caller holds mu.

@@ -86,7 +86,9 @@ func TestLoadFindsDamage(t *testing.T) {
 		for _, how := range []string{"missing", "torn", "foreign"} {
 			t.Run(f+" "+how, func(t *testing.T) {
 				dir := t.TempDir()
-				create(t, dir)
+				if err := create(t, dir).KeepSpare(); err != nil {
+					t.Fatal(err)
+				}
 				path := filepath.Join(dir, "pki", f)
 				foreign, err := os.ReadFile(filepath.Join(other, "pki", f))
 				if err != nil {
@@ -109,6 +111,12 @@ func TestLoadFindsDamage(t *testing.T) {
 				var damaged *identity.DamagedError
 				if _, err := identity.Load(dir); !errors.As(err, &damaged) {
 					t.Errorf("Load = %v, want a DamagedError", err)
+				}
+				if mended, err := identity.Mend(dir); err != nil || len(mended) != 1 || mended[0] != path {
+					t.Errorf("Mend = %v, %v", mended, err)
+				}
+				if _, err := identity.Load(dir); err != nil {
+					t.Errorf("after Mend: %v", err)
 				}
 			})
 		}
