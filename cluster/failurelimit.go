@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 )
 
 const (
@@ -36,7 +38,7 @@ func (f failures) at(now time.Time) float64 {
 func (l *failureLimit) allow(from netip.Addr, now time.Time) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.fails[limitKey(from)].at(now) <= failureBurst-1
+	return l.fails[lobby.Sender(from)].at(now) <= failureBurst-1
 }
 
 func (l *failureLimit) failed(from netip.Addr, now time.Time) {
@@ -45,7 +47,7 @@ func (l *failureLimit) failed(from netip.Addr, now time.Time) {
 	if l.fails == nil {
 		l.fails = make(map[netip.Addr]failures)
 	}
-	from = limitKey(from)
+	from = lobby.Sender(from)
 	if _, ok := l.fails[from]; !ok && len(l.fails) >= failureTracked {
 		l.evict(now)
 	}
@@ -67,16 +69,4 @@ func (l *failureLimit) evict(now time.Time) {
 	if len(l.fails) >= failureTracked {
 		delete(l.fails, least)
 	}
-}
-
-// limitKey takes an IPv6 /64 as one: a single host can have all of its addresses.
-func limitKey(a netip.Addr) netip.Addr {
-	if a = a.Unmap(); a.Is4() {
-		return a
-	}
-	p, err := a.WithZone("").Prefix(64)
-	if err != nil {
-		return a
-	}
-	return p.Addr()
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
 )
 
@@ -23,6 +24,10 @@ const acceptAgain = 100 * time.Millisecond
 // receiveBuffer is for bursts of packets, in bytes, as in memberlist's own transport. The
 // kernel gives no more than net.core.rmem_max, and says nothing.
 const receiveBuffer = 2 << 20
+
+// streamsBytes bounds what all connections to here have sent. Memberlist reads up to 20 MB of each before it tries the key; the
+// state of a thousand peers is 400 kB.
+const streamsBytes = 2 << 20
 
 // transport is memberlist's way to the network: UDP and TCP on one port, and to peers that
 // cannot be dialled the connections that they keep. Memberlist's own makes a buffer of
@@ -117,8 +122,9 @@ func (t *transport) stream(conn net.Conn) {
 }
 
 func (t *transport) accept() {
+	strangers := lobby.New(streamsBytes).Listener(t.tcp)
 	for {
-		conn, err := t.tcp.AcceptTCP()
+		conn, err := strangers.Accept()
 		if errors.Is(err, net.ErrClosed) {
 			return
 		}

@@ -162,7 +162,7 @@ func (h *JoinHandler) admit(req joinRequest) (Peer, []byte, error) {
 
 func (h *JoinHandler) refuse(w http.ResponseWriter, r *http.Request, name string, err error) {
 	c := classify(err)
-	h.Log.Warn("join refused", "from", r.RemoteAddr, "peer", name, "code", c.code, "err", err)
+	h.Log.Warn("join refused", "from", r.RemoteAddr, "peer", fmt.Sprintf("%.63s", name), "code", c.code, "err", err)
 	f := joinFailure{Code: c.code, Message: err.Error()}
 	if c.code == "internal" {
 		f.Message = "something is wrong on this side; see its log"

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
@@ -44,6 +45,7 @@ type Keepers struct {
 	members  *Members
 	log      *slog.Logger
 	patience time.Duration // askPatience but in tests
+	removed  atomic.Bool   // a peer has said so of this one
 
 	mu    sync.Mutex
 	peers map[string]*kept
@@ -94,7 +96,7 @@ func (k *Keepers) Meeting(name string) Meeting {
 	return Meeting{}
 }
 
-// Run blocks until ctx ends and every connection that it kept is closed.
+// Run blocks until ctx ends and every connection that it kept is closed. It fails with [ErrRemoved] when a peer says so.
 func (k *Keepers) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	defer wg.Wait()
@@ -103,6 +105,9 @@ func (k *Keepers) Run(ctx context.Context) error {
 	wake, unsubscribe := k.members.Subscribe()
 	defer unsubscribe()
 	for {
+		if k.removed.Load() {
+			return k.members.cfg.noteRemoved()
+		}
 		k.look(ctx, &wg)
 		k.members.setHidden(k.hidden())
 		select {
@@ -252,6 +257,9 @@ func (k *Keepers) ask(ctx context.Context, wg *sync.WaitGroup, name string, own 
 	wg.Go(func() {
 		a, err := k.port.askReach(ctx, name, reachQuestion{Address: own, Port: k.members.cfg.Port, GossipPort: k.members.cfg.Bind.Port()})
 		switch {
+		case err == nil && a.Removed:
+			k.removed.Store(true)
+			k.members.Changed()
 		case errors.Is(err, errOlder): // that peer is met as ever
 			err = nil
 		case err == nil && !a.Reached && a.Why == "":

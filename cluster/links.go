@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
 )
 
@@ -69,7 +70,7 @@ func notForever(conn net.Conn) error {
 
 // setTCP sets an option of a connection that is the kernel's; others have none.
 func setTCP(conn net.Conn, option, value int) error {
-	tcp, ok := conn.(*net.TCPConn)
+	tcp, ok := lobby.Unwrap(conn).(*net.TCPConn)
 	if !ok {
 		return nil
 	}

@@ -75,7 +75,7 @@ type Members struct {
 	leaving   bool
 }
 
-// NewMembers reads peers.json and opens no socket.
+// NewMembers reads peers.json and opens no socket. It fails with [ErrRemoved] if this peer has heard that it is.
 func NewMembers(cfg MembersConfig) (*Members, error) {
 	if len(cfg.Key) != 32 {
 		return nil, fmt.Errorf("gossip key has %d bytes, not 32", len(cfg.Key))
@@ -85,6 +85,9 @@ func NewMembers(cfg MembersConfig) (*Members, error) {
 	}
 	if !cfg.Bind.IsValid() {
 		cfg.Bind = netip.AddrPortFrom(netip.IPv4Unspecified(), DefaultGossipPort)
+	}
+	if err := cfg.checkRemoved(); err != nil {
+		return nil, err
 	}
 	calls, err := callCipher(cfg.Key)
 	if err != nil {
@@ -292,6 +295,16 @@ func (m *Members) meta() meta {
 // Snapshot returns every peer that was ever met or is known from disk or the
 // records, this one included, by ascending name.
 func (m *Members) Snapshot() []Member { return m.table.snapshot(probeInterval, time.Now()) }
+
+// Others are the names in [Members.Snapshot] but this peer's.
+func (m *Members) Others() (names []string) {
+	for _, x := range m.Snapshot() {
+		if !x.Self {
+			names = append(names, x.Name)
+		}
+	}
+	return names
+}
 
 // Subscribe returns a channel that has a wake-up whenever [Members.Snapshot] may
 // have changed (not for round trips and suspicion); wake-ups that nobody took

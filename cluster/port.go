@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
 )
 
@@ -35,6 +36,8 @@ const (
 	maxHandshakes = 256
 	// maxHandshakesFrom one address: one client cannot take all places.
 	maxHandshakesFrom = 32
+	// strangersBytes is the room of the lobby: HTTP/2 lets a client send 1 MiB before its first request is looked at.
+	strangersBytes = 8 << 20
 	// recheckInterval is how often open connections are checked against removals.
 	recheckInterval = 5 * time.Second
 )
@@ -93,7 +96,11 @@ func Listen(cfg PortConfig) (*Port, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listen on %s: %w", cfg.Listen, err)
 	}
-	p := &Port{cfg: cfg, ln: ln, listeners: make(map[string]*demuxListener), pending: make(map[netip.Addr]int),
+	room := strangersBytes
+	if cfg.Identity.Witness() {
+		room /= 8 // it has little memory, and no API
+	}
+	p := &Port{cfg: cfg, ln: lobby.New(room).Listener(ln), listeners: make(map[string]*demuxListener), pending: make(map[netip.Addr]int),
 		conns: make(map[*peerConn]struct{}), raw: make(map[net.Conn]struct{}), links: make(map[string]*reverse.Caller), sights: make(map[string]sight),
 		reaches: make(chan struct{}, maxReaches)}
 	for _, proto := range []string{ProtocolRaft, ProtocolStore, ""} {
@@ -117,8 +124,10 @@ func (p *Port) serverConfig() *tls.Config {
 			if cs.Version < tls.VersionTLS13 {
 				return errors.New("peers speak TLS 1.3")
 			}
-			_, _, err := p.verifyPeer(&cs)
-			return err
+			if _, _, err := p.verifyPeer(&cs); err != nil && !p.removedAsks(&cs) {
+				return err
+			}
+			return nil
 		},
 	}
 }
@@ -174,7 +183,8 @@ func (p *Port) Listener(protocol string) net.Listener {
 }
 
 // API gives the connections for an http.Server's Serve. They are *tls.Conn
-// with the handshake done, so that HTTP/2 works by ALPN. The server sets ReadHeaderTimeout and IdleTimeout itself.
+// with the handshake done, so that HTTP/2 works by ALPN. The server sets ReadHeaderTimeout and IdleTimeout itself,
+// and calls [lobby.Admit] for clients that it knows.
 func (p *Port) API() net.Listener { return p.listeners[""] }
 
 // PeerName tells which peer is on the other side of a connection that a peer
@@ -239,7 +249,7 @@ func (p *Port) take(ctx context.Context, conn net.Conn) {
 func (p *Port) admit(conn net.Conn) (netip.Addr, bool) {
 	var from netip.Addr
 	if a, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
-		from = limitKey(a.AddrPort().Addr())
+		from = lobby.Sender(a.AddrPort().Addr())
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -284,10 +294,14 @@ func (p *Port) serve(ctx context.Context, conn net.Conn, from netip.Addr) {
 		return
 	}
 	name, fp, err := p.verifyPeer(&cs)
-	if err != nil { // removed within the handshake
+	if err != nil { // it is removed
+		if p.removedAsks(&cs) {
+			p.tellRemoved(tc)
+		}
 		conn.Close()
 		return
 	}
+	lobby.Admit(conn, func() bool { return true })
 	switch pc := p.track(tc, name, fp); cs.NegotiatedProtocol {
 	case protocolLink:
 		p.serveLink(ctx, pc)

@@ -35,8 +35,9 @@ type reachQuestion struct {
 
 type reachAnswer struct {
 	Reached bool   `json:"reached"`
-	Why     string `json:"why,omitempty"` // it was not
-	Now     int64  `json:"now,omitempty"` // by the answering peer's clock, in milliseconds of Unix time; 0: it does not say
+	Why     string `json:"why,omitempty"`     // it was not
+	Now     int64  `json:"now,omitempty"`     // by the answering peer's clock, in milliseconds of Unix time; 0: it does not say
+	Removed bool   `json:"removed,omitempty"` // who asks belongs to the cluster no more
 }
 
 // askReach asks the peer called name whether it can dial this one. An error says that the
@@ -58,6 +59,8 @@ func (p *Port) askReach(ctx context.Context, name string, q reachQuestion) (a re
 	if err != nil {
 		return a, fmt.Errorf("ask %s whether it can dial us: %w", name, err)
 	}
+	// A backup that was restored somewhere says so of all, and must not end a cluster that lives.
+	a.Removed = a.Removed && p.cfg.Recorded != nil && p.cfg.Recorded(name, conn.fingerprint)
 	return a, nil
 }
 

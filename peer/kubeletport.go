@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"golang.org/x/net/netutil"
+
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 )
 
 const (
@@ -17,6 +19,8 @@ const (
 	kubeletRetry = 10 * time.Second
 	// maxKubeletClients bounds the connections of that port; more wait.
 	maxKubeletClients = 256
+	// kubeletStrangers is the room of its lobby, in bytes: half of these connections at most.
+	kubeletStrangers = 2 << 20
 )
 
 // serveKubelet answers where monitoring looks for the kubelet of every node, until ctx ends.
@@ -31,7 +35,7 @@ func (p *Peer) serveKubelet(ctx context.Context) error {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("", strconv.Itoa(int(p.cfg.Ports.Kubelet))))
 		if err == nil {
 			logged = ""
-			err = p.serveOn(ctx, tls.NewListener(netutil.LimitListener(l, maxKubeletClients), &tls.Config{
+			err = p.serveOn(ctx, tls.NewListener(lobby.New(kubeletStrangers).Listener(netutil.LimitListener(l, maxKubeletClients)), &tls.Config{
 				MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.id.GetCertificate,
 				ClientAuth: tls.RequestClientCert, // the API checks it
 			}), h)

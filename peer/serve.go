@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
 	"github.com/rundigitalplatform/rookery/console"
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/keyring"
@@ -29,7 +30,8 @@ func (p *Peer) serve(ctx context.Context) error {
 // serveOn answers HTTP on connections until ctx ends, and closes the listener.
 func (p *Peer) serveOn(ctx context.Context, l net.Listener, h http.Handler) error {
 	srv := &http.Server{
-		Handler:           h,
+		Handler:           p.admitting(h),
+		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
 		MaxHeaderBytes:    1 << 20,
@@ -52,6 +54,23 @@ func (p *Peer) serveOn(ctx context.Context, l net.Listener, h http.Handler) erro
 	}
 	<-ended
 	return nil
+}
+
+// connKey is where a request's context has its connection.
+type connKey struct{}
+
+// admitting lets a connection out of its lobby with the first request of a peer or a user.
+func (p *Peer) admitting(h http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		lobby.Admit(r.Context().Value(connKey{}).(net.Conn), func() bool {
+			_, err := p.port.VerifyPeer(r.TLS)
+			if err != nil {
+				_, err = p.api.User(r.Clone(r.Context())) // which takes the token out
+			}
+			return err == nil
+		})
+		h.ServeHTTP(w, r)
+	})
 }
 
 // handler divides the port's HTTP among who answers it. It is no ServeMux,
