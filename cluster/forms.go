@@ -11,13 +11,16 @@ import (
 
 // Forms is the newest form of what is stored that this program reads. A newer form is written only when every peer's record
 // has its number, and who does not know it cannot join from then on.
-const Forms = OtherAuthorities
+const Forms = Recoveries
 
 const (
 	// EncryptedSecrets is the form in which Secrets may be encrypted.
 	EncryptedSecrets = 1
 	// OtherAuthorities is the form in which the cluster's CA may be another than that with which it was made.
 	OtherAuthorities = 2
+	// Recoveries is the form in which the indexes of the log leap at `rookery recover`. Only peers that have a log from
+	// before need to know it.
+	Recoveries = 3
 )
 
 // formsKey has the number of the newest form that is, or is about to be, written.

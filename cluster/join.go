@@ -29,8 +29,8 @@ type JoinOptions struct {
 	GossipPort uint16 // 0: [DefaultGossipPort]
 	Version    string
 	Witness    bool // it only votes, and gets no key to sign with
-	// Keys is the file that the keys of the cluster's Secrets go to.
-	Keys string
+	// Keys puts the keys of the cluster's Secrets on the disk, if there are any for this machine.
+	Keys func(encoded []byte) error
 }
 
 // Joined is what a join gives: the identity, which is on disk, and the records.
@@ -111,7 +111,7 @@ func Join(ctx context.Context, host, token string, o JoinOptions) (*Joined, erro
 		return nil, err
 	}
 	if len(res.Keys) > 0 && !o.Witness {
-		if err := identity.WriteFileAtomic(o.Keys, res.Keys); err != nil {
+		if err := o.Keys(res.Keys); err != nil {
 			return nil, err
 		}
 	}

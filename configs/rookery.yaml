@@ -14,6 +14,11 @@
 # them. Default: secrets-keys.yaml in data-dir.
 #secrets-keys-file: /media/key/secrets-keys.yaml
 
+# Whether these keys are sealed, so that only this machine's TPM opens them. auto: on a new peer whose TPM works; a peer that
+# has them in clear text keeps that file. always and never change it at the next start. `rookery backup keys` prints them.
+#secrets-keys-seal: auto
+#tpm: /dev/tpmrm0
+
 # Where the containers of pods print to, as NAMESPACE_POD_UID/CONTAINER/N.log: Promtail, Fluent Bit, Vector and
 # their like look here, and for the links in /var/log/containers. A file has 10 MiB at most. Put it elsewhere
 # where /var/log is kept in memory.

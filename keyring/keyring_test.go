@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -46,7 +45,7 @@ func newSite(t *testing.T) *site {
 }
 
 func (s *site) ring(name string) *Ring {
-	r, err := Open(filepath.Join(s.t.TempDir(), name), s.store)
+	r, err := Open(File{Path: filepath.Join(s.t.TempDir(), name)}, s.store)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -159,40 +158,6 @@ func TestFromClearTextToTheThirdKey(t *testing.T) {
 	s.step("", true)
 	if again, _ := s.store.Get(raftstore.CleanKey); again != cleaned {
 		t.Error("disks are cleaned without need")
-	}
-}
-
-func TestFile(t *testing.T) {
-	k, err := newKey()
-	if err != nil {
-		t.Fatal(err)
-	}
-	path := filepath.Join(t.TempDir(), "keys")
-	if keys, err := ReadFile(path); err != nil || len(keys) != 0 {
-		t.Errorf("no file: %v, %v", keys, err)
-	}
-	if err := WriteFile(path, []Key{k}); err != nil {
-		t.Fatal(err)
-	}
-	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
-		t.Errorf("its mode is %v, %v", info.Mode(), err)
-	}
-	if keys, err := ReadFile(path); err != nil || !slices.Equal(keys, []Key{k}) {
-		t.Errorf("read back: %v, %v", keys, err)
-	}
-	data, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, text := range map[string][]byte{
-		"empty": nil, "another name": bytes.Replace(data, []byte("name: k"), []byte("name: x"), 1), "another file": []byte("kind: Pod\n"), "a short secret": bytes.Replace(data, []byte("secret: "), []byte("secret: abcd"), 1),
-	} {
-		if err := os.WriteFile(path, text, 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if keys, err := ReadFile(path); err == nil {
-			t.Errorf("%s: read as %v", name, keys)
-		}
 	}
 }
 

@@ -7,14 +7,9 @@ package keyring
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"sync"
 
-	"github.com/google/renameio/v2"
 	"k8s.io/apiserver/pkg/storage/value"
 
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -31,8 +26,9 @@ type Store interface {
 // Ring is the keys that this peer has, and the [value.Transformer] of Secrets. Which of the keys is written with is the
 // same on all peers, because the store says so ([Record]). It is safe for concurrent use.
 type Ring struct {
-	path  string
-	store Store
+	file       File
+	unreadable error
+	store      Store
 
 	mu   sync.Mutex
 	keys []Key
@@ -42,45 +38,21 @@ type Ring struct {
 
 var _ value.Transformer = (*Ring)(nil)
 
-// Open reads the keys in a file, which need not exist.
-func Open(path string, store Store) (*Ring, error) {
-	keys, err := ReadFile(path)
-	if err != nil {
-		return nil, err
+// Open reads the keys in a file, which need not exist, and seals or unseals them if that is wanted. One that cannot be read is
+// no error, because other peers have the keys too: see [Ring.Unreadable].
+func Open(file File, store Store) (*Ring, error) {
+	r := &Ring{file: file, store: store}
+	if r.keys, r.unreadable = file.Read(); len(r.keys) > 0 && file.misplaced() {
+		return r, file.Write(r.keys)
 	}
-	return &Ring{path: path, store: store, keys: keys}, nil
+	return r, nil
 }
 
-// ReadFile reads the keys in a file; none if it does not exist.
-func ReadFile(path string) ([]Key, error) {
-	data, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read the keys of Secrets: %w", err)
-	}
-	keys, err := Decode(data)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w: put your copy of that file back, or move it away to get the keys from the other peers", path, err)
-	}
-	return keys, nil
-}
+// Unreadable is why keys could not be read at the start; nil: they could.
+func (r *Ring) Unreadable() error { return r.unreadable }
 
-// WriteFile writes keys to a file that only its owner can read. After a power loss it is the old or the new file.
-func WriteFile(path string, keys []Key) error {
-	data, err := Encode(keys)
-	if err == nil {
-		err = renameio.WriteFile(path, data, 0o600, renameio.IgnoreUmask())
-	}
-	if err != nil {
-		return fmt.Errorf("write the keys of Secrets: %w", err)
-	}
-	return nil
-}
-
-// Path is where the keys are.
-func (r *Ring) Path() string { return r.path }
+// Path is where the keys are in clear text, unless they are sealed.
+func (r *Ring) Path() string { return r.file.Path }
 
 // Keys are those that this peer has.
 func (r *Ring) Keys() []Key {
@@ -116,7 +88,7 @@ func (r *Ring) change(f func([]Key) []Key) error {
 	if slices.Equal(now, r.keys) {
 		return nil
 	}
-	if err := WriteFile(r.path, now); err != nil {
+	if err := r.file.Write(now); err != nil {
 		return err
 	}
 	r.keys, r.made = now, nil

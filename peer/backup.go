@@ -96,7 +96,7 @@ func keysOf(b *backup.Backup, more []keyring.Key) ([]keyring.Key, error) {
 // Restore makes a machine that is no peer the first one of the cluster that a backup is of. It is that when it starts next. A
 // restore that was cut off is done again. Its keys and more go to the file keysTo; Secrets that these do not open are left out.
 // Volumes whose files are in the backup wait for them on this machine.
-func Restore(dir, keysTo, name string, addrs []netip.Addr, b *backup.Backup, more []keyring.Key) error {
+func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b *backup.Backup, more []keyring.Key) error {
 	there, err := identity.Exists(dir)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func Restore(dir, keysTo, name string, addrs []netip.Addr, b *backup.Backup, mor
 		return err
 	}
 	if len(keys) > 0 {
-		if err := keyring.WriteFile(keysTo, keys); err != nil {
+		if err := keysTo.Write(keys); err != nil {
 			return err
 		}
 	}
@@ -148,15 +148,4 @@ func Restore(dir, keysTo, name string, addrs []netip.Addr, b *backup.Backup, mor
 		return err
 	}
 	return os.Remove(mark)
-}
-
-// Recover makes this peer, which must not run, the only one that votes: the majority is lost for good. It returns who
-// voted before.
-func Recover(dir string) (name string, voters []string, err error) {
-	id, err := identity.Load(dir)
-	if err != nil {
-		return "", nil, err
-	}
-	voters, err = raftstore.Recover(raftstore.Config{Name: id.Name(), Dir: filepath.Join(dir, "raft")})
-	return id.Name(), voters, err
 }

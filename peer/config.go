@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/images"
@@ -25,9 +26,10 @@ type Config struct {
 
 	Identity *identity.Identity
 	DataDir  string
-	// SecretsKeysFile has the keys that Secrets are encrypted with.
-	SecretsKeysFile string
-	Address         netip.Addr // at which the others reach this peer
+	Mended   []string // files that were damaged at this start, and were put back; may be empty
+	// SecretsKeys has the keys that Secrets are encrypted with.
+	SecretsKeys keyring.File
+	Address     netip.Addr // at which the others reach this peer
 	// Advertised is Address if the user has chosen it; else it is zero, and the address follows
 	// the machine's.
 	Advertised netip.Addr

@@ -149,16 +149,18 @@ func (p *Peer) waking(ctx context.Context, prefixes []string, f func(context.Con
 // keyProblems say that Secrets cannot be read, here or from the backups that are made.
 func (p *Peer) keyProblems() (all []admin.Problem) {
 	if name := p.keys.Missing(); name != "" {
+		if err := p.keys.Unreadable(); err != nil {
+			name += fmt.Sprintf(" (%v)", err)
+		}
 		all = append(all, admin.Problem{
 			What: fmt.Sprintf("Secrets cannot be read on this peer: it does not have their key %s", name),
-			Do:   fmt.Sprintf("start or reconnect another peer, which has it; or put your copy of %s back, and restart rookery here", p.keys.Path()),
+			Do:   fmt.Sprintf("start or reconnect another peer, which has it; or put your copy of the keys to %s, and restart rookery here", p.keys.Path()),
 		})
 	}
 	if to := p.cfg.Backups; to.To != "" && to.Key == nil && to.SecretsKeys == KeysAuto {
 		all = append(all, admin.Problem{
 			What: fmt.Sprintf("the backups in %s do not have the keys of the Secrets: if all machines are lost, so are the Secrets", to.To),
-			Do: fmt.Sprintf("set backup-key-file, which encrypts the backups and puts the keys into them; or keep a copy of %s elsewhere, and set `backup-secrets-keys: \"no\"`",
-				p.keys.Path()),
+			Do:   "set backup-key-file, which encrypts the backups and puts the keys into them; or keep elsewhere what `rookery backup keys` prints, and set `backup-secrets-keys: \"no\"`",
 		})
 	}
 	return all

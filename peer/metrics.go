@@ -7,6 +7,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster"
 )
 
@@ -17,7 +18,7 @@ type peerMetrics struct {
 	version string
 	gather  func() observed
 	build, leader, quorum, term, committed, applied, revision, peers, pods,
-	ready *prometheus.Desc
+	ready, behind, refused *prometheus.Desc
 }
 
 // observed is one reading.
@@ -28,6 +29,8 @@ type observed struct {
 	peers                    map[cluster.State]int
 	podsByPhase              map[corev1.PodPhase]int
 	podsReady                int
+	behind                   map[string]uint64
+	refused                  apiserver.Refusals
 }
 
 func newPeerMetrics(version string, gather func() observed) *peerMetrics {
@@ -47,11 +50,13 @@ func newPeerMetrics(version string, gather func() observed) *peerMetrics {
 		peers:     desc("peers", "Peers as this one sees them, itself included.", "state"),
 		pods:      desc("pods", "Pods bound to this peer.", "phase"),
 		ready:     desc("pods_ready", "Pods bound to this peer that are ready."),
+		behind:    desc("raft_peer_lag_entries", "Log entries that a living peer lacks of this one's.", "peer"),
+		refused:   desc("api_refused_total", "Requests that were answered with 429.", "reason"),
 	}
 }
 
 func (m *peerMetrics) all() []*prometheus.Desc {
-	return []*prometheus.Desc{m.build, m.leader, m.quorum, m.term, m.committed, m.applied, m.revision, m.peers, m.pods, m.ready}
+	return []*prometheus.Desc{m.build, m.leader, m.quorum, m.term, m.committed, m.applied, m.revision, m.peers, m.pods, m.ready, m.behind, m.refused}
 }
 
 // Describe implements prometheus.Collector.
@@ -81,6 +86,11 @@ func (m *peerMetrics) Collect(out chan<- prometheus.Metric) {
 		gauge(m.pods, float64(n), string(phase))
 	}
 	gauge(m.ready, float64(o.podsReady))
+	for peer, n := range o.behind {
+		gauge(m.behind, float64(n), peer)
+	}
+	out <- prometheus.MustNewConstMetric(m.refused, prometheus.CounterValue, float64(o.refused.Requests), "busy")
+	out <- prometheus.MustNewConstMetric(m.refused, prometheus.CounterValue, float64(o.refused.Events), "events")
 }
 
 func number(b bool) float64 {
@@ -96,10 +106,13 @@ func (p *Peer) observe() observed {
 	o := observed{
 		leader: raft.Leader == raft.Name, quorum: raft.Leader != "" && len(raft.Missing) <= (len(raft.Voters)-1)/2,
 		term: raft.Term, committed: raft.Committed, applied: raft.Applied, revision: raft.Revision,
-		peers: map[cluster.State]int{}, podsByPhase: map[corev1.PodPhase]int{},
+		peers: map[cluster.State]int{}, podsByPhase: map[corev1.PodPhase]int{}, behind: map[string]uint64{}, refused: p.api.Refusals(),
 	}
 	for _, m := range p.members.Snapshot() {
 		o.peers[m.State]++
+		if !m.Self && m.State.Up() {
+			o.behind[m.Name] = p.behind(m)
+		}
 	}
 	pods, err := p.api.Informers().Core().V1().Pods().Lister().List(labels.Everything())
 	if err != nil {

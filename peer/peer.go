@@ -80,6 +80,7 @@ func New(cfg Config) (*Peer, error) {
 	}
 	p.store, err = raftstore.New(raftstore.Config{
 		Name: id.Name(), Dir: filepath.Join(cfg.DataDir, "raft"), Transport: p.port, Logger: log.With("component", "raftstore"),
+		Others:    func() []string { return p.members.Others() },
 		Alive:     func(name string) bool { return p.live.alive(name) },
 		Subscribe: func() <-chan struct{} { return p.live.subscribe() },
 		Witness:   func(name string) bool { m, _ := p.members.Member(name); return m.Witness },
@@ -88,8 +89,11 @@ func New(cfg Config) (*Peer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if p.keys, err = keyring.Open(cfg.SecretsKeysFile, p.store); err != nil {
+	if p.keys, err = keyring.Open(cfg.SecretsKeys, p.store); err != nil {
 		return nil, err
+	}
+	if err := p.keys.Unreadable(); err != nil {
+		log.Error("the keys of Secrets have to come from another peer", "err", err)
 	}
 	p.registry = cluster.NewRegistry(p.store, settings)
 	p.tokens = cluster.NewTokens(p.store, id.Pin)
@@ -103,7 +107,7 @@ func New(cfg Config) (*Peer, error) {
 		Bind: netip.AddrPortFrom(netip.IPv4Unspecified(), cfg.Ports.Gossip), Advertise: advertise, Other: p.otherAddress,
 		Port: cfg.Ports.API, Version: cfg.Version, WireGuardKey: id.WireGuardKey().PublicKey().String(), WireGuardPort: cfg.Ports.WireGuard,
 		Seeds: cfg.Seeds, Links: p.port, Allowed: p.registry.Allowed, Recorded: p.registry.Peers,
-		Applied: func() uint64 { return p.store.Status().Applied },
+		Applied: p.store.Progress,
 		Log:     log.With("component", "cluster"),
 	})
 	if err != nil {

@@ -141,7 +141,8 @@ func (p *Peer) status(ctx context.Context) admin.Status {
 	if why := p.unrouted.Load(); why != nil {
 		f.Unrouted = *why
 	}
-	f.Fenced = p.once.lost()
+	f.Fenced, f.Superseded = p.once.lost(), raft.Superseded
+	f.Strain = status.Strain{Running: time.Since(p.started), Mended: p.cfg.Mended, Repair: raft.Repair, Refusals: status.Refusals(p.api.Refusals())}
 	s.Engine, f.Engine = p.engineStatus(ctx)
 	f.Found = slices.Concat(f.Found, p.found(ctx, s.Network), p.unserved(), p.claims(ctx), p.keyProblems(), p.backupProblems())
 	f.Address = p.addressFacts()
@@ -224,10 +225,18 @@ func (p *Peer) others(ctx context.Context) (map[string]status.Other, error) {
 	for _, m := range p.members.Snapshot() {
 		if !m.Self && m.State.Up() {
 			meeting := p.keepers.Meeting(m.Name)
-			all[m.Name] = status.Other{Unmet: p.unmet(m), Silent: slices.Contains(silent, m.Name), Undialled: meeting.Undialled, Ahead: meeting.Ahead, Timed: meeting.Timed}
+			all[m.Name] = status.Other{Unmet: p.unmet(m), Silent: slices.Contains(silent, m.Name), Undialled: meeting.Undialled, Ahead: meeting.Ahead, Timed: meeting.Timed, Behind: p.behind(m)}
 		}
 	}
 	return all, err
+}
+
+// behind is how many log entries another peer lacked of this one's when gossip asked it last; 0 if it does not say.
+func (p *Peer) behind(m cluster.Member) uint64 {
+	if own := p.store.Progress(); m.Index > 0 && m.Index < own {
+		return own - m.Index
+	}
+	return 0
 }
 
 // unmet says why neither this peer nor the other one can dial the other; nil if one can, or

@@ -1,42 +1,25 @@
-package raftstore
+package raftstore_test
 
 import (
+	"strings"
 	"testing"
-	"testing/synctest"
+	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/rundigitalplatform/rookery/raftstore/rafttest"
+	"github.com/rundigitalplatform/rookery/raftstore/storetest"
 )
 
-// unread is a pipeline that waits until each answer is read, as Raft's own does.
-type unread struct {
-	raft.AppendPipeline
-	done chan raft.AppendFuture
-}
-
-func (p unread) Consumer() <-chan raft.AppendFuture { return p.done }
-func (p unread) Close() error                       { return nil }
-
-// numbered is one answer.
-type numbered struct {
-	raft.AppendFuture
-	n int
-}
-
-// A follower's answers find a place when nobody reads them any more, and come in order to who does.
-func TestAnswersThatNobodyReads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		inner := unread{done: make(chan raft.AppendFuture)}
-		p := newBoundPipeline(inner)
-		for n := range 5 {
-			inner.done <- numbered{n: n}
+// A follower that has fallen behind in a burst catches up as fast as its line can, also when nothing is written any more.
+func TestFollowerCatchesUpAfterABurst(t *testing.T) {
+	onSite(t, three, func(t *testing.T, s site) {
+		leader, slow := s.Leader(), s.Followers()[0]
+		s.lines.Set(leader.Name, slow.Name, rafttest.Weather{Delay: 50 * time.Millisecond})
+		for range 10 {
+			storetest.Put(t, leader, "k", strings.Repeat("x", 150<<10))
 		}
-		for n := range 5 {
-			if a := (<-p.Consumer()).(numbered); a.n != n {
-				t.Errorf("answer %d comes as number %d", a.n, n)
-			}
-		}
-		if err := p.Close(); err != nil {
-			t.Error(err)
+		time.Sleep(5 * time.Second)
+		if slow.Revision() != leader.Revision() {
+			t.Errorf("it is at revision %d of %d", slow.Revision(), leader.Revision())
 		}
 	})
 }

@@ -26,38 +26,43 @@ type boltHead struct {
 	root     uint64 // page of the tree's root
 	pages    uint64 // that are in use, or were
 	txid     uint64
+	valid    int // how many meta pages are
 }
 
 // checkBolt finds a log file that is cut short or torn. bbolt itself maps it to memory, and looks through it in a
 // goroutine of its own: what it does not find there would kill the process. A file that is absent or empty is a new one.
-func checkBolt(path string) error {
+// With one torn meta page bbolt goes by the other one, which may be a transaction older: that is a doubt.
+func checkBolt(path string) (doubt *DamagedError, err error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil
+		return nil, nil
 	}
 	if err != nil {
-		return fmt.Errorf("open log: %w", err)
+		return nil, fmt.Errorf("open log: %w", err)
 	}
 	defer f.Close()
 	info, err := f.Stat()
 	if err != nil {
-		return fmt.Errorf("open log: %w", err)
+		return nil, fmt.Errorf("open log: %w", err)
 	}
 	if info.Size() == 0 {
-		return nil
+		return nil, nil
 	}
 	head, err := readBoltHead(f)
 	if err != nil {
-		return &DamagedError{Path: path, Cause: err}
+		return nil, &DamagedError{Path: path, Cause: err}
 	}
 	if need := int64(head.pages) * head.pageSize; info.Size() < need {
-		return &DamagedError{Path: path, Cause: fmt.Errorf("it is cut short: %d bytes of %d", info.Size(), need)}
+		return nil, &DamagedError{Path: path, Cause: fmt.Errorf("it is cut short: %d bytes of %d", info.Size(), need)}
 	}
 	tree := boltTree{boltHead: head, file: f, seen: map[uint64]bool{}}
 	if err := tree.check(head.root, nil, nil); err != nil {
-		return &DamagedError{Path: path, Cause: err}
+		return nil, &DamagedError{Path: path, Cause: err}
 	}
-	return nil
+	if head.valid < 2 {
+		return &DamagedError{Path: path, Cause: errors.New("one of its two meta pages is torn")}, nil
+	}
+	return nil, nil
 }
 
 func readBoltHead(f io.ReaderAt) (boltHead, error) {
@@ -76,8 +81,9 @@ func readBoltHead(f io.ReaderAt) (boltHead, error) {
 		}
 		size = int64(binary.NativeEndian.Uint32(meta[8:]))
 		if txid := word(48); txid >= newest.txid {
-			newest = boltHead{pageSize: size, root: word(16), pages: word(40), txid: txid}
+			newest = boltHead{pageSize: size, root: word(16), pages: word(40), txid: txid, valid: newest.valid}
 		}
+		newest.valid++
 	}
 	if newest.pages == 0 {
 		return newest, errors.New("it has no valid meta page")

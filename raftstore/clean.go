@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
 // CleanKey has a number. When it grows, each peer removes from its files what was overwritten or deleted before: older log
@@ -74,7 +73,7 @@ func (r *Replicated) clean(f *files) error {
 	kv, _ := r.Get(CleanKey)
 	number := cleanNumber(kv)
 	done, err := f.db.GetUint64(cleanMark)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
+	if optional(err) != nil {
 		return err
 	}
 	if done >= number {
@@ -109,7 +108,7 @@ func (f *files) clean(until uint64) error {
 		}
 	}
 	for _, old := range snapshots[1:] {
-		if err := os.RemoveAll(filepath.Join(f.dir, "snapshots", old.ID)); err != nil {
+		if err := os.RemoveAll(filepath.Join(f.snaps.dir, old.ID)); err != nil {
 			return fmt.Errorf("remove a snapshot: %w", err)
 		}
 	}

@@ -183,24 +183,24 @@ func (l *link) send(ctx context.Context, build func(number uint64) []byte, answe
 	}
 }
 
-// readIndex asks the leader for an index, see reads.get.
-func (l *link) readIndex(ctx context.Context) (uint64, error) {
+// readIndex asks the leader for an index, see reads.get. The text of the reply is its term.
+func (l *link) readIndex(ctx context.Context) (reply, error) {
 	answers := make(chan reply, 1)
 	err := l.send(ctx, func(number uint64) []byte { return sealFrame(newFrame(frameReadIndex, number, 0)) },
 		func(r reply) { answers <- r })
 	if err != nil {
-		return 0, err
+		return reply{}, err
 	}
 	select {
 	case r := <-answers:
 		if r.err != nil {
-			return 0, r.err
+			return reply{}, r.err
 		}
 		if r.code != replyOK {
-			return 0, errNotProposed
+			return reply{}, errNotProposed
 		}
-		return r.index, nil
+		return r, nil
 	case <-ctx.Done():
-		return 0, ctx.Err()
+		return reply{}, ctx.Err()
 	}
 }

@@ -44,6 +44,10 @@ type Config struct {
 	// Logger gets what happens. Default: nothing is logged.
 	Logger *slog.Logger
 
+	// Others are the names of the other peers, as far as they are known without the state. With it, a store whose files
+	// are damaged or empty fetches the state from their leader before it starts. It must not block. nil: damage is an error.
+	Others func() []string
+
 	// Alive tells whether a peer is thought to be reachable, to name the
 	// missing ones when there is no quorum. It must not block. nil: unknown.
 	Alive func(peer string) bool

@@ -26,9 +26,8 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("%s is damaged (%v); this peer's copy of the state cannot be used. "+
-		"Remove this peer from the cluster on another peer, move the directory away and join again: "+
-		"the state then comes from the others", e.Path, e.Cause)
+	return fmt.Sprintf("%s is damaged (%v). This peer fetches the state anew when it starts and the others have a quorum without it: "+
+		"start them, or run `rookery recover` on one that is whole. If there is none, move the data directory away and run `rookery backup restore`", e.Path, e.Cause)
 }
 
 func (e *DamagedError) Unwrap() error { return e.Cause }

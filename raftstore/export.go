@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// importedJump is added to revisions when a state is imported: clients have seen later ones than the export had, and
+// revisionJump is added to revisions when a state is imported or recovered: clients have seen later ones than it has, and
 // must notice that the state is another one now.
-const importedJump = 1_000_000_000
+const revisionJump = 1_000_000_000
 
 // Export writes the state that this peer has, with a checksum, for [Import]. It holds up nobody. Call Sync before, for
 // one that is as new as the cluster's.
@@ -50,14 +50,9 @@ func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error)) (err erro
 	if err != nil {
 		return err
 	}
-	m.tree, m.index, m.term, m.revision = tx.CommitOnly(), 1, 1, m.revision+importedJump
-	_, encodes := raft.NewInmemTransport(raft.ServerAddress(cfg.Name))
-	sink, err := f.snaps.Create(1, m.index, m.term, alone(cfg.Name), m.index, encodes)
-	if err != nil {
-		return fmt.Errorf("create snapshot: %w", err)
-	}
-	if err := (&fsmSnapshot{image: *m}).Persist(sink); err != nil {
+	m.tree, m.index, m.term, m.revision = tx.CommitOnly(), 1, 1, m.revision+revisionJump
+	if err := f.snaps.begin(*m, alone(cfg.Name)); err != nil {
 		return err
 	}
-	return f.db.SetUint64([]byte("CurrentTerm"), m.term) // Raft's own key: it must not be behind the snapshot
+	return f.db.SetUint64(currentTermKey, m.term) // it must not be behind the snapshot
 }

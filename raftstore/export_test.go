@@ -57,30 +57,3 @@ func TestImport(t *testing.T) {
 		}
 	}
 }
-
-// TestRecover makes a cluster of the last of three peers, with all that was acknowledged.
-func TestRecover(t *testing.T) {
-	c := rafttest.NewCluster(t, nil, "a", "b", "c")
-	if _, err := write(c.Leader(), "/x", "1"); err != nil {
-		t.Fatal(err)
-	}
-	c.Agree()
-	for _, p := range c.Peers() {
-		c.Kill(p)
-	}
-	cfg := raftstore.Config{Name: "b", Dir: filepath.Join(c.Dir, "b")}
-	voters, err := raftstore.Recover(cfg)
-	if err != nil || len(voters) != 3 {
-		t.Fatal(voters, err)
-	}
-	b := c.Revive("b")
-	if _, err := write(c.Leader(), "/y", "2"); err != nil {
-		t.Fatal(err)
-	}
-	if list, err := b.List("/", "", 0, 0); err != nil || list.Total != 2 {
-		t.Errorf("there are %d keys, %v", list.Total, err)
-	}
-	if _, err := raftstore.Recover(raftstore.Config{Name: "x", Dir: t.TempDir()}); err == nil {
-		t.Error("recovered from nothing")
-	}
-}

@@ -413,13 +413,6 @@ func TestDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	one := func(t *testing.T, pattern string) string {
-		paths, err := filepath.Glob(pattern)
-		if err != nil || len(paths) == 0 {
-			t.Fatalf("%s: %v, %v", pattern, paths, err)
-		}
-		return paths[len(paths)-1]
-	}
 	tests := []struct {
 		name   string
 		damage func(t *testing.T, dir string)

@@ -29,12 +29,18 @@ const (
 // that a peer which starts alone has the state it had.
 var commitKey = []byte("RookeryCommit")
 
+// currentTermKey is Raft's own.
+var currentTermKey = []byte("CurrentTerm")
+
 // files is what the store has on disk.
 type files struct {
 	dir   string
 	db    *logDB
 	logs  raft.LogStore
-	snaps *raft.FileSnapshotStore
+	snaps snapshots
+	// doubt is damage with which the files can be used, but may lack what was written last; nil: none.
+	doubt *DamagedError
+	loaded
 }
 
 func openFiles(cfg *Config) (*files, error) {
@@ -42,7 +48,8 @@ func openFiles(cfg *Config) (*files, error) {
 		return nil, fmt.Errorf("create store directory: %w", err)
 	}
 	path := filepath.Join(cfg.Dir, logFile)
-	if err := checkBolt(path); err != nil {
+	doubt, err := checkBolt(path)
+	if err != nil {
 		return nil, err
 	}
 	bolt, err := openBolt(path)
@@ -60,7 +67,7 @@ func openFiles(cfg *Config) (*files, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("open snapshots: %w", err), db.Close())
 	}
-	return &files{dir: cfg.Dir, db: db, logs: logs, snaps: snaps}, nil
+	return &files{dir: cfg.Dir, db: db, logs: oneEpoch{logs}, snaps: snapshots{snaps, filepath.Join(cfg.Dir, snapshotsDir)}, doubt: doubt}, nil
 }
 
 func openBolt(path string) (db *raftboltdb.BoltStore, err error) {
@@ -104,95 +111,4 @@ func (f *files) close() error {
 		return fmt.Errorf("close log: %w", err)
 	}
 	return nil
-}
-
-// load rebuilds the state from the newest snapshot and the part of the log that
-// is known to be committed. It reads all that Raft will read, and so finds damage
-// before Raft does.
-func (f *files) load(m *fsm) (err error) {
-	path := filepath.Join(f.dir, logFile)
-	snapshot, err := f.loadSnapshot(m)
-	if err != nil {
-		return err
-	}
-	defer guard(path, &err)()
-	first, err := f.db.FirstIndex()
-	if err != nil {
-		return &DamagedError{Path: path, Cause: err}
-	}
-	last, err := f.db.LastIndex()
-	if err != nil {
-		return &DamagedError{Path: path, Cause: err}
-	}
-	committed, err := f.db.GetUint64(commitKey)
-	if err != nil && !errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return &DamagedError{Path: path, Cause: err}
-	}
-	if err := f.checkVote(); err != nil {
-		return &DamagedError{Path: path, Cause: err}
-	}
-	if committed > max(last, snapshot) {
-		return &DamagedError{Path: path, Cause: fmt.Errorf("log entry %d is missing", committed)}
-	}
-	for i := max(1, min(first, snapshot+1)); i <= last; i++ {
-		var l raft.Log
-		err := f.db.GetLog(i, &l)
-		if errors.Is(err, raft.ErrLogNotFound) && i <= snapshot {
-			continue // what a snapshot from the leader has skipped
-		}
-		if err != nil {
-			return &DamagedError{Path: path, Cause: fmt.Errorf("log entry %d of %d: %w", i, last, err)}
-		}
-		m.disk.hasRead(len(l.Data))
-		if l.Type == raft.LogCommand {
-			if _, err := decodeEntry(l.Data); errors.Is(err, errChecksum) || errors.Is(err, errMalformed) {
-				return &DamagedError{Path: path, Cause: fmt.Errorf("log entry %d of %d: %w", i, last, err)}
-			} else if err != nil {
-				return fmt.Errorf("read log entry %d: %w", i, err)
-			}
-		}
-		if i <= committed && (l.Type == raft.LogCommand || l.Type == raft.LogConfiguration) {
-			if err := m.apply(&l); err != nil {
-				return fmt.Errorf("apply log entry %d: %w", i, err)
-			}
-		}
-	}
-	return nil
-}
-
-// checkVote reads what Raft remembers of its term and vote, by the keys that it has for them.
-func (f *files) checkVote() error {
-	_, err := f.db.Get([]byte("LastVoteCand"))
-	for _, key := range []string{"CurrentTerm", "LastVoteTerm"} {
-		if err == nil || errors.Is(err, raftboltdb.ErrKeyNotFound) {
-			_, err = f.db.GetUint64([]byte(key))
-		}
-	}
-	if err == nil || errors.Is(err, raftboltdb.ErrKeyNotFound) {
-		return nil
-	}
-	return fmt.Errorf("term and vote: %w", err)
-}
-
-// loadSnapshot returns the index of the newest snapshot, 0 if there is none.
-func (f *files) loadSnapshot(m *fsm) (uint64, error) {
-	metas, err := f.snaps.List()
-	if err != nil {
-		return 0, fmt.Errorf("list snapshots: %w", err)
-	}
-	if len(metas) == 0 {
-		return 0, nil
-	}
-	path := filepath.Join(f.dir, "snapshots", metas[0].ID)
-	_, r, err := f.snaps.Open(metas[0].ID)
-	if err != nil {
-		return 0, &DamagedError{Path: path, Cause: err}
-	}
-	img, err := readImage(r, m.keep())
-	err = errors.Join(err, r.Close())
-	if err != nil {
-		return 0, &DamagedError{Path: path, Cause: err}
-	}
-	m.load(img)
-	return metas[0].Index, nil
 }

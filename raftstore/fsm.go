@@ -6,6 +6,7 @@ import (
 	"io"
 	"sync"
 
+	iradix "github.com/hashicorp/go-immutable-radix/v2"
 	"github.com/hashicorp/raft"
 )
 
@@ -159,6 +160,13 @@ func (f *fsm) load(m *image) {
 	f.st.replace(m.tree, m.revision)
 	f.moveTo(m.index, m.term)
 	f.pending.settle(m.term+1, &UncertainError{Cause: errors.New("a snapshot replaced the state of this peer meanwhile")})
+}
+
+// reset forgets all, before Raft runs.
+func (f *fsm) reset() {
+	f.st.replace(iradix.New[*KV](), 1)
+	f.applied.reset()
+	f.moveTo(0, 0)
 }
 
 type fsmSnapshot struct {

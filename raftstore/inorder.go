@@ -11,14 +11,15 @@ import (
 // sends one twice if the first answer is late. Raft would take it, go back to what it had then, and end the process where the
 // log does not reach back so far.
 type inOrder struct {
-	out    chan raft.RPC
-	raft   func() *raft.Raft // nil: it has not begun
-	close  func()
-	closed chan struct{}
+	out     chan raft.RPC
+	raft    func() *raft.Raft       // nil: it has not begun
+	refusal func(request any) error // why one must not get to Raft
+	close   func()
+	closed  chan struct{}
 }
 
-func newInOrder(in <-chan raft.RPC, rf func() *raft.Raft) *inOrder {
-	o := &inOrder{out: make(chan raft.RPC), raft: rf, closed: make(chan struct{})}
+func newInOrder(in <-chan raft.RPC, rf func() *raft.Raft, refusal func(any) error) *inOrder {
+	o := &inOrder{out: make(chan raft.RPC), raft: rf, refusal: refusal, closed: make(chan struct{})}
 	o.close = sync.OnceFunc(func() { close(o.closed) })
 	go o.run(in)
 	return o
@@ -28,6 +29,10 @@ func (o *inOrder) run(in <-chan raft.RPC) {
 	for {
 		select {
 		case rpc := <-in:
+			if err := o.refusal(rpc.Command); err != nil {
+				rpc.Respond(nil, err) // the sender of a snapshot closes its connection in any case
+				continue
+			}
 			if answer, known := o.known(rpc); known {
 				rpc.Respond(answer, nil)
 				continue

@@ -28,7 +28,7 @@ func number(name string, usual int) int {
 	return usual
 }
 
-// Answers of all peers fit one order of all operations, whatever happens to peers and lines: peers die and come back,
+// Answers of all peers fit one order of all operations, whatever happens to peers and lines: peers die and come back, some with a torn log,
 // are cut off from all or some in one direction or both, and lines are slow or lose what is sent. In the end all peers
 // have the same state. Each seed is a cluster of its own, whose minutes pass at once.
 //
@@ -115,9 +115,7 @@ func (w *ordeal) endure(t *testing.T, dir string) {
 	w.began = time.Now()
 	names := []string{"a", "b", "c", "d", "e"}[:3+2*w.fate.IntN(2)]
 	lines := rafttest.NewLines(rand.New(rand.NewPCG(w.fate.Uint64(), 0)))
-	c := rafttest.NewClusterOver(t, lines, dir, func(c *raftstore.Config) {
-		c.SnapshotThreshold, c.TrailingLogs, c.SnapshotInterval = 40, 10, 2*time.Second
-	}, names...)
+	c := fetching(t, lines, dir, names...)
 	stop := make(chan struct{})
 	var clients sync.WaitGroup
 	for i := range 6 {
@@ -136,7 +134,7 @@ func (w *ordeal) endure(t *testing.T, dir string) {
 		})
 	}
 	for range 8 {
-		w.suffer(c, lines, names)
+		w.suffer(t, c, lines, names)
 	}
 	close(stop)
 	clients.Wait()
@@ -147,7 +145,7 @@ func (w *ordeal) endure(t *testing.T, dir string) {
 }
 
 // suffer lets one thing go wrong for a while, or two at a time.
-func (w *ordeal) suffer(c *rafttest.Cluster, lines *rafttest.Lines, names []string) {
+func (w *ordeal) suffer(t *testing.T, c *rafttest.Cluster, lines *rafttest.Lines, names []string) {
 	all := func(weather rafttest.Weather, which func(from, to string) bool) {
 		for _, from := range names {
 			for _, to := range names {
@@ -211,7 +209,11 @@ func (w *ordeal) suffer(c *rafttest.Cluster, lines *rafttest.Lines, names []stri
 		victim, other = other, victim
 	}
 	all(rafttest.Weather{Delay: 3 * time.Millisecond}, everywhere)
-	for _, name := range killed {
+	for i, name := range killed {
+		if i == len(killed)-1 && w.fate.IntN(2) == 0 {
+			w.tell("the log of %s is torn", name)
+			tear(t, c, name)
+		}
 		c.Start(name, false)
 	}
 	w.tell("all is mended")

@@ -21,18 +21,18 @@ const turn = 250 * time.Millisecond
 // runPace lengthens Raft's timeouts while Config.Alive vouches for the leader, and
 // shortens them to the configured ones as soon as it does not: the death of a leader is
 // then met sooner than heartbeats would tell of it. Who still hears the leader does not
-// take anybody's word for its death. It returns when ctx ends.
+// take anybody's word for its death. A peer that abstains has none. It returns when ctx ends.
 func (r *Replicated) runPace(ctx context.Context, rf *raft.Raft) {
-	if r.cfg.Subscribe == nil {
-		return
+	var changes <-chan struct{}
+	if r.cfg.Subscribe != nil {
+		changes = r.cfg.Subscribe()
 	}
-	changes := r.cfg.Subscribe()
 	resting := false
 	var missed time.Time // since when the leader is not vouched for
 	for {
 		changed := r.changed.wait()
 		leader := r.Leader()
-		rest := leader != "" && (leader == r.cfg.Name || r.cfg.Alive(leader))
+		rest := changes != nil && leader != "" && (leader == r.cfg.Name || r.cfg.Alive(leader))
 		if rest || leader == "" {
 			missed = time.Time{}
 		} else if missed.IsZero() {
@@ -40,6 +40,12 @@ func (r *Replicated) runPace(ctx context.Context, rf *raft.Raft) {
 		}
 		var due <-chan time.Time
 		switch {
+		case r.abstains():
+			r.setTimeouts(rf, never, never)
+			due = time.After(turn) // nothing tells of a snapshot
+		case rf.ReloadableConfig().HeartbeatTimeout == never:
+			resting = r.setTimeouts(rf, restTimeout, restTimeout)
+			due = time.After(turn)
 		case rest == resting:
 		case rest:
 			resting = r.setTimeouts(rf, restTimeout, restTimeout)
@@ -63,7 +69,7 @@ func (r *Replicated) runPace(ctx context.Context, rf *raft.Raft) {
 // hurryIn is how long to wait until Raft looks for another leader. Who looks has forgotten
 // the old one, and is refused by those who have not, so the last of a majority is elected: those that had better not lead are first.
 func (r *Replicated) hurryIn(rf *raft.Raft, leader string, missed time.Time) time.Duration {
-	if leader == "" {
+	if leader == "" || r.cfg.Subscribe == nil {
 		return 0
 	}
 	voters, _ := r.servers()

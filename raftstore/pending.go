@@ -93,6 +93,12 @@ func (p *progress) advance(index uint64) {
 	}
 }
 
+func (p *progress) reset() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.index = 0
+}
+
 func (p *progress) get() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -251,7 +251,9 @@ func (r *Replicated) readIndex(ctx context.Context, to target) (uint64, error) {
 		// A new leader answers at once; the old one may never.
 		l := r.client.to(to.peer)
 		defer r.onLeaderChange(attempt, to, cancel)()
-		index, err = l.readIndex(attempt)
+		var a reply
+		a, err = l.readIndex(attempt)
+		index = a.index
 		if errors.Is(attempt.Err(), context.DeadlineExceeded) && ctx.Err() == nil {
 			l.end()
 		}

@@ -1,56 +1,65 @@
 package raftstore
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
+	"math"
+	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
 
-// Recover makes this peer the only voter of its cluster, whose majority is lost for good. What was written last and had
-// reached this peer, but no majority, counts as written. Run must not have been called. Of cfg, only Name, Dir and Logger are
-// used. The voters that there were are returned.
-func Recover(cfg Config) (voters []string, err error) {
+// Survivor is what a peer has of a cluster whose majority is lost.
+type Survivor struct {
+	// Voters are those that there were.
+	Voters []string
+	// Written is when the newest entry of its log was made, by the leader's clock; zero: not known.
+	Written time.Time
+	// State is with all of its log, also what had reached no majority. Nothing that is written to it lasts.
+	State Store
+}
+
+// Recover makes this peer the only voter of its cluster, whose majority is lost for good, if agreed says so. All other peers get
+// this one's state in the place of their own as soon as they meet it. The store must not run. One that was cut off can be done
+// again. Of cfg, only Name, Dir and Logger are used. It fails with a [DamagedError] if the state is not whole.
+func Recover(cfg Config, agreed func(Survivor) (bool, error)) (err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	cfg.Transport = unused{}
-	r, err := New(cfg)
+	f, err := openFiles(&cfg)
 	if err != nil {
-		return nil, err
-	}
-	f, err := openFiles(&r.cfg)
-	if err != nil {
-		return nil, err
+		return err
 	}
 	defer func() { err = errors.Join(err, f.close()) }()
-	if has, err := raft.HasExistingState(f.logs, f.db, f.snaps); err != nil || !has {
-		return nil, errors.Join(err, fmt.Errorf("%s has no state", cfg.Dir))
+	state := NewMemory()
+	m := newFSM(state.state, newPending(1))
+	if err := f.load(m, math.MaxUint64); err != nil {
+		return err
 	}
-	_, trans := raft.NewInmemTransport(raft.ServerAddress(cfg.Name))
-	before, err := raft.GetConfiguration(r.raftConfig(nil), newFSM(newState(0, 0), newPending(1)), f.logs, f.db, f.snaps, trans)
-	if err != nil {
-		return nil, fmt.Errorf("read who votes: %w", err)
+	if len(f.servers) == 0 {
+		return fmt.Errorf("%s has no state", cfg.Dir)
 	}
-	for _, s := range before.Servers {
-		if s.Suffrage == raft.Voter {
-			voters = append(voters, string(s.ID))
+	s, after := Survivor{Written: f.written, State: state}, alone(cfg.Name)
+	for _, server := range f.servers {
+		if server.Suffrage == raft.Voter {
+			s.Voters = append(s.Voters, string(server.ID))
+		}
+		if server.Suffrage = raft.Nonvoter; string(server.ID) != cfg.Name {
+			after.Servers = append(after.Servers, server)
 		}
 	}
-	if err := raft.RecoverCluster(r.raftConfig(nil), r.fsm, f.logs, f.db, f.snaps, trans, alone(cfg.Name)); err != nil {
-		return voters, fmt.Errorf("make a cluster of this peer: %w", err)
+	tree, revision := state.view()
+	if yes, err := agreed(s); err != nil || !yes {
+		return err
 	}
-	return voters, nil
+	place := slices.IndexFunc(f.servers, func(s raft.Server) bool { return string(s.ID) == cfg.Name })
+	next := epochOf(f.term).next(place + 1)
+	// The term first: with that alone the peer abstains.
+	if err := f.db.SetUint64(currentTermKey, next.firstTerm()); err != nil {
+		return fmt.Errorf("write the term: %w", err)
+	}
+	revision += int64(next-epoch(f.last/epochEntries)) * revisionJump
+	return f.snaps.begin(image{index: next.firstIndex(), term: next.firstTerm(), revision: revision, tree: tree}, after)
 }
-
-// unused is the transport of a store that does not run.
-type unused struct{}
-
-func (unused) Dial(context.Context, string, string) (net.Conn, error) {
-	return nil, errors.New("the store does not run")
-}
-
-func (unused) Listener(string) net.Listener { return nil }

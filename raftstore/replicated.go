@@ -35,8 +35,11 @@ type Replicated struct {
 	lead    atomic.Pointer[leadership] // nil while this peer does not lead
 	changed broadcast                  // something about who leads
 
+	fetching atomic.Bool            // it has begun with empty files, and not caught up yet
+	repair   atomic.Pointer[Repair] // nil: the files were whole
+
 	ran     atomic.Bool
-	started chan struct{} // closed when the state on disk is loaded and Raft runs
+	started chan struct{} // closed when the state is loaded or fetched, and Raft runs
 	closing chan struct{} // closed when Run begins to stop
 	down    chan struct{} // closed when Raft has stopped
 
@@ -124,8 +127,8 @@ func (r *Replicated) raftConfig(notify chan<- bool) *raft.Config {
 
 // Run loads the state from disk, takes part in the cluster until ctx ends, and
 // then hands leadership over and closes the store. It blocks until all it started
-// is gone. It fails with a [DamagedError] when the files are not what was written,
-// and when the log holds what this version does not know. It can be called once.
+// is gone. It fails with a [DamagedError] when the files are not what was written and no leader
+// has the state for it, and when the log holds what this version does not know. It can be called once.
 func (r *Replicated) Run(ctx context.Context) error {
 	if !r.ran.CompareAndSwap(false, true) {
 		return errors.New("the store has been run already")
@@ -133,22 +136,23 @@ func (r *Replicated) Run(ctx context.Context) error {
 	defer r.st.close()
 	stopping := sync.OnceFunc(func() { close(r.closing) })
 	defer stopping()
-	f, err := openFiles(&r.cfg)
+	f, err := r.open(ctx)
 	if err != nil {
+		if ctx.Err() != nil {
+			return nil // it was looking for a leader
+		}
 		return err
 	}
-	if r.cfg.Read != nil {
-		r.fsm.disk = &onDisk{read: r.cfg.Read, files: f, forget: r.cfg.Forget}
-	}
-	if err := f.load(r.fsm); err != nil {
-		return errors.Join(err, f.close())
-	}
-	trans := newRaftTransport(&r.cfg, r.raft.Load)
+	trans := newRaftTransport(&r.cfg, r.raft.Load, r.refusal)
 	notify := make(chan bool, 8)
+	conf := r.raftConfig(notify)
+	if r.fetching.Load() || superseded(f.last, f.term) {
+		conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
+	}
 	stable := &patient{f.db, r.closing, r.cfg.Logger, r.cfg.Dir}
 	stopsEarly := context.AfterFunc(ctx, stopping)
 	var rf *raft.Raft
-	stable.apart(func() { rf, err = raft.NewRaft(r.raftConfig(notify), r.fsm, f.logs, stable, f.snaps, trans) })
+	stable.apart(func() { rf, err = raft.NewRaft(conf, r.fsm, f.logs, stable, f.snaps, trans) })
 	stopsEarly()
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), trans.Close(), f.close())
@@ -164,7 +168,11 @@ func (r *Replicated) Run(ctx context.Context) error {
 	r.raft.Store(rf)
 	r.trans.Store(&trans)
 	r.start(group, failed, rf, f, notify)
-	close(r.started)
+	if r.fetching.Load() {
+		group.Go(func() error { return r.catchUp(failed, f) })
+	} else {
+		close(r.started)
+	}
 
 	var cause error
 	select {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"sync"
 	"time"
 )
@@ -138,7 +139,7 @@ func (s *server) readIndex(ctx context.Context, reply replyFunc) {
 		reply(replyNotProposed, 0, err.Error())
 		return
 	}
-	reply(replyOK, index, "")
+	reply(replyOK, index, strconv.FormatUint(s.r.raft.Load().CurrentTerm(), 10))
 }
 
 func replyError(reply replyFunc, err error) {

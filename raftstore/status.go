@@ -18,6 +18,24 @@ type Status struct {
 	Revision                      int64    // of its state
 	Voters, Nonvoters             []string // sorted; empty if it was never in a cluster
 	Missing                       []string // voters that Config.Alive says are not reachable, sorted
+	// Superseded: the cluster was recovered without this peer, which does not have the state from there yet.
+	Superseded bool
+	Repair     *Repair // nil: the files were whole at the start
+}
+
+// Repair is damage that a store has found at its start, and got over.
+type Repair struct {
+	Damage *DamagedError
+	// Fetched: the state came from the leader. Else there was none, and the files may lack what was written last.
+	Fetched bool
+}
+
+// Progress is the index of the newest entry in this peer's state; 0 while it could not vote. It does not block.
+func (r *Replicated) Progress() uint64 {
+	if r.abstains() {
+		return 0
+	}
+	return r.fsm.applied.get()
 }
 
 // Status tells how this peer and the cluster are. It does not block.
@@ -29,6 +47,7 @@ func (r *Replicated) Status() Status {
 	}
 	s.Role = roleOf(rf.State())
 	s.Term, s.LastIndex, s.Committed = rf.CurrentTerm(), rf.LastIndex(), rf.CommitIndex()
+	s.Superseded, s.Repair = superseded(s.LastIndex, s.Term), r.repair.Load()
 	s.Voters, s.Nonvoters = r.servers()
 	s.Missing = r.missing(s.Voters)
 	return s
@@ -61,7 +80,7 @@ func (r *Replicated) Leader() string {
 // acknowledged before its term.
 func (r *Replicated) IsLeader() bool { return r.lead.Load() != nil }
 
-// Started is closed when Run has loaded the state from disk and takes part in the cluster.
+// Started is closed when Run has loaded the state from disk, or fetched it, and takes part in the cluster.
 func (r *Replicated) Started() <-chan struct{} { return r.started }
 
 // Raft is for who manages membership (raft-autopilot): AddVoter, AddNonvoter,

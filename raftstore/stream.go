@@ -23,14 +23,16 @@ type streamLayer struct {
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
-func newRaftTransport(cfg *Config, rf func() *raft.Raft) raftTransport {
+func newRaftTransport(cfg *Config, rf func() *raft.Raft, refusal func(any) error) raftTransport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  &streamLayer{Listener: cfg.Transport.Listener(ProtocolRaft), name: cfg.Name, transport: cfg.Transport},
-		MaxPool: 3, // one for heartbeats, one for what is not in the pipeline, one for readers
-		Timeout: rpcTimeout,
-		Logger:  &raftLogger{log: cfg.Logger},
+		MaxPool: 3, // one for heartbeats, one for entries, one for readers
+		// No pipeline: it sends one request for each write, or each CommitTimeout, however far a follower is behind.
+		MaxRPCsInFlight: 1,
+		Timeout:         rpcTimeout,
+		Logger:          &raftLogger{log: cfg.Logger},
 	})
-	return raftTransport{t, newInOrder(t.Consumer(), rf)}
+	return raftTransport{t, newInOrder(t.Consumer(), rf, refusal)}
 }
 
 // Dial implements [raft.StreamLayer].

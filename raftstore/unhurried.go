@@ -72,7 +72,7 @@ func (c *unhurried) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
 		c.mu.Lock()
-		c.unanswered /= 2 // Raft has up to two requests on their way
+		c.unanswered = 0
 		c.mu.Unlock()
 	}
 	return n, err

@@ -125,8 +125,8 @@ by file, so scale a database on that to 0 first.`,
 the same cluster. Then start rookery on it, and join the others as new peers. Peers of the lost
 cluster that come back are refused: delete their data directory, and join them, too.
 
-A backup that is not encrypted has no keys of Secrets as a rule. Give a copy of a peer's
-secrets-keys.yaml then.
+A backup that is not encrypted has no keys of Secrets as a rule. Give what
+'rookery backup keys' has printed then, or a copy of a peer's secrets-keys.yaml.
 
 Volumes whose files are in the backup wait for them, and their pods wait, too. When rookery runs,
 --volumes puts them back. If that is cut off, do it again: it goes on with what still waits.`,
@@ -162,7 +162,7 @@ Volumes whose files are in the backup wait for them, and their pods wait, too. W
 	for _, other := range []string{"name", "secrets-keys", "without-secrets"} {
 		restore.MarkFlagsMutuallyExclusive("volumes", other)
 	}
-	root.AddCommand(save, list, inspect, restore)
+	root.AddCommand(save, list, inspect, restore, backupKeysCommand())
 	return root
 }
 
@@ -208,11 +208,11 @@ func describeSaved(b *backup.Backup, key *backup.Key, out io.Writer) {
 	}
 	switch {
 	case len(b.SecretsKeys) > 0 && len(b.Keys) == 0:
-		fmt.Fprintf(out, `THE SECRETS IN IT CANNOT BE READ WITHOUT THEIR KEYS, which are not in it. Keep a copy of
-  %s
-elsewhere, too, and make a new one after each `+"`rookery rotate secrets`"+`. Or save with --key-file, which encrypts
+		fmt.Fprint(out, `THE SECRETS IN IT CANNOT BE READ WITHOUT THEIR KEYS, which are not in it. Keep what
+  rookery backup keys
+prints elsewhere, too, and again after each `+"`rookery rotate secrets`"+`. Or save with --key-file, which encrypts
 the backup and puts the keys into it.
-`, secretsKeysFile())
+`)
 	case key == nil:
 		fmt.Fprintln(out, "It is not encrypted, and has all keys and Secrets: keep it where nobody else can read it, or use --key-file.")
 		return
@@ -309,7 +309,7 @@ func (o restoreOptions) secretsKeys(b *backup.Backup) (keys []keyring.Key, err e
 		if _, err := os.Stat(o.keysFrom); err != nil {
 			return nil, err
 		}
-		if keys, err = keyring.ReadFile(o.keysFrom); err != nil {
+		if keys, err = (keyring.File{Path: o.keysFrom}).Read(); err != nil {
 			return nil, err
 		}
 	}

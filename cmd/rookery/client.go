@@ -34,12 +34,6 @@ func localKubeconfig() (string, bool) {
 // dataDir is where a peer on this machine keeps its state.
 func dataDir() string { return configured().DataDir }
 
-// secretsKeysFile is where a peer on this machine keeps the keys of Secrets.
-func secretsKeysFile() string {
-	c := configured()
-	return c.secretsKeys()
-}
-
 // configured is the configuration of a peer on this machine; without one that can be read, where its data is as a rule.
 func configured() config {
 	c, err := readConfig()

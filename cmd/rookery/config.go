@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -38,7 +37,7 @@ const (
 type config struct {
 	Name             string
 	DataDir          string
-	SecretsKeysFile  string
+	Keys             keysConfig
 	PodLogsDir       string
 	AdvertiseAddress string
 	portsConfig
@@ -61,6 +60,8 @@ type config struct {
 	Backup        backupConfig
 	Images        imageConfig
 	Resources     resourcesConfig
+
+	mended []string // no setting: the files that were put back before all this was read
 }
 
 // portsConfig is where this machine listens.
@@ -103,7 +104,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 	}
 	f.StringVar(&c.Name, "name", strings.ToLower(strings.SplitN(host, ".", 2)[0]), "this peer's name, unique in the cluster")
 	f.StringVar(&c.DataDir, "data-dir", defaultDataDir, "where this peer keeps its state")
-	f.StringVar(&c.SecretsKeysFile, "secrets-keys-file", "", "file with the keys that Secrets are encrypted with (default: secrets-keys.yaml in --data-dir)")
+	c.Keys.flags(f)
 	f.StringVar(&c.PodLogsDir, "pod-logs-dir", "/var/log/pods", "where containers print to, as log shippers expect it; links to it are in containers/ beside it")
 	f.StringVar(&c.AdvertiseAddress, "advertise-address", "", "address at which the other peers reach this one (default: that of the interface with the default route, or the only one)")
 	c.portsConfig.flags(f)
@@ -295,19 +296,14 @@ func (c *config) validate() error {
 	if !filepath.IsAbs(c.DataDir) {
 		return fmt.Errorf("--data-dir %q is not an absolute path", c.DataDir)
 	}
-	if c.SecretsKeysFile != "" && !filepath.IsAbs(c.SecretsKeysFile) {
-		return fmt.Errorf("--secrets-keys-file %q is not an absolute path", c.SecretsKeysFile)
+	if err := c.Keys.validate(); err != nil {
+		return err
 	}
 	if _, err := c.Resources.load(); err != nil {
 		return err
 	}
 	_, err = c.OIDC.load()
 	return err
-}
-
-// secretsKeys is the file with the keys of Secrets.
-func (c *config) secretsKeys() string {
-	return cmp.Or(c.SecretsKeysFile, filepath.Join(c.DataDir, "secrets-keys.yaml"))
 }
 
 func (c *config) nodePorts() (first, count int, err error) {

@@ -13,7 +13,7 @@ import (
 // peer is what the running peer is told: every setting, parsed. It opens the logs that are set.
 func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log *slog.Logger) (cfg peer.Config, err error) {
 	cfg = peer.Config{
-		Version: version, KubernetesVersion: kubernetesVersion(), Identity: id, DataDir: c.DataDir, SecretsKeysFile: c.secretsKeys(), Address: addr, Seeds: c.seeds(),
+		Version: version, KubernetesVersion: kubernetesVersion(), Identity: id, DataDir: c.DataDir, Mended: c.mended, SecretsKeys: c.secretsKeys(), Address: addr, Seeds: c.seeds(),
 		Ports: c.ports(), EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
 		WireGuard: []string{"/proc/self/exe", wireGuardVerb}, Guard: []string{"/proc/self/exe", guard.Verb}, Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},

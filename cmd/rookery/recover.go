@@ -2,17 +2,18 @@ package main
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
+	"io/fs"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer"
 )
 
@@ -20,54 +21,75 @@ func recoverCommand() *cobra.Command {
 	var yes bool
 	c := &cobra.Command{Use: "recover", Short: "Make a cluster of this peer, when the majority is lost for good", Args: cobra.NoArgs,
 		Long: `For when so many peers are lost for good that the others have no quorum. Run it on one survivor, with
-rookery stopped there. It becomes the only peer that votes, with all that it has; the other
-survivors follow it, and vote again.
+rookery stopped there. It shows what it has and asks. Then it becomes the only peer that votes.
 
-What a lost peer had and no survivor has is gone. The lost peers must never start again with their
-old data: together they would be a majority of the old cluster, and a second one.`,
+Every other peer takes this one's state in the place of its own when it meets it, also a lost one
+that comes back. What only others had is gone, so choose the survivor with the highest revision.`,
 		RunE: func(c *cobra.Command, _ []string) error {
-			dir := dataDir()
-			votes, err := identity.IsWitness(dir)
+			cfg, err := readConfig()
 			if err != nil {
 				return err
 			}
-			if votes {
-				return errors.New("this machine is a witness: it cannot run a cluster, nor let others join. Do this on a peer that runs pods; if none is left, restore a backup (`rookery backup restore`)")
-			}
-			unlock, _, err := daemon.Lock(dir)
-			if err != nil {
-				return fmt.Errorf("%w; stop rookery on this peer first", err)
-			}
-			defer unlock()
-			out := c.OutOrStdout()
-			keys, err := keyring.ReadFile(secretsKeysFile())
-			if err != nil {
-				return err
-			}
-			if len(keys) == 0 {
-				fmt.Fprintf(out, "This peer has no keys of Secrets. Before you start it, put a copy of another peer's file to %s, or encrypted Secrets cannot be read.\n", secretsKeysFile())
-			}
-			if !yes {
-				fmt.Fprint(out, "This peer will be the only one that votes in its cluster.\nAre the others lost for good, or will you delete their data before they start again? (yes/no) ")
-				if !agreed(c.InOrStdin()) {
-					fmt.Fprintln(out, "Nothing was changed.")
-					return nil
+			return recoverCluster(cfg, c.OutOrStdout(), func() bool {
+				if !yes {
+					fmt.Fprint(c.OutOrStdout(), "Are the missing peers off or destroyed, and not only out of reach? (yes/no) ")
 				}
-			}
-			name, voters, err := peer.Recover(dir)
-			if err != nil {
-				return err
-			}
-			lost := slices.DeleteFunc(voters, func(v string) bool { return v == name })
-			_, err = fmt.Fprintf(out, `%s has the cluster now.
-  Start it:                 rookery up
-  Survivors follow it by themselves. Take each peer that is lost out:
-                            rookery peers remove NAME   (%s voted before)
-`, name, strings.Join(lost, ", "))
-			return err
+				return yes || agreed(c.InOrStdin())
+			})
 		}}
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	return c
+}
+
+func recoverCluster(cfg config, out io.Writer, ask func() bool) error {
+	votes, err := identity.IsWitness(cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	if votes {
+		return errors.New("this machine is a witness: it cannot run a cluster, nor let others join. Do this on a peer that runs pods; if none is left, restore a backup (`rookery backup restore`)")
+	}
+	unlock, _, err := daemon.Lock(cfg.DataDir)
+	if err != nil {
+		return fmt.Errorf("%w; stop rookery on this peer first", err)
+	}
+	defer unlock()
+	if keys, err := cfg.secretsKeys().Read(); len(keys) == 0 {
+		fmt.Fprintf(out, "This peer has no keys of Secrets (%v). Unless another survivor has them, put your copy to %s before you start it.\n",
+			cmp.Or(err, fs.ErrNotExist), cfg.secretsKeys().Path)
+	}
+	outcome := "Nothing was changed.\n"
+	err = peer.Recover(cfg.DataDir, func(r peer.Recovery) bool {
+		describeRecovery(r, out)
+		if !ask() {
+			return false
+		}
+		outcome = r.Name + ` has the cluster now.
+  Start it:                                systemctl start rookery   (or: rookery up)
+  Take out each peer that will not return: rookery peers remove NAME
+`
+		return true
+	})
+	if err == nil {
+		_, err = io.WriteString(out, outcome)
+	}
+	return err
+}
+
+// describeRecovery says what will happen, and what may be lost.
+func describeRecovery(r peer.Recovery, out io.Writer) {
+	fmt.Fprintf(out, "%s has the cluster's state at revision %d", r.Name, r.Revision)
+	if !r.Written.IsZero() {
+		fmt.Fprintf(out, ", as of %s", r.Written.Local().Format(time.DateTime))
+	}
+	fmt.Fprintf(out, ".\nIt will be the only voter, in the place of %s.\n", strings.Join(r.Voters, ", "))
+	if len(r.Others) > 0 {
+		fmt.Fprintf(out, "The other peers (%s) will take its state when they meet it. Later changes that only they have are lost.\n", strings.Join(r.Others, ", "))
+		fmt.Fprintln(out, "Replicated volumes of missing peers go on from their newest copy. Local ones wait for their machine.")
+	}
+	if len(r.Older) > 0 {
+		fmt.Fprintf(out, "Install this version of rookery on %s before rookery runs there again.\n", strings.Join(r.Older, ", "))
+	}
 }
 
 func agreed(in io.Reader) bool {

@@ -46,7 +46,7 @@ func rotateSecrets(ctx context.Context, client *admin.Client, out io.Writer) err
 		case err != nil && ctx.Err() == nil:
 			return fmt.Errorf("rotate the key of Secrets: %w", err)
 		case err == nil && !now.Waits && now.Key != before.Key && now.Left == 0:
-			_, err := fmt.Fprintf(out, "All Secrets are encrypted with the new key %s.\nIf you keep a copy of %s, make a new one.\n", now.Key, secretsKeysFile())
+			_, err := fmt.Fprintf(out, "All Secrets are encrypted with the new key %s.\nIf you keep a copy of the keys, make a new one: rookery backup keys\n", now.Key)
 			return err
 		}
 		select {

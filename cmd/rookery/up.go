@@ -39,7 +39,13 @@ With --bundle FILE it needs no network: what 'rookery bundle' has packed is inst
 its images are loaded, and its manifests are applied once the API is ready.
 
 It runs until it is told to stop; pods live on without it.`,
-		RunE: func(c *cobra.Command, _ []string) error {
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if cfg.mended, err = mend(c.Flags()); err != nil {
+				return err
+			}
+			for _, path := range cfg.mended {
+				fmt.Fprintf(c.ErrOrStderr(), "%s was damaged, and was put back from its spare copy\n", path)
+			}
 			path, explicit := configPath()
 			if err := load(c.Flags(), path, explicit, os.Environ()); err != nil {
 				return err
@@ -54,7 +60,7 @@ It runs until it is told to stop; pods live on without it.`,
 				return upDetached(c.Context(), cfg)
 			}
 			began := time.Now()
-			err := up(c.Context(), cfg, nil)
+			err = up(c.Context(), cfg, nil)
 			return slowly(c.Context(), err, time.Since(began))
 		},
 	}
@@ -114,6 +120,7 @@ func up(ctx context.Context, cfg config, ready func()) error {
 	if err := id.EnsureKubeconfig(fmt.Sprintf("https://127.0.0.1:%d", cfg.Port)); err != nil {
 		return err
 	}
+	keepSpares(id, log)
 	settled, err := cfg.peer(id, kept, addr, log)
 	if err != nil {
 		return err
@@ -192,7 +199,7 @@ func become(ctx context.Context, cfg config, addr netip.Addr, log *slog.Logger) 
 		var refusals []error
 		for _, host := range cfg.Join {
 			joined, err := cluster.Join(ctx, host, cfg.Token, cluster.JoinOptions{
-				Dir: cfg.DataDir, Name: cfg.Name, Address: addr, Port: cfg.Port, GossipPort: cfg.GossipPort, Version: version, Witness: cfg.Witness, Keys: cfg.secretsKeys(),
+				Dir: cfg.DataDir, Name: cfg.Name, Address: addr, Port: cfg.Port, GossipPort: cfg.GossipPort, Version: version, Witness: cfg.Witness, Keys: cfg.keepKeys,
 			})
 			if err == nil {
 				log.Info("joined the cluster", "through", host, "podCIDR", joined.Self.PodCIDR)

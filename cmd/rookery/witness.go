@@ -55,9 +55,11 @@ func upWitness(ctx context.Context, cfg config, log *slog.Logger) error {
 	if !there && len(cfg.Join) == 0 {
 		return errors.New("a witness votes in a cluster of other machines: add --join HOST --token TOKEN, as `rookery token create` on one of them prints it")
 	}
-	if _, _, err := become(ctx, cfg, addr, log); err != nil {
+	id, _, err := become(ctx, cfg, addr, log)
+	if err != nil {
 		return err
 	}
+	keepSpares(id, log)
 	level, err := cfg.level()
 	if err != nil {
 		return err

@@ -26,6 +26,9 @@ type Facts struct {
 	Found   []admin.Problem // by others, who know the cure themselves: the disk, firewalls, …
 	Address Address
 	Ports   Ports
+	Strain  Strain
+	// Superseded: the cluster was recovered without this peer, which does not have the state from there yet.
+	Superseded bool
 	// Fenced: pods of this peer are stopped because they might run elsewhere.
 	Fenced bool
 	// Unrouted is why packets to other peers' pods do not go as wanted; empty: they do.
@@ -60,20 +63,27 @@ type Other struct {
 	Silent    bool   // it has answered none of WireGuard's handshakes when there was last something to send
 	Undialled string // why it cannot dial this peer; empty: it can
 	// Ahead is how far its clock is before this peer's, if Timed.
-	Ahead time.Duration
-	Timed bool
+	Ahead  time.Duration
+	Timed  bool
+	Behind uint64 // log entries
 }
 
 // Problems are what a human should act on, what concerns the whole cluster first.
 func (f Facts) Problems() []admin.Problem {
-	return slices.Concat(f.cluster(), f.clocks(), f.machine(), f.Found, f.address(), f.network(), f.pods())
+	return slices.Concat(f.cluster(), f.clocks(), f.machine(), f.damage(), f.load(), f.Found, f.address(), f.network(), f.pods())
 }
 
 func (f Facts) cluster() (all []admin.Problem) {
+	if f.Superseded {
+		all = append(all, admin.Problem{
+			What: "`rookery recover` was run on another peer, and this one still has the state from before: it does not vote",
+			Do:   "start or reconnect that peer; if it is lost too, stop rookery here and run `rookery recover`",
+		})
+	}
 	if !f.Status.Quorum {
 		all = append(all, admin.Problem{
 			What: "there is no quorum: this peer runs what it last knew, and nothing can be changed",
-			Do: "start or reconnect the missing peers; as soon as a majority of the voters is back, all heals by itself. " +
+			Do: "start or reconnect the missing peers; as soon as a majority of the voters is back, all heals by itself. If they are lost for good: `rookery recover`. " +
 				"Where machines have got other addresses and are not on one LAN: set `join: HOST`, one of them, in the configuration of the others, and restart those",
 		})
 	}

@@ -118,7 +118,8 @@ func compose(cfg Config, log *slog.Logger) (*witness, error) {
 	}
 	w.store, err = raftstore.New(raftstore.Config{
 		Name: id.Name(), Dir: filepath.Join(cfg.DataDir, "raft"), Transport: w.port, Logger: log.With("component", "raftstore"),
-		Alive: w.alive, Witness: w.votesOnly, Full: func(name string) bool { m, _ := w.members.Member(name); return m.Full },
+		Others: func() []string { return w.members.Others() },
+		Alive:  w.alive, Witness: w.votesOnly, Full: func(name string) bool { m, _ := w.members.Member(name); return m.Full },
 		Subscribe: func() <-chan struct{} { wake, _ := w.members.Subscribe(); return wake },
 		Read:      []string{cluster.PeersPrefix, rotation.RecordKey}, Forget: memory.ForgetFiles, HistoryEvents: 64,
 	})
@@ -134,7 +135,7 @@ func compose(cfg Config, log *slog.Logger) (*witness, error) {
 		Name: id.Name(), Fingerprint: id.Fingerprint(), Key: id.GossipKey(), Dir: cfg.DataDir, Witness: true,
 		Bind: netip.AddrPortFrom(netip.IPv4Unspecified(), cfg.GossipPort), Advertise: advertise, Port: cfg.Port, Version: cfg.Version,
 		Seeds: cfg.Seeds, Links: w.port, Allowed: w.registry.Allowed, Recorded: w.registry.Peers,
-		Applied: func() uint64 { return w.store.Status().Applied },
+		Applied: w.store.Progress,
 		Log:     log.With("component", "cluster"),
 	})
 	return w, err

@@ -96,6 +96,26 @@ func (c *Cluster) Config(name string) raftstore.Config {
 // Start starts a peer from its directory; the first of a cluster makes it.
 func (c *Cluster) Start(name string, first bool) *Peer {
 	c.t.Helper()
+	p := c.Launch(name, first)
+	if err := p.Wait(); err != nil {
+		c.t.Fatalf("start %s: %v", name, err)
+	}
+	return p
+}
+
+// Wait blocks until the peer has started, or returns why it has ended instead.
+func (p *Peer) Wait() error {
+	select {
+	case <-p.Started():
+		return nil
+	case <-p.done:
+		return p.err
+	}
+}
+
+// Launch is Start, but does not wait.
+func (c *Cluster) Launch(name string, first bool) *Peer {
+	c.t.Helper()
 	s, err := raftstore.New(c.Config(name))
 	if err != nil {
 		c.t.Fatal(err)
@@ -114,11 +134,6 @@ func (c *Cluster) Start(name string, first bool) *Peer {
 	c.mu.Lock()
 	c.peers[name] = p
 	c.mu.Unlock()
-	select {
-	case <-s.Started():
-	case <-p.done:
-		c.t.Fatalf("start %s: %v", name, p.err)
-	}
 	return p
 }
 

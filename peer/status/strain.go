@@ -1,0 +1,72 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/raftstore"
+)
+
+const (
+	// damageShown is for how long after a start it is told what was mended at it.
+	damageShown = 24 * time.Hour
+	// refusalsShown is for how long a client is named that has asked too much.
+	refusalsShown = time.Minute
+	// farBehind is more log entries than a busy cluster makes between two probes of gossip.
+	farBehind = 2048
+)
+
+// Strain is what the peer copes with by itself, for now.
+type Strain struct {
+	Running  time.Duration     // since the daemon's start
+	Mended   []string          // files that were put back then
+	Repair   *raftstore.Repair // of the state, then; nil: none
+	Refusals Refusals
+}
+
+// Refusals are as package apiserver counts them.
+type Refusals struct {
+	Requests, Events uint64
+	Last             time.Time
+	User, From       string
+}
+
+func (f Facts) damage() (all []admin.Problem) {
+	if f.Strain.Running > damageShown {
+		return nil
+	}
+	say := func(format string, args ...any) {
+		all = append(all, admin.Problem{What: fmt.Sprintf(format, args...),
+			Do: "look at this machine's disk (`dmesg`), and replace it if that happens again; this is shown for a day, or until rookery is restarted"})
+	}
+	for _, path := range f.Strain.Mended {
+		say("%s was damaged, and was put back from its spare copy", path)
+	}
+	switch r := f.Strain.Repair; {
+	case r == nil:
+	case r.Fetched:
+		say("%s was damaged (%v), and the state was fetched from the leader", r.Damage.Path, r.Damage.Cause)
+	default:
+		say("%s was damaged (%v): the last change before this peer stopped may be missing", r.Damage.Path, r.Damage.Cause)
+	}
+	return all
+}
+
+func (f Facts) load() (all []admin.Problem) {
+	if r := f.Strain.Refusals; !r.Last.IsZero() && f.Now.Sub(r.Last) < refusalsShown {
+		all = append(all, admin.Problem{
+			What: fmt.Sprintf("this peer is asked too much: it has refused %d requests and %d events, the last of %q at %s", r.Requests, r.Events, r.User, r.From),
+			Do:   "stop or slow down that client; others get their turn meanwhile",
+		})
+	}
+	for _, peer := range f.Status.Peers {
+		if behind := f.Others[peer.Name].Behind; behind > farBehind {
+			all = append(all, admin.Problem{
+				What: fmt.Sprintf("peer %s is %d log entries behind this one", peer.Name, behind),
+				Do:   "if that stays so, look at its disk and its line; the others do not wait for it while they are a majority",
+			})
+		}
+	}
+	return all
+}
