@@ -24,7 +24,7 @@ RACE       := ./cluster/... ./copies ./dnsserver ./fence ./follow ./ingress ./ne
 UNIT        = ./network ./apiserver a/shortcut $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/pressure ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
+LABS        = ./test/e2e ./test/faults ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -55,7 +55,7 @@ cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard
 	zstd -q -12 -f bin/.kubectl -o $@ && rm bin/.kubectl
 
 # So is the witness, for machines that have little.
-cmd/rookery/witness/witness.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/witness/*.go cmd/rookery/daemon/*.go peer/witness/*.go peer/memory/*.go raftstore/*.go cluster/*.go cluster/*/*.go))
+cmd/rookery/witness/witness.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/witness/*.go cmd/rookery/daemon/*.go peer/witness/*.go peer/memory/*.go raftstore/*.go spare/*.go cluster/*.go cluster/*/*.go))
 	$(GO) build -ldflags '-s -w' -o bin/.witness ./cmd/witness
 	zstd -q -12 -f bin/.witness -o $@ && rm bin/.witness
 

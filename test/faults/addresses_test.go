@@ -193,6 +193,13 @@ func TestAddressChanges(t *testing.T) {
 // They find each other by themselves.
 func TestAllAddressesChange(t *testing.T) {
 	shared.Begin(t)
+	back := moveAll(t)
+	back()
+	shared.Agree(t)
+}
+
+// moveAll restarts all peers with other addresses, and waits until they are a cluster again. So does back, with the first ones.
+func moveAll(t *testing.T) (back func()) {
 	pinned := map[string]string{}
 	for _, h := range shared.Peers() {
 		text, err := os.ReadFile(filepath.Join(shared.HostDir(h.Name), "rookery.yaml"))
@@ -215,7 +222,7 @@ func TestAllAddressesChange(t *testing.T) {
 			}
 		}
 		for _, h := range shared.Peers() {
-			if err := shared.Start(t.Context(), h.Name); err != nil {
+			if err := start(t.Context(), h.Name); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -241,6 +248,5 @@ func TestAllAddressesChange(t *testing.T) {
 	move(old, other, func(name, ip string) string {
 		return strings.Replace(pinned[name], "advertise-address: "+ip+"\n", "", 1)
 	})
-	move(other, old, func(name, _ string) string { return pinned[name] })
-	shared.Agree(t)
+	return func() { move(other, old, func(name, _ string) string { return pinned[name] }) }
 }

@@ -130,7 +130,7 @@ func neverTwo(t *testing.T, beats string) (moved int) {
 		first, last float64
 	}
 	lives := map[string][]life{}
-	files, err := filepath.Glob(filepath.Join(beats, "beat-*"))
+	files, err := filepath.Glob(filepath.Join(beats, "*-[0-9].*"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,6 @@
 package faults
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -9,11 +8,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// vaulted is a StatefulSet of a pod that writes down that it runs, as [beating], and that it has its volume.
+// vaulted is a StatefulSet of a pod that writes down that it runs, as [beating], and appends to a log on its volume.
 const vaulted = `
 ---
 apiVersion: apps/v1
@@ -31,7 +33,15 @@ spec:
       - name: vault
         image: localhost/busybox:1
         imagePullPolicy: Never
-        command: [sh, -c, "while echo . >>/data/held; do cut -d' ' -f1 /proc/uptime >>/beats/vault-0.$(UID); sleep 0.05; done"]
+        command:
+        - sh
+        - -c
+        - |
+          touch /data/log; n=$(wc -l </data/log)
+          while read now _ </proc/uptime; n=$((n + 1)); echo $now >>/beats/vault-0.$UID; do
+            echo $n $now >>/data/log && sync /data/log && echo $n $now >>/beats/acknowledged.$UID || exit
+            sleep 0.1
+          done
         env: [{name: UID, valueFrom: {fieldRef: {fieldPath: metadata.uid}}}]
         volumeMounts: [{name: data, mountPath: /data}, {name: beats, mountPath: /beats}]
       volumes: [{name: beats, hostPath: {path: %s}}]
@@ -40,11 +50,11 @@ spec:
     spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Mi}}}
 `
 
-// No pod of a StatefulSet, and no replicated volume, is on two machines at a time, whatever of these happens at
-// whatever moment: the daemon or Podman stands still, a machine is cut off in one direction or both, loses packets or its power, the
-// leader is lost, and all of it is over before the pods are replaced, just then, or long after. Meanwhile clients write to all
-// peers, and what they are told fits one order of all operations. controller.TestNeverTwoHolders and raftstore.TestOneOrderOfAll
-// have many more of these, on pretended machines. ROOKERY_SEED and ROOKERY_RUNS choose some.
+// Whatever [trouble] does, and whether it is over before the pods are replaced, just then, or long after: no pod of a StatefulSet
+// and no replicated volume is on two machines at a time, what clients of all peers are told fits one order of all operations, a
+// rolling update ends, and so do all peers with one state. controller.TestNeverTwoHolders and raftstore.TestOneOrderOfAll have
+// many more of these, on pretended machines. ROOKERY_SEED and ROOKERY_RUNS choose some; a seed that has failed stays among those
+// of the full test.
 func TestNeverTwoHolders(t *testing.T) {
 	number := func(name string, otherwise int) int {
 		if n, err := strconv.Atoi(os.Getenv(name)); err == nil {
@@ -76,75 +86,69 @@ func TestNeverTwoHolders(t *testing.T) {
 		eventually(t, patience, func() (err error) { hosts, err = beatsAt(t, "h1", 4); return err })
 		return hosts
 	}
+	shared.Scale(t, "h1", 2)
 	hosts := settled()
 	for seed := first; seed < first+runs && !t.Failed(); seed++ {
 		before, began := neverTwo(t, beats), time.Now()
 		fate := rand.New(rand.NewPCG(uint64(seed), 0))
 		pods := slices.Sorted(maps.Keys(hosts))
 		asked := startClients(t, seed)
-		what := trouble(t, fate, hosts[pods[fate.IntN(len(pods))]])
+		shared.Sh(t, "h1", "rookery -n hello rollout restart deployment/hello")
+		what := trouble(t, seed, fate, hosts[pods[fate.IntN(len(pods))]])
+		t.Logf("seed %d: %s", seed, what)
 		hosts = settled()
+		labtest.Shows(t, shared.Lab, patience, "h1", "rookery -n hello rollout status deployment/hello", "successfully rolled out")
 		time.Sleep(time.Second) // in which a pod that was adopted by mistake would write
 		asked.check(t)
 		shared.Agree(t)
-		t.Logf("seed %d: %s: %d pods moved, all well after %.0f s", seed, what, neverTwo(t, beats)-before, time.Since(began).Seconds())
+		t.Logf("%d pods moved, %d lines were in no copy so far, all well after %.0f s", neverTwo(t, beats)-before, checkVault(t, beats), time.Since(began).Seconds())
 	}
 	shared.Sh(t, "h1", "rookery -n hello delete statefulset beat vault")
 	noBeats(t)
 	shared.Sh(t, "h1", "rookery -n hello delete pvc --all")
 }
 
-// trouble loses a peer for a while, in some way, and perhaps the leader too.
-func trouble(t *testing.T, fate *rand.Rand, victim string) (what string) {
-	signal := func(program, name string) func(context.Context, string) error {
-		return func(ctx context.Context, host string) error {
-			_, err := shared.Run(ctx, host, "pkill", "-"+name, "-x", program)
-			return err
+// checkVault wants the log on the volume to be without a gap, and to have all that was acknowledged. Copies are made now and
+// then, so a pod that was replaced may have taken the lines of its last half minute with it, but no earlier ones.
+func checkVault(t *testing.T, beats string) (gone int) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(beats, "acknowledged.*"))
+	told := map[string][]byte{}
+	for _, file := range files {
+		if err == nil {
+			told[filepath.Ext(file)[1:]], err = os.ReadFile(file)
 		}
 	}
-	type fault struct {
-		name       string
-		hurt, mend func(context.Context, string) error
+	if err != nil || len(told) == 0 {
+		t.Fatal("nothing was acknowledged: ", err)
 	}
-	start := func(ctx context.Context, host string) error {
-		return shared.Start(ctx, host, "--lan-zone", "home.arpa")
-	}
-	cut := []fault{
-		{"is cut off", shared.Cut, shared.Heal},
-		{"hears nobody", shared.Deafen, shared.BothWays},
-		{"is heard by nobody", shared.Mute, shared.BothWays},
-		{"loses packets", shared.Spoil, shared.BothWays},
-	}[fate.IntN(4)]
-	faults := []fault{cut}
-	switch fate.IntN(5) {
-	case 0:
-		faults = []fault{{"its daemon stands still", signal("rookery", "STOP"), signal("rookery", "CONT")}, cut}
-	case 1:
-		faults = []fault{{"its Podman stands still", signal("podman", "STOP"), signal("podman", "CONT")}, cut}
-	case 2:
-		leader := shared.Leader(t)
-		pause := time.Duration(fate.IntN(15000)) * time.Millisecond
-		faults = append(faults, fault{fmt.Sprintf("after %s %s, which leads, dies", pause, leader),
-			func(ctx context.Context, _ string) error { time.Sleep(pause); return shared.Kill(ctx, leader) },
-			func(ctx context.Context, _ string) error { return start(ctx, leader) }})
-	case 3:
-		faults = []fault{{"loses its power", shared.Crash, start}}
-	}
-	what = victim
-	for _, f := range faults {
-		what += " " + f.name + ","
-		if err := f.hurt(t.Context(), victim); err != nil {
-			t.Fatal(err)
+	var out string
+	eventually(t, patience, func() (err error) {
+		out, err = shared.Run(t.Context(), "h1", "rookery", "-n", "hello", "exec", "vault-0", "--", "sh", "-c", "echo $UID; cat /data/log")
+		return err
+	})
+	holder, log, _ := strings.Cut(out, "\n")
+	there := map[string]bool{}
+	for line := range strings.Lines(log) {
+		if there[line] = true; !strings.HasPrefix(line, fmt.Sprint(len(there), " ")) {
+			labtest.Lost(t, "line %d of the log is %q", len(there), line)
+			return gone
 		}
 	}
-	// Pods are replaced after 13 to 18 s.
-	long := time.Duration(8000+fate.IntN(20000)) * time.Millisecond
-	time.Sleep(long)
-	for _, i := range fate.Perm(len(faults)) {
-		if err := faults[i].mend(t.Context(), victim); err != nil {
-			t.Fatal(err)
+	for uid, text := range told {
+		lines := slices.Collect(strings.Lines(string(text)))
+		for i, line := range lines {
+			if there[line] {
+				continue
+			}
+			if gone++; uid == holder || len(lines)-i > 30*linesPerSecond {
+				labtest.Lost(t, "%q is gone, the %d. of %d lines that pod %s has acknowledged", line, i+1, len(lines), uid)
+				return gone
+			}
 		}
-		time.Sleep(time.Duration(fate.IntN(2000)) * time.Millisecond)
 	}
-	return fmt.Sprintf("%s for %s", what, long)
+	return gone
 }
+
+// linesPerSecond does the pod of [vaulted] write at most.
+const linesPerSecond = 10

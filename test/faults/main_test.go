@@ -11,7 +11,7 @@ import (
 )
 
 // shared is the cluster of all tests.
-var shared labtest.Cluster
+var shared = labtest.Cluster{Small: true}
 
 func TestMain(m *testing.M) { os.Exit(shared.Main(m, "faults", "--lan-zone", "home.arpa")) }
 

@@ -29,7 +29,7 @@ func (l *Lab) env(host string) []string {
 		"DBUS_SYSTEM_BUS_ADDRESS=" + l.SystemBus(host),
 	}
 	if l.rookery(host) == filepath.Join(l.Bin, "rookery") { // an earlier one refuses settings that it does not know
-		env = append(env, "ROOKERY_POD_LOGS_DIR="+d+"/logs/pods")
+		env = append(env, "ROOKERY_POD_LOGS_DIR="+d+"/logs/pods", "ROOKERY_TPM="+d+"/tpm") // not the machine's
 	}
 	return append(env, l.Env...)
 }

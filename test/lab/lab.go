@@ -32,6 +32,8 @@ type Lab struct {
 	Hosts []Host // the peers in order, then the client
 	Bin   string // directory of rookery and lab
 	Env   []string
+	// SmallDisks as in [Options].
+	SmallDisks bool
 }
 
 // Host is one machine of the lab.
@@ -60,6 +62,8 @@ type Options struct {
 	NAT []int
 	// Blank leaves out the cluster: the hosts run their Podman and nothing else.
 	Blank bool
+	// SmallDisks puts the state of each peer on a file system of its own, in memory, which can be filled.
+	SmallDisks bool
 }
 
 func (l *Lab) path(elem ...string) string { return filepath.Join(append([]string{l.Dir}, elem...)...) }
@@ -112,7 +116,7 @@ func plan(o Options) (*Lab, error) {
 	}
 	h := fnv.New32a()
 	h.Write([]byte(dir))
-	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
+	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, SmallDisks: o.SmallDisks, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
 	_, err = os.Stat("/proc/sys/net/ipv6")
 	if err != nil && o.IPv6Only {
 		return nil, errors.New("a lab of IPv6 only needs a kernel that has IPv6")
@@ -197,6 +201,11 @@ func Up(ctx context.Context, o Options, say func(string)) (*Lab, error) {
 	}
 	if err := errors.Join(l.wire(ctx), weighPods()); err != nil {
 		return l, err
+	}
+	if o.SmallDisks {
+		if err := l.mountSmallDisks(); err != nil {
+			return l, err
+		}
 	}
 	if err := l.supervise(ctx); err != nil {
 		return l, err

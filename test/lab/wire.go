@@ -12,6 +12,7 @@ import (
 	"sort"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/moby/sys/mountinfo"
 )
@@ -228,6 +229,17 @@ func (l *Lab) BothWays(ctx context.Context, host string) error {
 		return err
 	}
 	return inNetns(ctx, l.netns(host), "table inet oneway\ndelete table inet oneway\n", "nft", "-f", "-")
+}
+
+// Throttle gives the host a line that brings it so many kbit a second. Packets wait for that, up to a delay.
+func (l *Lab) Throttle(ctx context.Context, host string, kbit int, delay time.Duration) error {
+	return inNetns(ctx, l.lan(), "", "tc", "qdisc", "replace", "dev", port(host), "root",
+		"tbf", "rate", fmt.Sprint(kbit, "kbit"), "burst", "2kb", "latency", fmt.Sprint(delay.Milliseconds(), "ms"))
+}
+
+// Unthrottle ends Throttle.
+func (l *Lab) Unthrottle(ctx context.Context, host string) error {
+	return inNetns(ctx, l.lan(), "", "tc", "qdisc", "del", "dev", port(host), "root")
 }
 
 func (l *Lab) cable(ctx context.Context, host, state string) error {

@@ -26,6 +26,8 @@ const Patience = 4 * time.Minute
 // Cluster is a lab of three peers with the sample application on it, and what tests ask of it.
 type Cluster struct {
 	*lab.Lab
+	// Small is lab.Options.SmallDisks, for Main.
+	Small   bool
 	flags   []string // of `rookery up`, for every peer
 	clients sync.Map // by host: kubernetes.Interface
 	broken  bool     // a test that failed has perhaps left it so
@@ -37,7 +39,9 @@ func (c *Cluster) Main(m *testing.M, name string, flags ...string) int {
 	return Main(m, name, c.options(), c.prepare)
 }
 
-func (c *Cluster) options() lab.Options { return lab.Options{Peers: 3, Flags: c.flags} }
+func (c *Cluster) options() lab.Options {
+	return lab.Options{Peers: 3, Flags: c.flags, SmallDisks: c.Small}
+}
 
 func (c *Cluster) prepare(ctx context.Context, l *lab.Lab) error {
 	c.Lab = l
@@ -61,7 +65,7 @@ func (c *Cluster) Begin(t *testing.T) {
 		if err := lab.Down(ctx, c.Dir); err != nil {
 			t.Fatal(err)
 		}
-		c.clients.Clear()
+		c.NewClients()
 		if err := up(ctx, c.Dir, c.options(), c.prepare); err != nil {
 			t.Fatal(err)
 		}
@@ -113,6 +117,9 @@ func (c *Cluster) client(host string) (kubernetes.Interface, error) {
 	c.clients.Store(host, client)
 	return client, nil
 }
+
+// NewClients has the peers' kubeconfigs read again.
+func (c *Cluster) NewClients() { c.clients.Clear() }
 
 // On is a client of a peer's API, on that machine.
 func (c *Cluster) On(t *testing.T, host string) kubernetes.Interface {
@@ -232,6 +239,7 @@ type Status struct {
 	Quorum   bool
 	Missing  []string
 	Leader   string
+	Term     uint64
 	Revision int64
 	Digest   string
 	Network  string

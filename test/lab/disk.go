@@ -1,0 +1,61 @@
+package lab
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// StateDir is where a host's peer has its log and snapshots.
+func (l *Lab) StateDir(host string) string { return l.path(host, "rookery", "raft") }
+
+// mountSmallDisks comes before the hosts, so that the disks outlast their crashes.
+func (l *Lab) mountSmallDisks() error {
+	for _, h := range l.Peers() {
+		dir := l.StateDir(h.Name)
+		if err := errors.Join(os.MkdirAll(dir, 0o700), syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=300m,mode=0700")); err != nil {
+			return fmt.Errorf("give %s a small disk: %w", h.Name, err)
+		}
+	}
+	return nil
+}
+
+func (l *Lab) filler(host string) string { return filepath.Join(l.StateDir(host), "filler") }
+
+// FillDisk leaves no byte free under a peer's state, in a lab with small disks.
+func (l *Lab) FillDisk(host string) error {
+	if !l.SmallDisks {
+		return errors.New("this lab has no small disks, and the machine's is not filled")
+	}
+	f, err := os.Create(l.filler(host))
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	for block := make([]byte, 1<<20); err == nil; {
+		_, err = f.Write(block)
+	}
+	if errors.Is(err, syscall.ENOSPC) {
+		return nil
+	}
+	return err
+}
+
+// FreeDisk ends FillDisk.
+func (l *Lab) FreeDisk(host string) error { return os.Remove(l.filler(host)) }
+
+// Rot changes a file as a bad disk does: its time stays.
+func Rot(path string, change func(data []byte)) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	data, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	change(data)
+	return errors.Join(os.WriteFile(path, data, 0), os.Chtimes(path, info.ModTime(), info.ModTime()))
+}
