@@ -16,7 +16,7 @@ const (
 )
 
 // Bound keeps this process below most bytes of resident memory as far as pages of files can do that: it gives up
-// those of the program and of mapped files, such as the log, whenever there are more. They stay in the page cache.
+// those of the program and of mapped files, such as the log, whenever there are more.
 func Bound(ctx context.Context, most int) error {
 	for pause := boundSoonest; ; pause = min(pause*5/4, boundLatest) {
 		select {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
 	"strings"
@@ -16,10 +17,6 @@ import (
 )
 
 const (
-	// budget is where the garbage collector begins to work harder. A burst may
-	// take that much for a moment: collecting all the time would make it longer, and
-	// Tidy gives it back.
-	budget = 200 << 20
 	// interval and worth: a burst's memory is given back within half a
 	// minute, and a collection, some 40 ms, is not done for less than 6 MB.
 	interval = 30 * time.Second
@@ -36,7 +33,7 @@ func Tune() {
 		debug.SetGCPercent(startPercent)
 	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(budget)
+		followLimit(struct{}{})
 	}
 }
 
@@ -50,6 +47,7 @@ func Tidy(ctx context.Context) error {
 		{Name: "/memory/classes/heap/free:bytes"},
 	}
 	var before uint64
+	burst := true // in the interval before
 	starting := os.Getenv("GOGC") == ""
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -68,9 +66,12 @@ func Tidy(ctx context.Context) error {
 		busy := allocs-before > calm
 		before = allocs
 		if garbage := objects - min(live, objects); !busy && garbage+free > worth {
+			if burst {
+				runtime.GC() // pools let go of their buffers at the second one
+			}
 			debug.FreeOSMemory()
 		}
-		if busy {
+		if burst = busy; busy {
 			continue
 		}
 		if err := ForgetProgram(); err != nil {
@@ -111,9 +112,25 @@ func forget(which func(path string) bool) error {
 		if _, err := fmt.Sscanf(fields[0], "%x-%x", &from, &to); err != nil {
 			return fmt.Errorf("read /proc/self/maps: %q: %w", line, err)
 		}
-		if _, _, errno := unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED); errno != 0 {
-			return fmt.Errorf("give up this program's pages: %w", errno)
+		if err := giveUp(from, to, strings.HasSuffix(fields[1], "s")); err != nil {
+			return fmt.Errorf("give up the pages of %s: %w", fields[5], err)
 		}
+	}
+	return nil
+}
+
+// giveUp drops the pages of a mapping. One that is shared is the log's, which moves when it grows. Other memory may be in its
+// place by now, which MADV_DONTNEED would clear; MADV_PAGEOUT (Linux 5.4) loses nothing.
+func giveUp(from, to uintptr, shared bool) error {
+	errno := unix.EINVAL
+	if shared {
+		_, _, errno = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_PAGEOUT)
+	}
+	if errno == unix.EINVAL {
+		_, _, errno = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
+	}
+	if errno != 0 && errno != unix.ENOMEM { // which says that it is gone
+		return errno
 	}
 	return nil
 }

@@ -2,12 +2,14 @@ package memory
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -79,4 +81,20 @@ func residentFiles(t *testing.T) (kB int) {
 		t.Fatal(err)
 	}
 	return kB
+}
+
+// The log may have moved since it was looked for.
+func TestGiveUpWhatHasMoved(t *testing.T) {
+	other, err := unix.Mmap(-1, 0, 1<<20, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANON)
+	if err != nil {
+		t.Fatal(err)
+	}
+	other[0] = 1
+	from := uintptr(unsafe.Pointer(&other[0]))
+	if err := giveUp(from, from+1<<20, true); err != nil || other[0] != 1 {
+		t.Errorf("other memory in its place has %d: %v", other[0], err)
+	}
+	if err := errors.Join(unix.Munmap(other), giveUp(from, from+1<<20, true)); err != nil {
+		t.Error(err)
+	}
 }

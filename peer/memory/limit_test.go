@@ -1,0 +1,24 @@
+package memory
+
+import (
+	"runtime"
+	"runtime/debug"
+	"testing"
+	"time"
+)
+
+func TestLimitFollowsWhatIsNeeded(t *testing.T) {
+	comesTo := func(least, most int64) {
+		t.Helper()
+		for began := time.Now(); debug.SetMemoryLimit(-1) < least || debug.SetMemoryLimit(-1) > most; runtime.GC() {
+			if time.Since(began) > time.Minute {
+				t.Fatalf("the limit is %d, want %d to %d", debug.SetMemoryLimit(-1), least, most)
+			}
+		}
+	}
+	followLimit(struct{}{})
+	state := make([]byte, 2*budget)
+	comesTo(3*budget, 4*budget)
+	runtime.KeepAlive(state)
+	comesTo(budget, budget)
+}
