@@ -36,6 +36,11 @@ func (f File) sealed() string { return f.Path + ".sealed" }
 // Sealed tells whether there are sealed keys.
 func (f File) Sealed() bool { return exists(f.sealed()) }
 
+// Unprotected tells whether there are keys in clear text on a machine with a TPM, although nobody has asked for that.
+func (f File) Unprotected() bool {
+	return f.Sealing == SealAuto && exists(f.Path) && exists(string(f.TPM))
+}
+
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

@@ -57,6 +57,9 @@ func TestSealing(t *testing.T) {
 			f.Sealing = tt.now
 			opened(t, f, keys)
 			opened(t, f, keys)
+			if want := tt.name == "one of an earlier version"; f.Unprotected() != want {
+				t.Errorf("it warns: %v", !want)
+			}
 			files, err := filepath.Glob(f.Path + "*")
 			if err != nil || len(files) != 1 {
 				t.Fatal(files, err)

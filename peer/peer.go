@@ -95,6 +95,9 @@ func New(cfg Config) (*Peer, error) {
 	if err := p.keys.Unreadable(); err != nil {
 		log.Error("the keys of Secrets have to come from another peer", "err", err)
 	}
+	if cfg.SecretsKeys.Unprotected() {
+		log.Warn("the keys of Secrets are not sealed to this machine's TPM", "cure", "set secrets-keys-seal to always, or to never")
+	}
 	p.registry = cluster.NewRegistry(p.store, settings)
 	p.tokens = cluster.NewTokens(p.store, id.Pin)
 	p.rotator = p.newRotator()

@@ -100,7 +100,8 @@ func (r *Replicated) findLeader(ctx context.Context, patient bool) (term uint64,
 			return 0, false
 		case !told && waited > othersPatience:
 			told = true
-			r.cfg.Logger.Warn("waiting for the cluster's state: no other peer answers that has a quorum", "asked", others)
+			r.cfg.Logger.Warn("waiting for the cluster's state: no other peer answers that has a quorum", "asked", others,
+				"cure", "start or reconnect them; if they are too few without this one, run `rookery recover` on one of them")
 		}
 		select {
 		case <-ctx.Done():

@@ -328,6 +328,9 @@ func restoreBackup(ctx context.Context, b *backup.Backup, o restoreOptions, out 
 	}
 	name := o.name
 	cfg, err := readConfig()
+	if err == nil {
+		err = cfg.Keys.validate()
+	}
 	if err != nil {
 		return err
 	}
