@@ -42,7 +42,7 @@ var rooms = map[string][]string{
 	"machines":   {"configs"},                              // other machines, over SSH
 	"peer":       {"raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console"},
 	"cmd":        {"peer", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
-	"test":       {"runtime", "volume"}, // the lab drives the real binary; bench measures the engine beside it
+	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 
 // each calls f for every Go file of ours that is not a test.

@@ -40,39 +40,54 @@ func measureAPI(ctx context.Context, b *bench) ([]figure, error) {
 	if err := json.Unmarshal([]byte(out), &three); err != nil {
 		return nil, err
 	}
-	one, err := b.onePeer(ctx, self)
+	one, kube, err := b.onePeer(ctx, self)
 	if err != nil {
 		return nil, err
 	}
+	beside := func(rate float64) string {
+		if !hasKubernetes() {
+			return fmt.Sprintf("kube-apiserver %.0f in another run", rate)
+		}
+		return fmt.Sprintf("kube-apiserver %.0f", rate)
+	}
 	return []figure{
-		{name: "api/creates", value: one.Creates, unit: "1/s", yardstick: "kube-apiserver 1434", budget: 1.5 * 1434, atLeast: true},
-		{name: "api/gets", value: one.Gets, unit: "1/s", yardstick: "kube-apiserver 2862", budget: 1.5 * 2862, atLeast: true},
-		{name: "api/get+update", value: one.Updates, unit: "1/s", yardstick: "kube-apiserver 848"},
+		{name: "api/creates", value: one.Creates, unit: "1/s", yardstick: beside(kube.Creates), budget: 1.5 * kube.Creates, atLeast: true},
+		{name: "api/gets", value: one.Gets, unit: "1/s", yardstick: beside(kube.Gets), budget: 1.5 * kube.Gets, atLeast: true},
+		{name: "api/get+update", value: one.Updates, unit: "1/s", yardstick: beside(kube.Updates)},
 		{name: "api/creates-3-peers", value: three.Creates, unit: "1/s", yardstick: "-"},
 		{name: "api/gets-3-peers", value: three.Gets, unit: "1/s", yardstick: "-"},
 	}, nil
 }
 
-// onePeer measures a cluster of one.
-func (b *bench) onePeer(ctx context.Context, self string) (r rates, err error) {
-	dir := fmt.Sprintf("/tmp/rookery-api-%d", os.Getpid())
-	l, err := lab.Up(ctx, lab.Options{Dir: dir, Peers: 1, Bin: b.bin}, b.say)
-	defer func() { err = errors.Join(err, lab.Down(context.Background(), dir)) }()
-	if err != nil {
-		return r, err
-	}
-	out, err := l.Run(ctx, "h1", self, "api-client", "-kubeconfig", l.HostDir("h1")+"/rookery/admin.kubeconfig")
-	if err != nil {
-		return r, err
-	}
-	err = json.Unmarshal([]byte(out), &r)
-	return r, err
+// onePeer measures a cluster of one, and then Kubernetes in its place.
+func (b *bench) onePeer(ctx context.Context, self string) (ours, kube rates, err error) {
+	kube = kubeRates()
+	err = b.inLab(ctx, lab.Options{Peers: 1}, func(l *lab.Lab) error {
+		load := func(into *rates) error {
+			if err := b.settle(ctx, startedUp); err != nil {
+				return err
+			}
+			return l.JSON(ctx, into, "h1", self, "api-client", "-keep", "-kubeconfig", l.HostDir("h1")+"/rookery/admin.kubeconfig")
+		}
+		if err := load(&ours); err != nil || !hasKubernetes() {
+			return err
+		}
+		if err := b.becomeKubernetes(ctx, l); err != nil {
+			return err
+		}
+		return load(&kube)
+	})
+	return ours, kube, err
 }
+
+// startedUp is when a server has left its start behind: in its first half minute a daemon collects garbage more often.
+const startedUp = 30 * time.Second
 
 // apiClient is the load itself, run inside a host of the lab.
 func apiClient(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("api-client", flag.ContinueOnError)
 	path := f.String("kubeconfig", "", "of the cluster to load")
+	keep := f.Bool("keep", false, "do not delete what was created")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -118,6 +133,9 @@ func apiClient(ctx context.Context, args []string) error {
 	}); err != nil {
 		return fmt.Errorf("get+update: %w", err)
 	}
+	if err := json.NewEncoder(os.Stdout).Encode(r); err != nil || *keep {
+		return err
+	}
 	if err := client.CoreV1().Namespaces().Delete(ctx, ns, metav1.DeleteOptions{}); err != nil {
 		return err
 	}
@@ -132,7 +150,7 @@ func apiClient(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("delete what was created: %w", err)
 	}
-	return json.NewEncoder(os.Stdout).Encode(r)
+	return nil
 }
 
 // rate runs do by 16 clients for some seconds and returns how often a second, and how often in all.

@@ -9,6 +9,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -56,25 +57,29 @@ func (f figure) verdict() string {
 type group struct {
 	name    string
 	measure func(context.Context, *bench) ([]figure, error)
+	shared  bool // it uses the lab of the run
 }
 
 func groups() []group {
 	return []group{
-		{"start", measureStart},
-		{"pods", measurePods},
-		{"single", measureSingle},
-		{"many", measureMany},
-		{"memory", measureMemory},
-		{"idle", measureIdle},
-		{"volumes", measureVolumes},
-		{"crd", measureCRD},
-		{"network-service", measureService},
-		{"network-overlay", measureOverlay},
-		{"network-dns", measureNames},
-		{"network-rules", measureRules},
-		{"updates", measureUpdates},
-		{"api", measureAPI},
-		{"failover", measureFailover},
+		{"start", measureStart, false},
+		{"images", measureImages, false},
+		{"scale-objects", measureObjects, false},
+		{"scale-members", measureMembers, false},
+		{"pods", measurePods, true},
+		{"single", measureSingle, true},
+		{"many", measureMany, true},
+		{"memory", measureMemory, true},
+		{"idle", measureIdle, true},
+		{"volumes", measureVolumes, true},
+		{"crd", measureCRD, true},
+		{"network-service", measureService, true},
+		{"network-overlay", measureOverlay, true},
+		{"network-dns", measureNames, true},
+		{"network-rules", measureRules, true},
+		{"updates", measureUpdates, true},
+		{"api", measureAPI, true},
+		{"failover", measureFailover, true},
 	}
 }
 
@@ -83,6 +88,16 @@ type bench struct {
 	bin string
 	lab *lab.Lab
 	say func(string)
+}
+
+// inLab gives use a lab of its own.
+func (b *bench) inLab(ctx context.Context, o lab.Options, use func(*lab.Lab) error) (err error) {
+	o.Dir, o.Bin = fmt.Sprintf("/tmp/rookery-own-%d", os.Getpid()), b.bin
+	l, err := lab.Up(ctx, o, b.say)
+	if err == nil {
+		err = use(l)
+	}
+	return errors.Join(err, lab.Down(context.Background(), o.Dir))
 }
 
 func run(ctx context.Context, args []string) error {
@@ -97,7 +112,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
-	pattern := f.String("run", ".", "measure the groups that match: start, pods, single, many, memory, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover")
+	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, single, many, memory, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -122,7 +137,7 @@ func run(ctx context.Context, args []string) error {
 		if !wanted.MatchString(g.name) {
 			continue
 		}
-		if b.lab == nil && g.name != "start" {
+		if b.lab == nil && g.shared {
 			if b.lab, err = lab.Up(ctx, lab.Options{Dir: dir + "/lab", Peers: 3, Bin: b.bin}, b.say); err != nil {
 				return err
 			}

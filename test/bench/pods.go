@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"strings"
 	"sync"
 	"time"
@@ -18,22 +17,14 @@ import (
 const replicas = 30
 
 // measureStart times `up` on a fresh machine until its API is ready.
-func measureStart(ctx context.Context, b *bench) ([]figure, error) {
-	dir := fmt.Sprintf("/tmp/rookery-start-%d", os.Getpid())
-	l, err := lab.Up(ctx, lab.Options{Dir: dir, Peers: 1, Bin: b.bin, Blank: true}, b.say)
-	defer func() {
-		if err := lab.Down(context.Background(), dir); err != nil {
-			b.say("end lab: " + err.Error())
-		}
-	}()
-	if err != nil {
-		return nil, err
-	}
-	began := time.Now()
-	if err := l.Form(ctx, nil, func(string) {}, false); err != nil {
-		return nil, err
-	}
-	return []figure{{name: "start/api-ready", value: time.Since(began).Seconds(), unit: "s", yardstick: "-", budget: 5}}, nil
+func measureStart(ctx context.Context, b *bench) (figures []figure, err error) {
+	err = b.inLab(ctx, lab.Options{Peers: 1, Blank: true}, func(l *lab.Lab) error {
+		began := time.Now()
+		err := l.Form(ctx, nil, func(string) {}, false)
+		figures = []figure{{name: "start/api-ready", value: time.Since(began).Seconds(), unit: "s", yardstick: "-", budget: 5}}
+		return err
+	})
+	return figures, err
 }
 
 // measurePods applies 30 pods and waits until all are Ready, against the same

@@ -18,20 +18,25 @@ import (
 // API returns a client of the first peer's API that speaks from the machine beside
 // the peers. It has no rate limit: kubectl in a host costs a quarter of a second a call.
 func (l *Lab) API() (kubernetes.Interface, error) {
-	return l.client(Client, filepath.Join(l.HostDir(Client), "admin.kubeconfig"))
+	return l.client(Client, filepath.Join(l.HostDir(Client), "admin.kubeconfig"), time.Minute)
 }
 
 // APIOn is as API, of any peer, and speaks from that peer's own machine: also while it is cut off.
 func (l *Lab) APIOn(host string) (kubernetes.Interface, error) {
-	return l.client(host, filepath.Join(l.HostDir(host), "rookery", "admin.kubeconfig"))
+	return l.client(host, filepath.Join(l.HostDir(host), "rookery", "admin.kubeconfig"), time.Minute)
 }
 
-func (l *Lab) client(from, kubeconfig string) (kubernetes.Interface, error) {
+// Watcher is as APIOn, but its requests do not end after a minute.
+func (l *Lab) Watcher(host string) (kubernetes.Interface, error) {
+	return l.client(host, filepath.Join(l.HostDir(host), "rookery", "admin.kubeconfig"), 0)
+}
+
+func (l *Lab) client(from, kubeconfig string, timeout time.Duration) (kubernetes.Interface, error) {
 	cfg, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig of %s: %w", from, err)
 	}
-	cfg.QPS, cfg.Timeout = -1, time.Minute
+	cfg.QPS, cfg.Timeout = -1, timeout
 	cfg.WarningHandlerWithContext = warnings{}
 	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return l.DialFrom(ctx, from, network, address)
@@ -75,6 +80,15 @@ func (l *Lab) ListenPacketOn(ctx context.Context, host, network, address string)
 		return err
 	})
 	return conn, err
+}
+
+// ListenOn is [Lab.ListenPacketOn] for TCP.
+func (l *Lab) ListenOn(ctx context.Context, host, address string) (listener net.Listener, err error) {
+	err = l.inNetwork(host, func() (err error) {
+		listener, err = (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+		return err
+	})
+	return listener, err
 }
 
 // inNetwork runs what in a host's network namespace, in which sockets stay that it opens.
