@@ -52,7 +52,7 @@ func unchanged(path, snapshot string) (bool, error) {
 	}
 	for synced := false; ; synced = true {
 		now, err := subvolume(path)
-		taken := then.parent == now.uuid && now.changed == then.made
+		taken := then.parent == now.uuid && now.changed <= then.made // not every kernel touches what it takes a snapshot of
 		restored := now.parent == then.uuid && now.changed == now.made
 		if err != nil || !taken && !restored || synced {
 			return taken || restored, err
