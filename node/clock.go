@@ -55,7 +55,7 @@ func clockSet(ctx context.Context, f func()) error {
 	}
 	timer := os.NewFile(uintptr(fd), "timerfd")
 	defer timer.Close()
-	defer context.AfterFunc(ctx, func() { timer.Close() })()
+	defer context.AfterFunc(ctx, func() { _ = timer.SetReadDeadline(time.Now()) })() // not closed: fd may be about to be used
 	never := unix.ItimerSpec{Value: unix.NsecToTimespec(math.MaxInt64)}
 	for buf := make([]byte, 8); ; f() {
 		if err := unix.TimerfdSettime(fd, unix.TFD_TIMER_ABSTIME|unix.TFD_TIMER_CANCEL_ON_SET, &never, nil); err != nil && !errors.Is(err, unix.ECANCELED) {
