@@ -30,7 +30,7 @@ func (p *Peer) serveKubelet(ctx context.Context) error {
 		<-ctx.Done()
 		return nil
 	}
-	h := p.api.Kubelet(p.id.Name(), p.agent.Handler())
+	h := p.admitting(p.api.Kubelet(p.id.Name(), p.agent.Handler()))
 	for logged := ""; ; {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("", strconv.Itoa(int(p.cfg.Ports.Kubelet))))
 		if err == nil {

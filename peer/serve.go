@@ -24,13 +24,13 @@ import (
 
 // serve answers HTTP on the peer port until ctx ends.
 func (p *Peer) serve(ctx context.Context) error {
-	return p.serveOn(ctx, p.port.API(), p.handler())
+	return p.serveOn(ctx, p.port.API(), p.admitting(p.handler()))
 }
 
 // serveOn answers HTTP on connections until ctx ends, and closes the listener.
 func (p *Peer) serveOn(ctx context.Context, l net.Listener, h http.Handler) error {
 	srv := &http.Server{
-		Handler:           p.admitting(h),
+		Handler:           h,
 		ConnContext:       func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		ReadHeaderTimeout: 10 * time.Second,
 		IdleTimeout:       2 * time.Minute,
