@@ -189,10 +189,11 @@ func TestSharesOfConnections(t *testing.T) {
 		share           float64
 		connections     int
 	}{
+		// First: kubectl's undo also brings back the annotations of the version before, and with them its way.
+		{"rolling", "", "has successfully progressed", 100, 1000},
 		{"canary 10%", "canary 10%", "10% of new connections until somebody promotes it", 10, 10000},
 		{"canary 50%", "canary 50%", "50% of new connections until somebody promotes it", 50, 10000},
 		{"blue-green", "blue-green 1h", "100% of new connections for 1h0m0s", 100, 1000},
-		{"rolling", "", "has successfully progressed", 100, 1000},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			version := fmt.Sprint(i + 2)
