@@ -56,7 +56,7 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 		})
 		if err == nil {
 			r.mu.Lock()
-			r.in[id] = sandboxID
+			r.fresh[id] = freshContainer{created: time.Now(), infra: in.pid, limited: c.MemoryLimit != 0}
 			r.mu.Unlock()
 			return id, nil
 		}
@@ -67,6 +67,13 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 	return "", err
 }
 
+// freshContainer is what the first start of a container has to know from its creation.
+type freshContainer struct {
+	created time.Time
+	infra   int  // pid of its sandbox's infra container
+	limited bool // its memory is
+}
+
 // StartContainer implements runtime.Runtime.
 func (r *Runtime) StartContainer(ctx context.Context, id string) error {
 	release, err := r.slot(ctx)
@@ -74,15 +81,21 @@ func (r *Runtime) StartContainer(ctx context.Context, id string) error {
 		return fmt.Errorf("start container %s: %w", id, err)
 	}
 	defer release()
+	r.mu.Lock()
+	fresh := r.fresh[id]
+	delete(r.fresh, id)
+	r.mu.Unlock()
+	if fresh.limited {
+		if err := r.watchBeforeStart(ctx, fresh.infra, id); err != nil {
+			return fmt.Errorf("start container %s: %w", id, err)
+		}
+	}
 	if err := do(ctx, r.engine, func(ctx context.Context) error {
 		return containers.Start(ctx, id, nil)
 	}); err != nil {
 		return fmt.Errorf("start container %s: %w", id, err)
 	}
-	r.mu.Lock()
-	pid := r.homes[r.in[id]].pid
-	r.mu.Unlock()
-	r.watch(pid, id)
+	r.watch(fresh.infra, id)
 	return nil
 }
 
@@ -172,6 +185,6 @@ func (r *Runtime) RemoveContainer(ctx context.Context, id string) error {
 	if err != nil && !errors.Is(err, runtime.ErrNotFound) {
 		return fmt.Errorf("remove container %s: %w", id, err)
 	}
-	r.unwatch(func(have string) bool { return have == id })
+	r.unwatch(func(have string, _ time.Time) bool { return have == id })
 	return nil
 }

@@ -1,6 +1,7 @@
 package podman
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/containers/podman/v4/pkg/bindings/containers"
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -20,9 +22,10 @@ const oomSlack = 10 * time.Second
 
 // oomWatch is told by the kernel when a container runs out of memory: with version 1 of
 // control groups only, where conmon often looks after the group is gone. It costs a file
-// descriptor and a parked goroutine for as long as the container runs.
+// descriptor and a parked goroutine for as long as the container exists.
 type oomWatch struct {
 	event *os.File
+	began time.Time
 
 	mu   sync.Mutex
 	last time.Time // zero: never
@@ -34,7 +37,7 @@ func watchOOM(dir string) (*oomWatch, error) {
 	if err != nil {
 		return nil, fmt.Errorf("watch memory: %w", err)
 	}
-	w := &oomWatch{event: os.NewFile(uintptr(fd), "eventfd")}
+	w := &oomWatch{event: os.NewFile(uintptr(fd), "eventfd"), began: time.Now()}
 	control, err := os.Open(dir + "/memory.oom_control")
 	if err == nil {
 		err = setting{path: dir + "/cgroup.event_control", value: fmt.Sprintf("%d %d", fd, control.Fd())}.write()
@@ -47,22 +50,23 @@ func watchOOM(dir string) (*oomWatch, error) {
 	return w, nil
 }
 
-// follow ends with the group, for which the kernel makes an event too, or by close.
+// follow ends by close. The removal of the group is an event too: of those that are read when it
+// is gone, all but one were for its memory.
 func (w *oomWatch) follow(control string) {
 	var count [8]byte
+	var late uint64
 	for {
 		if _, err := w.event.Read(count[:]); err != nil {
 			return // closed
 		}
 		_, err := os.Stat(control)
-		there, events := err == nil, binary.NativeEndian.Uint64(count[:])
-		if there || events > 1 {
+		if err != nil {
+			late += binary.NativeEndian.Uint64(count[:])
+		}
+		if err == nil || late > 1 {
 			w.mu.Lock()
 			w.last = time.Now()
 			w.mu.Unlock()
-		}
-		if !there {
-			return
 		}
 	}
 }
@@ -111,12 +115,25 @@ func (r *Runtime) watch(pid int, id string) {
 	r.oom[id] = w
 }
 
-// unwatch forgets the containers that drop tells.
-func (r *Runtime) unwatch(drop func(id string) bool) {
+// watchBeforeStart has Podman make a container's control group without running its program, and
+// watches that: a program can fill its memory, and be gone, before Podman answers a start.
+func (r *Runtime) watchBeforeStart(ctx context.Context, pid int, id string) error {
+	if groups, err := r.cgroups(); err != nil || groups.v2 {
+		return nil // there is nothing to watch
+	}
+	if err := do(ctx, r.engine, func(ctx context.Context) error { return containers.ContainerInit(ctx, id, nil) }); err != nil {
+		return err
+	}
+	r.watch(pid, id)
+	return nil
+}
+
+// unwatch forgets the containers that drop tells, by their ids and by when their watches began.
+func (r *Runtime) unwatch(drop func(id string, began time.Time) bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for id, w := range r.oom {
-		if drop(id) {
+		if drop(id, w.began) {
 			w.close()
 			delete(r.oom, id)
 		}

@@ -76,11 +76,11 @@ type Runtime struct {
 	handlers *ociHandlers
 
 	mu    sync.Mutex
-	homes map[string]home      // by sandbox id
-	ended map[string]endedAt   // by container id: how its last run ended
-	in    map[string]string    // by container id: its sandbox's
-	oom   map[string]*oomWatch // by container id
-	files map[string]files     // by container id
+	homes map[string]home           // by sandbox id
+	ended map[string]endedAt        // by container id: how its last run ended
+	fresh map[string]freshContainer // by container id, until it is started
+	oom   map[string]*oomWatch      // by container id
+	files map[string]files          // by container id
 	// accounts are those of images that were asked for, by image id.
 	accounts map[string]accounts
 	reopened time.Time // when systemd was last told to open the socket again
@@ -110,7 +110,7 @@ func New(cfg Config) (*Runtime, error) {
 		handlers:  newHandlers(cfg.Handlers),
 		homes:     map[string]home{},
 		ended:     map[string]endedAt{},
-		in:        map[string]string{},
+		fresh:     map[string]freshContainer{},
 		oom:       map[string]*oomWatch{},
 		files:     map[string]files{},
 		accounts:  map[string]accounts{},

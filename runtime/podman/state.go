@@ -88,6 +88,7 @@ func (r *Runtime) Inspect(ctx context.Context, id string) (runtime.Sandbox, erro
 // list asks for the owner's pods, then for their containers: a container whose
 // pod is not known yet waits for the next look.
 func (r *Runtime) list(ctx context.Context, labels map[string]string) ([]runtime.Sandbox, error) {
+	began := time.Now()
 	mine := runtime.LabelOwner + "=" + r.owner
 	with := []string{mine}
 	for k, v := range labels {
@@ -119,7 +120,7 @@ func (r *Runtime) list(ctx context.Context, labels map[string]string) ([]runtime
 		return nil, err
 	}
 	if len(labels) == 0 {
-		r.forgetOthers(byID, all)
+		r.forgetOthers(began, byID, all)
 	}
 	return out, nil
 }
@@ -255,17 +256,18 @@ func (r *Runtime) addEnd(ctx context.Context, c *runtime.Container, exited int64
 	return nil
 }
 
-// forgetOthers drops what is remembered of sandboxes and containers that are gone.
-// One that was created while the list was made is asked for again when needed.
-func (r *Runtime) forgetOthers(sandboxes map[string]*runtime.Sandbox, there []entities.ListContainer) {
+// forgetOthers drops what is remembered of sandboxes and containers that are not in a list.
+// Of those that are younger than the list, it keeps what cannot be asked for again.
+func (r *Runtime) forgetOthers(listed time.Time, sandboxes map[string]*runtime.Sandbox, there []entities.ListContainer) {
 	ids := make(map[string]bool, len(there))
 	for _, c := range there {
 		ids[c.ID] = true
 	}
-	r.unwatch(func(id string) bool { return !ids[id] })
+	removed := func(id string, known time.Time) bool { return !ids[id] && known.Before(listed) }
+	r.unwatch(removed)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	maps.DeleteFunc(r.in, func(id string, _ string) bool { return !ids[id] })
+	maps.DeleteFunc(r.fresh, func(id string, c freshContainer) bool { return removed(id, c.created) })
 	maps.DeleteFunc(r.files, func(id string, _ files) bool { return !ids[id] })
 	maps.DeleteFunc(r.ended, func(id string, _ endedAt) bool { return !ids[id] })
 	maps.DeleteFunc(r.homes, func(id string, _ home) bool { return sandboxes[id] == nil })

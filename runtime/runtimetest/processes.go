@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -87,6 +89,29 @@ func testOOM(t *testing.T, f *fixture) {
 	f.must("stop", f.rt.StopContainer(f.ctx, id, 0))
 	if c := f.container(whole, id); c.ExitCode != 137 || c.OOMKilled {
 		t.Errorf("container that was killed for another reason is %+v", c)
+	}
+}
+
+// testOOMAtOnce: so is one that has taken it before the engine, which is busy, is done with its start.
+func testOOMAtOnce(t *testing.T, f *fixture) {
+	s := f.sandbox("pod")
+	ids := make([]string, 8)
+	var starts errgroup.Group
+	for i := range ids {
+		spec := f.spec(fmt.Sprint("c", i), "burn", "64")
+		spec.MemoryLimit = 16 << 20
+		starts.Go(func() (err error) {
+			if ids[i], err = f.rt.CreateContainer(f.ctx, s.ID, spec); err != nil {
+				return err
+			}
+			return f.rt.StartContainer(f.ctx, ids[i])
+		})
+	}
+	f.must("start", starts.Wait())
+	for _, id := range ids {
+		if c := f.until(s, id, runtime.Exited); c.ExitCode != 137 || !c.OOMKilled {
+			t.Errorf("container without memory is %+v", c)
+		}
 	}
 }
 

@@ -77,7 +77,7 @@ func Run(t *testing.T, s Subject) {
 		})
 	}
 	if s.Processes {
-		for name, f := range map[string]func(*testing.T, *fixture){"Mounts": testMounts, "OOM": testOOM, "SandboxLimit": testSandboxLimit, "Namespaces": testNamespaces, "Joined": testJoined, "UpdateLimit": testUpdateLimit,
+		for name, f := range map[string]func(*testing.T, *fixture){"Mounts": testMounts, "OOM": testOOM, "OOMAtOnce": testOOMAtOnce, "SandboxLimit": testSandboxLimit, "Namespaces": testNamespaces, "Joined": testJoined, "UpdateLimit": testUpdateLimit,
 			"Groups": testGroups, "OwnUsers": testOwnUsers, "Security": testSecurity, "ReadOnly": testReadOnly, "LogPath": testLogPath, "Devices": testDevices, "Propagation": testPropagation} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
