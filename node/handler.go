@@ -80,6 +80,9 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 				Message: fmt.Sprintf("previous terminated container %q in pod %q not found", name, pod)}
 		}
 	}
+	if actual != nil && actual.State == runtime.Created { // until it starts, the attempt before it is the last one
+		actual = plan.Previous(w.view.sandbox, name)
+	}
 	if actual == nil || actual.State == runtime.Created {
 		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
 			Message: fmt.Sprintf("container %q in pod %q is waiting to start: %s", name, pod, w.waitingReason(name))}

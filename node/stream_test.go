@@ -10,6 +10,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/memory"
 )
 
@@ -75,6 +76,39 @@ func TestStreamsOfTheNewPod(t *testing.T) {
 			if found := (streams{w.agent}).find("default", "a"); found == nil || found.uid != "uid-next" {
 				t.Fatalf("found %v", found)
 			}
+		}
+	})
+}
+
+// slowStart takes ten seconds to start a container.
+type slowStart struct{ runtime.Runtime }
+
+func (s slowStart) StartContainer(ctx context.Context, id string) error {
+	wait(ctx, 10*time.Second)
+	return s.Runtime.StartContainer(ctx, id)
+}
+
+// A container that crashes has a log at any moment, also while its next attempt starts.
+func TestLogsWhileRestarting(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stop()
+		w.wrap = func(rt runtime.Runtime) runtime.Runtime { return slowStart{rt} }
+		w.script["web"] = exits(1)
+		w.start()
+		w.create(plainPod)
+		w.sleep(11 * time.Second)
+		attempts := map[string]bool{}
+		for range 60 {
+			c, err := streams{w.agent}.Container("default", "a", "web", false)
+			if err != nil {
+				t.Errorf("no log: %v", err)
+				return
+			}
+			attempts[c.ID] = true
+			w.sleep(time.Second)
+		}
+		if len(attempts) < 2 {
+			t.Errorf("the logs were those of %d attempts", len(attempts))
 		}
 	})
 }

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"crypto/rand"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -137,15 +138,19 @@ func rotation(t *testing.T) {
 }
 
 func previous(t *testing.T) {
-	var before string
 	eventually(t, 90*time.Second, func() error {
-		out, err := shared.Run(t.Context(), "h3", "rookery", "-n", "hello", "logs", "--previous", "crashing")
-		before = out
-		return err
+		before, err := shared.Run(t.Context(), "h3", "rookery", "-n", "hello", "logs", "--previous", "crashing")
+		if err != nil {
+			return err
+		}
+		if !strings.HasPrefix(before, "attempt ") || strings.Count(before, "\n") != 1 {
+			t.Errorf("before %q", before)
+		}
+		if now := shared.Sh(t, "h3", "rookery -n hello logs crashing"); now == before { // as while the next attempt starts
+			return fmt.Errorf("before and now %q", now)
+		}
+		return nil
 	})
-	if now := shared.Sh(t, "h3", "rookery -n hello logs crashing"); !strings.HasPrefix(before, "attempt ") || now == before || strings.Count(before, "\n") != 1 {
-		t.Errorf("before %q, now %q", before, now)
-	}
 	if out := shared.Refused(t, "h3", strings.Fields("rookery -n hello logs --previous streams -c one")...); !strings.Contains(out, `previous terminated container "one" in pod "streams" not found`) {
 		t.Errorf("of one that never ended: %s", out)
 	}
