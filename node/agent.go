@@ -11,6 +11,7 @@ package node
 import (
 	"context"
 	"log/slog"
+	"os"
 	"sync"
 	"time"
 
@@ -184,6 +185,10 @@ func (a *Agent) Run(ctx context.Context) error {
 	defer a.close()
 	defer cancel()
 
+	// Its disk is watched before there is a pod. A full one is no reason to end.
+	if err := os.MkdirAll(a.cfg.Dir, 0o700); err != nil {
+		a.log.Warn("make the directory of pods", "err", err)
+	}
 	a.spawn(func() { a.writer.run(ctx) })
 	a.spawn(func() { a.node.run(ctx) })
 	if !cache.WaitForCacheSync(ctx.Done(), a.api.synced...) {
