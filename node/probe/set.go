@@ -167,6 +167,10 @@ func (s *Set) others(ctx context.Context) {
 // users would wait a whole period for that.
 const firstTries = 100 * time.Millisecond
 
+// coalesced moves a probe to the nearest full second, where it meets others: waking up costs an idle
+// peer more than asking. The result keeps the monotonic clock, which [time.Time.Round] drops.
+func coalesced(due time.Time) time.Time { return due.Add(due.Round(time.Second).Sub(due)) }
+
 // loop probes once a period, a readiness probe that never passed more often, and calls settled when as many probes in a row as its
 // threshold demands contradict or, at first, confirm what was believed.
 func (s *Set) loop(ctx context.Context, kind Kind, p *v1.Probe, believed bool, settled func(ok bool) (goOn bool)) {
@@ -186,6 +190,7 @@ func (s *Set) loop(ctx context.Context, kind Kind, p *v1.Probe, believed bool, s
 			return
 		case <-timer.C:
 		}
+		began := time.Now()
 		timer.Reset(next) // at fixed intervals, however long the probe takes
 		ok, message, err := s.cfg.Once(ctx, p)
 		if ctx.Err() != nil {
@@ -207,6 +212,9 @@ func (s *Set) loop(ctx context.Context, kind Kind, p *v1.Probe, believed bool, s
 			next = min(2*next, period)
 		case !ok:
 			s.cfg.Missed(kind, message)
+		}
+		if ok && p.Exec == nil { // commands cost too much to come all at once
+			timer.Reset(time.Until(coalesced(began.Add(period))))
 		}
 		if ok != last || row == 0 {
 			row, last = 0, ok
