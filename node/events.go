@@ -15,7 +15,7 @@ import (
 // limits per pod. stop drops what was not sent yet.
 func (a *Agent) startEvents(ctx context.Context) (stop func()) {
 	a.caster.StartRecordingToSink(&politeSink{&typedcore.EventSinkImpl{Interface: a.cfg.Client.CoreV1().Events("")}, func(at time.Time) {
-		for time.Since(at) < eventPatience && ctx.Err() == nil && a.starting() {
+		for ctx.Err() == nil && time.Since(at).Abs() < min(time.Duration(a.starting())*eventPatience, longestEventPatience) {
 			wait(ctx, eventPoll)
 		}
 	}})
@@ -23,10 +23,11 @@ func (a *Agent) startEvents(ctx context.Context) (stop func()) {
 }
 
 const (
-	// eventPatience is how long an event waits while pods start: seven for each pod would
+	// eventPatience is how long an event waits for each pod that starts: seven for each would
 	// take the time that the pods' status needs, for which traffic waits.
-	eventPatience = 3 * time.Second
-	eventPoll     = 100 * time.Millisecond
+	eventPatience        = 3 * time.Second
+	longestEventPatience = 3 * eventPatience
+	eventPoll            = 100 * time.Millisecond
 )
 
 // politeSink lets more urgent things go first.
@@ -45,17 +46,17 @@ func (s *politeSink) Patch(e *v1.Event, data []byte) (*v1.Event, error) {
 	return s.EventSink.Patch(e, data)
 }
 
-// starting tells whether something is being done for a pod that is to become Ready.
-func (a *Agent) starting() bool {
+// starting counts the pods that are to become Ready, and for which something is being done.
+func (a *Agent) starting() (pods int) {
 	for _, w := range a.allWorkers() {
 		w.mu.Lock()
 		busy := len(w.busy) > 0 && w.ending.halt.Since.IsZero()
 		w.mu.Unlock()
 		if busy {
-			return true
+			pods++
 		}
 	}
-	return false
+	return pods
 }
 
 func (w *worker) event(kind, reason, format string, args ...any) {

@@ -20,3 +20,18 @@ func TestEventsComeBehindStarts(t *testing.T) {
 		w.wantEvents("a", "Normal Started Container started")
 	})
 }
+
+func TestEventsWaitLongerForManyStarts(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.pull = slowPull(20 * time.Second)
+		for _, name := range []string{"a", "b", "c", "d"} {
+			w.create(app(name, "IfNotPresent"))
+		}
+		w.sleep(longestEventPatience - time.Second)
+		if have := w.events("a"); len(have) != 0 {
+			t.Errorf("while the pods start: %q", have)
+		}
+		w.sleep(time.Second)
+		w.wantEvents("a", `Normal Pulling Pulling image "reg.test/team/app:1"`)
+	})
+}

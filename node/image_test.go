@@ -282,7 +282,7 @@ func TestRuntimeClass(t *testing.T) {
 		for _, name := range []string{"known", "unknown", "missing"} {
 			w.create(strings.ReplaceAll(classPod, "NAME", name))
 		}
-		w.sleep(time.Second)
+		w.sleep(2 * hold) // of two pods that do not come up
 		w.expect("known", "Running ready=True web:running")
 		w.expect("unknown", "Pending ready=False web:ContainerCreating")
 		w.expect("missing", "Pending ready=False web:ContainerCreating")

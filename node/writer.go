@@ -39,7 +39,8 @@ type report struct {
 	namespace, name string
 	uid             types.UID
 	status          v1.PodStatus
-	remove          bool // the pod is gone from this peer: delete the object after its last status
+	remove          bool      // the pod is gone from this peer: delete the object after its last status
+	held            time.Time // since when; zero: it is urgent
 }
 
 // Parallel writes, and the pause between tries of one that fails.
@@ -61,24 +62,39 @@ func newWriter(client kubernetes.Interface, pods corelisters.PodLister, log *slo
 }
 
 // hold is for how long news that nobody waits for may gather: a pod that comes up
-// changes its status with every container, and each write goes through the log.
-const hold = time.Second
+// changes its status with every container, and each write goes through the log. Pods that
+// come up together take longer, so it is that long for each of them, up to longestHold.
+const (
+	hold        = time.Second
+	longestHold = 5 * hold
+)
 
 // submit has the status written: at once if it says what others act upon, else with
-// what else comes within hold.
+// what else comes while it is held.
 func (w *writer) submit(pod *v1.Pod, status v1.PodStatus, remove bool) {
+	r := &report{namespace: pod.Namespace, name: pod.Name, uid: pod.UID, status: status, remove: remove}
 	w.mu.Lock()
 	old := pod.Status
 	if written := w.written[pod.UID]; written != nil {
 		old = written.Status
 	}
-	w.wanted[pod.UID] = &report{pod.Namespace, pod.Name, pod.UID, status, remove}
-	w.mu.Unlock()
-	if remove || !comingUp(old, status) {
-		w.queue.Add(pod.UID)
-	} else {
-		w.queue.AddAfter(pod.UID, hold)
+	if !remove && comingUp(old, status) {
+		r.held = time.Now()
+		if unwritten := w.wanted[pod.UID]; unwritten != nil {
+			r.held = unwritten.held
+		}
 	}
+	w.wanted[pod.UID] = r
+	w.mu.Unlock()
+	w.queue.Add(pod.UID)
+}
+
+// holdLeft is how much longer r is held; 0 or less: it is due. Called with mu.
+func (w *writer) holdLeft(r *report) time.Duration {
+	if r == nil || r.held.IsZero() {
+		return 0
+	}
+	return min(time.Duration(len(w.wanted))*hold, longestHold) - time.Since(r.held)
 }
 
 // comingUp: the pod was not Ready and is not, and nothing in it has ended or failed.
@@ -135,8 +151,13 @@ func (w *writer) next(ctx context.Context) bool {
 	defer w.queue.Done(uid)
 	w.mu.Lock()
 	r := w.wanted[uid]
+	left := w.holdLeft(r)
 	w.mu.Unlock()
 	if r == nil {
+		return true
+	}
+	if left > 0 {
+		w.queue.AddAfter(uid, min(left, hold)) // the others may be up by then
 		return true
 	}
 	call, cancel := context.WithTimeout(ctx, rewriteExpiry)
