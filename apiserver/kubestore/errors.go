@@ -39,6 +39,8 @@ func writeError(err error) error {
 	switch {
 	case errors.Is(err, raftstore.ErrTooLarge):
 		return apierrors.NewRequestEntityTooLargeError(fmt.Sprintf("object exceeds the %d MiB that can be stored", raftstore.MaxTxnBytes>>20))
+	case errors.Is(err, raftstore.ErrUncertain):
+		return apierrors.NewTimeoutError(err.Error()+"; read the object before you try again", 0)
 	case errors.Is(err, context.DeadlineExceeded):
 		return apierrors.NewTimeoutError("the write was not confirmed in time and may or may not have happened", 0)
 	}

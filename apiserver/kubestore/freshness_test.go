@@ -142,6 +142,8 @@ func TestWithoutQuorum(t *testing.T) {
 	refused("too large", h.label("b"), http.StatusRequestEntityTooLarge, "4 MiB")
 	down.err = raftstore.ErrClosed
 	refused("closed", h.label("b"), http.StatusServiceUnavailable, "shutting down")
+	down.err = &raftstore.UncertainError{Cause: noQuorum}
+	refused("uncertain", h.label("b"), http.StatusGatewayTimeout, "may or may not")
 	down.err = context.DeadlineExceeded
 	refused("deadline", h.label("b"), http.StatusGatewayTimeout, "may or may not")
 }
