@@ -191,7 +191,7 @@ func (s *Server) StartInformers() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.running {
-		s.factory.Start(s.life.Done())
+		s.factory.StartWithContext(s.life)
 	}
 }
 
@@ -206,7 +206,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	s.running = true
 	feed(s.graph, s.factory)
-	s.factory.Start(s.life.Done())
+	s.factory.StartWithContext(s.life)
 	s.mu.Unlock()
 	custom := make(chan error, 1)
 	go func() { custom <- s.custom.Run(s.life) }()
