@@ -145,6 +145,8 @@ func (p *Peer) status(ctx context.Context) admin.Status {
 	f.Strain = status.Strain{Running: time.Since(p.started), Mended: p.cfg.Mended, Repair: raft.Repair, Refusals: status.Refusals(p.api.Refusals())}
 	s.Engine, f.Engine = p.engineStatus(ctx)
 	f.Found = slices.Concat(f.Found, p.found(ctx, s.Network), p.unserved(), p.claims(ctx), p.keyProblems(), p.backupProblems())
+	nodes, err := p.api.Informers().Core().V1().Nodes().Lister().List(labels.Everything())
+	f.Nodes, f.State = nodes, errors.Join(f.State, err)
 	f.Address = p.addressFacts()
 	f.Others, f.Silence = p.others(ctx)
 	f.Status = s

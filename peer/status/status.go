@@ -13,6 +13,8 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/check"
 )
@@ -27,6 +29,7 @@ type Facts struct {
 	Address Address
 	Ports   Ports
 	Strain  Strain
+	Nodes   []*corev1.Node
 	// Superseded: the cluster was recovered without this peer, which does not have the state from there yet.
 	Superseded bool
 	// Fenced: pods of this peer are stopped because they might run elsewhere.
@@ -70,7 +73,7 @@ type Other struct {
 
 // Problems are what a human should act on, what concerns the whole cluster first.
 func (f Facts) Problems() []admin.Problem {
-	return slices.Concat(f.cluster(), f.clocks(), f.machine(), f.damage(), f.load(), f.Found, f.address(), f.network(), f.pods())
+	return slices.Concat(f.cluster(), f.clocks(), f.machine(), f.pressure(), f.damage(), f.load(), f.Found, f.address(), f.network(), f.pods())
 }
 
 func (f Facts) cluster() (all []admin.Problem) {

@@ -171,6 +171,9 @@ func TestPIDPressure(t *testing.T) {
 	// With half of them it would be enough: what else runs on this machine comes and goes, other labs too.
 	withFlags(t, fmt.Sprintf("--eviction-hard=pid.available=%d,nodefs.available=1%%,imagefs.available=1%%", pidsLeft(t)+1500), "--eviction-pressure-transition-period=5s")
 	waitCondition(t, v1.NodePIDPressure, v1.TaintNodePIDPressure, v1.ConditionTrue)
+	if out := shared.Must(t, "rookery", "status"); !strings.Contains(out, "peer h1 is short of process ids") {
+		t.Errorf("status does not tell of it: %s", out)
+	}
 	if p := waitFailed(t, "forker", "Evicted"); !strings.Contains(p.Status.Message, "The node was low on resource: pids") {
 		t.Errorf("the message is %q", p.Status.Message)
 	}
