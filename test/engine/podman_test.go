@@ -19,7 +19,7 @@ import (
 // service is the process of the host's Podman service, as the host sees it.
 func service(t *testing.T) string {
 	t.Helper()
-	return strings.TrimSpace(shared.Must(t, "sh", "-c", `for p in $(pidof podman); do grep -qz '^service$' /proc/$p/cmdline && echo $p; done; true`))
+	return strings.TrimSpace(shared.Must(t, "sh", "-c", `for p in $(pidof podman); do grep -qsz '^service$' /proc/$p/cmdline && echo $p; done; true`))
 }
 
 func killService(t *testing.T) {

@@ -107,6 +107,10 @@ func TestSnapshots(t *testing.T) {
 	shared.Sh(t, leader, "rookery -n hello delete pod diary clone")
 	shared.Sh(t, leader, "rookery -n hello delete pvc diary clone")
 
+	defer func() { // when all peers are back
+		shared.Sh(t, leader, "rookery -n hello delete pod/restored volumesnapshot/monday --wait=false")
+		noVolumes(t, leader)
+	}()
 	if home != leader {
 		if err := shared.Cut(t.Context(), home); err != nil {
 			t.Fatal(err)
