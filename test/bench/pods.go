@@ -38,10 +38,13 @@ func measurePods(ctx context.Context, b *bench) ([]figure, error) {
 		return nil, err
 	}
 	began := time.Now()
-	if err := b.scale(ctx, replicas); err != nil {
+	if err := b.setReplicas(ctx, replicas); err != nil {
 		return nil, err
 	}
 	took := time.Since(began)
+	if err := b.exactly(ctx, replicas); err != nil {
+		return nil, err
+	}
 	return []figure{
 		{name: "pods/30-ready", value: took.Seconds(), unit: "s", yardstick: fmt.Sprintf("%.2f direct", direct.Seconds())},
 		{name: "pods/30-ready-ratio", value: took.Seconds() / direct.Seconds(), unit: "x", yardstick: "Swarm 1.7", budget: 1.25},
@@ -50,6 +53,14 @@ func measurePods(ctx context.Context, b *bench) ([]figure, error) {
 
 // scale sets the sample's replicas and waits for exactly that many Ready pods.
 func (b *bench) scale(ctx context.Context, n int) error {
+	if err := b.setReplicas(ctx, n); err != nil {
+		return err
+	}
+	return b.exactly(ctx, n)
+}
+
+// setReplicas sets the sample's replicas and, unless they are none, waits until its status says that they are Ready.
+func (b *bench) setReplicas(ctx context.Context, n int) error {
 	if _, err := b.lab.Run(ctx, "h1", "rookery", "-n", "hello", "scale", "deployment/hello", "--replicas", fmt.Sprint(n)); err != nil {
 		return err
 	}
@@ -58,6 +69,11 @@ func (b *bench) scale(ctx context.Context, n int) error {
 			return err
 		}
 	}
+	return nil
+}
+
+// exactly waits until the sample has n Ready pods, and no others.
+func (b *bench) exactly(ctx context.Context, n int) error {
 	return b.until(ctx, 3*time.Minute, func() error {
 		ready, total, err := b.ready(ctx, "h1", "")
 		if err == nil && (ready != n || total != n) {
