@@ -43,6 +43,7 @@ spec:
     volumeMounts: [{name: starts, mountPath: /starts}]
   containers:
   - name: web
+    resources: {limits: {memory: 64Mi}} # its start may be two calls
     image: localhost/busybox:1
     command: [sh, -c, "echo web >>/starts/%[1]s; exec sleep 100000"]
     volumeMounts: [{name: starts, mountPath: /starts}]
