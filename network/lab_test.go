@@ -163,9 +163,12 @@ func (l *lab) ip(args ...string) string { l.t.Helper(); return run(l.t, "ip", ar
 
 func run(t testing.TB, name string, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(name, args...).CombinedOutput()
+	var complaints strings.Builder // `ip` has some of namespaces that other tests are just making
+	cmd := exec.Command(name, args...)
+	cmd.Stderr = &complaints
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%s %s: %v: %s", name, strings.Join(args, " "), err, out)
+		t.Fatalf("%s %s: %v: %s%s", name, strings.Join(args, " "), err, out, &complaints)
 	}
 	return string(out)
 }

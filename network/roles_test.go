@@ -538,8 +538,9 @@ func dialOnce(d net.Dialer, getenv func(string) string, out io.Writer) error {
 		if say, err = strconv.Unquote(`"` + say + `"`); err != nil {
 			return err
 		}
-		if _, err := fmt.Fprint(c, say); err != nil {
-			return err
+		if _, err := fmt.Fprint(c, say); err != nil { // the first packet may have been refused by now
+			fmt.Fprintln(out, "error: "+reason(err))
+			return nil
 		}
 	}
 	in := bufio.NewReader(c)
