@@ -156,9 +156,8 @@ check: deps-go
 # The API under random requests, then every fuzz target that there is, one after the other, each so long; make fuzz
 # FOR=1h goes on longer. What failed is printed with its seed, or kept in testdata.
 fuzz: deps-go
-	FUZZ_FOR=$(FOR) go test -count=1 -timeout 0 -v -run TestFuzz ./apiserver/apifuzz
-	set -e; for f in $$(grep -roP --include='*_test.go' '^func \KFuzz\w+' . | sort); do \
-		echo "$$f"; go test -run '^$$' -fuzz "^$${f#*:}$$" -fuzztime $(FOR) -fuzzminimizetime 100x "$$(dirname "$$f")"; done
+	FUZZ_FOR=$(FOR) go test -vet=off -count=1 -timeout 0 -v -run TestFuzz ./apiserver/apifuzz
+	test/fuzz.sh $(FOR) .
 
 bench: build
 	go run ./test/bench -bin bin -run '$(BENCH)'
