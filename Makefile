@@ -121,7 +121,7 @@ bin/gateway-echo.tar: bin/lab test/conformance/go.mod test/conformance/go.sum
 # A fresh Debian with the package and what that needs, downloaded.
 bin/debian: bin/rookery test/packages/debian.sh
 	$(MAKE) packages ARCHS=$(shell go env GOARCH)
-	test/packages/debian.sh $@ "$$(ls -t bin/packages/*.deb | head -1)"
+	test/packages/debian.sh $@ "$$(ls -t bin/packages/*.deb | head -1)" "$$(ls -t bin/packages/*.rpm | head -1)"
 	touch $@
 
 # RUN=TestName runs that test alone.

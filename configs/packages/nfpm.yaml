@@ -16,10 +16,12 @@ contents:
   - {src: configs/rookery.yaml, dst: /etc/rookery/config.yaml, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: configs/samples/hello.yaml, dst: /usr/share/doc/rookery/hello.yaml, file_info: {mode: 0644}}
   - {src: "${STAGE}/hello.tar.gz", dst: /usr/share/doc/rookery/hello.tar.gz, expand: true, file_info: {mode: 0644}}
+  - {src: LICENSE, dst: /usr/share/doc/rookery/LICENSE, file_info: {mode: 0644}}
   - {src: CHANGELOG.md, dst: /usr/share/doc/rookery/CHANGELOG.md, file_info: {mode: 0644}}
   - {src: "${STAGE}/man/", dst: /usr/share/man/man8/, type: tree, expand: true}
   - {src: "${STAGE}/completion.bash", dst: /usr/share/bash-completion/completions/rookery, expand: true, file_info: {mode: 0644}}
-  - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_rookery, expand: true, file_info: {mode: 0644}}
+  - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_rookery, expand: true, file_info: {mode: 0644}, packager: deb}
+  - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/site-functions/_rookery, expand: true, file_info: {mode: 0644}, packager: rpm}
   - {src: "${STAGE}/completion.fish", dst: /usr/share/fish/vendor_completions.d/rookery.fish, expand: true, file_info: {mode: 0644}}
 scripts:
   postinstall: configs/packages/postinstall.sh

@@ -66,6 +66,8 @@ echo "127.0.0.1 localhost $2" >"$1/etc/hosts"
 echo 'nameserver 127.0.0.1' >"$1/etc/resolv.conf"
 mkdir -p -m 700 "$1/root/.ssh" "$1/etc/containers"
 cp "$3" "$1/root/.ssh/id_ed25519"; cp "$3.pub" "$1/root/.ssh/authorized_keys"
+mkdir -p "$1/etc/systemd/system/rookery.service.d" # its disk is that of whoever runs this, however full
+printf '[Service]\nEnvironment=%s\n' 'ROOKERY_EVICTION_HARD=nodefs.available=1Gi,imagefs.available=1Gi' >"$1/etc/systemd/system/rookery.service.d/disk.conf"
 chroot "$1" sh -c 'dpkg -i /var/cache/apt/archives/runc*.deb' >/dev/null
 printf '[containers]\ndefault_ulimits = ["nofile=16384:16384", "nproc=32768:32768"]\n[engine]\nruntime = "runc"\n' >"$1/etc/containers/containers.conf"`
 	if out, err := exec.Command("sh", "-ec", script, fresh, m.root, m.name, key).CombinedOutput(); err != nil {

@@ -1,4 +1,4 @@
-// Package packages installs, updates and removes the Debian package on fresh machines with systemd, as the README says.
+// Package packages installs, updates and removes the packages on fresh machines with systemd, as the README says.
 package packages
 
 import (
@@ -13,8 +13,12 @@ import (
 
 const wellWithin = 90 * time.Second
 
-func TestFromNothing(t *testing.T) {
-	labtest.Soak(t)
+// traces lists what a peer has on its machine while it runs.
+const traces = "podman ps --all --quiet; nft list tables; ip -br link | grep -v '^lo \\|^eth0@' || true; pgrep -a rookery || true"
+
+// freshMachines starts so many, on one network.
+func freshMachines(t *testing.T, count int) (all []*machine) {
+	t.Helper()
 	fresh, err := filepath.Abs("../../bin/debian")
 	if err != nil {
 		t.Fatal(err)
@@ -23,11 +27,16 @@ func TestFromNothing(t *testing.T) {
 	if out, err := exec.Command("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key).CombinedOutput(); err != nil {
 		t.Fatalf("%v %s", err, out)
 	}
-	network(t, 3)
-	var all []*machine
-	for n := range 3 {
+	network(t, count)
+	for n := range count {
 		all = append(all, newMachine(t, n+1, fresh, key))
 	}
+	return all
+}
+
+func TestFromNothing(t *testing.T) {
+	labtest.Soak(t)
+	all := freshMachines(t, 3)
 	one, three := all[0], all[2]
 
 	began := time.Now()
@@ -66,7 +75,7 @@ func TestFromNothing(t *testing.T) {
 	one.shows(3*time.Minute, "rookery status", "Nothing is wrong.")
 
 	one.sh("apt-get remove -y rookery")
-	if left := one.sh("podman ps --all --quiet; nft list tables; ip -br link | grep -v '^lo \\|^eth0@' || true; pgrep -a rookery || true"); left != "" {
+	if left := one.sh(traces); left != "" {
 		t.Errorf("a removed package leaves behind:\n%s", left)
 	}
 	one.sh("dpkg -i /root/rookery.deb; systemctl enable --now rookery")
@@ -75,5 +84,32 @@ func TestFromNothing(t *testing.T) {
 	one.sh("rookery drain m1 --ignore-daemonsets --delete-emptydir-data; systemctl stop rookery; rookery reset --yes; apt-get purge -y rookery")
 	if left := one.sh("ls -d /var/lib/rookery /etc/rookery /run/rookery* 2>/dev/null || true"); left != "" {
 		t.Errorf("a machine that was reset keeps:\n%s", left)
+	}
+}
+
+// The machine is a Debian with rpm: the package's files and scripts are tried, not the names of what it depends on.
+func TestRPM(t *testing.T) {
+	labtest.Soak(t)
+	m := freshMachines(t, 1)[0]
+	m.sh("apt-get install -y --no-install-recommends podman catatonit nftables")
+	m.sh("rpm --install --nodeps /root/rookery.rpm; rpm --verify --nodeps rookery; systemctl enable --now rookery")
+	m.sh("rookery image load /usr/share/doc/rookery/hello.tar.gz; rookery apply -f /usr/share/doc/rookery/hello.yaml")
+	m.sh("rookery -n hello rollout status deployment/hello --timeout=120s")
+
+	const daemon, kept = "systemctl show --value -p MainPID rookery", "podman ps --quiet | sort; tail -1 /etc/rookery/config.yaml"
+	m.sh("echo '# mine' >>/etc/rookery/config.yaml")
+	first, before := m.sh(daemon), m.sh(kept)
+	m.sh("rpm --reinstall --nodeps /root/rookery.rpm")
+	m.shows(wellWithin, "curl -sS --max-time 2 http://10.78.0.1:30080", "Hello from pod")
+	if m.sh("systemctl is-active --quiet rookery; "+daemon) == first {
+		t.Error("an update has not restarted the daemon")
+	}
+	if after := m.sh(kept); after != before {
+		t.Errorf("an update has replaced containers or the configuration:\n%s\nwere\n%s", after, before)
+	}
+
+	m.sh("rpm --erase rookery; test ! -e /usr/bin/rookery")
+	if left := m.sh(traces); left != "" {
+		t.Errorf("a removed package leaves behind:\n%s", left)
 	}
 }
