@@ -41,9 +41,13 @@ func TestPowerCuts(t *testing.T) {
 	moments := r.Moments()
 	seed := number("ROOKERY_SEED", 1)
 	t.Logf("%d syncs, %d writes acknowledged", len(moments)/2, strings.Count(r.Said(moments[len(moments)-1]), sure))
-	for n := range cuts {
+	const founding = 24 // moments, of which each is tried
+	for n := range cuts + founding {
 		fate := rand.New(rand.NewPCG(uint64(seed+n), 0))
 		moment := moments[fate.IntN(len(moments))]
+		if n >= cuts {
+			moment = moments[n-cuts]
+		}
 		left := inMemory(t)
 		if err := r.Leave(filepath.Join(left, "a"), moment, fate); err != nil {
 			t.Fatal(err)

@@ -73,25 +73,6 @@ func New(cfg Config) (*Replicated, error) {
 	return r, nil
 }
 
-// Bootstrap makes this peer the first and only voter of a new cluster, if it has
-// never been in one; otherwise it does nothing. It must be called before Run, and
-// on one peer of a cluster only.
-func (r *Replicated) Bootstrap() error {
-	f, err := openFiles(&r.cfg)
-	if err != nil {
-		return err
-	}
-	// No transport: only old protocol versions need one to encode addresses.
-	err = raft.BootstrapCluster(r.raftConfig(nil), f.logs, f.db, f.snaps, nil, alone(r.cfg.Name))
-	if errors.Is(err, raft.ErrCantBootstrap) {
-		err = nil
-	}
-	if err != nil {
-		err = fmt.Errorf("bootstrap: %w", err)
-	}
-	return errors.Join(err, f.close())
-}
-
 // alone is a cluster with one voter.
 func alone(name string) raft.Configuration {
 	return raft.Configuration{Servers: []raft.Server{{Suffrage: raft.Voter, ID: raft.ServerID(name), Address: raft.ServerAddress(name)}}}
