@@ -8,7 +8,8 @@ export CGO_ENABLED := 0
 # grpcnotrace: its trace page pulls in text/template, which turns off dead-code
 # elimination (12 MB of binary). The others keep C libraries out of the Podman bindings.
 TAGS       := containers_image_openpgp,exclude_graphdriver_btrfs,exclude_graphdriver_devicemapper,remote,grpcnotrace
-export GOFLAGS := -trimpath -buildvcs=false -tags=$(TAGS)
+# No program keeps what is for debuggers, so the compiler need not write it.
+export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -tags=$(TAGS)
 # Compilers and linkers end before their memory matters. The daemon must not inherit it.
 GO         := GOGC=300 go
 VERSION    := $(shell configs/version.sh)
