@@ -305,8 +305,6 @@ func TestRuntimeClass(t *testing.T) {
 	}
 	shared.Sh(t, "h3", "rookery -n hello exec wrapped -- true")
 	contains(t, "h1", []string{"FailedCreatePodSandBox", `failed to get sandbox runtime: no runtime for "nosuch" is configured`}, strings.Fields("rookery -n hello events --for pod/unknown")...)
-	if out := shared.Sh(t, "h1", "rookery -n hello get pod unknown -o jsonpath={.status.containerStatuses[0].state.waiting.reason}"); out != "ContainerCreating" {
-		t.Errorf("it waits as %q", out)
-	}
+	contains(t, "h1", []string{"ContainerCreating"}, strings.Fields("rookery -n hello get pod unknown -o jsonpath={.status.containerStatuses[0].state.waiting.reason}")...)
 	contains(t, "h1", []string{"False"}, "rookery", "-n", "hello", "get", "pod", "unknown", "-o", "jsonpath="+sandboxReady)
 }
