@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/containers/podman/v4/libpod/define"
 	"github.com/containers/podman/v4/pkg/bindings"
@@ -144,15 +145,23 @@ func do(ctx context.Context, e *engine, f func(context.Context) error) error {
 	return err
 }
 
-// look is call for what changes nothing. Podman's handlers crash, now and then, over an
-// image that is removed while they read it; then it is asked once more.
+// look is call for what changes nothing. Podman's handlers crash, now and then, over an image that is removed
+// while they read it, and miss the manifest of one that is being stored; then it is asked once more.
 func look[T any](ctx context.Context, e *engine, f func(context.Context) (T, error)) (T, error) {
 	out, err := call(ctx, e, f)
-	if errors.Is(err, errCrashed) {
-		return call(ctx, e, f)
+	if err == nil || !errors.Is(err, errCrashed) && !strings.Contains(err.Error(), "locating item named") {
+		return out, err
 	}
-	return out, err
+	select {
+	case <-time.After(lookAgain):
+		return call(ctx, e, f)
+	case <-ctx.Done():
+		return out, err
+	}
 }
+
+// lookAgain is time for Podman to write the few small files that an image has beside its layers.
+const lookAgain = 500 * time.Millisecond
 
 // explain turns what the bindings return into the errors of package runtime.
 func (e *engine) explain(ctx context.Context, err error) error {

@@ -210,3 +210,21 @@ func TestLacks(t *testing.T) {
 		}
 	}
 }
+
+func TestPrepareWhileAnImageIsStored(t *testing.T) {
+	var lists atomic.Int32
+	r := fakePodman(t, "4.3.1", func(w http.ResponseWriter, req *http.Request) {
+		switch {
+		case strings.HasSuffix(req.URL.Path, "/_ping"):
+		case !strings.HasSuffix(req.URL.Path, "/images/json"):
+			http.Error(w, `{"cause": "no such pod", "response": 404}`, http.StatusNotFound)
+		case lists.Add(1) == 1:
+			http.Error(w, `{"message": "locating item named \"manifest\" for image", "response": 500}`, http.StatusInternalServerError)
+		default:
+			io.WriteString(w, `[{}]`)
+		}
+	})
+	if err := r.Prepare(t.Context()); err != nil || lists.Load() != 2 {
+		t.Errorf("after %d lists: %v", lists.Load(), err)
+	}
+}

@@ -43,7 +43,7 @@ func (r *Runtime) prepare(ctx context.Context) error {
 	if err := r.removePod(ctx, name); err != nil { // left by a daemon that died here
 		return err
 	}
-	there, err := call(ctx, r.engine, func(ctx context.Context) (bool, error) {
+	there, err := look(ctx, r.engine, func(ctx context.Context) (bool, error) {
 		list, err := images.List(ctx, new(images.ListOptions).WithFilters(map[string][]string{"reference": {"localhost/podman-pause"}}))
 		return len(list) > 0, err
 	})
