@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/rpc"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"syscall"
 	"time"
 
@@ -32,12 +32,15 @@ const (
 
 // Process is a running WireGuard. Its methods may be called concurrently.
 type Process struct {
-	client *rpc.Client
-	pid    int
+	conn net.Conn
+	pid  int
 	// Started is when it did, by this machine's clock. MTU is the largest that it can have.
 	Started time.Time
 	MTU     int
 	gone    chan struct{}
+
+	calling   sync.Mutex
+	responses chan response
 }
 
 // Open returns the process that runs if it is what s wants (an MTU at most its own), else one
@@ -91,10 +94,10 @@ func find(s Settings) (*Process, About, error) {
 	if err != nil {
 		return nil, About{}, errors.Join(err, conn.Close())
 	}
-	gone := make(chan struct{})
-	p := &Process{client: rpc.NewClient(&watched{conn, gone}), pid: pid, gone: gone}
-	var about About
-	if err := p.call("About", struct{}{}, &about); err != nil {
+	p := &Process{conn: conn, pid: pid, gone: make(chan struct{}), responses: make(chan response, 1)}
+	go p.read()
+	resp, err := p.call(request{Method: "About"})
+	if err != nil {
 		defer p.Close()
 		kill := syscall.Kill(pid, syscall.SIGKILL) // of no use to anybody, whatever it is
 		select {
@@ -104,22 +107,20 @@ func find(s Settings) (*Process, About, error) {
 			return nil, About{}, fmt.Errorf("process %d has WireGuard's socket, and does not say what it is: %w; end it", pid, errors.Join(err, kill))
 		}
 	}
-	p.Started, p.MTU = about.Started, about.MTU
-	return p, about, nil
+	p.Started, p.MTU = resp.About.Started, resp.About.MTU
+	return p, resp.About, nil
 }
 
-// watched closes gone when the other end has ended.
-type watched struct {
-	net.Conn
-	gone chan struct{}
-}
-
-func (w *watched) Read(b []byte) (int, error) {
-	n, err := w.Conn.Read(b)
-	if err != nil {
-		close(w.gone) // rpc reads no more
+// read hands on responses until the other end has ended.
+func (p *Process) read() {
+	defer close(p.gone)
+	for in := json.NewDecoder(p.conn); ; {
+		var resp response
+		if in.Decode(&resp) != nil {
+			return
+		}
+		p.responses <- resp
 	}
-	return n, err
 }
 
 // peerOf is the process at the other end of a socket.
@@ -195,54 +196,71 @@ func spawn(command []string, s Settings) error {
 }
 
 // call waits for an answer; a process that gives none is killed, so that another can be started.
-func (p *Process) call(method string, args, reply any) error {
-	call := p.client.Go(service+"."+method, args, reply, make(chan *rpc.Call, 1))
+func (p *Process) call(req request) (response, error) {
+	p.calling.Lock()
+	defer p.calling.Unlock()
+	if err := json.NewEncoder(p.conn).Encode(req); err != nil {
+		return response{}, fmt.Errorf("ask WireGuard, process %d: %w", p.pid, err)
+	}
 	for _, wait := range []time.Duration{answerWithin, time.Second} { // all of this machine may have stood still
 		select {
-		case <-call.Done:
-			return call.Error
+		case resp := <-p.responses:
+			if resp.Error != "" {
+				return resp, errors.New(resp.Error)
+			}
+			return resp, nil
+		case <-p.gone:
+			return response{}, fmt.Errorf("WireGuard, process %d, has ended", p.pid)
 		case <-time.After(wait):
 		}
 	}
 	if err := syscall.Kill(p.pid, syscall.SIGKILL); err != nil {
-		return fmt.Errorf("WireGuard, process %d, does not answer, and cannot be killed: %w", p.pid, err)
+		return response{}, fmt.Errorf("WireGuard, process %d, does not answer, and cannot be killed: %w", p.pid, err)
 	}
-	return fmt.Errorf("WireGuard, process %d, did not answer and was killed", p.pid)
+	return response{}, fmt.Errorf("WireGuard, process %d, did not answer and was killed", p.pid)
+}
+
+// do is call for what has no result.
+func (p *Process) do(req request) error {
+	_, err := p.call(req)
+	return err
 }
 
 // Set makes a peer known, or known anew.
-func (p *Process) Set(peer Peer) error { return p.call("Set", peer, &struct{}{}) }
+func (p *Process) Set(peer Peer) error { return p.do(request{Method: "Set", Peer: peer}) }
 
 // Get is the device's configuration and what it knows of its peers, keys included
 // (https://www.wireguard.com/xplatform/#configuration-protocol).
 func (p *Process) Get() (text string, err error) {
-	err = p.call("Get", struct{}{}, &text)
-	return text, err
+	resp, err := p.call(request{Method: "Get"})
+	return resp.Config, err
 }
 
 // InVain are the peers that have answered none of the last handshakes, which are given up after
 // 15 s, until one is agreed or they are made known anew. Those that nothing was sent to are not among them.
 func (p *Process) InVain() (peers []wgtypes.Key, err error) {
-	err = p.call("InVain", struct{}{}, &peers)
-	return peers, err
+	resp, err := p.call(request{Method: "InVain"})
+	return resp.InVain, err
 }
 
 // Remove forgets a peer. Idempotent.
-func (p *Process) Remove(peer wgtypes.Key) error { return p.call("Remove", peer, &struct{}{}) }
+func (p *Process) Remove(peer wgtypes.Key) error {
+	return p.do(request{Method: "Remove", Peer: Peer{Key: peer}})
+}
 
 // Prune removes the peers that are not to be kept.
-func (p *Process) Prune(keep []wgtypes.Key) error { return p.call("Prune", keep, &struct{}{}) }
+func (p *Process) Prune(keep []wgtypes.Key) error { return p.do(request{Method: "Prune", Keep: keep}) }
 
 // Gone is closed when the process has ended, and after Close.
 func (p *Process) Gone() <-chan struct{} { return p.gone }
 
 // Close lets the process run on.
-func (p *Process) Close() error { return p.client.Close() }
+func (p *Process) Close() error { return p.conn.Close() }
 
 // End takes the device away and ends the process. It waits for that.
 func (p *Process) End() error {
-	err := p.call("End", struct{}{}, &struct{}{})
-	defer p.client.Close()
+	err := p.do(request{Method: "End"})
+	defer p.Close()
 	select {
 	case <-p.gone:
 		return nil

@@ -16,7 +16,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/rpc"
 	"os"
 	"time"
 
@@ -71,11 +70,11 @@ func Run(ctx context.Context, in io.ReadCloser, out io.WriteCloser, log *slog.Lo
 	}
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	server := rpc.NewServer()
-	if err := server.RegisterName(service, &Server{w: *w, about: about, end: end}); err != nil {
-		return fmt.Errorf("offer WireGuard's service: %w", err)
-	}
-	go server.Accept(listener) // ends with the process
+	go func() {
+		if err := (server{*w, about, end}).accept(listener); !errors.Is(err, net.ErrClosed) {
+			log.Error("the daemon cannot reach this process any more", "err", err)
+		}
+	}()
 	select {
 	case <-ctx.Done():
 	case <-w.greeter.dev.Wait():
@@ -155,43 +154,4 @@ func listen(s Settings) (net.Listener, error) {
 	}
 	l.(*net.UnixListener).SetUnlinkOnClose(false) // the name is another directory's by then
 	return l, nil
-}
-
-const service = "WireGuard"
-
-// Server is what [Process] calls, by package net/rpc.
-type Server struct {
-	w     wireGuard
-	about About
-	end   context.CancelFunc
-}
-
-// About tells what the process is.
-func (s *Server) About(_ struct{}, a *About) error { *a = s.about; return nil }
-
-// Set makes a peer known, or known anew.
-func (s *Server) Set(p Peer, _ *struct{}) error { return s.w.set(p) }
-
-// Get tells the device's configuration.
-func (s *Server) Get(_ struct{}, text *string) (err error) {
-	*text, err = s.w.greeter.dev.IpcGet()
-	return err
-}
-
-// InVain tells which peers have answered nothing.
-func (s *Server) InVain(_ struct{}, peers *[]wgtypes.Key) (err error) {
-	*peers, err = s.w.greeter.inVain()
-	return err
-}
-
-// Remove forgets a peer.
-func (s *Server) Remove(key wgtypes.Key, _ *struct{}) error { return s.w.remove(key) }
-
-// Prune removes the peers that are not to be kept.
-func (s *Server) Prune(keep []wgtypes.Key, _ *struct{}) error { return s.w.prune(keep) }
-
-// End makes Run take the device away and return. The answer may be lost on the way.
-func (s *Server) End(struct{}, *struct{}) error {
-	s.end()
-	return nil
 }
