@@ -21,23 +21,23 @@ import (
 // machine's power, and what does not.
 type bundles struct{ kept, running string }
 
-// ociConfig is what the OCI runtime was given when the container was last started, with a
-// process. [runtime.ErrNotFound] if it never was. It is read where Podman usually has it, or
+// firstProcess is what the OCI runtime was told to run when the container was last started.
+// [runtime.ErrNotFound] if it never was. It is read where Podman usually has it, or
 // where it says, which costs it milliseconds.
-func (r *Runtime) ociConfig(ctx context.Context, id string) (*spec.Spec, error) {
+func (r *Runtime) firstProcess(ctx context.Context, id string) (*spec.Process, error) {
 	text, err := r.bundled(ctx, id, func(b bundles) string { return filepath.Join(b.kept, id, "userdata", "config.json") },
 		func(c *inspection) string { return c.OCIConfigPath })
 	if err != nil {
 		return nil, err
 	}
-	config := &spec.Spec{}
-	if err := json.Unmarshal(text, config); err != nil {
+	var config struct{ Process *spec.Process }
+	if err := json.Unmarshal(text, &config); err != nil {
 		return nil, fmt.Errorf("decode its config.json: %w", err)
 	}
 	if config.Process == nil {
 		return nil, errors.New("its config.json names no process")
 	}
-	return config, nil
+	return config.Process, nil
 }
 
 // bundled reads a file of a container's own: where usual finds it, or else where Podman says.

@@ -42,7 +42,7 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 	if err != nil {
 		return 0, err
 	}
-	config, err := r.ociConfig(ctx, id)
+	first, err := r.firstProcess(ctx, id)
 	if err != nil {
 		return 0, err
 	}
@@ -58,7 +58,7 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 	}
 	started := make(chan result, 1)
 	go func() {
-		c, err := oci.start(context.WithoutCancel(ctx), id, processOf(config, opts), opts.Streams)
+		c, err := oci.start(context.WithoutCancel(ctx), id, processOf(first, opts), opts.Streams)
 		started <- result{c, err}
 	}()
 	select {
@@ -85,8 +85,8 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 
 // processOf is a further process of a container: its first one's user, rights and environment
 // with another command.
-func processOf(config *spec.Spec, opts runtime.ExecOptions) *spec.Process {
-	p := *config.Process
+func processOf(first *spec.Process, opts runtime.ExecOptions) *spec.Process {
+	p := *first
 	p.Args, p.Terminal, p.ConsoleSize = opts.Command, opts.TTY, nil
 	if opts.TTY && !slices.ContainsFunc(p.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {
 		p.Env = append(slices.Clone(p.Env), "TERM=xterm")

@@ -2,6 +2,7 @@ package podman
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -61,6 +62,11 @@ func (o *orphans) look() {
 
 // endedChildren are this process's that nobody has waited for yet.
 func endedChildren() (ended []int) {
+	var one unix.Siginfo
+	err := unix.Waitid(unix.P_ALL, 0, &one, unix.WEXITED|unix.WNOHANG|unix.WNOWAIT, nil)
+	if err == nil && one.Signo == 0 || errors.Is(err, unix.ECHILD) {
+		return nil // as a rule; reading the lists takes a millisecond
+	}
 	lists, err := filepath.Glob("/proc/self/task/*/children")
 	if err != nil {
 		panic(err) // the pattern is bad

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	goruntime "runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -77,7 +78,7 @@ func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process,
 		}
 	}
 	run.Args = append(append(run.Args, args...), id)
-	failed := run.Run()
+	failed := runPunctually(run)
 	pid, err := readPID(files.pid)
 	if err != nil { // there is no process
 		return nil, errors.Join(ctx.Err(), refusal(files.log, failed))
@@ -102,6 +103,18 @@ func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process,
 		}
 	}
 	return c, nil
+}
+
+// runPunctually runs a program with the kernel's usual timer slack. It would inherit that of this thread, and hand it on to the command.
+func runPunctually(run *exec.Cmd) error {
+	const usual = 50 * time.Microsecond
+	goruntime.LockOSThread()
+	defer goruntime.UnlockOSThread()
+	own, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	if err == nil && unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(usual), 0, 0, 0) == nil { // else nobody could change it
+		defer unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(own), 0, 0, 0)
+	}
+	return run.Run()
 }
 
 // connect gives run a pipe for each stream that the caller connects, and returns the ends that

@@ -20,11 +20,11 @@ import (
 
 // User implements runtime.Runtime from what the OCI runtime was given.
 func (r *Runtime) User(ctx context.Context, id string) (runtime.User, error) {
-	config, err := r.ociConfig(ctx, id)
+	first, err := r.firstProcess(ctx, id)
 	if err != nil {
 		return runtime.User{}, fmt.Errorf("read user of container %s: %w", id, err)
 	}
-	u := config.Process.User
+	u := first.User
 	out := runtime.User{UID: int64(u.UID), GID: int64(u.GID)}
 	for _, gid := range u.AdditionalGids {
 		out.Groups = append(out.Groups, int64(gid))
