@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/check"
+	"github.com/rundigitalplatform/rookery/peer/idle"
 	"github.com/rundigitalplatform/rookery/peer/memory"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
@@ -83,6 +84,7 @@ func up(ctx context.Context, cfg config, ready func()) error {
 		return upWitness(ctx, cfg, log)
 	}
 	memory.Tune()
+	idle.Tune(ctx, log)
 	if err := setUpLibraries(log); err != nil {
 		return err
 	}

@@ -25,3 +25,17 @@ func followLimit(struct{}) {
 	debug.SetMemoryLimit(limitFor(needed))
 	runtime.AddCleanup(new(*byte), followLimit, struct{}{}) // with a pointer in it, so that it shares its place with nothing
 }
+
+// postponeCollection has the next collection come when the heap has used its room, and not after two minutes at the latest,
+// which is a tenth of what an idle peer does. Only a collector that is off does without that, so a limit stands in until then.
+func postponeCollection(now heap) {
+	percent := debug.SetGCPercent(-1)
+	if percent < 0 {
+		return // it is postponed already
+	}
+	limit := debug.SetMemoryLimit(min(debug.SetMemoryLimit(-1), int64(now.retained+now.room)))
+	runtime.AddCleanup(new(*byte), func(struct{}) {
+		debug.SetMemoryLimit(limit)
+		debug.SetGCPercent(percent)
+	}, struct{}{})
+}

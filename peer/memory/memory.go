@@ -4,16 +4,11 @@ package memory
 
 import (
 	"context"
-	"fmt"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 const (
@@ -25,6 +20,10 @@ const (
 	startPercent = 40
 	// calm is less allocated in an interval than any burst does: 4 MB a second.
 	calm = 4 << 20 * uint64(interval/time.Second)
+	// still is more than heartbeats and probes allocate in an interval.
+	still = 5 << 20
+	// creep is how much memory their garbage may take: that of some minutes.
+	creep = 2 * worth
 )
 
 // Tune bounds what a burst may take, unless the user has said otherwise.
@@ -40,14 +39,7 @@ func Tune() {
 // Tidy gives memory back to the system when a burst is over: the runtime
 // alone keeps it for the next one, which on a small board may be next month.
 func Tidy(ctx context.Context) error {
-	samples := []metrics.Sample{
-		{Name: "/gc/heap/allocs:bytes"},
-		{Name: "/gc/heap/live:bytes"},
-		{Name: "/memory/classes/heap/objects:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"},
-	}
-	var before uint64
-	burst := true // in the interval before
+	t := tidier{burst: true, stirred: true}
 	starting := os.Getenv("GOGC") == ""
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -61,18 +53,18 @@ func Tidy(ctx context.Context) error {
 			debug.SetGCPercent(100)
 			starting = false
 		}
-		metrics.Read(samples)
-		allocs, live, objects, free := samples[0].Value.Uint64(), samples[1].Value.Uint64(), samples[2].Value.Uint64(), samples[3].Value.Uint64()
-		busy := allocs-before > calm
-		before = allocs
-		if garbage := objects - min(live, objects); !busy && garbage+free > worth {
-			if burst {
-				runtime.GC() // pools let go of their buffers at the second one
-			}
-			debug.FreeOSMemory()
-		}
-		if burst = busy; busy {
+		now := readHeap()
+		switch t.decide(now) {
+		case keepOut:
 			continue
+		case emptyPools:
+			runtime.GC() // they let go of their buffers at the second one
+			fallthrough
+		case giveBack:
+			debug.FreeOSMemory()
+			t.tidied = readHeap().retained
+		case rest:
+			postponeCollection(now)
 		}
 		if err := ForgetProgram(); err != nil {
 			return err
@@ -80,57 +72,63 @@ func Tidy(ctx context.Context) error {
 	}
 }
 
-// ForgetProgram gives up the pages of the program's own code and constants, of which
-// a start or a burst touches far more than a peer at rest: 80 MB against 40. They stay
-// in the page cache as long as nobody else wants the memory, and are mapped again when
-// they are touched.
-func ForgetProgram() error {
-	self, err := os.Readlink("/proc/self/exe")
-	if err != nil {
-		return fmt.Errorf("find this program: %w", err)
-	}
-	return forget(func(path string) bool { return path == self })
+// heap is what the runtime says of its memory, in bytes.
+type heap struct {
+	allocated uint64 // ever
+	spare     uint64 // what a collection could free, and what is free
+	retained  uint64 // all that it has of the system's
+	room      uint64 // until the next collection
 }
 
-// ForgetFiles gives up the pages of all files that this process has mapped to read, such as a log. Failures are told by
-// who calls [Bound].
-func ForgetFiles() { _ = forget(filepath.IsAbs) }
-
-// forget gives up the pages of files that this process has mapped to read.
-func forget(which func(path string) bool) error {
-	maps, err := os.ReadFile("/proc/self/maps")
-	if err != nil {
-		return fmt.Errorf("find this program's pages: %w", err)
+func readHeap() heap {
+	read := func(name string) uint64 {
+		sample := []metrics.Sample{{Name: name + ":bytes"}}
+		metrics.Read(sample)
+		return sample[0].Value.Uint64()
 	}
-	for line := range strings.Lines(string(maps)) {
-		// 00400000-02a54000 r-xp 00000000 fe:00 9978153    /usr/local/bin/rookery
-		fields := strings.Fields(line)
-		if len(fields) < 6 || !strings.HasPrefix(fields[1], "r-") || !which(fields[5]) {
-			continue // what can be written exists only here
-		}
-		var from, to uintptr
-		if _, err := fmt.Sscanf(fields[0], "%x-%x", &from, &to); err != nil {
-			return fmt.Errorf("read /proc/self/maps: %q: %w", line, err)
-		}
-		if err := giveUp(from, to, strings.HasSuffix(fields[1], "s")); err != nil {
-			return fmt.Errorf("give up the pages of %s: %w", fields[5], err)
-		}
+	objects := read("/memory/classes/heap/objects")
+	return heap{
+		allocated: read("/gc/heap/allocs"),
+		spare:     objects - min(read("/gc/heap/live"), objects) + read("/memory/classes/heap/free"),
+		retained:  read("/memory/classes/total") - read("/memory/classes/heap/released"),
+		room:      max(read("/gc/heap/goal"), objects) - objects,
 	}
-	return nil
 }
 
-// giveUp drops the pages of a mapping. One that is shared is the log's, which moves when it grows. Other memory may be in its
-// place by now, which MADV_DONTNEED would clear; MADV_PAGEOUT (Linux 5.4) loses nothing.
-func giveUp(from, to uintptr, shared bool) error {
-	errno := unix.EINVAL
-	if shared {
-		_, _, errno = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_PAGEOUT)
+// chore is what is to be done after an interval.
+type chore int
+
+const (
+	keepOut    chore = iota // of a burst's way
+	leave                   // the heap as it is
+	rest                    // and do not collect it without need
+	giveBack                // what is spare
+	emptyPools              // and then give back
+)
+
+// tidier remembers the intervals before.
+type tidier struct {
+	allocated uint64
+	tidied    uint64 // retained when memory was last given back
+	stirred   bool   // an interval since then was not still
+	burst     bool   // the last one was not calm
+}
+
+// decide is called after each interval. The garbage of a peer at rest fills gaps between what stays, and is
+// not worth a collection before it takes more memory.
+func (t *tidier) decide(now heap) chore {
+	allocated, afterBurst := now.allocated-t.allocated, t.burst
+	t.allocated, t.burst, t.stirred = now.allocated, allocated > calm, t.stirred || allocated > still
+	switch {
+	case t.burst:
+		return keepOut
+	case now.spare > worth && (t.stirred || now.retained > t.tidied+creep):
+		if t.stirred = false; afterBurst {
+			return emptyPools
+		}
+		return giveBack
+	case allocated > still:
+		return leave
 	}
-	if errno == unix.EINVAL {
-		_, _, errno = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
-	}
-	if errno != 0 && errno != unix.ENOMEM { // which says that it is gone
-		return errno
-	}
-	return nil
+	return rest
 }

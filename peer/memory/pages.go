@@ -1,0 +1,65 @@
+package memory
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// ForgetProgram gives up the pages of the program's own code and constants, of which
+// a start or a burst touches far more than a peer at rest: 80 MB against 40. They stay
+// in the page cache as long as nobody else wants the memory, and are mapped again when
+// they are touched.
+func ForgetProgram() error {
+	self, err := os.Readlink("/proc/self/exe")
+	if err != nil {
+		return fmt.Errorf("find this program: %w", err)
+	}
+	return forget(func(path string) bool { return path == self })
+}
+
+// ForgetFiles gives up the pages of all files that this process has mapped to read, such as a log. Failures are told by
+// who calls [Bound].
+func ForgetFiles() { _ = forget(filepath.IsAbs) }
+
+// forget gives up the pages of files that this process has mapped to read.
+func forget(which func(path string) bool) error {
+	maps, err := os.ReadFile("/proc/self/maps")
+	if err != nil {
+		return fmt.Errorf("find this program's pages: %w", err)
+	}
+	for line := range strings.Lines(string(maps)) {
+		// 00400000-02a54000 r-xp 00000000 fe:00 9978153    /usr/local/bin/rookery
+		fields := strings.Fields(line)
+		if len(fields) < 6 || !strings.HasPrefix(fields[1], "r-") || !which(fields[5]) {
+			continue // what can be written exists only here
+		}
+		var from, to uintptr
+		if _, err := fmt.Sscanf(fields[0], "%x-%x", &from, &to); err != nil {
+			return fmt.Errorf("read /proc/self/maps: %q: %w", line, err)
+		}
+		if err := giveUp(from, to, strings.HasSuffix(fields[1], "s")); err != nil {
+			return fmt.Errorf("give up the pages of %s: %w", fields[5], err)
+		}
+	}
+	return nil
+}
+
+// giveUp drops the pages of a mapping. One that is shared is the log's, which moves when it grows. Other memory may be in its
+// place by now, which MADV_DONTNEED would clear; MADV_PAGEOUT (Linux 5.4) loses nothing.
+func giveUp(from, to uintptr, shared bool) error {
+	errno := unix.EINVAL
+	if shared {
+		_, _, errno = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_PAGEOUT)
+	}
+	if errno == unix.EINVAL {
+		_, _, errno = unix.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
+	}
+	if errno != 0 && errno != unix.ENOMEM { // which says that it is gone
+		return errno
+	}
+	return nil
+}
