@@ -70,13 +70,6 @@ func stock() []controller {
 	}
 }
 
-func runReplicaSet(ctx context.Context, e *env) error {
-	c := replicaset.NewReplicaSetController(ctx, e.Apps().V1().ReplicaSets(), e.Core().V1().Pods(), e.client, replicaset.BurstReplicas)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
-}
-
 func runDaemonSet(ctx context.Context, e *env) error {
 	c, err := daemon.NewDaemonSetsController(ctx, e.Apps().V1().DaemonSets(), e.Apps().V1().ControllerRevisions(), e.Core().V1().Pods(),
 		e.Core().V1().Nodes(), e.client, flowcontrol.NewBackOff(time.Second, 15*time.Minute))
