@@ -11,6 +11,8 @@ import (
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/apiserver/pkg/authentication/user"
 	clientrest "k8s.io/client-go/rest"
+
+	"github.com/rundigitalplatform/rookery/apiserver/kubestore"
 )
 
 // identityKey marks the context of a request that was made inside the process.
@@ -53,7 +55,7 @@ type inProcess struct {
 }
 
 func (t *inProcess) RoundTrip(req *http.Request) (*http.Response, error) {
-	ctx, cancel := context.WithCancel(context.WithValue(req.Context(), identityKey{}, t.user))
+	ctx, cancel := context.WithCancel(context.WithValue(kubestore.Unbroken(req.Context()), identityKey{}, t.user))
 	r := req.Clone(ctx)
 	r.RequestURI = req.URL.RequestURI()
 	r.RemoteAddr = "127.0.0.1:0"

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 
 	authenticationv1 "k8s.io/api/authentication/v1"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/kube-aggregator/pkg/apis/apiregistration"
 	"k8s.io/kubernetes/pkg/api/legacyscheme"
 	"sigs.k8s.io/structured-merge-diff/v6/typed"
+	"sigs.k8s.io/structured-merge-diff/v6/value"
 
 	"github.com/rundigitalplatform/rookery/apiserver/customresources"
 )
@@ -33,6 +35,7 @@ type types struct {
 	parse       func() parsed        // once
 	definitions func() typeConverter // once; of CustomResourceDefinitions
 	extensions  func() typeConverter // once; of APIServices
+	known       sync.Map             // typed.ParseableType by schema.GroupVersionKind
 }
 
 type typeConverter = managedfields.TypeConverter
@@ -73,12 +76,29 @@ func (t *types) of(gvk schema.GroupVersionKind) (managedfields.TypeConverter, er
 	return p.kinds, p.err
 }
 
+// ObjectToTyped compares an object with its schema only where that can find something: in what a client has applied. A Go
+// struct has the shape of its schema, and each write would walk two of them for nothing.
 func (t *types) ObjectToTyped(obj runtime.Object, opts ...typed.ValidationOptions) (*typed.TypedValue, error) {
-	c, err := t.of(obj.GetObjectKind().GroupVersionKind())
+	gvk := obj.GetObjectKind().GroupVersionKind()
+	_, shapeless := obj.(runtime.Unstructured)
+	if known, ok := t.known.Load(gvk); ok && !shapeless && slices.Contains(opts, typed.AllowDuplicates) {
+		v, err := value.NewValueReflect(obj)
+		if err != nil {
+			return nil, err
+		}
+		shape := known.(typed.ParseableType)
+		//lint:ignore SA1019 Comparing and merging, which follow, report what does not fit.
+		return typed.AsTypedUnvalidated(v, shape.Schema, shape.TypeRef), nil
+	}
+	c, err := t.of(gvk)
 	if err != nil {
 		return nil, err
 	}
-	return c.ObjectToTyped(obj, opts...)
+	v, err := c.ObjectToTyped(obj, opts...)
+	if err == nil && !shapeless {
+		t.known.Store(gvk, typed.ParseableType{Schema: v.Schema(), TypeRef: v.TypeRef()})
+	}
+	return v, err
 }
 
 // TypedToObject does not need the schema: all converters do the same here.

@@ -32,8 +32,8 @@ func RESTOptions(store raftstore.Store, root string, gr schema.GroupResource, co
 		) (storage.Interface, factory.DestroyFunc, error) {
 			s, err := New(store, Config{
 				Codec: c.Codec, NewFunc: newFunc, NewListFunc: newList, ResourcePrefix: prefix, GroupResource: c.GroupResource, Transformer: transformer,
-				// Events are many and seldom read: not worth keeping decoded.
-				Uncached: c.GroupResource == schema.GroupResource{Resource: "events"},
+				// Events are many and seldom read; definitions are large, and an informer has them.
+				Uncached: gr.String() == "events" || gr.String() == "customresourcedefinitions.apiextensions.k8s.io",
 			})
 			if err != nil {
 				return nil, nil, err

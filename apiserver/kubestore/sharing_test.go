@@ -1,6 +1,7 @@
 package kubestore
 
 import (
+	"context"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -270,6 +271,17 @@ func TestCloseEndsWatches(t *testing.T) {
 			}
 		case <-time.After(10 * time.Second):
 			t.Error("a watch outlives its storage")
+		}
+	}
+}
+
+func TestUnbrokenWatchHasOnlyItsLastBookmark(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+	defer cancel()
+	for ctx, want := range map[context.Context]time.Duration{ctx: time.Minute, Unbroken(ctx): time.Hour, Unbroken(t.Context()): time.Minute} {
+		w := &watcher{s: &Storage{bookmarks: time.Minute}, ctx: ctx}
+		if have := time.Until(w.nextBookmark()).Round(time.Minute); have != want {
+			t.Errorf("%v: a bookmark in %s, want %s", ctx, have, want)
 		}
 	}
 }

@@ -248,11 +248,19 @@ func (w *watcher) next(bookmark time.Time) ([]raftstore.Event, error) {
 	return events, watchError(err)
 }
 
+type unbrokenKey struct{}
+
+// Unbroken marks the requests of a client whose connection cannot break. Its watches need no bookmark but the one before their end.
+func Unbroken(ctx context.Context) context.Context {
+	return context.WithValue(ctx, unbrokenKey{}, true)
+}
+
 func (w *watcher) nextBookmark() time.Time {
 	now := time.Now()
 	next := now.Add(w.s.bookmarks)
+	unbroken := w.ctx.Value(unbrokenKey{}) != nil
 	if end, ok := w.ctx.Deadline(); ok {
-		if last := end.Add(-bookmarkBeforeEnd); last.After(now) && last.Before(next) {
+		if last := end.Add(-bookmarkBeforeEnd); last.After(now) && (unbroken || last.Before(next)) {
 			next = last
 		}
 	}
