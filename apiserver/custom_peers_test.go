@@ -25,8 +25,8 @@ func working(t *testing.T) int {
 	}
 	n := 0
 	for _, stack := range strings.Split(all.String(), "\n\n") {
-		// awaitFirst is the watch on the store; it alone is there without definitions.
-		if strings.Contains(stack, "apiextensions") || strings.Contains(stack, "customresources.") && !strings.Contains(stack, "awaitFirst") && !strings.Contains(stack, "RunControllers") {
+		// AwaitKey is the watch on the store; it alone is there without definitions.
+		if strings.Contains(stack, "apiextensions") || strings.Contains(stack, "customresources.") && !strings.Contains(stack, "AwaitKey") && !strings.Contains(stack, "RunControllers") {
 			n++
 		}
 	}

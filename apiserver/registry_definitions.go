@@ -40,14 +40,6 @@ func (s *Server) register(ctx context.Context, defined []schema.GroupVersion) er
 // with a context that ends with its term. It does nothing until there is a definition.
 func (s *Server) RunDefinitions(ctx context.Context) error { return s.custom.RunControllers(ctx) }
 
-// AwaitObject blocks until there is an object of an API group that users define, or ctx ends. It costs next to nothing.
-func (s *Server) AwaitObject(ctx context.Context, group string) error {
-	return s.custom.AwaitObject(ctx, group)
-}
-
-// Unused tells whether a kind is one that users define, and has no object in this peer's state.
-func (s *Server) Unused(kind schema.GroupResource) bool { return s.custom.Unused(kind) }
-
 // route sends requests for the core group, and those for the built-in groups and the list of
 // groups under /apis, where they are installed. others takes the groups that are not built
 // in; who serves more of them wraps it and takes what is its own first.

@@ -25,6 +25,8 @@ type restOptions struct {
 	scheme *runtime.Scheme // nil: Kubernetes' own
 	// secrets is the transformer of Secrets; nil: they are stored as all else.
 	secrets value.Transformer
+	// prefixes is told what the keys of each kind begin with; may be nil.
+	prefixes map[schema.GroupResource]string
 }
 
 func (r restOptions) kinds() (*runtime.Scheme, serializer.CodecFactory) {
@@ -56,5 +58,9 @@ func (r restOptions) GetRESTOptions(gr schema.GroupResource, _ runtime.Object) (
 	if gr == (schema.GroupResource{Resource: "secrets"}) {
 		transformer = r.secrets
 	}
-	return kubestore.RESTOptions(r.store, registryPrefix, gr, codec, encode, transformer), nil
+	options := kubestore.RESTOptions(r.store, registryPrefix, gr, codec, encode, transformer)
+	if r.prefixes != nil {
+		r.prefixes[gr] = options.ResourcePrefix + "/"
+	}
+	return options, nil
 }

@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 )
@@ -43,9 +44,20 @@ func runAPIEndpoints(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("watch endpoint slices: %w", err)
 	}
+	older := e.Core().V1().Endpoints()
+	_, err = older.Informer().AddEventHandler(cache.FilteringResourceEventHandler{
+		FilterFunc: func(obj any) bool {
+			endpoints, ok := obj.(*corev1.Endpoints)
+			return ok && endpoints.Namespace == metav1.NamespaceDefault && endpoints.Name == apiService
+		},
+		Handler: w.handler(),
+	})
+	if err != nil {
+		return fmt.Errorf("watch endpoints: %w", err)
+	}
 	members, cancel := e.cfg.Members.Subscribe()
 	defer cancel()
-	if err := e.synced(ctx, informer.Informer()); err != nil {
+	if err := e.synced(ctx, informer.Informer(), older.Informer()); err != nil {
 		return err
 	}
 	have := informer.Lister().EndpointSlices(metav1.NamespaceDefault)
@@ -53,7 +65,7 @@ func runAPIEndpoints(ctx context.Context, e *env) error {
 		var errs []error
 		wanted := apiSlices(e.cfg.Members.Snapshot())
 		if len(wanted) > 0 {
-			errs = append(errs, writeEndpoints(ctx, client, wanted[0]))
+			errs = append(errs, writeEndpoints(ctx, client, older.Lister(), wanted[0]))
 		}
 		for _, want := range wanted {
 			old, err := have.Get(want.Name)
@@ -128,7 +140,7 @@ func newAPISlice(family discoveryv1.AddressType) *discoveryv1.EndpointSlice {
 
 // writeEndpoints keeps the older kind in step with the slice of the first family; old
 // clients and `kubectl get endpoints` read it.
-func writeEndpoints(ctx context.Context, client kubernetes.Interface, slice *discoveryv1.EndpointSlice) error {
+func writeEndpoints(ctx context.Context, client kubernetes.Interface, have corelisters.EndpointsLister, slice *discoveryv1.EndpointSlice) error {
 	subset := corev1.EndpointSubset{Ports: []corev1.EndpointPort{{Name: "https", Port: *slice.Ports[0].Port, Protocol: corev1.ProtocolTCP}}}
 	for _, ep := range slice.Endpoints {
 		subset.Addresses = append(subset.Addresses, corev1.EndpointAddress{IP: ep.Addresses[0], NodeName: ep.NodeName})
@@ -140,8 +152,7 @@ func writeEndpoints(ctx context.Context, client kubernetes.Interface, slice *dis
 		Subsets:    []corev1.EndpointSubset{subset},
 	}
 	endpoints := client.CoreV1().Endpoints(want.Namespace)
-	// From local memory: it is looked at again soon.
-	old, err := endpoints.Get(ctx, want.Name, metav1.GetOptions{ResourceVersion: "0"})
+	old, err := have.Endpoints(want.Namespace).Get(want.Name)
 	switch {
 	case apierrors.IsNotFound(err):
 		_, err = endpoints.Create(ctx, want, metav1.CreateOptions{})

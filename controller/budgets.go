@@ -10,6 +10,7 @@ import (
 	"k8s.io/apiserver/pkg/quota/v1/generic"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/informers"
 	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/client-go/scale"
@@ -59,7 +60,7 @@ func runResourceQuota(ctx context.Context, e *env) error {
 	}
 	started := make(chan struct{})
 	close(started) // the process runs the shared informers
-	graph := &graphInformers{term: e.Term, metadata: metadatainformer.NewSharedInformerFactory(objects, 0)}
+	graph := &quotaInformers{term: e.Term, metadata: metadatainformer.NewSharedInformerFactory(objects, 0)}
 	discover := e.client.Discovery().(discovery.ServerResourcesInterface).ServerPreferredNamespacedResources
 	c, err := resourcequota.NewController(ctx, &resourcequota.ControllerOptions{
 		QuotaClient:               e.client.CoreV1(),
@@ -88,4 +89,24 @@ func runResourceQuota(ctx context.Context, e *env) error {
 	}()
 	c.Run(ctx, workers)
 	return nil
+}
+
+// quotaInformers feeds the quotas, which count every kind there is:
+// from the shared informer where the process has one anyway, else only the
+// metadata, so that Secrets and the like are not held in memory for them.
+type quotaInformers struct {
+	term     *Term
+	metadata metadatainformer.SharedInformerFactory
+}
+
+func (g *quotaInformers) ForResource(resource schema.GroupVersionResource) (informers.GenericInformer, error) {
+	if isShared(resource) {
+		return g.term.ForResource(resource)
+	}
+	return g.metadata.ForResource(resource), nil
+}
+
+func (g *quotaInformers) Start(stop <-chan struct{}) {
+	g.term.Start(stop)
+	g.metadata.Start(stop)
 }

@@ -146,7 +146,7 @@ func (c *cluster) term() (stop func()) {
 		err := controller.Run(ctx, controller.Config{
 			ClientConfig: c.server.ClientConfig, Informers: c.server.Informers(), StartInformers: c.server.StartInformers,
 			Members: c.members, RootCA: authority, Tokens: authentication.FixedKeys(c.key).Generator(serviceaccount.LegacyIssuer), CAFile: c.ca.cert, CAKeyFile: c.ca.key, Logger: c.logger, Answers: c.allAnswers,
-			Copies: c.copies, Defined: c.server,
+			Copies: c.copies, Kinds: c.server,
 		})
 		if err != nil {
 			c.t.Errorf("controllers: %v", err)

@@ -49,12 +49,16 @@ type Members interface {
 // GatewayClass is one of the Gateway API, with the name of the controller that serves its Gateways.
 type GatewayClass struct{ Name, Controller string }
 
-// Defined tells which kinds that users define have objects: to watch one costs what serves it. The API server has it.
-type Defined interface {
+// Kinds tells which kinds have objects, for far less than a watch of one costs. The API server has it.
+type Kinds interface {
+	// DiscoveryVersion stays the same for as long as the same kinds are served; "": it cannot be told.
+	DiscoveryVersion() string
 	// AwaitObject blocks until there is an object of an API group that is defined, or ctx ends.
 	AwaitObject(ctx context.Context, group string) error
-	// Unused tells whether a kind is defined, and has no object.
+	// Unused tells whether a kind is known to have no object.
 	Unused(kind schema.GroupResource) bool
+	// AwaitUse blocks while that is so, or until ctx ends.
+	AwaitUse(ctx context.Context, kind schema.GroupResource) error
 }
 
 // Config is what the controllers need for one term.
@@ -91,8 +95,8 @@ type Config struct {
 	// Answers are those that Ingresses gave while versions are tried, by NAMESPACE/NAME of the new ReplicaSet. It asks all
 	// peers, and leaves out those that do not answer soon. nil: nobody counts them.
 	Answers func(context.Context) map[string]rollout.Answers
-	// Defined are the kinds that users define. nil: snapshots are not looked after.
-	Defined Defined
+	// Kinds is required.
+	Kinds Kinds
 	// GatewayClass is made where there is none of any kind. The zero value: none is.
 	GatewayClass GatewayClass
 	// LoadBalancerAddresses are given to Services of type LoadBalancer. Empty: none gets one.
@@ -114,8 +118,8 @@ func (c Config) withDefaults() Config {
 // Validate says what is missing.
 func (c Config) Validate() error {
 	switch {
-	case c.ClientConfig == nil, c.Informers == nil, c.StartInformers == nil, c.Members == nil, c.Logger == nil:
-		return errors.New("controller: ClientConfig, Informers, StartInformers, Members and Logger are required")
+	case c.ClientConfig == nil, c.Informers == nil, c.StartInformers == nil, c.Members == nil, c.Kinds == nil, c.Logger == nil:
+		return errors.New("controller: ClientConfig, Informers, StartInformers, Members, Kinds and Logger are required")
 	case c.CAFile == "", c.CAKeyFile == "":
 		return errors.New("controller: CAFile and CAKeyFile are required to sign certificates")
 	case c.Tokens == nil:

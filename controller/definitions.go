@@ -67,7 +67,7 @@ const establishTime = 30 * time.Second
 // what serves Gateways.
 func (e *env) createGatewayClass(ctx context.Context) error {
 	name := e.cfg.GatewayClass.Name
-	if name == "" || e.cfg.Defined == nil || !e.cfg.Defined.Unused(gw.Resource("gatewayclasses")) {
+	if name == "" || !e.cfg.Kinds.Unused(gw.Resource("gatewayclasses")) {
 		return nil
 	}
 	objects, err := dynamic.NewForConfig(e.cfg.ClientConfig("system:rookery-controller", "system:masters"))

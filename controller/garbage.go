@@ -3,16 +3,12 @@ package controller
 import (
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
-	"k8s.io/client-go/informers"
 	"k8s.io/client-go/metadata"
-	"k8s.io/client-go/metadata/metadatainformer"
 	"k8s.io/kubernetes/pkg/controller/garbagecollector"
 )
 
@@ -31,76 +27,45 @@ func runGarbageCollector(ctx context.Context, e *env) error {
 	mapper := newMapper(e.client.Discovery())
 	started := make(chan struct{})
 	close(started) // the process runs the shared informers
-	graph := &graphInformers{term: e.Term, metadata: metadatainformer.NewSharedInformerFactory(objects, 0)}
-	c, err := garbagecollector.NewGarbageCollector(ctx, e.client, objects, mapper, garbagecollector.DefaultIgnoredResources(), graph, started)
+	c, err := garbagecollector.NewGarbageCollector(ctx, e.client, objects, mapper, garbagecollector.DefaultIgnoredResources(), monitors{e, objects}, started)
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { c.Sync(ctx, usedKinds{e.client.Discovery(), e.cfg.Defined}, discoverEvery) })
-	// Sync does this only when other kinds are in use: of a new one the last object may be gone by then, not what it owned.
-	running.Go(func() { relearn(ctx, mapper) })
+	running.Go(func() {
+		c.Sync(ctx, &knownKinds{ServerResourcesInterface: e.client.Discovery(), current: e.cfg.Kinds.DiscoveryVersion}, discoverEvery)
+	})
 	// Whatever ends Run, nothing of it may outlive this life.
 	defer func() {
 		cancel()
 		running.Wait()
-		graph.metadata.Shutdown()
 	}()
 	c.Run(ctx, workers, graphTimeout)
 	return nil
 }
 
-// usedKinds leaves out kinds that users define and of which there is no object: nothing of theirs is garbage.
-type usedKinds struct {
+// knownKinds asks for the kinds again only when they may be others. On an idle leader each request brings megabytes of the program back into memory.
+// It has one caller.
+type knownKinds struct {
 	discovery.ServerResourcesInterface
-	defined Defined // may be nil
+	current func() string // [Kinds.DiscoveryVersion]
+
+	version string // of lists
+	lists   []*metav1.APIResourceList
+	settled bool // they were asked for twice in that version: a busy API shows a definition late
 }
 
 // ServerPreferredResources implements discovery.ServerResourcesInterface.
-func (u usedKinds) ServerPreferredResources() ([]*metav1.APIResourceList, error) {
-	lists, err := u.ServerResourcesInterface.ServerPreferredResources() // some may come with an error
-	for _, list := range lists {
-		if group, bad := schema.ParseGroupVersion(list.GroupVersion); bad == nil && u.defined != nil {
-			list.APIResources = slices.DeleteFunc(list.APIResources, func(r metav1.APIResource) bool {
-				return u.defined.Unused(schema.GroupResource{Group: group.Group, Resource: r.Name})
-			})
-		}
+func (k *knownKinds) ServerPreferredResources() ([]*metav1.APIResourceList, error) {
+	version := k.current()
+	same := version != "" && version == k.version
+	if same && k.settled {
+		return k.lists, nil
+	}
+	lists, err := k.ServerResourcesInterface.ServerPreferredResources()
+	if err == nil {
+		k.version, k.lists, k.settled = version, lists, same
 	}
 	return lists, err
-}
-
-// graphInformers feeds the garbage collector, which watches every kind there is:
-// from the shared informer where the process has one anyway, else only the
-// metadata, so that Secrets and the like are not held in memory for it.
-type graphInformers struct {
-	term     *Term
-	metadata metadatainformer.SharedInformerFactory
-}
-
-func (g *graphInformers) ForResource(resource schema.GroupVersionResource) (informers.GenericInformer, error) {
-	if isShared(resource) {
-		return g.term.ForResource(resource)
-	}
-	return g.metadata.ForResource(resource), nil
-}
-
-func (g *graphInformers) Start(stop <-chan struct{}) {
-	g.term.Start(stop)
-	g.metadata.Start(stop)
-}
-
-// isShared names the kinds whose informers other controllers, the scheduler or the
-// agent run anyway.
-func isShared(resource schema.GroupVersionResource) bool {
-	switch resource.Group + "/" + resource.Version {
-	case "/v1":
-		switch resource.Resource {
-		case "pods", "nodes", "services", "namespaces", "configmaps", "serviceaccounts", "persistentvolumes", "persistentvolumeclaims":
-			return true
-		}
-	case "apps/v1", "batch/v1", "discovery.k8s.io/v1", "rbac.authorization.k8s.io/v1":
-		return true
-	}
-	return false
 }

@@ -72,11 +72,7 @@ func snapshotClient(cfg Config) (snapshots.Interface, error) {
 
 // runSnapshots begins when there is an object of the snapshot API.
 func runSnapshots(ctx context.Context, e *env) error {
-	if e.cfg.Defined == nil {
-		<-ctx.Done()
-		return nil
-	}
-	if err := e.cfg.Defined.AwaitObject(ctx, snapshotv1.GroupName); err != nil {
+	if err := e.cfg.Kinds.AwaitObject(ctx, snapshotv1.GroupName); err != nil {
 		return err
 	}
 	api, err := snapshotClient(e.cfg)

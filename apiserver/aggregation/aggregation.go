@@ -145,6 +145,9 @@ func (a *Aggregator) load() (revision int64, err error) {
 	return all.Revision, nil
 }
 
+// Empty tells whether there is no extension server.
+func (a *Aggregator) Empty() bool { return len(a.table.Load().routes) == 0 }
+
 // Run follows the stored APIServices until ctx ends.
 func (a *Aggregator) Run(ctx context.Context) {
 	for ctx.Err() == nil {

@@ -73,79 +73,41 @@ func New(cfg Config) *API {
 // until ctx and Life have ended, and all that was started with them.
 func (a *API) Run(ctx context.Context) error {
 	defer a.running.Wait()
-	for ctx.Err() == nil && !a.isAwake() {
-		err := a.awaitFirst(ctx)
-		if errors.Is(err, raftstore.ErrClosed) {
-			break // nothing will arrive any more; whoever closed it will end ctx
-		}
-		if err != nil && ctx.Err() == nil {
-			return err
-		}
+	err := raftstore.AwaitKey(ctx, a.cfg.Store, definitionsPrefix)
+	if err == nil {
+		_, err = a.wake()
+	}
+	if err != nil && ctx.Err() == nil && !errors.Is(err, raftstore.ErrClosed) { // whoever closed it will end ctx
+		return err
 	}
 	<-ctx.Done()
 	<-a.cfg.Life.Done()
 	return nil
 }
 
-// awaitFirst wakes the API if there is a definition, and else returns at the next change of one.
-func (a *API) awaitFirst(ctx context.Context) error {
-	there, err := a.first(ctx, definitionsPrefix)
-	if there && err == nil {
-		_, err = a.wake()
-	}
-	return err
-}
-
-// first tells whether there are keys that begin with prefix, and if not it returns at the next change of one. A watch
-// costs nothing while nothing changes.
-func (a *API) first(ctx context.Context, prefix string) (there bool, err error) {
-	all, err := a.cfg.Store.List(prefix, "", 0, 1)
-	if err != nil {
-		return false, fmt.Errorf("look for %s: %w", prefix, err)
-	}
-	if all.Total > 0 {
-		return true, nil
-	}
-	w, err := a.cfg.Store.Watch(prefix, all.Revision)
-	if errors.Is(err, raftstore.ErrCompacted) {
-		return false, nil // the state was replaced in between: look again
-	}
-	if err != nil {
-		return false, fmt.Errorf("watch %s: %w", prefix, err)
-	}
-	defer w.Close()
-	if _, err := w.Next(ctx); err != nil && !errors.Is(err, raftstore.ErrCompacted) {
-		return false, fmt.Errorf("watch %s: %w", prefix, err)
-	}
-	return false, nil
-}
-
 // AwaitObject blocks until this peer's state has an object of a group that is defined, or ctx ends. Unlike an informer it
 // does not have the API make what serves the kind.
 func (a *API) AwaitObject(ctx context.Context, group string) error {
-	for {
-		if there, err := a.first(ctx, objectsRoot+"/"+group+"/"); there || err != nil {
-			return err
-		}
-	}
+	return raftstore.AwaitKey(ctx, a.cfg.Store, objectsRoot+"/"+group+"/")
 }
 
-// Unused tells whether a kind is defined, and this peer's state has no object of it.
-func (a *API) Unused(kind schema.GroupResource) bool {
-	if crd, _ := a.cfg.Store.Get(definitionsPrefix + kind.Resource + "." + kind.Group); crd == nil {
-		return false
-	}
-	all, err := a.cfg.Store.List(objectsRoot+"/"+kind.Group+"/"+kind.Resource+"/", "", 0, 1)
-	return err == nil && all.Total == 0
+// Prefix is what the keys of a kind's objects begin with. False: it is not defined.
+func (a *API) Prefix(kind schema.GroupResource) (string, bool) {
+	crd, _ := a.cfg.Store.Get(definitionsPrefix + kind.Resource + "." + kind.Group)
+	return objectsRoot + "/" + kind.Group + "/" + kind.Resource + "/", crd != nil
 }
 
-func (a *API) isAwake() bool {
-	select {
-	case <-a.awake:
-		return true
-	default:
-		return false
+// Version changes whenever a definition in this peer's state does; "": it cannot be told.
+func (a *API) Version() string {
+	all, err := a.cfg.Store.List(definitionsPrefix, "", 0, 0)
+	if err != nil {
+		return ""
 	}
+	var newest int64
+	for _, kv := range all.KVs {
+		newest = max(newest, kv.ModRevision)
+	}
+	return fmt.Sprint(all.Total, "@", newest)
 }
 
 // wake makes what serves definitions, once. It stays: informers cannot be stopped and
