@@ -15,6 +15,15 @@ import (
 
 // self is this peer's record as it should be.
 func (p *Peer) self() cluster.Peer {
+	at := p.whereabouts()
+	return cluster.Peer{
+		Name: at.Name, Address: at.Address, OtherAddress: at.OtherAddress, Port: p.cfg.Ports.API, GossipPort: p.cfg.Ports.Gossip,
+		WireGuardKey: p.id.WireGuardKey().PublicKey().String(), Fingerprint: p.id.Fingerprint(), Version: p.cfg.Version, Forms: cluster.Forms, Authorities: p.id.AuthoritiesMark(),
+	}
+}
+
+// whereabouts is that record with only the name and the addresses, which are cheap to tell.
+func (p *Peer) whereabouts() cluster.Peer {
 	addr, other := p.members.Address(), p.members.OtherAddress()
 	if !addr.IsValid() {
 		addr = p.cfg.Address
@@ -24,16 +33,13 @@ func (p *Peer) self() cluster.Peer {
 			other = p.recordedOther()
 		}
 	}
-	return cluster.Peer{
-		Name: p.id.Name(), Address: addr, OtherAddress: other, Port: p.cfg.Ports.API, GossipPort: p.cfg.Ports.Gossip,
-		WireGuardKey: p.id.WireGuardKey().PublicKey().String(), Fingerprint: p.id.Fingerprint(), Version: p.cfg.Version, Forms: cluster.Forms, Authorities: p.id.AuthoritiesMark(),
-	}
+	return cluster.Peer{Name: p.id.Name(), Address: addr, OtherAddress: other}
 }
 
 // underlay is the address under the pod network: the advertised one, or another one of this machine where a router
 // passes that on, or the loopback's while there is none. After a power failure the router may be up later than the machines.
 func (p *Peer) underlay() netip.Addr {
-	advertised := p.self().Address
+	advertised := p.whereabouts().Address
 	have, err := overlay.LocalAddrs()
 	if err != nil || have[advertised] {
 		return advertised

@@ -22,7 +22,7 @@ func (p *Peer) dns(source dnsserver.Source) (*dnsserver.Server, error) {
 	cfg.Logger = p.log.With("component", "dnsserver")
 	if cfg.LAN.Listen == nil && p.cfg.LANNames {
 		cfg.LAN.Listen = func() (all []netip.AddrPort) {
-			for _, a := range machineAddresses(p.self(), settings) {
+			for _, a := range machineAddresses(p.whereabouts(), settings) {
 				all = append(all, netip.AddrPortFrom(a, 53))
 			}
 			return all

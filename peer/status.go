@@ -35,7 +35,7 @@ func (p *Peer) admin() *admin.Server {
 		Self: p.id.Name(), Tokens: p.tokens, Registry: p.registry, Log: p.log.With("component", "http"),
 		Status: p.status, Peers: p.peers,
 		Address: func() string {
-			host := p.self().Address.String()
+			host := p.whereabouts().Address.String()
 			if p.cfg.Ports.API != cluster.DefaultPort {
 				return net.JoinHostPort(host, strconv.Itoa(int(p.cfg.Ports.API)))
 			}
