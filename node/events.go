@@ -14,9 +14,20 @@ import (
 // startEvents sends what is recorded to the API; the broadcaster aggregates and
 // limits per pod. stop drops what was not sent yet.
 func (a *Agent) startEvents(ctx context.Context) (stop func()) {
+	var crowd int      // the most pods that have been starting at once, of late
+	var last time.Time // when one was
 	a.caster.StartRecordingToSink(&politeSink{&typedcore.EventSinkImpl{Interface: a.cfg.Client.CoreV1().Events("")}, func(at time.Time) {
-		for ctx.Err() == nil && time.Since(at).Abs() < min(time.Duration(a.starting())*eventPatience, longestEventPatience) {
-			wait(ctx, eventPoll)
+		for ; ctx.Err() == nil; wait(ctx, eventPoll) {
+			// The last of a crowd have their probes and their status before them, here and on other peers.
+			if time.Since(last) >= time.Duration(crowd-1)*eventPoll {
+				crowd = 0
+			}
+			if n := a.starting(); n > 0 {
+				crowd, last = max(crowd, n), time.Now()
+			}
+			if time.Since(at).Abs() >= min(time.Duration(crowd)*eventPatience, longestEventPatience) {
+				return
+			}
 		}
 	}})
 	return a.caster.Shutdown

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"testing"
 	"time"
 )
@@ -33,5 +34,22 @@ func TestEventsWaitLongerForManyStarts(t *testing.T) {
 		}
 		w.sleep(time.Second)
 		w.wantEvents("a", `Normal Pulling Pulling image "reg.test/team/app:1"`)
+	})
+}
+
+// After a crowd has started, its events leave the API to the status for a moment.
+func TestEventsLingerBehindACrowd(t *testing.T) {
+	inWorld(t, func(w *world) {
+		began := time.Now()
+		w.pull = slowPull(5 * time.Second)
+		for i := range 20 {
+			w.create(app(fmt.Sprint("p", i), "IfNotPresent"))
+		}
+		time.Sleep(time.Until(began.Add(6 * time.Second)))
+		if have := w.events("p0"); len(have) != 0 || !podReady(w.pod("p0").Status) {
+			t.Errorf("a second after the start: Ready %t, events %q", podReady(w.pod("p0").Status), have)
+		}
+		w.sleep(1500 * time.Millisecond)
+		w.wantEvents("p0", "Normal Started Container started")
 	})
 }

@@ -71,6 +71,7 @@ func (w *worker) save() bool {
 	w.mu.Lock()
 	data, err := json.Marshal(state{Sandbox: w.setup.attempt, Bounds: w.setup.bounds, Containers: w.memory, Admitted: w.admission.admitted, Devices: w.admission.devices, Active: w.activity.noted})
 	skip := bytes.Equal(data, w.reports.saved) || w.ending.halt.Remove || w.ending.halt.Discard // its directory is about to go
+	skip = skip || w.beginning()
 	w.mu.Unlock()
 	if err == nil && !skip {
 		if err = os.MkdirAll(filepath.Dir(w.statePath()), 0o700); err == nil {
@@ -86,4 +87,15 @@ func (w *worker) save() bool {
 		w.a.log.Warn("write pod state", "pod", w.name(), "err", err)
 	}
 	return err == nil
+}
+
+// beginning tells whether the pod is on its way to its first container, and the next daemon could as well begin anew.
+// Called with mu.
+func (w *worker) beginning() bool {
+	for _, m := range w.memory {
+		if m.Attempt >= 0 {
+			return false
+		}
+	}
+	return w.reports.saved == nil && len(w.busy) > 0 && len(w.admission.devices) == 0 && w.pod.Spec.ActiveDeadlineSeconds == nil
 }

@@ -64,6 +64,7 @@ func newWriter(client kubernetes.Interface, pods corelisters.PodLister, log *slo
 // hold is for how long news that nobody waits for may gather: a pod that comes up
 // changes its status with every container, and each write goes through the log. Pods that
 // come up together take longer, so it is that long for each of them, up to longestHold.
+// It begins anew with each step of [progress].
 const (
 	hold        = time.Second
 	longestHold = 5 * hold
@@ -80,7 +81,7 @@ func (w *writer) submit(pod *v1.Pod, status v1.PodStatus, remove bool) {
 	}
 	if !remove && comingUp(old, status) {
 		r.held = time.Now()
-		if unwritten := w.wanted[pod.UID]; unwritten != nil {
+		if unwritten := w.wanted[pod.UID]; unwritten != nil && (unwritten.held.IsZero() || progress(status) <= progress(unwritten.status)) {
 			r.held = unwritten.held
 		}
 	}
@@ -114,6 +115,17 @@ func comingUp(old, now v1.PodStatus) bool {
 		}
 	}
 	return true
+}
+
+// progress counts the addresses that a pod has, and its containers that run.
+func progress(s v1.PodStatus) int {
+	n := len(s.PodIPs)
+	for _, c := range slices.Concat(s.InitContainerStatuses, s.ContainerStatuses) {
+		if c.State.Running != nil {
+			n++
+		}
+	}
+	return n
 }
 
 func podReady(s v1.PodStatus) bool {
@@ -190,24 +202,18 @@ func (w *writer) write(ctx context.Context, r *report) error {
 	if base.UID != r.uid {
 		return nil // another pod of that name; ours is gone
 	}
-	patch, err := statusPatch(r.uid, base.Status, r.status)
-	if err != nil {
+	answer, err := w.change(ctx, base, r.status)
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil
+	case apierrors.IsConflict(err):
+		w.mu.Lock()
+		delete(w.written, r.uid)
+		w.mu.Unlock()
 		return err
-	}
-	if patch != nil {
-		pods := w.client.CoreV1().Pods(r.namespace)
-		answer, err := pods.Patch(ctx, r.name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
-		switch {
-		case apierrors.IsNotFound(err), apierrors.IsConflict(err) && r.uid != base.UID:
-			return nil
-		case apierrors.IsConflict(err):
-			w.mu.Lock()
-			delete(w.written, r.uid)
-			w.mu.Unlock()
-			return err
-		case err != nil:
-			return err
-		}
+	case err != nil:
+		return err
+	case answer != nil:
 		w.mu.Lock()
 		w.written[r.uid] = answer
 		w.mu.Unlock()
@@ -216,6 +222,24 @@ func (w *writer) write(ctx context.Context, r *report) error {
 		return w.remove(ctx, r)
 	}
 	return nil
+}
+
+// change gives a pod that status, and returns it as the API has it then; nil: it had it already. What others have written
+// since base stays. A pod's first status is all new, so it is sent whole, which is cheaper than a patch.
+func (w *writer) change(ctx context.Context, base *v1.Pod, status v1.PodStatus) (*v1.Pod, error) {
+	pods := w.client.CoreV1().Pods(base.Namespace)
+	if base.Status.StartTime == nil && status.StartTime != nil && base.ResourceVersion != "" {
+		whole := *base
+		whole.Status, whole.ManagedFields = status, nil // the API takes those that it has
+		if answer, err := pods.UpdateStatus(ctx, &whole, metav1.UpdateOptions{}); !apierrors.IsConflict(err) {
+			return answer, err
+		}
+	}
+	patch, err := statusPatch(base.UID, base.Status, status)
+	if err != nil || patch == nil {
+		return nil, err
+	}
+	return pods.Patch(ctx, base.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
 }
 
 // remove deletes the object for good, as only the peer that ran the pod may.

@@ -1,9 +1,17 @@
 package node
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	kruntime "k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/fake"
+	ktesting "k8s.io/client-go/testing"
 )
 
 // What pods say while they come up is held for longer the more of them do; that one is Ready is not held.
@@ -24,5 +32,24 @@ func TestStatusIsHeldWhilePodsComeUp(t *testing.T) {
 				t.Errorf("the first of %d pods has a status after %s, want %s", pods, took, held)
 			}
 		})
+	}
+}
+
+// A first status is sent whole, but never over what somebody else has written meanwhile.
+func TestFirstStatusKeepsThatOfOthers(t *testing.T) {
+	base := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "a", UID: "uid-a", ResourceVersion: "1"}}
+	stored := base.DeepCopy()
+	stored.ResourceVersion, stored.Status.Conditions = "2", []v1.PodCondition{{Type: "example.com/gate", Status: v1.ConditionTrue}}
+	client := fake.NewClientset(stored)
+	client.PrependReactor("update", "pods", func(ktesting.Action) (bool, kruntime.Object, error) {
+		return true, nil, apierrors.NewConflict(v1.Resource("pods"), "a", errors.New("it is newer"))
+	})
+	status := v1.PodStatus{StartTime: new(metav1.Now()), Conditions: []v1.PodCondition{{Type: v1.ContainersReady, Status: v1.ConditionTrue}}}
+	answer, err := (&writer{client: client}).change(t.Context(), base, status)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(client.Actions()) != 2 || len(answer.Status.Conditions) != 2 {
+		t.Errorf("after %d requests the conditions are %v", len(client.Actions()), answer.Status.Conditions)
 	}
 }

@@ -2,6 +2,7 @@ package probe
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -22,9 +23,11 @@ type httpProber struct {
 }
 
 func newHTTPProber() httpProber {
+	dialer := probe.ProbeDialer()
+	dialer.KeepAlive = -1 // four system calls, for a connection of a millisecond
 	return httpProber{
 		transport: oneShot{
-			dialer: probe.ProbeDialer(),
+			dialer: dialer,
 			secure: &http.Transport{
 				TLSClientConfig:    &tls.Config{InsecureSkipVerify: true},
 				DisableKeepAlives:  true,
@@ -92,9 +95,13 @@ func (o oneShot) RoundTrip(req *http.Request) (*http.Response, error) {
 	// The deadline of ctx, or its end before that, ends what waits on the connection.
 	stop := context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
 	body := &oneShotBody{conn: conn, stop: stop}
-	out := req.Clone(ctx)
+	out := *req
 	out.Close = true
-	if err := out.Write(conn); err != nil {
+	var text bytes.Buffer // for a connection, Write would make 4 kB of garbage
+	if err = out.Write(&text); err == nil {
+		_, err = text.WriteTo(conn)
+	}
+	if err != nil {
 		body.end()
 		return nil, err
 	}

@@ -167,9 +167,12 @@ func (s *Set) others(ctx context.Context) {
 // users would wait a whole period for that.
 const firstTries = 100 * time.Millisecond
 
-// coalesced moves a probe to the nearest full second, where it meets others: waking up costs an idle
-// peer more than asking. The result keeps the monotonic clock, which [time.Time.Round] drops.
-func coalesced(due time.Time) time.Time { return due.Add(due.Round(time.Second).Sub(due)) }
+// coalesced moves a probe to a full second, or to an even one if its period allows that, where it meets others: waking up costs an idle
+// peer more than asking. It is half a second late at most. The result keeps the monotonic clock, which [time.Time.Truncate] drops.
+func coalesced(due time.Time, period time.Duration) time.Time {
+	grid := 2*time.Second - period%(2*time.Second)
+	return due.Add(due.Add(time.Second / 2).Truncate(grid).Sub(due))
+}
 
 // loop probes once a period, a readiness probe that never passed more often, and calls settled when as many probes in a row as its
 // threshold demands contradict or, at first, confirm what was believed.
@@ -214,7 +217,7 @@ func (s *Set) loop(ctx context.Context, kind Kind, p *v1.Probe, believed bool, s
 			s.cfg.Missed(kind, message)
 		}
 		if ok && p.Exec == nil { // commands cost too much to come all at once
-			timer.Reset(time.Until(coalesced(began.Add(period))))
+			timer.Reset(time.Until(coalesced(began.Add(period), period)))
 		}
 		if ok != last || row == 0 {
 			row, last = 0, ok

@@ -119,20 +119,23 @@ func TestSet(t *testing.T) {
 // Probes that pass come to the full second, whenever they began; commands stay apart.
 func TestCoalescing(t *testing.T) {
 	for _, tt := range []struct {
-		first time.Duration
-		exec  *v1.ExecAction
-		want  string
+		period int32
+		first  time.Duration
+		exec   *v1.ExecAction
+		want   string
 	}{
-		{300 * time.Millisecond, nil, "[300ms 2s 4s]"},
-		{700 * time.Millisecond, nil, "[700ms 3s 5s]"},
-		{300 * time.Millisecond, &v1.ExecAction{}, "[300ms 2.3s 4.3s]"},
+		{2, 300 * time.Millisecond, nil, "[300ms 2s 4s]"},
+		{2, 700 * time.Millisecond, nil, "[700ms 2s 4s]"},
+		{2, 1600 * time.Millisecond, nil, "[1.6s 4s 6s]"},
+		{3, 300 * time.Millisecond, nil, "[300ms 3s]"},
+		{2, 300 * time.Millisecond, &v1.ExecAction{}, "[300ms 2.3s 4.3s]"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			began := time.Now()
 			time.Sleep(tt.first)
 			var asked []time.Duration
 			set := New(t.Context(), Config{
-				Container: &v1.Container{LivenessProbe: &v1.Probe{PeriodSeconds: 2, ProbeHandler: v1.ProbeHandler{Exec: tt.exec}}},
+				Container: &v1.Container{LivenessProbe: &v1.Probe{PeriodSeconds: tt.period, ProbeHandler: v1.ProbeHandler{Exec: tt.exec}}},
 				Once: func(context.Context, *v1.Probe) (bool, string, error) {
 					asked = append(asked, time.Since(began))
 					time.Sleep(10 * time.Millisecond)
