@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"syscall"
@@ -66,7 +65,7 @@ func groups() []group {
 		{"images", measureImages, false},
 		{"scale-objects", measureObjects, false},
 		{"scale-members", measureMembers, false},
-		{"pods", measurePods, true},
+		{"pods", measurePods, false},
 		{"single", measureSingle, true},
 		{"many", measureMany, true},
 		{"memory", measureMemory, true},
@@ -141,11 +140,7 @@ func run(ctx context.Context, args []string) error {
 			if b.lab, err = lab.Up(ctx, lab.Options{Dir: dir + "/lab", Peers: 3, Bin: b.bin}, b.say); err != nil {
 				return err
 			}
-			sample, err := filepath.Abs("configs/samples/hello.yaml")
-			if err != nil {
-				return err
-			}
-			if _, err := b.lab.Run(ctx, "h1", "rookery", "apply", "-f", sample); err != nil {
+			if err := b.applySample(ctx); err != nil {
 				return err
 			}
 		}

@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/test/lab"
 )
 
@@ -51,7 +48,7 @@ func measureSingle(ctx context.Context, b *bench) ([]figure, error) {
 		return nil, err
 	}
 	host := b.lab.Peers()[1].Name
-	rt, err := podman.New(podman.Config{Socket: b.lab.HostDir(host) + "/podman.sock", Owner: "bench", Logger: slog.New(slog.DiscardHandler)})
+	rt, err := b.engine(host)
 	if err != nil {
 		return nil, err
 	}
@@ -76,9 +73,7 @@ func measureSingle(ctx context.Context, b *bench) ([]figure, error) {
 			return nil, err
 		}
 	}
-	slices.Sort(ours)
-	slices.Sort(direct)
-	a, d := ours[singles/2], direct[singles/2]
+	a, d := median(ours), median(direct)
 	return []figure{
 		{name: "single/ready", value: a, unit: "s", yardstick: fmt.Sprintf("%.2f direct", d)},
 		{name: "single/ready-ratio", value: a / d, unit: "x", yardstick: "Podman API", budget: 2},

@@ -2,14 +2,16 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"log/slog"
+	"path/filepath"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/runtime/podman"
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
 	"github.com/rundigitalplatform/rookery/test/lab"
 )
 
@@ -27,28 +29,57 @@ func measureStart(ctx context.Context, b *bench) (figures []figure, err error) {
 	return figures, err
 }
 
-// measurePods applies 30 pods and waits until all are Ready, against the same
-// sandboxes and containers started by the Podman API directly, on the same hosts.
-func measurePods(ctx context.Context, b *bench) ([]figure, error) {
-	if err := b.scale(ctx, 0); err != nil {
-		return nil, err
+// podRounds is how often the pods are started in each way: one start differs from the next by a tenth.
+const podRounds = 7
+
+// measurePods asks for 30 pods and waits until all are Ready. In turn with that, the same hosts' Podman is asked directly
+// for the same sandboxes and containers.
+func measurePods(ctx context.Context, b *bench) (figures []figure, err error) {
+	err = b.inLab(ctx, lab.Options{Peers: 3, StockSeccomp: true}, func(l *lab.Lab) error {
+		own := &bench{bin: b.bin, lab: l, say: b.say}
+		if err := own.applySample(ctx); err != nil {
+			return err
+		}
+		figures, err = own.comparePods(ctx)
+		return err
+	})
+	return figures, err
+}
+
+func (b *bench) comparePods(ctx context.Context) ([]figure, error) {
+	empty := func() error { return errors.Join(b.scale(ctx, 0), b.settle(ctx, 2*time.Second)) }
+	var direct, ours []float64
+	for range podRounds {
+		if err := empty(); err != nil {
+			return nil, err
+		}
+		took, err := b.directPods(ctx)
+		if err = errors.Join(err, empty()); err != nil {
+			return nil, err
+		}
+		began := time.Now()
+		if err := b.setReplicas(ctx, replicas); err != nil {
+			return nil, err
+		}
+		direct, ours = append(direct, took.Seconds()), append(ours, time.Since(began).Seconds())
+		if err := b.exactly(ctx, replicas); err != nil {
+			return nil, err
+		}
 	}
-	direct, err := b.directPods(ctx)
-	if err != nil {
-		return nil, err
-	}
-	began := time.Now()
-	if err := b.setReplicas(ctx, replicas); err != nil {
-		return nil, err
-	}
-	took := time.Since(began)
-	if err := b.exactly(ctx, replicas); err != nil {
-		return nil, err
-	}
+	b.say(fmt.Sprintf("seconds: direct %.2f, Ready %.2f", direct, ours))
 	return []figure{
-		{name: "pods/30-ready", value: took.Seconds(), unit: "s", yardstick: fmt.Sprintf("%.2f direct", direct.Seconds())},
-		{name: "pods/30-ready-ratio", value: took.Seconds() / direct.Seconds(), unit: "x", yardstick: "Swarm 1.7", budget: 1.25},
+		{name: "pods/30-ready", value: mean(ours), unit: "s", yardstick: fmt.Sprintf("%.2f direct", mean(direct))},
+		{name: "pods/30-ready-ratio", value: mean(ours) / mean(direct), unit: "x", yardstick: "Swarm 1.7", budget: 1.25},
 	}, nil
+}
+
+// applySample does not wait for its pods.
+func (b *bench) applySample(ctx context.Context) error {
+	sample, err := filepath.Abs("configs/samples/hello.yaml")
+	if err == nil {
+		_, err = b.lab.Run(ctx, "h1", "rookery", "apply", "-f", sample)
+	}
+	return err
 }
 
 // scale sets the sample's replicas and waits for exactly that many Ready pods.
@@ -61,15 +92,27 @@ func (b *bench) scale(ctx context.Context, n int) error {
 
 // setReplicas sets the sample's replicas and, unless they are none, waits until its status says that they are Ready.
 func (b *bench) setReplicas(ctx context.Context, n int) error {
-	if _, err := b.lab.Run(ctx, "h1", "rookery", "-n", "hello", "scale", "deployment/hello", "--replicas", fmt.Sprint(n)); err != nil {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
+	defer cancel()
+	api, err := b.lab.API()
+	if err != nil {
 		return err
 	}
-	if n > 0 { // one watch, not a poll: a kubectl each moment would cost as much as the pods
-		if _, err := b.lab.Run(ctx, "h1", "rookery", "-n", "hello", "wait", fmt.Sprintf("--for=jsonpath={.status.readyReplicas}=%d", n), "deployment/hello", "--timeout=180s"); err != nil {
-			return err
+	deployments := api.AppsV1().Deployments("hello")
+	if _, err := deployments.Patch(ctx, "hello", types.MergePatchType, fmt.Appendf(nil, `{"spec":{"replicas":%d}}`, n), metav1.PatchOptions{}); err != nil || n == 0 {
+		return err
+	}
+	events, err := deployments.Watch(ctx, metav1.ListOptions{FieldSelector: "metadata.name=hello"})
+	if err != nil {
+		return err
+	}
+	defer events.Stop()
+	for e := range events.ResultChan() {
+		if d, ok := e.Object.(*appsv1.Deployment); ok && int(d.Status.ReadyReplicas) == n {
+			return nil
 		}
 	}
-	return nil
+	return fmt.Errorf("the watch of the sample ended before %d pods were Ready", n)
 }
 
 // exactly waits until the sample has n Ready pods, and no others.
@@ -112,60 +155,4 @@ func (b *bench) until(ctx context.Context, within time.Duration, what func() err
 			return fmt.Errorf("not within %s: %w", within, err)
 		}
 	}
-}
-
-func (b *bench) directPods(ctx context.Context) (time.Duration, error) {
-	var made sync.Map
-	began := time.Now()
-	var all sync.WaitGroup
-	failures := make(chan error, replicas)
-	for i := range replicas {
-		host := b.lab.Peers()[i%len(b.lab.Peers())].Name
-		rt, err := podman.New(podman.Config{Socket: b.lab.HostDir(host) + "/podman.sock", Owner: "bench", Logger: slog.New(slog.DiscardHandler)})
-		if err != nil {
-			return 0, err
-		}
-		all.Go(func() {
-			id, err := directPod(ctx, rt, fmt.Sprintf("bench-%d", i), "counts", "serve")
-			made.Store(id, rt)
-			if err != nil {
-				failures <- err
-			}
-		})
-	}
-	all.Wait()
-	took := time.Since(began)
-	close(failures)
-	var err error
-	for err = range failures {
-		break
-	}
-	made.Range(func(id, rt any) bool {
-		all.Go(func() {
-			if e := rt.(runtime.Runtime).RemoveSandbox(ctx, id.(string)); e != nil && err == nil {
-				b.say("remove " + id.(string) + ": " + e.Error())
-			}
-		})
-		return true
-	})
-	all.Wait()
-	return took, err
-}
-
-// directPod starts a sandbox and a container for each role of the sample.
-func directPod(ctx context.Context, rt runtime.Runtime, name string, roles ...string) (string, error) {
-	box, err := rt.RunSandbox(ctx, runtime.SandboxSpec{Name: name, Hostname: name})
-	if err != nil {
-		return "", err
-	}
-	for _, role := range roles {
-		id, err := rt.CreateContainer(ctx, box.ID, runtime.ContainerSpec{Name: name + "-" + role, Image: "localhost/hello:1", Args: []string{role}})
-		if err != nil {
-			return box.ID, err
-		}
-		if err := rt.StartContainer(ctx, id); err != nil {
-			return box.ID, err
-		}
-	}
-	return box.ID, nil
 }

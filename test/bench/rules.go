@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/vishvananda/netlink/nl"
@@ -163,8 +162,7 @@ func (b *bench) changes(ctx context.Context, api kubernetes.Interface, services 
 		}
 		took = append(took, d.Seconds())
 	}
-	slices.Sort(took)
-	return took[len(took)/2], nil
+	return median(took), nil
 }
 
 // rules are the kernel's words on changes of nftables rules in a host.

@@ -24,7 +24,7 @@ func lockForever() { runtime.LockOSThread() }
 // containers; nproc is at most what Podman lowers its own to.
 const containersConf = `[containers]
 default_ulimits = ["nofile=16384:16384", "nproc=32768:32768"]
-seccomp_profile = "%[1]s/seccomp.json"
+%[2]s
 [engine]
 runtime = "runc"
 cgroup_manager = "cgroupfs"
@@ -137,9 +137,13 @@ func (h *hostInit) setUp() error {
 		}
 	}
 	resolv := filepath.Join(h.dir, "resolv.conf")
+	profile := fmt.Sprintf("seccomp_profile = %q", filepath.Join(h.dir, "seccomp.json"))
+	if h.lab.StockSeccomp {
+		profile = ""
+	}
 	files := map[string]string{
 		resolv:                                   "nameserver " + h.dns() + "\nsearch svc.cluster.local cluster.local\noptions timeout:1\n",
-		filepath.Join(h.dir, "containers.conf"):  fmt.Sprintf(containersConf, h.dir),
+		filepath.Join(h.dir, "containers.conf"):  fmt.Sprintf(containersConf, h.dir, profile),
 		filepath.Join(h.dir, "wrapped"):          fmt.Sprintf(wrapped, h.dir),
 		filepath.Join(h.dir, "registries.conf"):  registriesConf,
 		filepath.Join(h.dir, "seccomp.json"):     seccomp,

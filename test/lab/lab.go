@@ -32,8 +32,8 @@ type Lab struct {
 	Hosts []Host // the peers in order, then the client
 	Bin   string // directory of rookery and lab
 	Env   []string
-	// SmallDisks as in [Options].
-	SmallDisks bool
+	// SmallDisks and StockSeccomp as in [Options].
+	SmallDisks, StockSeccomp bool
 }
 
 // Host is one machine of the lab.
@@ -64,6 +64,8 @@ type Options struct {
 	Blank bool
 	// SmallDisks puts the state of each peer on a file system of its own, in memory, which can be filled.
 	SmallDisks bool
+	// StockSeccomp leaves Podman its own profile, so that a container takes as long as on a user's machine.
+	StockSeccomp bool
 }
 
 func (l *Lab) path(elem ...string) string { return filepath.Join(append([]string{l.Dir}, elem...)...) }
@@ -116,7 +118,7 @@ func plan(o Options) (*Lab, error) {
 	}
 	h := fnv.New32a()
 	h.Write([]byte(dir))
-	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, SmallDisks: o.SmallDisks, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
+	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, SmallDisks: o.SmallDisks, StockSeccomp: o.StockSeccomp, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
 	_, err = os.Stat("/proc/sys/net/ipv6")
 	if err != nil && o.IPv6Only {
 		return nil, errors.New("a lab of IPv6 only needs a kernel that has IPv6")
