@@ -36,6 +36,8 @@ func runGarbageCollector(ctx context.Context, e *env) error {
 	running.Go(func() {
 		c.Sync(ctx, &knownKinds{ServerResourcesInterface: e.client.Discovery(), current: e.cfg.Kinds.DiscoveryVersion}, discoverEvery)
 	})
+	// Sync does this only when the preferred versions change, and an owner may be named by another one.
+	running.Go(func() { relearn(ctx, mapper) })
 	// Whatever ends Run, nothing of it may outlive this life.
 	defer func() {
 		cancel()
