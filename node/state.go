@@ -16,7 +16,8 @@ import (
 )
 
 // state is what the agent keeps of a pod on disk: DIR/UID/state.json. It changes
-// when a container or the sandbox is made or ends, never while a pod just runs.
+// when a container or the sandbox is made or ends, never while a pod just runs. See
+// [worker.beginning] for when it is first written.
 type state struct {
 	Sandbox    int                     `json:"sandbox"`          // attempt
 	Bounds     *runtime.Resources      `json:"bounds,omitempty"` // of the sandbox
