@@ -7,13 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-const (
-	// never is the timeout of a peer that does not stand for election. Raft takes up to twice as much, which still is a Duration.
-	never = 100 * 365 * 24 * time.Hour
-	// hearAll is how long a peer that has just started waits for other answers before it counts a yes. Peers that were lost
-	// and come back together so hear of a recovery before they elect one of themselves.
-	hearAll = 200 * time.Millisecond
-)
+// never is the timeout of a peer that does not stand for election. Raft takes up to twice as much, which still is a Duration.
+const never = 100 * 365 * 24 * time.Hour
 
 var (
 	errAbstains   = errors.New("this peer does not vote until it has the cluster's state")
@@ -39,14 +34,4 @@ func (r *Replicated) refusal(request any) error {
 		}
 	}
 	return nil
-}
-
-// RequestPreVote implements [raft.WithPreVote].
-func (t raftTransport) RequestPreVote(id raft.ServerID, to raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	heard := time.Now().Add(hearAll)
-	err := t.NetworkTransport.RequestPreVote(id, to, args, resp)
-	if rf := t.rpcs.raft(); resp.Granted && rf != nil && rf.LastContact().IsZero() {
-		time.Sleep(time.Until(heard))
-	}
-	return err
 }

@@ -53,7 +53,7 @@ type Config struct {
 	Alive func(peer string) bool
 
 	// Subscribe returns a channel that gets a value when answers of Alive change; Run
-	// calls it once. With it, Raft's timeouts are 2 s while Alive says that the leader
+	// calls it once. With it, Raft's timeouts are 2 to 4 s while Alive says that the leader
 	// is, and those below as soon as it says no: an idle cluster sends fewer
 	// heartbeats, and a dead leader is replaced sooner. nil: they are always those below.
 	Subscribe func() <-chan struct{}
@@ -79,13 +79,12 @@ type Config struct {
 
 	// HeartbeatTimeout is how long a follower does without the leader until it
 	// wants an election; Raft takes a random time from one to two of it. Default
-	// 800 ms: the others see the leader dead after 1.6 s at the latest, which
-	// leaves over a second of the 3 s to vote, and a pause of the machine of half
-	// a second (an SD card, a garbage collection) is no death.
+	// 1.2 s: gossip tells of no death sooner, and it is 400 ms more than an idle
+	// leader waits between heartbeats at most, for a lost packet or a pause of the machine.
 	HeartbeatTimeout time.Duration
 
 	// ElectionTimeout is how long a candidate waits for votes, again one to two
-	// times. At least HeartbeatTimeout. Default: 800 ms.
+	// times. At least HeartbeatTimeout, which is the default.
 	ElectionTimeout time.Duration
 
 	// LeaderLease is how long a leader stays one without hearing from a
@@ -145,8 +144,8 @@ func (c Config) withDefaults() (Config, error) {
 	if c.Free == nil {
 		c.Free = free
 	}
-	def(&c.HeartbeatTimeout, 800*time.Millisecond)
-	def(&c.ElectionTimeout, max(c.HeartbeatTimeout, 800*time.Millisecond))
+	def(&c.HeartbeatTimeout, 1200*time.Millisecond)
+	def(&c.ElectionTimeout, c.HeartbeatTimeout)
 	def(&c.LeaderLease, c.HeartbeatTimeout)
 	def(&c.LeaderlessGrace, 1500*time.Millisecond)
 	def(&c.RequestTimeout, requestTimeout)
@@ -162,8 +161,8 @@ func (c Config) withDefaults() (Config, error) {
 		return c, errors.New("raftstore config: Subscribe without Alive")
 	case c.HeartbeatTimeout > restTimeout && c.Subscribe != nil:
 		return c, fmt.Errorf("raftstore config: HeartbeatTimeout %s is more than the %s at rest", c.HeartbeatTimeout, restTimeout)
-	case c.LeaderLease < restTimeout/4 && c.Subscribe != nil: // heartbeats come every tenth to fifth of it
-		return c, fmt.Errorf("raftstore config: LeaderLease %s is too short for the heartbeats at rest; give it at least %s", c.LeaderLease, restTimeout/4)
+	case c.LeaderLease < quietTimeout/4 && c.Subscribe != nil: // heartbeats come every tenth to fifth of it
+		return c, fmt.Errorf("raftstore config: LeaderLease %s is too short for the heartbeats at rest; give it at least %s", c.LeaderLease, quietTimeout/4)
 	case c.LeaderLease > c.HeartbeatTimeout:
 		return c, fmt.Errorf("raftstore config: LeaderLease %s is more than HeartbeatTimeout %s", c.LeaderLease, c.HeartbeatTimeout)
 	case c.RequestTimeout > requestTimeout:

@@ -8,11 +8,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// restTimeout is HeartbeatTimeout and ElectionTimeout while the leader is there. A
-// leader sends heartbeats ten times in it, to each follower, for ever: at 800 ms they
-// are what an idle peer spends most on. It is what is left to those who cannot be told
-// by anybody else that the leader is gone.
-const restTimeout = 2 * time.Second
+const (
+	// restTimeout is HeartbeatTimeout and ElectionTimeout while the leader is there. It is what is left to those who
+	// cannot be told by anybody else that the leader is gone.
+	restTimeout = 2 * time.Second
+	// quietTimeout is the same for a leader that misses nobody. It sends each follower a heartbeat after every tenth to fifth of
+	// its timeout, for ever, which is what it spends most on when it is idle.
+	quietTimeout = 4 * time.Second
+)
 
 // turn keeps those who miss the leader from voting for themselves all at once. It is
 // longer than an election, and than gossip takes from one to the other.
@@ -26,6 +29,9 @@ func (r *Replicated) runPace(ctx context.Context, rf *raft.Raft) {
 	var changes <-chan struct{}
 	if r.cfg.Subscribe != nil {
 		changes = r.cfg.Subscribe()
+	}
+	if voters, nonvoters := r.servers(); slices.Equal(voters, []string{r.cfg.Name}) && len(nonvoters) == 0 && !r.abstains() {
+		r.standNow(rf) // there is nobody to hear from
 	}
 	resting := false
 	var missed time.Time // since when the leader is not vouched for
@@ -46,10 +52,11 @@ func (r *Replicated) runPace(ctx context.Context, rf *raft.Raft) {
 		case rf.ReloadableConfig().HeartbeatTimeout == never:
 			resting = r.setTimeouts(rf, restTimeout, restTimeout)
 			due = time.After(turn)
-		case rest == resting:
+		case rest && leader == r.cfg.Name && r.missesNobody():
+			resting = r.setTimeouts(rf, quietTimeout, quietTimeout)
 		case rest:
 			resting = r.setTimeouts(rf, restTimeout, restTimeout)
-		default:
+		case resting:
 			if wait := r.hurryIn(rf, leader, missed); wait > 0 {
 				due = time.After(wait)
 				break
@@ -64,6 +71,19 @@ func (r *Replicated) runPace(ctx context.Context, rf *raft.Raft) {
 		case <-due:
 		}
 	}
+}
+
+// missesNobody tells whether all servers live. If not, the lease may hang on a single line, and who comes back should soon
+// hear of the leader: Raft tries again after half a timeout.
+func (r *Replicated) missesNobody() bool {
+	voters, nonvoters := r.servers()
+	return len(r.missing(append(voters, nonvoters...))) == 0
+}
+
+// standNow has a peer that has heard of no leader stand for election. Raft looks at once when its timeout becomes shorter.
+func (r *Replicated) standNow(rf *raft.Raft) {
+	r.setTimeouts(rf, 2*r.cfg.HeartbeatTimeout, 2*r.cfg.ElectionTimeout)
+	r.setTimeouts(rf, r.cfg.HeartbeatTimeout, r.cfg.ElectionTimeout)
 }
 
 // hurryIn is how long to wait until Raft looks for another leader. Who looks has forgotten

@@ -1,6 +1,7 @@
 package raftstore_test
 
 import (
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -54,7 +55,7 @@ func heartbeatTimeout(p *rafttest.Peer) time.Duration {
 func eventuallyRests(t *testing.T, c *rafttest.Cluster) {
 	t.Helper()
 	for _, p := range c.Peers() {
-		rafttest.Eventually(t, p.Name+" rests", func() bool { return heartbeatTimeout(p) == 2*time.Second })
+		rafttest.Eventually(t, p.Name+" rests", func() bool { return heartbeatTimeout(p) >= 2*time.Second })
 	}
 }
 
@@ -68,7 +69,7 @@ func TestTimeoutsAreShortWithoutLeader(t *testing.T) {
 	w.say(old.Name, false)
 	for _, p := range c.Peers() {
 		rafttest.Eventually(t, p.Name+" looks for a leader", func() bool {
-			return heartbeatTimeout(p) == 800*time.Millisecond || p.Status().Leader != old.Name
+			return heartbeatTimeout(p) == 1200*time.Millisecond || p.Status().Leader != old.Name
 		})
 	}
 	if _, err := write(c.Leader(), "k", "x"); err != nil {
@@ -110,8 +111,75 @@ func TestFalseWordOfDeath(t *testing.T) {
 		if s := p.Status(); s.Term != term || s.Leader != l.Name {
 			t.Errorf("%s: term %d with leader %q, was %d with %s", p.Name, s.Term, s.Leader, term, l.Name)
 		}
-		if got := heartbeatTimeout(p); got != 2*time.Second {
+		if got := heartbeatTimeout(p); got < 2*time.Second {
 			t.Errorf("%s: looks for another leader after %s", p.Name, got)
 		}
 	}
+}
+
+// paced runs f on a cluster at rest, in pretended time. The first name leads.
+func paced(t *testing.T, names []string, f func(*testing.T, *rafttest.Cluster, *rafttest.Lines, *word)) {
+	inBubble(t, func(t *testing.T) {
+		lines, w := rafttest.NewLines(rand.New(rand.NewPCG(1, 1))), &word{dead: map[string]bool{}}
+		c := rafttest.NewClusterOver(t, lines, inMemory(t), w.tune, names...)
+		time.Sleep(10 * time.Second)
+		f(t, c, lines, w)
+	})
+}
+
+func TestLeaderIsQuietWhileNobodyIsMissing(t *testing.T) {
+	paced(t, []string{"a", "b", "c"}, func(t *testing.T, c *rafttest.Cluster, _ *rafttest.Lines, w *word) {
+		leader, follower := c.Leader(), c.Peers()["b"]
+		term := leader.Status().Term
+		for _, step := range []struct {
+			alive bool
+			want  time.Duration
+		}{{true, 4 * time.Second}, {false, 2 * time.Second}, {true, 4 * time.Second}} {
+			w.say("c", step.alive)
+			time.Sleep(time.Minute)
+			if l, f := heartbeatTimeout(leader), heartbeatTimeout(follower); l != step.want || f != 2*time.Second {
+				t.Errorf("c alive: %v; the leader's timeout is %s, a follower's %s", step.alive, l, f)
+			}
+		}
+		if got := c.Leader().Status().Term; got != term {
+			t.Errorf("term %d, was %d", got, term)
+		}
+	})
+}
+
+// Those whose turn comes last lack the leader's last write, so one of the first must be elected.
+func TestElectionAmongUnequalLogs(t *testing.T) {
+	for _, names := range [][]string{{"a", "b", "c"}, {"a", "b", "c", "d", "e"}} {
+		paced(t, names, func(t *testing.T, c *rafttest.Cluster, lines *rafttest.Lines, w *word) {
+			cut := func(names []string) {
+				for _, name := range names {
+					lines.Set("a", name, rafttest.Weather{Dead: true})
+					lines.Set(name, "a", rafttest.Weather{Dead: true})
+				}
+			}
+			cut(names[len(names)/2+1:])
+			if _, err := write(c.Leader(), "k", "x"); err != nil {
+				t.Fatal(err)
+			}
+			cut(names[1:])
+			time.Sleep(1200 * time.Millisecond)
+			w.say("a", false)
+			time.Sleep(time.Second) // less than an election timeout
+			if got := c.Peers()["b"].Status().Leader; got == "" || got == "a" {
+				t.Errorf("%d voters: the leader is %q a second after word of its death", len(names), got)
+			}
+		})
+	}
+}
+
+func TestLonePeerLeadsAtOnce(t *testing.T) {
+	paced(t, []string{"a"}, func(t *testing.T, c *rafttest.Cluster, _ *rafttest.Lines, _ *word) {
+		c.Halt(c.Leader())
+		began := time.Now()
+		c.Start("a", false)
+		c.Leader()
+		if took := time.Since(began); took > 100*time.Millisecond {
+			t.Errorf("it waited for %s", took)
+		}
+	})
 }
