@@ -153,12 +153,9 @@ func (c *cluster) term() (stop func()) {
 		}
 	})
 	running.Go(func() {
-		term := controller.NewTerm(c.server.Informers(), c.server.StartInformers)
+		term := func() scheduler.Informers { return controller.NewTerm(c.server.Informers(), c.server.StartInformers) }
 		if err := scheduler.Run(ctx, scheduler.Config{ClientConfig: c.server.ClientConfig, Informers: term, Logger: c.logger}); err != nil {
 			c.t.Errorf("scheduler: %v", err)
-		}
-		if err := term.Close(); err != nil {
-			c.t.Errorf("term: %v", err)
 		}
 	})
 	running.Go(func() {

@@ -68,9 +68,10 @@ func (p *Peer) lead(ctx context.Context) error {
 		start(work, workCtx, map[string]func(context.Context) error{
 			"controllers": func(ctx context.Context) error { return p.withAuthorities(ctx, p.runControllers) },
 			"scheduler": func(ctx context.Context) error {
-				term := controller.NewTerm(p.api.Informers(), p.api.StartInformers)
-				err := scheduler.Run(ctx, scheduler.Config{ClientConfig: p.api.ClientConfig, Informers: term, Logger: p.log.With("component", "scheduler")})
-				return errors.Join(err, term.Close())
+				return scheduler.Run(ctx, scheduler.Config{
+					ClientConfig: p.api.ClientConfig, Logger: p.log.With("component", "scheduler"),
+					Informers: func() scheduler.Informers { return controller.NewTerm(p.api.Informers(), p.api.StartInformers) },
+				})
 			},
 			"service addresses": func(ctx context.Context) error { p.api.NewRepair().Run(ctx); return nil },
 			"definitions":       p.api.RunDefinitions,
@@ -101,9 +102,9 @@ func (p *Peer) runControllers(ctx context.Context) error {
 }
 
 func (p *Peer) runVoters(ctx context.Context) error {
-	wake, cancel := p.members.Subscribe()
+	members, cancel := p.members.Subscribe()
 	defer cancel()
-	return voters.New(voters.Config{
+	r := voters.New(voters.Config{
 		Self: p.id.Name(), Raft: p.store.Raft(), Writable: p.store.Writable, Log: p.log.With("component", "cluster"),
 		Records: func() (all []voters.Record, err error) {
 			records, err := p.registry.Peers()
@@ -121,7 +122,10 @@ func (p *Peer) runVoters(ctx context.Context) error {
 			}
 			return all
 		},
-	}).Run(ctx, wake)
+	})
+	return p.waking(ctx, []string{cluster.PeersPrefix}, func(ctx context.Context, records <-chan struct{}) error {
+		return r.Run(ctx, records, members)
+	})
 }
 
 // membership shows the controllers who belongs to the cluster and who lives.

@@ -7,5 +7,7 @@
 // and the scheduler cannot be built without them any more: it sees them as
 // empty ([emptyResources]).
 //
+// It exists only while pods wait for a peer ([demand]): idle, it would wake three times a second.
+//
 // package peer calls [Run] for each term of leadership.
 package scheduler

@@ -33,18 +33,25 @@ const (
 	backoffSeconds = 1
 	// parallelism is that of filtering and scoring; upstream's 16 is for thousands of nodes.
 	parallelism = 4
-	// stopTimeout bounds the wait for the scheduling loop at the end of a term.
+	// syncPoll is how often it is looked whether the scheduler has heard of all objects, while a pod waits. Its own is 100 ms.
+	syncPoll = 2 * time.Millisecond
+	// stopTimeout bounds the wait for the scheduling loop to end.
 	stopTimeout = 10 * time.Second
 )
+
+// Informers is a view of a factory. Its Start starts informers for longer than the view lasts.
+type Informers interface {
+	informers.SharedInformerFactory
+	// Close removes the event handlers that were added through the view.
+	Close() error
+}
 
 // Config is what a scheduler needs for one term.
 type Config struct {
 	// ClientConfig gives an in-process client for an identity. Required.
 	ClientConfig func(user string, groups ...string) *rest.Config
-	// Informers is a factory of this term: its owner removes the event handlers
-	// that were registered through it after Run has returned (controller.NewTerm
-	// makes such a one). Its Start must start informers for longer than the term. Required.
-	Informers informers.SharedInformerFactory
+	// Informers makes a view of the process's informers, as controller.NewTerm does. Required.
+	Informers func() Informers
 	// Logger is required.
 	Logger *slog.Logger
 }
@@ -56,6 +63,20 @@ func Run(ctx context.Context, cfg Config) error {
 	if cfg.ClientConfig == nil || cfg.Informers == nil || cfg.Logger == nil {
 		return errors.New("scheduler: ClientConfig, Informers and Logger are required")
 	}
+	view, d := cfg.Informers(), newDemand()
+	if _, err := view.Core().V1().Pods().Informer().AddEventHandler(d); err != nil {
+		return errors.Join(fmt.Errorf("watch pods: %w", err), view.Close())
+	}
+	view.Start(ctx.Done())
+	err := d.serve(ctx, func(ctx context.Context) error {
+		view := cfg.Informers()
+		return errors.Join(schedule(ctx, cfg, view), view.Close())
+	})
+	return errors.Join(err, view.Close())
+}
+
+// schedule is one life of Kubernetes' scheduler, until ctx ends.
+func schedule(ctx context.Context, cfg Config, view Informers) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ctx = klog.NewContext(ctx, logr.FromSlogHandler(cfg.Logger.Handler()))
@@ -73,7 +94,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err != nil {
 		return err
 	}
-	resources := newEmptyResources(cfg.Informers)
+	resources := newEmptyResources(view)
 	sched, err := scheduler.New(ctx, client, resources, nil, profile.NewRecorderFactory(broadcaster),
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{localityName: newLocality}),
@@ -95,7 +116,7 @@ func Run(ctx context.Context, cfg Config) error {
 		}
 		return err
 	}
-	cfg.Logger.Info("scheduler runs")
+	cfg.Logger.Debug("scheduler runs")
 	sched.Run(ctx)
 	select {
 	case <-stopped:
@@ -113,10 +134,15 @@ func sync(ctx context.Context, f informers.SharedInformerFactory, sched *schedul
 			return fmt.Errorf("wait for %s: %w", kind, context.Cause(ctx))
 		}
 	}
-	if err := sched.WaitForHandlersSync(ctx); err != nil {
-		return fmt.Errorf("wait for scheduler handlers: %w", err)
+	for ctx.Err() == nil {
+		once, cancel := context.WithTimeout(ctx, syncPoll)
+		err := sched.WaitForHandlersSync(once) // it fails only with its context
+		cancel()
+		if err == nil {
+			return nil
+		}
 	}
-	return nil
+	return fmt.Errorf("wait for scheduler handlers: %w", context.Cause(ctx))
 }
 
 // loopEnd returns a channel that is closed when the scheduling loop has taken

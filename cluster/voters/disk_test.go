@@ -46,7 +46,7 @@ func newSite(t *testing.T, dir string) *site {
 			})
 		})
 		work.Go(func() {
-			err := p.RunWhileLeader(ctx, func(ctx context.Context) error { return s.reconciler(p, names).Run(ctx, nil) })
+			err := p.RunWhileLeader(ctx, func(ctx context.Context) error { return s.reconciler(p, names).Run(ctx, nil, nil) })
 			if err != nil && !errors.Is(err, raftstore.ErrClosed) {
 				t.Error(err)
 			}

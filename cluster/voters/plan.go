@@ -128,6 +128,17 @@ func Plan(s Snapshot) []Change {
 	return plan
 }
 
+// Settled tells whether there is nothing to do, and will be nothing when time has passed and all have caught up.
+func Settled(s Snapshot) bool {
+	timing := newView(s).Timing
+	later := s
+	later.Now, later.Stuck, later.Peers = s.Now.Add(max(timing.Promote, timing.Replace)), false, slices.Clone(s.Peers)
+	for i := range later.Peers {
+		later.Peers[i].CaughtUp = true
+	}
+	return len(Plan(s)) == 0 && len(Plan(later)) == 0
+}
+
 // view is a snapshot with its lookups.
 type view struct {
 	Snapshot

@@ -300,3 +300,22 @@ func TestPlanConverges(t *testing.T) {
 		}
 	})
 }
+
+func TestSettled(t *testing.T) {
+	for state, want := range map[string]bool{
+		"a:voter,alive": true,
+		"a:voter,alive b:voter,alive c:voter,alive":                        true,
+		"a:voter,alive b:voter,alive c:voter,dead,0s":                      true,
+		"a:voter,alive b:voter,alive c:voter,alive d:replica,alive,behind": true,
+		"a:voter,alive b:absent,alive":                                     false,
+		"a:voter,alive b:replica,alive c:replica,alive,0s":                 false,
+		"a:voter,alive b:replica,alive c:replica,alive,behind":             false,
+		"a:voter,alive b:voter,alive c:voter,dead,0s d:replica,alive":      false,
+		"a:voter,alive,full b:voter,alive,behind c:voter,alive,behind":     false,
+		"a:voter,alive,stuck b:absent,alive":                               false,
+	} {
+		if got := Settled(parse(t, state)); got != want {
+			t.Errorf("%s: settled is %v, want %v", state, got, want)
+		}
+	}
+}

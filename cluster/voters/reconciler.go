@@ -58,6 +58,8 @@ const (
 	// lookInterval is how often the configuration is compared, beside the wake-ups: the
 	// times of [Timing] pass without an event.
 	lookInterval = time.Second
+	// settledInterval takes its place while all is [Settled].
+	settledInterval = 15 * time.Second
 	// changeTimeout bounds how long a change may wait to be proposed, not to be committed.
 	changeTimeout = 5 * time.Second
 	// caughtUp is how many entries a replica may lack and still be promoted: it has
@@ -74,47 +76,50 @@ type Reconciler struct {
 // New returns a reconciler for one term; a new term needs a new one.
 func New(cfg Config) *Reconciler { return &Reconciler{cfg: cfg} }
 
-// Run reconciles until ctx, which ends with the term, is done. wake says that
-// records or members changed; it may be nil. Failures are logged and tried again.
-func (r *Reconciler) Run(ctx context.Context, wake <-chan struct{}) error {
+// Run reconciles until ctx, which ends with the term, is done. records and members say that
+// these changed; if one is nil, they are looked at each second. Failures are logged and tried again.
+func (r *Reconciler) Run(ctx context.Context, records, members <-chan struct{}) error {
 	r.begun = time.Now()
-	t := time.NewTicker(lookInterval)
-	defer t.Stop()
 	for {
-		if err := r.step(ctx); err != nil && ctx.Err() == nil {
+		next := lookInterval
+		switch settled, err := r.step(ctx); {
+		case err != nil && ctx.Err() == nil:
 			r.cfg.Log.Warn("raft configuration is not as wanted", "err", err)
+		case settled && records != nil && members != nil:
+			next = settledInterval
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-wake:
-		case <-t.C:
+		case <-records:
+		case <-members:
+		case <-time.After(next):
 		}
 	}
 }
 
 // step plans and carries out until nothing is left to do. The plan is made
 // anew after every change.
-func (r *Reconciler) step(ctx context.Context) error {
+func (r *Reconciler) step(ctx context.Context) (settled bool, err error) {
 	for ctx.Err() == nil {
 		s, index, err := r.snapshot(time.Now())
 		if err != nil {
-			return err
+			return false, err
 		}
 		plan := Plan(s)
 		if len(plan) == 0 {
-			return r.forget(ctx, s)
+			return Settled(s), r.forget(ctx, s)
 		}
 		c := plan[0]
 		if err := r.apply(ctx, c, index); err != nil {
-			return fmt.Errorf("%s %s: %w", c.Kind, c.Name, err)
+			return false, fmt.Errorf("%s %s: %w", c.Kind, c.Name, err)
 		}
 		r.cfg.Log.Info("raft configuration changed", "change", c.Kind.String(), "peer", c.Name, "why", c.Why)
 		if c.Kind == Transfer {
-			return nil // the term ends
+			break // the term ends
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // forget ends removals: the peers that were leaving and are no servers any more.

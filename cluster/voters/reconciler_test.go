@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -82,7 +84,7 @@ func (g *group) lead(name string) {
 				}
 				term, cancel := context.WithCancel(ctx)
 				var tw sync.WaitGroup
-				tw.Go(func() { g.reconciler(name).Run(term, nil) })
+				tw.Go(func() { g.reconciler(name).Run(term, nil, nil) })
 				end = func() { cancel(); tw.Wait() }
 			}
 		}
@@ -200,4 +202,33 @@ func TestReconcilerRemovesTheOnlyVoter(t *testing.T) {
 	g.expect("[a* b]")
 	g.change(func() { g.records[0].Leaving = true })
 	g.expect("[b*]")
+}
+
+// lone is a Raft of one voter, which nobody has to change.
+type lone struct{ Raft }
+
+func (l lone) GetConfiguration() raft.ConfigurationFuture { return l }
+func (lone) LastIndex() uint64                            { return 1 }
+func (lone) Index() uint64                                { return 1 }
+func (lone) Error() error                                 { return nil }
+func (lone) Configuration() raft.Configuration {
+	return raft.Configuration{Servers: []raft.Server{{ID: "a"}}}
+}
+
+func TestSettledLooksWhenWoken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var looks atomic.Int32
+		records, members := make(chan struct{}), make(chan struct{})
+		go New(Config{Self: "a", Raft: lone{},
+			Records: func() ([]Record, error) { looks.Add(1); return []Record{{Name: "a"}}, nil },
+			Members: func() map[string]Member { return nil },
+		}).Run(t.Context(), records, members)
+		time.Sleep(settledInterval / 2)
+		records <- struct{}{}
+		members <- struct{}{}
+		synctest.Wait()
+		if got := looks.Load(); got != 3 {
+			t.Errorf("looked %d times, want at first and for each wake-up", got)
+		}
+	})
 }

@@ -1,4 +1,4 @@
-// Package idle makes a daemon at rest cheap. Such a daemon wakes some thirty times a second, for heartbeats, gossip and
+// Package idle makes a daemon at rest cheap. Such a daemon wakes some twenty-five times a second, for heartbeats, gossip and
 // probes. Go's scheduler answers each of these by waking further threads, which is a third of all that it costs.
 package idle
 

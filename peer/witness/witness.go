@@ -218,5 +218,5 @@ func (w *witness) lead(ctx context.Context) error {
 			}
 			return all
 		},
-	}).Run(ctx, wake)
+	}).Run(ctx, nil, wake)
 }
