@@ -43,8 +43,8 @@ func (s *Server) AwaitUse(ctx context.Context, kind schema.GroupResource) error 
 
 // prefixOf is what the keys of a kind's objects begin with. False: they are kept elsewhere, or nowhere.
 func (s *Server) prefixOf(kind schema.GroupResource) (string, bool) {
-	if prefix, ok := s.prefixes[kind]; ok {
-		return prefix, true
+	if prefix, ok := s.prefixes.Load(kind); ok {
+		return prefix.(string), true
 	}
 	return s.custom.Prefix(kind)
 }

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/apiserver/pkg/authentication/user"
@@ -44,9 +43,9 @@ type Server struct {
 	addresses allocation.Families
 	nodePorts *allocation.NodePorts
 	types     *types
-	prefixes  map[schema.GroupResource]string // of the keys of built-in kinds; written by New only
-	graph     *node.Graph                     // which objects the pods of each peer refer to
-	issuer    *signin.Issuer                  // where people can sign in; nil: nowhere
+	prefixes  sync.Map       // schema.GroupResource to string: of the keys of built-in kinds
+	graph     *node.Graph    // which objects the pods of each peer refer to
+	issuer    *signin.Issuer // where people can sign in; nil: nowhere
 
 	extensions *aggregation.Aggregator // APIs of extension servers
 	custom     *customresources.API    // kinds that users define
@@ -75,7 +74,6 @@ func New(cfg Config) (*Server, error) {
 		codecs:    serializer.NewCodecFactory(legacyscheme.Scheme, serializer.WithStreamingCollectionEncodingToJSON(), serializer.WithStreamingCollectionEncodingToProtobuf()),
 		nodePorts: allocation.NewNodePorts(cfg.Store, registryPrefix, cfg.NodePorts),
 		types:     newTypes(),
-		prefixes:  map[schema.GroupResource]string{},
 		graph:     node.NewGraph(),
 	}
 	s.life, s.end = context.WithCancel(context.Background())
@@ -125,7 +123,7 @@ func (s *Server) build() error {
 		return err
 	}
 	b := &builder{
-		options: restOptions{store: s.cfg.Store, secrets: s.cfg.Secrets, prefixes: s.prefixes}, components: s.componentServers, agents: agents{s.cfg}, proxy: podTransport(), client: s.client, tokens: s.cfg.TokenKeys.Generator(authentication.Issuer),
+		options: restOptions{store: s.cfg.Store, secrets: s.cfg.Secrets, prefixes: &s.prefixes}, components: s.componentServers, agents: agents{s.cfg}, proxy: podTransport(), client: s.client, tokens: s.cfg.TokenKeys.Generator(authentication.Issuer),
 		addresses: s.addresses, nodePorts: s.nodePorts, authn: authn, authz: authz, rules: rules, quorum: s.quorum, bound: bound,
 	}
 	core, events := b.core()

@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"fmt"
+	"sync"
 
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
@@ -25,8 +26,9 @@ type restOptions struct {
 	scheme *runtime.Scheme // nil: Kubernetes' own
 	// secrets is the transformer of Secrets; nil: they are stored as all else.
 	secrets value.Transformer
-	// prefixes is told what the keys of each kind begin with; may be nil.
-	prefixes map[schema.GroupResource]string
+	// prefixes is told what the keys of each kind begin with; may be nil. Requests write to it, too: each Service is
+	// created by a registry of its own.
+	prefixes *sync.Map
 }
 
 func (r restOptions) kinds() (*runtime.Scheme, serializer.CodecFactory) {
@@ -60,7 +62,7 @@ func (r restOptions) GetRESTOptions(gr schema.GroupResource, _ runtime.Object) (
 	}
 	options := kubestore.RESTOptions(r.store, registryPrefix, gr, codec, encode, transformer)
 	if r.prefixes != nil {
-		r.prefixes[gr] = options.ResourcePrefix + "/"
+		r.prefixes.Store(gr, options.ResourcePrefix+"/")
 	}
 	return options, nil
 }
