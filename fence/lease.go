@@ -29,7 +29,7 @@ type Config struct {
 type Pods struct {
 	Known  bool     // false: not yet, after a start
 	Any    bool     // there are some, running or not
-	Groups []string // the control groups of those that run
+	Groups []string // the control groups of those that run, in any order
 }
 
 // Lease is a peer's permission to run pods that must not run twice. Its methods may be called concurrently.
@@ -122,7 +122,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		if grace == 0 {
 			grace = l.cfg.Machine.Uptime() + Time
 		}
-		guarded, err := l.renew(ctx, pods.Groups, grace)
+		guarded, err := l.renew(ctx, slices.Sorted(slices.Values(pods.Groups)), grace)
 		switch {
 		case err == nil:
 			logged = ""
