@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -37,6 +38,9 @@ func forget(which func(path string) bool) error {
 		if len(fields) < 6 || !strings.HasPrefix(fields[1], "r-") || !which(fields[5]) {
 			continue // what can be written exists only here
 		}
+		if fields[1] == "r--p" && dynamic() {
+			continue // so does what the dynamic linker has written, before it protected it
+		}
 		var from, to uintptr
 		if _, err := fmt.Sscanf(fields[0], "%x-%x", &from, &to); err != nil {
 			return fmt.Errorf("read /proc/self/maps: %q: %w", line, err)
@@ -46,6 +50,13 @@ func forget(which func(path string) bool) error {
 		}
 	}
 	return nil
+}
+
+// dynamic tells whether this program may have been loaded by a dynamic linker, as one that was built with cgo is.
+func dynamic() bool {
+	const atBase = 7 // where that linker is, see getauxval(3)
+	vector, err := unix.Auxv()
+	return err != nil || !slices.Contains(vector, [2]uintptr{atBase, 0})
 }
 
 // giveUp drops the pages of a mapping. One that is shared is the log's, which moves when it grows. Other memory may be in its
