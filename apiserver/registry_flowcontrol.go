@@ -68,12 +68,12 @@ func isMandatory(name string) bool {
 func (s *Server) bootstrapFlowControl(ctx context.Context) error {
 	levels, schemas := s.client.FlowcontrolV1().PriorityLevelConfigurations(), s.client.FlowcontrolV1().FlowSchemas()
 	for _, level := range bootstrap.MandatoryPriorityLevelConfigurations {
-		if err := ensure(ctx, level.Name, levels.Get, levels.Create, level); err != nil {
+		if err := ensure(ctx, level.Name, levels.Get, levels.Create, level.DeepCopy()); err != nil {
 			return fmt.Errorf("create priority level %s: %w", level.Name, err)
 		}
 	}
 	for _, schema := range bootstrap.MandatoryFlowSchemas {
-		if err := ensure(ctx, schema.Name, schemas.Get, schemas.Create, schema); err != nil {
+		if err := ensure(ctx, schema.Name, schemas.Get, schemas.Create, schema.DeepCopy()); err != nil {
 			return fmt.Errorf("create flow schema %s: %w", schema.Name, err)
 		}
 	}

@@ -132,3 +132,20 @@ func (w *warnings) HandleWarningHeader(_ int, _ string, text string) {
 	defer w.mu.Unlock()
 	w.texts = append(w.texts, text)
 }
+
+// Each Service is created by a registry of its own, which must write to nothing that they share without a lock.
+func TestManyServicesAtOnce(t *testing.T) {
+	services := start(t, raftstore.NewMemory()).admin.CoreV1().Services("default")
+	var wg sync.WaitGroup
+	for range 16 {
+		wg.Go(func() {
+			for range 200 {
+				if _, err := services.Create(t.Context(), aService("s", corev1.ServiceTypeClusterIP), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}}); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	wg.Wait()
+}
