@@ -40,7 +40,7 @@ ARCHS      ?= amd64 arm64 arm
 FOR        ?= 10m
 KILLS      ?= 200
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race lab-test soak kills check bench fuzz packages clean
+.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test soak kills check bench fuzz packages clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -102,6 +102,10 @@ unit: deps-go bin/gotestsum
 	FORMAT=pkgname test/run.sh unit --again $(UNIT) -- $(SHORT) -p 2 -parallel 3 -count=1 $(TIMEOUT) $(RUN:%=-run='%')
 	cd third_party/inf && go test -vet=off -count=1 .
 
+# The others with the race detector, too. That takes too long for each run of the tests.
+unit-race:
+	$(MAKE) race RACE='$(UNIT)'
+
 # Helm is a module of its own: nothing of it is in the binary or its go.mod.
 bin/helm3 bin/helm4: bin/helm%: test/helm/go.mod test/helm/go.sum
 	cd test/helm && $(GO) build -ldflags '-s -w' -o ../../$@ helm.sh/helm/v$*/cmd/helm
@@ -132,6 +136,7 @@ lab-test: build bin/gotestsum bin/browser $(HELMS) $(GATEWAY) $(DEBIAN)
 
 # Every test in full: each network with each IP family, long walks, hundreds of kills; then fuzzing. It takes hours.
 soak: deps-soak build
+	$(MAKE) unit-race
 	$(MAKE) in-process lab-test kills fuzz SHORT=
 
 # The daemon killed at random moments while it starts a pod, as often as is promised.

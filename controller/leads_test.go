@@ -48,15 +48,19 @@ func (g gossip) Snapshot() map[string]Member {
 }
 
 // Snapshots implements [Copies]: everybody has a copy of everything.
-func (m *machine) Snapshots(ctx context.Context, peer, _ string) (all []volume.Snapshot, err error) {
+func (m *machine) Snapshots(ctx context.Context, peer, _ string) ([]volume.Snapshot, error) {
 	i := slices.IndexFunc(m.machines, func(m *machine) bool { return m.name == peer })
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	err = m.call(ctx, m.machines[i], "for copies", func(context.Context) error {
+	var all []volume.Snapshot
+	err := m.call(ctx, m.machines[i], "for copies", func(context.Context) error {
 		all = []volume.Snapshot{volume.NewSnapshot(time.Now(), volume.Snapshot{})}
 		return nil
 	})
-	return all, err
+	if err != nil {
+		return nil, err // the other machine may still be at it
+	}
+	return all, nil
 }
 
 // Room implements [Copies].

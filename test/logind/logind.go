@@ -114,11 +114,12 @@ func (i inhibitor) Inhibit(what, who, _, mode string) (dbus.UnixFD, *dbus.Error)
 	if err != nil {
 		return 0, dbus.MakeFailedError(err)
 	}
+	fd := dbus.UnixFD(w.Fd())
 	i.l.Locks <- &Lock{r, w}
 	if i.l.Mute.CompareAndSwap(true, false) {
 		<-i.l.t.Context().Done()
 	}
-	return dbus.UnixFD(w.Fd()), nil
+	return fd, nil
 }
 
 // Lock is a pipe whose other end the one has who asked for it. Its methods may be called
