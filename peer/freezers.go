@@ -13,78 +13,84 @@ import (
 	"github.com/google/renameio/v2"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// freezers have pods stand still while their volumes are copied. Those that do are in a file: they go on
-// when the daemon starts again, if it ended meanwhile.
+// freezers freeze pods while snapshots of their volumes are taken. Those that are frozen are in a file: they are
+// thawed when the daemon starts again, if it ended meanwhile.
 type freezers struct {
 	peer *Peer
 	file string
 
 	mu     sync.Mutex
-	frozen map[podman.Freezer]int // how many want it to stand still
+	frozen map[podman.Freezer]int // how many want it frozen
 }
 
-// freeze implements plain.Config.
+// freeze implements the Freeze of plain.Config and btrfs.Config. A pod that does not run yet writes nothing and is
+// no obstacle; if it begins to run before thaw, thaw says so.
 func (f *freezers) freeze(ctx context.Context, name string) (thaw func() error, any bool, err error) {
-	all, err := f.of(name)
+	running, err := f.running(name)
 	if err != nil {
 		return nil, false, err
 	}
-	if len(all) == 0 {
-		return func() error {
-			if now, err := f.of(name); err != nil || len(now) > 0 {
-				return errors.Join(errors.New("a pod has begun to use it meanwhile"), err)
-			}
-			return nil
-		}, false, nil
+	var all []podman.Freezer
+	for _, s := range running {
+		one, err := f.peer.cfg.Engine.Freezer(s)
+		if err != nil {
+			return nil, false, err
+		}
+		all = append(all, one)
 	}
 	if err := f.note(all, 1); err != nil {
-		return nil, false, err
+		return nil, false, errors.Join(err, f.note(all, -1))
 	}
-	thaw = func() error { return f.note(all, -1) }
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for _, one := range all {
 		if err := one.Freeze(ctx); err != nil {
-			return nil, false, errors.Join(err, thaw())
+			return nil, false, errors.Join(err, f.note(all, -1))
 		}
 	}
-	return thaw, true, nil
+	return func() error { return errors.Join(f.note(all, -1), f.noneBut(name, running)) }, len(all) > 0, nil
 }
 
-// of are the freezers of the pods that use a volume.
-func (f *freezers) of(name string) (all []podman.Freezer, err error) {
+// noneBut is an error if a sandbox other than the known ones runs with a volume.
+func (f *freezers) noneBut(name string, known map[string]*runtime.Sandbox) error {
+	now, err := f.running(name)
+	for id, s := range now {
+		if was := known[id]; was == nil || was.PID != s.PID {
+			return fmt.Errorf("pod %s has begun to use volume %s meanwhile: the next snapshot will freeze it", s.Name, name)
+		}
+	}
+	return err
+}
+
+// running are the running sandboxes of the pods that use a volume, by ID.
+func (f *freezers) running(name string) (map[string]*runtime.Sandbox, error) {
 	pvs, err := f.peer.api.Informers().Core().V1().PersistentVolumes().Lister().List(labels.Everything())
 	if err != nil {
 		return nil, err
 	}
+	all := map[string]*runtime.Sandbox{}
 	for _, pv := range pvs {
 		ref := pv.Spec.ClaimRef
 		if volume.Name(pv) != name || ref == nil {
 			continue
 		}
-		sandboxes, starting := f.peer.agent.Sandboxes(ref.Namespace, ref.Name)
-		if starting {
-			return nil, errors.New("a pod that uses it is starting")
-		}
+		sandboxes, _ := f.peer.agent.Sandboxes(ref.Namespace, ref.Name)
 		for _, s := range sandboxes {
-			if !s.Running {
-				continue
+			if s.Running {
+				all[s.ID] = s
 			}
-			one, err := f.peer.cfg.Engine.Freezer(s)
-			if err != nil {
-				return nil, err
-			}
-			all = append(all, one)
 		}
 	}
 	return all, nil
 }
 
-// note counts who wants pods to stand still. Those that nobody does go on.
+// note counts who wants pods to be frozen, and thaws those that nobody does. The file is written only when the set
+// of pods changes: a pod with several volumes would be frozen for that time.
 func (f *freezers) note(all []podman.Freezer, more int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -92,14 +98,18 @@ func (f *freezers) note(all []podman.Freezer, more int) error {
 		f.frozen = map[podman.Freezer]int{}
 	}
 	var errs []error
+	before := len(f.frozen)
 	for _, one := range all {
 		if f.frozen[one] += more; f.frozen[one] == 0 {
 			delete(f.frozen, one)
 			errs = append(errs, one.Thaw())
 		}
 	}
-	if len(f.frozen) == 0 {
-		return errors.Join(append(errs, os.Remove(f.file))...)
+	switch len(f.frozen) {
+	case before:
+		return nil
+	case 0:
+		return errors.Join(append(errs, os.RemoveAll(f.file))...)
 	}
 	data, err := json.Marshal(f.frozen)
 	if err == nil {

@@ -26,8 +26,9 @@
 //
 // # What pods can do
 //
-// Any process can make a subvolume inside its volume (systemd does in /var/lib). It is in no
-// snapshot and has no limit. Snapshot logs a warning about it.
+// Any process can make a subvolume inside its volume (systemd does in /var/lib). It has no limit. Snapshots have
+// its content as a plain directory, and so has a volume that was restored or moved. Each snapshot of such a volume
+// looks at every file of the nested subvolumes, and each difference that is sent at every file of the volume.
 //
 // Callers are package keeper, for the files, and whoever moves copies between peers.
 package btrfs
@@ -58,13 +59,18 @@ type Config struct {
 	// Reserve is how many bytes of the host's disk the image leaves free when it grows; 0: a sixth of
 	// the disk, which is more than the free space at which pods are evicted.
 	Reserve int64
+	// Freeze stops all processes of the pods that use a volume, until thaw is called. any: there are some. The error
+	// of thaw may be that others have begun to use it meanwhile. It is called when one snapshot or group has several
+	// subvolumes that are being written to. nil: those are taken one after the other, and not at one moment.
+	Freeze func(ctx context.Context, name string) (thaw func() error, any bool, err error)
 }
 
-// Store is a [volume.Snapshotter].
+// Store is a [volume.GroupSnapshotter] and a [volume.Meter].
 type Store struct {
 	shelf.Shelf
-	log *slog.Logger
-	top string // the shelf's path
+	log    *slog.Logger
+	freeze shelf.Freeze // may be nil
+	top    string       // the shelf's path
 	// keepEvery is how much of its time a receiver loses at most when it crashes. Each time btrfs commits.
 	keepEvery time.Duration
 
@@ -72,7 +78,10 @@ type Store struct {
 	done sync.WaitGroup
 }
 
-var _ volume.Snapshotter = (*Store)(nil)
+var (
+	_ volume.GroupSnapshotter = (*Store)(nil)
+	_ volume.Meter            = (*Store)(nil)
+)
 
 // Open finds the volumes in a directory again, or begins with none. What was half done when the
 // machine or the daemon went down is taken away. One process at a time may have them open.
@@ -80,7 +89,7 @@ var _ volume.Snapshotter = (*Store)(nil)
 // It never puts a new pool in the place of one that is damaged: the error says what to do.
 func Open(cfg Config) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
-	s := &Store{Shelf: shelf.Shelf(top), log: cfg.Log, top: top, keepEvery: time.Minute}
+	s := &Store{Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute}
 	if err := os.MkdirAll(s.top, 0o700); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}

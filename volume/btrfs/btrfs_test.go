@@ -58,3 +58,9 @@ func TestSnapshots(t *testing.T) {
 	cfg := small(t)
 	volumetest.RunSnapshots(t, func(t *testing.T) volume.Snapshotter { return open(t, cfg) })
 }
+
+func TestGroups(t *testing.T) {
+	cfg, pod := small(t), new(volumetest.Pod)
+	cfg.Freeze = pod.Freeze
+	volumetest.RunGroups(t, open(t, cfg), pod)
+}

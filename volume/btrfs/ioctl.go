@@ -58,6 +58,7 @@ const (
 	rootTree  = 1
 	quotaTree = 8
 
+	inodeRef    = 12
 	rootItem    = 132
 	rootRef     = 156
 	groupStatus = 240

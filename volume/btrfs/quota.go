@@ -109,6 +109,21 @@ func limit(f *os.File, id uint64, size int64) error {
 	return ioctl(f, ioGroupLimit, &struct{ id, flags, refers, _, _, _ uint64 }{id: id, flags: limitRefers, refers: most})
 }
 
+// unlimit takes away a subvolume's limit. It writes nothing if there is none.
+func unlimit(path string) error {
+	info, err := subvolume(path)
+	if err != nil {
+		return err
+	}
+	return at(path, func(f *os.File) error {
+		size, err := limitOf(f, info.id)
+		if err != nil || size == 0 {
+			return err
+		}
+		return limit(f, info.id, 0)
+	})
+}
+
 // limitOf is what limit has set.
 func limitOf(f *os.File, id uint64) (size int64, err error) {
 	err = search(f, quotaTree, 0, groupLimit, func(group uint64, data []byte) {

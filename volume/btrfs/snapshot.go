@@ -7,79 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// Snapshot implements volume.Snapshotter. It writes nothing if nothing has changed.
-func (s *Store) Snapshot(_ context.Context, name string) (volume.Snapshot, error) {
-	path, err := s.Path(name)
-	if err != nil {
-		return volume.Snapshot{}, err
-	}
-	taken, err := s.snapshot(name, path)
-	if err != nil {
-		return volume.Snapshot{}, fmt.Errorf("take a snapshot of volume %s: %w", name, err)
-	}
-	return taken, nil
-}
-
-func (s *Store) snapshot(name, path string) (volume.Snapshot, error) {
-	var newest volume.Snapshot
-	all, err := s.Snapshots(name)
-	if err != nil {
-		return newest, err
-	}
-	if len(all) > 0 {
-		newest = all[len(all)-1]
-		if same, err := unchanged(path, filepath.Join(filepath.Dir(path), newest.ID)); same || err != nil {
-			return newest, err
-		}
-	}
-	s.warnOfSubvolumes(name, path)
-	taken := volume.NewSnapshot(time.Now(), newest)
-	return taken, copySubvolume(path, filepath.Join(filepath.Dir(path), taken.ID), readOnly)
-}
-
-// unchanged is whether files are what they were in a snapshot.
-func unchanged(path, snapshot string) (bool, error) {
-	then, err := subvolume(snapshot)
-	if err != nil {
-		return false, err
-	}
-	for synced := false; ; synced = true {
-		now, err := subvolume(path)
-		taken := then.parent == now.uuid && now.changed <= then.made // not every kernel touches what it takes a snapshot of
-		restored := now.parent == then.uuid && now.changed == now.made
-		if err != nil || !taken && !restored || synced {
-			return taken || restored, err
-		}
-		// What is in memory only does not show. This writes nothing if there is nothing.
-		if err := at(path, func(f *os.File) error { return unix.Syncfs(int(f.Fd())) }); err != nil {
-			return false, err
-		}
-	}
-}
-
-func (s *Store) warnOfSubvolumes(name, path string) {
-	info, err := subvolume(path)
-	if err != nil {
-		return // the snapshot will say it
-	}
-	var inside []uint64
-	err = at(path, func(f *os.File) (err error) {
-		inside, err = subvolumesIn(f, info.id)
-		return err
-	})
-	if err != nil || len(inside) > 0 {
-		s.log.Warn("a pod has made btrfs subvolumes in its volume: what is in them is in no snapshot, and not limited", "volume", name, "subvolumes", len(inside), "err", err)
-	}
-}
-
-// Restore implements volume.Snapshotter. The volume keeps its size.
+// Restore implements volume.Snapshotter. Files that were there pass on their size; else there is no limit until
+// Create sets one.
 func (s *Store) Restore(_ context.Context, name, id string) error {
 	from, err := s.Find(name, id)
 	if err != nil {
@@ -154,6 +89,9 @@ func (s *Store) Forget(_ context.Context, name, id string) error {
 	}
 	if err == nil {
 		err = forget(path)
+	}
+	if err == nil {
+		err = forgetGrafts(filepath.Dir(path), id)
 	}
 	if errors.Is(err, unix.EPERM) {
 		err = errors.New("it is being sent")

@@ -181,8 +181,11 @@ func Clean(dir string) error {
 func cleanVolume(dir string) error {
 	parts, err := os.ReadDir(dir)
 	for _, part := range parts {
+		path := filepath.Join(dir, part.Name())
 		if strings.HasSuffix(part.Name(), half) {
-			err = errors.Join(err, deleteSubvolume(filepath.Join(dir, part.Name())))
+			err = errors.Join(err, deleteSubvolume(path))
+		} else if _, other := volume.ParseSnapshot(part.Name()); other == nil {
+			err = errors.Join(err, unlimit(path)) // earlier versions have left it the size that its volume had
 		}
 	}
 	if gone := unix.Rmdir(dir); gone != nil && !errors.Is(gone, unix.ENOTEMPTY) {

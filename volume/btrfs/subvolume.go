@@ -60,11 +60,17 @@ func makeSubvolume(path string) error {
 	return named(path, ioSubvolCreate, volArgs{})
 }
 
-// copySubvolume makes a snapshot of one, which is on the disk afterwards.
+// copySubvolume makes a snapshot of one, which is on the disk afterwards and has no limit.
 func copySubvolume(from, to string, flags uint64) error {
-	return at(from, func(f *os.File) error {
-		return named(to, ioSnapCreate, volArgs{fd: int64(f.Fd()), flags: flags})
-	})
+	return at(from, func(f *os.File) error { return snapshotOf(f, to, flags) })
+}
+
+// snapshotOf is copySubvolume for one that is open.
+func snapshotOf(f *os.File, to string, flags uint64) error {
+	if err := named(to, ioSnapCreate, volArgs{fd: int64(f.Fd()), flags: flags}); err != nil {
+		return err
+	}
+	return unlimit(to) // the kernel has given it the limit of its source
 }
 
 // deleteSubvolume deletes one with all that is in it. The kernel frees its room later, in the background.

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -64,49 +63,31 @@ func capture(ctx context.Context, from, to string, earlier ...copied) (all stamp
 		return nil, err
 	}
 	defer target.Close()
-	all = stamps{}
-	first := map[uint64]string{} // a name of each inode that has several
-	var dirs []string
-	err = source.Walk("", func(path string, fd int, stat *unix.Stat_t) error {
-		if ctx.Err() != nil {
-			return ctx.Err()
+	opened := make([]*beneath.Dir, len(earlier))
+	for i, c := range earlier {
+		if c.Snapshot == "" {
+			continue
 		}
+		switch opened[i], err = beneath.Open(filepath.Join(filepath.Dir(to), c.Snapshot)); {
+		case err == nil:
+			defer opened[i].Close()
+		case !errors.Is(err, fs.ErrNotExist): // it may have been forgotten
+			return nil, err
+		}
+	}
+	all = stamps{}
+	return all, source.CopyTo(ctx, target, func(path string, stat *unix.Stat_t) (equal []*beneath.Dir) {
 		now := stamp{stat.Ino, stat.Ctim}
 		if time.Since(time.Unix(stat.Ctim.Unix())) > tick {
 			all[path] = now
 		}
-		if stat.Mode&unix.S_IFMT == unix.S_IFDIR {
-			dirs = append(dirs, path)
-			if path == "" {
-				return nil
-			}
-			return os.Mkdir(filepath.Join(to, path), 0o700)
-		}
-		if stat.Nlink > 1 {
-			if name, linked := first[stat.Ino]; linked {
-				return os.Link(filepath.Join(to, name), filepath.Join(to, path))
-			}
-			first[stat.Ino] = path
-		}
-		for _, c := range earlier {
-			if c.Stamps[path] == now && os.Link(filepath.Join(filepath.Dir(to), c.Snapshot, path), filepath.Join(to, path)) == nil {
-				return nil // else it has too many names
+		for i, c := range earlier {
+			if opened[i] != nil && c.Stamps[path] == now {
+				equal = append(equal, opened[i])
 			}
 		}
-		return target.In(path, func(dir int, name string) error { return beneath.Copy(ctx, fd, dir, name) })
+		return equal
 	})
-	if err != nil {
-		return nil, err
-	}
-	for _, path := range slices.Backward(dirs) { // what is made in a directory changes its times
-		err := source.On(path, func(from int) error {
-			return target.On(path, func(to int) error { return beneath.CopyMeta(from, to) })
-		})
-		if err != nil && !errors.Is(err, unix.ENOENT) {
-			return nil, err
-		}
-	}
-	return all, nil
 }
 
 // notes is the file that says with which snapshot a volume's files agree.

@@ -40,7 +40,7 @@ type Config struct {
 	Freeze func(ctx context.Context, name string) (thaw func() error, any bool, err error)
 }
 
-// Store is a [volume.Snapshotter].
+// Store is a [volume.GroupSnapshotter] and a [volume.Meter].
 type Store struct {
 	shelf.Shelf
 	cfg Config
@@ -49,7 +49,10 @@ type Store struct {
 	spared map[string]time.Time // volumes whose pods are not frozen until then
 }
 
-var _ volume.Snapshotter = (*Store)(nil)
+var (
+	_ volume.GroupSnapshotter = (*Store)(nil)
+	_ volume.Meter            = (*Store)(nil)
+)
 
 const top = "plain"
 

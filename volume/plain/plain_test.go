@@ -74,6 +74,11 @@ func TestSnapshots(t *testing.T) {
 	}
 }
 
+func TestGroups(t *testing.T) {
+	pod := new(volumetest.Pod)
+	volumetest.RunGroups(t, open(t, Config{Dir: t.TempDir(), Freeze: pod.Freeze}), pod)
+}
+
 // Machines with btrfs and without have copies for each other.
 func TestBetweenKinds(t *testing.T) {
 	dir := t.TempDir()

@@ -143,3 +143,29 @@ func Parts(dir string) (names []string, err error) {
 	}
 	return names, err
 }
+
+// Newest is the last of [Shelf.Snapshots]; the zero value if there is none.
+func (s Shelf) Newest(name string) (volume.Snapshot, error) {
+	all, err := s.Snapshots(name)
+	if len(all) == 0 {
+		return volume.Snapshot{}, err
+	}
+	return all[len(all)-1], nil
+}
+
+// Latest is where a volume's files are, or else its newest snapshot. The error is [volume.ErrMissing] if it has
+// neither.
+func (s Shelf) Latest(name string) (string, error) {
+	dir, err := s.At(name)
+	if err != nil {
+		return "", err
+	}
+	if _, err := os.Stat(filepath.Join(dir, Files)); !errors.Is(err, fs.ErrNotExist) {
+		return filepath.Join(dir, Files), err
+	}
+	newest, err := s.Newest(name)
+	if err == nil && newest.ID == "" {
+		err = volume.ErrMissing
+	}
+	return filepath.Join(dir, newest.ID), err
+}

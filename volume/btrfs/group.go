@@ -1,0 +1,176 @@
+package btrfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/shelf"
+)
+
+// Snapshot implements volume.Snapshotter. It writes nothing if nothing has changed.
+func (s *Store) Snapshot(ctx context.Context, name string) (volume.Snapshot, error) {
+	all, err := s.SnapshotAll(ctx, []string{name})
+	if err != nil {
+		return volume.Snapshot{}, err
+	}
+	return all[0], nil
+}
+
+// SnapshotAll implements volume.GroupSnapshotter. The kernel takes a snapshot of one subvolume at a time, so pods
+// are frozen if more than one is being written to.
+func (s *Store) SnapshotAll(ctx context.Context, names []string) ([]volume.Snapshot, error) {
+	g := group{store: s, names: slices.Compact(slices.Sorted(slices.Values(names)))}
+	for _, name := range g.names {
+		path, err := s.Path(name)
+		if err != nil {
+			return nil, err
+		}
+		newest, err := s.Newest(name)
+		if err != nil {
+			return nil, err
+		}
+		g.members = append(g.members, &member{dir: filepath.Dir(path), newest: newest})
+	}
+	if err := g.snapshot(ctx); err != nil {
+		return nil, fmt.Errorf("take a snapshot of volume %s: %w", strings.Join(g.names, " and "), err)
+	}
+	all := make([]volume.Snapshot, len(names))
+	for i, name := range names {
+		all[i] = g.members[slices.Index(g.names, name)].newest
+	}
+	return all, nil
+}
+
+// group is the volumes of which snapshots of one moment are being taken.
+type group struct {
+	store   *Store
+	names   []string
+	members []*member // in the order of names
+}
+
+func (g *group) snapshot(ctx context.Context) (err error) {
+	stale, err := g.stale()
+	if err == nil && !(g.single() && len(stale) == 1) {
+		stale, err = g.staleAfterSync()
+	}
+	if err != nil || len(stale) == 0 {
+		return err
+	}
+	if g.single() {
+		return g.members[0].snapshotAlone()
+	}
+	defer func() {
+		for _, m := range g.members {
+			err = errors.Join(err, m.dropDrafts())
+		}
+	}()
+	if err := g.draft(ctx, stale); err != nil {
+		return err
+	}
+	moment := time.Now()
+	for _, m := range g.members {
+		if err := m.complete(ctx); err != nil {
+			return err
+		}
+	}
+	if err := g.sync(); err != nil { // the content has to be on the disk before the names
+		return err
+	}
+	for _, m := range g.members {
+		if err := m.publish(moment); err != nil {
+			return err
+		}
+	}
+	return g.sync()
+}
+
+// single is whether all is in one subvolume.
+func (g *group) single() bool { return len(g.members) == 1 && len(g.members[0].sources) == 1 }
+
+// draft brings the drafts of all subvolumes to one moment. Those at rest come first. If at most one is busy, and the
+// others are still unchanged after its draft, the moment of that draft holds for all, and no pod is frozen.
+func (g *group) draft(ctx context.Context, stale []*source) error {
+	var resting, busy []*source
+	for _, s := range stale {
+		if s.busy {
+			busy = append(busy, s)
+		} else {
+			resting = append(resting, s)
+		}
+	}
+	if g.store.freeze == nil {
+		return draftAll(append(resting, busy...))
+	}
+	if err := draftAll(resting); err != nil {
+		return err
+	}
+	if len(busy) <= 1 {
+		if err := draftAll(busy); err != nil {
+			return err
+		}
+		stale, err := g.staleAfterSync()
+		if err != nil || len(stale) == 0 || slices.Equal(stale, busy) {
+			return err
+		}
+	}
+	return shelf.Frozen(ctx, g.store.freeze, g.names, func(bool) error {
+		stale, err := g.stale()
+		if err == nil && len(stale) < g.subvolumes() { // a draft syncs its own subvolume
+			stale, err = g.staleAfterSync()
+		}
+		if err != nil {
+			return err
+		}
+		return draftAll(stale)
+	})
+}
+
+func draftAll(sources []*source) error {
+	for _, s := range sources {
+		if err := s.takeDraft(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (g *group) subvolumes() (n int) {
+	for _, m := range g.members {
+		n += len(m.sources)
+	}
+	return n
+}
+
+// stale are the subvolumes that need a new draft, as far as the last commit shows.
+func (g *group) stale() (all []*source, err error) {
+	for _, m := range g.members {
+		stale, err := m.stale()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, stale...)
+	}
+	return all, nil
+}
+
+// staleAfterSync is stale with what was in memory only.
+func (g *group) staleAfterSync() ([]*source, error) {
+	if err := g.sync(); err != nil {
+		return nil, err
+	}
+	return g.stale()
+}
+
+// sync commits the pool. It writes nothing if there is nothing.
+func (g *group) sync() error {
+	return at(g.store.top, func(f *os.File) error { return unix.Syncfs(int(f.Fd())) })
+}

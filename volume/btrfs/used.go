@@ -1,0 +1,44 @@
+package btrfs
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+)
+
+// Used implements volume.Meter. It is what the quota group said at the last commit, so it counts whole extents and
+// metadata as the limit does. Nested subvolumes are added, because they count once the volume has moved.
+func (s *Store) Used(name string) (bytes int64, err error) {
+	path, err := s.Latest(name)
+	if err == nil {
+		bytes, err = referenced(path)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("measure volume %s: %w", name, err)
+	}
+	return bytes, nil
+}
+
+// referenced is how many bytes a subvolume and those in it refer to.
+func referenced(path string) (bytes int64, err error) {
+	info, err := subvolume(path)
+	if err != nil {
+		return 0, err
+	}
+	err = at(path, func(f *os.File) error {
+		counts := map[uint64]bool{}
+		for next := []uint64{info.id}; len(next) > 0; {
+			inside, err := subvolumesIn(f, next[0])
+			if err != nil {
+				return err
+			}
+			counts[next[0]], next = true, append(next[1:], inside...)
+		}
+		return search(f, quotaTree, 0, groupInfo, func(id uint64, data []byte) {
+			if counts[id] {
+				bytes += int64(binary.LittleEndian.Uint64(data[8:]))
+			}
+		})
+	})
+	return bytes, err
+}
