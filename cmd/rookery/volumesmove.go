@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -33,7 +32,8 @@ ends, the last changes are sent, and the pod starts there; nothing is lost.`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			m := volumeMove{client: client, out: c.OutOrStdout(), namespace: namespace, claim: args[0], to: args[1]}
+			m := volumeMove{client: client, out: c.OutOrStdout(), to: args[1]}
+			m.namespace, m.claim = splitClaim(args[0], namespace)
 			return m.run(ctx)
 		}}
 	c.Flags().StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
@@ -92,7 +92,7 @@ func (m *volumeMove) run(ctx context.Context) (err error) {
 	}()
 	for _, pod := range pods {
 		fmt.Fprintf(m.out, "Pod %s ends on %s.\n", pod.Name, pod.Spec.NodeName)
-		if err := m.evict(ctx, &pod); err != nil {
+		if err := evictPod(ctx, m.client, m.out, &pod); err != nil {
 			return err
 		}
 	}
@@ -109,23 +109,8 @@ func (m *volumeMove) volume(ctx context.Context) (*v1.PersistentVolume, error) {
 }
 
 // users are the pods that have the claim and have not ended.
-func (m *volumeMove) users(ctx context.Context) (all []v1.Pod, err error) {
-	list, err := m.client.CoreV1().Pods(m.namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, err
-	}
-	for _, pod := range list.Items {
-		if pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed {
-			continue
-		}
-		for i := range pod.Spec.Volumes {
-			if volume.ClaimName(&pod, &pod.Spec.Volumes[i]) == m.claim {
-				all = append(all, pod)
-				break
-			}
-		}
-	}
-	return all, nil
+func (m *volumeMove) users(ctx context.Context) ([]v1.Pod, error) {
+	return podsOfClaim(ctx, m.client, m.namespace, m.claim)
 }
 
 // ask writes where the volume shall be; "": where it is.
@@ -140,28 +125,6 @@ func (m *volumeMove) ask(ctx context.Context, name, target string) error {
 	}
 	_, err = m.client.CoreV1().PersistentVolumes().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
-}
-
-// evict ends a pod as soon as its PodDisruptionBudget allows it.
-func (m *volumeMove) evict(ctx context.Context, pod *v1.Pod) error {
-	for told := false; ; {
-		err := m.client.CoreV1().Pods(m.namespace).EvictV1(ctx, &policyv1.Eviction{
-			ObjectMeta:    metav1.ObjectMeta{Name: pod.Name, Namespace: pod.Namespace},
-			DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}},
-		})
-		switch {
-		case err == nil || apierrors.IsNotFound(err) || apierrors.IsConflict(err): // it is gone, or another one has its name
-			return nil
-		case !apierrors.IsTooManyRequests(err):
-			return fmt.Errorf("evict pod %s: %w", pod.Name, err)
-		case !told:
-			told = true
-			fmt.Fprintf(m.out, "It has to wait: %v\n", err)
-		}
-		if pause(ctx, time.Second) != nil {
-			return fmt.Errorf("pod %s may not be evicted yet: %w", pod.Name, err)
-		}
-	}
 }
 
 // wait returns when the volume is where it shall be, and its pods run.
