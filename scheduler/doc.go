@@ -3,7 +3,10 @@
 // It is Kubernetes' scheduler with its default plugins, as a library. Ours are
 // the settings for a handful of machines: replicas spread evenly over peers
 // even when they ask for no resources, and a pod that found no place is tried
-// again within a second, and pods that start where their replicated volumes are. Kinds of resource.k8s.io are not served by our API,
+// again within a second. Pods that share a replicated volume are put on one peer,
+// and pods start where their volumes are ([place]).
+//
+// Kinds of resource.k8s.io are not served by our API,
 // and the scheduler cannot be built without them any more: it sees them as
 // empty ([emptyResources]).
 //

@@ -1,74 +1,200 @@
 package scheduler
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	storagelisters "k8s.io/client-go/listers/storage/v1"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+	"k8s.io/klog/v2"
 	fwk "k8s.io/kube-scheduler/framework"
+	"k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// localityName is that of a plugin that has pods start where their replicated volumes are, or at least a copy.
 const (
 	localityName = "VolumeLocality"
 	// localityWeight is more than all other plugins together: moving a volume takes longer than anything else.
 	localityWeight = 100
+	// placementKey has the *placement of a pod in the state of its scheduling cycle.
+	placementKey fwk.StateKey = localityName
 )
 
+// locality is the plugin that keeps pods which share a replicated volume on one node, and has pods start where their
+// volumes are, or at least a copy. It gathers the facts; [place] decides.
 type locality struct {
-	claims  corelisters.PersistentVolumeClaimLister
-	volumes corelisters.PersistentVolumeLister
+	snapshot fwk.SharedLister
+	pods     corelisters.PodLister
+	claims   corelisters.PersistentVolumeClaimLister
+	volumes  corelisters.PersistentVolumeLister
+	classes  storagelisters.StorageClassLister
 }
 
-var _ fwk.ScorePlugin = &locality{}
+var _ interface {
+	fwk.PreFilterPlugin
+	fwk.FilterPlugin
+	fwk.ScorePlugin
+	fwk.EnqueueExtensions
+} = &locality{}
 
 func newLocality(_ context.Context, _ runtime.Object, h fwk.Handle) (fwk.Plugin, error) {
 	core := h.SharedInformerFactory().Core().V1()
-	return &locality{core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister()}, nil
+	return &locality{
+		snapshot: h.SnapshotSharedLister(),
+		pods:     core.Pods().Lister(),
+		claims:   core.PersistentVolumeClaims().Lister(),
+		volumes:  core.PersistentVolumes().Lister(),
+		classes:  h.SharedInformerFactory().Storage().V1().StorageClasses().Lister(),
+	}, nil
 }
 
 // Name implements fwk.Plugin.
 func (*locality) Name() string { return localityName }
 
-// Score implements fwk.ScorePlugin.
-func (l *locality) Score(_ context.Context, _ fwk.CycleState, pod *corev1.Pod, node fwk.NodeInfo) (int64, *fwk.Status) {
-	var sum, n int64
-	for _, v := range pod.Spec.Volumes {
-		if v.PersistentVolumeClaim == nil {
-			continue
-		}
-		claim, err := l.claims.PersistentVolumeClaims(pod.Namespace).Get(v.PersistentVolumeClaim.ClaimName)
+// Clone implements fwk.StateData. A placement is never changed.
+func (p *placement) Clone() fwk.StateData { return p }
+
+// PreFilter implements fwk.PreFilterPlugin. It decides once for the whole scheduling cycle.
+func (l *locality) PreFilter(
+	_ context.Context, state fwk.CycleState, pod *corev1.Pod, nodes []fwk.NodeInfo,
+) (*fwk.PreFilterResult, *fwk.Status) {
+	var p placement
+	if len(claimsOf(pod)) > 0 {
+		others, err := l.podsOf(pod.Namespace, nodes)
 		if err != nil {
-			continue // no volume yet
+			return nil, fwk.AsStatus(err)
 		}
-		pv, err := l.volumes.Get(claim.Spec.VolumeName)
-		if err != nil || volume.Kind(pv) != volume.KindReplicated {
-			continue
-		}
-		n++
-		sum += near(pv, node.Node().Name)
+		p = place(pod, others, func(claim string) (location, bool) { return l.locate(pod.Namespace, claim) })
 	}
-	if n == 0 {
-		return 0, nil
+	state.Write(placementKey, &p)
+	switch {
+	case p.wait != "":
+		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.wait)
+	case p.only == "":
+		return nil, fwk.NewStatus(fwk.Skip)
 	}
-	return sum / n, nil
+	return nil, nil
 }
 
-// near says how well a node is for a pod with that volume, from 0 to fwk.MaxScore.
-func near(pv *corev1.PersistentVolume, node string) int64 {
-	switch target := pv.Annotations[volume.TargetAnnotation]; {
-	case node == cmp.Or(target, volume.Home(pv)):
-		return fwk.MaxScore
-	case slices.Contains(volume.Copies(pv), node):
-		return fwk.MaxScore / 2
+// podsOf returns the pods of a namespace. Those with a node are taken from the scheduler's snapshot, which also has
+// the assumed ones: they were given a node a moment ago, and the API does not know it yet.
+func (l *locality) podsOf(namespace string, nodes []fwk.NodeInfo) ([]*corev1.Pod, error) {
+	var all []*corev1.Pod
+	placed := map[string]bool{}
+	for _, node := range nodes {
+		for _, info := range node.GetPods() {
+			if pod := info.GetPod(); pod.Namespace == namespace {
+				all, placed[pod.Name] = append(all, pod), true
+			}
+		}
 	}
-	return 0
+	listed, err := l.pods.Pods(namespace).List(labels.Everything())
+	if err != nil {
+		return nil, fmt.Errorf("list pods of namespace %s: %w", namespace, err)
+	}
+	for _, pod := range listed {
+		if pod.Spec.NodeName == "" && !placed[pod.Name] {
+			all = append(all, pod)
+		}
+	}
+	return all, nil
+}
+
+// locate is a [locate] for a namespace. Listers fail only for what does not exist; the plugin VolumeBinding reports that.
+func (l *locality) locate(namespace, name string) (location, bool) {
+	claim, err := l.claims.PersistentVolumeClaims(namespace).Get(name)
+	if err != nil {
+		return location{}, false
+	}
+	pv, err := l.volumes.Get(claim.Spec.VolumeName)
+	if err != nil {
+		class, err := l.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim))
+		return location{}, err == nil && class.Provisioner == volume.Driver && class.Parameters["kind"] == volume.KindReplicated
+	}
+	at := location{home: volume.Home(pv), target: pv.Annotations[volume.TargetAnnotation], copies: volume.Copies(pv)}
+	if _, err := l.snapshot.NodeInfos().Get(at.target); err != nil {
+		at.target = "" // no pod waits for a move to a peer that was removed
+	}
+	return at, volume.Kind(pv) == volume.KindReplicated
+}
+
+// PreFilterExtensions implements fwk.PreFilterPlugin. There are none: preempting pods of one node frees no claim that
+// is held on another.
+func (*locality) PreFilterExtensions() fwk.PreFilterExtensions { return nil }
+
+// Filter implements fwk.FilterPlugin.
+func (*locality) Filter(_ context.Context, state fwk.CycleState, _ *corev1.Pod, node fwk.NodeInfo) *fwk.Status {
+	p, err := placementOf(state)
+	if err != nil {
+		return fwk.AsStatus(err)
+	}
+	if node.Node().Name != p.only {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.why)
+	}
+	return nil
+}
+
+// Score implements fwk.ScorePlugin.
+func (*locality) Score(_ context.Context, state fwk.CycleState, _ *corev1.Pod, node fwk.NodeInfo) (int64, *fwk.Status) {
+	p, err := placementOf(state)
+	if err != nil {
+		return 0, fwk.AsStatus(err)
+	}
+	return p.score(node.Node().Name), nil
 }
 
 // ScoreExtensions implements fwk.ScorePlugin.
 func (*locality) ScoreExtensions() fwk.ScoreExtensions { return nil }
+
+func placementOf(state fwk.CycleState) (*placement, error) {
+	data, err := state.Read(placementKey)
+	if err != nil {
+		return nil, fmt.Errorf("read the placement of the pod: %w", err)
+	}
+	return data.(*placement), nil
+}
+
+// EventsToRegister implements fwk.EnqueueExtensions: after these events, a pod that was refused here is tried again.
+func (*locality) EventsToRegister(context.Context) ([]fwk.ClusterEventWithHint, error) {
+	return []fwk.ClusterEventWithHint{
+		{Event: fwk.ClusterEvent{Resource: fwk.AssignedPod, ActionType: fwk.All}, QueueingHintFn: afterPodChange},
+		{Event: fwk.ClusterEvent{Resource: fwk.PersistentVolume, ActionType: fwk.All}, QueueingHintFn: afterVolumeChange},
+		{Event: fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add | fwk.Delete}},
+	}, nil
+}
+
+// afterPodChange queues a pod when another one begins or ceases to hold one of its claims.
+func afterPodChange(_ klog.Logger, pod *corev1.Pod, oldObj, newObj any) (fwk.QueueingHint, error) {
+	before, after, err := util.As[*corev1.Pod](oldObj, newObj)
+	if err != nil {
+		return fwk.Queue, err
+	}
+	claims := claimsOf(pod)
+	holds := func(other *corev1.Pod) bool {
+		return other != nil && other.Namespace == pod.Namespace && active(other) &&
+			slices.ContainsFunc(claimsOf(other), func(claim string) bool { return slices.Contains(claims, claim) })
+	}
+	if holds(before) == holds(after) {
+		return fwk.QueueSkip, nil
+	}
+	return fwk.Queue, nil
+}
+
+// afterVolumeChange queues a pod when a volume has another home or target.
+func afterVolumeChange(_ klog.Logger, _ *corev1.Pod, oldObj, newObj any) (fwk.QueueingHint, error) {
+	before, after, err := util.As[*corev1.PersistentVolume](oldObj, newObj)
+	if err != nil {
+		return fwk.Queue, err
+	}
+	if before != nil && after != nil && volume.Home(before) == volume.Home(after) &&
+		before.Annotations[volume.TargetAnnotation] == after.Annotations[volume.TargetAnnotation] {
+		return fwk.QueueSkip, nil
+	}
+	return fwk.Queue, nil
+}

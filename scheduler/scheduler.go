@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/go-logr/logr"
@@ -77,14 +78,22 @@ func Run(ctx context.Context, cfg Config) error {
 
 // schedule is one life of Kubernetes' scheduler, until ctx ends.
 func schedule(ctx context.Context, cfg Config, view Informers) error {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	ctx = klog.NewContext(ctx, logr.FromSlogHandler(cfg.Logger.Handler()))
 	restConfig := cfg.ClientConfig(User)
 	client, err := kubernetes.NewForConfig(restConfig)
 	if err != nil {
 		return fmt.Errorf("make scheduler client: %w", err)
 	}
+	return scheduleWith(ctx, client, restConfig, view, cfg.Logger)
+}
+
+// scheduleWith is [schedule] for a given client.
+func scheduleWith(
+	ctx context.Context, client kubernetes.Interface, restConfig *rest.Config,
+	view informers.SharedInformerFactory, log *slog.Logger,
+) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ctx = klog.NewContext(ctx, logr.FromSlogHandler(log.Handler()))
 	broadcaster := events.NewBroadcaster(&events.EventSinkImpl{Interface: client.EventsV1()})
 	defer broadcaster.Shutdown()
 	if err := broadcaster.StartRecordingToSinkWithContext(ctx); err != nil {
@@ -116,12 +125,12 @@ func schedule(ctx context.Context, cfg Config, view Informers) error {
 		}
 		return err
 	}
-	cfg.Logger.Debug("scheduler runs")
+	log.Debug("scheduler runs")
 	sched.Run(ctx)
 	select {
 	case <-stopped:
 	case <-time.After(stopTimeout):
-		cfg.Logger.Warn("scheduling loop has not ended in time")
+		log.Warn("scheduling loop has not ended in time")
 	}
 	return nil
 }
@@ -173,7 +182,9 @@ func settings() ([]config.KubeSchedulerProfile, error) {
 		return nil, fmt.Errorf("read scheduler defaults: %w", err)
 	}
 	for _, p := range defaults.Profiles {
-		p.Plugins.MultiPoint.Enabled = append(p.Plugins.MultiPoint.Enabled, config.Plugin{Name: localityName, Weight: localityWeight})
+		// It comes first, because a pod is told only of the first filter that refuses a node.
+		locality := config.Plugin{Name: localityName, Weight: localityWeight}
+		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality)
 		for _, plugin := range p.PluginConfig {
 			if args, ok := plugin.Args.(*config.PodTopologySpreadArgs); ok && plugin.Name == names.PodTopologySpread {
 				evenly(args)
