@@ -60,7 +60,8 @@ func (*locality) Name() string { return localityName }
 // Clone implements fwk.StateData. A placement is never changed.
 func (p *placement) Clone() fwk.StateData { return p }
 
-// PreFilter implements fwk.PreFilterPlugin. It decides once for the whole scheduling cycle.
+// PreFilter implements fwk.PreFilterPlugin. It decides once for the whole scheduling cycle, and leaves refusals to
+// Filter: one here would keep other plugins from writing the state that their PostFilter reads.
 func (l *locality) PreFilter(
 	_ context.Context, state fwk.CycleState, pod *corev1.Pod, nodes []fwk.NodeInfo,
 ) (*fwk.PreFilterResult, *fwk.Status) {
@@ -73,10 +74,7 @@ func (l *locality) PreFilter(
 		p = place(pod, others, func(claim string) (location, bool) { return l.locate(pod.Namespace, claim) })
 	}
 	state.Write(placementKey, &p)
-	switch {
-	case p.wait != "":
-		return nil, fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.wait)
-	case p.only == "":
+	if p.wait == "" && p.only == "" {
 		return nil, fwk.NewStatus(fwk.Skip)
 	}
 	return nil, nil
@@ -134,7 +132,10 @@ func (*locality) Filter(_ context.Context, state fwk.CycleState, _ *corev1.Pod, 
 	if err != nil {
 		return fwk.AsStatus(err)
 	}
-	if node.Node().Name != p.only {
+	switch {
+	case p.wait != "":
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.wait)
+	case node.Node().Name != p.only:
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.why)
 	}
 	return nil
