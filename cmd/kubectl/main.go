@@ -1,15 +1,19 @@
 // Command kubectl is Kubernetes' own kubectl, which says a little more about manifests that are not as they were
-// meant. It is compiled apart from rookery, compressed and embedded in it (cmd/rookery/kubectl), so that one
+// meant, and whose drain waits for replicated volumes too.
+// It is compiled apart from rookery, compressed and embedded in it (cmd/rookery/kubectl), so that one
 // file carries both programs and the daemon has none of kubectl's memory.
 package main
 
 import (
 	"os"
 
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
 	_ "k8s.io/client-go/plugin/pkg/client/auth"
 	"k8s.io/component-base/cli"
 	"k8s.io/component-base/logs"
 	"k8s.io/kubectl/pkg/cmd"
+	"k8s.io/kubectl/pkg/cmd/plugin"
 	"k8s.io/kubectl/pkg/cmd/util"
 
 	_ "github.com/rundigitalplatform/rookery/cmd/kubectl/english"
@@ -27,7 +31,15 @@ func main() {
 		fatal(os.Stderr, message)
 		os.Exit(code)
 	})
-	kubectl := cmd.NewDefaultKubectlCommand()
+	// As cmd.NewDefaultKubectlCommand, which keeps the flags that name the cluster to itself.
+	streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
+	config := genericclioptions.NewConfigFlags(true).WithDeprecatedPasswordFlag().
+		WithDiscoveryBurst(300).WithDiscoveryQPS(50).WithWarningPrinter(streams)
+	kubectl := cmd.NewDefaultKubectlCommandWithArgs(cmd.KubectlOptions{
+		PluginHandler: cmd.NewDefaultPluginHandler(plugin.ValidPluginFilenamePrefixes),
+		Arguments:     os.Args, ConfigFlags: config, IOStreams: streams,
+	})
+	drainVolumesToo(kubectl, config, streams)
 	warnOfDuplicates(kubectl, os.Stderr)
 	if err := cli.RunNoErrOutput(kubectl); err != nil {
 		util.CheckErr(err)

@@ -79,7 +79,9 @@ func (u upgrade) one(ctx context.Context, name string) error {
 	drain := u.drain && !before.Peers[at].Witness
 	if drain {
 		fmt.Fprintf(u.out, "%s: moving its pods away\n", name)
-		if err := u.kubectl(ctx, "drain", name, "--ignore-daemonsets", "--delete-emptydir-data"); err != nil {
+		// The machine comes back with its data, and peers of the first release do not hand over unused volumes.
+		err := u.kubectl(ctx, "drain", name, "--ignore-daemonsets", "--delete-emptydir-data", "--wait-for-volumes=false")
+		if err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,108 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"regexp"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+	"k8s.io/kubectl/pkg/cmd/drain"
+	"k8s.io/kubectl/pkg/cmd/util"
+)
+
+const (
+	waitFlag  = "wait-for-volumes"
+	drainHelp = `
+
+ After the pods, drain waits until the replicated volumes of the node have moved to other nodes; --timeout is for both ` +
+		`together. It fails if a volume cannot leave, and names the local volumes, which stay.`
+)
+
+// drainVolumesToo has drain end when the replicated volumes have left the nodes, and not say "drained" before that.
+func drainVolumesToo(kubectl *cobra.Command, config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) {
+	for _, c := range kubectl.Commands() {
+		if c.Name() != "drain" {
+			continue
+		}
+		c.Long += drainHelp
+		wait := c.Flags().Bool(waitFlag, true, "If true, wait until the replicated volumes have left the node too.")
+		podsOnly := c.Run
+		c.Run = func(c *cobra.Command, args []string) {
+			if *wait {
+				util.CheckErr(drainAll(c, args, config, streams))
+			} else {
+				podsOnly(c, args)
+			}
+		}
+	}
+}
+
+// drainAll drains the pods and then the volumes, by the flags of c. If the pods cannot be drained, the process ends.
+func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) error {
+	began := time.Now()
+	version := util.NewMatchVersionFlags(config)
+	version.RequireMatchedServerVersion = util.GetFlagBool(c, "match-server-version")
+	factory := util.NewFactory(version)
+	client, err := factory.KubernetesClientSet()
+	if err != nil {
+		return err
+	}
+	dryRun, err := util.GetDryRunStrategy(c)
+	if err != nil {
+		return err
+	}
+	selector, err := labels.Parse(util.GetFlagString(c, "pod-selector"))
+	if err != nil {
+		return fmt.Errorf("read --pod-selector: %w", err)
+	}
+	d := volumeDrain{
+		scope:  drainScope{pods: selector, dryRun: dryRun != util.DryRunNone},
+		client: client, out: streams.Out, errOut: streams.ErrOut,
+	}
+	if timeout := util.GetFlagDuration(c, "timeout"); timeout > 0 {
+		d.deadline = began.Add(timeout)
+	}
+	if !util.GetFlagBool(c, "disable-eviction") {
+		d.warnOfBudgets(context.Background(), args, util.GetFlagString(c, "selector"))
+	}
+
+	// A command's output is set when it is made, so the pods are drained by a second one with the same flags.
+	held := &drainedLines{out: streams.Out}
+	pods := drain.NewCmdDrain(factory, genericiooptions.IOStreams{In: streams.In, Out: held, ErrOut: streams.ErrOut})
+	pods.Flags().VisitAll(func(f *pflag.Flag) { util.CheckErr(f.Value.Set(c.Flag(f.Name).Value.String())) })
+	pods.Run(c, args)
+
+	d.scope.nodes, d.drained = held.nodes, string(held.lines)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return d.run(ctx)
+}
+
+// drainedLine is what kubectl writes, in one piece, when the pods of a node are gone. It is never translated.
+var drainedLine = regexp.MustCompile(`^node/(\S+) drained( \(.*\))?\n$`)
+
+// drainedLines passes on the output of kubectl's drain, but keeps the lines that call a node drained.
+type drainedLines struct {
+	out   io.Writer
+	lines []byte
+	nodes []string
+}
+
+func (d *drainedLines) Write(text []byte) (int, error) {
+	match := drainedLine.FindSubmatch(text)
+	if match == nil {
+		return d.out.Write(text)
+	}
+	d.lines, d.nodes = slices.Concat(d.lines, text), append(d.nodes, string(match[1]))
+	return len(text), nil
+}

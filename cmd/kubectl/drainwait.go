@@ -1,0 +1,176 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+const (
+	// drainPoll is how often the volumes are looked at, as often as kubectl looks at the pods.
+	drainPoll = time.Second
+	// drainReminder is how often a long wait says what it is for.
+	drainReminder = 30 * time.Second
+	// lookTimeout bounds one look, and apiPatience a row of failed ones: far more than a change of leader takes.
+	lookTimeout, apiPatience = 10 * time.Second, time.Minute
+)
+
+// volumeDrain waits until the replicated volumes have left drained nodes. Their peers move them; it changes nothing.
+type volumeDrain struct {
+	scope       drainScope
+	client      kubernetes.Interface
+	out, errOut io.Writer
+	drained     string    // kubectl's lines that call the nodes drained
+	deadline    time.Time // zero: none
+
+	awaited  map[string]remaining // by name: the volumes that were announced and have not left
+	lastWord time.Time
+}
+
+// run blocks until no volume is left that can leave. It writes d.drained unless it returns an error, which says what is
+// still there. It looks once even if the deadline is over.
+func (d *volumeDrain) run(ctx context.Context) error {
+	d.awaited = map[string]remaining{}
+	for answered := time.Now(); ; {
+		state, err := d.look(ctx)
+		switch {
+		case apierrors.IsForbidden(err):
+			fmt.Fprint(d.out, d.drained)
+			fmt.Fprintf(d.errOut, "Warning: the pods are gone, but data may still be there: drain did not wait for "+
+				"volumes (%v). An administrator can check with `rookery volumes`.\n", err)
+			return nil
+		case err == nil:
+			answered = time.Now()
+			all := d.scope.remaining(state)
+			if d.scope.dryRun || !d.report(all, state) {
+				return d.finish(all)
+			}
+		case ctx.Err() == nil && (d.late() || time.Since(answered) > apiPatience):
+			return fmt.Errorf("the pods are gone, but it is not known whether the data is: %w; drain again", err)
+		}
+		if d.late() {
+			return d.giveUp("--timeout is over")
+		}
+		select {
+		case <-ctx.Done():
+			return d.giveUp("interrupted")
+		case <-time.After(drainPoll):
+		}
+	}
+}
+
+func (d *volumeDrain) late() bool { return !d.deadline.IsZero() && !time.Now().Before(d.deadline) }
+
+// look reads the state. Nodes and pods are read only if a volume is on a drained node.
+func (d *volumeDrain) look(ctx context.Context) (state clusterState, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
+	defer cancel()
+	core := d.client.CoreV1()
+	volumes, err := core.PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return state, fmt.Errorf("list PersistentVolumes: %w", err)
+	}
+	state.volumes = volumes.Items
+	if !slices.ContainsFunc(state.volumes, func(pv v1.PersistentVolume) bool { return d.scope.has(&pv) }) {
+		return state, nil
+	}
+	nodes, err := core.Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return state, fmt.Errorf("list nodes: %w", err)
+	}
+	state.nodes = nodes.Items
+	for _, node := range d.scope.nodes {
+		pods, err := core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
+		if err != nil {
+			return state, fmt.Errorf("list the pods of %s: %w", node, err)
+		}
+		state.pods = append(state.pods, pods.Items...)
+	}
+	return state, nil
+}
+
+// report writes what has changed since the last look, and tells whether a volume is still to leave.
+func (d *volumeDrain) report(all []remaining, state clusterState) (waits bool) {
+	for _, name := range slices.Sorted(maps.Keys(d.awaited)) {
+		if slices.ContainsFunc(all, func(r remaining) bool { return r.name == name }) {
+			continue
+		}
+		if i := slices.IndexFunc(state.volumes, func(pv v1.PersistentVolume) bool { return pv.Name == name }); i >= 0 {
+			d.say("%s moved to %s", d.awaited[name].title, volume.Home(&state.volumes[i]))
+		} else {
+			d.say("%s deleted", d.awaited[name].title)
+		}
+		delete(d.awaited, name)
+	}
+	for _, r := range all {
+		if r.outlook != leaves {
+			continue
+		}
+		waits = true
+		if _, known := d.awaited[r.name]; !known {
+			d.awaited[r.name] = r
+			d.say("waiting for the %s to leave %s", r.title, r.node)
+		}
+	}
+	if waits && time.Since(d.lastWord) >= drainReminder {
+		d.say("still waiting for %s (`rookery volumes` shows the copies, `rookery status` what hinders them)", d.names())
+	}
+	return waits
+}
+
+func (d *volumeDrain) say(format string, args ...any) {
+	fmt.Fprintf(d.out, format+"\n", args...)
+	d.lastWord = time.Now()
+}
+
+// finish says what is still there. The nodes are called drained if no volume is stuck.
+func (d *volumeDrain) finish(all []remaining) error {
+	var problems []string
+	var notes strings.Builder
+	for _, r := range all {
+		switch r.outlook {
+		case leaves:
+			d.say("moving the %s off %s (dry run)", r.title, r.node)
+		case stays:
+			fmt.Fprintf(&notes, "the %s stays on %s: %s\n", r.title, r.node, r.why)
+		case stuck:
+			problems = append(problems, fmt.Sprintf("the %s cannot leave %s: %s", r.title, r.node, r.why))
+		}
+	}
+	if len(problems) > 0 {
+		fmt.Fprint(d.out, notes.String())
+		return errors.New("the drain is not complete:\n" + strings.Join(problems, "\n"))
+	}
+	_, err := fmt.Fprint(d.out, d.drained, notes.String())
+	return err
+}
+
+func (d *volumeDrain) giveUp(why string) error {
+	return fmt.Errorf("%s, and data is still there: %s. Volumes go on leaving a cordoned node: "+
+		"drain again to wait for that", why, d.names())
+}
+
+// names lists the volumes that are waited for.
+func (d *volumeDrain) names() string {
+	var names []string
+	for _, r := range d.awaited {
+		names = append(names, "the "+r.title+" on "+r.node)
+	}
+	if len(names) == 0 {
+		return "it is not known which"
+	}
+	slices.Sort(names)
+	return strings.Join(names, ", ")
+}
