@@ -3,8 +3,10 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,14 +23,21 @@ import (
 func volumesMoveCommand() *cobra.Command {
 	var namespace string
 	var timeout time.Duration
-	c := &cobra.Command{Use: "move CLAIM PEER", Short: "Move a replicated volume to another peer", Args: cobra.ExactArgs(2),
-		Long: `Moves the volume of a claim to another peer, with the pod that uses it. The pod
-ends, the last changes are sent, and the pod starts there; nothing is lost.`,
-		Example: `  rookery volumes move data-postgres-0 pi3 -n shop`,
+	c := &cobra.Command{Use: "move [NAMESPACE/]CLAIM PEER", Short: "Move a replicated volume to another peer",
+		Args: cobra.ExactArgs(2),
+		Long: `Moves the volume of a claim to another peer, with the pods that use it and their
+other replicated volumes. The pods end, the last changes are sent, and the pods
+start there; nothing is lost. Ctrl-C calls the move off.`,
+		Example: `  rookery volumes move shop/data-postgres-0 pi3`,
 		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dialAPI()
+			cfg, err := clientConfig()
 			if err != nil {
 				return err
+			}
+			cfg.QPS = -1 // the default of 5 a second would keep the pods of a group down for longer
+			client, err := kubernetes.NewForConfig(cfg)
+			if err != nil {
+				return fmt.Errorf("read kubeconfig: %w", err)
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
@@ -41,7 +50,7 @@ ends, the last changes are sent, and the pod starts there; nothing is lost.`,
 	return c
 }
 
-// volumeMove asks for a replicated volume to be moved, and waits for that.
+// volumeMove asks for the group of a replicated volume to be moved, and waits for that.
 type volumeMove struct {
 	client               kubernetes.Interface
 	out                  io.Writer
@@ -51,61 +60,163 @@ type volumeMove struct {
 // settled is how often it is looked whether the volume has moved.
 const settled = 300 * time.Millisecond
 
-func (m *volumeMove) run(ctx context.Context) (err error) {
-	pv, err := m.volume(ctx)
+func (m *volumeMove) run(ctx context.Context) error {
+	g, err := m.group(ctx)
 	if err != nil {
 		return err
 	}
-	if volume.Home(pv) == m.to {
+	volumes, pods := g.volumesOff(m.to), g.podsOff(m.to)
+	if len(volumes)+len(pods) == 0 {
 		fmt.Fprintf(m.out, "The volume of claim %s is on %s already.\n", m.claim, m.to)
 		return nil
 	}
+	if err := errors.Join(m.checkTarget(ctx), g.canMove(m.to), evictableTogether(ctx, m.client, pods)); err != nil {
+		return err
+	}
+	m.announce(g)
+	if err := m.move(ctx, volumes); err != nil {
+		return m.callOff(ctx, volumes, err)
+	}
+	return nil
+}
+
+// group returns that of the claim, whose volume must be one that can be moved.
+func (m *volumeMove) group(ctx context.Context) (volumeGroup, error) {
+	pv, err := volumeOf(ctx, m.client, m.namespace, m.claim)
+	if err != nil {
+		return volumeGroup{}, err
+	}
+	if volume.Kind(pv) != volume.KindReplicated {
+		return volumeGroup{}, fmt.Errorf("the volume of claim %s is not replicated, so it stays where it is: "+
+			"copy its data into a claim of the class %s", m.claim, volume.KindReplicated)
+	}
+	g, err := groupOfClaim(ctx, m.client, m.namespace, m.claim)
+	if err == nil && !slices.ContainsFunc(g.volumes, func(v claimedVolume) bool { return v.claim == m.claim }) {
+		err = fmt.Errorf("claim %s is ephemeral: it would be deleted with its pod, so it cannot be moved", m.claim)
+	}
+	return g, err
+}
+
+// checkTarget says why the peer cannot take pods and volumes.
+func (m *volumeMove) checkTarget(ctx context.Context) error {
 	node, err := m.client.CoreV1().Nodes().Get(ctx, m.to, metav1.GetOptions{})
+	ready := func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
 	switch {
 	case apierrors.IsNotFound(err):
 		return fmt.Errorf("there is no peer %s: `rookery peers` lists them", m.to)
 	case err != nil:
-		return err
+		return fmt.Errorf("read node %s: %w", m.to, err)
+	case !slices.ContainsFunc(node.Status.Conditions, ready):
+		return fmt.Errorf("%s is not Ready: `rookery status` says why; bring it back, or choose another peer", m.to)
 	case node.Spec.Unschedulable:
 		return fmt.Errorf("%s takes no pods: `rookery uncordon %s` ends that", m.to, m.to)
 	}
-	pods, err := m.users(ctx)
+	return nil
+}
+
+// announce says what moves, if that is more than the one volume and its one pod.
+func (m *volumeMove) announce(g volumeGroup) {
+	if len(g.volumes) < 2 && len(g.pods) < 2 {
+		return
+	}
+	fmt.Fprintf(m.out, "These are used together, so they all move to %s:\n", m.to)
+	for _, v := range g.volumes {
+		fmt.Fprintf(m.out, "  claim %s\n", v.claim)
+	}
+	for _, pod := range g.pods {
+		fmt.Fprintf(m.out, "  pod %s\n", pod.Name)
+	}
+}
+
+// move sets the target of the volumes, evicts the group's pods, and waits.
+func (m *volumeMove) move(ctx context.Context, volumes []claimedVolume) error {
+	for _, v := range volumes {
+		if _, err := m.setTarget(ctx, v.pv.Name, &m.to); err != nil {
+			return fmt.Errorf("ask for the volume of claim %s to move: %w", v.claim, err)
+		}
+	}
+	g, err := m.group(ctx) // again: until the targets were set, new pods could join the old ones
+	if err == nil {
+		err = g.canMove(m.to)
+	}
 	if err != nil {
 		return err
 	}
-	for _, pod := range pods {
-		if metav1.GetControllerOf(&pod) == nil {
-			return fmt.Errorf("pod %s uses the volume, and nothing would create it again: delete it first", pod.Name)
-		}
-	}
-	if err := m.ask(ctx, pv.Name, m.to); err != nil {
-		return err
-	}
-	defer func() {
-		if err != nil { // what was asked for must not happen some time later
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-			defer cancel()
-			if undone := m.ask(ctx, pv.Name, ""); undone != nil {
-				err = fmt.Errorf("%w; it may still move later: %w", err, undone)
-			}
-		}
-	}()
-	for _, pod := range pods {
+	evicted := map[types.UID]bool{}
+	for _, pod := range g.podsOff(m.to) {
 		fmt.Fprintf(m.out, "Pod %s ends on %s.\n", pod.Name, pod.Spec.NodeName)
 		if err := evictPod(ctx, m.client, m.out, &pod); err != nil {
 			return err
 		}
+		evicted[pod.UID] = true
 	}
-	return m.wait(ctx)
+	return m.wait(ctx, volumes, evicted)
 }
 
-// volume is the one of the claim, which can be moved.
-func (m *volumeMove) volume(ctx context.Context) (*v1.PersistentVolume, error) {
-	pv, err := volumeOf(ctx, m.client, m.namespace, m.claim)
-	if err == nil && volume.Kind(pv) != volume.KindReplicated {
-		return nil, fmt.Errorf("the volume of claim %s is not replicated, so it stays where it is: copy its data into a claim of the class %s", m.claim, volume.KindReplicated)
+// wait returns when the volumes are on the peer, or when a new pod shows that they will not stay there.
+func (m *volumeMove) wait(ctx context.Context, volumes []claimedVolume, evicted map[types.UID]bool) error {
+	for left := volumes; len(left) > 0; {
+		if err := m.checkSuccessors(ctx, volumes, evicted); err != nil {
+			return err
+		}
+		var still []claimedVolume
+		for _, v := range left {
+			pv, err := m.client.CoreV1().PersistentVolumes().Get(ctx, v.pv.Name, metav1.GetOptions{})
+			switch {
+			case err != nil:
+				return fmt.Errorf("read the volume of claim %s: %w", v.claim, err)
+			case volume.Home(pv) == m.to:
+				fmt.Fprintf(m.out, "The volume of claim %s is on %s now, with all that was written.\n", v.claim, m.to)
+			default:
+				still = append(still, v)
+			}
+		}
+		if left = still; len(left) > 0 && pause(ctx, settled) != nil {
+			return ctx.Err()
+		}
 	}
-	return pv, err
+	return nil
+}
+
+// checkSuccessors is an error if the scheduler has put a new pod of the volumes on another peer than the target.
+func (m *volumeMove) checkSuccessors(ctx context.Context, volumes []claimedVolume, evicted map[types.UID]bool) error {
+	pods, err := unfinishedPods(ctx, m.client, m.namespace)
+	for _, pod := range pods {
+		node, claims := pod.Spec.NodeName, claimsOfPod(&pod)
+		if node == "" || node == m.to || evicted[pod.UID] || pod.DeletionTimestamp != nil {
+			continue
+		}
+		if slices.ContainsFunc(volumes, func(v claimedVolume) bool { return slices.Contains(claims, v.claim) }) {
+			return fmt.Errorf("the scheduler has put pod %s on %s: see whether %s has room for it, and suits its "+
+				"nodeSelector, affinity and tolerations", pod.Name, node, m.to)
+		}
+	}
+	return err
+}
+
+// callOff takes the targets back, so that the move does not happen some time later. It returns cause, with what
+// became of the volumes.
+func (m *volumeMove) callOff(ctx context.Context, volumes []claimedVolume, cause error) error {
+	switch {
+	case ctx.Err() == nil || !errors.Is(cause, ctx.Err()):
+	case errors.Is(cause, context.Canceled):
+		cause = errors.New("interrupted")
+	default:
+		cause = errors.New("--timeout is over: `rookery volumes` shows whether the other peer has a copy yet")
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	var lines []string
+	for _, v := range volumes {
+		pv, err := m.setTarget(ctx, v.pv.Name, nil)
+		if err != nil {
+			lines = append(lines, fmt.Sprintf("The volume of claim %s may still move (%v): `rookery annotate pv %s %s-` "+
+				"prevents that.", v.claim, err, v.pv.Name, volume.TargetAnnotation))
+			continue
+		}
+		lines = append(lines, fmt.Sprintf("The volume of claim %s is on %s.", v.claim, volume.Home(pv)))
+	}
+	return fmt.Errorf("%w\nThe move is called off; volumes follow their pods.\n%s", cause, strings.Join(lines, "\n"))
 }
 
 // users are the pods that have the claim and have not ended.
@@ -113,50 +224,14 @@ func (m *volumeMove) users(ctx context.Context) ([]v1.Pod, error) {
 	return podsOfClaim(ctx, m.client, m.namespace, m.claim)
 }
 
-// ask writes where the volume shall be; "": where it is.
-func (m *volumeMove) ask(ctx context.Context, name, target string) error {
-	var value any
-	if target != "" {
-		value = target
-	}
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{volume.TargetAnnotation: value}}})
+// setTarget writes where a volume shall be; nil: where it is. It returns the volume as it is then.
+func (m *volumeMove) setTarget(ctx context.Context, name string, target *string) (*v1.PersistentVolume, error) {
+	annotations := map[string]*string{volume.TargetAnnotation: target}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	_, err = m.client.CoreV1().PersistentVolumes().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
-	return err
-}
-
-// wait returns when the volume is where it shall be, and its pods run.
-func (m *volumeMove) wait(ctx context.Context) error {
-	for {
-		pv, err := m.volume(ctx)
-		if err != nil {
-			return err
-		}
-		if volume.Home(pv) == m.to {
-			fmt.Fprintf(m.out, "The volume of claim %s is on %s now, with all that was written.\n", m.claim, m.to)
-			return nil
-		}
-		if pause(ctx, settled) != nil {
-			return fmt.Errorf("the volume is still on %s%s", volume.Home(pv), m.hindrance(context.WithoutCancel(ctx)))
-		}
-	}
-}
-
-// hindrance says who has the volume, if somebody has.
-func (m *volumeMove) hindrance(ctx context.Context) string {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-	defer cancel()
-	pods, err := m.users(ctx)
-	if err != nil || len(pods) == 0 {
-		return ": `rookery volumes` shows whether the other peer has a copy yet"
-	}
-	var names []string
-	for _, pod := range pods {
-		names = append(names, pod.Name+" on "+pod.Spec.NodeName)
-	}
-	return ", where the scheduler wants its pods: " + strings.Join(names, ", ")
+	return m.client.CoreV1().PersistentVolumes().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
 }
 
 // pause waits, unless ctx ends before.
