@@ -31,18 +31,7 @@ func peersCommand() *cobra.Command {
 			return printPeers(c.OutOrStdout(), peers)
 		}}
 	root.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	root.AddCommand(peersAddCommand(), &cobra.Command{Use: "remove NAME", Short: "Take a peer that is gone for good out of the cluster", Args: cobra.ExactArgs(1), ValidArgsFunction: completePeers,
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
-			if err := client.RemovePeer(c.Context(), args[0]); err != nil {
-				return fmt.Errorf("remove peer: %w", err)
-			}
-			fmt.Fprintf(c.OutOrStdout(), "peer %s is removed; its key is refused from now on\n", args[0])
-			return nil
-		}})
+	root.AddCommand(peersAddCommand(), peersRemoveCommand())
 	return root
 }
 

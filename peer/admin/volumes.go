@@ -26,7 +26,8 @@ type VolumeCopy struct {
 	// when the volume's peer dies.
 	At *time.Time `json:"at,omitempty"`
 	// Unknown is why nothing is known of the copy; "" if something is.
-	Unknown string `json:"unknown,omitempty"`
+	Unknown  string `json:"unknown,omitempty"`
+	Outdated bool   `json:"outdated,omitempty"`
 }
 
 // Volumes is what is asked of this peer about the cluster's own persistent volumes.
