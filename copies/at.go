@@ -4,39 +4,76 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
+
+// readPrefix begins the names of volumes that are there only while somebody reads them.
+const readPrefix = "read-"
 
 // Now returns the files of a volume as they are at this moment; pods may go on writing.
 // Only its home has them. The caller calls done when it has read them.
 func (c *Copier) Now(ctx context.Context, name string) (path string, done func() error, err error) {
+	if err := c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Readable(v, name) }); err != nil {
+		return "", nil, fmt.Errorf("volume %s: %w", name, err)
+	}
 	store, err := c.Disk()
 	if err != nil {
 		return "", nil, err
 	}
-	// Of a volume of its own, which is deleted like any that the API does not know if this peer ends before.
-	reading := "read-" + strings.ToLower(rand.Text())
+	reading := readPrefix + strings.ToLower(rand.Text())
 	done = func() error { return store.Remove(context.WithoutCancel(ctx), reading) }
-	if err := c.lend(ctx, store, name, reading); err != nil {
-		return "", nil, errors.Join(err, done())
+	if _, err = c.lend(ctx, store, name, "", reading); err == nil {
+		path, err = store.Path(reading)
 	}
-	if path, err = store.Path(reading); err != nil {
+	if err != nil {
 		return "", nil, errors.Join(err, done())
 	}
 	return path, done, nil
 }
 
-// lend gives another volume the files that a volume has now.
-func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, to string) error {
-	defer c.turn(name)() // else the snapshot may be pruned
-	s, err := c.latest(ctx, store, name)
+// lend gives another volume the files of a snapshot, and returns its ID; "": those that the volume has now.
+func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, id, to string) (string, error) {
+	err := c.holding(ctx, func() error {
+		c.mu.Lock()
+		l := c.state.local[name]
+		c.mu.Unlock()
+		if id == "" && l.Files {
+			taken, err := store.Snapshot(ctx, name)
+			if id = taken.ID; err != nil {
+				return err
+			}
+		} else if id == "" {
+			id = l.Head.Snapshot
+		}
+		return store.Clone(ctx, to, name, id)
+	}, name)
+	if err != nil {
+		return "", err
+	}
+	return id, store.Restore(ctx, to, id)
+}
+
+// Begin gives a volume that is being made here the files with which it begins ([volume.Source]).
+//
+// Deprecated: [Copier.Run] makes replicated volumes.
+func (c *Copier) Begin(ctx context.Context, pv *v1.PersistentVolume) error {
+	store, err := c.Disk()
 	if err != nil {
 		return err
 	}
-	if err := store.Clone(ctx, to, name, s.ID); err != nil {
-		return err
+	if _, err := store.Path(volume.Name(pv)); err == nil {
+		return nil // they are there, and the API has not heard of it
 	}
-	return store.Restore(ctx, to, s.ID)
+	from, id := volume.Source(pv)
+	if id, err = c.lend(ctx, store, from, id, volume.Name(pv)); err == nil {
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, volume.FromAnnotation, id)
+	}
+	return err
 }

@@ -3,24 +3,19 @@ package copies
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// Prefix is that of what peers ask each other about volumes.
-const Prefix = "/rookery/v1/volumes/"
-
-// send makes sure that a peer has a snapshot.
-func (c *Copier) send(ctx context.Context, t *transfer, to route, id string) error {
+// send makes sure that a peer has a snapshot. origin is the volume that this one was made of; "": none.
+func (c *Copier) send(ctx context.Context, t *transfer, to route, id, origin string) error {
 	store, err := c.Disk()
 	if err != nil {
 		return err
@@ -29,30 +24,77 @@ func (c *Copier) send(ctx context.Context, t *transfer, to route, id string) err
 	if err != nil {
 		return err
 	}
+	if len(theirs) == 0 && origin != "" {
+		if theirs, err = c.shareOrigin(ctx, to, store, origin, id); err != nil {
+			c.cfg.Log.Info("all of a volume is sent that the peer has a part of", "volume", to.volume, "peer", to.peer, "err", err)
+		}
+	}
 	ours, err := store.Snapshots(to.volume)
 	if err != nil {
 		return err
 	}
-	if last := c.last(to.volume, to.peer); last.id == "" || last.half != "" {
+	has := func(s volume.Snapshot) bool { return s.ID == id }
+	if last := c.last(to); !slices.ContainsFunc(theirs, has) && (last.id == "" || last.half != "") {
 		got, err := c.sendRest(ctx, t, to, store, ours)
 		if err != nil {
 			return err
 		}
 		theirs = append(theirs, got...)
 	}
-	var base volume.Snapshot
+	if !slices.ContainsFunc(theirs, has) {
+		base := common(ours, theirs, "")
+		c.note(to, sent{id: base, half: id})
+		err = c.post(ctx, t, to, id, func(ctx context.Context, w io.Writer, _ func(int)) error {
+			return store.Send(ctx, to.volume, id, base, w)
+		})
+	}
+	if err == nil {
+		c.note(to, sent{id: id})
+	}
+	return err
+}
+
+// common is the newest snapshot of two lists, up to one; "": there is none, or no such bound.
+func common(ours, theirs []volume.Snapshot, upTo string) (id string) {
 	for _, s := range ours {
-		if slices.Contains(theirs, s) {
-			base = s
+		if slices.Contains(theirs, s) && (upTo == "" || s.ID <= upTo) {
+			id = s.ID
 		}
 	}
-	if base.ID == id {
-		return nil
+	return id
+}
+
+// shareOrigin gives a new volume, here and at a peer, a snapshot that both have of its origin, and returns that. Then only
+// the difference is sent.
+func (c *Copier) shareOrigin(ctx context.Context, to route, store volume.Snapshotter, origin, id string) ([]volume.Snapshot, error) {
+	theirs, err := c.Snapshots(ctx, to.peer, origin)
+	if err != nil {
+		return nil, err
 	}
-	c.noteHalf(to, base, id)
-	return c.post(ctx, t, to, id, func(ctx context.Context, w io.Writer, _ func(int)) error {
-		return store.Send(ctx, to.volume, id, base.ID, w)
-	})
+	var base volume.Snapshot
+	err = c.holding(ctx, func() error {
+		ours, err := store.Snapshots(origin)
+		if err != nil {
+			return err
+		}
+		own, err := volume.ParseSnapshot(id)
+		if err != nil || slices.Contains(theirs, own) {
+			base = own
+			return err
+		}
+		if base, err = volume.ParseSnapshot(common(ours, theirs, id)); err != nil {
+			return nil // they have none in common
+		}
+		c.note(to, sent{id: base.ID})
+		return store.Clone(ctx, to.volume, origin, base.ID)
+	}, to.volume, origin)
+	if err != nil || base.ID == "" {
+		return nil, err
+	}
+	if err := c.call(ctx, to.peer, to.volume+"/clone/"+url.PathEscape(origin)+"/"+base.ID, nil, new(struct{})); err != nil {
+		return nil, err
+	}
+	return []volume.Snapshot{base}, nil
 }
 
 // sendRest completes what a peer has of a snapshot that was cut off, and returns what it has got.
@@ -71,13 +113,7 @@ func (c *Copier) sendRest(ctx context.Context, t *transfer, to route, store volu
 	if err != nil {
 		return nil, err
 	}
-	base := volume.Snapshot{}
-	if part.Base != "" {
-		if base, err = volume.ParseSnapshot(part.Base); err != nil {
-			return nil, err
-		}
-	}
-	c.noteHalf(to, base, whole.ID)
+	c.note(to, sent{id: part.Base, half: whole.ID})
 	c.cfg.Log.Info("a copy of a volume goes on where it was cut off", "volume", to.volume, "peer", to.peer, "after", part.Bytes)
 	err = c.post(ctx, t, to, whole.ID, func(ctx context.Context, w io.Writer, skipped func(int)) error {
 		return store.SendRest(ctx, to.volume, *part, w, skipped)
@@ -89,17 +125,8 @@ func (c *Copier) sendRest(ctx context.Context, t *transfer, to route, store volu
 	if err != nil {
 		return nil, err
 	}
-	c.note(to.volume, to.peer, sent{id: whole.ID, at: whole.Taken, seen: time.Now()})
+	c.note(to, sent{id: whole.ID})
 	return []volume.Snapshot{whole}, nil
-}
-
-// noteHalf notes what a peer has, and what it is about to get.
-func (c *Copier) noteHalf(to route, base volume.Snapshot, half string) {
-	s := sent{id: base.ID, at: base.Taken, seen: time.Now(), half: half}
-	if last := c.last(to.volume, to.peer); last.id == s.id {
-		s.at = last.at
-	}
-	c.note(to.volume, to.peer, s)
 }
 
 // post sends what write writes, and makes sure that the peer has the snapshot then. Before write begins to write
@@ -120,7 +147,8 @@ func (c *Copier) post(ctx context.Context, t *transfer, to route, id string, wri
 	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing was sent for %s", patience)) })
 	defer stalled.Stop()
 	var got volume.Snapshot
-	if err := c.ask(ctx, to.peer, http.MethodPost, to.volume+"/snapshots", &paced{Reader: moving{body, stalled}, ctx: ctx, line: c.line, t: t, began: time.Now()}, &got); err != nil {
+	stream := &paced{Reader: moving{body, stalled}, ctx: ctx, line: c.line, t: t, began: time.Now()}
+	if err := c.ask(ctx, to.peer, http.MethodPost, to.volume+"/snapshots?"+commitFollows, stream, &got); err != nil {
 		return errors.Join(err, context.Cause(ctx))
 	}
 	if got.ID != id {
@@ -131,9 +159,6 @@ func (c *Copier) post(ctx context.Context, t *transfer, to route, id string, wri
 
 // patience is how long a peer may take for an answer, or for the next part of a snapshot.
 const patience = 30 * time.Second
-
-// maxAnswer bounds an answer, in bytes: ten thousand snapshots.
-const maxAnswer = 1 << 20
 
 // moving puts off a timer whenever something is read.
 type moving struct {
@@ -146,7 +171,7 @@ func (m moving) Read(b []byte) (int, error) {
 	return m.Reader.Read(b)
 }
 
-// Snapshots are those that a peer has of a volume, without what it has put aside, oldest first.
+// Snapshots are those that a peer has of a volume, oldest first.
 func (c *Copier) Snapshots(ctx context.Context, peer, name string) (all []volume.Snapshot, err error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -163,33 +188,4 @@ func (c *Copier) part(ctx context.Context, to route) (part *volume.Part, err err
 		return nil, nil // a peer of an earlier version keeps none
 	}
 	return part, err
-}
-
-// refusal is the answer of a peer that does not do what it was asked for.
-type refusal struct {
-	status int
-	text   string
-}
-
-func (r *refusal) Error() string { return r.text }
-
-// ask asks another peer, and reads its answer into v.
-func (c *Copier) ask(ctx context.Context, peer, method, path string, body io.Reader, v any) error {
-	req, err := http.NewRequestWithContext(ctx, method, (&url.URL{Scheme: "https", Host: peer, Path: Prefix}).String()+path, body)
-	if err != nil {
-		return err
-	}
-	resp, err := c.cfg.Do(peer, req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(io.LimitReader(resp.Body, 4<<10))
-		return errors.Join(&refusal{resp.StatusCode, strings.TrimSpace(string(text))}, err)
-	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(v); err != nil {
-		return fmt.Errorf("read the answer: %w", err)
-	}
-	return nil
 }

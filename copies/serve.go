@@ -2,50 +2,67 @@ package copies
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
+
+// commitFollows is in the query of a snapshot that counts only after a commit. Earlier versions send none.
+const commitFollows = "commit"
 
 // Handler answers the other peers, below [Prefix]. The caller lets in nobody else.
 func (c *Copier) Handler() http.Handler {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+Prefix+"room", func(w http.ResponseWriter, _ *http.Request) {
-		room, err := c.cfg.Room()
-		c.reply(w, room, err)
+	handle := func(method, path string, answer func(w http.ResponseWriter, r *http.Request, name string) (any, error)) {
+		mux.HandleFunc(method+" "+Prefix+path, func(w http.ResponseWriter, r *http.Request) {
+			v, err := answer(w, r, r.PathValue("name"))
+			c.reply(w, v, err)
+		})
+	}
+	handle("GET", "room", func(http.ResponseWriter, *http.Request, string) (any, error) { return c.cfg.Room() })
+	handle("POST", "commit", asked(func(ctx context.Context, commit lifecycle.Commit) (any, error) {
+		return struct{}{}, c.commit(ctx, commit)
+	}))
+	handle("POST", "heads", asked(func(ctx context.Context, names []string) (any, error) { return c.heads(ctx, names) }))
+	handle("POST", "inventory", asked(func(ctx context.Context, sizes bool) (any, error) { return c.inventory(ctx, sizes) }))
+	handle("POST", "discard", asked(func(ctx context.Context, id string) (any, error) { return struct{}{}, c.discard(ctx, id) }))
+	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {
+		return c.snapshotsHere(name)
 	})
-	mux.HandleFunc("GET "+Prefix+"{name}/snapshots", func(w http.ResponseWriter, r *http.Request) {
-		all, err := c.valid(r.PathValue("name"))
-		c.reply(w, all, err)
+	handle("GET", "{name}/copies", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) { return c.times(name), nil })
+	handle("POST", "{name}/snapshots", func(w http.ResponseWriter, r *http.Request, name string) (any, error) {
+		defer c.receipt(name, w)()
+		return c.receive(r, name)
 	})
-	mux.HandleFunc("GET "+Prefix+"{name}/copies", func(w http.ResponseWriter, r *http.Request) {
-		c.reply(w, c.times(r.PathValue("name")), nil)
+	handle("POST", "{name}/part", func(w http.ResponseWriter, _ *http.Request, name string) (any, error) {
+		defer c.receipt(name, w)()
+		return c.partHere(name)
 	})
-	mux.HandleFunc("POST "+Prefix+"{name}/snapshots", func(w http.ResponseWriter, r *http.Request) {
-		defer c.receipt(r.PathValue("name"), w)()
-		got, err := c.receive(r)
-		c.reply(w, got, err)
+	handle("POST", "{name}/clone/{from}/{snapshot}", func(_ http.ResponseWriter, r *http.Request, name string) (any, error) {
+		return struct{}{}, c.clone(r.Context(), name, r.PathValue("from"), r.PathValue("snapshot"))
 	})
-	mux.HandleFunc("POST "+Prefix+"{name}/part", func(w http.ResponseWriter, r *http.Request) {
-		defer c.receipt(r.PathValue("name"), w)()
-		part, err := c.partHere(r.PathValue("name"))
-		c.reply(w, part, err)
-	})
-	mux.HandleFunc("POST "+Prefix+"{name}/clone/{from}/{snapshot}", func(w http.ResponseWriter, r *http.Request) {
-		store, err := c.Disk()
-		if err == nil {
-			err = store.Clone(r.Context(), r.PathValue("name"), r.PathValue("from"), r.PathValue("snapshot"))
-		}
-		c.reply(w, struct{}{}, err)
-	})
-	mux.HandleFunc("POST "+Prefix+"{name}/move/{peer}", func(w http.ResponseWriter, r *http.Request) {
-		c.reply(w, struct{}{}, c.move(r.Context(), r.PathValue("name"), r.PathValue("peer")))
+	handle("POST", "{name}/move/{peer}", func(_ http.ResponseWriter, r *http.Request, name string) (any, error) {
+		return struct{}{}, c.move(r.Context(), name, r.PathValue("peer"))
 	})
 	return mux
+}
+
+// asked answers a question that comes as JSON.
+func asked[Q any](answer func(context.Context, Q) (any, error)) func(http.ResponseWriter, *http.Request, string) (any, error) {
+	return func(w http.ResponseWriter, r *http.Request, _ string) (any, error) {
+		var question Q
+		if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxAnswer)).Decode(&question); err != nil {
+			return nil, err
+		}
+		return answer(r.Context(), question)
+	}
 }
 
 // receipt is a snapshot that is being received.
@@ -60,13 +77,13 @@ func (c *Copier) receipt(name string, w http.ResponseWriter) (done func()) {
 	mine := &receipt{done: make(chan struct{}), stop: func() error { return http.NewResponseController(w).SetReadDeadline(time.Now()) }}
 	for {
 		c.mu.Lock()
-		before := c.receipts[name]
+		before := c.work.receipts[name]
 		if before == nil {
-			c.receipts[name] = mine
+			c.work.receipts[name] = mine
 			c.mu.Unlock()
 			return func() {
 				c.mu.Lock()
-				delete(c.receipts, name)
+				delete(c.work.receipts, name)
 				c.mu.Unlock()
 				close(mine.done)
 			}
@@ -98,44 +115,96 @@ func (c *Copier) reply(w http.ResponseWriter, v any, err error) {
 	}
 }
 
-// valid are the snapshots of a volume that came from its homes.
-func (c *Copier) valid(name string) ([]volume.Snapshot, error) {
+func (c *Copier) snapshotsHere(name string) ([]volume.Snapshot, error) {
+	if c.opened() == nil && !c.cfg.Used() {
+		return nil, nil
+	}
 	store, err := c.Disk()
 	if err != nil {
 		return nil, err
 	}
-	all, err := store.Snapshots(name)
-	if err != nil {
-		return nil, err
-	}
-	kept, err := c.kept()
-	return slices.DeleteFunc(all, func(s volume.Snapshot) bool { return kept.has(name, s.ID) }), err
+	return store.Snapshots(name)
 }
 
-// receive takes a snapshot, and keeps only the one before beside it, which the sender may go on from.
-func (c *Copier) receive(r *http.Request) (got volume.Snapshot, err error) {
-	name := r.PathValue("name")
-	store, err := c.Disk()
+// errStarting is the answer before the first plan.
+var errStarting = errors.New("this peer has just been started")
+
+// soon waits a moment for what this peer may not have heard or done yet: a sender is often ahead of it.
+func (c *Copier) soon(ctx context.Context, check func(*lifecycle.View) error) error {
+	ctx, cancel := context.WithTimeout(ctx, late)
+	defer cancel()
+	return c.await(ctx, func() (bool, error) {
+		if !c.state.planned {
+			return false, errStarting
+		}
+		err := check(c.view())
+		return err == nil, err
+	})
+}
+
+// receive takes a snapshot. It is kept beside the head until the next one comes, or a commit.
+func (c *Copier) receive(r *http.Request, name string) (got volume.Snapshot, err error) {
+	ctx := r.Context()
+	if err := c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) }); err != nil {
+		return got, err
+	}
+	d, err := c.disk()
 	if err != nil {
 		return got, err
 	}
-	if _, err := store.Path(name); err == nil {
-		c.loop.Changed(0)
-		return got, errors.New("this peer has not put aside yet what it had of the volume")
+	if got, err = d.Store.Receive(ctx, name, bufio.NewReaderSize(r.Body, 256<<10)); err != nil {
+		return got, err
 	}
-	before, err := c.valid(name)
+	err = c.holding(ctx, func() error { return d.Trim(ctx, name, got.ID) }, name)
 	if err != nil {
-		return got, err
-	}
-	if got, err = store.Receive(r.Context(), name, bufio.NewReaderSize(r.Body, 256<<10)); err != nil {
-		return got, err
-	}
-	needed := map[string]bool{got.ID: true}
-	if len(before) > 0 {
-		needed[before[len(before)-1].ID] = true
-	}
-	if err := c.prune(r.Context(), store, name, needed); err != nil {
 		c.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
 	}
-	return got, nil
+	if r.URL.Query().Has(commitFollows) {
+		return got, nil
+	}
+	c.mu.Lock()
+	head := lifecycle.Position{Snapshot: got.ID}
+	if s := c.state.records.byName[name]; s != nil {
+		head.Epoch = s.Epoch().Number
+	}
+	c.mu.Unlock()
+	return got, c.commit(ctx, lifecycle.Commit{Heads: map[string]lifecycle.Position{name: head}})
+}
+
+// commit makes snapshots that this peer has its heads, if package lifecycle accepts that.
+func (c *Copier) commit(ctx context.Context, commit lifecycle.Commit) error {
+	d, err := c.disk()
+	if err != nil {
+		return err
+	}
+	names := slices.Collect(maps.Keys(commit.Heads))
+	return c.holding(ctx, func() error {
+		c.mu.Lock()
+		verdict := lifecycle.Accept(c.view(), commit)
+		c.mu.Unlock()
+		if err := d.Commit(commit, verdict); err != nil {
+			return err
+		}
+		c.mu.Lock()
+		c.state.memory.Received(commit, c.now())
+		c.mu.Unlock()
+		for _, name := range names {
+			if err := d.Trim(ctx, name); err != nil {
+				c.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
+			}
+		}
+		return nil
+	}, names...)
+}
+
+// clone gives a volume a snapshot that this peer has of another one.
+func (c *Copier) clone(ctx context.Context, name, from, id string) error {
+	store, err := c.Disk()
+	if err == nil {
+		err = c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) })
+	}
+	if err != nil {
+		return err
+	}
+	return c.holding(ctx, func() error { return store.Clone(ctx, name, from, id) }, name, from)
 }

@@ -2,12 +2,15 @@ package copies
 
 import (
 	"context"
+	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // State is how a peer's copy of a volume is.
@@ -16,30 +19,33 @@ type State struct {
 	At   time.Time // when it was all that there was; zero: there is no copy yet
 }
 
-// States asks the home of a volume for its copies, and the copies themselves if it does not answer.
+// States asks the home of a volume for its copies, and the copies themselves for what that does not know.
 func (c *Copier) States(ctx context.Context, pv *v1.PersistentVolume) (all []State, unknown map[string]error) {
-	var known map[string]time.Time
-	home := volume.Home(pv)
-	err := c.ask(ctx, home, http.MethodGet, volume.Name(pv)+"/copies", nil, &known)
-	if home == c.cfg.Peer {
-		known, err = c.times(volume.Name(pv)), nil
+	known, unknown := c.times(volume.Name(pv)), map[string]error{}
+	if home := volume.Home(pv); home != c.cfg.Peer {
+		if err := c.ask(ctx, home, http.MethodGet, volume.Name(pv)+"/copies", nil, &known); err != nil {
+			c.cfg.Log.Debug("the home of a volume does not tell of its copies", "volume", pv.Name, "err", err)
+		}
 	}
-	unknown = map[string]error{}
 	for _, peer := range volume.Copies(pv) {
 		s := State{Peer: peer, At: known[peer]}
-		if err != nil {
-			snapshots, err := c.Snapshots(ctx, peer, volume.Name(pv))
+		if s.At.IsZero() {
+			report, err := c.Heads(ctx, peer, []string{volume.Name(pv)})
 			if err != nil {
 				unknown[peer] = err
 				continue
 			}
-			if len(snapshots) > 0 {
-				s.At = snapshots[len(snapshots)-1].Taken
-			}
+			s.At = taken(report.Heads[volume.Name(pv)].Snapshot)
 		}
 		all = append(all, s)
 	}
 	return all, unknown
+}
+
+// taken is when a snapshot was, by the clock of the peer that took it; zero: it is none.
+func taken(id string) time.Time {
+	s, _ := volume.ParseSnapshot(id)
+	return s.Taken
 }
 
 // Room is how many bytes more of volumes a peer's disk has room for. Peers of earlier versions do not say it.
@@ -56,8 +62,137 @@ func (c *Copier) times(name string) map[string]time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := map[string]time.Time{}
-	for peer, s := range c.sent[name] {
-		out[peer] = s.at
+	for peer, lag := range lifecycle.Lags(c.view())[name] {
+		out[peer] = time.Now().Add(-lag)
 	}
 	return out
+}
+
+// Heads is what a peer says it holds of volumes.
+func (c *Copier) Heads(ctx context.Context, peer string, names []string) (report lifecycle.Report, err error) {
+	if peer == c.cfg.Peer {
+		report.Heads, err = c.heads(ctx, names)
+		return report, err
+	}
+	if err = c.call(ctx, peer, "heads", names, &report.Heads); !unknown(err) {
+		return report, err
+	}
+	return volume.NewestHeads(ctx, peer, names, c.Snapshots)
+}
+
+func (c *Copier) heads(ctx context.Context, names []string) (map[string]lifecycle.Position, error) {
+	if err := c.soon(ctx, func(*lifecycle.View) error { return c.state.broken }); err != nil {
+		return nil, err
+	}
+	heads := map[string]lifecycle.Position{}
+	return heads, c.holding(ctx, func() error {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		for _, name := range names {
+			heads[name] = c.state.local[name].Head
+		}
+		return nil
+	}, names...)
+}
+
+// inquire carries out a [lifecycle.Ask].
+func (c *Copier) inquire(ctx context.Context, a lifecycle.Action) {
+	c.mu.Lock()
+	var names []string // another group may be planned with the answer
+	for _, r := range c.state.records.sorted {
+		if r.Primary() == c.cfg.Peer && !r.Local {
+			names = append(names, r.Name)
+		}
+	}
+	c.mu.Unlock()
+	answer, err := c.Heads(ctx, a.Peer, names)
+	if answer.Failed = err != nil; err != nil {
+		c.cfg.Log.Warn("a peer does not say what it has of volumes", "peer", a.Peer, "err", err)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.reports[a.Peer] = report{answer, c.now()}
+}
+
+// Inventory is what a peer has of volumes, and how those are whose primary it is.
+type Inventory struct {
+	Data   map[string]Data             `json:"data"` // by name
+	Health map[string]lifecycle.Health `json:"health"`
+	// Lags are for how long copies may have lacked what was written, by volume and peer. Bounds are the most that a
+	// failover may lose.
+	Lags   map[string]map[string]time.Duration `json:"lags"`
+	Bounds map[string]time.Duration            `json:"bounds"`
+}
+
+// Data is what a peer has under a name.
+type Data struct {
+	lifecycle.Entry
+	Files bool  `json:"files,omitempty"`
+	Bytes int64 `json:"bytes,omitempty"` // that it takes; 0: that is not known
+}
+
+// ErrNoInventory is that a peer is of a version that has none.
+var ErrNoInventory = errors.New("it is of an earlier version")
+
+// Inventory asks a peer. sizes: it also counts the bytes of kept data where that takes long.
+func (c *Copier) Inventory(ctx context.Context, peer string, sizes bool) (inv Inventory, err error) {
+	if peer == c.cfg.Peer {
+		return c.inventory(ctx, sizes)
+	}
+	if err = c.call(ctx, peer, "inventory", sizes, &inv); unknown(err) {
+		err = ErrNoInventory
+	}
+	return inv, err
+}
+
+func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err error) {
+	cheap := false
+	err = c.soon(ctx, func(v *lifecycle.View) error {
+		inv = Inventory{Data: map[string]Data{}, Health: map[string]lifecycle.Health{}, Lags: lifecycle.Lags(v), Bounds: map[string]time.Duration{}}
+		for name, l := range v.Local {
+			if since, counts := c.work.counted[name]; counts && l.Kept != nil {
+				l.Kept = new(*l.Kept)
+				l.Kept.Age += v.Now - since
+			}
+			inv.Data[name] = Data{Entry: l.Entry, Files: l.Files}
+		}
+		for _, r := range v.Records {
+			if r.Primary() == v.Self && !r.Local {
+				inv.Health[r.Name], inv.Bounds[r.Name] = c.health(v, r.Name), r.Bound(v.Every)
+			}
+		}
+		cheap = v.Every == 0
+		return nil
+	})
+	for name, d := range inv.Data {
+		var store any = c.opened()
+		if d.About.Local {
+			store = c.cfg.Local
+		}
+		if meter, is := store.(volume.Meter); is && (cheap && !d.About.Local && d.Files || sizes && d.Kept != nil) {
+			var unread error
+			if d.Bytes, unread = meter.Used(name); unread != nil {
+				c.cfg.Log.Warn("it is not known how full a volume is", "volume", name, "err", unread)
+			}
+			inv.Data[name] = d
+		}
+	}
+	return inv, err
+}
+
+// health is that of a volume whose primary this is. Called with mu.
+func (c *Copier) health(v *lifecycle.View, name string) lifecycle.Health {
+	h := lifecycle.Health{Lost: lifecycle.Lost(v, name), Copies: map[string]string{}}
+	if c.state.broken != nil {
+		h.Broken = c.state.broken.Error()
+	}
+	if err := c.failing(name); err != nil {
+		h.Failing = err.Error()
+	}
+	for t, f := range c.work.failures {
+		if t.kind == lifecycle.Sync && f.count >= persistent && slices.Contains(f.volumes, name) {
+			h.Copies[t.peer] = f.err.Error()
+		}
+	}
+	return h
 }

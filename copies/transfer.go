@@ -2,129 +2,145 @@ package copies
 
 import (
 	"context"
+	"errors"
 	"maps"
+	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-// transfer is a snapshot on its way to another peer. That of a large volume takes hours, and nothing waits for it
-// but a move of that volume.
+// transfer is the heads of a group on their way to another peer. That of a large volume takes hours.
 type transfer struct {
-	cancel context.CancelFunc
-	urgent atomic.Bool // a pod waits for it
-	done   chan struct{}
-	err    error // when it is done
+	heads    map[string]lifecycle.Position
+	cancel   context.CancelFunc
+	urgent   atomic.Bool   // a pod waits for it
+	unwanted time.Duration // since when it is not planned any more; 0: it is
 }
 
-// sent is what another peer has of a volume.
-type sent struct {
-	id   string
-	at   time.Time // when this peer knew last that nothing was newer
-	seen time.Time // when the other one said last that it has it
-	half string    // a snapshot of which it may have a part
-}
-
-// route is that of a transfer.
+// route is that of a volume's snapshots to a peer.
 type route struct{ volume, peer string }
 
-// begin makes sure in the background that a peer has a snapshot, which was the newest at a time. If another
-// transfer is on its way there, that is returned, and mine is false.
-func (c *Copier) begin(ctx context.Context, to route, id string, at time.Time) (t *transfer, mine bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if t := c.transfers[to]; t != nil {
-		return t, false
-	}
+// sent are the snapshots on which the next transfer on a route builds.
+type sent struct {
+	id   string // one that the peer has
+	half string // one of which it may have a part
+}
+
+// transfer returns what carries out a [lifecycle.Sync]. Called with mu.
+func (c *Copier) transfer(ctx context.Context, a lifecycle.Action) func() error {
 	ctx, cancel := context.WithCancel(ctx)
-	t = &transfer{cancel: cancel, done: make(chan struct{})}
-	c.transfers[to] = t
-	go func() {
+	t := &transfer{heads: a.Commit.Heads, cancel: cancel}
+	t.urgent.Store(a.Urgent)
+	c.work.transfers[taskOf(a)] = t
+	return func() error {
 		defer cancel()
-		defer c.line.join()()
 		began := time.Now()
-		t.err = c.send(ctx, t, to, id)
-		if t.err == nil {
-			c.note(to.volume, to.peer, sent{id: id, at: at, seen: time.Now()})
-		}
-		if took := time.Since(began).Round(time.Second); took >= every { // nobody waited for it
-			log := c.cfg.Log.With("volume", to.volume, "peer", to.peer, "took", took)
-			if t.err == nil {
-				log.Info("a large copy of a volume is complete")
-			} else {
-				log.Warn("a large copy of a volume was cut off", "err", t.err)
-			}
-			c.loop.Changed(0)
+		legacy, err := c.sync(ctx, t, a)
+		if took := time.Since(began).Round(time.Second); took >= lifecycle.Every {
+			c.cfg.Log.Info("a large copy of a volume has ended", "volumes", a.Volumes, "peer", a.Peer, "took", took, "err", err)
 		}
 		c.mu.Lock()
-		delete(c.transfers, to)
-		c.mu.Unlock()
-		close(t.done)
-	}()
-	return t, true
-}
-
-// sendNow makes sure that a peer has a snapshot, for which a pod waits.
-func (c *Copier) sendNow(ctx context.Context, to route, id string) error {
-	for {
-		t, mine := c.begin(ctx, to, id, time.Now())
-		t.urgent.Store(true)
-		<-t.done
-		if mine {
-			return t.err
+		defer c.mu.Unlock()
+		delete(c.work.transfers, taskOf(a))
+		if err == nil {
+			c.state.memory.Synced(a, legacy, c.now())
 		}
+		return err
 	}
 }
 
-// abandon ends the transfers of a volume, but not those to some peers.
-func (c *Copier) abandon(name string, but ...string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for to, t := range c.transfers {
-		if to.volume == name && !slices.Contains(but, to.peer) {
-			t.cancel()
+// sync sends the snapshots that a peer lacks, and has it make them its heads. legacy: it is of a version without commits,
+// which takes its newest snapshots for that.
+func (c *Copier) sync(ctx context.Context, t *transfer, a lifecycle.Action) (legacy bool, err error) {
+	if !a.Urgent {
+		select {
+		case c.turns <- struct{}{}:
+		case <-ctx.Done():
+			return false, ctx.Err()
+		}
+		next := sync.OnceFunc(func() { <-c.turns })
+		defer next()
+		defer time.AfterFunc(time.Second, next).Stop() // nobody waits for a large one, or for a peer that is silent
+	}
+	defer c.line.join()()
+	for _, name := range a.Volumes {
+		if err := c.send(ctx, t, route{name, a.Peer}, t.heads[name].Snapshot, a.Source.Name); err != nil {
+			return false, err
 		}
 	}
-}
-
-// end ends all transfers, and waits for that.
-func (c *Copier) end() {
 	c.mu.Lock()
-	all := slices.Collect(maps.Values(c.transfers))
+	c.state.memory.Offering(a)
 	c.mu.Unlock()
-	for _, t := range all {
-		t.cancel()
-		<-t.done
+	err = c.call(ctx, a.Peer, "commit", a.Commit, new(struct{}))
+	if refused := new(refusal); errors.As(err, &refused) && refused.status == http.StatusConflict {
+		c.mu.Lock()
+		c.state.memory.Refused(a)
+		c.mu.Unlock()
 	}
+	if unknown(err) {
+		return true, nil
+	}
+	return false, err
 }
 
-func (c *Copier) last(name, peer string) sent {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.sent[name][peer]
-}
+// unwantedFor is how long a transfer goes on that is not planned: it may be again in a moment.
+const unwantedFor = 15 * time.Second
 
-func (c *Copier) note(name, peer string, s sent) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.sent[name] == nil {
-		c.sent[name] = map[string]sent{}
-	}
-	c.sent[name][peer] = s
-}
-
-// needed adds the snapshots on which the next transfer to a peer may build.
-func (c *Copier) needed(name, peer string, ours []volume.Snapshot, ids map[string]bool) {
-	last := c.last(name, peer)
-	ids[last.id], ids[last.half] = true, true
-	if last != (sent{}) {
-		return
-	}
-	for _, s := range ours { // it did not answer since the daemon has started, and may have what was sent before
-		if s.Taken.Before(c.began) {
-			ids[s.ID] = true
+// steer hurries the transfers that a pod waits for now, and ends those that lead nowhere. Called with mu.
+func (c *Copier) steer(v *lifecycle.View, planned map[task]lifecycle.Action) {
+	for id, t := range c.work.transfers {
+		a, wanted := planned[id]
+		switch s := c.state.records.byName[id.volume]; {
+		case wanted:
+			t.unwanted = 0
+			t.urgent.Store(a.Urgent)
+		case s == nil || s.Ending || s.Primary() != v.Self || !v.Peers[id.peer].Alive || t.unwanted > 0 && v.Now-t.unwanted > unwantedFor:
+			t.cancel()
+		case t.unwanted == 0:
+			t.unwanted = v.Now
+			c.loop.Within(unwantedFor + time.Second)
 		}
 	}
+}
+
+// pinBases notes the snapshots that transfers need, now or next time.
+func (w *work) pinBases(s *state) {
+	for _, mem := range s.memory {
+		mem.Bases = mem.Bases[:0]
+	}
+	moving := map[route]bool{}
+	for id, t := range w.transfers {
+		for name, head := range t.heads {
+			moving[route{name, id.peer}] = true
+			s.memory.Of(name).Bases = append(s.memory.Of(name).Bases, head.Snapshot)
+		}
+	}
+	maps.DeleteFunc(w.sent, func(to route, last sent) bool {
+		r := s.records.byName[to.volume]
+		if r == nil || r.Ending {
+			return true
+		}
+		mem := s.memory.Of(to.volume)
+		if !moving[to] && !slices.Contains(r.Copies, to.peer) && r.Target != to.peer && mem.Asker != to.peer {
+			return true
+		}
+		mem.Bases = append(mem.Bases, last.id, last.half)
+		return false
+	})
+}
+
+func (c *Copier) last(to route) sent {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.work.sent[to]
+}
+
+func (c *Copier) note(to route, s sent) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.work.sent[to] = s
 }

@@ -15,7 +15,8 @@ const AwaitsFiles = "files"
 // Await has a volume of ours, whose files are lost, wait for them: no pod gets it, it is not copied, and no empty one takes its
 // place, until [Filled]. Until then its home can change, and the pods of a local one may be anywhere.
 func Await(pv *v1.PersistentVolume, home string) {
-	for _, lost := range []string{MadeAnnotation, CopiesAnnotation, TargetAnnotation, FromAnnotation, SourceAnnotation} {
+	for _, lost := range []string{MadeAnnotation, CopiesAnnotation, TargetAnnotation, FromAnnotation, SourceAnnotation,
+		StateAnnotation, PromoteAnnotation, RestoreAnnotation} {
 		delete(pv.Annotations, lost)
 	}
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, AwaitsAnnotation, AwaitsFiles)

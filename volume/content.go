@@ -32,7 +32,10 @@ func OfContent(content *snapshotv1.VolumeSnapshotContent) *v1.PersistentVolume {
 		return nil // with another name its deletion could be that of a volume
 	}
 	pv := &v1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: content.Name, Annotations: maps.Clone(content.Annotations), Finalizers: content.Finalizers, DeletionTimestamp: content.DeletionTimestamp},
+		ObjectMeta: metav1.ObjectMeta{
+			Name: content.Name, ResourceVersion: content.ResourceVersion, Annotations: maps.Clone(content.Annotations),
+			Finalizers: content.Finalizers, DeletionTimestamp: content.DeletionTimestamp,
+		},
 		Spec: v1.PersistentVolumeSpec{
 			PersistentVolumeReclaimPolicy: v1.PersistentVolumeReclaimPolicy(content.Spec.DeletionPolicy), // the words are the same
 			PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{

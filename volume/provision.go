@@ -96,9 +96,6 @@ func possible(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) er
 			}
 		}
 	}
-	if several := func(m v1.PersistentVolumeAccessMode) bool { return m == v1.ReadWriteMany || m == v1.ReadOnlyMany }; kind == KindReplicated && slices.ContainsFunc(claim.Spec.AccessModes, several) {
-		return errors.New("a replicated volume is on one machine at a time: use the access mode ReadWriteOnce, or the class local for pods that are all on one machine")
-	}
 	switch spec := claim.Spec; {
 	case len(class.MountOptions) > 0:
 		return fmt.Errorf("StorageClass %s has mountOptions (%s), and its volumes are not mounted by themselves: leave them out", class.Name, strings.Join(class.MountOptions, ","))

@@ -2,7 +2,8 @@
 // that keeps the files of volumes on this machine.
 //
 // The leader makes a PersistentVolume for a claim ([Provision]). The peer that it belongs to
-// ([Home]) keeps its files (package keeper), and mounts them into pods (package node/mounts).
+// ([Home]) keeps its files (packages keeper and copies), and mounts them into pods (package node/mounts).
+// What happens to a volume is decided by package lifecycle, from its [RecordOf].
 package volume
 
 import (

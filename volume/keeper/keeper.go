@@ -1,5 +1,5 @@
 // Package keeper does on each peer what the PersistentVolumes want whose files are there: it makes
-// the files, gives them more room, and deletes them.
+// the files, gives them more room, and tells their claims.
 package keeper
 
 import (
@@ -20,12 +20,13 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// Config is what a [Keeper] needs; all fields are required.
+// Config is what a [Keeper] needs; all fields but Begin are required.
 type Config struct {
 	Peer string // this one
 	// Store has the files of a volume. It is asked again after an error.
 	Store func(pv *v1.PersistentVolume) (volume.Store, error)
 	// Begin makes the files of a volume that begins with those of another one, and notes in pv with which.
+	// nil: package copies makes replicated volumes and gives them their size, and it ends all volumes.
 	Begin   func(ctx context.Context, pv *v1.PersistentVolume) error
 	Client  kubernetes.Interface // changes PersistentVolumes, and the status of claims
 	Volumes coreinformers.PersistentVolumeInformer
@@ -111,6 +112,14 @@ func (k *Keeper) do(ctx context.Context, s step, pv *v1.PersistentVolume, claim 
 	if s == nothing {
 		return k.limit(ctx, pv)
 	}
+	switch others := k.cfg.Begin == nil; {
+	case s == tell:
+		return k.tell(ctx, pv, claim)
+	case s == grow:
+		return k.grow(ctx, pv, claim)
+	case others && (s != create || volume.Kind(pv) == volume.KindReplicated):
+		return nil
+	}
 	store, err := k.cfg.Store(pv)
 	if err != nil {
 		return err
@@ -135,17 +144,27 @@ func (k *Keeper) do(ctx context.Context, s step, pv *v1.PersistentVolume, claim 
 	case release:
 		k.cfg.Log.Info("a volume is gone, and its files are kept, as its reclaim policy says", "volume", pv.Name)
 		pv.Finalizers = nil
-	case grow:
-		pv.Spec.Capacity[v1.ResourceStorage] = claim.Spec.Resources.Requests[v1.ResourceStorage]
-		if err := store.Create(ctx, name, volume.Size(pv)); err != nil {
-			return err
-		}
-	case tell:
-		claim.Status.Capacity = pv.Spec.Capacity
-		_, err := k.cfg.Client.CoreV1().PersistentVolumeClaims(claim.Namespace).UpdateStatus(ctx, claim, metav1.UpdateOptions{})
-		return err
 	}
 	_, err = k.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+	return err
+}
+
+// grow gives a volume the size that its claim asks for. It never makes files: those that are not here are elsewhere, or lost.
+func (k *Keeper) grow(ctx context.Context, pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) error {
+	pv.Spec.Capacity[v1.ResourceStorage] = claim.Spec.Resources.Requests[v1.ResourceStorage]
+	if k.cfg.Begin != nil || volume.Kind(pv) == volume.KindLocal {
+		if err := k.resize(ctx, pv); err != nil {
+			return err
+		}
+	}
+	_, err := k.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+	return err
+}
+
+// tell writes into a claim how much room its volume has.
+func (k *Keeper) tell(ctx context.Context, pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) error {
+	claim.Status.Capacity, claim.Status.AllocatedResources = pv.Spec.Capacity, pv.Spec.Capacity
+	_, err := k.cfg.Client.CoreV1().PersistentVolumeClaims(claim.Namespace).UpdateStatus(ctx, claim, metav1.UpdateOptions{})
 	return err
 }
 
@@ -155,16 +174,21 @@ func (k *Keeper) limit(ctx context.Context, pv *v1.PersistentVolume) error {
 	if k.limited[pv.Name] || volume.Kind(pv) != volume.KindLocal || pv.Annotations[volume.MadeAnnotation] == "" || pv.DeletionTimestamp != nil {
 		return nil
 	}
+	err := k.resize(ctx, pv)
+	k.limited[pv.Name] = err == nil
+	return err
+}
+
+// resize gives a volume's files its size, if they are here.
+func (k *Keeper) resize(ctx context.Context, pv *v1.PersistentVolume) error {
 	store, err := k.cfg.Store(pv)
 	if err != nil {
 		return err
 	}
-	if _, err = store.Path(volume.Name(pv)); err == nil {
-		err = store.Create(ctx, volume.Name(pv), volume.Size(pv))
+	if _, err = store.Path(volume.Name(pv)); errors.Is(err, volume.ErrMissing) {
+		return nil // its pods say so
+	} else if err != nil {
+		return err
 	}
-	if err == nil || errors.Is(err, volume.ErrMissing) { // its pods say so
-		k.limited[pv.Name] = true
-		return nil
-	}
-	return err
+	return store.Create(ctx, volume.Name(pv), volume.Size(pv))
 }

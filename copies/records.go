@@ -1,0 +1,241 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// stored is a record with the objects that it was read from: a PersistentVolume and its claim, or a content.
+type stored struct {
+	lifecycle.Record
+	pv      *v1.PersistentVolume
+	claim   *v1.PersistentVolumeClaim
+	content *snapshotv1.VolumeSnapshotContent
+}
+
+// records are those of all volumes at a time. They are never changed.
+type records struct {
+	sorted  []lifecycle.Record
+	byName  map[string]*stored
+	byClaim map[string]string // names, by NAMESPACE/NAME
+	synced  bool
+	read    time.Duration // when
+}
+
+// read takes the records from the informers.
+func (c *Copier) read() (records, error) {
+	began := c.now()
+	c.mu.Lock()
+	before, synced, lister := c.state.records, c.state.synced, c.contents
+	c.mu.Unlock()
+	volumes, err := c.cfg.Volumes.Lister().List(labels.Everything())
+	var contents []*snapshotv1.VolumeSnapshotContent
+	if err == nil && lister != nil {
+		contents, err = lister.List(labels.Everything())
+	}
+	if err != nil {
+		return records{}, fmt.Errorf("list volumes and snapshots: %w", err)
+	}
+	var all []*stored
+	for _, pv := range volumes {
+		s := &stored{pv: pv}
+		if c.cfg.Claims != nil {
+			s.claim = volume.ClaimOf(pv, c.cfg.Claims.Lister())
+		}
+		if known := before.byName[volume.Name(pv)]; known != nil && known.pv == s.pv && known.claim == s.claim {
+			all = append(all, known)
+		} else if volume.Name(pv) != "" {
+			s.Record = volume.RecordOf(pv, s.claim)
+			all = append(all, s)
+		}
+	}
+	for _, content := range contents {
+		if r, ours := volume.RecordOfContent(content); ours {
+			all = append(all, &stored{Record: r, content: content})
+		}
+	}
+	now := records{byName: map[string]*stored{}, byClaim: map[string]string{}, synced: synced, read: began}
+	for _, s := range all {
+		now.sorted = append(now.sorted, s.Record)
+	}
+	now.sorted = volume.SortRecords(now.sorted)
+	for _, s := range all {
+		i, _ := slices.BinarySearchFunc(now.sorted, s.Name, byName)
+		if r := &now.sorted[i]; r.Version == s.Version && r.Claim == s.Claim {
+			now.byName[s.Name] = s
+		}
+		// A volume that was released has the name of its claim still, and a new claim may have that too.
+		if s.pv != nil && (s.Manifest != "" || now.byClaim[s.Claim] == "") {
+			now.byClaim[s.Claim] = s.Name
+		}
+	}
+	return now, nil
+}
+
+// synchronize notes when the informers have been as new as the cluster for the first time. Before that this peer may
+// have the state of when it was last turned off, and deletes nothing.
+func (c *Copier) synchronize(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := c.cfg.Current(ctx)
+		if err == nil {
+			err = errors.Join(c.catchUp(ctx), c.catchUpContents(ctx))
+		}
+		if err == nil {
+			c.mu.Lock()
+			c.state.synced = true
+			c.mu.Unlock()
+			c.Changed()
+			return
+		}
+		c.cfg.Log.Debug("volumes are known only as they were", "err", err)
+		sleep(ctx, 250*time.Millisecond)
+	}
+}
+
+// catchUp waits until the informer has the PersistentVolumes that the API has now.
+func (c *Copier) catchUp(ctx context.Context) error {
+	list, err := c.cfg.Client.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	for i := 0; err == nil && i < len(list.Items); i++ {
+		err = c.seen(ctx, &list.Items[i])
+	}
+	return err
+}
+
+func (c *Copier) catchUpContents(ctx context.Context) error {
+	list, err := c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().List(ctx, metav1.ListOptions{})
+	if apierrors.IsNotFound(err) {
+		return nil // the API does not have the kind yet
+	}
+	for i := 0; err == nil && i < len(list.Items); i++ {
+		err = c.seen(ctx, &list.Items[i])
+	}
+	return err
+}
+
+// late is how far an informer may be behind the API.
+const late = 2 * time.Second
+
+// seen waits until the informer has an object as it is, or a later version.
+func (c *Copier) seen(ctx context.Context, obj metav1.Object) error {
+	for until := time.Now().Add(late); ; sleep(ctx, 2*time.Millisecond) {
+		if have := c.cached(obj); have != nil && revision(have) >= revision(obj) {
+			return nil
+		}
+		if ctx.Err() != nil || time.Now().After(until) {
+			return fmt.Errorf("this peer has not heard yet how %s is now", obj.GetName())
+		}
+	}
+}
+
+// cached is the informer's version of an object; nil: it has none.
+func (c *Copier) cached(obj metav1.Object) metav1.Object {
+	c.mu.Lock()
+	contents := c.contents
+	c.mu.Unlock()
+	if _, is := obj.(*v1.PersistentVolume); is {
+		if pv, err := c.cfg.Volumes.Lister().Get(obj.GetName()); err == nil {
+			return pv
+		}
+	} else if contents != nil {
+		if content, err := contents.Get(obj.GetName()); err == nil {
+			return content
+		}
+	}
+	return nil
+}
+
+// revision orders the versions of an object. One that has none is the oldest.
+func revision(obj metav1.Object) uint64 {
+	n, _ := strconv.ParseUint(obj.GetResourceVersion(), 10, 64)
+	return n
+}
+
+// writeTime bounds the writing of a record.
+const writeTime = 5 * time.Second
+
+// write writes records in their order, each only if its object is as it was read. It returns when the next plan has them.
+func (c *Copier) write(ctx context.Context, from records, all []lifecycle.Record) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTime)
+	defer cancel()
+	var written []metav1.Object
+	for i := 0; err == nil && i < len(all); i++ {
+		var obj metav1.Object
+		if s := from.byName[all[i].Name]; s.content != nil {
+			obj, err = c.writeContent(ctx, s.content.DeepCopy(), all[i])
+		} else {
+			obj, err = c.writeVolume(ctx, s.pv.DeepCopy(), all[i])
+		}
+		if err == nil {
+			written = append(written, obj)
+		}
+	}
+	for _, obj := range written {
+		err = errors.Join(err, c.seen(ctx, obj))
+	}
+	return err
+}
+
+func (c *Copier) writeVolume(ctx context.Context, pv *v1.PersistentVolume, r lifecycle.Record) (metav1.Object, error) {
+	if err := volume.WriteRecord(pv, r); err != nil {
+		return nil, err
+	}
+	return c.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+}
+
+// release lets the deletion of a record go on.
+func (c *Copier) release(ctx context.Context, s *stored) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, writeTime)
+	defer cancel()
+	if s.content != nil {
+		content := s.content.DeepCopy()
+		content.Finalizers = nil
+		_, err = c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().Update(ctx, content, metav1.UpdateOptions{})
+	} else {
+		pv := s.pv.DeepCopy()
+		pv.Finalizers = nil
+		_, err = c.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+	}
+	if err == nil {
+		sleep(ctx, 50*time.Millisecond) // the informer hears of it; else it is done again, in vain
+	}
+	return err
+}
+
+// tell makes an event of a volume and of its claim, or of this peer if these are gone.
+func (c *Copier) tell(s *stored, e lifecycle.Event) {
+	kind := v1.EventTypeNormal
+	if e.Warning {
+		kind = v1.EventTypeWarning
+	}
+	switch {
+	case s == nil:
+		c.cfg.Events.Event(&v1.ObjectReference{Kind: "Node", Name: c.cfg.Peer}, kind, e.Reason, e.Message)
+	case s.pv != nil:
+		c.cfg.Events.Event(s.pv, kind, e.Reason, e.Message)
+		if ref := s.pv.Spec.ClaimRef; ref != nil {
+			c.cfg.Events.Event(ref, kind, e.Reason, e.Message)
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+}

@@ -1,0 +1,242 @@
+package copies
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/ledger"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// shelf is the ledger and the store, which are opened when they are first needed.
+type shelf struct {
+	opening sync.Mutex // held while the store is opened
+
+	mu     sync.Mutex
+	ledger *ledger.Ledger
+	store  volume.Snapshotter
+	listed time.Time // when the stores were last asked for all that they have
+}
+
+func (c *Copier) ledger() (l *ledger.Ledger, err error) {
+	c.shelf.mu.Lock()
+	defer c.shelf.mu.Unlock()
+	if c.shelf.ledger == nil {
+		c.shelf.ledger, err = ledger.Open(c.cfg.Ledger)
+	}
+	return c.shelf.ledger, err
+}
+
+// opened is the store; nil: it is not open.
+func (c *Copier) opened() volume.Snapshotter {
+	c.shelf.mu.Lock()
+	defer c.shelf.mu.Unlock()
+	return c.shelf.store
+}
+
+// Disk is the store; it is opened when it is first needed.
+func (c *Copier) Disk() (volume.Snapshotter, error) {
+	d, err := c.disk()
+	return d.Store, err
+}
+
+// slow is a store whose snapshots are to be taken less often if nobody says how often: pods stand still for them.
+type slow interface{ Every() time.Duration }
+
+func (c *Copier) disk() (d ledger.Disk, err error) {
+	c.shelf.opening.Lock()
+	defer c.shelf.opening.Unlock()
+	d.Store = c.opened()
+	if d.Ledger, err = c.ledger(); d.Store != nil {
+		return d, err
+	}
+	if err == nil {
+		d.Store, err = c.open(d.Ledger)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.state.broken = err
+		return ledger.Disk{}, err
+	}
+	if s, is := d.Store.(slow); is {
+		c.state.every = s.Every()
+	}
+	c.shelf.mu.Lock()
+	defer c.shelf.mu.Unlock()
+	c.shelf.store, c.shelf.listed = d.Store, time.Time{}
+	return d, nil
+}
+
+// open opens the store, and takes over what is in it.
+func (c *Copier) open(l *ledger.Ledger) (volume.Snapshotter, error) {
+	store, err := c.cfg.Store()
+	if err != nil {
+		return nil, err
+	}
+	ctx := context.Background()
+	names, err := store.List()
+	for _, name := range names {
+		if strings.HasPrefix(name, readPrefix) { // its reader has ended with the process before
+			err = errors.Join(err, store.Remove(ctx, name))
+		}
+	}
+	if err == nil {
+		err = ledger.Disk{Store: store, Ledger: l}.Adopt(ctx, filepath.Join(c.cfg.Dir, "aside.json"))
+	}
+	if closer, is := store.(interface{ Close() error }); is && err != nil {
+		err = errors.Join(err, closer.Close())
+	}
+	return store, err
+}
+
+// look is when the disk was asked what it has of a volume.
+type look struct {
+	version string // of its record then
+	stale   bool   // it has to be asked again, and could not be
+}
+
+// relist is how often the disk is asked for all that it has: somebody may have deleted something.
+const relist = 5 * time.Minute
+
+// scan asks the disk for what may have changed without this copier: of volumes whose record is another one, and now and then of all.
+func (c *Copier) scan(all records) error {
+	var errs []error
+	if c.opened() == nil && c.cfg.Used() { // perhaps with files of a volume that has gone on elsewhere
+		_, err := c.disk()
+		errs = append(errs, err)
+	}
+	open := c.opened() != nil
+	names, err := c.list()
+	c.mu.Lock()
+	if names != nil {
+		for name := range c.state.local {
+			names = append(names, name)
+		}
+	}
+	for name, s := range all.byName {
+		if seen, ok := c.state.looked[name]; !ok || seen.stale || seen.version != s.Version {
+			names = append(names, name)
+		}
+	}
+	c.mu.Unlock()
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		errs = append(errs, c.rescan(name, all.byName[name]))
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.state.broken = err
+	} else if open || !c.cfg.Used() {
+		c.state.broken = nil
+	}
+	for name := range c.state.looked {
+		if all.byName[name] == nil {
+			delete(c.state.looked, name)
+		}
+	}
+	return errors.Join(append(errs, err)...)
+}
+
+// list names all that the stores have, if it is time for that; nil: it is not.
+func (c *Copier) list() (names []string, err error) {
+	c.shelf.mu.Lock()
+	store, due := c.shelf.store, time.Since(c.shelf.listed) > relist
+	c.shelf.mu.Unlock()
+	if !due {
+		return nil, nil
+	}
+	names = []string{}
+	for _, s := range []volume.Store{store, c.cfg.Local} {
+		if s == nil {
+			continue
+		}
+		some, err := s.List()
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, some...)
+	}
+	c.shelf.mu.Lock()
+	defer c.shelf.mu.Unlock()
+	if c.shelf.store == store {
+		c.shelf.listed = time.Now()
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, readPrefix) }), nil
+}
+
+// rescan asks the disk for a volume, unless somebody is at it.
+func (c *Copier) rescan(name string, s *stored) (err error) {
+	slots := diskSlots(name)
+	c.mu.Lock()
+	free := c.work.take(slots)
+	c.mu.Unlock()
+	if free {
+		err = c.refresh(name)
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if free {
+		c.work.give(slots)
+	}
+	if s != nil {
+		c.state.looked[name] = look{version: s.Version, stale: !free || err != nil}
+	}
+	return err
+}
+
+// refresh notes what the disk has of volumes, which the caller holds.
+func (c *Copier) refresh(names ...string) error {
+	found := make([]lifecycle.Local, len(names))
+	for i, name := range names {
+		var err error
+		if found[i], err = c.find(name); err != nil {
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.state.looked[name] = look{stale: true}
+			return fmt.Errorf("look at volume %s: %w", name, err)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, name := range names {
+		l := found[i]
+		if _, known := c.state.local[name]; !known && len(l.Snapshots) > 0 && c.state.memory[name] == nil {
+			c.state.memory.Of(name).Began = l.Snapshots[len(l.Snapshots)-1]
+		}
+		if delete(c.state.local, name); l.Files || len(l.Snapshots) > 0 {
+			c.state.local[name] = l
+		}
+	}
+	return nil
+}
+
+// find is what the stores have of a volume.
+func (c *Copier) find(name string) (l lifecycle.Local, err error) {
+	book, err := c.ledger()
+	if err != nil || volume.ValidName(name) != nil { // no store has such a name
+		return l, err
+	}
+	if c.cfg.Local != nil {
+		if _, err := c.cfg.Local.Path(name); !errors.Is(err, volume.ErrMissing) {
+			l = lifecycle.Local{Entry: book.Content().Entries[name], Files: true}
+			l.About.Local = true
+			return l, err
+		}
+	}
+	if store := c.opened(); store != nil {
+		l, err = ledger.Disk{Store: store, Ledger: book}.Look(name)
+	}
+	if strings.HasPrefix(name, volume.ContentPrefix) && l.Head.Snapshot == "" && len(l.Snapshots) > 0 {
+		l.Head.Snapshot = l.Snapshots[len(l.Snapshots)-1] // a peer of an earlier version has had it cloned here
+	}
+	return l, err
+}

@@ -1,0 +1,134 @@
+package copies
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// state is what views are made of.
+type state struct {
+	surroundings
+	records records
+	planned bool // at least once
+	synced  bool // see [Copier.synchronize]
+
+	local   map[string]lifecycle.Local
+	looked  map[string]look // by volume
+	broken  error           // why the store cannot be opened
+	every   time.Duration   // how often it likes to take snapshots
+	memory  lifecycle.Memories
+	reports map[string]report // by peer
+
+	opening  map[string]int // calls of Open, by volume
+	stopping bool
+}
+
+func newState() state {
+	return state{
+		local: map[string]lifecycle.Local{}, looked: map[string]look{}, memory: lifecycle.Memories{},
+		reports: map[string]report{}, opening: map[string]int{},
+	}
+}
+
+// report is a peer's answer. It is good for the decision that it was asked for.
+type report struct {
+	lifecycle.Report
+	at time.Duration
+}
+
+const reportTime = 2 * time.Second
+
+// surroundings are what others know.
+type surroundings struct {
+	peers map[string]lifecycle.Peer
+	short lifecycle.Shortage
+}
+
+func (c *Copier) surroundings(all records) surroundings {
+	s := surroundings{short: c.shortage()}
+	if len(all.sorted) > 0 {
+		s.peers = c.peers(all)
+	}
+	return s
+}
+
+func (c *Copier) peers(all records) map[string]lifecycle.Peer {
+	if c.cfg.Peers != nil {
+		return c.cfg.Peers()
+	}
+	peers := map[string]lifecycle.Peer{}
+	for _, r := range all.sorted {
+		for _, name := range append([]string{c.cfg.Peer, r.Primary(), r.Target}, r.Copies...) {
+			peers[name] = lifecycle.Peer{Alive: name != "", Ready: name != ""}
+		}
+	}
+	return peers
+}
+
+// take makes records and surroundings those of the next views.
+func (s *state) take(all records, around surroundings) {
+	for name, peer := range around.peers {
+		if peer.Alive && !s.peers[name].Alive {
+			s.memory.Doubt(name)
+		}
+	}
+	s.records, s.surroundings, s.planned = all, around, true
+	maps.DeleteFunc(s.memory, func(name string, _ *lifecycle.Memory) bool {
+		_, has := s.local[name]
+		return !has && all.byName[name] == nil
+	})
+}
+
+// view is what this peer knows now. Called with mu, and good until that is unlocked.
+func (c *Copier) view() *lifecycle.View {
+	s := &c.state
+	v := &lifecycle.View{
+		Self: c.cfg.Peer, Now: c.now(), Records: s.records.sorted, Synced: s.records.synced, Peers: s.peers, Stopping: s.stopping,
+		Local: s.local, Broken: s.broken != nil, Every: s.every, Short: s.short, Memory: s.memory, Reports: map[string]lifecycle.Report{},
+	}
+	for peer, r := range s.reports {
+		if v.Now-r.at < reportTime {
+			v.Reports[peer] = r.Report
+		}
+	}
+	if len(v.Records) == 0 {
+		return v
+	}
+	users, known := c.users()
+	v.PodsUnknown = !known
+	for _, u := range users {
+		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running}
+		for _, claim := range u.Claims {
+			if name := s.records.byClaim[u.Namespace+"/"+claim]; name != "" {
+				pod.Volumes = append(pod.Volumes, name)
+			}
+		}
+		v.Pods = append(v.Pods, pod)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.opening)) {
+		v.Pods = append(v.Pods, lifecycle.Pod{Name: "(one that starts)", Peer: c.cfg.Peer, Volumes: []string{name}})
+	}
+	c.work.pinBases(s)
+	return v
+}
+
+// users is [Config.Users], or what follows from User. Called with mu.
+func (c *Copier) users() (all []User, known bool) {
+	if c.cfg.Users != nil {
+		return c.cfg.Users()
+	}
+	for claim := range c.state.records.byClaim {
+		namespace, name, _ := strings.Cut(claim, "/")
+		if pod := c.cfg.User(namespace, name); pod != "" {
+			all = append(all, User{Namespace: namespace, Name: pod, Claims: []string{name}, Running: true})
+		}
+	}
+	return all, true
+}
+
+func byName(r lifecycle.Record, name string) int { return cmp.Compare(r.Name, name) }

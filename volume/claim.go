@@ -1,0 +1,118 @@
+package volume
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+const (
+	// MaxLagAnnotation of a claim is the most that a failover may lose, as a time.
+	MaxLagAnnotation = "rookery.io/max-lag"
+	// KeepDeletedAnnotation of a claim is for how long its data is kept after it was deleted.
+	KeepDeletedAnnotation = "rookery.io/keep-deleted"
+)
+
+// ClaimOf is the claim that a PersistentVolume names; nil: there is none.
+func ClaimOf(pv *v1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) *v1.PersistentVolumeClaim {
+	if ref := pv.Spec.ClaimRef; ref != nil && claims != nil {
+		if claim, err := claims.PersistentVolumeClaims(ref.Namespace).Get(ref.Name); err == nil {
+			return claim
+		}
+	}
+	return nil
+}
+
+// readClaim notes in a record what a claim asks for. What cannot be read is left at its default: see [CheckClaim].
+func readClaim(r *lifecycle.Record, claim *v1.PersistentVolumeClaim) {
+	r.Wait, r.Manifest = claim.Annotations[FailoverAnnotation] == FailoverWait, manifest(claim)
+	if owner := metav1.GetControllerOf(claim); owner != nil && owner.Kind == "Pod" {
+		r.KeepDeleted = 0 // it is ephemeral
+	}
+	if d, given, err := duration(claim, MaxLagAnnotation, lifecycle.MinMaxLag); given && err == nil {
+		r.MaxLag = d
+	}
+	if d, given, err := duration(claim, KeepDeletedAnnotation, 0); given && err == nil {
+		r.KeepDeleted = d
+	}
+}
+
+// CheckClaim says which of a claim's annotations are not understood, and so have no effect.
+func CheckClaim(claim *v1.PersistentVolumeClaim) error {
+	_, _, lag := duration(claim, MaxLagAnnotation, lifecycle.MinMaxLag)
+	_, _, keep := duration(claim, KeepDeletedAnnotation, 0)
+	var failover error
+	if value := claim.Annotations[FailoverAnnotation]; value != "" && value != FailoverWait {
+		failover = fmt.Errorf("the annotation %s is %q: say %s, or leave it out", FailoverAnnotation, value, FailoverWait)
+	}
+	return errors.Join(lag, keep, failover)
+}
+
+// duration reads an annotation such as 90s or 7d.
+func duration(claim *v1.PersistentVolumeClaim, key string, least time.Duration) (d time.Duration, given bool, err error) {
+	text, given := claim.Annotations[key]
+	if !given {
+		return 0, false, nil
+	}
+	d, err = time.ParseDuration(strings.TrimSpace(text))
+	if days, is := strings.CutSuffix(strings.TrimSpace(text), "d"); is {
+		var n uint64
+		n, err = strconv.ParseUint(days, 10, 16)
+		d = time.Duration(n) * 24 * time.Hour
+	}
+	if err != nil || d < least {
+		return 0, true, fmt.Errorf("the annotation %s is %q: say a time such as 90s, 12h or 7d, %s at least", key, text, least)
+	}
+	return d, true, nil
+}
+
+// manifest is what it takes to create a claim again, as JSON.
+func manifest(claim *v1.PersistentVolumeClaim) string {
+	notes := maps.Clone(claim.Annotations)
+	maps.DeleteFunc(notes, func(key, _ string) bool { return strings.Contains(key, "kubernetes.io/") }) // of its binding
+	data, err := json.Marshal(v1.PersistentVolumeClaim{
+		ObjectMeta: metav1.ObjectMeta{Labels: claim.Labels, Annotations: notes},
+		Spec:       v1.PersistentVolumeClaimSpec{AccessModes: claim.Spec.AccessModes, StorageClassName: claim.Spec.StorageClassName},
+	})
+	if err != nil {
+		return "" // it has only strings
+	}
+	return string(data)
+}
+
+// UsedBy names our volumes that a pod uses, as far as its claims have some.
+func UsedBy(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) (all []*v1.PersistentVolume) {
+	for i := range pod.Spec.Volumes {
+		claim, err := claims.PersistentVolumeClaims(pod.Namespace).Get(ClaimName(pod, &pod.Spec.Volumes[i]))
+		if err != nil {
+			continue
+		}
+		if pv, err := volumes.Get(claim.Spec.VolumeName); err == nil && Name(pv) != "" {
+			all = append(all, pv)
+		}
+	}
+	return all
+}
+
+// Pinned tells whether a pod has replicated volumes, and all are [lifecycle.State.Pinned] to its peer: then it needs no lease.
+func Pinned(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) (pinned bool) {
+	for _, pv := range UsedBy(pod, claims, volumes) {
+		if Kind(pv) != KindReplicated {
+			continue
+		}
+		if pinned = Home(pv) == pod.Spec.NodeName && RecordOf(pv, nil).Pinned; !pinned {
+			return false
+		}
+	}
+	return pinned
+}

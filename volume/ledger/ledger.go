@@ -1,0 +1,121 @@
+// Package ledger keeps beside a peer's volumes what their data is ([lifecycle.Entry]), and carries out the actions of
+// package lifecycle that change the disk. Their steps are in an order that a crash may end anywhere.
+//
+// Package copies calls it, and lets one caller at a time at each volume.
+package ledger
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/google/renameio/v2"
+
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// Content is all that a ledger has.
+type Content struct {
+	Version int `json:"version"`
+	// Adopted: the data from before there was a ledger has its entries.
+	Adopted bool                       `json:"adopted,omitempty"`
+	Entries map[string]lifecycle.Entry `json:"entries"`
+}
+
+const version = 1
+
+// Ledger is the entries of a peer's volumes, by name. Its methods may be called concurrently.
+type Ledger struct {
+	save func(Content) error
+
+	changing sync.Mutex // held while it is saved
+	mu       sync.Mutex
+	content  Content
+}
+
+// New returns a ledger that is saved by a function, which keeps all of the content or nothing.
+func New(content Content, save func(Content) error) *Ledger {
+	return &Ledger{content: content, save: save}
+}
+
+// Open reads the ledger in a file, which need not exist yet.
+func Open(path string) (*Ledger, error) {
+	content := Content{Version: version}
+	data, err := os.ReadFile(path)
+	if err == nil {
+		err = json.Unmarshal(data, &content)
+	}
+	switch {
+	case err != nil && !errors.Is(err, fs.ErrNotExist):
+		return nil, fmt.Errorf("read %s: %w. Move it away: the volumes are then taken as they are on the disk", path, err)
+	case content.Version > version:
+		return nil, fmt.Errorf("%s is of a later version of rookery: install that", path)
+	}
+	return New(content, func(c Content) error {
+		if err := write(path, c); err != nil {
+			return fmt.Errorf("write %s: %w", path, err)
+		}
+		return nil
+	}), nil
+}
+
+func write(path string, c Content) error {
+	data, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	if err := renameio.WriteFile(path, data, 0o600, renameio.WithTempDir(filepath.Dir(path))); err != nil {
+		return err
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// Content is what there is now. The caller must not change it.
+func (l *Ledger) Content() Content {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.content
+}
+
+// Change changes all entries at once. It writes nothing if they stay the same.
+func (l *Ledger) Change(change func(*Content)) error {
+	l.changing.Lock()
+	defer l.changing.Unlock()
+	before := l.Content()
+	next := before
+	next.Entries = make(map[string]lifecycle.Entry, len(before.Entries)+1)
+	maps.Copy(next.Entries, before.Entries)
+	if change(&next); next.Adopted == before.Adopted && maps.Equal(next.Entries, before.Entries) {
+		return nil
+	}
+	if err := l.save(next); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.content = next
+	return nil
+}
+
+// each changes the entries of some volumes at once.
+func (l *Ledger) each(names []string, change func(i int, e *lifecycle.Entry)) error {
+	return l.Change(func(c *Content) {
+		for i, name := range names {
+			e := c.Entries[name]
+			change(i, &e)
+			c.Entries[name] = e
+		}
+	})
+}

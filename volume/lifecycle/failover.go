@@ -1,0 +1,160 @@
+package lifecycle
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Lead is what the leader has to do about volumes whose primary is gone.
+func Lead(v *View) []Action {
+	p := newPlanner(v)
+	for _, g := range p.groups() {
+		r := g[0]
+		primary, member := p.Peers[r.Primary()]
+		switch {
+		case r.Local || r.Ending || r.Awaiting || r.Primary() == "" || p.completeJoint(g):
+		case !r.Made:
+			p.reassign(r)
+		case r.Frozen:
+			if !member || primary.Absent {
+				p.failOver(g)
+			}
+		case member && !primary.Dead || member && !g.ordered() && p.stays(g) != "":
+		case !p.Fenced[r.Primary()]:
+			p.do(Action{Kind: Fence, Volumes: g.names(), Peer: r.Primary()})
+		case r.Restore.Name != "" && p.Peers[r.Restore.Peer].Alive:
+			p.promoteRestored(r, false)
+		default:
+			p.failOver(g)
+		}
+	}
+	return p.actions
+}
+
+// ordered tells whether a person has said how a group is to go on.
+func (g group) ordered() bool {
+	return g.all(func(r *Record) bool { return r.Promote != "" || r.Restore.Name != "" })
+}
+
+// stays is why a group does not leave a primary that is dead; "": it does.
+func (p *planner) stays(g group) string {
+	switch {
+	case g.any(func(r *Record) bool { return r.Wait }):
+		return "its claim says so (rookery.io/failover: wait)"
+	case g.any(func(r *Record) bool { return r.Pinned }):
+		return "two peers without a witness cannot tell a dead machine from a cut cable"
+	}
+	for _, pod := range p.Pods {
+		if pod.Peer == g[0].Primary() && slices.ContainsFunc(pod.Volumes, g.has) {
+			return "pod " + pod.Name + " has not been evicted from there"
+		}
+	}
+	return ""
+}
+
+// reassign has a volume that is not made yet made where that can be done.
+func (p *planner) reassign(r *Record) {
+	var able []string
+	switch from := p.record(r.Source.Name); {
+	case r.Frozen || r.Source.Name != "" && from == nil:
+		return
+	case from == nil:
+		for name, peer := range p.Peers {
+			able = with(able, name, peer.Ready && !peer.Cordoned)
+		}
+	case from.Frozen:
+		able = append([]string{from.Primary()}, from.Copies...)
+	default:
+		able = []string{from.Primary()}
+	}
+	now, member := p.Peers[r.Primary()]
+	if member && !now.Dead && (r.Source.Name == "" || slices.Contains(able, r.Primary())) {
+		return
+	}
+	if i := slices.IndexFunc(able, func(peer string) bool { return p.Peers[peer].Alive }); i >= 0 {
+		next := *r
+		next.History, next.Copies = []Epoch{{Primary: able[i]}}, with(r.Copies, able[i], false)
+		p.write(Event{}, next)
+	}
+}
+
+// failOver has a group go on without its primary's files: from the newest copy that is in sync, or from the one that a
+// person has named. Nothing may write to the group meanwhile.
+func (p *planner) failOver(g group) {
+	if g.all(func(r *Record) bool { return r.Promote != "" }) {
+		for _, peer := range slices.Compact(slices.Sorted(slices.Values(each(g, func(r *Record) string { return r.Promote })))) {
+			p.choose(g.only(func(r *Record) bool { return r.Promote == peer }), []string{peer})
+		}
+		return
+	}
+	candidates := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) })
+	if g[0].Primary() == p.Self && g.all(func(r *Record) bool { return p.Local[r.Name].exists() && !p.Local[r.Name].Files }) {
+		candidates = append(candidates, p.Self) // only the files are gone
+	}
+	p.choose(g, candidates)
+}
+
+// choose promotes the candidate that has the newest heads of all the volumes.
+func (p *planner) choose(g group, candidates []string) {
+	var lacks []string
+	heads, asked := map[string][]Position{}, true
+	how := promotion{demoted: p.Peers[g[0].Primary()].Alive}
+	for _, peer := range candidates {
+		report, answered := p.Reports[peer]
+		switch {
+		case !p.Peers[peer].Alive:
+			lacks = append(lacks, peer+" is away too")
+		case !answered:
+			p.do(Action{Kind: Ask, Volumes: g.names(), Peer: peer})
+			asked = false
+		case report.Failed:
+			lacks = append(lacks, peer+" does not answer")
+		case !g.all(func(r *Record) bool { return r.Usable(report.Heads[r.Name]) }):
+			lacks = append(lacks, peer+" has no copy")
+		default:
+			heads[peer] = each(g, func(r *Record) Position { return report.Heads[r.Name] })
+			if how.to == "" || slices.CompareFunc(heads[peer], how.from, Position.Compare) > 0 {
+				how.to, how.from, how.legacy = peer, heads[peer], report.Legacy
+			}
+		}
+	}
+	if !asked {
+		return
+	}
+	from := g[0].Primary()
+	if how.to == "" {
+		why := cmp.Or(strings.Join(lacks, ", "), "no copy is in sync")
+		p.do(Action{Kind: Tell, Volumes: g.names(), Event: Event{Reason: "NoCopy", Warning: true,
+			Message: fmt.Sprintf("The volume cannot go on without its files on %s: %s. `rookery status` says what can be done", from, why)}})
+		return
+	}
+	for peer, has := range heads {
+		how.inSync = with(how.inSync, peer, slices.Equal(has, how.from))
+	}
+	for i, r := range g {
+		if how.from[i].Epoch == 0 { // it is of the epoch that ends, whether its peer knows that or not
+			how.from[i].Epoch = r.Epoch().Number
+		}
+	}
+	how.event = Event{Reason: "MovedFromCopy", Warning: true, Message: fmt.Sprintf("The volume goes on at %s with its copy (snapshot %s). "+
+		"What %s has more is kept when it is back: `rookery volumes kept`", how.to, how.from[0].Snapshot, from)}
+	p.promote(g, how)
+}
+
+// Usable tells whether a volume can go on from a copy's head.
+func (r *Record) Usable(head Position) bool {
+	if r.Frozen {
+		return head.Snapshot == r.Epoch().From.Snapshot
+	}
+	return head.Snapshot != "" && (r.Descends(head) || head.Epoch > r.Epoch().Number)
+}
+
+// Compare orders two positions from which a volume descends: the older one is less.
+func (p Position) Compare(other Position) int {
+	if p.Epoch > 0 && other.Epoch > 0 && p.Epoch != other.Epoch {
+		return cmp.Compare(p.Epoch, other.Epoch)
+	}
+	return cmp.Compare(p.Snapshot, other.Snapshot)
+}

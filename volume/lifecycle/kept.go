@@ -1,0 +1,124 @@
+package lifecycle
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+// Why data is kept that belongs to no volume.
+const (
+	Deleted  = "deleted"  // its claim was deleted
+	Diverged = "diverged" // its volume went on without it
+	Retained = "retained" // its reclaim policy says so, or nobody knows what became of its volume
+)
+
+const (
+	// KeepDeleted is for how long the data of a deleted claim is kept, unless the claim said otherwise.
+	KeepDeleted = 24 * time.Hour
+	// KeepDiverged is for how long data is kept that its volume went on without.
+	KeepDiverged = 30 * 24 * time.Hour
+)
+
+// Kept says why data is kept that belongs to no volume.
+type Kept struct {
+	Reason string `json:"reason"`
+	// ID is the same for all peers that have the data, and for the volumes of a group.
+	ID    string    `json:"id"`
+	Of    string    `json:"of"`    // the volume
+	Since time.Time `json:"since"` // for people: nothing is decided by it
+	// Age counts only the time in which the peer has run, so no clock that is wrong ends it. Life < 0: it has no end.
+	Age  time.Duration `json:"age"`
+	Life time.Duration `json:"life"`
+}
+
+// about is what is to be noted of a volume. What its claim said holds after the claim is gone.
+func (p *planner) about(r *Record) About {
+	about, before := r.About, p.Local[r.Name].About
+	if about.Manifest == "" && before.Manifest != "" {
+		about.Manifest, about.KeepDeleted = before.Manifest, before.KeepDeleted
+	}
+	return about
+}
+
+// remember notes beside a volume's data what it is. Data that was kept belongs to the volume again.
+func (p *planner) remember(r *Record) {
+	l := p.Local[r.Name]
+	if about := p.about(r); p.Synced && !r.Ending && l.exists() && (l.About != about || l.Kept != nil) {
+		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about})
+	}
+}
+
+// end keeps what this peer has of a volume that is being deleted. Then the primary lets the record go.
+func (p *planner) end(r *Record) {
+	l, about := p.Local[r.Name], p.about(r)
+	switch {
+	case l.exists() && l.Kept == nil:
+		kept := &Kept{Reason: Deleted, Life: about.KeepDeleted}
+		if about.Retain {
+			kept = &Kept{Reason: Retained, Life: -1}
+		}
+		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about, Kept: kept})
+	case r.Primary() == p.Self && (r.Local || !p.Broken):
+		p.do(Action{Kind: Release, Volumes: []string{r.Name}})
+	}
+}
+
+// leftovers keeps data that has no record, and deletes what was kept for long enough.
+func (p *planner) leftovers() {
+	if !p.Synced {
+		return
+	}
+	oldest := "" // of what has to make room
+	for _, name := range slices.Sorted(maps.Keys(p.Local)) {
+		l, r := p.Local[name], p.record(name)
+		switch {
+		case r != nil && !r.Ending || !l.exists() || p.Broken && !l.About.Local:
+		case l.Kept == nil && r == nil:
+			p.do(Action{Kind: Note, Volumes: []string{name}, About: l.About, Kept: orphaned(l)})
+		case l.Kept == nil || l.Kept.Life < 0 || p.needed(name):
+		case l.Kept.Age >= l.Kept.Life:
+			p.do(Action{Kind: Discard, Volumes: []string{name}})
+		case l.Kept.Reason == Deleted && (l.About.Local && p.Short.Local || !l.About.Local && p.Short.Replicated):
+			if oldest == "" || l.Kept.Age > p.Local[oldest].Kept.Age {
+				oldest = name
+			}
+		}
+	}
+	if oldest != "" {
+		p.do(Action{Kind: Discard, Volumes: []string{oldest}, Event: Event{Reason: "KeptDataDeleted", Warning: true,
+			Message: fmt.Sprintf("The data of the deleted claim %s is deleted on %s before its time: the disk is nearly full",
+				p.Local[oldest].About.Claim, p.Self)}})
+	}
+}
+
+// orphaned is how data is kept whose record went while this peer did not look. That was a deletion, or the cluster's
+// state was set back. A primary would have been waited for, and what may be the last of a volume stays.
+func orphaned(l Local) *Kept {
+	if l.About.Retain || l.About == (About{Local: l.About.Local}) || l.Files {
+		return &Kept{Reason: Retained, Life: -1}
+	}
+	return &Kept{Reason: Deleted, Life: max(l.About.KeepDeleted, KeepDeleted)}
+}
+
+// needed tells whether a volume is about to begin with data that this peer has.
+func (p *planner) needed(name string) bool {
+	for i := range p.records {
+		r := &p.records[i]
+		restoring := r.Epoch().Source == name && r.Primary() == p.Self && !p.role(r).whole()
+		if !r.Ending && (!r.Made && r.Source.Name == name || r.Restore.Name == name || restoring) {
+			return true
+		}
+	}
+	return false
+}
+
+// Discardable says why kept data cannot be deleted now on a person's word; nil: it can.
+func Discardable(v *View, name string) error {
+	p := newPlanner(v)
+	if r := p.record(name); p.Local[name].Kept == nil || r != nil && !r.Ending || p.needed(name) {
+		return fmt.Errorf("the data %s is that of a volume, or is being restored", name)
+	}
+	return nil
+}

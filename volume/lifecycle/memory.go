@@ -1,0 +1,143 @@
+package lifecycle
+
+import "time"
+
+// Memories are what a peer knows of volumes since its process began, by name. Its methods note what has happened.
+type Memories map[string]*Memory
+
+// Memory is that of one volume. Times of 0 are never.
+type Memory struct {
+	Head    string        // the snapshot that Checked is about
+	Checked time.Duration // when the files were last known to be that
+	Final   bool          // they still are: no pod has had them since
+	Apart   bool          // see [Action]
+	Rest    time.Duration // how long snapshots that are slow want to be apart
+	Acks    map[string]Ack
+	// Bases are snapshots on which transfers build. Whoever sends keeps them up to date.
+	Bases []string
+	// Began is the newest snapshot that there was when the process began. A copy that has a later one shows that this
+	// peer's disk was set back.
+	Began string
+
+	Size    int64         // that the files were given
+	Changed time.Duration // when this peer was last given a head, or began to write
+
+	Asker string        // a peer whose pod waits for the volume
+	Asked time.Duration // when it last said so
+}
+
+// Ack is what another peer has of a volume.
+type Ack struct {
+	Head    Position
+	At      time.Duration // when that was last all that there was
+	Heard   time.Duration // when the peer last said so
+	Offered bool          // it may have got a head from this process
+	Legacy  bool          // it is of a version without epochs
+}
+
+// Of is a volume's memory, to be changed.
+func (m Memories) Of(name string) *Memory {
+	if m[name] == nil {
+		m[name] = &Memory{Acks: map[string]Ack{}}
+	}
+	return m[name]
+}
+
+func (m Memories) get(name string) Memory {
+	if m[name] == nil {
+		return Memory{}
+	}
+	return *m[name]
+}
+
+// check notes that the files were a snapshot at a time.
+func (m *Memory) check(head string, at time.Duration) {
+	m.Head, m.Checked = head, at
+	for peer, ack := range m.Acks {
+		if ack.Head.Snapshot == head {
+			ack.At = at
+			m.Acks[peer] = ack
+		}
+	}
+}
+
+// Opened notes that a pod was given a volume's files.
+func (m Memories) Opened(name string, now time.Duration) {
+	if mem := m.Of(name); mem.Final {
+		mem.check(mem.Head, now)
+		mem.Final = false
+	}
+}
+
+// Done notes an action on this peer's disk that has succeeded. local is what there was when it was planned, and
+// heads are those of its volumes now.
+func (m Memories) Done(a Action, local []Local, heads []Position) {
+	for i, name := range a.Volumes {
+		mem := m.Of(name)
+		switch a.Kind {
+		case Snapshot, Seal:
+			mem.check(heads[i].Snapshot, a.At)
+			mem.Final, mem.Apart = a.Final, a.Apart
+		case Activate:
+			mem.Size, mem.Changed, mem.Checked, mem.Final = a.Sizes[i], a.At, 0, false
+			if local[i].Writable || heads[i].Snapshot == "" {
+				continue // the files have more than the head
+			}
+			for _, peer := range a.InSync {
+				if mem.Acks[peer].At == 0 {
+					mem.Acks[peer] = Ack{Head: Position{Snapshot: heads[i].Snapshot}}
+				}
+			}
+			mem.check(heads[i].Snapshot, a.At)
+			mem.Final = true
+		case Resize:
+			mem.Size = a.Sizes[i]
+		case Retire, Discard, Salvage, Seed:
+			delete(m, name)
+		}
+	}
+}
+
+// Offering notes that the commit of a [Sync] is on its way, and Refused that it has come back.
+func (m Memories) Offering(a Action) { m.offer(a, true) }
+
+// Refused: see [Memories.Offering].
+func (m Memories) Refused(a Action) { m.offer(a, false) }
+
+func (m Memories) offer(a Action, offered bool) {
+	for name := range a.Commit.Began {
+		ack := m.Of(name).Acks[a.Peer]
+		ack.Offered = offered
+		m.Of(name).Acks[a.Peer] = ack
+	}
+}
+
+// Synced notes a [Sync] that has succeeded.
+func (m Memories) Synced(a Action, legacy bool, now time.Duration) {
+	for name, head := range a.Commit.Heads {
+		mem := m.Of(name)
+		ack := Ack{Head: head, At: a.At, Heard: now, Offered: true, Legacy: legacy}
+		if mem.Head == head.Snapshot {
+			ack.At = max(ack.At, mem.Checked)
+		}
+		mem.Acks[a.Peer] = ack
+	}
+}
+
+// Received notes that this peer has accepted a commit. What it knew as a primary is over.
+func (m Memories) Received(c Commit, now time.Duration) {
+	for name := range c.Heads {
+		delete(m, name)
+		m.Of(name).Changed = now
+	}
+}
+
+// Doubt has a peer asked again what it holds: it was away, and its disk may be another one.
+func (m Memories) Doubt(peer string) {
+	for _, mem := range m {
+		if ack, ok := mem.Acks[peer]; ok {
+			ack.Heard = 0
+			mem.Acks[peer] = ack
+		}
+	}
+}

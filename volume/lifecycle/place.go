@@ -1,0 +1,91 @@
+package lifecycle
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// Place is what the leader has to do about who has copies. The volumes of a group have theirs on the same peers.
+func Place(v *View) []Action {
+	p := newPlanner(v)
+	load := map[string]int{}
+	for i := range p.records {
+		for _, peer := range p.records[i].Copies {
+			load[peer]++
+		}
+	}
+	for _, g := range p.groups() {
+		// Without a primary nothing is copied, and those who have a copy must not be forgotten.
+		if r := g[0]; r.Local || r.Ending || r.Frozen && (!r.Made || r.Unsaved) || !p.Peers[r.Primary()].Alive ||
+			g.any(func(r *Record) bool { return p.joint[r.Name] }) {
+			continue
+		}
+		want, chosen := p.placed(g, load)
+		if !chosen {
+			p.do(Action{Kind: AskRoom})
+			continue
+		}
+		for _, r := range g {
+			next := *r
+			next.Copies, next.InSync, next.Stopped = want, among(r.InSync, want), among(r.Stopped, append(slices.Clone(want), r.Primary()))
+			if _, member := p.Peers[r.Target]; !member {
+				next.Target = ""
+			}
+			if !sameSet(want, r.Copies) || next.Target != r.Target {
+				p.write(Event{}, next)
+			}
+			for _, peer := range want {
+				if !slices.Contains(r.Copies, peer) {
+					load[peer]++
+				}
+			}
+		}
+	}
+	return p.actions
+}
+
+func among(some, all []string) []string {
+	return slices.DeleteFunc(slices.Clone(some), func(s string) bool { return !slices.Contains(all, s) })
+}
+
+// placed are the peers that are to have copies of a group: those that have one, the best first, and then of the ready
+// ones those with room for all that it may hold and with the fewest copies. If none has that room, it is the one with
+// the most; a peer that does not say has enough. chosen is false if their room has to be known first.
+func (p *planner) placed(g group, load map[string]int) (peers []string, chosen bool) {
+	wanted, size := slices.Max(each(g, func(r *Record) int { return r.Wanted })), int64(0)
+	for _, r := range g {
+		size += r.Size
+	}
+	rank := func(is bool) int {
+		if is {
+			return 1
+		}
+		return 0
+	}
+	peers = slices.DeleteFunc(g.copies(), func(name string) bool { peer, member := p.Peers[name]; return !member || peer.Absent })
+	slices.SortStableFunc(peers, func(x, y string) int {
+		return cmp.Or(rank(g.inSync(y))-rank(g.inSync(x)), rank(p.Peers[y].Alive)-rank(p.Peers[x].Alive),
+			rank(p.Peers[x].Cordoned)-rank(p.Peers[y].Cordoned))
+	})
+	if len(peers) >= wanted {
+		return peers[:wanted], true
+	}
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Peers)), func(name string) bool {
+		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name)
+	})
+	more := min(wanted-len(peers), len(others))
+	if more < len(others) && p.Room == nil {
+		return nil, false
+	}
+	lacks := func(peer string) int64 { // bytes
+		if has, said := p.Room[peer]; said {
+			return max(size-has, 0)
+		}
+		return 0
+	}
+	slices.SortStableFunc(others, func(x, y string) int {
+		return cmp.Or(cmp.Compare(lacks(x), lacks(y)), rank(p.Peers[x].Cordoned)-rank(p.Peers[y].Cordoned), load[x]-load[y])
+	})
+	return append(peers, others[:more]...), true
+}

@@ -1,0 +1,159 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+)
+
+// Position is a snapshot's place in the history of its volume. An epoch has one writer, whose snapshots have rising IDs
+// whatever its clock does: the parent of each is the one before it, and that of the first is the epoch's From.
+type Position struct {
+	Epoch    int    `json:"epoch"` // 0: from before the volume had epochs
+	Snapshot string `json:"snapshot,omitempty"`
+}
+
+// Foreign is the epoch of a snapshot whose descent is not known.
+const Foreign = -1
+
+// Epoch is the time in which one peer is a volume's primary.
+type Epoch struct {
+	Number  int      `json:"number"`
+	Primary string   `json:"primary"`
+	From    Position `json:"from"` // what it began with
+	// Source names the kept data that has From, if the volume was restored: then it descends from no earlier epoch.
+	Source string `json:"source,omitempty"`
+}
+
+// historyLength is how many epochs are remembered. A copy that is older counts as diverged, and is kept.
+const historyLength = 16
+
+// State is the part of a [Record] that only this package decides.
+type State struct {
+	History []Epoch `json:"history"` // oldest first; never empty
+	// InSync are the copies that may be promoted without a person's word.
+	InSync []string `json:"inSync,omitempty"`
+	// Stopped are peers that were stopped in order, and are not back.
+	Stopped []string `json:"stopped,omitempty"`
+	// Group are the volumes that pods use together with this one, itself included, sorted; empty: it is alone.
+	Group []string `json:"group,omitempty"`
+	// Joint makes the promotion of a group atomic. It is in the record that is written first, and has what follows for
+	// the others, by name. That holds from then on, whether it is written or not.
+	Joint map[string]Promotion `json:"joint,omitempty"`
+	// Pinned: the cluster has two peers, so no copy is promoted by itself, and the primary needs no lease.
+	Pinned bool `json:"pinned,omitempty"`
+	// Unwatched: the primary may be of a version that does not keep InSync. All copies count as in sync.
+	Unwatched bool `json:"unwatched,omitempty"`
+}
+
+// Promotion is what changes in a record with a new epoch.
+type Promotion struct {
+	Epoch     Epoch    `json:"epoch"`
+	Copies    []string `json:"copies,omitempty"`
+	InSync    []string `json:"inSync,omitempty"`
+	Unwatched bool     `json:"unwatched,omitempty"`
+}
+
+// Source is data that a volume begins with.
+type Source struct {
+	Peer     string // that has it; only of a restore
+	Name     string // in its store; "": there is none
+	Snapshot string // "": as it is when the volume is made
+}
+
+// About is what has to be known of a volume's data when its record is gone.
+type About struct {
+	Claim       string        `json:"claim,omitempty"`    // NAMESPACE/NAME
+	Manifest    string        `json:"manifest,omitempty"` // of the claim; "": that is gone
+	Size        int64         `json:"size,omitempty"`     // in bytes
+	Local       bool          `json:"local,omitempty"`    // it is a directory of one machine
+	Frozen      bool          `json:"frozen,omitempty"`   // it is a snapshot that a user keeps, and never changes
+	Retain      bool          `json:"retain,omitempty"`   // its data stays when it is deleted
+	KeepDeleted time.Duration `json:"keepDeleted,omitempty"`
+}
+
+// Record is what the cluster has agreed on about a volume. Its slices and maps are never changed in place.
+type Record struct {
+	Name    string // in the stores
+	Version string // a write succeeds only while the record has it
+	About
+	State
+	Copies []string // peers that have a copy, or are to get one
+	Wanted int      // how many
+
+	Made     bool   // it has had data: an empty volume must not take its place
+	Source   Source // what it begins with, until it is made
+	Awaiting bool   // its files are still to come from a backup
+	Ending   bool   // it is being deleted
+	Unsaved  bool   // it was derived from what is stored, and has to be written
+
+	Every  time.Duration // how often it is copied; 0: as the primary's store likes
+	MaxLag time.Duration // how much a failover may lose; 0: the default
+	Wait   bool          // it waits for its primary instead of failing over
+
+	// What a person has asked for.
+	Target  string // move to this peer
+	Promote string // go on from this peer's copy, whatever that costs
+	Restore Source // go on from kept data
+}
+
+// Epoch is the current one.
+func (r *Record) Epoch() Epoch { return r.History[len(r.History)-1] }
+
+// Primary is the peer whose pods may write to the volume.
+func (r *Record) Primary() string { return r.Epoch().Primary }
+
+// Descends tells whether the volume has all that was written up to a position.
+func (r *Record) Descends(p Position) bool {
+	e := r.Epoch()
+	if p.Epoch == 0 || p.Epoch == e.Number {
+		return true
+	}
+	for {
+		switch {
+		case p.Snapshot == e.From.Snapshot:
+			return true
+		case e.Source != "":
+			return false
+		case p.Epoch == e.From.Epoch:
+			return p.Snapshot < e.From.Snapshot
+		}
+		i := slices.IndexFunc(r.History, func(before Epoch) bool { return before.Number == e.From.Epoch })
+		if i < 0 || r.History[i].Number >= e.Number {
+			return false
+		}
+		e = r.History[i]
+	}
+}
+
+// ledBy tells whether a peer is known to have been the primary of an epoch.
+func (r *Record) ledBy(peer string, number int) bool {
+	return slices.ContainsFunc(r.History, func(e Epoch) bool { return e.Number == number && e.Primary == peer })
+}
+
+// Promoted is the record in a new epoch.
+func (r Record) Promoted(p Promotion) Record {
+	if p.Epoch.Primary != r.Primary() {
+		r.Target = ""
+	}
+	if !r.Made {
+		r.History = nil
+	}
+	r.History = append(slices.Clone(r.History[max(len(r.History)+1-historyLength, 0):]), p.Epoch)
+	r.Copies, r.InSync, r.Unwatched, r.Pinned = p.Copies, p.InSync, p.Unwatched, r.Pinned && !p.Unwatched
+	r.Made, r.Promote, r.Restore, r.Joint = true, "", Source{}, nil
+	return r
+}
+
+// manual tells whether only a person gives the volume another primary while this one is away.
+func (r *Record) manual() bool { return r.Wait || r.Pinned }
+
+// with is a set of names, sorted, that has one or has it not.
+func with(set []string, name string, has bool) []string {
+	switch {
+	case slices.Contains(set, name) == has:
+		return set
+	case has:
+		return slices.Sorted(slices.Values(append(slices.Clone(set), name)))
+	}
+	return slices.DeleteFunc(slices.Clone(set), func(s string) bool { return s == name })
+}

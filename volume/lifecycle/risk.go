@@ -1,0 +1,122 @@
+package lifecycle
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Health is what the primary of a volume says of it.
+type Health struct {
+	Lost    bool              `json:"lost,omitempty"`    // see [Lost]
+	Broken  string            `json:"broken,omitempty"`  // why its store cannot be opened
+	Failing string            `json:"failing,omitempty"` // why something cannot be done with the volume there
+	Copies  map[string]string `json:"copies,omitempty"`  // why it cannot be copied, by peer
+}
+
+// Risk is something that a person has to know about a volume.
+type Risk struct {
+	Volume   string
+	What, Do string
+	Waits    bool // no pod gets the volume until the primary is back, or a person has decided
+}
+
+// Risks are the volumes that wait, or would not survive the loss of their primary as their claims say. The view is as
+// for [Lead]; health is by volume, of those whose primary has answered.
+func Risks(v *View, health map[string]Health) (all []Risk) {
+	p := newPlanner(v)
+	for _, g := range p.groups() {
+		for _, r := range g {
+			if !r.Made || r.Local || r.Ending || r.Awaiting {
+				continue
+			}
+			risk := p.waiting(g, r, health[r.Name])
+			if risk.What == "" {
+				risk = p.exposed(g, r, health[r.Name])
+			}
+			if risk.What != "" {
+				risk.Volume = r.Name
+				all = append(all, risk)
+			}
+		}
+	}
+	return all
+}
+
+// waiting is the risk of a volume whose primary does not serve it.
+func (p *planner) waiting(g group, r *Record, h Health) Risk {
+	name := r.Primary()
+	primary, member := p.Peers[name]
+	promote := fmt.Sprintf("`rookery volumes promote %s` says what it costs to go on from a copy", r.Claim)
+	what, do := "", ""
+	switch {
+	case !member:
+		what, do = "its peer "+name+" was removed", promote
+	case !primary.Alive:
+		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
+	case h.Broken != "":
+		return Risk{What: "waits: the volumes of " + name + " cannot be used: " + h.Broken, Do: "mend that; or " + promote, Waits: true}
+	case h.Lost:
+		what, do = "its files on "+name+" are lost", promote+", `rookery volumes kept` lists what else there is"
+	default:
+		return Risk{}
+	}
+	if r.Frozen {
+		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}
+	}
+	why := ""
+	if member && !primary.Alive {
+		why = p.stays(g)
+	}
+	switch inSync := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) }); {
+	case why != "":
+	case len(inSync) == 0 && slices.Contains(r.Stopped, name):
+		why = "it was stopped before its last changes were copied"
+	case len(inSync) == 0:
+		why = "no copy is in sync"
+	case !slices.ContainsFunc(inSync, func(peer string) bool { return p.Peers[peer].Alive }):
+		why = "so is the copy on " + strings.Join(inSync, " and ")
+	default:
+		return Risk{What: "is about to go on from a copy: " + what, Do: "wait some seconds; if it stays so, " + promote}
+	}
+	return Risk{What: "waits: " + what + ", and " + why, Do: do, Waits: true}
+}
+
+// exposed is the risk of a volume that has fewer good copies than it could have.
+func (p *planner) exposed(g group, r *Record, h Health) Risk {
+	machines := 0
+	for name, peer := range p.Peers {
+		if name != r.Primary() && !peer.Witness {
+			machines++
+		}
+	}
+	good := 0
+	var why []string
+	for _, peer := range g.copies() {
+		switch {
+		case !p.Peers[peer].Alive:
+			why = append(why, peer+" is away")
+		case h.Copies[peer] != "" && (r.Frozen || r.Unwatched || !g.inSync(peer)):
+			why = append(why, "it cannot be copied to "+peer+": "+h.Copies[peer])
+		case !g.inSync(peer):
+			why = append(why, "the copy on "+peer+" has not caught up")
+		default:
+			good++
+		}
+	}
+	if h.Failing != "" {
+		why = append(why, h.Failing)
+	}
+	do := "mend that, or wait while a large copy is made: `rookery volumes` shows the copies"
+	switch text := strings.Join(why, "; "); {
+	case good == 0 && machines > 0 && text == "":
+		return Risk{What: "has no copy: no other peer is ready for one", Do: "`rookery get nodes` shows how they are"}
+	case good == 0 && machines > 0:
+		return Risk{What: "has no copy that is in sync, and would wait if " + r.Primary() + " died: " + text, Do: do}
+	case good < min(r.Wanted, machines):
+		return Risk{What: strings.TrimSuffix(fmt.Sprintf("has %d of %d copies: %s", good, r.Wanted, text), ": "), Do: do}
+	case h.Failing != "":
+		return Risk{What: "has trouble on " + r.Primary() + ": " + h.Failing, Do: "mend that; it is tried again by itself"}
+	}
+	return Risk{}
+}

@@ -1,0 +1,131 @@
+package lifecycle
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// surplus is for how long a copy is kept that is wanted elsewhere. If the volume comes back, only the difference is sent.
+const surplus = 24 * time.Hour
+
+// secondary plans for a group whose primary is another peer.
+func (p *planner) secondary(g group) {
+	if !p.Synced && !p.Stopping {
+		return
+	}
+	var changed []Record
+	for _, r := range g {
+		if r.Frozen || r.Unwatched || p.joint[r.Name] {
+			continue
+		}
+		// A peer that is stopped may be the last one that can write. It cannot know what its primary does from now on.
+		stopped := p.Stopping && (slices.Contains(r.Copies, p.Self) || slices.Contains(r.Stopped, p.Self))
+		good := !p.Stopping && !p.Broken && r.Usable(p.Local[r.Name].Head)
+		if stopped != slices.Contains(r.Stopped, p.Self) || !good && slices.Contains(r.InSync, p.Self) {
+			next := *r
+			next.Stopped, next.InSync = with(r.Stopped, p.Self, stopped), with(r.InSync, p.Self, false)
+			changed = append(changed, next)
+		}
+	}
+	p.write(Event{}, changed...)
+	if !p.Synced || p.Broken || g.any(func(r *Record) bool { return r.Unwatched && p.Local[r.Name].Head.Epoch > r.Epoch().Number }) {
+		return // the primary may have that epoch too, and is about to say so
+	}
+	if p.leave(g) {
+		return
+	}
+	for _, r := range g {
+		unwanted := !slices.Contains(r.Copies, p.Self) && r.Target != p.Self && r.Promote != p.Self
+		safe := p.Peers[r.Primary()].Alive && len(r.InSync) >= r.Wanted
+		if unwanted && safe && p.Local[r.Name].exists() && p.Now-p.Memory.get(r.Name).Changed > surplus && !p.needed(r.Name) {
+			p.do(Action{Kind: Discard, Volumes: []string{r.Name}})
+		}
+	}
+}
+
+// leave deals with what this peer has of a branch that a group has left, and tells whether there is something.
+// Files become a snapshot; a snapshot from which the volume does not descend is kept for the user.
+func (p *planner) leave(g group) bool {
+	if with := g.only(func(r *Record) bool { return p.Local[r.Name].Files }); len(with) > 0 {
+		if !p.running(g) {
+			p.do(Action{Kind: Retire, Volumes: with.names(), Epochs: each(with, p.epochOfFiles)})
+		}
+		return true
+	}
+	g = g.only(func(r *Record) bool { return !r.Frozen && p.Local[r.Name].Head.Snapshot != "" })
+	diverged := each(g, func(r *Record) bool { return !r.Descends(p.Local[r.Name].Head) })
+	if !slices.Contains(diverged, true) {
+		return false
+	}
+	p.do(Action{Kind: Salvage, Volumes: g.names(), Diverged: diverged, Event: Event{Reason: "ChangesKept", Warning: true,
+		Message: p.Self + " has data that the volume went on without. It is kept: `rookery volumes kept` lists it"}})
+	return true
+}
+
+// epochOfFiles is the one in which what is in this peer's files of a volume was written.
+func (p *planner) epochOfFiles(r *Record) int {
+	if l := p.Local[r.Name]; l.Writable && l.Head.Epoch < r.Epoch().Number && r.ledBy(p.Self, l.Head.Epoch) {
+		return l.Head.Epoch
+	}
+	return Foreign
+}
+
+// Commit makes snapshots that a peer has received its heads, all at once.
+type Commit struct {
+	Heads map[string]Position `json:"heads"`
+	// Began are the sender's [Memory.Began], until the receiver may have got a head from its process.
+	Began map[string]string `json:"began,omitempty"`
+}
+
+// SetBack is the refusal of a commit whose sender lacks heads that it has sent earlier. The receiver notes that the
+// descent of these is [Foreign], so that they are kept.
+type SetBack struct{ Volumes []string }
+
+func (e *SetBack) Error() string { return "the copy is newer than the volume, and is about to be kept" }
+
+// Receivable says why this peer takes no snapshots of a volume now; nil: it does.
+func Receivable(v *View, name string) error { return newPlanner(v).receivable(name) }
+
+func (p *planner) receivable(name string) error {
+	r, l := p.record(name), p.Local[name]
+	switch {
+	case r == nil || !r.Made:
+		return errors.New("this peer has not heard of the volume yet")
+	case r.Ending || l.Kept != nil:
+		return errors.New("the volume is deleted")
+	case r.Primary() == p.Self:
+		return errors.New("this peer is the volume's primary")
+	case l.Files || !r.Frozen && l.Head.Snapshot != "" && !r.Descends(l.Head):
+		return errors.New("this peer has not put aside yet what it had of the volume")
+	}
+	return nil
+}
+
+// Accept says why this peer refuses a commit; nil: it takes it.
+func Accept(v *View, c Commit) error {
+	p, back := newPlanner(v), &SetBack{}
+	for name, head := range c.Heads {
+		if err := p.receivable(name); err != nil {
+			return err
+		}
+		r, l := p.record(name), p.Local[name]
+		same := l.Head.Epoch == head.Epoch || l.Head.Epoch == 0
+		switch began := c.Began[name]; {
+		case head.Epoch != r.Epoch().Number:
+			return fmt.Errorf("the volume is in epoch %d, not %d", r.Epoch().Number, head.Epoch)
+		case !slices.Contains(l.Snapshots, head.Snapshot):
+			return fmt.Errorf("this peer does not have snapshot %s", head.Snapshot)
+		case r.Frozen || !same || l.Head.Snapshot == head.Snapshot:
+		case began != "" && l.Head.Snapshot > began:
+			back.Volumes = append(back.Volumes, name)
+		case l.Head.Snapshot > head.Snapshot && l.Head.Epoch != 0 && !r.Unwatched:
+			return errors.New("this peer has a later snapshot already")
+		}
+	}
+	if len(back.Volumes) > 0 {
+		return back
+	}
+	return nil
+}

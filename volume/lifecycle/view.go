@@ -1,0 +1,125 @@
+package lifecycle
+
+import (
+	"slices"
+	"time"
+)
+
+// View is what a decision follows from. The functions of this package change nothing in it.
+type View struct {
+	Self string
+	// Now is the time since the process began, by a clock that nobody sets; more than 0. So are all times here.
+	Now     time.Duration
+	Records []Record // sorted by name
+	// Synced: the records are as new as the cluster's were at some time since the process began.
+	Synced bool
+	Peers  map[string]Peer // all that belong to the cluster
+	// Pods have not ended and use volumes. For [Plan] they are those of this peer, for [Lead] those that stay where they are.
+	Pods []Pod
+	// Reports are the answers to [Ask], by peer.
+	Reports map[string]Report
+
+	// For [Plan]:
+	PodsUnknown bool             // other pods than Pods may run here
+	Stopping    bool             // this peer is being stopped in order
+	Local       map[string]Local // what this peer has, by name
+	Broken      bool             // its store cannot be opened, so Local says nothing of replicated volumes
+	Every       time.Duration    // how often its store likes to take snapshots
+	Short       Shortage
+	Memory      Memories
+
+	// For [Lead] and [Place]:
+	Fenced map[string]bool  // peers on which no pod that needs a lease runs, and none starts before the actions are done
+	Room   map[string]int64 // the answers to [AskRoom] in bytes, by peer; nil: nobody was asked
+}
+
+// Shortage says which of a peer's stores are about to be full.
+type Shortage struct{ Replicated, Local bool }
+
+// Peer is a member of the cluster.
+type Peer struct {
+	Alive    bool // gossip says so
+	Dead     bool // gossip says so, and it is of a version that stops its pods without a lease
+	Witness  bool // it only votes
+	Ready    bool // it runs pods
+	Cordoned bool // it takes no new ones
+	Absent   bool // it has not been ready for so long that its copies are given to others
+}
+
+// Pod is a user of volumes.
+type Pod struct {
+	Name    string
+	Peer    string
+	Volumes []string
+	Running bool // it has been given their files; else it waits for them
+}
+
+// Entry is what a peer notes on its disk about the data that it has of a volume.
+type Entry struct {
+	// Head is the newest snapshot that counts. The heads that a peer has of a group are of one moment.
+	Head Position `json:"head"`
+	// Writable: the files are those of the primary of Head's epoch, and may be newer than Head.
+	Writable bool  `json:"writable,omitempty"`
+	About    About `json:"about"`
+	Kept     *Kept `json:"kept,omitempty"` // nil: it belongs to a volume that there is
+}
+
+// Local is what a peer has of a volume.
+type Local struct {
+	Entry
+	Files     bool
+	Snapshots []string // sorted
+}
+
+func (l Local) exists() bool { return l.Files || len(l.Snapshots) > 0 }
+
+// Report is what a peer says it holds, by volume.
+type Report struct {
+	Heads  map[string]Position
+	Legacy bool // it is of a version without epochs: all that is known of its heads is their IDs
+	Failed bool // it did not answer
+}
+
+// planner is a view with the records as they hold, and the actions so far.
+type planner struct {
+	*View
+	records []Record
+	index   map[string]int  // into records
+	joint   map[string]bool // volumes of a promotion that is not completely written
+	actions []Action
+}
+
+func newPlanner(v *View) *planner {
+	p := &planner{View: v, records: v.Records, index: make(map[string]int, len(v.Records))}
+	for i := range v.Records {
+		p.index[v.Records[i].Name] = i
+	}
+	for i := range v.Records {
+		for name, promotion := range v.Records[i].Joint {
+			if r := p.record(name); r != nil && r.Epoch().Number < promotion.Epoch.Number {
+				p.rollForward(v.Records[i].Name, name, promotion)
+			}
+		}
+	}
+	return p
+}
+
+func (p *planner) rollForward(first, name string, promotion Promotion) {
+	if p.joint == nil {
+		p.records, p.joint = slices.Clone(p.records), map[string]bool{}
+	}
+	r := p.record(name)
+	*r = r.Promoted(promotion)
+	r.Unsaved, p.joint[first], p.joint[name] = true, true, true
+}
+
+// record is that of a volume; nil: there is none.
+func (p *planner) record(name string) *Record {
+	if i, ok := p.index[name]; ok {
+		return &p.records[i]
+	}
+	return nil
+}
+
+// Settled are the records as they hold: with the promotions of groups that are only partly written.
+func Settled(records []Record) []Record { return newPlanner(&View{Records: records}).records }
