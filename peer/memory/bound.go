@@ -3,8 +3,8 @@ package memory
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"os"
-	"path/filepath"
 	"time"
 )
 
@@ -16,8 +16,17 @@ const (
 )
 
 // Bound keeps this process below most bytes of resident memory as far as pages of files can do that: it gives up
-// those of the program and of mapped files, such as the log, whenever there are more.
+// those of the program and of mapped files, such as the log, whenever there are more. It returns nil when ctx ends.
+// If pages cannot be given up, it logs that to the default logger and does no more.
 func Bound(ctx context.Context, most int) error {
+	if err := bound(ctx, most); err != nil {
+		slog.Warn(keptPages, "err", err)
+		<-ctx.Done()
+	}
+	return nil
+}
+
+func bound(ctx context.Context, most int) error {
 	for pause := boundSoonest; ; pause = min(pause*5/4, boundLatest) {
 		select {
 		case <-ctx.Done():
@@ -31,7 +40,7 @@ func Bound(ctx context.Context, most int) error {
 		if resident <= most {
 			continue
 		}
-		if err := forget(filepath.IsAbs); err != nil {
+		if err := forget(true); err != nil {
 			return err
 		}
 		pause = boundSoonest

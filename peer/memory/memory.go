@@ -4,6 +4,7 @@ package memory
 
 import (
 	"context"
+	"log/slog"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -38,15 +39,23 @@ func Tune() {
 
 // Tidy gives memory back to the system when a burst is over: the runtime
 // alone keeps it for the next one, which on a small board may be next month.
+// It returns nil when ctx ends. If pages cannot be given up, it logs that once to the default logger and goes on.
 func Tidy(ctx context.Context) error {
-	t := tidier{burst: true, stirred: true}
+	tidy(ctx, slog.Default(), ForgetProgram)
+	return nil
+}
+
+const keptPages = "unused pages of files cannot be given back: the daemon works, and may seem to take more memory"
+
+func tidy(ctx context.Context, log *slog.Logger, forgetProgram func() error) {
+	t, told := tidier{burst: true, stirred: true}, false
 	starting := os.Getenv("GOGC") == ""
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-tick.C:
 		}
 		if starting {
@@ -66,8 +75,9 @@ func Tidy(ctx context.Context) error {
 		case rest:
 			postponeCollection(now)
 		}
-		if err := ForgetProgram(); err != nil {
-			return err
+		if err := forgetProgram(); err != nil && !told {
+			log.Warn(keptPages, "err", err)
+			told = true
 		}
 	}
 }

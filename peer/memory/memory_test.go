@@ -1,6 +1,26 @@
 package memory
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+func TestTidyGoesOnAfterAnError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 5*interval+interval/2)
+		defer cancel()
+		var log strings.Builder
+		calls := 0
+		tidy(ctx, slog.New(slog.NewTextHandler(&log, nil)), func() error { calls++; return errors.New("refused") })
+		if calls < 2 || strings.Count(log.String(), "refused") != 1 {
+			t.Errorf("it tried %d times, and logged %q", calls, &log)
+		}
+	})
+}
 
 func TestTidierDecides(t *testing.T) {
 	tidy := tidier{tidied: 60 << 20}

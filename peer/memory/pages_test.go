@@ -91,10 +91,18 @@ func TestGiveUpWhatHasMoved(t *testing.T) {
 	}
 	other[0] = 1
 	from := uintptr(unsafe.Pointer(&other[0]))
-	if err := giveUp(from, from+1<<20, true); err != nil || other[0] != 1 {
-		t.Errorf("other memory in its place has %d: %v", other[0], err)
+	old := func(from, to uintptr, advice int) unix.Errno {
+		if advice == unix.MADV_PAGEOUT {
+			return unix.EINVAL
+		}
+		return madvise(from, to, advice)
 	}
-	if err := errors.Join(unix.Munmap(other), giveUp(from, from+1<<20, true)); err != nil {
+	for kernel, advise := range map[string]func(uintptr, uintptr, int) unix.Errno{"this": madvise, "Linux 5.3": old} {
+		if err := giveUp(advise, from, from+1<<20, true); err != nil || other[0] != 1 {
+			t.Errorf("%s: other memory in its place has %d: %v", kernel, other[0], err)
+		}
+	}
+	if err := errors.Join(unix.Munmap(other), giveUp(madvise, from, from+1<<20, true)); err != nil {
 		t.Error(err)
 	}
 }
