@@ -5,6 +5,7 @@
 package beneath
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -33,19 +34,37 @@ func Open(path string) (*Dir, error) {
 // Close closes it.
 func (d *Dir) Close() error { return d.f.Close() }
 
-// On calls do with what is at a path, "" being the directory itself. The descriptor refers to it (O_PATH) and does not open
-// it; it may be a symbolic link.
+// On calls do with what is at a path of any length, "" being the directory itself. The descriptor refers to it
+// (O_PATH) and does not open it; it may be a symbolic link.
 func (d *Dir) On(path string, do func(fd int) error) error {
-	if path == "" {
-		path = "."
-	}
-	fd, err := unix.Openat2(int(d.f.Fd()), path, &unix.OpenHow{Flags: unix.O_PATH | unix.O_NOFOLLOW | unix.O_CLOEXEC,
-		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS | unix.RESOLVE_NO_XDEV})
+	fd, err := resolve(int(d.f.Fd()), path)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
 	return do(fd)
+}
+
+// resolve takes a path in pieces that the kernel accepts.
+func resolve(dir int, path string) (int, error) {
+	how := &unix.OpenHow{
+		Flags:   unix.O_PATH | unix.O_CLOEXEC,
+		Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS | unix.RESOLVE_NO_XDEV,
+	}
+	for len(path) >= unix.PathMax {
+		cut := strings.LastIndexByte(path[:unix.PathMax], '/')
+		if cut < 0 {
+			return -1, unix.ENAMETOOLONG
+		}
+		below, err := unix.Openat2(dir, path[:cut], how)
+		if err != nil {
+			return -1, err
+		}
+		defer unix.Close(below)
+		dir, path = below, path[cut+1:]
+	}
+	how.Flags |= unix.O_NOFOLLOW
+	return unix.Openat2(dir, cmp.Or(path, "."), how)
 }
 
 // In calls do with the directory that a path is in, and the path's last name, which need not exist.
@@ -60,14 +79,14 @@ func (d *Dir) In(path string, do func(dir int, name string) error) error {
 // Change is In, and the directory keeps its times.
 func (d *Dir) Change(path string, do func(dir int, name string) error) error {
 	return d.In(path, func(dir int, name string) error {
-		var before unix.Stat_t
-		if err := unix.Fstat(dir, &before); err != nil {
+		accessed, modified, err := Times(dir)
+		if err != nil {
 			return err
 		}
 		if err := do(dir, name); err != nil {
 			return err
 		}
-		return unix.UtimesNanoAt(dir, "", []unix.Timespec{before.Atim, before.Mtim}, unix.AT_EMPTY_PATH)
+		return SetTimes(dir, accessed, modified)
 	})
 }
 

@@ -2,6 +2,7 @@ package beneath
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"os"
@@ -41,12 +42,37 @@ func Copy(ctx context.Context, fd, dir int, name string) error {
 	return CopyMeta(fd, to)
 }
 
+// Unshare puts a copy of a file in its place, so that changes do not reach its other names.
+func (d *Dir) Unshare(ctx context.Context, path string) error {
+	return d.On(path, func(fd int) error {
+		return d.Change(path, func(dir int, name string) error {
+			made := ".rookery-" + rand.Text()
+			if err := Copy(ctx, fd, dir, made); err != nil {
+				return errors.Join(err, unix.Unlinkat(dir, made, 0))
+			}
+			return unix.Renameat(dir, made, dir, name)
+		})
+	})
+}
+
+func copyNoCOW(from, to int) error {
+	set, err := NoCOW(from)
+	if err != nil {
+		return err
+	}
+	return SetNoCOW(to, set)
+}
+
 func copyData(ctx context.Context, from *os.File, size int64, dir int, name string) error {
 	fd, err := unix.Openat(dir, name, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0o600)
 	if err != nil {
 		return err
 	}
 	to := os.NewFile(uintptr(fd), name)
+	// Before it has data. Two files share blocks only if both have NOCOW or neither has.
+	if err := copyNoCOW(int(from.Fd()), fd); err != nil {
+		return errors.Join(err, to.Close())
+	}
 	if unix.IoctlFileClone(fd, int(from.Fd())) == nil {
 		return to.Close()
 	}
@@ -91,7 +117,8 @@ func Data(f *os.File, size int64, each func(offset, length int64) error) error {
 	return nil
 }
 
-// CopyMeta gives what to refers to the owner, mode, extended attributes and times of what from refers to.
+// CopyMeta gives what to refers to the owner, mode, extended attributes and times of what from refers to, and
+// a directory its NOCOW.
 func CopyMeta(from, to int) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(from, &stat); err != nil {
@@ -99,6 +126,14 @@ func CopyMeta(from, to int) error {
 	}
 	attrs, err := Xattrs(from)
 	if err != nil {
+		return err
+	}
+	if stat.Mode&unix.S_IFMT == unix.S_IFDIR {
+		if err := copyNoCOW(from, to); err != nil {
+			return err
+		}
+	}
+	if err := DropACLs(to); err != nil {
 		return err
 	}
 	if err := unix.Fchownat(to, "", int(stat.Uid), int(stat.Gid), unix.AT_EMPTY_PATH); err != nil {
@@ -114,7 +149,11 @@ func CopyMeta(from, to int) error {
 			return err
 		}
 	}
-	return unix.UtimesNanoAt(to, "", []unix.Timespec{stat.Atim, stat.Mtim}, unix.AT_EMPTY_PATH)
+	accessed, modified, err := Times(from)
+	if err != nil {
+		return err
+	}
+	return SetTimes(to, accessed, modified)
 }
 
 // Xattr is an extended attribute.

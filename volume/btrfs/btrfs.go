@@ -73,6 +73,9 @@ type Store struct {
 	top    string       // the shelf's path
 	// keepEvery is how much of its time a receiver loses at most when it crashes. Each time btrfs commits.
 	keepEvery time.Duration
+	// dryRun is for how long the kernel may try a stream before it is sent.
+	dryRun  time.Duration
+	refused sync.Map // names of the volumes of which the kernel could not make the last stream
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -89,7 +92,9 @@ var (
 // It never puts a new pool in the place of one that is damaged: the error says what to do.
 func Open(cfg Config) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
-	s := &Store{Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute}
+	s := &Store{
+		Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute, dryRun: dryRun,
+	}
 	if err := os.MkdirAll(s.top, 0o700); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}

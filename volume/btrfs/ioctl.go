@@ -55,9 +55,11 @@ func at(path string, do func(*os.File) error) error {
 
 // Trees, and the types of items in them.
 const (
+	ownTree   = 0 // of the subvolume that is asked
 	rootTree  = 1
 	quotaTree = 8
 
+	inodeItem   = 1
 	inodeRef    = 12
 	rootItem    = 132
 	rootRef     = 156

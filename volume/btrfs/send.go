@@ -6,11 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"runtime"
-	"unsafe"
-
-	"golang.org/x/sys/unix"
+	"path/filepath"
+	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/stream"
@@ -28,68 +25,73 @@ func (s *Store) SendRest(ctx context.Context, name string, part volume.Part, w i
 	})
 }
 
+// send calls do with the stream of a snapshot: the kernel's where it can make one, else a comparison of the files.
 func (s *Store) send(ctx context.Context, name, id, base string, do func(io.Reader) error) error {
 	from, err := s.Find(name, id)
 	if err != nil {
 		return err
 	}
-	parent := uint64(0)
+	before := ""
 	if base != "" {
-		path, err := s.Find(name, base)
-		if err != nil {
+		if before, err = s.Find(name, base); err != nil {
 			return err
 		}
-		info, err := subvolume(path)
-		if err != nil {
-			return fmt.Errorf("send snapshot %s of volume %s: %w", id, name, err)
-		}
-		parent = info.id
 	}
-	if err := at(from, func(f *os.File) error { return send(ctx, f, parent, do) }); err != nil {
+	kernel, err := s.kernelCan(ctx, name, from, before)
+	switch {
+	case err != nil:
+	case !kernel:
+		err = stream.Difference(ctx, before, from, do)
+	default:
+		if err = sendByKernel(ctx, from, before, do); errors.Is(err, errKernel) {
+			s.noteRefusal(name, err)
+			err = fmt.Errorf("%w; the next attempt compares the files instead", err)
+		}
+	}
+	if err != nil {
 		return fmt.Errorf("send snapshot %s of volume %s: %w", id, name, err)
 	}
 	return nil
 }
 
-type sendArgs struct {
-	to           int64
-	_, _, parent uint64
-	_            [5]uint64
-}
-
-// send calls do with the kernel's stream. The kernel writes to a pipe only.
-func send(ctx context.Context, snapshot *os.File, parent uint64, do func(io.Reader) error) error {
-	out, in, err := os.Pipe()
-	if err != nil {
-		return err
-	}
-	defer out.Close()
-	defer context.AfterFunc(ctx, func() { out.Close() })()
-	sent := make(chan error, 1)
-	go func() {
-		// A signal would cut the stream off in the middle, or begin it again there, and the runtime sends itself
-		// some. So this thread takes none. It is not unlocked, and so ends with this function.
-		runtime.LockOSThread()
-		var all unix.Sigset_t
-		for i := range all.Val {
-			all.Val[i] = ^all.Val[i]
-		}
-		err := unix.PthreadSigmask(unix.SIG_BLOCK, &all, nil)
-		if err == nil {
-			_, _, errno := unix.Syscall(unix.SYS_IOCTL, snapshot.Fd(), ioSend, uintptr(unsafe.Pointer(&sendArgs{to: int64(in.Fd()), parent: parent})))
-			if errno != 0 {
-				err = errno
+// kernelCan is whether the kernel's stream is to be sent.
+//
+// Grafts get new inodes in each snapshot: the kernel would send all their data again, or take them for other files
+// that have the same numbers. And it gives up in the middle of a stream at a path over PATH_MAX, which a dry run
+// shows. That is cut short after dryRun, unless the kernel has refused this volume the last time.
+func (s *Store) kernelCan(ctx context.Context, name, snapshot, base string) (bool, error) {
+	if base != "" {
+		for _, path := range []string{snapshot, base} {
+			if grafts, err := graftsOf(filepath.Dir(path), filepath.Base(path)); err != nil || grafts != "" {
+				return false, err
 			}
 		}
-		sent <- errors.Join(err, in.Close())
-	}()
-	err = do(out)
-	out.Close() // the kernel stops if it still writes
-	if fromKernel := <-sent; err == nil {
-		err = fromKernel
 	}
-	if ctx.Err() != nil {
-		return ctx.Err()
+	trial := ctx
+	if _, refused := s.refused.Load(name); !refused {
+		var cancel context.CancelFunc
+		trial, cancel = context.WithTimeout(ctx, s.dryRun)
+		defer cancel()
 	}
-	return err
+	switch err := tryKernel(trial, snapshot, base); {
+	case errors.Is(err, errKernel):
+		s.noteRefusal(name, err)
+		return false, nil
+	case err != nil && trial.Err() == nil:
+		return false, err
+	}
+	if ctx.Err() == nil {
+		s.refused.Delete(name)
+	}
+	return true, ctx.Err()
+}
+
+// dryRun is enough for the usual difference, and is no delay worth naming for a large one.
+const dryRun = time.Second
+
+func (s *Store) noteRefusal(name string, err error) {
+	if _, known := s.refused.Swap(name, true); !known {
+		s.log.Info("a volume is sent by comparing its files, which takes longer; a path over 4096 bytes is the usual cause",
+			"volume", name, "err", err)
+	}
 }

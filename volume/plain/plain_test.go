@@ -91,7 +91,10 @@ func TestBetweenKinds(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	volumetest.RunBetween(t, other, open(t, config(t.TempDir())))
+	s := open(t, config(t.TempDir()))
+	volumetest.RunBetween(t, other, s)
+	volumetest.RunOddTrees(t, other, s)
+	volumetest.RunOddTrees(t, s, other)
 }
 
 // Writers stand still while the files are copied, and go on after that, also if it takes too long.

@@ -1,7 +1,6 @@
 package plain
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -39,18 +38,7 @@ func (s *Store) send(ctx context.Context, name, id, base string, do func(io.Read
 			return err
 		}
 	}
-	r, w := io.Pipe()
-	written := make(chan struct{})
-	go func() {
-		defer close(written)
-		buffer := bufio.NewWriterSize(w, 256<<10)
-		err := stream.WriteDifference(ctx, buffer, before, from)
-		w.CloseWithError(errors.Join(err, buffer.Flush()))
-	}()
-	err = do(bufio.NewReaderSize(r, 256<<10))
-	r.Close()
-	<-written
-	if err != nil {
+	if err := stream.Difference(ctx, before, from, do); err != nil {
 		return fmt.Errorf("send snapshot %s of volume %s: %w", id, name, err)
 	}
 	return nil
@@ -150,11 +138,7 @@ func own(ctx context.Context, dir string) (map[uint64]bool, error) {
 		if len(paths) == 1 {
 			continue
 		}
-		err := d.On(paths[0], func(fd int) error {
-			return d.Change(paths[0], func(dir int, name string) error {
-				return errors.Join(beneath.Copy(ctx, fd, dir, name+shelf.Half), unix.Renameat(dir, name+shelf.Half, dir, name))
-			})
-		})
+		err := d.Unshare(ctx, paths[0])
 		for _, path := range paths[1:] {
 			err = errors.Join(err, d.Change(path, func(dir int, name string) error { return unix.Unlinkat(dir, name, 0) }), d.Link(paths[0], path))
 		}

@@ -1,11 +1,14 @@
 package stream
 
 import (
-	"bytes"
+	"bufio"
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -19,10 +22,29 @@ const (
 	block = 4 << 10
 )
 
+// Difference calls do with the stream that [WriteDifference] writes.
+func Difference(ctx context.Context, base, dir string, do func(io.Reader) error) error {
+	r, w := io.Pipe()
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		buffer := bufio.NewWriterSize(w, 256<<10)
+		err := WriteDifference(ctx, buffer, base, dir)
+		w.CloseWithError(errors.Join(err, buffer.Flush()))
+	}()
+	err := do(bufio.NewReaderSize(r, 256<<10))
+	r.Close()
+	<-written
+	return err
+}
+
 // WriteDifference writes what the kernel writes for snapshots on btrfs, for two directories that do not change: what
 // makes a copy of base into one of dir. An empty base is an empty directory. Inodes that both have are taken as equal.
+// Paths may have any length. For them the stream uses names at the top that begin with ".rookery-" and dir's own name,
+// which is the ID of a snapshot: nothing in the snapshot can have them.
 func WriteDifference(ctx context.Context, w io.Writer, base, dir string) (err error) {
-	d := &difference{ctx: ctx, out: &writer{w: w}, first: map[uint64]string{}, became: map[uint64]uint64{}}
+	out := &writer{w: w, spare: ".rookery-" + filepath.Base(dir)}
+	d := &difference{ctx: ctx, out: out, first: map[uint64]string{}, became: map[uint64]uint64{}}
 	if d.now, err = beneath.Open(dir); err != nil {
 		return err
 	}
@@ -36,7 +58,7 @@ func WriteDifference(ctx context.Context, w io.Writer, base, dir string) (err er
 	if err := d.out.head(); err != nil {
 		return err
 	}
-	if err := d.out.put(cmdSubvolume, attr{attrPath, ""}, attr{attrUUID, make([]byte, 16)}); err != nil {
+	if err := d.out.put(cmdSubvolume, "", attr{attrUUID, make([]byte, 16)}); err != nil {
 		return err
 	}
 	if d.then != nil {
@@ -47,7 +69,12 @@ func WriteDifference(ctx context.Context, w io.Writer, base, dir string) (err er
 	if err := d.now.Walk("", d.there); err != nil {
 		return err
 	}
-	return d.out.put(cmdEnd)
+	for _, path := range []string{dir, cmp.Or(base, dir)} { // a walk leaves out what goes meanwhile
+		if _, err := os.Stat(path); err != nil {
+			return fmt.Errorf("a snapshot was deleted while it was sent: %w", err)
+		}
+	}
+	return d.out.end()
 }
 
 type difference struct {
@@ -64,7 +91,7 @@ func kind(stat *unix.Stat_t) uint32 { return stat.Mode & unix.S_IFMT }
 // gone deletes what is not there any more, or is something else now.
 func (d *difference) gone(path string, _ int, was *unix.Stat_t) error {
 	is, err := d.now.Stat(path)
-	if err != nil || is != nil && kind(is) == kind(was) {
+	if err != nil || is != nil && kind(is) == kind(was) && !placeholder(is) {
 		return errors.Join(err, d.ctx.Err())
 	}
 	if err := d.remove(path); err != nil {
@@ -85,11 +112,13 @@ func (d *difference) remove(path string) error {
 		if kind(stat) == unix.S_IFDIR {
 			e.kind = cmdRmdir
 		}
-		all = append(all, e)
+		if !placeholder(stat) {
+			all = append(all, e)
+		}
 		return nil
 	})
 	for _, e := range slices.Backward(all) { // what is in a directory comes after it
-		err = errors.Join(err, d.out.put(e.kind, attr{attrPath, e.path}))
+		err = errors.Join(err, d.out.put(e.kind, e.path))
 	}
 	return err
 }
@@ -107,7 +136,8 @@ func (d *difference) known(path string, fd int, is *unix.Stat_t) error {
 
 // there makes or changes what is there now.
 func (d *difference) there(path string, fd int, is *unix.Stat_t) error {
-	if d.ctx.Err() != nil || kind(is) != unix.S_IFDIR && d.first[is.Ino] == path { // it was known
+	known := kind(is) != unix.S_IFDIR && d.first[is.Ino] == path
+	if d.ctx.Err() != nil || known || placeholder(is) {
 		return d.ctx.Err()
 	}
 	if d.then == nil {
@@ -120,6 +150,9 @@ func (d *difference) there(path string, fd int, is *unix.Stat_t) error {
 		}
 		if kind(&was) != kind(is) {
 			return unix.ENOENT // it was deleted above
+		}
+		if placeholder(&was) {
+			return d.replace(path, fd, is)
 		}
 		return d.change(path, fd, is, old, &was)
 	})
@@ -134,33 +167,54 @@ func (d *difference) make(path string, fd int, is *unix.Stat_t, missing bool) er
 	if linked, err := d.linked(path, is); linked || err != nil {
 		return err
 	}
-	at := attr{attrPath, path}
-	var err error
+	var flags []attr
+	noCOW, err := beneath.NoCOW(fd)
+	if err != nil {
+		return err
+	}
+	if noCOW {
+		flags = append(flags, noCOWAttr(true))
+	}
 	switch kind(is) {
 	case unix.S_IFDIR:
 		if missing {
-			err = d.out.put(cmdMkdir, at)
+			err = d.out.put(cmdMkdir, path, flags...)
+		} else if noCOW {
+			err = d.noCOW(path, is, true)
 		}
 	case unix.S_IFREG:
-		if err = d.out.put(cmdMkfile, at); err == nil {
+		if err = d.out.put(cmdMkfile, path, flags...); err == nil {
 			err = beneath.Regular(fd, os.O_RDONLY|unix.O_NOATIME, func(f *os.File) error { return d.data(path, f, is.Size) })
 		}
 	case unix.S_IFLNK:
 		var target string
 		if target, err = beneath.Readlink(fd); err == nil {
-			err = d.out.put(cmdSymlink, at, attr{attrPathLink, target})
+			err = d.out.put(cmdSymlink, path, attr{attrPathLink, target})
 		}
 	case unix.S_IFIFO:
-		err = d.out.put(cmdMkfifo, at)
+		err = d.out.put(cmdMkfifo, path)
 	case unix.S_IFSOCK:
-		err = d.out.put(cmdMksock, at)
+		err = d.out.put(cmdMksock, path)
 	default:
-		err = d.out.put(cmdMknod, at, attr{attrMode, uint64(is.Mode)}, attr{attrDevice, is.Rdev})
+		err = d.out.put(cmdMknod, path, attr{attrMode, uint64(is.Mode)}, attr{attrDevice, is.Rdev})
 	}
 	if err != nil {
 		return err
 	}
 	return d.meta(path, fd, is, nil)
+}
+
+// replace writes a directory where the receiver may have a placeholder or nothing: a rename works in both cases.
+func (d *difference) replace(path string, fd int, is *unix.Stat_t) error {
+	if err := errors.Join(d.out.put(cmdMkdir, d.out.spare), d.out.place(path)); err != nil {
+		return err
+	}
+	return d.make(path, fd, is, false)
+}
+
+// noCOW writes that a directory has got or lost that attribute, with a command that changes nothing else.
+func (d *difference) noCOW(path string, is *unix.Stat_t, set bool) error {
+	return d.out.put(cmdChmod, path, attr{attrMode, uint64(is.Mode & 0o7777)}, noCOWAttr(set))
 }
 
 // linked writes another name of an inode that has one already.
@@ -173,7 +227,7 @@ func (d *difference) linked(path string, is *unix.Stat_t) (bool, error) {
 		d.first[is.Ino] = path
 		return false, nil
 	}
-	return true, d.out.put(cmdLink, attr{attrPath, path}, attr{attrPathLink, first})
+	return true, d.out.link(first, path)
 }
 
 // data writes what is in a new file.
@@ -188,7 +242,7 @@ func (d *difference) data(path string, f *os.File, size int64) error {
 			if err != nil {
 				return err
 			}
-			if err := d.out.put(cmdWrite, attr{attrPath, path}, attr{attrOffset, uint64(offset)}, attr{attrData, buf[:n]}); err != nil {
+			if err := d.out.put(cmdWrite, path, attr{attrOffset, uint64(offset)}, attr{attrData, buf[:n]}); err != nil {
 				return err
 			}
 		}
@@ -197,153 +251,30 @@ func (d *difference) data(path string, f *os.File, size int64) error {
 	if err != nil || size == 0 {
 		return err
 	}
-	return d.out.put(cmdTruncate, attr{attrPath, path}, attr{attrSize, uint64(size)})
-}
-
-// change writes how something differs from what then has there, of the same kind.
-func (d *difference) change(path string, fd int, is *unix.Stat_t, old int, was *unix.Stat_t) error {
-	if kind(is) != unix.S_IFDIR {
-		// Names of one inode then are to be names of one inode now.
-		now, taken := d.became[was.Ino]
-		first, linked := d.first[is.Ino]
-		if linked && is.Nlink > 1 && now == is.Ino && first != path {
-			return nil
-		}
-		same, err := sameTarget(fd, is, old, was)
-		if err != nil {
-			return err
-		}
-		if taken || linked && is.Nlink > 1 || !same {
-			if err := d.out.put(cmdUnlink, attr{attrPath, path}); err != nil {
-				return err
-			}
-			return d.make(path, fd, is, true)
-		}
-		d.became[was.Ino] = is.Ino
-		if is.Nlink > 1 {
-			d.first[is.Ino] = path
-		}
-	}
-	if is.Ino == was.Ino && is.Dev == was.Dev {
-		return nil
-	}
-	written := false
-	if kind(is) == unix.S_IFREG {
-		err := beneath.Regular(fd, os.O_RDONLY|unix.O_NOATIME, func(f *os.File) error {
-			return beneath.Regular(old, os.O_RDONLY|unix.O_NOATIME, func(before *os.File) (err error) {
-				written, err = d.rewrite(path, f, is.Size, before, was.Size)
-				return err
-			})
-		})
-		if err != nil {
-			return err
-		}
-	}
-	gone, err := lost(fd, old)
-	if err != nil {
-		return err
-	}
-	if !written && gone != nil && len(gone) == 0 && is.Mode == was.Mode && is.Uid == was.Uid && is.Gid == was.Gid && is.Mtim == was.Mtim {
-		return nil
-	}
-	return d.meta(path, fd, is, gone)
-}
-
-// sameTarget is whether a symbolic link or a device leads where it did; true for all else.
-func sameTarget(fd int, is *unix.Stat_t, old int, was *unix.Stat_t) (bool, error) {
-	if kind(is) != unix.S_IFLNK {
-		return is.Rdev == was.Rdev, nil
-	}
-	now, err := beneath.Readlink(fd)
-	before, err2 := beneath.Readlink(old)
-	return now == before, errors.Join(err, err2)
-}
-
-// rewrite writes the blocks of a file that are not what they were.
-func (d *difference) rewrite(path string, f *os.File, size int64, before *os.File, was int64) (written bool, err error) {
-	if size != was {
-		written = true
-		if err := d.out.put(cmdTruncate, attr{attrPath, path}, attr{attrSize, uint64(size)}); err != nil {
-			return true, err
-		}
-	}
-	now, then, shared := make([]byte, piece), make([]byte, piece), beneath.Shared(f, before)
-	for offset := int64(0); offset < size; offset += piece {
-		if d.ctx.Err() != nil {
-			return written, d.ctx.Err()
-		}
-		for len(shared) > 0 && shared[0].End <= offset {
-			shared = shared[1:]
-		}
-		if len(shared) > 0 && shared[0].Begin <= offset && shared[0].End >= offset+piece {
-			offset = (shared[0].End/piece - 1) * piece // the last piece that is shared as a whole
-			continue
-		}
-		n, err := f.ReadAt(now[:min(piece, size-offset)], offset)
-		if err != nil {
-			return written, err
-		}
-		clear(then) // behind its end there would be zeros
-		if _, err := before.ReadAt(then[:n], offset); err != nil && !errors.Is(err, io.EOF) {
-			return written, err
-		}
-		from, to := 0, n
-		for from < n && bytes.Equal(now[from:min(from+block, n)], then[from:min(from+block, n)]) {
-			from += block
-		}
-		if from >= n {
-			continue
-		}
-		for last := (to - 1) / block * block; bytes.Equal(now[last:to], then[last:to]); last = (to - 1) / block * block {
-			to = last
-		}
-		written = true
-		if err := d.out.put(cmdWrite, attr{attrPath, path}, attr{attrOffset, uint64(offset) + uint64(from)}, attr{attrData, now[from:to]}); err != nil {
-			return true, err
-		}
-	}
-	return written, nil
-}
-
-// lost are the extended attributes that something has no more; nil, and not empty, if others have changed.
-func lost(fd, old int) ([]string, error) {
-	now, err := beneath.Xattrs(fd)
-	then, err2 := beneath.Xattrs(old)
-	if err := errors.Join(err, err2); err != nil {
-		return nil, err
-	}
-	gone, same := []string{}, len(now) == len(then)
-	for _, was := range then {
-		i := slices.IndexFunc(now, func(x beneath.Xattr) bool { return x.Name == was.Name })
-		if i < 0 {
-			gone = append(gone, was.Name)
-		}
-		same = same && i >= 0 && bytes.Equal(now[i].Value, was.Value)
-	}
-	if !same && len(gone) == 0 {
-		return nil, nil
-	}
-	return gone, nil
+	return d.out.put(cmdTruncate, path, attr{attrSize, uint64(size)})
 }
 
 // meta writes all that is said of something, in an order in which no step takes back another.
 func (d *difference) meta(path string, fd int, is *unix.Stat_t, gone []string) error {
-	at := attr{attrPath, path}
-	err := d.out.put(cmdChown, at, attr{attrUID, uint64(is.Uid)}, attr{attrGID, uint64(is.Gid)})
+	err := d.out.put(cmdChown, path, attr{attrUID, uint64(is.Uid)}, attr{attrGID, uint64(is.Gid)})
 	for _, name := range gone {
-		err = errors.Join(err, d.out.put(cmdRemoveXattr, at, attr{attrXattrName, name}))
+		err = errors.Join(err, d.out.put(cmdRemoveXattr, path, attr{attrXattrName, name}))
 	}
 	if kind(is) != unix.S_IFLNK {
-		err = errors.Join(err, d.out.put(cmdChmod, at, attr{attrMode, uint64(is.Mode & 0o7777)}))
+		err = errors.Join(err, d.out.put(cmdChmod, path, attr{attrMode, uint64(is.Mode & 0o7777)}))
 	}
 	attrs, err2 := beneath.Xattrs(fd)
 	if err := errors.Join(err, err2); err != nil {
 		return err
 	}
 	for _, x := range attrs {
-		if err := d.out.put(cmdSetXattr, at, attr{attrXattrName, x.Name}, attr{attrXattrData, x.Value}); err != nil {
+		if err := d.out.put(cmdSetXattr, path, attr{attrXattrName, x.Name}, attr{attrXattrData, x.Value}); err != nil {
 			return err
 		}
 	}
-	return d.out.put(cmdUtimes, at, attr{attrAccessed, is.Mtim}, attr{attrModified, is.Mtim}) // to read it for this may have counted as an access
+	_, modified, err := beneath.Times(fd) // to read it for this may have counted as an access
+	if err != nil {
+		return err
+	}
+	return d.out.put(cmdUtimes, path, attr{attrAccessed, modified}, attr{attrModified, modified})
 }

@@ -15,6 +15,7 @@ const (
 	// maxCommand is how long a command of version 1 may be, and header its beginning: the length of the rest, its kind, a checksum.
 	maxCommand = 64 << 10
 	header     = 10
+	timeSize   = 12 // seconds and nanoseconds
 )
 
 // What a command does.
@@ -45,12 +46,17 @@ const (
 
 // What an attribute of a command is.
 const (
+	// attrNoCOW is ours: 1 if the command's file has the attribute NOCOW, 0 if it has lost it. The kernel does not use
+	// this number, and receivers of all versions accept it.
+	attrNoCOW       = 0
 	attrUUID        = 1
+	attrInode       = 3
 	attrSize        = 4
 	attrMode        = 5
 	attrUID         = 6
 	attrGID         = 7
 	attrDevice      = 8
+	attrChanged     = 9
 	attrModified    = 10
 	attrAccessed    = 11
 	attrXattrName   = 13
@@ -156,6 +162,15 @@ func (s *reader) next() (*command, error) {
 	if ^crc32.Update(^uint32(0), crc32.MakeTable(crc32.Castagnoli), all) != sum {
 		return nil, errStream
 	}
+	c, err := parse(all)
+	if err == nil {
+		s.position = behind
+	}
+	return c, err
+}
+
+// parse takes a command apart.
+func parse(all []byte) (*command, error) {
 	c := &command{kind: binary.LittleEndian.Uint16(all[4:])}
 	for rest := all[header:]; len(rest) > 0; {
 		if len(rest) < 4 {
@@ -167,7 +182,6 @@ func (s *reader) next() (*command, error) {
 		}
 		c.attrs[attr], rest = rest[4:4+size], rest[4+size:]
 	}
-	s.position = behind
 	return c, nil
 }
 

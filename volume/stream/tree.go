@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -59,6 +60,14 @@ func (t *tree) flush(flags int) error {
 // do is one command.
 func (t *tree) do(c *command) error {
 	path := c.text(attrPath)
+	if c.attrs[attrNoCOW] != nil && c.kind != cmdMkfile && c.kind != cmdMkdir {
+		if err := t.take(path); err != nil {
+			return err
+		}
+		if err := t.root.On(path, c.setNoCOW); err != nil {
+			return err
+		}
+	}
 	switch c.kind {
 	case cmdWrite:
 		return t.write(path, c.attrs[attrData], int64(c.number(attrOffset)))
@@ -73,21 +82,21 @@ func (t *tree) do(c *command) error {
 		t.uuid = c.text(attrUUID)
 		return nil
 	case cmdMkfile:
-		return t.mknod(path, unix.S_IFREG|0o600, 0)
+		return t.mknod(c, unix.S_IFREG|0o600, 0)
 	case cmdMkfifo:
-		return t.mknod(path, unix.S_IFIFO|0o600, 0)
+		return t.mknod(c, unix.S_IFIFO|0o600, 0)
 	case cmdMksock:
-		return t.mknod(path, unix.S_IFSOCK|0o600, 0)
+		return t.mknod(c, unix.S_IFSOCK|0o600, 0)
 	case cmdMknod:
-		return t.mknod(path, uint32(c.number(attrMode)), int(c.number(attrDevice)))
+		return t.mknod(c, uint32(c.number(attrMode)), int(c.number(attrDevice)))
 	case cmdMkdir:
-		return t.in(path, func(dir int, name string) error { return unix.Mkdirat(dir, name, 0o700) })
+		return t.create(c, func(dir int, name string) error { return unix.Mkdirat(dir, name, 0o700) })
 	case cmdSymlink:
-		return t.in(path, func(dir int, name string) error { return unix.Symlinkat(c.text(attrPathLink), dir, name) })
+		return t.create(c, func(dir int, name string) error { return unix.Symlinkat(c.text(attrPathLink), dir, name) })
 	case cmdUnlink:
 		return t.in(path, func(dir int, name string) error { return unix.Unlinkat(dir, name, 0) })
 	case cmdRmdir:
-		return t.in(path, func(dir int, name string) error { return unix.Unlinkat(dir, name, unix.AT_REMOVEDIR) })
+		return t.despitePlaceholders(path, rmdir)
 	case cmdRename:
 		return t.in(path, func(from int, old string) error {
 			return t.in(c.text(attrPathTo), func(to int, name string) error { return unix.Renameat(from, old, to, name) })
@@ -120,9 +129,9 @@ func change(fd int, c *command) error {
 	self := beneath.Self(fd)
 	switch c.kind {
 	case cmdSetXattr:
-		return unix.Setxattr(self, c.text(attrXattrName), c.attrs[attrXattrData], 0)
+		return c.unlessProperty(unix.Setxattr(self, c.text(attrXattrName), c.attrs[attrXattrData], 0))
 	case cmdRemoveXattr:
-		return unix.Removexattr(self, c.text(attrXattrName))
+		return c.unlessProperty(unix.Removexattr(self, c.text(attrXattrName)))
 	case cmdTruncate:
 		return beneath.Regular(fd, os.O_RDWR, func(f *os.File) error { return f.Truncate(int64(c.number(attrSize))) })
 	case cmdChmod:
@@ -131,28 +140,41 @@ func change(fd int, c *command) error {
 		return unix.Fchownat(fd, "", int(c.number(attrUID)), int(c.number(attrGID)), unix.AT_EMPTY_PATH)
 	case cmdUtimes:
 		accessed, modified := c.attrs[attrAccessed], c.attrs[attrModified]
-		if len(accessed) != 12 || len(modified) != 12 {
+		if len(accessed) != timeSize || len(modified) != timeSize {
 			return errStream
 		}
-		var times [2]unix.Timespec
-		for i, b := range [][]byte{accessed, modified} {
-			var err error
-			if times[i], err = timespec(b); err != nil {
-				return err
-			}
-		}
-		return unix.UtimesNanoAt(fd, "", times[:], unix.AT_EMPTY_PATH)
+		return beneath.SetTimes(fd, timeOf(accessed), timeOf(modified))
 	}
 	return errors.New("it is not known")
 }
 
-// timespec fails for what the machine cannot say: with 32 bits, times after 2038.
-func timespec(b []byte) (unix.Timespec, error) {
-	return unix.TimeToTimespec(time.Unix(int64(binary.LittleEndian.Uint64(b)), int64(binary.LittleEndian.Uint32(b[8:]))))
+func timeOf(b []byte) time.Time {
+	return time.Unix(int64(binary.LittleEndian.Uint64(b)), int64(binary.LittleEndian.Uint32(b[8:])))
 }
 
-func (t *tree) mknod(path string, mode uint32, device int) error {
-	return t.in(path, func(dir int, name string) error { return unix.Mknodat(dir, name, mode, device) })
+// unlessProperty is the error of a command about an extended attribute, unless that is a property of btrfs (such as
+// compression) that is not here: other file systems have none, and so their copies lack it.
+func (c *command) unlessProperty(err error) error {
+	absent := errors.Is(err, unix.ENOTSUP) || errors.Is(err, unix.ENODATA)
+	if absent && strings.HasPrefix(c.text(attrXattrName), "btrfs.") {
+		return nil
+	}
+	return err
+}
+
+func (c *command) setNoCOW(fd int) error { return beneath.SetNoCOW(fd, c.number(attrNoCOW) != 0) }
+
+func (t *tree) mknod(c *command, mode uint32, device int) error {
+	return t.create(c, func(dir int, name string) error { return unix.Mknodat(dir, name, mode, device) })
+}
+
+// create has something made at a command's path. It gets what the stream says, and nothing from its directory.
+func (t *tree) create(c *command, do func(dir int, name string) error) error {
+	path := c.text(attrPath)
+	if err := t.despitePlaceholders(path, do); err != nil {
+		return err
+	}
+	return t.root.On(path, func(fd int) error { return errors.Join(beneath.DropACLs(fd), c.setNoCOW(fd)) })
 }
 
 func (t *tree) write(path string, data []byte, offset int64) error {
@@ -235,12 +257,6 @@ func (t *tree) take(path string) error {
 		if err := unix.Fstat(fd, &stat); err != nil || stat.Mode&unix.S_IFMT == unix.S_IFDIR || stat.Nlink == 1 || t.own[stat.Ino] {
 			return err
 		}
-		return t.in(path, func(dir int, name string) error {
-			const made = ".rookery-copy" // a stream never has it: nothing is left between two commands
-			if err := beneath.Copy(context.Background(), fd, dir, made); err != nil {
-				return errors.Join(err, unix.Unlinkat(dir, made, 0))
-			}
-			return unix.Renameat(dir, made, dir, name)
-		})
+		return t.root.Unshare(context.Background(), path)
 	})
 }

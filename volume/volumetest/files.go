@@ -201,6 +201,24 @@ func create(t *testing.T, s volume.Snapshotter, name string) string {
 	return path
 }
 
+func pathOf(t *testing.T, s volume.Snapshotter, name string) string {
+	t.Helper()
+	path, err := s.Path(name)
+	must(t, err)
+	return path
+}
+
+// transfer takes a snapshot of a volume, and makes it the files of another one.
+func transfer(t *testing.T, s volume.Snapshotter, from string, other volume.Snapshotter, to string,
+	base volume.Snapshot) volume.Snapshot {
+	t.Helper()
+	taken := snapshot(t, s, from)
+	_, err := other.Receive(t.Context(), to, bytes.NewReader(send(t, s, from, taken, base)))
+	must(t, err)
+	restore(t, other, to, taken)
+	return taken
+}
+
 func remove(t *testing.T, s volume.Snapshotter, name string) {
 	t.Helper()
 	must(t, s.Remove(t.Context(), name))

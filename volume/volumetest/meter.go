@@ -34,3 +34,22 @@ func measured(t *testing.T, s volume.Snapshotter) {
 	}
 	remove(t, s, "a")
 }
+
+// grown moves a volume, grows it there, and copies it back to where its snapshots were taken at the old size.
+func grown(t *testing.T, s volume.Snapshotter) {
+	ctx, large := t.Context(), make([]byte, 6<<20)
+	_, _ = rand.Read(large)
+	must(t, s.Create(ctx, "a", 2<<20))
+	small := transfer(t, s, "a", s, "b", volume.Snapshot{})
+	must(t, s.Retire(ctx, "a"), s.Create(ctx, "b", 20<<20))
+	write(t, pathOf(t, s, "b"), "large", string(large))
+	transfer(t, s, "b", s, "a", small)
+	same(t, s, "b", "a")
+	remove(t, s, "b")
+
+	must(t, s.Clone(ctx, "b", "a", small.ID))
+	restore(t, s, "b", small)
+	write(t, pathOf(t, s, "b"), "large", string(large))
+	remove(t, s, "a")
+	remove(t, s, "b")
+}

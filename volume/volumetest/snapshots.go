@@ -22,6 +22,8 @@ func RunSnapshots(t *testing.T, open func(t *testing.T) volume.Snapshotter) {
 	t.Run("continued", func(t2 *testing.T) { continued(t2, s, func() volume.Snapshotter { return open(t) }) })
 	t.Run("random changes", func(t *testing.T) { randomChanges(t, s) })
 	t.Run("measured", func(t *testing.T) { measured(t, s) })
+	t.Run("grown", func(t *testing.T) { grown(t, s) })
+	t.Run("odd trees", func(t *testing.T) { RunOddTrees(t, s, s) })
 	t.Run("names", func(t *testing.T) { names(t, s) })
 	if left, err := s.List(); err != nil || len(left) != 0 {
 		t.Errorf("left: %v, %v", left, err)
