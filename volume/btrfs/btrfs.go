@@ -13,6 +13,8 @@
 // Files can still be deleted. The sum of all sizes may be more than there is: a pool that is full fails
 // all writers with ENOSPC.
 //
+// Snapshots and what is being received have no limit.
+//
 // What only snapshots still have does not count for a volume, but takes room in the pool. What does
 // count is whole extents, of up to 128 MiB: a file that was written at once, and of which small parts
 // are then overwritten, comes to take twice its size. So a database wants a volume of twice its size.
@@ -29,6 +31,8 @@
 // Any process can make a subvolume inside its volume (systemd does in /var/lib). It has no limit. Snapshots have
 // its content as a plain directory, and so has a volume that was restored or moved. Each snapshot of such a volume
 // looks at every file of the nested subvolumes, and each difference that is sent at every file of the volume.
+//
+// The kernel cannot send a path over 4096 bytes. A volume that has one is sent by comparing its files, too.
 //
 // Callers are package keeper, for the files, and whoever moves copies between peers.
 package btrfs

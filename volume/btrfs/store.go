@@ -106,6 +106,7 @@ func (s *Store) Remove(_ context.Context, name string) error {
 	if err != nil {
 		return err
 	}
+	s.refused.Delete(name)
 	// Half of a removal may be there from before. A volume that is half gone is none.
 	err = deleteVolume(dir + doomed)
 	if err == nil {
@@ -138,7 +139,7 @@ func deleteVolume(dir string) error {
 	return os.Remove(dir)
 }
 
-// clean takes away what was half done.
+// clean takes away what was half done, and the limits of snapshots.
 func (s *Store) clean() error {
 	volumes, err := os.ReadDir(s.top)
 	if err != nil {

@@ -74,7 +74,8 @@ func (d *difference) update(path string, fd int, is *unix.Stat_t, old int, was *
 	if err != nil {
 		return err
 	}
-	if !written && gone != nil && len(gone) == 0 && is.Mode == was.Mode && is.Uid == was.Uid && is.Gid == was.Gid && is.Mtim == was.Mtim {
+	same := is.Mode == was.Mode && is.Uid == was.Uid && is.Gid == was.Gid && is.Mtim == was.Mtim
+	if same && !written && gone != nil && len(gone) == 0 {
 		return nil
 	}
 	return d.meta(path, fd, is, gone)
@@ -129,7 +130,8 @@ func (d *difference) rewrite(path string, f *os.File, size int64, before *os.Fil
 			to = last
 		}
 		written = true
-		if err := d.out.put(cmdWrite, path, attr{attrOffset, uint64(offset) + uint64(from)}, attr{attrData, now[from:to]}); err != nil {
+		at := attr{attrOffset, uint64(offset) + uint64(from)}
+		if err := d.out.put(cmdWrite, path, at, attr{attrData, now[from:to]}); err != nil {
 			return true, err
 		}
 	}

@@ -1,6 +1,9 @@
 // Package stream is the form in which snapshots travel between machines: a head of ours, and then
 // btrfs' stream of commands (https://btrfs.readthedocs.io/en/latest/dev/dev-send-stream.html).
 //
+// The commands are those of version 1, from the kernel ([WithNoCOW]) or from a comparison of two directories
+// ([Difference]).
+//
 // A snapshot that was cut off can be continued: the receiver says how far it came ([Incoming.Part]), and
 // the sender makes the same stream again and leaves out what was received ([Rest]). Callers are the
 // stores that can send and receive snapshots.

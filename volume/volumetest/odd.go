@@ -25,7 +25,7 @@ func RunOddTrees(t *testing.T, here, there volume.Snapshotter) {
 	}{
 		{"odd names are written to", func(top string) { write(t, top, longName, "more"); write(t, top, "x", "more") }},
 		{"deep trees are made", func(top string) {
-			one, other := descend(t, top, longName, 270), descend(t, top, "d", 2100)
+			one, other := descend(t, top, longName, 270), descend(t, top, "directory", 420)
 			write(t, one, "file", "deep down")
 			must(t, os.Link(one+"/file", other+"/link"), os.Link(one+"/file", top+"/up"), os.Symlink("file", one+"/to"))
 		}},
