@@ -13,6 +13,8 @@
 // Files can still be deleted. The sum of all sizes may be more than there is: a pool that is full fails
 // all writers with ENOSPC.
 //
+// Snapshots and what is being received have no limit.
+//
 // What only snapshots still have does not count for a volume, but takes room in the pool. What does
 // count is whole extents, of up to 128 MiB: a file that was written at once, and of which small parts
 // are then overwritten, comes to take twice its size. So a database wants a volume of twice its size.
@@ -29,6 +31,8 @@
 // Any process can make a subvolume inside its volume (systemd does in /var/lib). It has no limit. Snapshots have
 // its content as a plain directory, and so has a volume that was restored or moved. Each snapshot of such a volume
 // looks at every file of the nested subvolumes, and each difference that is sent at every file of the volume.
+//
+// The kernel cannot send a path over 4096 bytes. A volume that has one is sent by comparing its files, too.
 //
 // Callers are package keeper, for the files, and whoever moves copies between peers.
 package btrfs
@@ -73,6 +77,9 @@ type Store struct {
 	top    string       // the shelf's path
 	// keepEvery is how much of its time a receiver loses at most when it crashes. Each time btrfs commits.
 	keepEvery time.Duration
+	// dryRun is for how long the kernel may try a stream before it is sent.
+	dryRun  time.Duration
+	refused sync.Map // names of the volumes of which the kernel could not make the last stream
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -89,7 +96,9 @@ var (
 // It never puts a new pool in the place of one that is damaged: the error says what to do.
 func Open(cfg Config) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
-	s := &Store{Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute}
+	s := &Store{
+		Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute, dryRun: dryRun,
+	}
 	if err := os.MkdirAll(s.top, 0o700); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}
