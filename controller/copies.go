@@ -1,19 +1,22 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	corelisters "k8s.io/client-go/listers/core/v1"
 
+	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // Copies tells what peers have of replicated volumes. Package copies has it.
@@ -24,146 +27,166 @@ type Copies interface {
 	Room(ctx context.Context, peer string) (int64, error)
 }
 
+// reporter is a [Copies] that knows which snapshots count. Of another one the newest do.
+type reporter interface {
+	Heads(ctx context.Context, peer string, names []string) (lifecycle.Report, error)
+}
+
 // absent is how long a peer that has a copy may be away until another one gets it.
 const absent = 10 * time.Minute
 
-// present are the nodes that are Ready, and those that count as there: they are, or have been not long ago.
-func present(nodes []*corev1.Node, now time.Time) (ready, there map[string]bool) {
-	ready, there = map[string]bool{}, map[string]bool{}
+// VolumePeers are the members as package lifecycle sees them. settled: one that was never heard of is dead.
+func VolumePeers(nodes []*corev1.Node, members map[string]Member, settled bool, now time.Time) map[string]lifecycle.Peer {
+	peers := map[string]lifecycle.Peer{}
+	for name, m := range members {
+		peers[name] = lifecycle.Peer{Alive: m.Liveness == Alive, Witness: m.Witness}
+	}
 	for _, n := range nodes {
+		m, member := members[n.Name]
+		if !member && !ofPeer(n) {
+			continue
+		}
+		peer := peers[n.Name]
+		peer.Dead = member && n.Annotations[fence.Annotation] != "" && (m.Liveness == Dead || m.Liveness == Unknown && settled)
+		peer.Cordoned = n.Spec.Unschedulable
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady {
-				ready[n.Name] = c.Status == corev1.ConditionTrue
-				there[n.Name] = ready[n.Name] || now.Sub(c.LastTransitionTime.Time) < absent
+				peer.Ready = peer.Alive && c.Status == corev1.ConditionTrue
+				peer.Absent = c.Status != corev1.ConditionTrue && now.Sub(c.LastTransitionTime.Time) >= absent
 			}
 		}
+		peers[n.Name] = peer
 	}
-	return ready, there
+	return peers
 }
 
-// roomTime is how long peers may take to say what room they have. One that is silent is taken for one that has enough.
-const roomTime = 2 * time.Second
-
-// rooms returns a function that asks all Ready nodes at the first call. Peers of earlier versions do not answer.
-func rooms(ctx context.Context, copies Copies, nodes []*corev1.Node) func() map[string]int64 {
-	return sync.OnceValue(func() map[string]int64 {
-		out := map[string]int64{}
-		if copies == nil {
-			return out
-		}
-		ctx, cancel := context.WithTimeout(ctx, roomTime)
-		defer cancel()
-		ready, _ := present(nodes, time.Now())
-		var asking sync.WaitGroup
-		var mu sync.Mutex
-		for peer, is := range ready {
-			if !is {
-				continue
-			}
-			asking.Go(func() {
-				if room, err := copies.Room(ctx, peer); err == nil {
-					mu.Lock()
-					defer mu.Unlock()
-					out[peer] = room
-				}
-			})
-		}
-		asking.Wait()
-		return out
-	})
+// peers are [VolumePeers] now; nil: it is this peer that is cut off, and nothing is to be decided.
+func (e *env) peers(nodes []*corev1.Node) map[string]lifecycle.Peer {
+	members := e.cfg.Members.Snapshot()
+	if !mostVotersLive(members) {
+		return nil
+	}
+	return VolumePeers(nodes, members, time.Since(e.began) >= e.cfg.Settle, time.Now())
 }
 
-// placed are the peers that are to have copies of a volume: those that have one, and then of the Ready nodes those with room for
-// all that the volume may hold, the one with the fewest copies first. If none has that, it is the one with the most room. room is
-// called if there is a choice; a peer that is not in it has enough.
-func placed(pv *corev1.PersistentVolume, nodes []*corev1.Node, load map[string]int, room func() map[string]int64, now time.Time) []string {
-	ready, there := present(nodes, now)
-	var out []string
-	for _, peer := range volume.Copies(pv) {
-		if there[peer] && peer != volume.Home(pv) && len(out) < volume.Wanted(pv) {
-			out = append(out, peer)
-		}
-	}
-	var others []string
-	for _, n := range nodes {
-		if ready[n.Name] && n.Name != volume.Home(pv) && !slices.Contains(out, n.Name) {
-			others = append(others, n.Name)
-		}
-	}
-	more := min(volume.Wanted(pv)-len(out), len(others))
-	if more <= 0 {
-		return out
-	}
-	var free map[string]int64
-	if more < len(others) {
-		free = room()
-	}
-	lacks := func(peer string) int64 { // bytes
-		if has, said := free[peer]; said {
-			return max(volume.Size(pv)-has, 0)
-		}
-		return 0
-	}
-	slices.SortFunc(others, func(x, y string) int {
-		return cmp.Or(cmp.Compare(lacks(x), lacks(y)), cmp.Compare(load[x], load[y]), cmp.Compare(x, y))
-	})
-	return append(out, others[:more]...)
+// steward carries out what package lifecycle has the leader do.
+type steward struct {
+	*env
+	view lifecycle.View
+	// write changes the object that a record was read from. tell makes an event of it; nil: none are made.
+	write func(context.Context, lifecycle.Record) error
+	tell  func(name string, event lifecycle.Event)
 }
 
-// place writes into each replicated volume who has copies.
-func (p *provisioner) place(ctx context.Context, volumes []*corev1.PersistentVolume, nodes []*corev1.Node) error {
-	load := map[string]int{}
+// volumeSteward is one for PersistentVolumes.
+func (e *env) volumeSteward(client kubernetes.Interface, volumes []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) *steward {
+	s := &steward{env: e}
 	for _, pv := range volumes {
-		for _, peer := range volume.Copies(pv) {
-			load[peer]++
+		if volume.Kind(pv) == volume.KindReplicated {
+			s.view.Records = append(s.view.Records, volume.RecordOf(pv, volume.ClaimOf(pv, claims)))
 		}
 	}
-	room := rooms(ctx, p.cfg.Copies, nodes)
+	s.view.Records = volume.SortRecords(s.view.Records)
+	s.write = func(ctx context.Context, r lifecycle.Record) error {
+		i := slices.IndexFunc(volumes, func(pv *corev1.PersistentVolume) bool {
+			return volume.Name(pv) == r.Name && pv.ResourceVersion == r.Version
+		})
+		pv := volumes[i].DeepCopy()
+		err := volume.WriteRecord(pv, r)
+		if err == nil {
+			_, err = client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+		}
+		return err
+	}
+	return s
+}
+
+// run asks peers for what a plan needs, and then does what it says.
+func (s *steward) run(ctx context.Context, plan func(*lifecycle.View) []lifecycle.Action) error {
+	actions := plan(&s.view)
+	if s.inquire(ctx, actions) {
+		actions = plan(&s.view)
+	}
 	var errs []error
-	for _, pv := range volumes {
-		if volume.Kind(pv) != volume.KindReplicated || pv.DeletionTimestamp != nil {
-			continue
+	for _, a := range actions {
+		var err error
+		for i := 0; err == nil && i < len(a.Records); i++ {
+			if err = s.write(ctx, a.Records[i]); err != nil {
+				errs = append(errs, fmt.Errorf("write volume %s: %w", a.Records[i].Name, err))
+			}
 		}
-		want := placed(pv, nodes, load, room, time.Now())
-		if slices.Equal(want, volume.Copies(pv)) {
-			continue
-		}
-		for _, peer := range want {
-			load[peer]++
-		}
-		pv = pv.DeepCopy()
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, volume.CopiesAnnotation, strings.Join(want, ","))
-		if _, err := p.client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{}); err != nil && !stale(err) {
-			errs = append(errs, fmt.Errorf("place copies of volume %s: %w", pv.Name, err))
+		for _, name := range a.Volumes {
+			if err == nil && a.Event.Reason != "" && s.tell != nil {
+				s.tell(name, a.Event)
+			}
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// rescue gives a volume whose home is dead to the peer with the newest copy, and returns what that is.
-func rescue(ctx context.Context, pv *corev1.PersistentVolume, copies Copies, alive func(peer string) bool) (to string, newest volume.Snapshot, err error) {
-	var errs []error
-	name := volume.Name(pv)
-	if from, _ := volume.Source(pv); from != "" && pv.Annotations[volume.MadeAnnotation] == "" {
-		name = from // nobody has more than that
-	}
-	for _, peer := range volume.Copies(pv) {
-		if !alive(peer) {
-			errs = append(errs, fmt.Errorf("%s is dead", peer))
-			continue
-		}
-		all, err := copies.Snapshots(ctx, peer, name)
-		switch {
-		case err != nil:
-			errs = append(errs, fmt.Errorf("ask %s: %w", peer, err))
-		case len(all) == 0:
-			errs = append(errs, fmt.Errorf("%s has no copy yet", peer))
-		case to == "" || all[len(all)-1].Taken.After(newest.Taken):
-			to, newest = peer, all[len(all)-1]
+// answerTime is how long peers may take to say what they hold, or what room they have.
+const answerTime = 3 * time.Second
+
+// inquire asks the peers that actions want asked, all at once, and tells whether there are some.
+func (s *steward) inquire(ctx context.Context, actions []lifecycle.Action) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTime)
+	defer cancel()
+	names, rooms := map[string][]string{}, false
+	for _, a := range actions {
+		if rooms = rooms || a.Kind == lifecycle.AskRoom; a.Kind == lifecycle.Ask {
+			names[a.Peer] = append(names[a.Peer], a.Volumes...)
 		}
 	}
-	if to == "" {
-		return "", newest, errors.Join(append([]error{errors.New("no living peer has a copy")}, errs...)...)
+	s.view.Reports, s.view.Room = map[string]lifecycle.Report{}, map[string]int64{}
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for peer, volumes := range names {
+		asking.Go(func() {
+			report := s.heads(ctx, peer, volumes)
+			mu.Lock()
+			defer mu.Unlock()
+			s.view.Reports[peer] = report
+		})
 	}
-	return to, newest, nil
+	for _, peer := range slices.Sorted(maps.Keys(s.view.Peers)) {
+		if rooms && s.view.Peers[peer].Ready && s.cfg.Copies != nil {
+			asking.Go(func() {
+				if room, err := s.cfg.Copies.Room(ctx, peer); err == nil { // one that is silent is taken for one that has enough
+					mu.Lock()
+					defer mu.Unlock()
+					s.view.Room[peer] = room
+				}
+			})
+		}
+	}
+	asking.Wait()
+	return rooms || len(names) > 0
+}
+
+func (e *env) heads(ctx context.Context, peer string, names []string) (report lifecycle.Report) {
+	var err error
+	switch copies := e.cfg.Copies.(type) {
+	case nil:
+		return lifecycle.Report{Failed: true}
+	case reporter:
+		report, err = copies.Heads(ctx, peer, names)
+	default:
+		report, err = volume.NewestHeads(ctx, peer, names, e.cfg.Copies.Snapshots)
+	}
+	if report.Failed = err != nil; err != nil {
+		e.logger.Warn("a peer does not say what it has of volumes", "peer", peer, "err", err)
+	}
+	return report
+}
+
+// place writes into each replicated volume who has copies.
+func (p *provisioner) place(ctx context.Context, volumes []*corev1.PersistentVolume, nodes []*corev1.Node) error {
+	s := p.volumeSteward(p.client, volumes, nil)
+	if s.view.Peers = p.peers(nodes); s.view.Peers == nil {
+		return nil
+	}
+	if err := s.run(ctx, lifecycle.Place); !stale(err) {
+		return err
+	}
+	return nil
 }

@@ -19,6 +19,7 @@ type health struct {
 	*env
 	nodes corelisters.NodeLister
 	pods  cache.Indexer
+	wake  waker
 }
 
 // runHealth keeps Nodes in step with gossip.
@@ -36,7 +37,7 @@ func runHealth(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, nodes.Informer(), pods.Informer()); err != nil {
 		return err
 	}
-	h := &health{env: e, nodes: nodes.Lister(), pods: pods.Informer().GetIndexer()}
+	h := &health{env: e, nodes: nodes.Lister(), pods: pods.Informer().GetIndexer(), wake: w}
 	e.loop(ctx, w, members, tick, h.reconcile)
 	return nil
 }
@@ -86,7 +87,7 @@ func (h *health) carryOut(ctx context.Context, node *corev1.Node, v verdict) err
 		h.logger.Info("node is tainted anew", "node", node.Name, "taints", len(v.taints))
 	}
 	if v.silence {
-		return h.silence(ctx, node.Name)
+		return errors.Join(h.silence(ctx, node.Name), h.evict(ctx, node))
 	}
 	return nil
 }

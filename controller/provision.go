@@ -58,7 +58,7 @@ func runProvisioner(ctx context.Context, e *env) error {
 	claims, volumes := e.Core().V1().PersistentVolumeClaims(), e.Core().V1().PersistentVolumes()
 	classes, nodes := e.Storage().V1().StorageClasses(), e.Core().V1().Nodes()
 	w := newWaker()
-	if err := errors.Join(w.on(claims.Informer()), w.on(volumes.Informer()), w.on(classes.Informer())); err != nil {
+	if err := errors.Join(w.on(claims.Informer()), w.on(volumes.Informer()), w.on(classes.Informer()), w.on(nodes.Informer())); err != nil {
 		return err
 	}
 	if err := e.synced(ctx, claims.Informer(), volumes.Informer(), classes.Informer(), nodes.Informer()); err != nil {
@@ -140,6 +140,11 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 		return err
 	}
 	p.events.Eventf(claim, corev1.EventTypeNormal, "ProvisioningSucceeded", "Volume %s is on node %s", pv.Name, node)
+	if modes := claim.Spec.AccessModes; volume.Kind(pv) == volume.KindReplicated &&
+		(slices.Contains(modes, corev1.ReadWriteMany) || slices.Contains(modes, corev1.ReadOnlyMany)) {
+		p.events.Event(claim, corev1.EventTypeNormal, "OneMachineAtATime",
+			"Many pods can use the volume, on one machine at a time: they are placed together, and move together")
+	}
 	return nil
 }
 

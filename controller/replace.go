@@ -4,20 +4,24 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
+	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
-	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // Leases tells when the pods of a peer that is cut off are dead. Package fence has it.
@@ -28,20 +32,15 @@ type Leases interface {
 	Give(peer string)
 }
 
-// leftovers are what of a dead peer has to go on elsewhere.
-type leftovers struct {
-	pods    []*corev1.Pod
-	volumes []*corev1.PersistentVolume // replicated
-}
-
 type replacer struct {
 	*env
 	writer  kubernetes.Interface // may change volumes
+	kept    snapshots.Interface
 	claims  corelisters.PersistentVolumeClaimLister
 	volumes corelisters.PersistentVolumeLister
 	events  record.EventRecorder
-	owed    map[string]bool // peers that get no lease before it is known what became of their pods and volumes
-	told    map[string]string
+	owed    map[string]bool   // peers that get no lease before it is known what became of their pods and volumes
+	told    map[string]string // the last event, by volume
 }
 
 // runReplace deletes pods that must not run twice from peers that are cut off, so that others are made, and
@@ -55,10 +54,19 @@ func runReplace(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make client: %w", err)
 	}
+	kept, err := snapshotClient(e.cfg)
+	if err != nil {
+		return err
+	}
 	pods, nodes := e.Core().V1().Pods(), e.Core().V1().Nodes()
 	claims, volumes := e.Core().V1().PersistentVolumeClaims(), e.Core().V1().PersistentVolumes()
 	w := newWaker()
-	if err := w.on(nodes.Informer()); err != nil {
+	evicted := cache.FilteringResourceEventHandler{Handler: w.handler(), FilterFunc: func(obj any) bool {
+		pod, is := obj.(*corev1.Pod)
+		return is && pod.DeletionTimestamp != nil && e.cfg.Members.Snapshot()[pod.Spec.NodeName].Liveness != Alive
+	}}
+	_, err = pods.Informer().AddEventHandler(evicted)
+	if err := errors.Join(err, w.on(nodes.Informer()), w.on(volumes.Informer())); err != nil {
 		return err
 	}
 	members, cancel := e.cfg.Members.Subscribe()
@@ -70,7 +78,7 @@ func runReplace(ctx context.Context, e *env) error {
 	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
 	defer events.Shutdown()
 	r := &replacer{
-		env: e, writer: client, claims: claims.Lister(), volumes: volumes.Lister(), owed: map[string]bool{}, told: map[string]string{},
+		env: e, writer: client, kept: kept, claims: claims.Lister(), volumes: volumes.Lister(), owed: map[string]bool{}, told: map[string]string{},
 		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: volume.Driver}),
 	}
 	e.loop(ctx, w, members, tick, func(ctx context.Context) error {
@@ -80,120 +88,130 @@ func runReplace(ctx context.Context, e *env) error {
 		if err := errors.Join(err1, err2, err3); err != nil {
 			return fmt.Errorf("list pods, volumes and nodes: %w", err)
 		}
-		return r.reconcile(ctx, stranded(allPods, allVolumes, allNodes, e.cfg.Members.Snapshot(), r.once, r.waits), w.wake)
+		return r.reconcile(ctx, allPods, allVolumes, allNodes, w.wake)
 	})
 	return nil
 }
 
-func (r *replacer) once(pod *corev1.Pod) bool { return volume.RunsOnce(pod, r.claims, r.volumes) }
-
-// waits tells whether a volume is to wait for its home.
-func (r *replacer) waits(pv *corev1.PersistentVolume) bool {
-	if r.cfg.Copies == nil || pv.Spec.ClaimRef == nil {
-		return true
+// reconcile fences the dead peers that have something to be replaced, and replaces it.
+func (r *replacer) reconcile(ctx context.Context, pods []*corev1.Pod, volumes []*corev1.PersistentVolume, nodes []*corev1.Node, wake func()) error {
+	peers := r.peers(nodes)
+	evicted, s := stranded(pods, peers, r.once), r.steward(ctx, pods, volumes, peers)
+	fence, work := map[string]bool{}, false
+	for node := range evicted {
+		fence[node] = true
 	}
-	claim, err := r.claims.PersistentVolumeClaims(pv.Spec.ClaimRef.Namespace).Get(pv.Spec.ClaimRef.Name)
-	return err != nil || claim.Annotations[volume.FailoverAnnotation] == volume.FailoverWait
-}
-
-func (r *replacer) reconcile(ctx context.Context, now map[string]*leftovers, wake func()) error {
+	for _, a := range lifecycle.Lead(&s.view) {
+		if work = work || a.Kind != lifecycle.Fence; a.Kind == lifecycle.Fence {
+			fence[a.Peer] = true
+		}
+	}
 	for node := range r.owed {
-		if now[node] == nil {
+		if !fence[node] {
 			r.cfg.Leases.Give(node)
 			delete(r.owed, node)
 		}
 	}
 	var errs []error
-	for node, l := range now {
-		free, in := r.cfg.Leases.Take(node)
-		if !free {
+	fenced := map[string]bool{}
+	for _, node := range slices.Sorted(maps.Keys(fence)) {
+		if free, in := r.cfg.Leases.Take(node); !free {
 			time.AfterFunc(in, wake)
 			continue
 		}
-		err := errors.Join(r.deletePods(ctx, l.pods, "its peer is cut off, and has stopped it"), r.rehome(ctx, l.volumes))
-		if err != nil {
-			errs, r.owed[node] = append(errs, err), true
-			continue
-		}
+		fenced[node], r.owed[node] = true, true
+		errs = append(errs, r.deletePods(ctx, evicted[node], "its peer is cut off, and has stopped it"))
+	}
+	if len(s.view.Records) > 0 && (work || len(fenced) > 0) {
+		errs = append(errs, r.failOver(ctx, pods, peers, fenced))
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err // what was written may not be known: they get no lease yet
+	}
+	for node := range fenced {
 		r.cfg.Leases.Give(node)
 		delete(r.owed, node)
 	}
-	return errors.Join(errs...)
+	return nil
 }
 
-// rehome gives volumes to the peers with their newest copies. One without a copy waits.
-func (r *replacer) rehome(ctx context.Context, volumes []*corev1.PersistentVolume) error {
-	members := r.cfg.Members.Snapshot()
-	var errs []error
-	for _, pv := range volumes {
-		from := volume.Home(pv)
-		pv, err := r.writer.CoreV1().PersistentVolumes().Get(ctx, pv.Name, metav1.GetOptions{})
-		if apierrors.IsNotFound(err) || err == nil && volume.Home(pv) != from {
-			continue // the informer is late
-		}
-		if err != nil {
-			errs = append(errs, fmt.Errorf("move volume: %w", err))
-			continue
-		}
-		to, newest, err := rescue(ctx, pv, r.cfg.Copies, func(peer string) bool { return members[peer].Liveness == Alive })
-		if err != nil {
-			r.tell(pv, corev1.EventTypeWarning, "NoCopy", fmt.Sprintf("The volume waits for %s, which is cut off: %v", from, err))
-			continue
-		}
-		volume.Move(pv, to, newest.ID, false)
-		if _, err := r.writer.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{}); err != nil {
-			errs = append(errs, fmt.Errorf("move volume %s: %w", pv.Name, err))
-			continue
-		}
-		r.tell(pv, corev1.EventTypeWarning, "MovedFromCopy", fmt.Sprintf("%s is cut off: the volume goes on at %s with the copy of %s. What was written after that is kept on %s until it is back",
-			from, to, newest.Taken.UTC().Format(time.RFC3339), from))
+// failOver does what package lifecycle says, of the volumes as they are now: the informer may be late.
+func (r *replacer) failOver(ctx context.Context, pods []*corev1.Pod, peers map[string]lifecycle.Peer, fenced map[string]bool) error {
+	list, err := r.writer.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return fmt.Errorf("list volumes: %w", err)
 	}
-	return errors.Join(errs...)
+	volumes := make([]*corev1.PersistentVolume, len(list.Items))
+	for i := range list.Items {
+		volumes[i] = &list.Items[i]
+	}
+	s := r.steward(ctx, pods, volumes, peers)
+	s.view.Fenced = fenced
+	return s.run(ctx, lifecycle.Lead)
+}
+
+// steward is one for the volumes whose primary is gone.
+func (r *replacer) steward(ctx context.Context, pods []*corev1.Pod, volumes []*corev1.PersistentVolume, peers map[string]lifecycle.Peer) *steward {
+	if peers == nil || r.cfg.Copies == nil {
+		volumes = nil
+	}
+	s := r.volumeSteward(r.writer, volumes, r.claims)
+	s.view.Peers = peers
+	if slices.ContainsFunc(s.view.Records, func(record lifecycle.Record) bool { return !peers[record.Primary()].Alive }) {
+		s.view.Pods = volume.PodsOf(pods, r.claims, r.volumes)
+		s.view.Records = volume.SortRecords(append(s.view.Records, r.origins(ctx, s.view.Records)...))
+	}
+	s.tell = func(name string, event lifecycle.Event) {
+		i := slices.IndexFunc(volumes, func(pv *corev1.PersistentVolume) bool { return volume.Name(pv) == name })
+		r.tell(volumes[i], event)
+	}
+	return s
+}
+
+// origins are the snapshots with which volumes are about to begin. They are there to be read.
+func (r *replacer) origins(ctx context.Context, records []lifecycle.Record) (all []lifecycle.Record) {
+	for _, record := range records {
+		if record.Made || !strings.HasPrefix(record.Source.Name, volume.ContentPrefix) {
+			continue
+		}
+		content, err := r.kept.SnapshotV1().VolumeSnapshotContents().Get(ctx, record.Source.Name, metav1.GetOptions{})
+		if err != nil {
+			r.logger.Warn("it is not known who else has the snapshot that a volume begins with", "volume", record.Name, "err", err)
+		} else if origin, ours := volume.RecordOfContent(content); ours {
+			origin.Awaiting = true // nothing is planned for it here
+			all = append(all, origin)
+		}
+	}
+	return all
+}
+
+// once tells whether a pod on a dead peer is to be deleted by force. That of a volume which waits is, too, once a person
+// has had the volume go on elsewhere.
+func (r *replacer) once(pod *corev1.Pod) bool {
+	if volume.RunsOnce(pod, r.claims, r.volumes) && !volume.Pinned(pod, r.claims, r.volumes) {
+		return true
+	}
+	return slices.ContainsFunc(volume.UsedBy(pod, r.claims, r.volumes), func(pv *corev1.PersistentVolume) bool {
+		return volume.Kind(pv) == volume.KindReplicated && volume.Home(pv) != pod.Spec.NodeName
+	})
 }
 
 // tell makes an event of a volume and of its claim, once.
-func (r *replacer) tell(pv *corev1.PersistentVolume, kind, reason, message string) {
-	if r.told[pv.Name] == message {
+func (r *replacer) tell(pv *corev1.PersistentVolume, event lifecycle.Event) {
+	if r.told[pv.Name] == event.Message {
 		return
 	}
-	r.told[pv.Name] = message
-	r.logger.Warn("replicated volume", "volume", pv.Name, "message", message)
-	r.events.Event(pv, kind, reason, message)
-	r.events.Event(pv.Spec.ClaimRef, kind, reason, message)
+	r.told[pv.Name] = event.Message
+	r.logger.Warn("replicated volume", "volume", pv.Name, "message", event.Message)
+	volume.Tell(r.events, pv, event)
 }
 
-// stranded is what has to leave peers that are dead: pods that must not run twice and were evicted, and
-// replicated volumes that need not wait. By node.
-func stranded(pods []*corev1.Pod, volumes []*corev1.PersistentVolume, nodes []*corev1.Node, members map[string]Member,
-	once func(*corev1.Pod) bool, waits func(*corev1.PersistentVolume) bool) map[string]*leftovers {
-	if !mostVotersLive(members) {
-		return nil // it is this peer that is cut off
-	}
-	dead, known := map[string]bool{}, map[string]bool{}
-	for _, n := range nodes {
-		known[n.Name] = true
-		dead[n.Name] = n.Annotations[fence.Annotation] != "" && members[n.Name].Liveness == Dead
-	}
-	all := map[string]*leftovers{}
-	of := func(node string) *leftovers {
-		if all[node] == nil {
-			all[node] = &leftovers{}
-		}
-		return all[node]
-	}
+// stranded are the pods that were evicted from dead peers and must not run twice, by node.
+func stranded(pods []*corev1.Pod, peers map[string]lifecycle.Peer, once func(*corev1.Pod) bool) map[string][]*corev1.Pod {
+	all := map[string][]*corev1.Pod{}
 	for _, pod := range pods {
-		if dead[pod.Spec.NodeName] && pod.DeletionTimestamp != nil && once(pod) {
-			l := of(pod.Spec.NodeName)
-			l.pods = append(l.pods, pod)
-		}
-	}
-	for _, pv := range volumes {
-		home := volume.Home(pv)
-		_, member := members[home]
-		removed := home != "" && !known[home] && !member
-		if volume.Kind(pv) == volume.KindReplicated && (dead[home] || removed) && !waits(pv) {
-			l := of(home)
-			l.volumes = append(l.volumes, pv)
+		if node := pod.Spec.NodeName; peers[node].Dead && pod.DeletionTimestamp != nil && once(pod) {
+			all[node] = append(all[node], pod)
 		}
 	}
 	return all

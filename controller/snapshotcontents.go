@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
-	"time"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // tend says which peers have each snapshot, and lets those go whose peer is no more.
@@ -23,33 +22,39 @@ func (s *snapshotter) tend(ctx context.Context, contents []*snapshotv1.VolumeSna
 	if err != nil {
 		return fmt.Errorf("list nodes: %w", err)
 	}
-	load := map[string]int{}
+	steward, byName := &steward{env: s.env}, map[string]*snapshotv1.VolumeSnapshotContent{}
+	var errs []error
 	for _, content := range contents {
-		if pv := volume.OfContent(content); pv != nil {
-			for _, peer := range volume.Copies(pv) {
-				load[peer]++
+		r, ours := volume.RecordOfContent(content)
+		switch {
+		case !ours:
+		case content.DeletionTimestamp == nil:
+			steward.view.Records, byName[r.Name] = append(steward.view.Records, r), content
+		default:
+			if err := s.end(ctx, content.DeepCopy(), r.Primary(), nodes); err != nil && !stale(err) {
+				errs = append(errs, fmt.Errorf("VolumeSnapshotContent %s: %w", content.Name, err))
 			}
 		}
 	}
-	var errs []error
-	for _, content := range contents {
-		pv := volume.OfContent(content)
-		if pv == nil {
-			continue
+	steward.write = func(ctx context.Context, r lifecycle.Record) error {
+		content := byName[r.Name].DeepCopy()
+		volume.WriteContent(content, r)
+		if _, err := s.api.SnapshotV1().VolumeSnapshotContents().Update(ctx, content, metav1.UpdateOptions{}); !stale(err) {
+			return err
 		}
-		do := s.place
-		if pv.DeletionTimestamp != nil {
-			do = s.end
-		}
-		if err := do(ctx, content.DeepCopy(), pv, nodes, load); err != nil && !stale(err) {
-			errs = append(errs, fmt.Errorf("VolumeSnapshotContent %s: %w", content.Name, err))
-		}
+		return nil
+	}
+	if steward.view.Peers = s.peers(nodes); steward.view.Peers != nil {
+		steward.view.Records = volume.SortRecords(steward.view.Records)
+		errs = append(errs, steward.run(ctx, func(v *lifecycle.View) []lifecycle.Action {
+			return append(lifecycle.Lead(v), lifecycle.Place(v)...)
+		}))
 	}
 	return errors.Join(errs...)
 }
 
 // end takes the finalizers off a content that is being deleted, where nobody else does.
-func (s *snapshotter) end(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, pv *corev1.PersistentVolume, nodes []*corev1.Node, _ map[string]int) error {
+func (s *snapshotter) end(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, home string, nodes []*corev1.Node) error {
 	over := ""
 	if slices.Contains(content.Finalizers, boundContent) {
 		ref := content.Spec.VolumeSnapshotRef
@@ -58,39 +63,13 @@ func (s *snapshotter) end(ctx context.Context, content *snapshotv1.VolumeSnapsho
 			return err
 		}
 		over = boundContent
-	} else if home := volume.Home(pv); home == "" || !slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n.Name == home }) {
+	} else if home == "" || !slices.ContainsFunc(nodes, func(n *corev1.Node) bool { return n.Name == home }) {
 		over = volume.FilesFinalizer // it was never taken, or went with its machine
 	}
 	if !slices.Contains(content.Finalizers, over) {
 		return nil
 	}
 	content.Finalizers = slices.DeleteFunc(content.Finalizers, func(f string) bool { return f == over })
-	_, err := s.api.SnapshotV1().VolumeSnapshotContents().Update(ctx, content, metav1.UpdateOptions{})
-	return err
-}
-
-// place gives a snapshot to other peers when one that has it is gone for long.
-func (s *snapshotter) place(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, pv *corev1.PersistentVolume, nodes []*corev1.Node, load map[string]int) error {
-	id := pv.Annotations[volume.FromAnnotation]
-	if status := content.Status; id == "" || status == nil || status.ReadyToUse == nil || !*status.ReadyToUse {
-		return nil // it is being taken
-	}
-	if _, there := present(nodes, time.Now()); !there[volume.Home(pv)] {
-		if to := s.holder(ctx, pv, id, ""); to != "" {
-			volume.Move(pv, to, id, false)
-		}
-	}
-	want := placed(pv, nodes, load, rooms(ctx, s.cfg.Copies, nodes), time.Now())
-	for _, peer := range want {
-		if !slices.Contains(volume.Copies(pv), peer) {
-			load[peer]++
-		}
-	}
-	if volume.Home(pv) == content.Annotations[volume.HomeAnnotation] && slices.Equal(want, volume.Copies(volume.OfContent(content))) {
-		return nil
-	}
-	metav1.SetMetaDataAnnotation(&content.ObjectMeta, volume.HomeAnnotation, volume.Home(pv))
-	metav1.SetMetaDataAnnotation(&content.ObjectMeta, volume.CopiesAnnotation, strings.Join(want, ","))
 	_, err := s.api.SnapshotV1().VolumeSnapshotContents().Update(ctx, content, metav1.UpdateOptions{})
 	return err
 }

@@ -216,18 +216,10 @@ func (c *Copier) release(ctx context.Context, s *stored) (err error) {
 
 // tell makes an event of a volume and of its claim, or of this peer if these are gone.
 func (c *Copier) tell(s *stored, e lifecycle.Event) {
-	kind := v1.EventTypeNormal
-	if e.Warning {
-		kind = v1.EventTypeWarning
-	}
-	switch {
-	case s == nil:
-		c.cfg.Events.Event(&v1.ObjectReference{Kind: "Node", Name: c.cfg.Peer}, kind, e.Reason, e.Message)
-	case s.pv != nil:
-		c.cfg.Events.Event(s.pv, kind, e.Reason, e.Message)
-		if ref := s.pv.Spec.ClaimRef; ref != nil {
-			c.cfg.Events.Event(ref, kind, e.Reason, e.Message)
-		}
+	if s != nil && s.pv != nil {
+		volume.Tell(c.cfg.Events, s.pv, e)
+	} else if e.Warning {
+		c.cfg.Events.Event(&v1.ObjectReference{Kind: "Node", Name: c.cfg.Peer}, v1.EventTypeWarning, e.Reason, e.Message)
 	}
 }
 

@@ -78,3 +78,15 @@ func (c *Copier) tellFailure(ctx context.Context, content *snapshotv1.VolumeSnap
 	_, err := c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().UpdateStatus(ctx, content, metav1.UpdateOptions{})
 	return err
 }
+
+// SnapshotRecords are those of the snapshots that users keep, as this peer knows them.
+func (c *Copier) SnapshotRecords() (all []lifecycle.Record) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.state.records.sorted {
+		if r.Frozen {
+			all = append(all, r)
+		}
+	}
+	return all
+}

@@ -64,6 +64,8 @@ type Config struct {
 	Volumes mounts.Store
 	// Once is for pods that must not run twice in the cluster; nil: there are none.
 	Once Once
+	// ClaimsChanged is told that [Agent.ClaimUsers] may answer otherwise. It must not block, and may be nil.
+	ClaimsChanged func()
 	// Network wires pods that are not in the host's network.
 	Network Network
 

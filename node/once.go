@@ -3,14 +3,12 @@ package node
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // Once is a permission for pods that must not run twice in the cluster: a peer that is cut off loses
@@ -46,49 +44,6 @@ func (a *Agent) RunningOnce() (sandboxes []*runtime.Sandbox, any, known bool) {
 		w.mu.Unlock()
 	}
 	return sandboxes, any, true
-}
-
-// User names a pod of this peer that uses a claim, running or about to; "": there is none.
-func (a *Agent) User(namespace, claim string) (pod string) {
-	a.eachUser(namespace, claim, func(w *worker) { pod = w.pod.Name })
-	return pod
-}
-
-// VolumeChanged has the pods of this peer that wait for a volume try again at once, with the PersistentVolume as it is now.
-func (a *Agent) VolumeChanged(pv *v1.PersistentVolume) {
-	ref := pv.Spec.ClaimRef
-	if ref == nil {
-		return
-	}
-	a.objects.news(objectKey{volumeKind, "", pv.Name}, pv)
-	var waiting []*worker
-	a.eachUser(ref.Namespace, ref.Name, func(w *worker) { waiting = append(waiting, w) })
-	for _, w := range waiting {
-		w.refresh()
-	}
-}
-
-// Sandboxes are those of the pods of this peer that use a claim. starting: a pod that is about to has none yet.
-func (a *Agent) Sandboxes(namespace, claim string) (all []*runtime.Sandbox, starting bool) {
-	a.eachUser(namespace, claim, func(w *worker) {
-		if w.view.sandbox == nil {
-			starting = true
-		} else {
-			all = append(all, w.view.sandbox)
-		}
-	})
-	return all, starting
-}
-
-// eachUser calls do, with mu, for the pods that use a claim.
-func (a *Agent) eachUser(namespace, claim string, do func(*worker)) {
-	for _, w := range a.allWorkers() {
-		w.mu.Lock()
-		if !w.ending.over && w.pod.Namespace == namespace && slices.ContainsFunc(w.pod.Spec.Volumes, func(v v1.Volume) bool { return volume.ClaimName(w.pod, &v) == claim }) {
-			do(w)
-		}
-		w.mu.Unlock()
-	}
 }
 
 // OnceChanged has the agent look again at what [Once] says.
@@ -143,6 +98,7 @@ func (w *worker) confirm(ctx context.Context, turn int) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.admission.turn = turn
+	w.files.ready = false // its volumes may have gone on elsewhere meanwhile
 	delete(w.reports.events, "fenced")
 	return nil
 }

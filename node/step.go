@@ -84,6 +84,7 @@ func (w *worker) step() {
 	saved := w.save()
 	w.mu.Lock()
 	w.ending.over = result.Done && saved
+	w.tellUse()
 	if result.Done && !saved {
 		w.wakeAt(now.Add(retryEngine)) // to save it again
 	}

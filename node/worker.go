@@ -76,6 +76,7 @@ type reports struct {
 	status *v1.PodStatus
 	events map[string]string // the last message of each kind, not to repeat it
 	saved  []byte            // for the next daemon
+	use    claimUse
 }
 
 // container is what is known of one attempt beside what the engine says.

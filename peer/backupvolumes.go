@@ -40,7 +40,7 @@ func VolumesOf(claims []string, all []admin.Volume) (out []backup.Volume, err er
 
 // withVolumes has the files of all volumes be read when a backup is written.
 func (p *Peer) withVolumes(ctx context.Context, b *backup.Backup) error {
-	all, err := p.listVolumes(ctx)
+	all, err := p.survey().Volumes(ctx)
 	if err != nil {
 		return fmt.Errorf("list volumes: %w", err)
 	}

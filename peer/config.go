@@ -53,7 +53,11 @@ type Config struct {
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.
 	Guard []string
-	Log   *slog.Logger
+	// EndPods is asked when the peer is stopped: whether its pods end first, and how long they may take. Stopped is then
+	// told what becomes of its volumes, in the user's words. Both may be nil.
+	EndPods func() (grace time.Duration, wanted bool)
+	Stopped func(notice string)
+	Log     *slog.Logger
 }
 
 // Ports are those of this machine.

@@ -31,7 +31,13 @@ type once struct {
 func (p *Peer) newOnce() *once {
 	o := &once{peer: p}
 	o.Lease = fence.New(fence.Config{
-		Renew: p.renewLease, Sync: func(ctx context.Context) error { return p.store.Sync(ctx) }, Pods: o.pods, Changed: func() { p.agent.OnceChanged() },
+		Renew: func(ctx context.Context) error {
+			if err := p.volumes.copier.Leasable(ctx); err != nil {
+				return err
+			}
+			return p.renewLease(ctx)
+		},
+		Sync: func(ctx context.Context) error { return p.store.Sync(ctx) }, Pods: o.pods, Changed: func() { p.agent.OnceChanged() },
 		Machine: fence.System{Guard: p.cfg.Guard, Dir: fence.Dir(p.cfg.DataDir)}, Log: p.log.With("component", "fence"),
 	})
 	return o
@@ -40,11 +46,13 @@ func (p *Peer) newOnce() *once {
 // Applies implements node.Once. Nothing runs twice in a cluster of one peer.
 func (o *once) Applies(pod *v1.Pod) bool {
 	core := o.peer.api.Informers().Core().V1()
-	if !volume.RunsOnce(pod, core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister()) {
+	claims, volumes := core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister()
+	if !volume.RunsOnce(pod, claims, volumes) {
 		return false
 	}
+	// With a third peer the lease is needed before the volumes say so, for that may be written unheard.
 	records, err := o.peer.registry.Peers()
-	return err != nil || len(records) > 1
+	return err != nil || len(records) > 2 || len(records) == 2 && !volume.Pinned(pod, claims, volumes)
 }
 
 // Covers implements node.Once.

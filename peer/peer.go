@@ -56,6 +56,7 @@ type Peer struct {
 	unrouted atomic.Pointer[string]          // why packets to other peers do not go as wanted; nil: they do
 	once     *once
 	volumes  *volumes
+	serving  atomic.Bool // all of it is made, and runs
 	rollouts *rollouts
 	grants   atomic.Pointer[fence.Grants] // of this peer's term; nil: it does not lead
 }

@@ -24,9 +24,18 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 		"peer port": p.port.Run, "gossip": p.members.Run, "kept connections": p.keepers.Run, "store": p.store.Run, "liveness": p.live.run, "memory": memory.Tidy,
 		"disk": func(ctx context.Context) error { return p.store.WatchDisk(ctx, p.members.SetFull) },
 	})
-	upperCtx, endUpper := context.WithCancel(ctx)
+	upperCtx, endUpper := context.WithCancel(context.WithoutCancel(ctx))
 	defer endUpper()
-	go func() { <-ground.Done(); endUpper() }() // without a ground floor nothing stands
+	go func() {
+		defer endUpper()
+		select {
+		case <-ground.Done(): // without a ground floor nothing stands
+		case <-ctx.Done():
+			if p.serving.Load() {
+				p.stop(upperCtx)
+			}
+		}
+	}()
 
 	upper, upperCtx := errgroup.WithContext(upperCtx)
 	upper.Go(func() error { return p.runUpper(upperCtx, upper, ready) })
@@ -96,7 +105,8 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 		start(g, ctx, map[string]func(context.Context) error{"announcements": p.announcer(p.cfg.LoadBalancer).Run})
 	}
 	start(g, ctx, map[string]func(context.Context) error{
-		"api": p.api.Run, "http": p.serve, "kubelet port": p.serveKubelet, "routes": p.runRoutes, "services": balancer.Run, "policies": p.policies.Run, "refusals": refusals.Run, "dns": dns.Run, "ingress": proxy.Run, "agent": p.agent.Run, "volumes": p.volumes.keeper.Run, "copies of volumes": p.volumes.copier.Run, "snapshots": p.runSnapshots, "events of volumes": p.volumes.runEvents, "leases": p.once.Run, "rollouts": p.rollouts.Run, "logind": p.watchShutdown,
+		"api": p.api.Run, "http": p.serve, "kubelet port": p.serveKubelet, "routes": p.runRoutes, "services": balancer.Run, "policies": p.policies.Run, "refusals": refusals.Run, "dns": dns.Run, "ingress": proxy.Run, "agent": p.agent.Run, "volumes": p.volumes.keeper.Run, "copies of volumes": p.volumes.copier.Run, "snapshots": p.runSnapshots, "events of volumes": p.volumes.runEvents,
+		"peers of volumes": p.watchPeers, "leases": p.once.Run, "rollouts": p.rollouts.Run, "logind": p.watchShutdown,
 	})
 	for p.api.Ready() != nil {
 		select {
@@ -105,6 +115,7 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 		case <-time.After(10 * time.Millisecond):
 		}
 	}
+	p.serving.Store(true)
 	ready(time.Since(p.started).Round(time.Millisecond))
 	<-ctx.Done()
 	return nil

@@ -26,6 +26,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/peer/status"
+	"github.com/rundigitalplatform/rookery/peer/survey"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -45,9 +46,12 @@ func (p *Peer) admin() *admin.Server {
 		Backup:  p.backup,
 		Secrets: p.keys, CA: p.rotator,
 		Answers: func() map[string]rollout.Answers { return p.rollouts.counted() },
-		Volumes: admin.Volumes{List: p.listVolumes, Home: p.homeOf, Read: p.readVolume, Fill: p.fillVolume},
-		Images:  admin.Images{Load: p.agent.LoadImage, Spool: p.cfg.DataDir},
-		Remote:  func(name string) (*url.URL, http.RoundTripper, error) { return p.agentOf(context.Background(), name) },
+		Volumes: admin.Volumes{
+			List: p.survey().Volumes, Kept: p.survey().Kept, Discard: p.survey().Discard, Costs: p.survey().Costs,
+			Home: p.homeOf, Read: p.readVolume, Fill: p.fillVolume,
+		},
+		Images: admin.Images{Load: p.agent.LoadImage, Spool: p.cfg.DataDir},
+		Remote: func(name string) (*url.URL, http.RoundTripper, error) { return p.agentOf(context.Background(), name) },
 	}
 }
 
@@ -144,7 +148,7 @@ func (p *Peer) status(ctx context.Context) admin.Status {
 	f.Fenced, f.Superseded = p.once.lost(), raft.Superseded
 	f.Strain = status.Strain{Running: time.Since(p.started), Mended: p.cfg.Mended, Repair: raft.Repair, Refusals: status.Refusals(p.api.Refusals())}
 	s.Engine, f.Engine = p.engineStatus(ctx)
-	f.Found = slices.Concat(f.Found, p.found(ctx, s.Network), p.unserved(), p.claims(ctx), p.keyProblems(), p.backupProblems())
+	f.Found = slices.Concat(f.Found, p.found(ctx, s.Network), p.unserved(), p.claims(ctx), p.survey().Problems(ctx), p.keyProblems(), p.backupProblems())
 	nodes, err := p.api.Informers().Core().V1().Nodes().Lister().List(labels.Everything())
 	f.Nodes, f.State = nodes, errors.Join(f.State, err)
 	f.Address = p.addressFacts()
@@ -171,6 +175,15 @@ func (p *Peer) found(ctx context.Context, backend string) (all []admin.Problem) 
 		all = append(all, admin.Problem{What: "Podman's storage was damaged: " + d.What + "; " + d.Done, Do: d.Cure})
 	}
 	return all
+}
+
+// survey is who asks the peers about volumes.
+func (p *Peer) survey() survey.Survey {
+	core := p.api.Informers().Core().V1()
+	return survey.Survey{
+		Copier: p.volumes.copier, Peers: p.volumePeers,
+		PVs: core.PersistentVolumes().Lister(), Claims: core.PersistentVolumeClaims().Lister(), Pods: core.Pods().Lister(),
+	}
 }
 
 // unserved tells of Ingresses that nobody serves.

@@ -1,17 +1,19 @@
 package peer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
+	"time"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
@@ -24,13 +26,15 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/node/eviction"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/directory"
 	"github.com/rundigitalplatform/rookery/volume/keeper"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 	"github.com/rundigitalplatform/rookery/volume/plain"
 )
 
@@ -64,12 +68,8 @@ func (p *Peer) newVolumes() (*volumes, error) {
 		Store: func() (volume.Snapshotter, error) { return p.openReplicated(replicated, log) },
 		Room:  func() (int64, error) { return p.roomOf(replicated) },
 		Used:  func() bool { _, err := os.Stat(replicated); return err == nil },
-		User: func(namespace, claim string) string {
-			if v.fills.busy(namespace + "/" + claim) {
-				return "(the unpacking of an archive)"
-			}
-			return p.agent.User(namespace, claim)
-		},
+		Users: p.claimUsers, Peers: p.volumePeers, Claims: core.PersistentVolumeClaims(), Ledger: filepath.Join(dir, "ledger.json"),
+		Local: v.local, LocalRoom: func() (int64, error) { return p.roomOf(filepath.Join(dir, "local")) },
 		Do: func(peer string, req *http.Request) (*http.Response, error) {
 			base, _, err := p.agentOf(req.Context(), peer)
 			if err != nil {
@@ -81,9 +81,54 @@ func (p *Peer) newVolumes() (*volumes, error) {
 		Events: v.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: volume.Driver, Host: p.id.Name()}),
 	})
 	v.keeper = keeper.New(keeper.Config{
-		Peer: p.id.Name(), Store: v.of, Begin: v.copier.Begin, Client: client, Volumes: core.PersistentVolumes(), Claims: core.PersistentVolumeClaims(), Log: log,
+		Peer: p.id.Name(), Store: v.of, Client: client, Volumes: core.PersistentVolumes(), Claims: core.PersistentVolumeClaims(), Log: log,
 	})
 	return v, nil
+}
+
+// claimUsers implements copies.Config. An archive that is unpacked is a user, too.
+func (p *Peer) claimUsers() (all []copies.User, known bool) {
+	known = p.agent.ClaimUsers(func(pod *v1.Pod, claims []string, running bool) {
+		all = append(all, copies.User{Namespace: pod.Namespace, Name: pod.Name, Claims: claims, Running: running})
+	})
+	for _, claim := range p.volumes.fills.all() {
+		namespace, name, _ := strings.Cut(claim, "/")
+		all = append(all, copies.User{Namespace: namespace, Name: "(the unpacking of an archive)", Claims: []string{name}, Running: true})
+	}
+	return all, known
+}
+
+// all are the claims that are being filled.
+func (f *fills) all() []string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Keys(f.claims))
+}
+
+// volumePeers implements copies.Config.
+func (p *Peer) volumePeers() map[string]lifecycle.Peer {
+	nodes, err := p.api.Informers().Core().V1().Nodes().Lister().List(labels.Everything())
+	if err != nil {
+		p.log.Error("nodes are not readable", "err", err)
+	}
+	return controller.VolumePeers(nodes, membership{p}.Snapshot(), time.Since(p.started) > unheard, time.Now())
+}
+
+// watchPeers tells the volumes when peers come, go or are cordoned, until ctx ends.
+func (p *Peer) watchPeers(ctx context.Context) error {
+	changed := p.live.subscribe()
+	defer p.live.unsubscribe(changed)
+	nodes := p.api.Informers().Core().V1().Nodes().Informer()
+	stop, err := follow.Watch(ctx, p.log, follow.Handlers{nodes: follow.Each(func(any) { p.volumes.copier.Changed() })})
+	defer stop()
+	for err == nil && ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+		case <-changed:
+			p.volumes.copier.Changed()
+		}
+	}
+	return err
 }
 
 // reserveOf is how much of a directory's disk volumes leave free: a ninth more than that at which pods
@@ -128,6 +173,10 @@ func (p *Peer) roomOf(dir string) (int64, error) {
 
 // openReplicated opens the store that this machine has. If it has none it gets one: on btrfs where that can be had.
 func (p *Peer) openReplicated(dir string, log *slog.Logger) (volume.Snapshotter, error) {
+	freezers := &freezers{peer: p, file: filepath.Join(dir, "frozen")}
+	if err := freezers.thawLeft(); err != nil {
+		return nil, err
+	}
 	if !plain.Used(dir) {
 		if err := os.MkdirAll(dir, 0o700); err != nil { // it may be on a disk of its own
 			return nil, err
@@ -136,15 +185,11 @@ func (p *Peer) openReplicated(dir string, log *slog.Logger) (volume.Snapshotter,
 		if err != nil {
 			return nil, err
 		}
-		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: log, Reserve: reserve})
+		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: log, Reserve: reserve, Freeze: freezers.freeze})
 		if !errors.Is(err, btrfs.ErrUnsupported) {
 			return store, err
 		}
 		log.Warn("replicated volumes are kept in plain directories here from now on, and copied every few minutes", "err", err)
-	}
-	freezers := &freezers{peer: p, file: filepath.Join(dir, "frozen")}
-	if err := freezers.thawLeft(); err != nil {
-		return nil, err
 	}
 	return plain.Open(plain.Config{Dir: dir, Freeze: freezers.freeze})
 }
@@ -209,35 +254,4 @@ func (v *volumes) runEvents(ctx context.Context) error {
 	<-ctx.Done()
 	v.events.Shutdown()
 	return nil
-}
-
-// listVolumes lists what [volume.Provision] has made.
-func (p *Peer) listVolumes(ctx context.Context) ([]admin.Volume, error) {
-	all, err := p.api.Informers().Core().V1().PersistentVolumes().Lister().List(labels.Everything())
-	if err != nil {
-		return nil, err
-	}
-	out := []admin.Volume{}
-	for _, pv := range all {
-		if volume.Name(pv) == "" {
-			continue
-		}
-		v := admin.Volume{Name: pv.Name, Kind: volume.Kind(pv), Bytes: volume.Size(pv), Peer: volume.Home(pv), Claim: claimOf(pv)}
-		if v.Kind == volume.KindReplicated {
-			states, unknown := p.volumes.copier.States(ctx, pv)
-			for _, s := range states {
-				c := admin.VolumeCopy{Peer: s.Peer}
-				if !s.At.IsZero() {
-					c.At = &s.At
-				}
-				v.Copies = append(v.Copies, c)
-			}
-			for peer, err := range unknown {
-				v.Copies = append(v.Copies, admin.VolumeCopy{Peer: peer, Unknown: err.Error()})
-			}
-		}
-		out = append(out, v)
-	}
-	slices.SortFunc(out, func(a, b admin.Volume) int { return cmp.Or(cmp.Compare(a.Claim, b.Claim), cmp.Compare(a.Name, b.Name)) })
-	return out, nil
 }

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -90,7 +91,7 @@ func manifest(claim *v1.PersistentVolumeClaim) string {
 	return string(data)
 }
 
-// UsedBy names our volumes that a pod uses, as far as its claims have some.
+// UsedBy are our volumes that a pod uses, as far as its claims have some.
 func UsedBy(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) (all []*v1.PersistentVolume) {
 	for i := range pod.Spec.Volumes {
 		claim, err := claims.PersistentVolumeClaims(pod.Namespace).Get(ClaimName(pod, &pod.Spec.Volumes[i]))
@@ -102,6 +103,35 @@ func UsedBy(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes
 		}
 	}
 	return all
+}
+
+// PodsOf are the pods with volumes of ours that are neither over nor being deleted, as package lifecycle sees them.
+func PodsOf(pods []*v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) (all []lifecycle.Pod) {
+	for _, pod := range pods {
+		if pod.DeletionTimestamp != nil || pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed {
+			continue
+		}
+		user := lifecycle.Pod{Name: pod.Name, Peer: pod.Spec.NodeName}
+		for _, pv := range UsedBy(pod, claims, volumes) {
+			user.Volumes = append(user.Volumes, Name(pv))
+		}
+		if len(user.Volumes) > 0 {
+			all = append(all, user)
+		}
+	}
+	return all
+}
+
+// Tell makes an event of a volume and of its claim.
+func Tell(events record.EventRecorder, pv *v1.PersistentVolume, e lifecycle.Event) {
+	kind := v1.EventTypeNormal
+	if e.Warning {
+		kind = v1.EventTypeWarning
+	}
+	events.Event(pv, kind, e.Reason, e.Message)
+	if ref := pv.Spec.ClaimRef; ref != nil {
+		events.Event(ref, kind, e.Reason, e.Message)
+	}
 }
 
 // Pinned tells whether a pod has replicated volumes, and all are [lifecycle.State.Pinned] to its peer: then it needs no lease.

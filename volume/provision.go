@@ -41,20 +41,11 @@ func Provision(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	if err := errors.Join(possible(claim, class), origin.fits(claim, class)); err != nil {
 		return nil, err
 	}
-	name, mode := "pvc-"+string(claim.UID), v1.PersistentVolumeFilesystem
 	reclaim := v1.PersistentVolumeReclaimDelete
 	if class.ReclaimPolicy != nil {
 		reclaim = *class.ReclaimPolicy
 	}
-	pv := &v1.PersistentVolume{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{provisionedBy: Driver}, Finalizers: []string{FilesFinalizer}},
-		Spec: v1.PersistentVolumeSpec{
-			AccessModes: claim.Spec.AccessModes, VolumeMode: &mode, StorageClassName: class.Name, PersistentVolumeReclaimPolicy: reclaim,
-			Capacity:               v1.ResourceList{v1.ResourceStorage: claim.Spec.Resources.Requests[v1.ResourceStorage]},
-			PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: Driver, VolumeHandle: name}},
-			ClaimRef:               &v1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID},
-		},
-	}
+	pv := newVolume("pvc-"+string(claim.UID), claim, class.Name, reclaim)
 	if class.Parameters[kindParameter] == KindReplicated {
 		pv.Spec.CSI.VolumeAttributes = class.Parameters
 		pv.Annotations[HomeAnnotation] = node
@@ -68,6 +59,18 @@ func Provision(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	}
 	pv.Spec.NodeAffinity = only(node)
 	return pv, nil
+}
+
+func newVolume(name string, claim *v1.PersistentVolumeClaim, class string, reclaim v1.PersistentVolumeReclaimPolicy) *v1.PersistentVolume {
+	return &v1.PersistentVolume{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{provisionedBy: Driver}, Finalizers: []string{FilesFinalizer}},
+		Spec: v1.PersistentVolumeSpec{
+			AccessModes: claim.Spec.AccessModes, VolumeMode: new(v1.PersistentVolumeFilesystem), StorageClassName: class, PersistentVolumeReclaimPolicy: reclaim,
+			Capacity:               v1.ResourceList{v1.ResourceStorage: claim.Spec.Resources.Requests[v1.ResourceStorage]},
+			PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: Driver, VolumeHandle: name}},
+			ClaimRef:               &v1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID},
+		},
+	}
 }
 
 // only keeps the pods of a volume on a node.

@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
-
-	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/peer/reset"
 )
 
 // upDetached starts the daemon in the background and waits until it serves. The daemon says so as
@@ -125,47 +120,4 @@ func lastWords(log string, began int64) string {
 		return last
 	}
 	return "it ended without a word"
-}
-
-func downCommand() *cobra.Command {
-	var pods bool
-	var grace time.Duration
-	c := &cobra.Command{Use: "down", Short: "Stop this machine's peer; its state is kept and its pods live on", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
-		if err := stopDaemon(dataDir()); err != nil || !pods {
-			return err
-		}
-		cfg, err := readConfig()
-		if err != nil {
-			return err
-		}
-		if _, err := os.Stat(cfg.DataDir); errors.Is(err, fs.ErrNotExist) {
-			return nil
-		}
-		peer, unlock, err := cfg.stopped(grace, c.ErrOrStderr())
-		if err != nil {
-			return err
-		}
-		defer unlock()
-		return reset.EndPods(c.Context(), peer)
-	}}
-	c.Flags().BoolVar(&pods, "pods", false, "end its pods, too, and take their network away; they start again with the peer")
-	c.Flags().DurationVar(&grace, "grace", 30*time.Second, "how long pods may take to end")
-	return c
-}
-
-// stopDaemon ends the daemon of a data directory, if there is one, and waits until it has ended.
-func stopDaemon(dir string) error {
-	pid, err := daemon.Running(dir)
-	if err != nil || pid == 0 {
-		return err
-	}
-	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
-		return fmt.Errorf("stop process %d: %w", pid, err)
-	}
-	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
-		if now, err := daemon.Running(dir); err != nil || now == 0 {
-			return err
-		}
-	}
-	return fmt.Errorf("process %d does not stop; see its log, or end it with `kill -9 %d`: its pods live on", pid, pid)
 }

@@ -83,6 +83,7 @@ func (s *Server) Handler() http.Handler {
 		all, err := s.Volumes.List(r.Context())
 		s.reply(w, all, err)
 	})
+	s.handleKept(mux)
 	mux.HandleFunc("GET "+Prefix+"archives/{volume}", s.readVolume)
 	mux.HandleFunc("PUT "+Prefix+"archives/{volume}", s.fillVolume)
 	mux.HandleFunc(Prefix+"debug/pprof/profile", pprof.Profile)

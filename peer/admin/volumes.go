@@ -17,6 +17,12 @@ type Volume struct {
 	Peer  string `json:"peer"`            // that has its files
 	// Copies are on other peers.
 	Copies []VolumeCopy `json:"copies,omitempty"`
+	// Used is how many of its bytes it takes; 0: that is not known.
+	Used int64 `json:"used,omitempty"`
+	// MaxLag is the most that a failover may lose; 0: that is not known.
+	MaxLag time.Duration `json:"maxLag,omitempty"`
+	// Waits is why no pod gets it until its peer is back or a person has decided; "": it does not wait.
+	Waits string `json:"waits,omitempty"`
 }
 
 // VolumeCopy is what another peer has of a volume.
@@ -26,13 +32,19 @@ type VolumeCopy struct {
 	// when the volume's peer dies.
 	At *time.Time `json:"at,omitempty"`
 	// Unknown is why nothing is known of the copy; "" if something is.
-	Unknown  string `json:"unknown,omitempty"`
-	Outdated bool   `json:"outdated,omitempty"`
+	Unknown string `json:"unknown,omitempty"`
+	// Outdated: it may lack more than the claim allows, and is promoted only on a person's word.
+	Outdated bool `json:"outdated,omitempty"`
 }
 
 // Volumes is what is asked of this peer about the cluster's own persistent volumes.
 type Volumes struct {
 	List func(context.Context) ([]Volume, error)
+	// Kept lists kept data, and Discard deletes that with an ID.
+	Kept    func(context.Context) (KeptData, error)
+	Discard func(ctx context.Context, id string) error
+	// Costs are what a promotion of a volume would begin with.
+	Costs func(ctx context.Context, volume string) (Promotion, error)
 	// Home is the peer that has the files of a volume.
 	Home func(ctx context.Context, volume string) (string, error)
 	// Read writes a tar archive of the files that this peer has, Fill unpacks one into an empty volume.

@@ -84,6 +84,8 @@ func (p *planner) leftovers() {
 			if oldest == "" || l.Kept.Age > p.Local[oldest].Kept.Age {
 				oldest = name
 			}
+		case l.Files && l.Writable: // another volume can go on only from a snapshot
+			p.do(Action{Kind: Seal, Volumes: []string{name}, Epochs: []int{l.Head.Epoch}})
 		}
 	}
 	if oldest != "" {

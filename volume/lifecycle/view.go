@@ -121,5 +121,7 @@ func (p *planner) record(name string) *Record {
 	return nil
 }
 
-// Settled are the records as they hold: with the promotions of groups that are only partly written.
-func Settled(records []Record) []Record { return newPlanner(&View{Records: records}).records }
+// GroupOf are the records of a volume and of those that are used together with it, as they hold; none: there is no such volume.
+func GroupOf(v *View, name string) []Record {
+	return each(newPlanner(v).groupOf(name), func(r *Record) Record { return *r })
+}

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/peer/reset"
+)
+
+func downCommand() *cobra.Command {
+	var pods bool
+	var grace time.Duration
+	c := &cobra.Command{Use: "down", Short: "Stop this machine's peer; its state is kept and its pods live on", Args: cobra.NoArgs,
+		Long: `Stops this machine's peer. Nothing that was written to a replicated volume is lost:
+a volume whose pod still runs waits for this peer, and the pod is stopped after
+10 s without it. With --pods, the pods end first and the last changes are copied,
+so that they go on elsewhere.`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			request, limit := "", time.Duration(0)
+			if pods {
+				request, limit = grace.String(), 3*grace // ordinary pods, critical ones, the last copies
+			}
+			if err := stopRequest(dataDir()).stop(request, limit, c.OutOrStdout()); err != nil || !pods {
+				return err
+			}
+			cfg, err := readConfig()
+			if err != nil {
+				return err
+			}
+			if _, err := os.Stat(cfg.DataDir); errors.Is(err, fs.ErrNotExist) {
+				return nil
+			}
+			peer, unlock, err := cfg.stopped(grace, c.ErrOrStderr())
+			if err != nil {
+				return err
+			}
+			defer unlock()
+			return reset.EndPods(c.Context(), peer)
+		}}
+	c.Flags().BoolVar(&pods, "pods", false, "end its pods, too, and take their network away; they start again with the peer, or elsewhere")
+	c.Flags().DurationVar(&grace, "grace", 30*time.Second, "how long pods may take to end")
+	return c
+}
+
+// stopDaemon ends the daemon of a data directory, if there is one, and waits until it has ended.
+func stopDaemon(dir string) error { return terminate(dir, 0) }
+
+// terminate is stopDaemon for a daemon that may take so much longer.
+func terminate(dir string, more time.Duration) error {
+	pid, err := daemon.Running(dir)
+	if err != nil || pid == 0 {
+		return err
+	}
+	if err := syscall.Kill(pid, syscall.SIGTERM); err != nil {
+		return fmt.Errorf("stop process %d: %w", pid, err)
+	}
+	for deadline := time.Now().Add(20*time.Second + more); time.Now().Before(deadline); time.Sleep(50 * time.Millisecond) {
+		if now, err := daemon.Running(dir); err != nil || now == 0 {
+			return err
+		}
+	}
+	return fmt.Errorf("process %d does not stop; see its log, or end it with `kill -9 %d`: its pods live on", pid, pid)
+}
+
+// stopRequest is a data directory, in which `down` leaves a file for the daemon before it sends the signal. That has the
+// daemon's process ID, and the grace if the pods are to end. The daemon adds lines for the user.
+type stopRequest string
+
+func (r stopRequest) path() string { return filepath.Join(string(r), "stopping") }
+
+// stop ends the daemon, and passes on what it has to say.
+func (r stopRequest) stop(grace string, more time.Duration, out io.Writer) error {
+	pid, err := daemon.Running(string(r))
+	if err != nil || pid == 0 {
+		return err
+	}
+	if err := os.WriteFile(r.path(), fmt.Appendf(nil, "%d %s\n", pid, grace), 0o600); err != nil {
+		fmt.Fprintf(out, "Replicated volumes that are in use wait for this peer, which cannot be asked to end their pods first: %v\n", err)
+		return stopDaemon(string(r))
+	}
+	err = terminate(string(r), more)
+	text, unread := os.ReadFile(r.path())
+	_, notice, _ := strings.Cut(string(text), "\n")
+	fmt.Fprint(out, notice)
+	return errors.Join(err, unread, os.Remove(r.path()))
+}
+
+// read returns the grace that this process was asked for; asked: it is stopped by `down`.
+func (r stopRequest) read() (grace string, asked bool) {
+	text, err := os.ReadFile(r.path())
+	line, _, _ := strings.Cut(string(text), "\n")
+	grace, asked = strings.CutPrefix(line, fmt.Sprintf("%d ", os.Getpid()))
+	return grace, asked && err == nil
+}
+
+// endPods implements peer.Config.
+func (r stopRequest) endPods() (time.Duration, bool) {
+	text, asked := r.read()
+	grace, err := time.ParseDuration(text)
+	return grace, asked && err == nil
+}
+
+// answer leaves a notice for `down`, if that waits.
+func (r stopRequest) answer(notice string, log *slog.Logger) {
+	if _, asked := r.read(); !asked {
+		return
+	}
+	f, err := os.OpenFile(r.path(), os.O_WRONLY|os.O_APPEND, 0)
+	if err == nil {
+		_, err = fmt.Fprintln(f, notice)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil {
+		log.Warn("who has stopped this peer is not told what becomes of its volumes", "err", err)
+	}
+}

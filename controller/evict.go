@@ -1,0 +1,56 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// evictLate is how long Kubernetes' taint eviction has to be first.
+const evictLate = time.Second
+
+// evict deletes the pods of a lost node that tolerate that no longer. Kubernetes' taint eviction misses those of a node
+// that was not ready before, as one that is shut down: it does not shorten a timer that runs.
+func (h *health) evict(ctx context.Context, node *corev1.Node) error {
+	pods, err := podsOn(h.pods, node.Name)
+	for _, pod := range pods {
+		at, ever := evictedAt(pod, node)
+		if !ever || pod.DeletionTimestamp != nil {
+			continue
+		}
+		if in := time.Until(at.Add(evictLate)); in > 0 {
+			if in < tick {
+				time.AfterFunc(in, h.wake.wake)
+			}
+			continue
+		}
+		same := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
+		if failed := h.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, same); failed != nil && !stale(failed) {
+			err = errors.Join(err, fmt.Errorf("evict pod %s/%s: %w", pod.Namespace, pod.Name, failed))
+		}
+	}
+	return err
+}
+
+// evictedAt is when a pod's toleration of its node's being unreachable ends, if it has one that does. As in Kubernetes,
+// the first that matches counts.
+func evictedAt(pod *corev1.Pod, node *corev1.Node) (at time.Time, ever bool) {
+	const effect = corev1.TaintEffectNoExecute
+	taint := slices.IndexFunc(node.Spec.Taints, func(t corev1.Taint) bool {
+		return t.Key == corev1.TaintNodeUnreachable && t.Effect == effect && t.TimeAdded != nil
+	})
+	first := slices.IndexFunc(pod.Spec.Tolerations, func(t corev1.Toleration) bool {
+		return (t.Key == "" || t.Key == corev1.TaintNodeUnreachable) && (t.Effect == "" || t.Effect == effect)
+	})
+	if taint < 0 || first < 0 || pod.Spec.Tolerations[first].TolerationSeconds == nil {
+		return at, false
+	}
+	const year = 365 * 24 * 60 * 60 // more would overflow, and is as good as for ever
+	seconds := *pod.Spec.Tolerations[first].TolerationSeconds
+	return node.Spec.Taints[taint].TimeAdded.Add(time.Duration(seconds) * time.Second), seconds <= year
+}

@@ -1,0 +1,106 @@
+package node
+
+import (
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/runtime"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// ClaimUsers calls each for the pods of this peer that have claims and have not ended. running: it has been given
+// their files; else it waits for them. known is false while something else may run here.
+func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)) (known bool) {
+	a.mu.Lock()
+	known = a.list.known && len(a.list.orphans) == 0
+	a.mu.Unlock()
+	for _, w := range a.allWorkers() {
+		w.mu.Lock()
+		pod, use := w.pod, w.use()
+		w.mu.Unlock()
+		if use == unused {
+			continue
+		}
+		var claims []string
+		for i := range pod.Spec.Volumes {
+			if name := volume.ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
+				claims = append(claims, name)
+			}
+		}
+		each(pod, claims, use == mounted)
+	}
+	return known
+}
+
+// claimUse is what a pod does with its claims.
+type claimUse uint8
+
+const (
+	unused claimUse = iota
+	awaited
+	mounted
+)
+
+// use is called with mu.
+func (w *worker) use() claimUse {
+	hasClaim := func(v v1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil }
+	switch {
+	case w.ending.over || !slices.ContainsFunc(w.pod.Spec.Volumes, hasClaim):
+		return unused
+	case w.files.ready || !w.view.known || w.view.sandbox != nil && w.view.sandbox.Running:
+		return mounted
+	}
+	return awaited
+}
+
+// tellUse says if what the pod does with its claims has changed. Called with mu.
+func (w *worker) tellUse() {
+	if use := w.use(); use != w.reports.use && w.a.cfg.ClaimsChanged != nil {
+		w.reports.use = use
+		w.a.cfg.ClaimsChanged()
+	}
+}
+
+// User names a pod of this peer that uses a claim, running or about to; "": there is none.
+func (a *Agent) User(namespace, claim string) (pod string) {
+	a.eachUser(namespace, claim, func(w *worker) { pod = w.pod.Name })
+	return pod
+}
+
+// VolumeChanged has the pods of this peer that wait for a volume try again at once, with the PersistentVolume as it is now.
+func (a *Agent) VolumeChanged(pv *v1.PersistentVolume) {
+	ref := pv.Spec.ClaimRef
+	if ref == nil {
+		return
+	}
+	a.objects.news(objectKey{volumeKind, "", pv.Name}, pv)
+	var waiting []*worker
+	a.eachUser(ref.Namespace, ref.Name, func(w *worker) { waiting = append(waiting, w) })
+	for _, w := range waiting {
+		w.refresh()
+	}
+}
+
+// Sandboxes are those of the pods of this peer that use a claim. starting: a pod that is about to has none yet.
+func (a *Agent) Sandboxes(namespace, claim string) (all []*runtime.Sandbox, starting bool) {
+	a.eachUser(namespace, claim, func(w *worker) {
+		if w.view.sandbox == nil {
+			starting = true
+		} else {
+			all = append(all, w.view.sandbox)
+		}
+	})
+	return all, starting
+}
+
+// eachUser calls do, with mu, for the pods that use a claim.
+func (a *Agent) eachUser(namespace, claim string, do func(*worker)) {
+	for _, w := range a.allWorkers() {
+		w.mu.Lock()
+		if !w.ending.over && w.pod.Namespace == namespace && slices.ContainsFunc(w.pod.Spec.Volumes, func(v v1.Volume) bool { return volume.ClaimName(w.pod, &v) == claim }) {
+			do(w)
+		}
+		w.mu.Unlock()
+	}
+}

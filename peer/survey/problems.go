@@ -1,0 +1,111 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// nearlyFull is the percentage of its size from which on a volume is told of. Its pod cannot see that: df shows the pool.
+const nearlyFull = 90
+
+// Problems are what a person has to know about volumes.
+func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
+	t, err := s.recorded()
+	if err != nil {
+		return []admin.Problem{{What: "it is not known how the volumes are: " + err.Error(), Do: "see the log of rookery on this peer"}}
+	}
+	if len(t.Records) == 0 {
+		return nil
+	}
+	s.ask(ctx, t, false)
+	for _, pv := range t.volumes {
+		if claim := volume.ClaimOf(pv, s.Claims); claim != nil {
+			if err := volume.CheckClaim(claim); err != nil {
+				all = append(all, admin.Problem{
+					What: fmt.Sprintf("claim %s/%s is treated as by default: %s", claim.Namespace, claim.Name, strings.ReplaceAll(err.Error(), "\n", "; ")),
+					Do:   fmt.Sprintf("rookery -n %s edit pvc %s", claim.Namespace, claim.Name),
+				})
+			}
+		}
+	}
+	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
+	return slices.Concat(t.endangered(), t.unanswered(), t.diverged(), all)
+}
+
+// endangered are the volumes that wait, lack copies, or are nearly full. Snapshots with the same risk are told of once.
+func (t *site) endangered() (all []admin.Problem) {
+	risks, snapshots := t.risks(), map[admin.Problem][]string{}
+	for _, r := range t.Records {
+		what := "volume " + r.Name
+		if r.Claim != "" {
+			what = "the volume of claim " + r.Claim
+		}
+		if risk, is := risks[r.Name]; is && r.Frozen {
+			key := admin.Problem{What: risk.What, Do: risk.Do}
+			snapshots[key] = append(snapshots[key], r.Claim)
+		} else if is {
+			all = append(all, admin.Problem{What: what + " " + risk.What, Do: risk.Do})
+		}
+		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
+			all = append(all, admin.Problem{
+				What: fmt.Sprintf("%s is %d %% full, whatever `df` says in its pod", what, min(used/max(r.Size/100, 1), 100)),
+				Do:   "delete files in it, or raise the claim's resources.requests.storage",
+			})
+		}
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(snapshots), func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) }) {
+		what := "VolumeSnapshot " + snapshots[key][0]
+		if more := len(snapshots[key]) - 1; more > 0 {
+			what += fmt.Sprintf(", like %d others,", more)
+		}
+		all = append(all, admin.Problem{What: what + " " + key.What, Do: key.Do})
+	}
+	return all
+}
+
+// unanswered are the peers that live and have volumes, and do not say how these are.
+func (t *site) unanswered() (all []admin.Problem) {
+	for _, peer := range slices.Sorted(maps.Keys(t.silent)) {
+		has := slices.ContainsFunc(t.Records, func(r lifecycle.Record) bool {
+			return !r.Local && (r.Primary() == peer || slices.Contains(r.Copies, peer))
+		})
+		if err := t.silent[peer]; has && !errors.Is(err, errAway) && !errors.Is(err, copies.ErrNoInventory) {
+			all = append(all, admin.Problem{
+				What: fmt.Sprintf("peer %s does not say how its volumes and copies are: %v", peer, err),
+				Do:   "look again in a moment; if it stays so, see its log",
+			})
+		}
+	}
+	return all
+}
+
+// diverged is kept data that a volume went on without.
+func (t *site) diverged() (all []admin.Problem) {
+	claims, first := map[string][]string{}, []admin.Kept{}
+	for _, k := range t.kept() {
+		if k.Reason != lifecycle.Diverged {
+			continue
+		}
+		if claims[k.ID] == nil {
+			first = append(first, k)
+		}
+		claims[k.ID] = append(claims[k.ID], k.Claim)
+	}
+	for _, k := range first {
+		all = append(all, admin.Problem{
+			What: fmt.Sprintf("%s went on without changes that are kept on %s", strings.Join(claims[k.ID], " and "), strings.Join(k.Peers, " and ")),
+			Do: fmt.Sprintf("to look at them: rookery volumes restore %[1]s --as NAME; to go back to them: rookery volumes restore %[1]s; "+
+				"if they are not needed: rookery volumes discard %[1]s", k.ID),
+		})
+	}
+	return all
+}

@@ -1,0 +1,231 @@
+// Package survey asks all peers what they have of volumes, and puts the answers together for people: the list of volumes,
+// kept data, what a promotion would cost, and problems. It changes nothing but on a person's word.
+package survey
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	corelisters "k8s.io/client-go/listers/core/v1"
+
+	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// Copier is how the peers are asked. [copies.Copier] is one.
+type Copier interface {
+	Inventory(ctx context.Context, peer string, sizes bool) (copies.Inventory, error)
+	Heads(ctx context.Context, peer string, names []string) (lifecycle.Report, error)
+	States(ctx context.Context, pv *v1.PersistentVolume) ([]copies.State, map[string]error)
+	Discard(ctx context.Context, peer, id string) error
+	SnapshotRecords() []lifecycle.Record
+}
+
+// Survey is what it takes; all fields are required. Its methods may be called concurrently.
+type Survey struct {
+	Copier Copier
+	Peers  func() map[string]lifecycle.Peer
+	PVs    corelisters.PersistentVolumeLister
+	Claims corelisters.PersistentVolumeClaimLister
+	Pods   corelisters.PodLister
+}
+
+// site is what is known at a time.
+type site struct {
+	lifecycle.View
+	volumes     []*v1.PersistentVolume // ours
+	inventories map[string]copies.Inventory
+	silent      map[string]error // why the other peers have given none
+}
+
+var errAway = errors.New("it is away")
+
+// Peers may take so long to answer: less when status waits, more when they count bytes.
+const quick, patient = 3 * time.Second, 30 * time.Second
+
+// recorded is the site without what the peers say.
+func (s Survey) recorded() (*site, error) {
+	volumes, err1 := s.PVs.List(labels.Everything())
+	pods, err2 := s.Pods.List(labels.Everything())
+	if err := errors.Join(err1, err2); err != nil {
+		return nil, fmt.Errorf("list volumes and pods: %w", err)
+	}
+	t := &site{View: lifecycle.View{Peers: s.Peers(), Records: s.Copier.SnapshotRecords(), Pods: volume.PodsOf(pods, s.Claims, s.PVs)}}
+	for _, pv := range volumes {
+		if volume.Name(pv) != "" {
+			t.volumes, t.Records = append(t.volumes, pv), append(t.Records, volume.RecordOf(pv, volume.ClaimOf(pv, s.Claims)))
+		}
+	}
+	t.Records = volume.SortRecords(t.Records)
+	return t, nil
+}
+
+// ask adds what the peers say.
+func (s Survey) ask(ctx context.Context, t *site, sizes bool) {
+	limit := quick
+	if sizes {
+		limit = patient
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	t.inventories, t.silent = map[string]copies.Inventory{}, map[string]error{}
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for name, peer := range t.Peers {
+		if peer.Witness {
+			continue
+		}
+		asking.Go(func() {
+			inv, err := copies.Inventory{}, errAway
+			if peer.Alive {
+				inv, err = s.Copier.Inventory(ctx, name, sizes)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				t.silent[name] = err
+			} else {
+				t.inventories[name] = inv
+			}
+		})
+	}
+	asking.Wait()
+}
+
+func (s Survey) look(ctx context.Context, sizes bool) (*site, error) {
+	t, err := s.recorded()
+	if err == nil {
+		s.ask(ctx, t, sizes)
+	}
+	return t, err
+}
+
+// risks are those of the site, by volume.
+func (t *site) risks() map[string]lifecycle.Risk {
+	health, all := map[string]lifecycle.Health{}, map[string]lifecycle.Risk{}
+	for _, r := range t.Records {
+		health[r.Name] = t.inventories[r.Primary()].Health[r.Name]
+	}
+	for _, risk := range lifecycle.Risks(&t.View, health) {
+		all[risk.Volume] = risk
+	}
+	return all
+}
+
+// Volumes lists the cluster's own PersistentVolumes.
+func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
+	t, err := s.look(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	out, risks := []admin.Volume{}, t.risks()
+	for _, pv := range t.volumes {
+		r := volume.RecordOf(pv, nil)
+		primary := t.inventories[r.Primary()]
+		v := admin.Volume{
+			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim,
+			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r),
+		}
+		if risk := risks[r.Name]; risk.Waits {
+			v.Waits = risk.What
+		}
+		out = append(out, v)
+	}
+	slices.SortFunc(out, func(a, b admin.Volume) int { return cmp.Or(cmp.Compare(a.Claim, b.Claim), cmp.Compare(a.Name, b.Name)) })
+	return out, nil
+}
+
+// copies are those of a volume: as old as its primary knows, else as their snapshots are.
+func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r lifecycle.Record) (all []admin.VolumeCopy) {
+	legacy := sync.OnceValue(func() []copies.State {
+		ctx, cancel := context.WithTimeout(ctx, quick)
+		defer cancel()
+		states, _ := s.Copier.States(ctx, pv) // who is not among them is told of below
+		return states
+	})
+	for _, peer := range r.Copies {
+		c := admin.VolumeCopy{Peer: peer, Outdated: !slices.Contains(r.InSync, peer)}
+		lag, known := t.inventories[r.Primary()].Lags[r.Name][peer]
+		i := -1
+		if !known && (errors.Is(t.silent[peer], copies.ErrNoInventory) || errors.Is(t.silent[r.Primary()], copies.ErrNoInventory)) {
+			i = slices.IndexFunc(legacy(), func(state copies.State) bool { return state.Peer == peer })
+		}
+		switch head := t.inventories[peer].Data[r.Name].Head; {
+		case i >= 0 && !legacy()[i].At.IsZero():
+			c.At = &legacy()[i].At
+		case i >= 0:
+		case known && (t.silent[peer] != nil || head.Snapshot != ""):
+			c.At = new(time.Now().Add(-lag))
+		case t.silent[peer] != nil:
+			c.Unknown = t.silent[peer].Error()
+		case r.Usable(head):
+			c.At = takenAt(head)
+		}
+		all = append(all, c)
+	}
+	return all
+}
+
+// takenAt is when a snapshot was taken, by the clock of that peer.
+func takenAt(head lifecycle.Position) *time.Time {
+	s, err := volume.ParseSnapshot(head.Snapshot)
+	if err != nil {
+		return nil
+	}
+	return &s.Taken
+}
+
+// Costs are what a PersistentVolume and its group could go on with, without their primary.
+func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, err error) {
+	t, err := s.look(ctx, false)
+	if err != nil {
+		return costs, err
+	}
+	pv, err := s.PVs.Get(name)
+	if err != nil {
+		return costs, err
+	}
+	group, risks := lifecycle.GroupOf(&t.View, volume.Name(pv)), t.risks()
+	var names []string
+	for _, r := range group {
+		names, costs.Peer = append(names, r.Name), r.Primary()
+		costs.Unfenced = costs.Unfenced || (r.Wait || r.Pinned) && !t.Peers[r.Primary()].Alive
+		if risk := risks[r.Name]; risk.Waits {
+			costs.Waits = risk.What
+		}
+	}
+	heads := map[string]map[string]lifecycle.Position{}
+	for peer, is := range t.Peers {
+		if is.Alive && !is.Witness {
+			ctx, cancel := context.WithTimeout(ctx, quick)
+			report, err := s.Copier.Heads(ctx, peer, names)
+			cancel()
+			if err == nil { // else it could not be promoted either
+				heads[peer] = report.Heads
+			}
+		}
+	}
+	for _, r := range group {
+		i := slices.IndexFunc(t.volumes, func(pv *v1.PersistentVolume) bool { return volume.Name(pv) == r.Name })
+		v := admin.PromotedVolume{Name: t.volumes[i].Name, Claim: r.Claim}
+		for peer, has := range heads {
+			if r.Usable(has[r.Name]) {
+				v.Copies = append(v.Copies, admin.VolumeCopy{Peer: peer, At: takenAt(has[r.Name]), Outdated: !slices.Contains(r.InSync, peer)})
+			}
+		}
+		slices.SortFunc(v.Copies, func(a, b admin.VolumeCopy) int {
+			return cmp.Or(heads[b.Peer][r.Name].Compare(heads[a.Peer][r.Name]), cmp.Compare(a.Peer, b.Peer))
+		})
+		costs.Volumes = append(costs.Volumes, v)
+	}
+	return costs, nil
+}

@@ -1,0 +1,81 @@
+package volume
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// Found is data on a peer that is to be a volume again. Nothing is copied for that.
+type Found struct {
+	Name, Peer    string
+	Snapshot      string // its newest; "": it has files
+	Manifest      string // of the claim that it had; "": that is not known
+	Size          int64
+	Local, Retain bool
+}
+
+func (f Found) kind() string {
+	if f.Local {
+		return KindLocal
+	}
+	return KindReplicated
+}
+
+// handle is the name of the volume. That of a snapshot which a user kept is none for a volume, which begins with it instead.
+func (f Found) handle() string {
+	if rest, is := strings.CutPrefix(f.Name, ContentPrefix); is {
+		return "pvc-" + rest
+	}
+	return f.Name
+}
+
+// Claim is the one that gets the data.
+func (f Found) Claim(namespace, name string) (*v1.PersistentVolumeClaim, error) {
+	claim := &v1.PersistentVolumeClaim{}
+	if f.Manifest != "" {
+		if err := json.Unmarshal([]byte(f.Manifest), claim); err != nil {
+			return nil, fmt.Errorf("read what the claim was: %w", err)
+		}
+	}
+	claim.Namespace, claim.Name, claim.Spec.VolumeName = namespace, name, f.handle()
+	claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: *resource.NewQuantity(f.Size, resource.BinarySI)}
+	if claim.Spec.StorageClassName == nil {
+		claim.Spec.StorageClassName = new(f.kind())
+	}
+	if len(claim.Spec.AccessModes) == 0 {
+		claim.Spec.AccessModes = []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}
+	}
+	return claim, nil
+}
+
+// Volume is the PersistentVolume of the data, for its claim. class is the claim's; nil: that is gone.
+func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) *v1.PersistentVolume {
+	reclaim := v1.PersistentVolumeReclaimDelete
+	if f.Retain {
+		reclaim = v1.PersistentVolumeReclaimRetain
+	}
+	pv := newVolume(f.handle(), claim, *claim.Spec.StorageClassName, reclaim)
+	pv.Annotations[MadeAnnotation] = "true"
+	if f.Local {
+		pv.Spec.NodeAffinity = only(f.Peer)
+		return pv
+	}
+	pv.Spec.CSI.VolumeAttributes = map[string]string{kindParameter: KindReplicated}
+	if class != nil && class.Parameters[kindParameter] == KindReplicated {
+		pv.Spec.CSI.VolumeAttributes = class.Parameters
+	}
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, f.Peer)
+	if f.handle() == f.Name {
+		annotate(&pv.ObjectMeta, FromAnnotation, f.Snapshot)
+	} else {
+		delete(pv.Annotations, MadeAnnotation)
+		annotate(&pv.ObjectMeta, SourceAnnotation, f.Name+"/"+f.Snapshot)
+	}
+	return pv
+}
