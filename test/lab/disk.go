@@ -1,9 +1,11 @@
 package lab
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 )
@@ -17,6 +19,22 @@ func (l *Lab) mountSmallDisks() error {
 		dir := l.StateDir(h.Name)
 		if err := errors.Join(os.MkdirAll(dir, 0o700), syscall.Mount("tmpfs", dir, "tmpfs", 0, "size=300m,mode=0700")); err != nil {
 			return fmt.Errorf("give %s a small disk: %w", h.Name, err)
+		}
+	}
+	return nil
+}
+
+// VolumeDir is where a host's peer has its replicated volumes.
+func (l *Lab) VolumeDir(host string) string { return l.path(host, "rookery", "volumes", "replicated") }
+
+// mountVolumeDisks comes before the hosts, too. A host's crash loses no cache, so journal and barriers would only cost.
+func (l *Lab) mountVolumeDisks(ctx context.Context) error {
+	const script = `mkdir -p -m 700 "$1" && truncate -s 2G "$0" && mkfs.ext4 -q -m 0 -b 4096 -O ^has_journal "$0" &&
+		mount -o loop,nobarrier,noinit_itable "$0" "$1" && rmdir "$1/lost+found"`
+	for _, h := range l.Peers() {
+		cmd := exec.CommandContext(ctx, "sh", "-c", script, l.path(h.Name, "volumes.img"), l.VolumeDir(h.Name))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("give %s a disk for volumes: %w: %s", h.Name, err, out)
 		}
 	}
 	return nil

@@ -64,6 +64,9 @@ type Options struct {
 	Blank bool
 	// SmallDisks puts the state of each peer on a file system of its own, in memory, which can be filled.
 	SmallDisks bool
+	// VolumeDisks puts the replicated volumes of each peer on a sparse disk of 2 GiB, so that a pool takes from the
+	// machine only what is written to it.
+	VolumeDisks bool
 	// StockSeccomp leaves Podman its own profile, so that a container takes as long as on a user's machine.
 	StockSeccomp bool
 }
@@ -206,6 +209,11 @@ func Up(ctx context.Context, o Options, say func(string)) (*Lab, error) {
 	}
 	if o.SmallDisks {
 		if err := l.mountSmallDisks(); err != nil {
+			return l, err
+		}
+	}
+	if o.VolumeDisks {
+		if err := l.mountVolumeDisks(ctx); err != nil {
 			return l, err
 		}
 	}

@@ -287,8 +287,16 @@ func (s *supervisor) crash(name string) error {
 	if err := h.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
 		return err
 	}
-	<-h.done
-	return nil
+	for {
+		select {
+		case <-h.done:
+			return nil
+		case <-time.After(500 * time.Millisecond):
+			if err := thawBelow(h.cmd.Process.Pid); err != nil {
+				s.log.Error("thaw what is to end", "host", name, "err", err)
+			}
+		}
+	}
 }
 
 func (s *supervisor) end() {

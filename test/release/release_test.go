@@ -27,7 +27,7 @@ const (
 // them goes back in between. Then the data directory that a peer had before opens on a new machine, whose cluster is lost.
 func TestUpdateFromFirstRelease(t *testing.T) {
 	labtest.Soak(t)
-	old, saved := build(t), filepath.Join(t.TempDir(), "rookery")
+	old, saved := build(t, first), filepath.Join(t.TempDir(), "rookery")
 	var peer string
 	var before map[string]object
 	if !t.Run("one by one", func(t *testing.T) {

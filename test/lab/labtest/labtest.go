@@ -75,6 +75,19 @@ func Start(t *testing.T, name string, o lab.Options) *lab.Lab {
 	return l
 }
 
+// Open makes a lab that outlasts the test which needs it first; else as [Start], but o.Env is kept. The caller ends it,
+// also after an error, and says whether a test has failed on it.
+func Open(ctx context.Context, name string, o lab.Options) (l *lab.Lab, finish func(failed bool), err error) {
+	o.Dir, o.Bin, o.Env = directory(name), "../../bin", append(environment(), o.Env...)
+	l, err = lab.Up(ctx, o, func(string) {})
+	return l, func(failed bool) {
+		if failed {
+			tailLogs(o.Dir)
+		}
+		end(o.Dir, failed)
+	}, err
+}
+
 // Lost fails the test for good: what was acknowledged is gone, or there twice. It is told as a
 // panic, so that nobody tries again until it goes well.
 func Lost(t *testing.T, format string, args ...any) {

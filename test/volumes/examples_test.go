@@ -1,0 +1,219 @@
+package volumes
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+	"github.com/rundigitalplatform/rookery/test/lab/ledger"
+)
+
+// TestExamples are what the walk does not reach, because it takes a person's word or a broken disk. They share a
+// cluster, of which the last one removes a peer.
+func TestExamples(t *testing.T) {
+	t.Parallel()
+	l := lane{name: "examples"}
+	defer l.end(false)
+	for _, example := range []struct {
+		name string
+		run  func(*trial)
+	}{
+		{"deleted", deletedComesBack},
+		{"diverged", divergedComesBack},
+		{"outdated", outdatedWaitsForAWord},
+		{"lost-disk", lostDiskGoesOnFromTheCopy},
+		{"removed-peer", removedPeerGivesUpItsVolumes},
+	} {
+		if !t.Run(example.name, func(t *testing.T) { example.run(newTrial(t, l.siteFor(t, btrfs), example.name)) }) {
+			l.end(true)
+		}
+	}
+}
+
+// A deleted claim comes back in place, and so do the claims of a deleted namespace.
+func deletedComesBack(r *trial) {
+	namespace := r.ledger.Namespace
+	r.must(r.stop(patience))
+	r.do("-n %s delete pvc data", namespace)
+	r.do("volumes restore %s --yes", r.keptID("data", "deleted"))
+	r.scale(1)
+	r.nothingLost()
+
+	r.deleteNamespace()
+	for _, claim := range ledger.Claims() {
+		r.keptID(claim, "deleted")
+	}
+	for _, claim := range ledger.Claims() { // one ID may bring back both
+		claims := r.On(r.t, "h1").CoreV1().PersistentVolumeClaims(namespace)
+		if _, err := claims.Get(r.t.Context(), claim, metav1.GetOptions{}); err != nil {
+			r.do("volumes restore %s --yes", r.keptID(claim, "deleted"))
+		}
+	}
+	r.Apply(r.t, "h1", r.ledger.Workload())
+	r.nothingLost()
+	r.clear()
+}
+
+// What a crashed primary had not sent comes back as a new claim, and in place.
+func divergedComesBack(r *trial) {
+	first, _, _ := r.roles()
+	time.Sleep(2 * time.Second) // there is something to lose
+	r.takeAway(crash, first)
+	loss := r.goesOnWithout(first)
+	if len(loss.Records) == 0 {
+		r.must(errors.New("the crash has lost nothing, so nothing is kept"))
+	}
+	r.bringBack(first)
+	id := r.keptID("data", "diverged")
+	labtest.Shows(r.t, r.Lab, time.Minute, "h1", "rookery status", "kept")
+
+	r.do("volumes restore %s --claim data --as rescued", id)
+	if lines := r.OnClaim(r.t, "h1", r.ledger.Namespace, "rescued", "cat data"); !slices.Contains(lines, loss.Last().Line) {
+		r.lost("the new claim lacks record %q: it has %q", loss.Last().Line, lines)
+	}
+
+	r.must(r.stop(patience))
+	replaced := r.journal().Last().Acked
+	r.do("volumes restore %s --yes", id)
+	r.scale(1)
+	w, err := r.writes(patience, "")
+	r.must(err)
+	_, data, err := r.journal().Found(w)
+	r.must(err)
+	if !slices.Contains(data, loss.Last().Line) {
+		r.lost("restored in place, the claim lacks record %q: it has %q", loss.Last().Line, data)
+	}
+	r.audit() // both volumes are of one moment
+	r.keptID("data", "")
+	if err := r.onDisk(ledger.Loss{Records: replaced, Before: loss.After, After: w}); err != nil {
+		r.lost("what the restore has replaced: %v", err)
+	}
+	r.clear()
+}
+
+// A copy that is older than the claim allows is promoted on a person's word, and not before.
+func outdatedWaitsForAWord(r *trial) {
+	for _, claim := range ledger.Claims() {
+		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/max-lag":"30s"}},
+			"spec":{"resources":{"requests":{"storage":"250Mi"}}}}`)
+	}
+	// The next copy takes two minutes, whichever peer is to get it.
+	first, _, _ := r.roles()
+	r.takeAway(down, first)
+	r.Must(r.t, first, "sh", "-c", `echo "volume-copy-limit: 1" >>"$ROOKERY_CONFIG"`)
+	r.bringBack(first)
+	r.settle(time.Now())
+	r.do("-n %s exec ledger-0 -- dd if=/dev/urandom of=/data/large bs=1M count=120", r.ledger.Namespace)
+	r.must(poll(patience, time.Second, func() error {
+		all, err := r.volumes()
+		if err == nil && !slices.ContainsFunc(all, outdated) {
+			err = fmt.Errorf("no copy is outdated: %+v", all)
+		}
+		return err
+	}))
+	if s, err := r.status(); err != nil || len(s.Troubles()) == 0 {
+		r.violated("status says nothing of an outdated copy (%v)", err)
+	}
+	r.takeAway(crash, first)
+	if w, err := r.writes(failoverTime, first); err == nil {
+		r.lost("the pod went on on %s with an outdated copy", w.Peer)
+		return
+	}
+	r.must(poll(ordinaryGrace, time.Second, r.waiting))
+	r.do("volumes promote data -n %s --yes", r.ledger.Namespace)
+	loss := r.goesOnWithout(first)
+	r.bringBack(first)
+	r.keptID("data", "diverged")
+	if len(loss.Records) == 0 {
+		r.violated("an outdated copy lacked nothing")
+	} else if err := r.onDisk(loss); err != nil {
+		r.lost("%v", err)
+	}
+	r.clear()
+}
+
+func outdated(v labtest.Volume) bool {
+	return slices.ContainsFunc(v.Copies, func(c labtest.Copy) bool { return c.Outdated })
+}
+
+// A primary that returns in time, but without its pool, does not give the pod empty volumes.
+func lostDiskGoesOnFromTheCopy(r *trial) {
+	first, _, _ := r.roles()
+	copied := r.journal().Last().Acked[0]
+	r.takeAway(crash, first)
+	r.say("delete the pool of %s", first)
+	r.must(os.Remove(filepath.Join(r.VolumeDir(first), "pool.img")))
+	r.bringBack(first)
+	r.settle(time.Now())
+	for _, loss := range r.audit() {
+		if loss.Span() > bound || loss.Records[0] == copied {
+			r.lost("the pod did not go on from the copy: %s", loss)
+		}
+	}
+	r.clear()
+}
+
+// With `failover: wait` the pod waits for its peer, until that is removed.
+func removedPeerGivesUpItsVolumes(r *trial) {
+	for _, claim := range ledger.Claims() {
+		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/failover":"wait"}}}`)
+	}
+	first, _, _ := r.roles()
+	r.takeAway(crash, first)
+	if w, err := r.writes(failoverTime, first); err == nil {
+		r.must(fmt.Errorf("the pod went on on %s, although its claims say to wait", w.Peer))
+	}
+	if err := poll(ordinaryGrace, time.Second, r.waiting); err != nil {
+		r.violated("%v", err)
+	}
+	if out := r.do("peers remove %s", first); !strings.Contains(out, r.ledger.Namespace+"/data") {
+		r.violated("peers remove does not name the volumes of the peer: %s", out)
+	}
+	if loss := r.goesOnWithout(first); len(loss.Records) > 0 && loss.Span() > bound {
+		r.lost("more than the bound: %s", loss)
+	}
+}
+
+// goesOnWithout waits until the pod writes on another peer, and returns the last loss, if there was any.
+func (r *trial) goesOnWithout(peer string) (last ledger.Loss) {
+	r.t.Helper()
+	_, err := r.writes(patience, peer)
+	r.must(err)
+	for _, last = range r.audit() {
+		r.say("%s", last)
+	}
+	return last
+}
+
+func (r *trial) nothingLost() {
+	r.t.Helper()
+	_, err := r.writes(patience, "")
+	r.must(err)
+	for _, loss := range r.audit() {
+		r.lost("%s", loss)
+	}
+}
+
+// keptID waits until data of a claim is listed as kept for a reason ("": any), and returns its ID.
+func (r *trial) keptID(claim, reason string) (id string) {
+	r.t.Helper()
+	r.must(poll(time.Minute, time.Second, func() error {
+		all, err := r.Kept(r.t.Context(), r.present()[0], r.ledger.Namespace)
+		for _, k := range all {
+			if k.Claim == r.ledger.Namespace+"/"+claim && (k.Reason == reason || reason == "") {
+				id = k.ID
+				return nil
+			}
+		}
+		return errors.Join(err, fmt.Errorf("nothing of claim %s is listed as kept: %+v", claim, all))
+	}))
+	return id
+}
