@@ -103,6 +103,10 @@ func (a *account) move(t *testing.T, to string) {
 	if from == to {
 		return
 	}
+	// The earlier program moves one claim at a time, and its scheduler may put the pod beside the other one.
+	others := " --selector kubernetes.io/hostname!=" + to
+	a.c.Sh(t, to, "rookery cordon"+others)
+	defer a.c.Sh(t, to, "rookery uncordon"+others)
 	for _, claim := range ledger.Claims() {
 		a.c.Sh(t, to, fmt.Sprintf("rookery volumes move %s %s -n %s --timeout 2m", claim, to, a.Namespace))
 	}

@@ -102,12 +102,16 @@ func plan(seed, steps int) (walk []step) {
 		s, more := step{actions: []action{draw()}, reverse: random.IntN(3) == 0}, 0
 		switch first := s.actions[0]; {
 		case first.verb == scale: // volumes without a pod take other paths, and it is quick
-			more = random.IntN(3)
+			more = min(random.IntN(4), 2)
 		case !first.whole() && random.IntN(3) == 0:
 			more = 1
 		}
 		for len(s.actions) <= more {
-			if a := draw(); !a.whole() && (a.verb != scale || s.actions[0].verb != scale) {
+			a, podless := draw(), s.actions[0].verb == scale
+			if podless && random.IntN(2) == 0 { // what a person scales to 0 for
+				a = []action{{verb: move, role: secondary, luck: a.luck}, {verb: grow, luck: a.luck}}[len(s.actions)-1]
+			}
+			if !a.whole() && (a.verb != scale || !podless) {
 				s.actions = append(s.actions, a)
 			}
 		}
