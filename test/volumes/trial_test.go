@@ -252,10 +252,10 @@ func (r *trial) audit() []ledger.Loss {
 	return losses
 }
 
-// clear deletes the ledger and all that is kept of it, after which nothing may be wrong.
+// clear deletes the ledger's claims and all that is kept of it, after which nothing may be wrong.
 func (r *trial) clear() {
 	r.t.Helper()
-	r.deleteNamespace()
+	r.deleteClaims()
 	r.must(poll(patience, time.Second, func() error {
 		kept, err := r.Kept(r.t.Context(), "h1", r.ledger.Namespace)
 		if err != nil {

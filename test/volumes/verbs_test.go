@@ -115,6 +115,22 @@ func (r *trial) reread() {
 	r.must(err)
 }
 
+// deleteClaims ends the ledger, and returns when its claims are gone. Deleting the namespace would take 15 s more.
+func (r *trial) deleteClaims() {
+	r.t.Helper()
+	r.must(r.stop(patience))
+	r.say("delete the claims")
+	claims := r.On(r.t, "h1").CoreV1().PersistentVolumeClaims(r.ledger.Namespace)
+	r.must(claims.DeleteCollection(r.t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+	r.must(poll(patience, 500*time.Millisecond, func() error {
+		left, err := claims.List(r.t.Context(), metav1.ListOptions{})
+		if err == nil && len(left.Items) > 0 {
+			err = fmt.Errorf("claim %s is still there", left.Items[0].Name)
+		}
+		return err
+	}))
+}
+
 // deleteNamespace returns when the namespace is gone.
 func (r *trial) deleteNamespace() {
 	r.t.Helper()
