@@ -10,54 +10,49 @@ import (
 	"os"
 	"path"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 )
 
 // Read makes files of an archive in a directory, and nothing outside of it, whatever the archive says. When it
 // returns without an error all of it is on the disk; after an error a part may be there.
+//
+// Blocks of zeros become holes, and equal data is shared where the file system has reflinks. Files get the ACLs that the
+// archive has for them and inherit none; a default ACL that dir had is removed.
 func Read(ctx context.Context, r io.Reader, dir string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
 		return err
 	}
 	defer root.Close()
-	in := reader{Reader: tar.NewReader(r), root: root}
-	for {
-		h, err := in.Next()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err == nil {
-			err = context.Cause(ctx)
-		}
-		if err != nil {
-			return fmt.Errorf("read archive: %w", err)
-		}
-		if err := in.make(h); err != nil {
-			return fmt.Errorf("unpack %s: %w", h.Name, err)
-		}
-	}
-	for _, h := range slices.Backward(in.dirs) { // their times change with what is made in them
-		if err := root.Chtimes(path.Clean(h.Name), h.ModTime, h.ModTime); err != nil {
-			return fmt.Errorf("unpack %s: %w", h.Name, err)
-		}
-	}
-	d, err := root.Open(".")
+	top, err := root.Open(".")
 	if err != nil {
 		return err
 	}
-	return errors.Join(unix.Syncfs(int(d.Fd())), d.Close())
+	defer top.Close()
+	if err := removeDefaultACL(top); err != nil {
+		return err
+	}
+	in := reader{root: root, blocks: newBlocks(root)}
+	if err := eachEntry(ctx, r, func(h *tar.Header, e *entries) error { return in.make(ctx, h, e) }); err != nil {
+		return err
+	}
+	for _, h := range slices.Backward(in.dirs) {
+		if err := in.describe(path.Clean(h.Name), h); err != nil {
+			return fmt.Errorf("unpack %s: %w", h.Name, err)
+		}
+	}
+	return unix.Syncfs(int(top.Fd()))
 }
 
 type reader struct {
-	*tar.Reader
-	root *os.Root
+	root   *os.Root
+	blocks *blocks
+	// dirs are described last: what is made in a directory changes its times, and inherits its default ACL.
 	dirs []*tar.Header
 }
 
-func (in *reader) make(h *tar.Header) error {
+func (in *reader) make(ctx context.Context, h *tar.Header, e *entries) error {
 	name := path.Clean(h.Name)
 	switch h.Typeflag {
 	case tar.TypeDir:
@@ -65,8 +60,9 @@ func (in *reader) make(h *tar.Header) error {
 			return err
 		}
 		in.dirs = append(in.dirs, h)
+		return nil
 	case tar.TypeReg:
-		if err := in.file(name); err != nil {
+		if err := in.file(ctx, name, h.Size, e); err != nil {
 			return err
 		}
 	case tar.TypeLink:
@@ -81,13 +77,22 @@ func (in *reader) make(h *tar.Header) error {
 			return err
 		}
 	default:
-		return fmt.Errorf("it is of the kind %q, which is none of a volume", h.Typeflag)
+		return unknownKind(h)
 	}
+	return in.describe(name, h)
+}
+
+func unknownKind(h *tar.Header) error {
+	return fmt.Errorf("it is of the kind %q, which is none of a volume", h.Typeflag)
+}
+
+// describe gives a file or directory its owner, mode, extended attributes and time.
+func (in *reader) describe(name string, h *tar.Header) error {
 	// In this order: a new owner takes away bits of the mode, and capabilities.
 	if err := errors.Join(in.root.Lchown(name, h.Uid, h.Gid), in.root.Chmod(name, h.FileInfo().Mode())); err != nil {
 		return err
 	}
-	if err := in.attributes(name, h); err != nil {
+	if err := setAttributes(in.root, name, attributesOf(h)); err != nil {
 		return err
 	}
 	return in.root.Chtimes(name, h.ModTime, h.ModTime)
@@ -98,13 +103,26 @@ func (in *reader) isDir(name string) bool {
 	return err == nil && info.IsDir()
 }
 
-func (in *reader) file(name string) error {
+func (in *reader) file(ctx context.Context, name string, size int64, e *entries) error {
 	f, err := in.root.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = io.Copy(f, in)
+	in.blocks.recent = nil
+	err = e.data(ctx, func(offset int64, chunk []byte) error { return in.blocks.write(f, name, offset, chunk) })
+	if err == nil {
+		err = extend(f, size)
+	}
 	return errors.Join(err, f.Close())
+}
+
+// extend gives a file the hole with which it ends, if it has one.
+func extend(f *os.File, size int64) error {
+	info, err := f.Stat()
+	if err != nil || info.Size() == size {
+		return err
+	}
+	return f.Truncate(size)
 }
 
 // node makes a pipe or a device file.
@@ -116,29 +134,4 @@ func (in *reader) node(name string, h *tar.Header) error {
 	defer parent.Close()
 	kind := map[byte]uint32{tar.TypeFifo: unix.S_IFIFO, tar.TypeChar: unix.S_IFCHR, tar.TypeBlock: unix.S_IFBLK}[h.Typeflag]
 	return unix.Mknodat(int(parent.Fd()), path.Base(name), kind|0o600, int(unix.Mkdev(uint32(h.Devmajor), uint32(h.Devminor))))
-}
-
-// attributes sets the extended ones. Only files and directories have those that users know.
-func (in *reader) attributes(name string, h *tar.Header) error {
-	if h.Typeflag != tar.TypeReg && h.Typeflag != tar.TypeDir {
-		return nil
-	}
-	var f *os.File
-	for record, value := range h.PAXRecords {
-		attribute, ok := strings.CutPrefix(record, xattrRecord)
-		if !ok {
-			continue
-		}
-		if f == nil {
-			var err error
-			if f, err = in.root.Open(name); err != nil {
-				return err
-			}
-			defer f.Close()
-		}
-		if err := unix.Fsetxattr(int(f.Fd()), attribute, []byte(value), 0); err != nil {
-			return fmt.Errorf("set extended attribute %s: %w", attribute, err)
-		}
-	}
-	return nil
 }

@@ -1,9 +1,11 @@
 // Package archive writes the files of a volume as one tar file, and makes files of it again: with owners, modes,
-// times, hard links, extended attributes and device files. Any tar program reads it.
+// times, hard links, holes, extended attributes and device files. It is a PAX archive; files with holes have GNU tar's
+// sparse format 1.0.
 package archive
 
 import (
 	"archive/tar"
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -16,9 +18,6 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
-// xattrRecord begins the name of an extended attribute, as other tar programs have it.
-const xattrRecord = "SCHILY.xattr."
-
 // Write writes the directory and all in it. Sockets are left out: they are a running program's. Of files that
 // are written to meanwhile, the archive may have some changes and lack earlier ones; a file that gets shorter is an error.
 func Write(ctx context.Context, w io.Writer, dir string) error {
@@ -27,11 +26,9 @@ func Write(ctx context.Context, w io.Writer, dir string) error {
 		return fmt.Errorf("archive files: %w", err)
 	}
 	defer d.Close()
-	t := writer{Writer: tar.NewWriter(w), first: map[inode]string{}}
+	t := writer{out: &output{ctx: ctx, to: w}, first: map[inode]string{}}
+	t.Writer = tar.NewWriter(t.out)
 	err = d.Walk("", func(path string, fd int, stat *unix.Stat_t) error {
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
 		return t.add(cmp.Or(path, "."), fd, stat)
 	})
 	if err == nil {
@@ -47,7 +44,22 @@ type inode struct{ dev, ino uint64 }
 
 type writer struct {
 	*tar.Writer
-	first map[inode]string // the name by which a file with several was written
+	out    *output
+	first  map[inode]string // the name by which a file with several was written
+	sparse int              // how many files had holes
+}
+
+// output is where the archive goes, until ctx ends.
+type output struct {
+	ctx context.Context
+	to  io.Writer
+}
+
+func (o *output) Write(b []byte) (int, error) {
+	if o.ctx.Err() != nil {
+		return 0, context.Cause(o.ctx)
+	}
+	return o.to.Write(b)
 }
 
 // add adds what fd refers to, whatever has that name now: a pod may have put a link in its place that leads out of the volume.
@@ -76,7 +88,7 @@ func (t *writer) add(name string, fd int, stat *unix.Stat_t) error {
 	}
 	h.PAXRecords = map[string]string{}
 	for _, a := range attributes {
-		h.PAXRecords[xattrRecord+a.Name] = string(a.Value)
+		h.PAXRecords[recordOf(a.Name)] = string(a.Value)
 	}
 	if !info.IsDir() && stat.Nlink > 1 {
 		id := inode{stat.Dev, stat.Ino}
@@ -89,14 +101,61 @@ func (t *writer) add(name string, fd int, stat *unix.Stat_t) error {
 	if !info.Mode().IsRegular() {
 		return t.WriteHeader(h)
 	}
-	return beneath.Regular(fd, os.O_RDONLY, func(f *os.File) error {
-		if err := t.WriteHeader(h); err != nil {
+	return beneath.Regular(fd, os.O_RDONLY, func(f *os.File) error { return t.file(h, f) })
+}
+
+// file adds a regular file without its holes.
+func (t *writer) file(h *tar.Header, f *os.File) error {
+	name, size := h.Name, h.Size
+	extents, err := extentsOf(f, size, maxExtents)
+	if err != nil {
+		return fmt.Errorf("find the holes of %s: %w", name, err)
+	}
+	if size == 0 || len(extents) == 1 && extents[0].length == size {
+		err = t.WriteHeader(h)
+	} else {
+		err = t.writeSparseHeader(h, extents)
+	}
+	if err != nil {
+		return err
+	}
+	for _, e := range extents {
+		n, err := io.Copy(t, io.NewSectionReader(f, e.offset, e.length))
+		if err != nil {
 			return err
 		}
-		n, err := io.Copy(t, io.LimitReader(f, h.Size))
-		if err == nil && n < h.Size {
-			err = fmt.Errorf("%s got shorter while it was read: stop the pod that writes to it, or try again", name)
+		if n < e.length {
+			return gotShorter(name)
 		}
+	}
+	info, err := f.Stat()
+	if err == nil && info.Size() < size { // what was cut off would pass for a hole
+		return gotShorter(name)
+	}
+	return err
+}
+
+func gotShorter(name string) error {
+	return fmt.Errorf("%s got shorter while it was read: stop the pod that writes to it, or try again", name)
+}
+
+func (t *writer) writeSparseHeader(h *tar.Header, extents []extent) error {
+	t.sparse++
+	sparseMap := sparseHeader(h, extents, t.sparse)
+	if err := t.Flush(); err != nil { // the padding of the entry before
 		return err
-	})
+	}
+	var header bytes.Buffer
+	to := t.out.to
+	t.out.to = &header
+	err := t.WriteHeader(h)
+	if t.out.to = to; err != nil {
+		return err
+	}
+	renameStandIns(header.Bytes())
+	if _, err := t.out.Write(header.Bytes()); err != nil {
+		return err
+	}
+	_, err = t.Write(sparseMap)
+	return err
 }
