@@ -16,9 +16,11 @@ import (
 // dot. Its methods may be called concurrently.
 type Store interface {
 	// Put stores what r has until its end, or nothing: a file is there whole or not at all. It takes the place of
-	// one that has the name already. atMost is how many bytes there can be.
+	// one that has the name already. atMost is how many bytes are expected at most: it tunes
+	// the transfer, and is no limit.
 	Put(ctx context.Context, name string, r io.Reader, atMost int64) error
-	// Get reads a file, which the caller closes. The error is [fs.ErrNotExist] if there is none.
+	// Get reads a file, which the caller closes. The error is [fs.ErrNotExist] if there is none, and
+	// [fs.ErrPermission] if it may not be read.
 	Get(ctx context.Context, name string) (io.ReadCloser, error)
 	// List are the files, by name.
 	List(ctx context.Context) ([]File, error)

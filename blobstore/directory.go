@@ -33,6 +33,11 @@ func (d Directory) Put(ctx context.Context, name string, r io.Reader, _ int64) e
 	}
 	_, err = io.Copy(f, reader{ctx, r})
 	if err == nil {
+		err = f.Sync()
+	}
+	if err == nil {
+		// Whoever reads the file back gets what the disk has, not what the kernel remembers. This is only advice.
+		_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
 		err = f.CloseAtomicallyReplace()
 	}
 	if errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EDQUOT) {

@@ -26,11 +26,6 @@ var _ Store = &S3{}
 const (
 	endpointVariable, regionVariable = "AWS_ENDPOINT_URL", "AWS_REGION"
 	amazon                           = "https://s3.amazonaws.com"
-
-	maxParts = 10000 // of a file, by the protocol
-	minPart  = 8 << 20
-	// maxFile is the most that the protocol allows.
-	maxFile = 5 << 40
 )
 
 // OpenS3 returns the store at s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=REGION. As with Amazon's own
@@ -68,20 +63,6 @@ func OpenS3(address string) (*S3, error) {
 		prefix += "/"
 	}
 	return &S3{client: client, bucket: u.Host, prefix: prefix}, nil
-}
-
-// Put implements [Store].
-func (s *S3) Put(ctx context.Context, name string, r io.Reader, atMost int64) error {
-	if err := valid(name); err != nil {
-		return err
-	}
-	if atMost > maxFile {
-		return fmt.Errorf("%s may have %d GiB, and S3 takes %d", name, atMost>>30, maxFile>>30)
-	}
-	// One part is in memory at a time.
-	part := max(minPart, (atMost/maxParts+1<<20)&^(1<<20-1))
-	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, reader{ctx, r}, -1, minio.PutObjectOptions{PartSize: uint64(part), ContentType: "application/octet-stream"})
-	return s.explain("write "+name, err)
 }
 
 // Get implements [Store].
@@ -137,7 +118,8 @@ func (s *S3) explain(do string, err error) error {
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%s: there is no bucket %s: create it first", do, s.bucket)
 	case minio.AccessDenied, "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		return fmt.Errorf("%s: bucket %s refuses it (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to keys that may", do, s.bucket, answer.Message)
+		return fmt.Errorf("%s in bucket %s: %w (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to keys that may",
+			do, s.bucket, fs.ErrPermission, answer.Message)
 	}
 	return fmt.Errorf("%s in bucket %s: %w", do, s.bucket, err)
 }

@@ -80,6 +80,7 @@ func (b *bucket) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}{Bucket: name, Key: key, ETag: "x"})
 	case r.Method == http.MethodDelete && q.Has("uploadId"):
 		delete(b.uploads, q.Get("uploadId"))
+		w.WriteHeader(http.StatusNoContent)
 	case r.Method == http.MethodPut:
 		b.files[key] = b.body(w, r)
 	case r.Method == http.MethodDelete:
@@ -182,5 +183,40 @@ func TestS3Refusals(t *testing.T) {
 	}
 	if err := s.Put(t.Context(), "file", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), "set AWS_ACCESS_KEY_ID") {
 		t.Errorf("a wrong key: %v", err)
+	}
+}
+
+// The size of a claim is not that of its files.
+func TestLittleOfALargeClaim(t *testing.T) {
+	b, endpoint := newBucket(t, "site")
+	s, err := Open("s3://site?endpoint=" + endpoint)
+	if err != nil {
+		t.Fatal(err)
+	}
+	data := bytes.Repeat([]byte("0123456789"), 2_000_000)
+	if err := s.Put(t.Context(), "file", bytes.NewReader(data), 6<<40); err != nil || !bytes.Equal(b.files["file"], data) {
+		t.Errorf("%d bytes were stored, %v", len(b.files["file"]), err)
+	}
+}
+
+func TestPartSize(t *testing.T) {
+	for _, tt := range []struct {
+		atMost, fits, first int64
+		even                bool // up to atMost
+	}{
+		{0, 500 << 30, 8 << 20, true},
+		{20 << 30, 500 << 30, 8 << 20, true},
+		{600 << 30, 600 << 30, 64 << 20, true},
+		{6 << 40, 5 << 40, 64 << 20, false},
+	} {
+		sent, even := int64(0), true
+		for range maxParts {
+			size := partSize(tt.atMost, sent)
+			even = even && (size == tt.first || sent > tt.atMost)
+			sent += size
+		}
+		if first := partSize(tt.atMost, 0); first != tt.first || sent < tt.fits || even != tt.even {
+			t.Errorf("%+v: the first part has %d bytes, all have %d, even: %v", tt, first, sent, even)
+		}
 	}
 }
