@@ -4,8 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strings"
+	"slices"
 
 	"filippo.io/age"
 )
@@ -18,48 +17,66 @@ const (
 
 // Key encrypts backups, and opens them. nil is none.
 type Key struct {
-	recipient age.Recipient
-	identity  age.Identity // nil: it can only encrypt
+	kind       string // in words
+	recipients []age.Recipient
+	refused    error // why there are no recipients
+	openers    []opener
+	secret     bool // an opener opens what the recipients encrypt
 }
 
-// ReadKey reads a key from a file: a passphrase, or a key pair of age-keygen, of which the public part (age1…) is enough
-// to make backups.
-func ReadKey(path string) (*Key, error) {
-	data, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("read the key for backups: %w", err)
-	}
-	for line := range strings.Lines(string(data)) {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
-			key, err := parseKey(line)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", path, err)
-			}
-			return key, nil
-		}
-	}
-	return nil, fmt.Errorf("%s has no key: write a passphrase into it, or what age-keygen prints", path)
+// opener is one way to open a backup.
+type opener struct {
+	age.Identity
+	kind string // in words
 }
 
-func parseKey(text string) (*Key, error) {
-	switch {
-	case strings.HasPrefix(text, "age1"):
-		r, err := age.ParseX25519Recipient(text)
-		return &Key{recipient: r}, err
-	case strings.HasPrefix(text, "AGE-SECRET-KEY-1"):
-		id, err := age.ParseX25519Identity(text)
+// String says which kind of key this is, such as "a passphrase". It has nothing secret.
+func (k *Key) String() string { return k.kind }
+
+// CanEncrypt says why the key must not be used for new backups, and what to do; nil: it can be, or there is no key.
+// Such a key may still open old ones.
+func (k *Key) CanEncrypt() error {
+	if k == nil {
+		return nil
+	}
+	return k.refused
+}
+
+// Public tells whether the key can only encrypt.
+func (k *Key) Public() bool { return k != nil && k.refused == nil && !k.secret }
+
+// ForReadBack returns a key that encrypts to all whom k does, and can open what it has encrypted. For a public key that
+// takes one more recipient, whose secret key is made here and never leaves the memory.
+func (k *Key) ForReadBack() (*Key, error) {
+	if !k.Public() {
+		return k, k.CanEncrypt()
+	}
+	both := &Key{kind: k.kind, recipients: slices.Clone(k.recipients)}
+	if _, postQuantum := k.recipients[0].(*age.HybridRecipient); postQuantum { // age does not mix the kinds
+		id, err := age.GenerateHybridIdentity()
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("make a key to read the backup back: %w", err)
 		}
-		return &Key{id.Recipient(), id}, nil
+		both.addSecret(id, id.Recipient())
+		return both, nil
 	}
-	r, err := age.NewScryptRecipient(text)
+	id, err := age.GenerateX25519Identity()
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("make a key to read the backup back: %w", err)
 	}
-	r.SetWorkFactor(work)
-	id, err := age.NewScryptIdentity(text)
-	return &Key{r, id}, err
+	both.addSecret(id, id.Recipient())
+	return both, nil
+}
+
+func (k *Key) addSecret(id age.Identity, public age.Recipient) {
+	k.secret, k.openers = true, append(k.openers, opener{id, fmt.Sprintf("the age secret key of %.62s", public)})
+	k.addPublic(public)
+}
+
+func (k *Key) addPublic(public age.Recipient) {
+	if !slices.ContainsFunc(k.recipients, func(r age.Recipient) bool { return fmt.Sprint(r) == fmt.Sprint(public) }) {
+		k.recipients = append(k.recipients, public)
+	}
 }
 
 type plain struct{ io.Writer }
@@ -70,17 +87,40 @@ func (k *Key) seal(w io.Writer) (io.WriteCloser, error) {
 	if k == nil {
 		return plain{w}, nil
 	}
-	return age.Encrypt(w, k.recipient)
+	if k.refused != nil {
+		return nil, k.refused
+	}
+	return age.Encrypt(w, k.recipients...)
 }
 
-func (k *Key) open(r io.Reader) (io.Reader, error) {
-	if k.identity == nil {
-		return nil, errors.New("the key can only make backups: to read one, give its secret part (AGE-SECRET-KEY-1…)")
+// open decrypts, and says with which kind of key.
+func (k *Key) open(r io.Reader) (out io.Reader, with string, err error) {
+	var all []age.Identity
+	for _, o := range k.openers {
+		all = append(all, telling{o, &with})
 	}
-	out, err := age.Decrypt(r, k.identity)
-	var wrong *age.NoIdentityMatchError
-	if errors.As(err, &wrong) {
-		return nil, errors.New("the backup was encrypted with another key")
+	if len(all) > 0 {
+		var wrong *age.NoIdentityMatchError
+		if out, err = age.Decrypt(r, all...); !errors.As(err, &wrong) {
+			return out, with, err
+		}
 	}
-	return out, err
+	if k.Public() {
+		return nil, "", errors.New("the key can only make backups: to read one, give its secret part (AGE-SECRET-KEY-1…)")
+	}
+	return nil, "", fmt.Errorf("the backup was encrypted with another key: the key file has %s, which does not open it", k)
+}
+
+// telling notes the kind of the opener that fits.
+type telling struct {
+	opener
+	fits *string
+}
+
+func (t telling) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
+	key, err := t.Identity.Unwrap(stanzas)
+	if err == nil {
+		*t.fits = t.kind
+	}
+	return key, err
 }

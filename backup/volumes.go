@@ -180,14 +180,19 @@ func (f *files) next() error {
 	}
 	part, ours := strings.CutPrefix(h.Name, volumesDir+f.volume.Name+"/")
 	switch {
+	case sparse(h):
+		return f.damaged(fmt.Errorf("%s has holes", h.Name))
 	case ours && strings.HasPrefix(part, piecePrefix):
 		return nil
 	case !ours || part != endPart:
 		return f.damaged(fmt.Errorf("there is %s", h.Name))
 	}
 	end := Volume{}
-	if err := json.NewDecoder(f.tar).Decode(&end); err != nil {
+	if err := json.NewDecoder(io.LimitReader(f.tar, maxPart)).Decode(&end); err != nil {
 		return f.damaged(err)
+	}
+	if end.Name != f.volume.Name {
+		return f.damaged(fmt.Errorf("it ends as volume %q", end.Name))
 	}
 	if end.Lacks == "" && (end.Bytes != f.bytes || end.Sum != fmt.Sprintf("%x", f.sum.Sum(nil))) {
 		return f.damaged(errors.New("the checksum is another one"))

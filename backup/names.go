@@ -1,0 +1,49 @@
+package backup
+
+import "strings"
+
+// Suffix ends the names of backups; that of encrypted ones has Encrypted after it.
+const (
+	Suffix    = ".tar.zst"
+	Encrypted = ".age"
+)
+
+// scheduled comes before the Suffix in the names of backups that the schedule made.
+const scheduled = "-scheduled"
+
+// Name is that of the file. Names of a cluster's backups sort by time.
+func (i Info) Name(key *Key) string {
+	name := Prefix(i.Cluster) + i.Made.UTC().Format("20060102-150405")
+	if i.Scheduled {
+		name += scheduled
+	}
+	name += Suffix
+	if key != nil {
+		name += Encrypted
+	}
+	return name
+}
+
+// Prefix begins the names of a cluster's backups.
+func Prefix(cluster string) string { return "rookery-" + cluster + "-" }
+
+// IsOf tells whether a file has the name of a cluster's backup.
+func IsOf(cluster, name string) bool {
+	return strings.HasPrefix(name, Prefix(cluster)) && (strings.HasSuffix(name, Suffix) || strings.HasSuffix(name, Suffix+Encrypted))
+}
+
+// IsScheduled tells whether a file has the name of a backup that a cluster's schedule made.
+func IsScheduled(cluster, name string) bool {
+	return IsOf(cluster, name) && strings.HasSuffix(strings.TrimSuffix(name, Encrypted), scheduled+Suffix)
+}
+
+// Old are the names of a cluster's backups that are more than keep, the oldest first. names may have others, which are left alone.
+func Old(names []string, cluster string, keep int) []string {
+	var ours []string
+	for _, name := range names { // sorted by time
+		if IsOf(cluster, name) {
+			ours = append(ours, name)
+		}
+	}
+	return ours[:max(0, len(ours)-max(1, keep))]
+}

@@ -1,0 +1,142 @@
+package backup
+
+import (
+	"archive/tar"
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	// maxPart bounds the parts but the state and the files of volumes. The list of 10,000 volumes has half of it.
+	maxPart = 4 << 20
+	// maxWindow is what zstd's own program takes without being asked for more. Backups are written with 8 MiB.
+	maxWindow = 128 << 20
+)
+
+// ErrKey is that a backup is encrypted and no key was given.
+var ErrKey = errors.New("the backup is encrypted: give the key with --key-file")
+
+// Read reads the whole file, and fails unless it is whole.
+func Read(r io.Reader, key *Key) (*Backup, error) { return ReadVolumes(r, key, nil) }
+
+// ReadVolumes does the same, and calls each with a tar archive of the files of every volume that has some there. Reading one ends
+// with an error if it is damaged or not whole; each may leave it unread. An error of each is returned at once.
+func ReadVolumes(r io.Reader, key *Key, each func(v Volume, files io.Reader) error) (*Backup, error) {
+	var state []byte
+	b, err := Scan(r, key, Visitor{Volume: each, State: func(r io.Reader) (err error) {
+		state, err = io.ReadAll(r)
+		return err
+	}})
+	if err != nil {
+		return nil, err
+	}
+	b.State = state
+	return b, nil
+}
+
+// Visitor gets the large parts of a backup while it is read. A function may be nil, and may leave its part unread.
+type Visitor struct {
+	// State gets what [Backup.State] would have. Its error means that the backup is damaged.
+	State func(io.Reader) error
+	// Volume is called as by [ReadVolumes].
+	Volume func(v Volume, files io.Reader) error
+}
+
+// Scan reads the whole file in bounded memory, and fails unless it is whole. The result has no State.
+func Scan(r io.Reader, key *Key, visit Visitor) (*Backup, error) {
+	b, in := &Backup{}, bufio.NewReader(r)
+	if head, err := in.Peek(len(ageMagic)); err == nil && string(head) == ageMagic {
+		if key == nil {
+			return nil, ErrKey
+		}
+		opened, with, err := key.open(in)
+		if err != nil {
+			return nil, err
+		}
+		in, b.OpenedWith = bufio.NewReader(opened), with
+	}
+	if head, err := in.Peek(4); err != nil || !bytes.Equal(head, []byte("\x28\xb5\x2f\xfd")) {
+		return nil, errors.Join(errors.New("this is no backup of a cluster"), noEOF(err))
+	}
+	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+	if err != nil {
+		return nil, err
+	}
+	defer z.Close()
+	t := tar.NewReader(z)
+	for _, part := range []string{infoPart, identityPart, statePart, keysPart} {
+		h, err := t.Next()
+		if part == keysPart && errors.Is(err, io.EOF) {
+			break
+		}
+		if err != nil || h.Name != part {
+			return nil, errors.Join(fmt.Errorf("this is no backup of a cluster, or a part of one: %s is missing", part), noEOF(err))
+		}
+		if err := b.readPart(t, h, visit); err != nil {
+			return nil, fmt.Errorf("the backup is damaged: read %s: %w", part, err)
+		}
+		if b.Format > format {
+			return nil, fmt.Errorf("the backup was made by a newer program (%s): use that one", b.Version)
+		}
+	}
+	if err := b.readVolumes(t, visit.Volume); err != nil {
+		return nil, err
+	}
+	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
+		return nil, fmt.Errorf("the backup is damaged: %w", err)
+	}
+	return b, nil
+}
+
+func (b *Backup) readPart(t *tar.Reader, h *tar.Header, visit Visitor) (err error) {
+	switch {
+	case sparse(h):
+		return errors.New("it has holes, which would fill the memory")
+	case h.Name == statePart:
+		if b.StateBytes = h.Size; visit.State != nil {
+			err = visit.State(t)
+		}
+		if err == nil {
+			_, err = io.Copy(io.Discard, t)
+		}
+		return err
+	case h.Size > maxPart:
+		return fmt.Errorf("it has %d MiB, and none has more than %d", h.Size>>20, maxPart>>20)
+	}
+	data, err := io.ReadAll(t)
+	switch {
+	case err != nil:
+		return err
+	case h.Name == infoPart:
+		return json.Unmarshal(data, &b.Info)
+	case h.Name == identityPart:
+		b.Identity = data
+	default:
+		b.Keys = data
+	}
+	return nil
+}
+
+// sparse tells whether a part says to have more bytes than there are in the file.
+func sparse(h *tar.Header) bool {
+	for record := range h.PAXRecords {
+		if strings.HasPrefix(record, "GNU.sparse.") {
+			return true
+		}
+	}
+	return h.Typeflag == tar.TypeGNUSparse
+}
+
+func noEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
+}
