@@ -12,12 +12,14 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/util/retry"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/peer/restore"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -29,7 +31,8 @@ const persistentVolumes = "/registry/persistentvolumes/"
 // them on a peer.
 func awaiting(kv *raftstore.KV, volumes []backup.Volume, peer string) (*raftstore.KV, error) {
 	name, ok := strings.CutPrefix(kv.Key, persistentVolumes)
-	if !ok || !slices.ContainsFunc(volumes, func(v backup.Volume) bool { return v.Name == name && v.Lacks == "" }) {
+	i := slices.IndexFunc(volumes, func(v backup.Volume) bool { return v.Name == name && v.Lacks == "" })
+	if !ok || i < 0 {
 		return kv, nil
 	}
 	pv := &v1.PersistentVolume{}
@@ -37,6 +40,7 @@ func awaiting(kv *raftstore.KV, volumes []backup.Volume, peer string) (*raftstor
 		return nil, fmt.Errorf("restore volume %s: %w", name, err)
 	}
 	volume.Await(pv, peer)
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, restore.ArchiveAnnotation, volumes[i].Sum)
 	proto, ok := runtime.SerializerInfoForMediaType(scheme.Codecs.SupportedMediaTypes(), runtime.ContentTypeProtobuf)
 	if !ok {
 		return nil, errors.New("there is no serializer for protobuf")
@@ -55,7 +59,11 @@ func (p *Peer) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, r io.R
 	if err != nil {
 		return err
 	}
-	if err := store.Create(ctx, volume.Name(pv), volume.Size(pv)); err != nil {
+	size, err := p.roomToFill(ctx, pv)
+	if err != nil {
+		return err
+	}
+	if err := store.Create(ctx, volume.Name(pv), size); err != nil {
 		return err
 	}
 	path, err := store.Path(volume.Name(pv))
@@ -70,10 +78,8 @@ func (p *Peer) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, r io.R
 	if len(there) > 0 && !begun {
 		return fmt.Errorf("there are files in %s already, which are not from the backup: to keep them, `rookery annotate pv %s %s-`; else delete them", path, pv.Name, volume.AwaitsAnnotation)
 	}
-	all := p.volumes.client.CoreV1().PersistentVolumes()
-	volume.Filling(pv, time.Now())
 	// This fails if the volume has been filled since it was read.
-	if pv, err = all.Update(ctx, pv, metav1.UpdateOptions{}); err != nil {
+	if pv, err = p.changeAwaiting(ctx, pv, func(now *v1.PersistentVolume) { volume.Filling(now, time.Now()) }); err != nil {
 		return err
 	}
 	if err := empty(path); err != nil {
@@ -92,6 +98,23 @@ func (p *Peer) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, r io.R
 		p.agent.VolumeChanged(pv)
 	}
 	return err
+}
+
+// roomToFill is the size of a volume that awaits its files, or that of its claim if that was raised because they did not
+// fit. The PersistentVolume follows once it is filled.
+func (p *Peer) roomToFill(ctx context.Context, pv *v1.PersistentVolume) (int64, error) {
+	ref := pv.Spec.ClaimRef
+	if ref == nil {
+		return volume.Size(pv), nil
+	}
+	claim, err := p.volumes.client.CoreV1().PersistentVolumeClaims(ref.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return volume.Size(pv), nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read claim %s: %w", claimOf(pv), err)
+	}
+	return max(volume.Size(pv), claim.Spec.Resources.Requests.Storage().Value()), nil
 }
 
 // undoTime is how long it may take to delete what a fill that failed has left.

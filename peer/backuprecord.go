@@ -99,6 +99,9 @@ func (p *Peer) backupProblems() []admin.Problem {
 	if to.To == "" {
 		return nil
 	}
+	if err := to.Key.CanEncrypt(); err != nil {
+		return []admin.Problem{{What: "no backups are made: " + err.Error(), Do: "change backup-key-file, and keep that file for the old backups"}}
+	}
 	r, err := readBackupRecord(p.store)
 	if err != nil {
 		return []admin.Problem{{What: err.Error(), Do: "the next backup writes it again"}}

@@ -3,17 +3,19 @@ package peer
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/peer/restore"
 )
 
 // Backups are made by the leader. The zero value makes none.
 type Backups struct {
 	To    string // see blobstore.Open; "": none is made
 	Every time.Duration
-	Keep  int         // older ones are deleted
+	Keep  int         // older ones are deleted; those made by hand neither count nor go
 	Key   *backup.Key // nil: they are not encrypted
 	// SecretsKeys says whether the keys of Secrets are in them.
 	SecretsKeys SecretsKeys
@@ -65,6 +67,9 @@ func (p *Peer) runBackups(ctx context.Context) error {
 
 // backUp makes a backup if it is time for one, and deletes the oldest. next is how long the one after that can wait.
 func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err error) {
+	if err := to.Key.CanEncrypt(); err != nil {
+		return 0, err
+	}
 	store, err := blobstore.Open(to.To)
 	if err != nil {
 		return 0, err
@@ -79,7 +84,7 @@ func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err 
 	}
 	if wait := to.Every - time.Since(newest); wait > 0 && wait <= to.Every { // else it is of the future: the clock was wrong
 		_, err := p.noteBackups(ctx, func(r *backupRecord) {
-			if r.Failed != "" { // a person has made one since
+			if r.Failed != "" { // the newest is recent enough after all
 				r.Last, r.Failed = newest, ""
 			}
 		})
@@ -99,13 +104,13 @@ func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err 
 			return 0, err
 		}
 	}
+	b.Scheduled = true
 	name := b.Name(to.Key)
-	file, atMost := b.Open(to.Key)
-	defer file.Close()
-	if err := store.Put(ctx, name, file, atMost); err != nil {
+	verified, err := putVerified(ctx, store, b, to.Key)
+	if err != nil {
 		return 0, err
 	}
-	p.log.Info("backup made", "component", "backup", "to", to.To, "name", name, "revision", b.Revision)
+	p.log.Info("backup made", "component", "backup", "to", to.To, "name", name, "revision", b.Revision, "verified", verified, "key", to.keyKind())
 	r, err := p.noteBackups(ctx, func(r *backupRecord) {
 		r.Last, r.Failed, r.Lacks = b.Made, "", ""
 		if lacks := b.Lacking(); lacks != nil {
@@ -118,7 +123,7 @@ func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err 
 	if err != nil {
 		return 0, err
 	}
-	for _, old := range r.outdated(backup.Old(append(names, name), b.Cluster, to.Keep)) {
+	for _, old := range r.outdated(backup.Old(slices.Compact(append(names, name)), b.Cluster, to.Keep)) {
 		if err := store.Remove(ctx, old); err != nil {
 			return 0, err
 		}
@@ -126,15 +131,47 @@ func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err 
 	return to.Every, nil
 }
 
-// backupsIn are the names in a store, by name, and when the newest backup of a cluster was stored; zero: there is none.
+func (to Backups) keyKind() string {
+	if to.Key == nil {
+		return "none"
+	}
+	return to.Key.String()
+}
+
+// putVerified stores a backup and reads it back, where the store allows that. A file that cannot be restored is deleted, so
+// that it does not push out one that can. Volumes that cannot are noted in b.
+func putVerified(ctx context.Context, store blobstore.Store, b *backup.Backup, key *backup.Key) (verified bool, err error) {
+	if key, err = key.ForReadBack(); err != nil {
+		return false, err
+	}
+	name := b.Name(key)
+	file, atMost := b.Open(key)
+	defer file.Close()
+	if err := store.Put(ctx, name, file, atMost); err != nil {
+		return false, err
+	}
+	contents, err := restore.ReadBack(ctx, store, name, key)
+	if err != nil && ctx.Err() == nil {
+		err = errors.Join(err, store.Remove(ctx, name))
+	}
+	if contents != nil {
+		b.Volumes = contents.Volumes
+	}
+	return contents != nil, err
+}
+
+// backupsIn are the names of the backups that a cluster's schedule has made, sorted, and when the newest was stored; zero:
+// there is none.
 func backupsIn(ctx context.Context, store blobstore.Store, cluster string) (names []string, newest time.Time, err error) {
 	all, err := store.List(ctx)
 	if err != nil {
 		return nil, newest, err
 	}
 	for _, f := range all {
-		names = append(names, f.Name)
-		if backup.IsOf(cluster, f.Name) && f.At.After(newest) {
+		if !backup.IsScheduled(cluster, f.Name) {
+			continue
+		}
+		if names = append(names, f.Name); f.At.After(newest) {
 			newest = f.At
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -49,7 +50,8 @@ func (f *fills) busy(claim string) bool {
 // These are why nobody gets the files of a volume yet: it has a part of them at most.
 var (
 	errFilling = errors.New("an archive is being unpacked into the volume")
-	errAwaits  = errors.New("its files are still in a backup: put them back with `rookery backup restore FILE --volumes`")
+	errAwaits  = errors.New("its files are still in a backup: put them back with `rookery backup restore FILE --volumes`, " +
+		"or run the restore of its namespace or claim again")
 )
 
 func claimOf(pv *v1.PersistentVolume) string {
@@ -134,6 +136,9 @@ func (p *Peer) fillVolume(ctx context.Context, name string, r io.Reader) error {
 // unpack makes files of a whole archive in an empty directory, which is empty again after an error.
 func unpack(ctx context.Context, r io.Reader, dir string) error {
 	err := archive.Read(ctx, r, dir)
+	if errors.Is(err, syscall.EDQUOT) {
+		err = fmt.Errorf("%w: the files do not fit the claim; raise its size, or import them into a larger one", err)
+	}
 	if err == nil {
 		_, err = io.Copy(io.Discard, r) // checksums may be behind the archive's end
 	}

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/netip"
-	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -17,9 +15,13 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
-	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer"
+	"github.com/rundigitalplatform/rookery/peer/restore"
+)
+
+const (
+	keyFileUsage     = "file with a passphrase, or a key of age-keygen"
+	secretsKeysUsage = "file with the keys of Secrets, where the backup does not have them"
 )
 
 // backupConfig is where the leader keeps backups.
@@ -36,7 +38,7 @@ type backupConfig struct {
 func (c *backupConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.To, "backup-to", "", "where the leader keeps backups of the cluster's state: a directory, such as an NFS mount that every peer has, or s3://BUCKET/PREFIX; the same on every peer")
 	f.DurationVar(&c.Every, "backup-every", 24*time.Hour, "how often it makes one")
-	f.IntVar(&c.Keep, "backup-keep", 7, "how many there are; the oldest are deleted")
+	f.IntVar(&c.Keep, "backup-keep", 7, "how many there are; the oldest are deleted, and none that was made by hand")
 	f.StringVar(&c.KeyFile, "backup-key-file", "", "file with the passphrase, or the public key of age-keygen, that encrypts them")
 	f.StringVar(&c.SecretsKeys, "backup-secrets-keys", "auto", "whether the keys of Secrets are in backups: auto (in encrypted ones), yes, or no (you keep them elsewhere)")
 	f.BoolVar(&c.Volumes, "backup-volumes", false, "save the files of all volumes, too")
@@ -84,7 +86,7 @@ func keyFrom(path string) (*backup.Key, error) {
 }
 
 func backupCommand() *cobra.Command {
-	root := &cobra.Command{Use: "backup", Short: "Save the cluster's state, and begin anew from it",
+	root := &cobra.Command{Use: "backup", Short: "Save the cluster, and restore it, a namespace or a claim",
 		Long: `A backup has all objects of the cluster (Secrets too) and its identity: certificates, keys,
 tokens. It has the files of volumes if you ask for them, and no images.
 
@@ -95,7 +97,8 @@ Where to keep it: a directory, or an S3 bucket.
 	save := &cobra.Command{Use: "save DIRECTORY|s3://BUCKET/PREFIX", Short: "Make a backup now", Args: cobra.ExactArgs(1),
 		Long: `Saves the cluster's state and identity in one file, and with --volumes the files of all volumes,
 too. Pods may go on writing: a replicated volume is saved as it is at one moment, a local one file
-by file, so scale a database on that to 0 first.`,
+by file, so scale a database on that to 0 first. The file is read back afterwards, as by
+'rookery backup verify'.`,
 		Example: `  rookery backup save /mnt/usb --key-file /root/backup.key
   rookery backup save /mnt/usb --volumes
   rookery backup save /mnt/usb --volumes=shop/data,shop/photos`,
@@ -110,64 +113,26 @@ by file, so scale a database on that to 0 first.`,
 		}}
 	inspect := &cobra.Command{Use: "inspect FILE|s3://BUCKET/FILE", Short: "Read a backup to its end, and say what is in it", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
-			b, err := readBackup(c.Context(), args[0], keyFile)
+			b, err := scanBackup(c.Context(), args[0], keyFile)
 			if err != nil {
 				return err
 			}
 			return describeBackup(b, c.OutOrStdout())
 		}}
 	save.Flags().StringVar(&secretsKeys, "secrets-keys", "auto", "whether the keys of Secrets are in it: auto (if it is encrypted), yes or no")
-	var o restoreOptions
-	var fill []string
-	var home string
-	restore := &cobra.Command{Use: "restore FILE|s3://BUCKET/FILE", Short: "Make this machine the first peer of the cluster in a backup; then fill its volumes", Args: cobra.ExactArgs(1),
-		Long: `For a cluster that is lost: this machine, which must not be a peer, becomes the first one of
-the same cluster. Then start rookery on it, and join the others as new peers. Peers of the lost
-cluster that come back are refused: delete their data directory, and join them, too.
-
-A backup that is not encrypted has no keys of Secrets as a rule. Give what
-'rookery backup keys' has printed then, or a copy of a peer's secrets-keys.yaml.
-
-Volumes whose files are in the backup wait for them, and their pods wait, too. When rookery runs,
---volumes puts them back. If that is cut off, do it again: it goes on with what still waits.`,
-		Example: `  rookery backup restore /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst
-  systemctl start rookery
-  rookery backup restore /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst --volumes`,
-		RunE: func(c *cobra.Command, args []string) error {
-			if home != "" && len(fill) == 0 {
-				return errors.New("--peer is for --volumes")
-			}
-			if len(fill) > 0 {
-				return fillVolumes(c.Context(), args[0], keyFile, fill, home, c.OutOrStdout())
-			}
-			o.again = fmt.Sprintf("rookery backup restore '%s' --volumes", args[0])
-			if keyFile != "" {
-				o.again += fmt.Sprintf(" --key-file '%s'", keyFile)
-			}
-			b, err := readBackup(c.Context(), args[0], keyFile)
-			if err != nil {
-				return err
-			}
-			return restoreBackup(c.Context(), b, o, c.OutOrStdout())
-		}}
-	for _, c := range []*cobra.Command{save, inspect, restore} {
-		c.Flags().StringVar(&keyFile, "key-file", "", "file with a passphrase, or a key of age-keygen")
+	for _, c := range []*cobra.Command{save, inspect} {
+		c.Flags().StringVar(&keyFile, "key-file", "", keyFileUsage)
 	}
-	restore.Flags().StringVar(&o.name, "name", "", "this peer's name (default: that of the configuration, or the hostname)")
-	restore.Flags().StringVar(&o.keysFrom, "secrets-keys", "", "file with the keys of Secrets, where the backup does not have them")
-	restore.Flags().BoolVar(&o.withoutSecrets, "without-secrets", false, "leave out the Secrets that cannot be read")
-	restore.Flags().StringSliceVar(&fill, "volumes", nil, "fill the volumes of the restored cluster, which runs: all, or those of some claims (=NAMESPACE/NAME,…)")
-	restore.Flags().Lookup("volumes").NoOptDefVal = peer.AllVolumes
-	restore.Flags().StringVar(&home, "peer", "", "with --volumes: the peer that gets them (default: the one where the pod of each is)")
-	for _, other := range []string{"name", "secrets-keys", "without-secrets"} {
-		restore.MarkFlagsMutuallyExclusive("volumes", other)
-	}
-	root.AddCommand(save, list, inspect, restore, backupKeysCommand())
+	root.AddCommand(save, list, inspect, backupVerifyCommand(), backupRestoreCommand(), backupKeysCommand())
 	return root
 }
 
 func saveBackup(ctx context.Context, target, keyFile, secretsKeys string, volumes []string, out io.Writer) error {
-	key, err := keyFrom(keyFile)
+	given, err := keyFrom(keyFile)
+	if err != nil {
+		return err
+	}
+	key, err := given.ForReadBack()
 	if err != nil {
 		return err
 	}
@@ -196,13 +161,28 @@ func saveBackup(ctx context.Context, target, keyFile, secretsKeys string, volume
 	if err := store.Put(ctx, name, file, atMost); err != nil {
 		return err
 	}
+	contents, err := restore.ReadBack(ctx, store, name, key)
+	if err != nil {
+		return fmt.Errorf("%w; do not rely on that file: check %s, and save again", err, target)
+	}
 	fmt.Fprintf(out, "The cluster is saved in %s, as %s.\n", target, name)
-	describeSaved(b, key, out)
-	return b.Lacking()
+	describeSaved(b, given, out)
+	if contents == nil {
+		fmt.Fprintln(out, "Not verified: the file may not be read from here. Run `rookery backup verify` where it may.")
+		return b.Lacking()
+	}
+	describeProof(contents, out)
+	if given.Public() {
+		fmt.Fprintln(out, "Not verified: that you have the secret key. `rookery backup verify FILE --key-file SECRET-KEY` tries it.")
+	}
+	return contents.Lacking()
 }
 
 // describeSaved says what has to be known of a backup that has just been made.
 func describeSaved(b *backup.Backup, key *backup.Key, out io.Writer) {
+	if key != nil {
+		fmt.Fprintf(out, "It is encrypted with %s.\n", key)
+	}
 	if b.Island {
 		fmt.Fprintln(out, "There is no quorum: what other peers have written last may be missing.")
 	}
@@ -248,13 +228,21 @@ func listBackups(ctx context.Context, target string, out io.Writer) error {
 	return w.Flush()
 }
 
-func readBackup(ctx context.Context, from, keyFile string) (*backup.Backup, error) {
+// scanBackup reads a backup to its end, and keeps neither its state nor its files.
+func scanBackup(ctx context.Context, from, keyFile string) (*backup.Backup, error) {
 	f, key, err := openBackup(ctx, from, keyFile)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return backup.Read(f, key)
+	return backup.Scan(f, key, backup.Visitor{})
+}
+
+// describeOpened says which kind of key opened a backup, if it needed one.
+func describeOpened(b *backup.Backup, out io.Writer) {
+	if b.OpenedWith != "" {
+		fmt.Fprintf(out, "The backup was opened with %s.\n", b.OpenedWith)
+	}
 }
 
 func openBackup(ctx context.Context, from, keyFile string) (io.ReadCloser, *backup.Key, error) {
@@ -275,9 +263,12 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	for _, row := range [][2]string{
 		{"Cluster", b.Cluster}, {"Made", fmt.Sprintf("%s, %s ago", b.Made.Format(time.RFC3339), ago(time.Since(b.Made)))}, {"By", "rookery " + b.Version},
-		{"Peers", strings.Join(b.Peers, ", ")}, {"Revision", fmt.Sprint(b.Revision)}, {"State", resource.NewQuantity(int64(len(b.State))>>10<<10, resource.BinarySI).String()},
+		{"Peers", strings.Join(b.Peers, ", ")}, {"Revision", fmt.Sprint(b.Revision)}, {"State", resource.NewQuantity(b.StateBytes>>10<<10, resource.BinarySI).String()},
 	} {
 		fmt.Fprintf(w, "%s\t%s\n", row[0], row[1])
+	}
+	if b.OpenedWith != "" {
+		fmt.Fprintf(w, "Opened with\t%s\n", b.OpenedWith)
 	}
 	if len(b.SecretsKeys) > 0 {
 		where := "encrypted; their keys are in the backup"
@@ -293,72 +284,4 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 		return err
 	}
 	return describeVolumes(b.Volumes, out)
-}
-
-// restoreOptions are how a backup is restored.
-type restoreOptions struct {
-	name           string // of the peer; "": that of the configuration
-	keysFrom       string // a file with the keys of Secrets; "": there is none
-	withoutSecrets bool
-	again          string // the command that puts the files of volumes back
-}
-
-// secretsKeys are those in the user's file. It is an error if Secrets could not be read with them, unless that is wanted.
-func (o restoreOptions) secretsKeys(b *backup.Backup) (keys []keyring.Key, err error) {
-	if o.keysFrom != "" {
-		if _, err := os.Stat(o.keysFrom); err != nil {
-			return nil, err
-		}
-		if keys, err = (keyring.File{Path: o.keysFrom}).Read(); err != nil {
-			return nil, err
-		}
-	}
-	lacking, err := peer.LackingKeys(b, keys)
-	if err != nil || len(lacking) == 0 || o.withoutSecrets {
-		return keys, err
-	}
-	return nil, fmt.Errorf("the Secrets in this backup are encrypted, and the key %s is not in it: give the copy of secrets-keys.yaml that you have, or that of any machine of the lost cluster "+
-		"(/var/lib/rookery/secrets-keys.yaml), with --secrets-keys FILE; or restore all but these Secrets with --without-secrets", strings.Join(lacking, ", "))
-}
-
-func restoreBackup(ctx context.Context, b *backup.Backup, o restoreOptions, out io.Writer) error {
-	keys, err := o.secretsKeys(b)
-	if err != nil {
-		return err
-	}
-	name := o.name
-	cfg, err := readConfig()
-	if err == nil {
-		err = cfg.Keys.validate()
-	}
-	if err != nil {
-		return err
-	}
-	if name == "" {
-		name = cfg.Name
-	}
-	settings, err := cfg.clusterSettings()
-	if err != nil {
-		return err
-	}
-	addr, err := cfg.address(ctx, settings)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
-		return err
-	}
-	unlock, _, err := daemon.Lock(cfg.DataDir)
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	if err := peer.Restore(cfg.DataDir, cfg.secretsKeys(), name, []netip.Addr{addr}, b, keys); err != nil {
-		return fmt.Errorf("restore the cluster: %w", err)
-	}
-	_, err = fmt.Fprintf(out, `This machine is %s now, the first peer of cluster %s as it was %s ago.
-  Start it:                  rookery up
-  Then join the others:      rookery token create   (prints what to type there)
-%s`, name, b.Cluster, ago(time.Since(b.Made)), nextForVolumes(b.Volumes, o.again))
-	return err
 }

@@ -19,12 +19,61 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/restore"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// fillVolumes puts the files in a backup into the volumes that await them since the cluster was restored: those of the claims.
-// home is the peer that gets them; "": that of the pod that waits for each.
-func fillVolumes(ctx context.Context, from, keyFile string, claims []string, home string, out io.Writer) error {
+// fillVolumes puts the files in a backup into the volumes that await them since the cluster was restored.
+func fillVolumes(ctx context.Context, o *restoreOptions, out io.Writer) error {
+	api, err := dialAPI()
+	if err != nil {
+		return err
+	}
+	all, err := api.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return fmt.Errorf("list volumes: %w", err)
+	}
+	waiting, err := awaitingVolumes(all.Items, o.volumes)
+	if err != nil {
+		return fmt.Errorf("%w\n%s", err, o.partHint())
+	}
+	if len(waiting) == 0 {
+		return noneWaits(ctx, o, all.Items, out)
+	}
+	if err := fillTargets(ctx, o, waiting, out); err != nil {
+		return errors.Join(err, errors.New("what has not been filled still waits, and has no part of its files: the same command tries it again"))
+	}
+	_, err = fmt.Fprintln(out, "They have their files. Their pods start by themselves.")
+	return err
+}
+
+// noneWaits is an error, unless this very backup has filled the volumes before.
+func noneWaits(ctx context.Context, o *restoreOptions, live []v1.PersistentVolume, out io.Writer) error {
+	nothing := fmt.Errorf("nothing was restored: --volumes is the last step after the loss of a whole cluster, "+
+		"and no volume waits for its files\n%s", o.partHint())
+	filled := map[string]string{}
+	for _, pv := range live {
+		if sum := pv.Annotations[restore.ArchiveAnnotation]; sum != "" && pv.Status.Phase == v1.VolumeBound {
+			filled[pv.Name] = sum
+		}
+	}
+	if len(filled) == 0 {
+		return nothing
+	}
+	b, err := scanBackup(ctx, o.file, o.keyFile)
+	if err != nil {
+		return err
+	}
+	saved := slices.DeleteFunc(b.Volumes, func(v backup.Volume) bool { return v.Lacks != "" })
+	if len(saved) == 0 || slices.ContainsFunc(saved, func(v backup.Volume) bool { return filled[v.Name] != v.Sum }) {
+		return nothing
+	}
+	_, err = fmt.Fprintf(out, "All volumes were filled from this backup already; nothing was changed.\n%s\n", o.partHint())
+	return err
+}
+
+// fillTargets puts the files of volumes in the backup, by their names there, into their targets. It tries all of them.
+func fillTargets(ctx context.Context, o *restoreOptions, waiting map[string]restore.Target, out io.Writer) error {
 	api, err := dialAPI()
 	if err != nil {
 		return err
@@ -33,66 +82,51 @@ func fillVolumes(ctx context.Context, from, keyFile string, claims []string, hom
 	if err != nil {
 		return err
 	}
-	waiting, err := awaitingVolumes(ctx, api, claims)
-	if err != nil {
-		return err
-	}
-	if len(waiting) == 0 {
-		_, err := fmt.Fprintln(out, "No volume waits for its files.")
-		return err
-	}
-	file, key, err := openBackup(ctx, from, keyFile)
+	file, key, err := openBackup(ctx, o.file, o.keyFile)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	var failed []error
-	_, err = backup.ReadVolumes(file, key, func(v backup.Volume, files io.Reader) error {
-		claim, ok := waiting[v.Name]
+	_, err = backup.Scan(file, key, backup.Visitor{Volume: func(v backup.Volume, files io.Reader) error {
+		target, ok := waiting[v.Name]
 		if !ok {
 			return nil
 		}
 		delete(waiting, v.Name)
-		fmt.Fprintf(out, "Filling the volume of claim %s\n", claim)
-		if err := fillVolume(ctx, api, client, v.Name, home, files); err != nil {
-			failed = append(failed, fmt.Errorf("fill the volume of claim %s: %w", claim, err))
+		fmt.Fprintf(out, "Filling the volume of claim %s\n", target.Claim)
+		if err := fillVolume(ctx, api, client, target.Volume, o.peer, files); err != nil {
+			failed = append(failed, fmt.Errorf("fill the volume of claim %s: %w", target.Claim, err))
 		}
 		if len(waiting) == 0 {
 			return errNoneWaits
 		}
 		return context.Cause(ctx)
-	})
+	}})
 	switch {
 	case errors.Is(err, errNoneWaits):
 	case err != nil && !errors.Is(errors.Join(failed...), err): // else it is told
 		failed = append(failed, err)
 	case err == nil:
-		for _, claim := range slices.Sorted(maps.Values(waiting)) {
-			failed = append(failed, fmt.Errorf("claim %s still waits: its files are not in this backup", claim))
+		for _, name := range slices.Sorted(maps.Keys(waiting)) {
+			failed = append(failed, fmt.Errorf("claim %s still waits: its volume is not in this backup; "+
+				"if --namespace or --claim made it, run that command again", waiting[name].Claim))
 		}
 	}
-	if len(failed) > 0 {
-		return errors.Join(append(failed, errors.New("what has not been filled still waits, and has no part of its files: the same command tries it again"))...)
-	}
-	_, err = fmt.Fprintln(out, "They have their files. Their pods start by themselves.")
-	return err
+	return errors.Join(failed...)
 }
 
 // errNoneWaits ends the reading of a backup of which no more is needed.
 var errNoneWaits = errors.New("no other volume waits")
 
-// awaitingVolumes are the claims of volumes that await their files, by volume.
-func awaitingVolumes(ctx context.Context, api kubernetes.Interface, claims []string) (map[string]string, error) {
-	all, err := api.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list volumes: %w", err)
-	}
-	waiting, found := map[string]string{}, map[string]bool{peer.AllVolumes: true}
-	for _, pv := range all.Items {
+// awaitingVolumes are those of the claims that await their files, by name.
+func awaitingVolumes(all []v1.PersistentVolume, claims []string) (map[string]restore.Target, error) {
+	waiting, found := map[string]restore.Target{}, map[string]bool{peer.AllVolumes: true}
+	for _, pv := range all {
 		if ref := pv.Spec.ClaimRef; ref != nil && pv.Annotations[volume.AwaitsAnnotation] != "" {
 			claim := ref.Namespace + "/" + ref.Name
 			if slices.Contains(claims, claim) || slices.Contains(claims, peer.AllVolumes) {
-				waiting[pv.Name], found[claim] = claim, true
+				waiting[pv.Name], found[claim] = restore.Target{Volume: pv.Name, Claim: claim}, true
 			}
 		}
 	}

@@ -1,5 +1,5 @@
-// Package restore executes the loss of a site, on the real binary with real Podman: all machines are gone, and others go on
-// with one file.
+// Package restore executes restores from a backup, on the real binary with real Podman: a site goes on on new machines, and
+// a deleted namespace comes back into the cluster that it was in.
 package restore
 
 import (

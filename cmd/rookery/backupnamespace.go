@@ -1,0 +1,160 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/client-go/discovery/cached/memory"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/restmapper"
+
+	"github.com/rundigitalplatform/rookery/peer/restore"
+)
+
+// partRequest is what the flags ask to restore into a running cluster.
+func (o *restoreOptions) partRequest() (restore.Request, error) {
+	r := restore.Request{Namespace: o.namespace, Claim: o.claim, As: o.as, Peer: o.peer,
+		EmptyVolumes: o.emptyVolumes, WithoutSecrets: o.withoutSecrets}
+	if namespace, name, ok := strings.Cut(o.claim, "/"); ok {
+		if namespace == "" || name == "" {
+			return r, fmt.Errorf("%q is no claim: write NAMESPACE/NAME", o.claim)
+		}
+		if o.namespace != "" && o.namespace != namespace {
+			return r, fmt.Errorf("claim %s is not in namespace %s: leave out --namespace", o.claim, o.namespace)
+		}
+		r.Namespace, r.Claim = namespace, name
+	}
+	r.Namespace = cmp.Or(r.Namespace, metav1.NamespaceDefault)
+	if wrong := validation.IsDNS1123Subdomain(r.As); r.As != "" && len(wrong) > 0 {
+		return r, fmt.Errorf("--as %s is no name of a claim: use lower case letters, digits and dashes; the namespace stays", r.As)
+	}
+	return r, nil
+}
+
+// restorePart takes a namespace or a claim into the running cluster.
+func restorePart(c *cobra.Command, o *restoreOptions) error {
+	ctx, out := c.Context(), c.OutOrStdout()
+	request, err := o.partRequest()
+	if err != nil {
+		return err
+	}
+	cluster, err := dialCluster()
+	if err != nil {
+		return err
+	}
+	keys, err := readSecretsKeys(o.keysFrom)
+	if err != nil {
+		return err
+	}
+	here := configured()
+	own, err := here.secretsKeys().Read()
+	if err != nil && !errors.Is(err, fs.ErrPermission) { // the backup may have all keys; if not, the plan says so
+		fmt.Fprintf(c.ErrOrStderr(), "This peer's keys are not used: %v\n", err)
+	}
+	contents, err := readContents(c, o.file, o.keyFile, restore.Options{Namespace: request.Namespace, SecretsKeys: append(keys, own...)})
+	if err != nil {
+		return err
+	}
+	plan, err := cluster.Plan(ctx, contents, request)
+	if err != nil {
+		return errors.Join(err, errors.New("nothing was changed"))
+	}
+	fmt.Fprintf(out, "Namespace %s in the backup of %s, %s ago:\n\n", request.Namespace, contents.Made.Format(time.RFC3339), ago(time.Since(contents.Made)))
+	if err := describePlan(plan, out); err != nil {
+		return err
+	}
+	left := o.leftOut(plan, request)
+	if plan.Changes() > 0 && left != nil {
+		fmt.Fprintf(out, "%v\n\n", left)
+	}
+	switch {
+	case plan.Changes() == 0 && left != nil:
+		return errors.Join(errors.New("nothing was restored"), left)
+	case o.dryRun:
+		_, err := fmt.Fprintln(out, "This was a dry run: nothing was changed.")
+		return err
+	case plan.Changes() > 0 && !o.yes:
+		fmt.Fprint(out, "Type yes to restore it: ")
+		if !agreed(c.InOrStdin()) {
+			return errors.New("nothing was changed: type yes, or give --yes")
+		}
+	}
+	notes, err := cluster.Apply(ctx, plan, func(targets map[string]restore.Target) error { return fillTargets(ctx, o, targets, out) })
+	for _, note := range notes {
+		fmt.Fprintln(out, note)
+	}
+	switch {
+	case err != nil:
+		return errors.Join(err, errors.New("the restore is not complete: the same command goes on with what is missing"))
+	case left != nil:
+		return errors.Join(errors.New("the restore has left something out"), left)
+	case plan.Changes() == 0:
+		fmt.Fprintf(out, "Nothing is missing, and nothing was changed. To get a claim's files once more:\n  %s\n",
+			o.command("--claim "+request.Namespace+"/"+cmp.Or(request.Claim, "CLAIM")+" --as NAME"))
+	case request.Claim != "":
+		fmt.Fprintf(out, "Claim %s/%s is restored.\n", request.Namespace, cmp.Or(request.As, request.Claim))
+	default:
+		fmt.Fprintf(out, "Namespace %s is restored. Its pods start by themselves.\n", request.Namespace)
+	}
+	return nil
+}
+
+// leftOut says what of the backup a plan does not bring back although it was asked for, and what to do; nil: nothing.
+func (o *restoreOptions) leftOut(plan *restore.Plan, r restore.Request) error {
+	var errs []error
+	claims := plan.Occupied
+	if plan.Changes() == 0 { // no object is missing, so it is data that is wanted
+		claims = slices.Concat(claims, plan.Intact)
+	}
+	for _, claim := range claims {
+		errs = append(errs, fmt.Errorf("claim %s exists, and its data is never overwritten: delete it first, or restore the files beside it:\n  %s",
+			cmp.Or(r.As, claim), o.command(fmt.Sprintf("--claim %s/%s --as %s-restored", r.Namespace, claim, cmp.Or(r.As, claim)))))
+	}
+	if len(plan.Unserved) > 0 {
+		errs = append(errs, fmt.Errorf("the cluster does not have the kinds %s: install their definitions, then run this again",
+			strings.Join(plan.Unserved, ", ")))
+	}
+	return errors.Join(errs...)
+}
+
+func describePlan(plan *restore.Plan, out io.Writer) error {
+	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(w, "ACTION\tKIND\tNAME\tNOTE")
+	for _, s := range plan.Steps {
+		note := s.Note
+		if s.Action == restore.Keep {
+			note = strings.TrimSuffix("it exists; "+note, "; ")
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.Action, s.Kind, s.Name, strings.ReplaceAll(note, "\n", "; "))
+	}
+	fmt.Fprintln(w)
+	return w.Flush()
+}
+
+func dialCluster() (c restore.Cluster, err error) {
+	cfg, err := clientConfig()
+	if err != nil {
+		return c, err
+	}
+	cfg.QPS = -1 // requests are made one at a time
+	client, err := kubernetes.NewForConfig(cfg)
+	if err == nil {
+		c.Dynamic, err = dynamic.NewForConfig(cfg)
+	}
+	if err != nil {
+		return c, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	c.Client, c.Kinds = client, restmapper.NewDeferredDiscoveryRESTMapper(memory.NewMemCacheClient(client.Discovery()))
+	return c, nil
+}

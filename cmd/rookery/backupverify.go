@@ -1,0 +1,81 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/rundigitalplatform/rookery/peer/restore"
+)
+
+func backupVerifyCommand() *cobra.Command {
+	var keyFile, keysFrom string
+	c := &cobra.Command{Use: "verify FILE|s3://BUCKET/FILE", Short: "Prove that a backup can be restored", Args: cobra.ExactArgs(1),
+		Long: `Reads a backup as a restore does, and writes nothing: it checks all checksums, the cluster's
+identity and its state, decrypts the Secrets, and reads every file of every volume. It needs no
+cluster. It fails if the backup is damaged or lacks a volume that it was to have.`,
+		Example: `  rookery backup verify /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file /root/backup.key`,
+		RunE: func(c *cobra.Command, args []string) error {
+			keys, err := readSecretsKeys(keysFrom)
+			if err != nil {
+				return err
+			}
+			contents, err := readContents(c, args[0], keyFile, restore.Options{SecretsKeys: keys})
+			if err != nil {
+				return err
+			}
+			describeProof(contents, c.OutOrStdout())
+			return contents.Lacking()
+		}}
+	c.Flags().StringVar(&keyFile, "key-file", "", keyFileUsage)
+	c.Flags().StringVar(&keysFrom, "secrets-keys", "", secretsKeysUsage)
+	return c
+}
+
+// readContents reads a whole backup, and says which key opened it.
+func readContents(c *cobra.Command, from, keyFile string, o restore.Options) (*restore.Contents, error) {
+	file, key, err := openBackup(c.Context(), from, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	o.Key = key
+	contents, err := restore.Read(c.Context(), file, o)
+	if err != nil {
+		return nil, err
+	}
+	describeOpened(contents.Backup, c.OutOrStdout())
+	return contents, nil
+}
+
+// describeProof says what reading a backup has proved, and what it has not.
+func describeProof(c *restore.Contents, out io.Writer) {
+	fmt.Fprintf(out, "Verified: the identity and the state of cluster %s can be restored (objects: %d, Secrets decrypted: %d).\n",
+		c.Cluster, c.Objects, c.Secrets)
+	for _, v := range c.Volumes {
+		if v.Lacks != "" {
+			continue
+		}
+		files := c.Files[v.Name]
+		unit := int64(1 << 10)
+		if files.Bytes >= 10<<20 {
+			unit = 1 << 20
+		}
+		data := resource.NewQuantity((files.Bytes+unit-1)/unit*unit, resource.BinarySI)
+		fmt.Fprintf(out, "Verified: claim %s (files: %d, data: %s).\n", v.Claim, files.Files, data)
+		if files.Bytes > v.Size {
+			fmt.Fprintf(out, "Not verified: that it fits the claim's %s. It does where sizes are not enforced, or on btrfs if files share their data.\n",
+				resource.NewQuantity(v.Size, resource.BinarySI))
+		}
+	}
+	if len(c.Locked) > 0 {
+		fmt.Fprintf(out, "Not verified: Secrets whose keys are not in the backup (%d). `rookery backup verify FILE --secrets-keys KEYS` tries your copy.\n",
+			len(c.Locked))
+	}
+	if len(c.Unsaved) > 0 {
+		fmt.Fprintf(out, "Not in the backup: the files of %s. `rookery backup save --volumes` saves them.\n", strings.Join(c.Unsaved, ", "))
+	}
+}

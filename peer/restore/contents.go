@@ -1,0 +1,170 @@
+// Package restore proves that a backup can be restored ([Read], [ReadBack]), and takes one namespace or one claim of it
+// into a running cluster ([Cluster.Plan]), through the API as any client. A whole cluster is restored by package peer.
+// The commands under `rookery backup` and the schedule call it.
+package restore
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/raftstore"
+	"github.com/rundigitalplatform/rookery/volume/archive"
+)
+
+// Options say what [Read] needs beside the file.
+type Options struct {
+	Key *backup.Key // nil: none
+	// SecretsKeys are tried beside those in the backup.
+	SecretsKeys []keyring.Key
+	// Namespace is the one whose objects are kept for [Cluster.Plan]; "": none.
+	Namespace string
+}
+
+// Contents is a backup that has been read to its end.
+type Contents struct {
+	// Backup has no State. A volume whose archive cannot be unpacked says so in its Lacks.
+	*backup.Backup
+	Objects int // of the API, Secrets too
+	Secrets int // that were decrypted
+	// Locked are the Secrets whose key is missing, as NAMESPACE/NAME.
+	Locked []string
+	// Files is what the archives have, by the name of their volume.
+	Files map[string]archive.Contents
+	// Unsaved are the claims with a volume of the cluster's own that was not to be in the backup, as NAMESPACE/NAME.
+	Unsaved []string
+
+	namespaces []string
+	objects    []*unstructured.Unstructured // of Options.Namespace, and that itself
+	volumes    persistentVolumes
+}
+
+// Read does what a restore does, and writes nothing: it decrypts the file, checks all checksums, reads the cluster's CA and
+// every key of the state, decrypts the Secrets, and reads the archive of each volume. It fails if the cluster could not
+// be restored; [backup.Backup.Lacking] of the result names the volumes that could not.
+func Read(ctx context.Context, file io.Reader, o Options) (*Contents, error) {
+	c := &Contents{Files: map[string]archive.Contents{}, volumes: persistentVolumes{}}
+	var secrets []*raftstore.KV // their keys come later in the file
+	broken := map[string]error{}
+	b, err := backup.Scan(file, o.Key, backup.Visitor{
+		State: func(state io.Reader) error {
+			return raftstore.WalkExport(state, func(kv *raftstore.KV) error {
+				if strings.HasPrefix(kv.Key, keyring.SecretsPrefix) {
+					secrets = append(secrets, kv)
+					return nil
+				}
+				return c.add(kv.Key, kv.Value, o.Namespace)
+			})
+		},
+		Volume: func(v backup.Volume, files io.Reader) error {
+			c.Files[v.Name], broken[v.Name] = archive.Check(ctx, files)
+			return context.Cause(ctx)
+		},
+	})
+	if err != nil {
+		return nil, err
+	}
+	c.Backup = b
+	if err := errors.Join(checkIdentity(b.Identity), c.addSecrets(ctx, secrets, o)); err != nil {
+		return nil, fmt.Errorf("the backup is damaged: %w", err)
+	}
+	c.judgeVolumes(broken)
+	return c, nil
+}
+
+// ReadBack reads a backup that has just been stored. The result is nil, without an error, if the store may be written
+// and not read, as some buckets are set up.
+func ReadBack(ctx context.Context, store blobstore.Store, name string, key *backup.Key) (*Contents, error) {
+	file, err := store.Get(ctx, name)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s back: %w", name, err)
+	}
+	defer file.Close()
+	c, err := Read(ctx, file, Options{Key: key})
+	if err != nil {
+		return nil, fmt.Errorf("read %s back: %w", name, err)
+	}
+	return c, nil
+}
+
+func checkIdentity(data []byte) error {
+	var bundle identity.Bundle
+	err := json.Unmarshal(data, &bundle)
+	if err == nil {
+		_, err = tls.X509KeyPair(bundle.CACert, bundle.CAKey)
+	}
+	if err != nil {
+		return fmt.Errorf("read the identity of the cluster: %w", err)
+	}
+	return nil
+}
+
+func (c *Contents) addSecrets(ctx context.Context, secrets []*raftstore.KV, o Options) (err error) {
+	var keys []keyring.Key
+	if len(c.Keys) > 0 {
+		if keys, err = keyring.Decode(c.Keys); err != nil {
+			return fmt.Errorf("read the keys of Secrets: %w", err)
+		}
+	}
+	keys = append(keys, o.SecretsKeys...)
+	for _, kv := range secrets {
+		if keyring.Restored(kv, keys) == nil {
+			c.Objects, c.Locked = c.Objects+1, append(c.Locked, strings.TrimPrefix(kv.Key, keyring.SecretsPrefix))
+			continue
+		}
+		value, err := keyring.Decrypt(ctx, kv, keys)
+		if err != nil {
+			return err
+		}
+		if err := c.add(kv.Key, value, o.Namespace); err != nil {
+			return err
+		}
+		c.Secrets++
+	}
+	return nil
+}
+
+// judgeVolumes notes which volumes cannot be restored. broken has the outcome for each archive that was read.
+func (c *Contents) judgeVolumes(broken map[string]error) {
+	for i := range c.Volumes {
+		v := &c.Volumes[i]
+		switch err, read := broken[v.Name]; {
+		case v.Lacks != "":
+		case !read:
+			v.Lacks = "its archive is empty"
+		case err != nil:
+			v.Lacks = "its archive cannot be unpacked: " + err.Error()
+		case c.volumes[v.Name] == nil:
+			v.Lacks = "its PersistentVolume was made after the state was saved"
+		}
+	}
+	for name, claim := range c.volumes.claims() {
+		if c.saved(name) == nil {
+			c.Unsaved = append(c.Unsaved, claim)
+		}
+	}
+	slices.Sort(c.Unsaved)
+}
+
+// saved is the volume of that name that was to be in the backup; nil: none was.
+func (c *Contents) saved(name string) *backup.Volume {
+	if i := slices.IndexFunc(c.Volumes, func(v backup.Volume) bool { return v.Name == name }); i >= 0 {
+		return &c.Volumes[i]
+	}
+	return nil
+}

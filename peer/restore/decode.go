@@ -1,0 +1,84 @@
+package restore
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// The key of an object is /registry/…/RESOURCE/NAMESPACE/NAME, or without the namespace. Built-in kinds are stored as
+// protobuf, custom resources as JSON.
+const (
+	registryPrefix   = "/registry/"
+	namespacesPrefix = registryPrefix + "namespaces/"
+	volumesPrefix    = registryPrefix + "persistentvolumes/"
+)
+
+// persistentVolumes are those of a backup, by name.
+type persistentVolumes map[string]*v1.PersistentVolume
+
+// claims are those with a volume of the cluster's own, as NAMESPACE/NAME, by the volume's name.
+func (all persistentVolumes) claims() map[string]string {
+	claims := map[string]string{}
+	for name, pv := range all {
+		if ref := pv.Spec.ClaimRef; ref != nil && volume.Name(pv) != "" {
+			claims[name] = ref.Namespace + "/" + ref.Name
+		}
+	}
+	return claims
+}
+
+// add takes a key of the state, and keeps the object if it is a PersistentVolume or belongs to the namespace.
+func (c *Contents) add(key string, value []byte, namespace string) error {
+	if !strings.HasPrefix(key, registryPrefix) {
+		return nil
+	}
+	c.Objects++
+	if name, ok := strings.CutPrefix(key, volumesPrefix); ok {
+		c.volumes[name] = &v1.PersistentVolume{}
+		if _, _, err := scheme.Codecs.UniversalDeserializer().Decode(value, nil, c.volumes[name]); err != nil {
+			return fmt.Errorf("decode %s: %w", key, err)
+		}
+		return nil
+	}
+	if name, ok := strings.CutPrefix(key, namespacesPrefix); ok {
+		c.namespaces = append(c.namespaces, name)
+	}
+	itself := key == namespacesPrefix+namespace
+	if namespace == "" || !itself && !strings.HasSuffix(key[:strings.LastIndexByte(key, '/')], "/"+namespace) {
+		return nil
+	}
+	obj, err := decode(value)
+	switch {
+	case runtime.IsNotRegisteredError(err) && strings.Count(key, "/") == 4:
+		return nil // /registry/GROUP/RESOURCE/NAME of an extension kind, whose resource is called like the namespace
+	case err != nil:
+		return fmt.Errorf("decode %s: %w", key, err)
+	case itself || obj.GetNamespace() == namespace:
+		c.objects = append(c.objects, obj)
+	}
+	return nil
+}
+
+func decode(value []byte) (*unstructured.Unstructured, error) {
+	obj := &unstructured.Unstructured{}
+	if bytes.HasPrefix(value, []byte("{")) {
+		return obj, obj.UnmarshalJSON(value)
+	}
+	typed, kind, err := scheme.Codecs.UniversalDeserializer().Decode(value, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	if obj.Object, err = runtime.DefaultUnstructuredConverter.ToUnstructured(typed); err != nil {
+		return nil, err
+	}
+	obj.SetGroupVersionKind(*kind)
+	return obj, nil
+}
