@@ -205,3 +205,22 @@ func TestAttributesAreThoseOfTheArchive(t *testing.T) {
 		t.Errorf("have\n%s\nwant\n%s", have, want)
 	}
 }
+
+// FuzzCheck: headers and sparse maps from anywhere are refused or read, in no time however large their holes are.
+func FuzzCheck(f *testing.F) {
+	dir := f.TempDir()
+	for _, format := range []string{"gnu", "pax", "pax --sparse-version=0.1"} {
+		cmd := exec.Command("sh", "-ec", "echo a >f; truncate -s 1T f; echo b >>f; tar -cS -b1 --format="+format+" f")
+		cmd.Dir = dir
+		archive, err := cmd.Output()
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(archive)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if c, err := Check(t.Context(), bytes.NewReader(b)); err == nil && c.Bytes > int64(len(b)) {
+			t.Errorf("%d bytes have %d bytes of data", len(b), c.Bytes)
+		}
+	})
+}
