@@ -99,7 +99,8 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 	return errors.Join(t.Close(), z.Close(), sealed.Close())
 }
 
-// Open returns the file to be read, which the caller closes, and how many bytes are expected at most. key nil: it is not encrypted.
+// Open returns the file to be read, which the caller closes, and how many bytes are expected at most.
+// key nil: it is not encrypted.
 func (b *Backup) Open(key *Key) (file io.ReadCloser, atMost int64) {
 	r, w := io.Pipe()
 	atMost = int64(len(b.State)+len(b.Identity)+len(b.Keys)) + 1<<20

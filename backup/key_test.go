@@ -137,7 +137,8 @@ func TestScanTakesLittleMemory(t *testing.T) {
 		runtime.ReadMemStats(&before)
 		got, err := Scan(&file, nil, Visitor{})
 		runtime.ReadMemStats(&after)
-		if want == "" && (err != nil || got.StateBytes != 100<<20) || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
+		if want == "" && (err != nil || got.StateBytes != 100<<20) ||
+			want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%v, want %q", err, want)
 		}
 		if took := after.TotalAlloc - before.TotalAlloc; took > 30<<20 {

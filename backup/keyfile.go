@@ -49,7 +49,8 @@ func ReadKey(path string) (*Key, error) {
 	k := &Key{}
 	if err := k.parse(lines); err != nil {
 		k.recipients = nil
-		k.refused = fmt.Errorf("%s cannot encrypt backups: %w; use a file with one line, a passphrase or a key of age-keygen", path, err)
+		k.refused = fmt.Errorf("%s cannot encrypt backups: %w; "+
+			"use a file with one line, a passphrase or a key of age-keygen", path, err)
 		if looksLikeAge(first) && len(k.openers) == 0 { // it never was a passphrase
 			return nil, k.refused
 		}

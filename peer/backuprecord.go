@@ -100,7 +100,8 @@ func (p *Peer) backupProblems() []admin.Problem {
 		return nil
 	}
 	if err := to.Key.CanEncrypt(); err != nil {
-		return []admin.Problem{{What: "no backups are made: " + err.Error(), Do: "change backup-key-file, and keep that file for the old backups"}}
+		return []admin.Problem{{What: "no backups are made: " + err.Error(),
+			Do: "change backup-key-file, and keep that file for the old backups"}}
 	}
 	r, err := readBackupRecord(p.store)
 	if err != nil {

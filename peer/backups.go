@@ -110,7 +110,8 @@ func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err 
 	if err != nil {
 		return 0, err
 	}
-	p.log.Info("backup made", "component", "backup", "to", to.To, "name", name, "revision", b.Revision, "verified", verified, "key", to.keyKind())
+	p.log.Info("backup made", "component", "backup", "to", to.To, "name", name, "revision", b.Revision,
+		"verified", verified, "key", to.keyKind())
 	r, err := p.noteBackups(ctx, func(r *backupRecord) {
 		r.Last, r.Failed, r.Lacks = b.Made, "", ""
 		if lacks := b.Lacking(); lacks != nil {

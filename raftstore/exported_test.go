@@ -19,7 +19,8 @@ func TestWalkExport(t *testing.T) {
 	}
 	var values []string
 	note := func(kv *KV) error { values = append(values, string(kv.Value)); return nil }
-	if err := WalkExport(bytes.NewReader(whole.Bytes()), note); err != nil || !slices.Equal(values, []string{"value of /a", "value of /b"}) {
+	err := WalkExport(bytes.NewReader(whole.Bytes()), note)
+	if err != nil || !slices.Equal(values, []string{"value of /a", "value of /b"}) {
 		t.Errorf("%q, %v", values, err)
 	}
 	for i := range whole.Len() {

@@ -263,7 +263,8 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	for _, row := range [][2]string{
 		{"Cluster", b.Cluster}, {"Made", fmt.Sprintf("%s, %s ago", b.Made.Format(time.RFC3339), ago(time.Since(b.Made)))}, {"By", "rookery " + b.Version},
-		{"Peers", strings.Join(b.Peers, ", ")}, {"Revision", fmt.Sprint(b.Revision)}, {"State", resource.NewQuantity(b.StateBytes>>10<<10, resource.BinarySI).String()},
+		{"Peers", strings.Join(b.Peers, ", ")}, {"Revision", fmt.Sprint(b.Revision)},
+		{"State", resource.NewQuantity(b.StateBytes>>10<<10, resource.BinarySI).String()},
 	} {
 		fmt.Fprintf(w, "%s\t%s\n", row[0], row[1])
 	}

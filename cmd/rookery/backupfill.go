@@ -41,7 +41,8 @@ func fillVolumes(ctx context.Context, o *restoreOptions, out io.Writer) error {
 		return noneWaits(ctx, o, all.Items, out)
 	}
 	if err := fillTargets(ctx, o, waiting, out); err != nil {
-		return errors.Join(err, errors.New("what has not been filled still waits, and has no part of its files: the same command tries it again"))
+		return errors.Join(err, errors.New("what has not been filled still waits, and has no part of its files: "+
+			"the same command tries it again"))
 	}
 	_, err = fmt.Fprintln(out, "They have their files. Their pods start by themselves.")
 	return err

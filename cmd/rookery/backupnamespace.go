@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 
 	"github.com/rundigitalplatform/rookery/peer/restore"
@@ -62,7 +63,8 @@ func restorePart(c *cobra.Command, o *restoreOptions) error {
 	if err != nil && !errors.Is(err, fs.ErrPermission) { // the backup may have all keys; if not, the plan says so
 		fmt.Fprintf(c.ErrOrStderr(), "This peer's keys are not used: %v\n", err)
 	}
-	contents, err := readContents(c, o.file, o.keyFile, restore.Options{Namespace: request.Namespace, SecretsKeys: append(keys, own...)})
+	contents, err := readContents(c, o.file, o.keyFile,
+		restore.Options{Namespace: request.Namespace, SecretsKeys: append(keys, own...)})
 	if err != nil {
 		return err
 	}
@@ -70,7 +72,8 @@ func restorePart(c *cobra.Command, o *restoreOptions) error {
 	if err != nil {
 		return errors.Join(err, errors.New("nothing was changed"))
 	}
-	fmt.Fprintf(out, "Namespace %s in the backup of %s, %s ago:\n\n", request.Namespace, contents.Made.Format(time.RFC3339), ago(time.Since(contents.Made)))
+	fmt.Fprintf(out, "Namespace %s in the backup of %s, %s ago:\n\n",
+		request.Namespace, contents.Made.Format(time.RFC3339), ago(time.Since(contents.Made)))
 	if err := describePlan(plan, out); err != nil {
 		return err
 	}
@@ -90,7 +93,9 @@ func restorePart(c *cobra.Command, o *restoreOptions) error {
 			return errors.New("nothing was changed: type yes, or give --yes")
 		}
 	}
-	notes, err := cluster.Apply(ctx, plan, func(targets map[string]restore.Target) error { return fillTargets(ctx, o, targets, out) })
+	notes, err := cluster.Apply(ctx, plan, func(targets map[string]restore.Target) error {
+		return fillTargets(ctx, o, targets, out)
+	})
 	for _, note := range notes {
 		fmt.Fprintln(out, note)
 	}
@@ -118,7 +123,8 @@ func (o *restoreOptions) leftOut(plan *restore.Plan, r restore.Request) error {
 		claims = slices.Concat(claims, plan.Intact)
 	}
 	for _, claim := range claims {
-		errs = append(errs, fmt.Errorf("claim %s exists, and its data is never overwritten: delete it first, or restore the files beside it:\n  %s",
+		errs = append(errs, fmt.Errorf("claim %s exists, and its data is never overwritten: "+
+			"delete it first, or restore the files beside it:\n  %s",
 			cmp.Or(r.As, claim), o.command(fmt.Sprintf("--claim %s/%s --as %s-restored", r.Namespace, claim, cmp.Or(r.As, claim)))))
 	}
 	if len(plan.Unserved) > 0 {
@@ -147,7 +153,8 @@ func dialCluster() (c restore.Cluster, err error) {
 	if err != nil {
 		return c, err
 	}
-	cfg.QPS = -1 // requests are made one at a time
+	cfg.QPS = -1                           // requests are made one at a time
+	cfg.WarningHandler = rest.NoWarnings{} // of deprecated kinds, which the user did not choose here
 	client, err := kubernetes.NewForConfig(cfg)
 	if err == nil {
 		c.Dynamic, err = dynamic.NewForConfig(cfg)

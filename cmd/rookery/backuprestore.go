@@ -65,7 +65,8 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
 			case part:
 				return restorePart(c, o)
 			case o.dryRun || o.emptyVolumes:
-				return errors.New("--dry-run and --empty-volumes are for --namespace and --claim; `rookery backup verify` tries a whole backup")
+				return errors.New("--dry-run and --empty-volumes are for --namespace and --claim; " +
+					"`rookery backup verify` tries a whole backup")
 			case len(o.volumes) > 0:
 				return fillVolumes(c.Context(), o, c.OutOrStdout())
 			case o.peer != "":
@@ -128,8 +129,10 @@ func (o *restoreOptions) secretsKeys(b *backup.Backup) (keys []keyring.Key, err 
 	if err != nil || len(lacking) == 0 || o.withoutSecrets {
 		return keys, err
 	}
-	return nil, fmt.Errorf("the Secrets in this backup are encrypted, and the key %s is not in it: give the copy of secrets-keys.yaml that you have, or that of any machine of the lost cluster "+
-		"(/var/lib/rookery/secrets-keys.yaml), with --secrets-keys FILE; or restore all but these Secrets with --without-secrets", strings.Join(lacking, ", "))
+	return nil, fmt.Errorf("the Secrets in this backup are encrypted, and the key %s is not in it: "+
+		"give the copy of secrets-keys.yaml that you have, or that of any machine of the lost cluster "+
+		"(/var/lib/rookery/secrets-keys.yaml), with --secrets-keys FILE; "+
+		"or restore all but these Secrets with --without-secrets", strings.Join(lacking, ", "))
 }
 
 // readSecretsKeys reads a user's copy of the keys; none if path is "".

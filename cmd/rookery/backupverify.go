@@ -67,15 +67,18 @@ func describeProof(c *restore.Contents, out io.Writer) {
 		data := resource.NewQuantity((files.Bytes+unit-1)/unit*unit, resource.BinarySI)
 		fmt.Fprintf(out, "Verified: claim %s (files: %d, data: %s).\n", v.Claim, files.Files, data)
 		if files.Bytes > v.Size {
-			fmt.Fprintf(out, "Not verified: that it fits the claim's %s. It does where sizes are not enforced, or on btrfs if files share their data.\n",
+			fmt.Fprintf(out, "Not verified: that it fits the claim's %s. "+
+				"It does where sizes are not enforced, or on btrfs if files share their data.\n",
 				resource.NewQuantity(v.Size, resource.BinarySI))
 		}
 	}
 	if len(c.Locked) > 0 {
-		fmt.Fprintf(out, "Not verified: Secrets whose keys are not in the backup (%d). `rookery backup verify FILE --secrets-keys KEYS` tries your copy.\n",
+		fmt.Fprintf(out, "Not verified: Secrets whose keys are not in the backup (%d). "+
+			"`rookery backup verify FILE --secrets-keys KEYS` tries your copy.\n",
 			len(c.Locked))
 	}
 	if len(c.Unsaved) > 0 {
-		fmt.Fprintf(out, "Not in the backup: the files of %s. `rookery backup save --volumes` saves them.\n", strings.Join(c.Unsaved, ", "))
+		fmt.Fprintf(out, "Not in the backup: the files of %s. `rookery backup save --volumes` saves them.\n",
+			strings.Join(c.Unsaved, ", "))
 	}
 }

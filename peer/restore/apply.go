@@ -120,7 +120,9 @@ func (s Step) create(ctx context.Context, obj *unstructured.Unstructured) error 
 // giveManagers gives the fields of a new object back to who managed them. Whoever creates an object gets them all, and the
 // next server-side apply of Helm or Flux would conflict with that.
 func (s Step) giveManagers(ctx context.Context) error {
-	managers := slices.DeleteFunc(s.object.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool { return e.Subresource == "status" })
+	managers := slices.DeleteFunc(s.object.GetManagedFields(), func(e metav1.ManagedFieldsEntry) bool {
+		return e.Subresource == "status"
+	})
 	if len(managers) == 0 {
 		return nil
 	}

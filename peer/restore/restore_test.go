@@ -190,7 +190,8 @@ func TestInterruptedAnywhere(t *testing.T) {
 			t.Fatalf("write %d: %d volumes, filled %v, after\n%s", failAt, len(volumes.Items), s.filled, rendered(plan))
 		}
 		pv, claim := &volumes.Items[0], s.get(plan, "data")
-		if volume.Name(pv) == "old" || volume.Wanted(pv) != 2 || field(claim, "spec", "volumeName") != pv.Name || pv.Spec.ClaimRef.UID != claim.GetUID() {
+		if volume.Name(pv) == "old" || volume.Wanted(pv) != 2 ||
+			field(claim, "spec", "volumeName") != pv.Name || pv.Spec.ClaimRef.UID != claim.GetUID() {
 			t.Errorf("write %d: the volume is %v", failAt, pv)
 		}
 		if owners := s.get(plan, "password").GetOwnerReferences(); len(owners) != 1 || owners[0].UID != s.get(plan, "db").GetUID() {
@@ -241,7 +242,8 @@ func TestRefusals(t *testing.T) {
 	}
 	for _, want := range slices.Sorted(maps.Keys(cases)) {
 		s := newSite(t)
-		if _, err := s.restore(cases[want].from, cases[want].Request); err == nil || !strings.Contains(err.Error(), want) || s.writes > 0 {
+		_, err := s.restore(cases[want].from, cases[want].Request)
+		if err == nil || !strings.Contains(err.Error(), want) || s.writes > 0 {
 			t.Errorf("%v after %d writes, want %q", err, s.writes, want)
 		}
 	}

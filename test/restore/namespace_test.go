@@ -119,7 +119,8 @@ func TestNamespaceComesBack(t *testing.T) {
 	if err != nil || len(files) != 1 {
 		t.Fatalf("there is %q, %v", files, err)
 	}
-	has(t, c.Sh(t, "h1", "rookery backup verify "+files[0]+" --key-file "+secret), "opened with the age secret key", "Verified: claim shop/cache")
+	has(t, c.Sh(t, "h1", "rookery backup verify "+files[0]+" --key-file "+secret),
+		"opened with the age secret key", "Verified: claim shop/cache")
 	c.Refused(t, "h1", "rookery", "backup", "verify", partOf(t, files[0]), "--key-file", secret)
 	restore := "rookery backup restore " + files[0] + " --key-file " + secret
 	refused := func(flags string) string { return c.Refused(t, "h1", strings.Fields(restore+" "+flags)...) }
@@ -152,7 +153,8 @@ func TestNamespaceComesBack(t *testing.T) {
 	}
 	has(t, c.Sh(t, "h1", "rookery -n shop get serviceaccount default -o yaml"), "name: registry")
 	has(t, c.Sh(t, "h1", restore+" --namespace shop"), "Nothing is missing")
-	changed := strings.NewReplacer("swordfish", "x", "30777", "30778", `"20"`, `"30"`).Replace(shop[:strings.Index(shop, "---\napiVersion: apps")])
+	first, _, _ := strings.Cut(shop, "---\napiVersion: apps")
+	changed := strings.NewReplacer("swordfish", "x", "30777", "30778", `"20"`, `"30"`).Replace(first)
 	c.Sh(t, "h1", "rookery apply --server-side -f "+written(t, changed)) // no field has another manager
 
 	has(t, c.Sh(t, "h1", restore+" --claim shop/data-db-0 --as monday --peer h2 --yes"), "on h2", "Claim shop/monday is restored")
