@@ -29,7 +29,7 @@ func Place(v *View) []Action {
 		for _, r := range g {
 			next := *r
 			next.Copies, next.InSync, next.Stopped = want, among(r.InSync, want), among(r.Stopped, append(slices.Clone(want), r.Primary()))
-			if _, member := p.Peers[r.Target]; !member {
+			if target, member := p.Peers[r.Target]; !member || target.Dead {
 				next.Target = ""
 			}
 			if !sameSet(want, r.Copies) || next.Target != r.Target {

@@ -11,13 +11,16 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 // Lock makes sure that one daemon uses the data directory. crashed: the last one that did
 // has not unlocked it; it was killed, or the power went.
-func Lock(dir string) (unlock func(), crashed bool, err error) {
+func Lock(dir string) (unlock func(), crashed bool, err error) { return lock(dir, 100) }
+
+func lock(dir string, tries int) (unlock func(), crashed bool, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, false, fmt.Errorf("make data directory: %w", err)
 	}
@@ -32,6 +35,10 @@ func Lock(dir string) (unlock func(), crashed bool, err error) {
 			pid, err := Running(dir)
 			if err != nil {
 				return nil, false, err
+			}
+			if pid == 0 && tries > 0 { // the last one ends just now, or somebody looks whether one runs
+				time.Sleep(20 * time.Millisecond)
+				return lock(dir, tries-1)
 			}
 			return nil, false, fmt.Errorf("this machine's peer runs already (process %d); `rookery status` shows how it is", pid)
 		}

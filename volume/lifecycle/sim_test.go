@@ -1,0 +1,571 @@
+package lifecycle_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/ledger"
+	. "github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+var (
+	firstSeed = flag.Uint64("seed", 1, "the first history of TestPromises")
+	seeds     = flag.Int("seeds", 0, "how many; 0: 2,000, or 100,000 without -short. With 1, each action is told")
+)
+
+// The promises of docs/design/volumes.md hold in any order of verbs and faults. The state machine, the ledger and the
+// annotations are the real ones; stores, the API, leases, pods and people are not.
+func TestPromises(t *testing.T) {
+	n := *seeds
+	if n == 0 {
+		n = 100_000
+		if testing.Short() {
+			n = 2_000
+		}
+	}
+	parts := uint64(runtime.GOMAXPROCS(0))
+	for part := range parts {
+		t.Run(strconv.FormatUint(part, 10), func(t *testing.T) {
+			t.Parallel()
+			for seed := *firstSeed + part; seed < *firstSeed+uint64(n); seed += parts {
+				w := newWorld(seed, n == 1)
+				if w.live(); w.failure != "" {
+					t.Fatalf("seed %d: %s\n%s", seed, w.failure, strings.Join(w.story, "\n"))
+				}
+			}
+		})
+	}
+}
+
+func newWorld(seed uint64, verbose bool) *world {
+	w := &world{
+		seed: seed, fate: rand.New(rand.NewPCG(seed, 31)), now: time.Second, verbose: verbose, taken: map[string]int64{},
+		objects: map[string]*object{}, known: map[string][]Record{}, renewed: map[*machine]time.Duration{}, truths: map[string]*truth{},
+	}
+	shape := []string{"v", "vr", "vvw", "vvv", "vvv", "vvvvv"}[w.fate.IntN(6)] // voters, replicas, witnesses
+	for i, kind := range shape {
+		m := &machine{world: w, name: fmt.Sprintf("h%d", i+1), voter: kind != 'r', witness: kind == 'w', clock: 1000 * time.Hour}
+		m.store, m.wiped, m.setBack, m.sudden = &store{on: m, volumes: map[string]*stored{}}, -time.Hour, -time.Hour, -time.Hour
+		w.machines = append(w.machines, m)
+	}
+	if w.fate.IntN(5) == 0 {
+		w.every = 30 * time.Second
+	}
+	w.tell("peers %s, stores that copy every %s", shape, w.every)
+	for _, names := range [][]string{{"data", "log"}, {"photos"}} {
+		notes, copies := map[string]string{volume.KeepDeletedAnnotation: "90s"}, strconv.Itoa(1+w.fate.IntN(2))
+		switch w.fate.IntN(6) {
+		case 0:
+			notes[volume.FailoverAnnotation] = volume.FailoverWait
+		case 1:
+			notes[volume.MaxLagAnnotation] = "30s"
+		}
+		w.tell("%v have %s copies and %v", names, copies, notes)
+		for _, name := range names {
+			w.provision(name, notes, copies, w.anyMachine().name, nil)
+		}
+		w.deploy(names...)
+	}
+	if w.fate.IntN(3) == 0 {
+		w.deploy("data") // it shares that with the database
+	}
+	for _, m := range w.machines {
+		m.start()
+	}
+	return w
+}
+
+func (w *world) deploy(volumes ...string) {
+	tolerates := []time.Duration{9, 9, 9, 40}[w.fate.IntN(4)] * time.Second
+	w.workloads = append(w.workloads, &workload{name: "pod of " + strings.Join(volumes, "+"), volumes: volumes, wanted: true, tolerates: tolerates})
+}
+
+func newClaim(name string, notes map[string]string) *v1.PersistentVolumeClaim {
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default", Annotations: notes}}
+	claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: resource.MustParse("1Ti")}
+	return claim
+}
+
+func (w *world) provision(name string, notes map[string]string, copies, home string, origin *volume.Origin) {
+	claim := newClaim(name, notes)
+	class := &storagev1.StorageClass{Parameters: map[string]string{"kind": volume.KindReplicated, "copies": copies}}
+	if origin != nil {
+		claim.Spec.Resources.Requests = origin.Volume.Spec.Capacity
+	}
+	pv, err := volume.Provision(claim, class, home, origin)
+	if err != nil {
+		panic(err)
+	}
+	pv.Name, pv.Spec.CSI.VolumeHandle, w.truths[name] = name, name, &truth{}
+	w.change(name, func(*object) { w.objects[name] = &object{pv: pv, claim: claim} })
+}
+
+func pick[T any](w *world, all []T) (one T, ok bool) {
+	if len(all) == 0 {
+		return one, false
+	}
+	return all[w.fate.IntN(len(all))], true
+}
+
+func (w *world) anyMachine() *machine {
+	m, _ := pick(w, slices.DeleteFunc(slices.Clone(w.machines), func(m *machine) bool { return m.witness || m.removed }))
+	return m
+}
+
+func (w *world) pass(d time.Duration) {
+	for until := w.now + d; w.now < until && w.failure == ""; {
+		w.second()
+	}
+}
+
+// live is one history: verbs and faults, and then the time in which all has to mend.
+func (w *world) live() {
+	w.pass(time.Duration(w.fate.IntN(15)) * time.Second)
+	w.chaos = w.fate.IntN(4) > 0
+	planned := w.fate.IntN(5) == 0 // then nothing at all may be lost
+	for range 6 + w.fate.IntN(10) {
+		if planned || w.fate.IntN(2) == 0 {
+			w.verb()
+		} else {
+			w.fault()
+		}
+		w.pass([]time.Duration{0, 0, 1, 2, 3, 5, 12, 20, 30, 70}[w.fate.IntN(10)] * time.Second)
+	}
+	w.mend()
+}
+
+// fault strikes, most often where a volume or its copy is.
+func (w *world) fault() {
+	m := w.anyMachine()
+	if r, ok := pick(w, w.records); ok && w.fate.IntN(3) > 0 {
+		if name, _ := pick(w, append([]string{r.Primary(), r.Primary()}, r.Copies...)); name != "" && !w.machine(name).removed {
+			m = w.machine(name)
+		}
+	}
+	switch w.fate.IntN(14) {
+	case 0, 1:
+		w.tell("%s loses its power", m.name)
+		m.crash()
+	case 2:
+		w.tell("the daemon of %s is killed", m.name)
+		m.daemon, m.sudden = nil, w.now
+	case 3, 4:
+		w.tell("%s is cut off", m.name)
+		m.cut, m.sudden = true, w.now
+	case 5:
+		w.tell("all lose their power, and %s stays off", m.name)
+		for _, other := range w.machines {
+			if other.crash(); other != m {
+				other.start()
+			}
+		}
+	case 6:
+		w.tell("%s has a new disk for its volumes", m.name)
+		m.crash()
+		if m.store.volumes, m.wiped = map[string]*stored{}, w.now; w.fate.IntN(2) == 0 {
+			m.saved = ledger.Content{}
+		}
+		m.start()
+	case 7:
+		w.tell("the disk of %s is full", m.name)
+		m.full = true
+	case 8:
+		m.fuse = 1 + w.fate.IntN(12)
+	case 9:
+		m.clock = time.Duration(w.fate.IntN(2000)) * time.Hour
+		w.tell("the clock of %s is set to %s", m.name, m.clock)
+	case 10:
+		if m.backup == nil {
+			m.backup = &image{m.store.image(), m.saved}
+			return
+		}
+		w.tell("%s is restored from an image of its disk", m.name)
+		m.crash()
+		m.store.volumes, m.saved, m.backup, m.wiped, m.setBack = m.backup.volumes, m.backup.saved, nil, w.now, w.now
+		m.start()
+	default:
+		w.heal(m)
+	}
+}
+
+func (w *world) heal(m *machine) {
+	w.tell("%s is well", m.name)
+	m.cut, m.full, m.fuse = false, false, 0
+	m.start()
+}
+
+// verb is something that a person does.
+func (w *world) verb() {
+	m := w.anyMachine()
+	load, _ := pick(w, w.workloads)
+	switch what := w.fate.IntN(20); {
+	case what < 3:
+		if any, _ := pick(w, w.machines); any.daemon != nil && any.stopping == 0 {
+			any.stopping, any.endPods, any.wake = w.now, what == 0, 0
+			w.tell("%s is stopped; with its pods: %t", any.name, any.endPods)
+		}
+	case what < 7:
+		for _, m := range w.machines {
+			if m.daemon == nil && w.fate.IntN(3) > 0 {
+				w.heal(m)
+			}
+		}
+	case w.leader == nil || load == nil:
+	case what < 9:
+		w.tell("%v move to %s", load.volumes, m.name)
+		w.annotate(load.volumes, volume.TargetAnnotation, m.name)
+		w.evict(load.volumes)
+	case what == 9:
+		w.tell("%s grows", load.volumes[0])
+		w.change(load.volumes[0], func(o *object) {
+			o.pv.Spec.Capacity = v1.ResourceList{v1.ResourceStorage: *resource.NewQuantity(o.record.Size+1, resource.BinarySI)}
+		})
+	case what < 12:
+		load.wanted = !load.wanted
+		w.tell("%s is wanted: %t", load.name, load.wanted)
+	case what == 12:
+		m.cordoned = !m.cordoned
+		w.tell("%s is drained: %t", m.name, m.cordoned)
+		for _, p := range w.pods {
+			p.evicted = p.evicted || p.on == m && m.cordoned
+		}
+	case what == 13:
+		w.idle = !w.idle
+	case what == 14:
+		w.snapshotOrClone(load.volumes[0])
+	case what == 15:
+		w.deleteOne()
+	case what < 18:
+		w.useKept()
+	case what == 18:
+		w.promote()
+	default:
+		w.remove(m)
+	}
+}
+
+func (w *world) annotate(names []string, key, value string) {
+	for _, name := range names {
+		w.change(name, func(o *object) { o.pv.Annotations[key] = value })
+	}
+}
+
+func (w *world) evict(names []string) {
+	for _, p := range w.pods {
+		p.evicted = p.evicted || slices.ContainsFunc(p.volumes, func(name string) bool { return slices.Contains(names, name) })
+	}
+}
+
+func (w *world) snapshotOrClone(name string) {
+	if !w.objects[name].record.Made || len(w.objects) > 6 {
+		return
+	}
+	fresh := strconv.Itoa(w.revision)
+	if w.fate.IntN(2) == 0 {
+		w.tell("a snapshot %s of %s is taken", fresh, name)
+		content := &snapshotv1.VolumeSnapshotContent{ObjectMeta: metav1.ObjectMeta{Name: volume.ContentPrefix + fresh}}
+		content.Spec.Driver, content.Spec.Source.VolumeHandle, content.Spec.DeletionPolicy = volume.Driver, &name, snapshotv1.VolumeSnapshotContentDelete
+		w.change(content.Name, func(*object) { w.objects[content.Name] = &object{content: content} })
+		return
+	}
+	origin := &volume.Origin{Volume: w.objects[name].pv}
+	for _, r := range w.records {
+		if r.Frozen && r.Made && !r.Ending {
+			origin = &volume.Origin{Volume: volume.OfContent(w.objects[r.Name].content), Snapshot: r.Epoch().From.Snapshot}
+		}
+	}
+	w.tell("clone%s begins with %s", fresh, volume.Name(origin.Volume))
+	w.provision("clone"+fresh, nil, "1", volume.Home(origin.Volume), origin)
+	w.deploy("clone" + fresh)
+}
+
+// deleteOne deletes a snapshot or a claim, as soon as that can be done.
+func (w *world) deleteOne() {
+	r, _ := pick(w, w.records)
+	if r.Name == "data" || r.Name == "log" || !r.Made || r.Ending || slices.ContainsFunc(w.records, func(other Record) bool { return !other.Made && other.Source.Name == r.Name }) {
+		return
+	}
+	for _, load := range w.workloads {
+		if slices.Contains(load.volumes, r.Name) {
+			load.wanted = false
+			if w.pass(3 * time.Second); w.podOf(load) != nil || w.leader == nil {
+				return
+			}
+		}
+	}
+	w.tell("%s is deleted", r.Name)
+	w.workloads = slices.DeleteFunc(w.workloads, func(load *workload) bool { return slices.Contains(load.volumes, r.Name) })
+	w.change(r.Name, func(o *object) {
+		if o.claim = nil; o.content != nil {
+			o.content.DeletionTimestamp = &metav1.Time{}
+		} else {
+			o.pv.DeletionTimestamp = &metav1.Time{}
+		}
+	})
+}
+
+// useKept restores or discards kept data, of the peer that has the most of it.
+func (w *world) useKept() {
+	best := map[string]*machine{}
+	content := func(m *machine, name string) *data {
+		if v := m.store.volumes[name]; v.hasFiles {
+			return v.files
+		}
+		d, _ := m.store.snapshot(name, m.view.Local[name].Head.Snapshot)
+		return d
+	}
+	for _, m := range w.machines {
+		if !w.leader.reaches(m) {
+			continue
+		}
+		for name, l := range m.view.Local {
+			whole := l.Head.Snapshot != "" && !l.About.Frozen && w.objects[name] == nil && !m.busy("disk", name)
+			if l.Kept != nil && l.Kept.Age+30*time.Second < l.Kept.Life && whole && (best[name] == nil || content(m, name).length() > content(best[name], name).length()) {
+				best[name] = m
+			}
+		}
+	}
+	name, ok := pick(w, slices.Sorted(maps.Keys(best)))
+	if !ok {
+		return
+	}
+	m := best[name]
+	l := m.view.Local[name]
+	switch o, what := w.objects[l.Kept.Of], w.fate.IntN(4); {
+	case what == 0:
+		if m.listen(true); Discardable(m.look(), name) == nil {
+			w.tell("%s is discarded on %s", name, m.name)
+			w.discarding = true
+			if _, err := m.disk.Do(context.Background(), Action{Kind: Discard, Volumes: []string{name}}, nil, time.Time{}); err == nil {
+				m.refresh(name)
+			}
+			w.discarding = false
+		}
+	case what == 1 || o == nil || o.record.Ending:
+		w.tell("%s on %s is a claim again", name, m.name)
+		found := volume.Found{Name: name, Peer: m.name, Snapshot: l.Head.Snapshot, Manifest: l.About.Manifest, Size: 1 << 40}
+		claim, err := found.Claim("default", name)
+		if err != nil {
+			panic(err)
+		}
+		w.change(name, func(*object) { w.objects[name] = &object{pv: found.Volume(claim, nil), claim: claim} })
+		w.truths[name] = &truth{data: content(m, name)}
+		w.deploy(name)
+	case o.record.Restore.Name == "":
+		w.tell("%s goes back to %s on %s", l.Kept.Of, name, m.name)
+		w.truths[l.Kept.Of].word, w.apart = true, true
+		w.annotate([]string{l.Kept.Of}, volume.RestoreAnnotation, m.name+"/"+name+"/"+l.Head.Snapshot)
+		w.evict([]string{l.Kept.Of})
+		w.turnOff(o.record)
+	}
+}
+
+// turnOff is what a person is told to do before a volume without a lease goes on elsewhere.
+func (w *world) turnOff(r Record) {
+	m := w.machine(r.Primary())
+	if (r.Wait || r.Pinned || r.Group != nil) && !w.leader.reaches(m) {
+		m.crash()
+		for _, p := range slices.Concat(m.pods, w.pods) {
+			p.barred, p.evicted = p.barred || p.on == m, p.evicted || p.on == m
+		}
+	}
+}
+
+// promote has the volumes that wait go on from their newest copies. It tells of which there is none.
+func (w *world) promote() (gone []string) {
+	risks := w.risks()
+	for _, name := range slices.Sorted(maps.Keys(risks)) {
+		if !risks[name].Waits || w.objects[name].record.Promote != "" {
+			continue
+		}
+		group := GroupOf(&View{Records: w.records}, name)
+		has := func(m *machine, r Record) bool { return w.leader.reaches(m) && r.Usable(m.view.Local[r.Name].Head) }
+		all := slices.IndexFunc(w.machines, func(m *machine) bool { return !slices.ContainsFunc(group, func(r Record) bool { return !has(m, r) }) })
+		words := map[string]string{}
+		for _, r := range group {
+			i := all
+			if all < 0 {
+				i, w.apart = slices.IndexFunc(w.machines, func(m *machine) bool { return has(m, r) }), true
+			}
+			if i >= 0 {
+				words[r.Name] = w.machines[i].name
+			}
+		}
+		if len(words) < len(group) {
+			gone = append(gone, name)
+			continue
+		}
+		for _, r := range group {
+			w.tell("%s is promoted on %s", r.Name, words[r.Name])
+			w.truths[r.Name].word = true
+			w.annotate([]string{r.Name}, volume.PromoteAnnotation, words[r.Name])
+			w.turnOff(r)
+		}
+	}
+	return gone
+}
+
+func (w *world) remove(m *machine) {
+	if w.now-m.heard < 5*time.Second || m == w.leader {
+		return
+	}
+	w.tell("%s is removed", m.name)
+	m.crash()
+	m.removed, m.voter = true, false
+}
+
+// patience is how long it may take after the last fault until all pods run, and all copies are in sync.
+const patience = 90 * time.Second
+
+// mend ends the faults, perhaps but for one machine that stays off. Then all has to be well without a person, unless
+// status says that it waits for one, and has a reason to.
+func (w *world) mend() {
+	w.chaos, w.idle = false, false
+	w.pass(13 * time.Second) // those that are being stopped have
+	var off *machine
+	if m := w.anyMachine(); len(w.peersSeenBy(m)) > 2 && w.fate.IntN(3) == 0 {
+		w.tell("%s stays off", m.name)
+		off = m
+		m.crash()
+	}
+	for _, m := range w.machines {
+		if m.cordoned = false; m != off {
+			w.heal(m)
+		}
+	}
+	for _, load := range w.workloads {
+		load.wanted = true
+	}
+	for round := 0; w.failure == ""; round++ {
+		if w.settle(off) == "" {
+			break
+		}
+		// A person looks.
+		for name, risk := range w.risks() {
+			r, primary := w.objects[name].record, w.machine(w.objects[name].record.Primary())
+			if risk.Waits && primary != off && !primary.removed && primary.wiped < 0 && !w.anyWiped() {
+				w.fail("%s waits for a person without a reason: %s", r.Name, risk.What)
+			}
+		}
+		if round == 2 {
+			w.fail("%s", w.unwell(off))
+		}
+		if w.promote(); round == 1 && off != nil {
+			w.heal(off)
+			off = nil
+		}
+	}
+	w.pass(3 * time.Second)
+	w.checkKept()
+	w.checkRest(off)
+}
+
+func (w *world) anyWiped() bool {
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return m.wiped > 0 })
+}
+
+// settle waits until all is well, and returns what is not.
+func (w *world) settle(off *machine) (wrong string) {
+	for until := w.now + patience; w.failure == ""; {
+		w.pass(5 * time.Second)
+		if wrong = w.unwell(off); wrong == "" || w.now >= until {
+			break
+		}
+	}
+	if wrong == "" || w.failure != "" {
+		return wrong
+	}
+	risks := w.risks()
+	for _, load := range w.workloads {
+		p := w.podOf(load)
+		if (p == nil || !p.running) && !slices.ContainsFunc(load.volumes, func(name string) bool { return w.stuck(name, risks) }) {
+			w.fail("%s does not run, and status does not say that it waits: %v", load.name, risks)
+		}
+	}
+	return wrong
+}
+
+// stuck tells whether a volume, or one that it is used with, waits for a person or for data that is gone.
+func (w *world) stuck(name string, risks map[string]Risk) bool {
+	r := w.objects[name].record
+	if !r.Made {
+		return w.objects[r.Source.Name] != nil && (w.stuck(r.Source.Name, risks) || w.objects[r.Source.Name].record.Frozen && w.hopeless(r.Source.Name, risks))
+	}
+	return risks[name].Waits || r.Restore.Name != "" && w.machine(r.Restore.Peer).daemon == nil ||
+		(name == "data" || name == "log") && (risks["data"].Waits || risks["log"].Waits)
+}
+
+// hopeless tells whether a volume has no copy that it could go on from, and status says so.
+func (w *world) hopeless(name string, risks map[string]Risk) bool {
+	r := w.objects[name].record
+	if !r.Made {
+		return w.objects[r.Source.Name] == nil || w.hopeless(r.Source.Name, risks)
+	}
+	if _, told := risks[name]; !told || !w.anyWiped() && !slices.ContainsFunc(w.machines, func(m *machine) bool { return m.removed }) {
+		return false
+	}
+	return !slices.ContainsFunc(w.machines, func(m *machine) bool { return w.leader.reaches(m) && r.Usable(m.view.Local[name].Head) })
+}
+
+// unwell is the first thing that is not as it should be; "": all is.
+func (w *world) unwell(off *machine) string {
+	if w.leader == nil {
+		w.fail("there is no leader")
+		return w.failure
+	}
+	risks := w.risks()
+	lost := func(name string) bool {
+		return w.hopeless(name, risks) || (name == "data" || name == "log") && (w.hopeless("data", risks) || w.hopeless("log", risks))
+	}
+	for _, load := range w.workloads {
+		if p := w.podOf(load); (p == nil || !p.running) && !slices.ContainsFunc(load.volumes, lost) {
+			return load.name + " does not run"
+		}
+	}
+	for _, r := range w.records {
+		m := w.machine(r.Primary())
+		switch risk, told := risks[r.Name]; {
+		case r.Ending && m != nil && m.daemon != nil:
+			return r.Name + " is not deleted"
+		case r.Ending || lost(r.Name) || off != nil:
+		case told:
+			return r.Name + " " + risk.What
+		case !r.Made:
+			return r.Name + " is not made"
+		case !r.Frozen && m.store.volumes[r.Name].size != r.Size:
+			return r.Name + " does not have its size"
+		case len(r.Copies) > 0 && w.machine(r.Copies[0]).view.Local[r.Name].Head.Snapshot == "":
+			return r.Name + " is not copied"
+		}
+	}
+	return ""
+}
+
+// checkRest judges that nothing is written while the pods write nothing.
+func (w *world) checkRest(off *machine) {
+	if off != nil || w.failure != "" || w.seed%4 != 0 {
+		return
+	}
+	w.idle = true
+	w.pass(100 * time.Second) // the last copies are sent, and deleted claims' time ends
+	before := w.writes
+	if w.pass(40 * time.Second); w.writes != before {
+		w.fail("%d writes at rest", w.writes-before)
+	}
+}
