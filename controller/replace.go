@@ -40,7 +40,7 @@ type replacer struct {
 	volumes corelisters.PersistentVolumeLister
 	events  record.EventRecorder
 	owed    map[string]bool   // peers that get no lease before it is known what became of their pods and volumes
-	told    map[string]string // the last event, by volume
+	told    map[string]lifecycle.Event // the last one, by volume
 }
 
 // runReplace deletes pods that must not run twice from peers that are cut off, so that others are made, and
@@ -78,7 +78,7 @@ func runReplace(ctx context.Context, e *env) error {
 	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
 	defer events.Shutdown()
 	r := &replacer{
-		env: e, writer: client, kept: kept, claims: claims.Lister(), volumes: volumes.Lister(), owed: map[string]bool{}, told: map[string]string{},
+		env: e, writer: client, kept: kept, claims: claims.Lister(), volumes: volumes.Lister(), owed: map[string]bool{}, told: map[string]lifecycle.Event{},
 		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: volume.Driver}),
 	}
 	e.loop(ctx, w, members, tick, func(ctx context.Context) error {
@@ -198,10 +198,10 @@ func (r *replacer) once(pod *corev1.Pod) bool {
 
 // tell makes an event of a volume and of its claim, once.
 func (r *replacer) tell(pv *corev1.PersistentVolume, event lifecycle.Event) {
-	if r.told[pv.Name] == event.Message {
+	if r.told[pv.Name] == event {
 		return
 	}
-	r.told[pv.Name] = event.Message
+	r.told[pv.Name] = event
 	r.logger.Warn("replicated volume", "volume", pv.Name, "message", event.Message)
 	volume.Tell(r.events, pv, event)
 }

@@ -97,7 +97,7 @@ func (c *Copier) synchronize(ctx context.Context) {
 			c.mu.Lock()
 			c.state.synced = true
 			c.mu.Unlock()
-			c.Changed()
+			c.greet(ctx)
 			return
 		}
 		c.cfg.Log.Debug("volumes are known only as they were", "err", err)

@@ -30,6 +30,7 @@ func (c *Copier) Handler() http.Handler {
 	handle("POST", "commit", asked(func(ctx context.Context, commit lifecycle.Commit) (any, error) {
 		return struct{}{}, c.commit(ctx, commit)
 	}))
+	handle("POST", "started", asked(c.greeted))
 	handle("POST", "heads", asked(func(ctx context.Context, names []string) (any, error) { return c.heads(ctx, names) }))
 	handle("POST", "inventory", asked(func(ctx context.Context, sizes bool) (any, error) { return c.inventory(ctx, sizes) }))
 	handle("POST", "discard", asked(func(ctx context.Context, id string) (any, error) { return struct{}{}, c.discard(ctx, id) }))

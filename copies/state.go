@@ -114,6 +114,38 @@ func (c *Copier) inquire(ctx context.Context, a lifecycle.Action) {
 	c.state.reports[a.Peer] = report{answer, c.now()}
 }
 
+// greet has the primaries of this peer's copies ask again what it holds. It has just been started, perhaps with another disk,
+// and gossip may not have missed it. One that does not hear of it asks within minutes.
+func (c *Copier) greet(ctx context.Context) {
+	if c.replan(ctx) != nil {
+		return
+	}
+	primaries := map[string]bool{}
+	c.mu.Lock()
+	for _, r := range c.state.records.sorted {
+		if slices.Contains(r.Copies, c.cfg.Peer) {
+			primaries[r.Primary()] = true
+		}
+	}
+	c.mu.Unlock()
+	for peer := range primaries {
+		c.running.Go(func() {
+			if err := c.call(ctx, peer, "started", c.cfg.Peer, new(struct{})); err != nil {
+				c.cfg.Log.Debug("a primary is not told that this peer has started", "peer", peer, "err", err)
+			}
+		})
+	}
+}
+
+// greeted is the other end of greet.
+func (c *Copier) greeted(_ context.Context, peer string) (any, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.state.memory.Doubt(peer)
+	c.Changed()
+	return struct{}{}, nil
+}
+
 // Inventory is what a peer has of volumes, and how those are whose primary it is.
 type Inventory struct {
 	Data   map[string]Data             `json:"data"` // by name

@@ -124,7 +124,7 @@ func fateOf(v admin.Volume, now time.Time) (fate string, goesOn bool) {
 	}
 	switch {
 	case inSync != nil:
-		return "goes on from its copy on " + inSync.Peer, true
+		return fmt.Sprintf("goes on from its copy on %s (%s old)", inSync.Peer, ago(max(now.Sub(*inSync.At), 0))), true
 	case outdated != nil:
 		return fmt.Sprintf("has only an outdated copy (on %s, %s old) and waits: `rookery volumes promote %s` goes on "+
 			"from it, without what was written later", outdated.Peer, ago(max(now.Sub(*outdated.At), 0)), cmp.Or(v.Claim, v.Name)), false

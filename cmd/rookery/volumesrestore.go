@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
@@ -231,8 +232,15 @@ func (r *keptRestore) create(ctx context.Context, t keptTarget) error {
 	if _, err = core.PersistentVolumes().Create(ctx, found.Volume(claim, class), metav1.CreateOptions{}); err != nil {
 		return fmt.Errorf("%w. The data is kept still: run the command again", err)
 	}
+	return r.awaitBinding(ctx, t)
+}
+
+// awaitBinding returns when a new claim is bound. The binder would look at it again only after some seconds, so it is changed.
+func (r *keptRestore) awaitBinding(ctx context.Context, t keptTarget) error {
 	for {
-		if claim, err = core.PersistentVolumeClaims(t.namespace).Get(ctx, t.claim, metav1.GetOptions{}); err != nil || claim.Status.Phase == v1.ClaimBound {
+		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"rookery.io/restored-at":%q}}}`, time.Now().UTC().Format(time.RFC3339))
+		claim, err := r.api.CoreV1().PersistentVolumeClaims(t.namespace).Patch(ctx, t.claim, types.MergePatchType, patch, metav1.PatchOptions{})
+		if err != nil || claim.Status.Phase == v1.ClaimBound {
 			return err
 		}
 		if err := pause(ctx, 200*time.Millisecond); err != nil {

@@ -113,7 +113,13 @@ func (s Survey) look(ctx context.Context, sizes bool) (*site, error) {
 func (t *site) risks() map[string]lifecycle.Risk {
 	health, all := map[string]lifecycle.Health{}, map[string]lifecycle.Risk{}
 	for _, r := range t.Records {
-		health[r.Name] = t.inventories[r.Primary()].Health[r.Name]
+		h := t.inventories[r.Primary()].Health[r.Name]
+		for _, peer := range r.Copies {
+			if inv, answered := t.inventories[peer]; answered && !r.Usable(inv.Data[r.Name].Head) {
+				h.Lacking = append(h.Lacking, peer)
+			}
+		}
+		health[r.Name] = h
 	}
 	for _, risk := range lifecycle.Risks(&t.View, health) {
 		all[risk.Volume] = risk

@@ -66,6 +66,7 @@ func (a Action) Flushes() bool {
 type Event struct {
 	Reason, Message string // both empty: nothing
 	Warning         bool
+	Snapshot        string // the copy that it is about, whose time is told too; "": none
 }
 
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }

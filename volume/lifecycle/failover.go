@@ -44,7 +44,7 @@ func (p *planner) stays(g group) string {
 	case g.any(func(r *Record) bool { return r.Wait }):
 		return "its claim says so (rookery.io/failover: wait)"
 	case g.any(func(r *Record) bool { return r.Pinned }):
-		return "two peers without a witness cannot tell a dead machine from a cut cable"
+		return "a cluster of two peers without a witness promotes no copy by itself"
 	}
 	for _, pod := range p.Pods {
 		if pod.Peer == g[0].Primary() && slices.ContainsFunc(pod.Volumes, g.has) {
@@ -138,8 +138,8 @@ func (p *planner) choose(g group, candidates []string) {
 			how.from[i].Epoch = r.Epoch().Number
 		}
 	}
-	how.event = Event{Reason: "MovedFromCopy", Warning: true, Message: fmt.Sprintf("The volume goes on at %s with its copy (snapshot %s). "+
-		"What %s has more is kept when it is back: `rookery volumes kept`", how.to, how.from[0].Snapshot, from)}
+	how.event = Event{Reason: "MovedFromCopy", Warning: true, Snapshot: how.from[0].Snapshot,
+		Message: fmt.Sprintf("The volume goes on at %s with its copy. What %s has more is kept when it is back", how.to, from)}
 	p.promote(g, how)
 }
 

@@ -11,24 +11,27 @@ func (r *Record) joins() bool {
 	return r.Made && !r.Ending && !r.Awaiting && !r.Frozen && !r.Local && r.Restore.Name == ""
 }
 
-// groups divides all records: by the pods, and by what is recorded, for pods come and go.
+// groups divides all records, as is recorded. Pods make new groups only for the primary that serves them, which has that
+// recorded before they write; and for all, if it is of a version that does not.
 func (p *planner) groups() []group {
 	sets := newSets(len(p.records))
-	link := func(names []string) {
+	link := func(names []string, may func(*Record) bool) {
 		for i, name := range names {
 			for _, other := range names[:i] {
 				a, b := p.record(name), p.record(other)
-				if a != nil && b != nil && a.joins() && b.joins() && a.Primary() == b.Primary() {
+				if a != nil && b != nil && a.Primary() == b.Primary() && may(a) && may(b) {
 					sets.join(p.index[name], p.index[other])
 				}
 			}
 		}
 	}
 	for _, pod := range p.Pods {
-		link(pod.Volumes)
+		link(pod.Volumes, func(r *Record) bool {
+			return r.joins() && (r.Unwatched || r.Primary() == p.Self && p.whole(group{r}))
+		})
 	}
 	for i := range p.records {
-		link(p.records[i].Group)
+		link(p.records[i].Group, (*Record).joins)
 	}
 	all := make([]group, len(p.records))
 	for i := range p.records {

@@ -110,7 +110,8 @@ func (p *planner) mend(g group) {
 				return
 			}
 		}
-		if !p.running(g) {
+		// A primary without a lease may have written on while it could not have its copies recorded as outdated.
+		if !p.running(g) && (g.ordered() || !g.any((*Record).manual)) {
 			p.failOver(g)
 		}
 	}

@@ -12,6 +12,8 @@ type Health struct {
 	Broken  string            `json:"broken,omitempty"`  // why its store cannot be opened
 	Failing string            `json:"failing,omitempty"` // why something cannot be done with the volume there
 	Copies  map[string]string `json:"copies,omitempty"`  // why it cannot be copied, by peer
+	// Lacking are the peers that say themselves that they have no copy. The primary does not know it.
+	Lacking []string `json:"-"`
 }
 
 // Risk is something that a person has to know about a volume.
@@ -65,7 +67,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}
 	}
 	why := ""
-	if member && !primary.Alive {
+	if member && (!primary.Alive || g.any((*Record).manual)) {
 		why = p.stays(g)
 	}
 	switch inSync := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) }); {
@@ -98,7 +100,7 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 			why = append(why, peer+" is away")
 		case h.Copies[peer] != "" && (r.Frozen || r.Unwatched || !g.inSync(peer)):
 			why = append(why, "it cannot be copied to "+peer+": "+h.Copies[peer])
-		case !g.inSync(peer):
+		case !g.inSync(peer) || slices.Contains(h.Lacking, peer):
 			why = append(why, "the copy on "+peer+" has not caught up")
 		default:
 			good++

@@ -428,6 +428,11 @@ func (w *world) remove(m *machine) {
 	w.tell("%s is removed", m.name)
 	m.crash()
 	m.removed, m.voter = true, false
+	for _, r := range w.records {
+		if r.Primary() == m.name && (r.Wait || r.Pinned) { // the command says how old the copy is
+			w.truths[r.Name].word = true
+		}
+	}
 }
 
 // patience is how long it may take after the last fault until all pods run, and all copies are in sync.

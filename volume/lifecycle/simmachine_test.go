@@ -98,6 +98,9 @@ func (m *machine) start() {
 		return
 	}
 	m.on, m.full = true, false
+	for _, p := range m.pods {
+		p.over = p.over && p.evicted // one that was ended with the machine runs again
+	}
 	d := &daemon{began: m.now - time.Second, rest: map[string]time.Duration{}, has: -1}
 	d.view = View{Self: m.name, Local: map[string]Local{}, Memory: Memories{}, Records: m.known[m.name], Every: m.every}
 	d.disk = ledger.Disk{Store: m.store, Ledger: ledger.New(m.saved, func(c ledger.Content) error {
@@ -160,6 +163,12 @@ func (m *machine) listen(always bool) {
 	}
 	if !m.reaches(m.leader) || m.has == m.world.revision || !always && m.unlucky(4) {
 		return
+	}
+	for _, other := range m.machines {
+		if !m.view.Synced && m.reaches(other) { // it greets them
+			other.view.Memory.Doubt(m.name)
+			other.wake = 0
+		}
 	}
 	m.has, m.view.Records, m.view.Synced, m.known[m.name], m.wake = m.world.revision, m.records, true, m.records, 0
 	for _, p := range m.pods {
@@ -406,7 +415,7 @@ func (m *machine) flush() {
 	if m.endPods {
 		m.on, m.lease = false, 0
 		for _, p := range m.pods {
-			p.running, p.over = false, p.evicted
+			p.running = false
 		}
 	}
 	m.daemon = nil

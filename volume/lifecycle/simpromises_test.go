@@ -82,7 +82,7 @@ func (w *world) checkLoss(name string, first *data, t *truth) {
 	w.losses = append(w.losses, loss{name, last})
 	switch bound := r.Bound(w.every); {
 	case t.word:
-	case last.by.setBack >= first.at: // nobody can know of that before a copy is compared
+	case slices.ContainsFunc(w.machines, func(m *machine) bool { return m.setBack >= first.at }): // only a comparison shows that
 	case max(last.by.sudden, last.by.wiped) < last.at-13*time.Second:
 		w.fail("%s has lost writes of %s, where nothing happened that was not planned", name, last.by.name)
 	case last.at-first.at > bound:
