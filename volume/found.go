@@ -1,9 +1,9 @@
 package volume
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
@@ -11,13 +11,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Found is data on a peer that is to be a volume again. Nothing is copied for that.
+// Found is data on a peer that is to be a volume again.
 type Found struct {
 	Name, Peer    string
 	Snapshot      string // its newest; "": it has files
 	Manifest      string // of the claim that it had; "": that is not known
 	Size          int64
 	Local, Retain bool
+	// Clone names a new volume that begins with the snapshot, which stays. "": the data itself becomes the volume.
+	Clone string
 }
 
 func (f Found) kind() string {
@@ -25,14 +27,6 @@ func (f Found) kind() string {
 		return KindLocal
 	}
 	return KindReplicated
-}
-
-// handle is the name of the volume. That of a snapshot which a user kept is none for a volume, which begins with it instead.
-func (f Found) handle() string {
-	if rest, is := strings.CutPrefix(f.Name, ContentPrefix); is {
-		return "pvc-" + rest
-	}
-	return f.Name
 }
 
 // Claim is the one that gets the data.
@@ -43,7 +37,7 @@ func (f Found) Claim(namespace, name string) (*v1.PersistentVolumeClaim, error) 
 			return nil, fmt.Errorf("read what the claim was: %w", err)
 		}
 	}
-	claim.Namespace, claim.Name, claim.Spec.VolumeName = namespace, name, f.handle()
+	claim.Namespace, claim.Name, claim.Spec.VolumeName = namespace, name, cmp.Or(f.Clone, f.Name)
 	claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: *resource.NewQuantity(f.Size, resource.BinarySI)}
 	if claim.Spec.StorageClassName == nil {
 		claim.Spec.StorageClassName = new(f.kind())
@@ -60,7 +54,7 @@ func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	if f.Retain {
 		reclaim = v1.PersistentVolumeReclaimRetain
 	}
-	pv := newVolume(f.handle(), claim, *claim.Spec.StorageClassName, reclaim)
+	pv := newVolume(claim.Spec.VolumeName, claim, *claim.Spec.StorageClassName, reclaim)
 	pv.Annotations[MadeAnnotation] = "true"
 	if f.Local {
 		pv.Spec.NodeAffinity = only(f.Peer)
@@ -71,7 +65,7 @@ func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 		pv.Spec.CSI.VolumeAttributes = class.Parameters
 	}
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, f.Peer)
-	if f.handle() == f.Name {
+	if pv.Name == f.Name {
 		annotate(&pv.ObjectMeta, FromAnnotation, f.Snapshot)
 	} else {
 		delete(pv.Annotations, MadeAnnotation)

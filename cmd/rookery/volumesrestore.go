@@ -15,11 +15,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/uuid"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 func volumesRestoreCommand() *cobra.Command {
@@ -79,6 +81,14 @@ type keptTarget struct {
 	volume           string // the claim's, if it is restored in place
 }
 
+// keptAnnotation of a claim names the kept data that it was created for.
+const keptAnnotation = "rookery.io/kept"
+
+// begun tells whether an earlier try has created a claim, and was cut off.
+func (t keptTarget) begun(claim *v1.PersistentVolumeClaim) bool {
+	return claim.Status.Phase == v1.ClaimPending && claim.Annotations[keptAnnotation] == t.Name
+}
+
 func (r *keptRestore) plan(ctx context.Context, items []admin.Kept, only, as string) error {
 	var claims []string
 	for _, k := range items {
@@ -112,7 +122,7 @@ func (r *keptRestore) add(ctx context.Context, t keptTarget, mustBeNew bool) err
 	name := t.namespace + "/" + t.claim
 	claim, err := r.api.CoreV1().PersistentVolumeClaims(t.namespace).Get(ctx, t.claim, metav1.GetOptions{})
 	switch {
-	case apierrors.IsNotFound(err) || err == nil && claim.Spec.VolumeName == t.Name: // an earlier try was cut off
+	case apierrors.IsNotFound(err) || err == nil && t.begun(claim):
 		r.anew = append(r.anew, t)
 		return nil
 	case err != nil:
@@ -199,14 +209,19 @@ func (r *keptRestore) forget(ctx context.Context) {
 // create makes a claim, and then the PersistentVolume whose data is there already.
 func (r *keptRestore) create(ctx context.Context, t keptTarget) error {
 	found := volume.Found{
-		Name: t.Name, Peer: t.Peers[0], Snapshot: t.Snapshot, Manifest: t.Manifest, Retain: t.Left < 0,
+		Name: t.Name, Peer: t.Peers[0], Snapshot: t.Snapshot, Manifest: t.Manifest, Retain: t.Reason == lifecycle.Retained,
 		Local: t.Kind == volume.KindLocal, Size: cmp.Or(t.Size, max(2*t.Bytes, 1<<30)),
+	}
+	renamed := t.Claim != t.namespace+"/"+t.claim
+	// Who looks at changes under another name may want to go back to them afterwards.
+	if t.Kind == "snapshot" || renamed && t.Reason == lifecycle.Diverged {
+		found.Clone, found.Retain = "pvc-"+string(uuid.NewUUID()), false
 	}
 	claim, err := found.Claim(t.namespace, t.claim)
 	if err != nil {
 		return err
 	}
-	if t.Claim != t.namespace+"/"+t.claim {
+	if metav1.SetMetaDataAnnotation(&claim.ObjectMeta, keptAnnotation, t.Name); renamed {
 		claim.Labels = nil // they are those of another claim, by which its owner finds it
 	}
 	core := r.api.CoreV1()
