@@ -11,7 +11,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // testNode reads "name ready=True mem=True cordoned taint=key:Effect …".
@@ -190,13 +189,6 @@ func TestStranded(t *testing.T) {
 		pod("db-0", "b", true), pod("db-1", "b", true), pod("web", "b", true), pod("db-tolerant", "b", false), pod("db-here", "a", true), pod("db-old", "old", true), pod("db-new", "", false),
 	}
 	once := func(p *corev1.Pod) bool { return strings.HasPrefix(p.Name, "db") }
-	var volumes []*corev1.PersistentVolume
-	for home, name := range map[string]string{"b": "data", "a": "other", "old": "none", "removed": "orphan"} {
-		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{volume.HomeAnnotation: home}}}
-		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: volume.Driver, VolumeHandle: name, VolumeAttributes: map[string]string{"kind": volume.KindReplicated}}
-		volumes = append(volumes, pv)
-	}
-	waits := func(*corev1.PersistentVolume) bool { return false }
 	members := func(dead ...string) map[string]Member {
 		all := map[string]Member{}
 		for _, n := range nodes {
@@ -207,22 +199,44 @@ func TestStranded(t *testing.T) {
 		}
 		return all
 	}
+	unheard := members()
+	unheard["b"] = Member{Liveness: Unknown}
 	for _, tt := range []struct {
-		name string
-		dead []string
-		want string
+		name    string
+		members map[string]Member
+		settled bool
+		want    int // pods of b
 	}{
-		{"all live, and one was removed", nil, "map[removed:0 pods and 1 volumes]"},
-		{"one is dead", []string{"b"}, "map[b:2 pods and 1 volumes removed:0 pods and 1 volumes]"},
-		{"an earlier version does not stop its pods", []string{"old"}, "map[removed:0 pods and 1 volumes]"},
-		{"half of the peers are dead: it is this one that is cut off", []string{"b", "c"}, "map[]"},
+		{"all live", members(), true, 0},
+		{"one is dead", members("b"), false, 2},
+		{"an earlier version does not stop its pods", members("old"), true, 0},
+		{"the site has just got its power back", unheard, false, 0},
+		{"and one machine stays off", unheard, true, 2},
 	} {
-		got := map[string]string{}
-		for node, l := range stranded(pods, volumes, nodes, members(tt.dead...), once, waits) {
-			got[node] = fmt.Sprintf("%d pods and %d volumes", len(l.pods), len(l.volumes))
+		got := stranded(pods, VolumePeers(nodes, tt.members, tt.settled, time.Now()), once)
+		if len(got["b"]) != tt.want || len(got) > min(tt.want, 1) {
+			t.Errorf("%s: %v, want %d pods of b", tt.name, got, tt.want)
 		}
-		if fmt.Sprint(got) != tt.want {
-			t.Errorf("%s: %v, want %s", tt.name, got, tt.want)
+	}
+}
+
+func TestEvictedAt(t *testing.T) {
+	added := metav1.Now()
+	node := &corev1.Node{Spec: corev1.NodeSpec{Taints: []corev1.Taint{{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoExecute, TimeAdded: &added}}}}
+	notReady := corev1.Toleration{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(300))}
+	unreachable := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(5))}
+	for name, tt := range map[string]struct {
+		tolerations []corev1.Toleration
+		want        time.Duration // 0: never
+	}{
+		"as admission has it":  {[]corev1.Toleration{notReady, unreachable}, 5 * time.Second},
+		"of a DaemonSet":       {[]corev1.Toleration{{Key: corev1.TaintNodeUnreachable}}, 0},
+		"everything, and more": {[]corev1.Toleration{{Operator: corev1.TolerationOpExists}, unreachable}, 0},
+		"for ages":             {[]corev1.Toleration{{TolerationSeconds: new(int64(1 << 62))}}, 0},
+	} {
+		at, ever := evictedAt(&corev1.Pod{Spec: corev1.PodSpec{Tolerations: tt.tolerations}}, node)
+		if ever != (tt.want > 0) || ever && at.Sub(added.Time) != tt.want {
+			t.Errorf("%s: after %s, %t", name, at.Sub(added.Time), ever)
 		}
 	}
 }

@@ -108,6 +108,7 @@ func newWorld(seed uint64) *world {
 				panic(err)
 			}
 			pv.Name, pv.Spec.CSI.VolumeHandle = claim.Name, claim.Name
+			pv.Annotations[volume.MadeAnnotation] = "true"
 			w.state.volumes[pv.Name] = pv
 		}
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // gossip is [Members] as a machine sees them.
@@ -78,7 +79,7 @@ func (m *machine) lead(ctx context.Context, term int) {
 	r := &replacer{
 		env:    &env{cfg: Config{Members: gossip{m}, Leases: grants, Copies: m}, client: client, logger: m.logger()},
 		writer: client, claims: corelisters.NewPersistentVolumeClaimLister(claims), volumes: corelisters.NewPersistentVolumeLister(volumes),
-		events: &record.FakeRecorder{}, owed: map[string]bool{}, told: map[string]string{},
+		events: &record.FakeRecorder{}, owed: map[string]bool{}, told: map[string]lifecycle.Event{},
 	}
 	for _, pod := range workloads() {
 		for _, v := range pod.Spec.Volumes {
@@ -104,7 +105,7 @@ func (m *machine) lead(ctx context.Context, term int) {
 				_ = volumes.Update(pv)
 			}
 			orphans, _ := garbage(pods, func(node string) bool { _, there := members[node]; return there })
-			return errors.Join(r.deleteOrphans(ctx, orphans, work.wake), r.reconcile(ctx, stranded(pods, all, nodes, members, r.once, r.waits), work.wake))
+			return errors.Join(r.deleteOrphans(ctx, orphans, work.wake), r.reconcile(ctx, pods, all, nodes, work.wake))
 		})
 	}()
 	dead := map[string]time.Time{}
@@ -195,11 +196,15 @@ func (m *machine) client(ctx context.Context, term int) *fake.Clientset {
 		m.daemon.step("look for a node")
 		return true, nil, apierrors.NewNotFound(corev1.Resource("nodes"), a.(clienttesting.GetAction).GetName())
 	})
-	c.AddReactor("get", "persistentvolumes", func(a clienttesting.Action) (bool, runtime.Object, error) {
-		m.daemon.step("read a volume")
+	c.AddReactor("list", "persistentvolumes", func(clienttesting.Action) (bool, runtime.Object, error) {
+		m.daemon.step("read the volumes")
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		return true, m.peer.seen.volumes[a.(clienttesting.GetAction).GetName()].DeepCopy(), nil
+		list := &corev1.PersistentVolumeList{}
+		for _, name := range slices.Sorted(maps.Keys(m.peer.seen.volumes)) {
+			list.Items = append(list.Items, *m.peer.seen.volumes[name].DeepCopy())
+		}
+		return true, list, nil
 	})
 	c.AddReactor("update", "persistentvolumes", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		pv := a.(clienttesting.UpdateAction).GetObject().(*corev1.PersistentVolume).DeepCopy()

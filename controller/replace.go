@@ -39,7 +39,7 @@ type replacer struct {
 	claims  corelisters.PersistentVolumeClaimLister
 	volumes corelisters.PersistentVolumeLister
 	events  record.EventRecorder
-	owed    map[string]bool   // peers that get no lease before it is known what became of their pods and volumes
+	owed    map[string]bool            // peers that get no lease before it is known what became of their pods and volumes
 	told    map[string]lifecycle.Event // the last one, by volume
 }
 

@@ -15,8 +15,8 @@ import (
 // Prefix is that of what peers ask each other about volumes.
 const Prefix = "/rookery/v1/volumes/"
 
-// maxAnswer bounds a question and an answer, in bytes: ten thousand volumes.
-const maxAnswer = 16 << 20
+// maxAnswer bounds a question and an answer, in bytes: some thousand volumes.
+const maxAnswer = 8 << 20
 
 // refusal is the answer of a peer that does not do what it was asked for.
 type refusal struct {

@@ -3,338 +3,243 @@ package copies
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"log/slog"
-	"maps"
 	"math/rand/v2"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
-	fakesnapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned/fake"
-	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/informers"
-	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/fake"
-	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/btrfs"
-	"github.com/rundigitalplatform/rookery/volume/volumetest"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-func TestMain(m *testing.M) { os.Exit(volumetest.Main(m)) }
-
-// site is some peers with one API.
-type site struct {
-	t      *testing.T
-	client kubernetes.Interface
-	kept   snapshots.Interface
-	peers  map[string]*peer
-	cut    map[string]bool // nobody reaches them
-	wire   *wire
-	user   string // a pod that has the volume
-	behind error  // why the API may not be up to date
-}
-
-type peer struct {
-	*Copier
-	web    *httptest.Server
-	events *record.FakeRecorder
-}
-
-func newSite(t *testing.T, names ...string) *site {
-	//lint:ignore SA1019 its module has no other
-	s := &site{t: t, client: fake.NewClientset(), kept: fakeSnapshots{fakesnapshots.NewSimpleClientset()}, peers: map[string]*peer{}, cut: map[string]bool{}}
-	factory := informers.NewSharedInformerFactory(s.client, 0)
-	for _, name := range names {
-		dir, p := t.TempDir(), &peer{events: record.NewFakeRecorder(10)}
-		log := slog.New(slog.NewTextHandler(t.Output(), nil))
-		p.Copier = New(Config{
-			Peer: name, Client: s.client, Volumes: factory.Core().V1().PersistentVolumes(), Dir: dir, Log: log, Events: p.events,
-			Snapshots: s.kept, Current: func(context.Context) error { return s.behind },
-			Room: func() (int64, error) { return btrfs.Room(dir, 1) }, Used: func() bool { return false }, User: func(string, string) string { return s.user },
-			Store: func() (volume.Snapshotter, error) {
-				store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: log, Step: 128 << 20, Reserve: 1})
-				if err == nil {
-					t.Cleanup(func() {
-						if err := errors.Join(store.Close(), unix.Unmount(filepath.Join(dir, "pool"), 0)); err != nil {
-							t.Error(err)
-						}
-					})
-				}
-				return store, err
-			},
-			Do: func(to string, req *http.Request) (*http.Response, error) {
-				if s.cut[to] || s.cut[name] {
-					return nil, errors.New("no route to host")
-				}
-				if s.wire != nil && req.Body != nil {
-					s.wire.Reader, req.Body = req.Body, io.NopCloser(s.wire)
-				}
-				req.URL.Scheme, req.URL.Host = "http", strings.TrimPrefix(s.peers[to].web.URL, "http://")
-				return http.DefaultClient.Do(req)
-			},
-		})
-		p.web = httptest.NewServer(p.Handler())
-		t.Cleanup(p.web.Close)
-		s.peers[name] = p
-	}
-	stop := make(chan struct{})
-	t.Cleanup(func() { close(stop); factory.Shutdown() })
-	factory.Start(stop)
-	factory.WaitForCacheSync(stop)
-	return s
-}
-
-// wire is one that breaks when so many bytes went over it, and counts them.
-type wire struct {
-	io.Reader
-	breaks, sent int
-}
-
-func (l *wire) Read(b []byte) (int, error) {
-	if l.sent >= l.breaks {
-		return 0, errors.New("the line is down")
-	}
-	n, err := l.Reader.Read(b[:min(len(b), l.breaks-l.sent)])
-	l.sent += n
-	return n, err
-}
-
-// begin makes the volume on a peer, with a copy on another, and returns where its files are.
-func (s *site) begin(home, copy string) (*v1.PersistentVolume, string) {
+// failOver gives the volume to a copy, as a leader of an earlier version does.
+func (s *site) failOver(to string) {
 	s.t.Helper()
-	pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "data", Annotations: map[string]string{volume.HomeAnnotation: home, volume.CopiesAnnotation: copy, volume.MadeAnnotation: "true"}}, Spec: spec()}
-	if _, err := s.client.CoreV1().PersistentVolumes().Create(s.t.Context(), pv, metav1.CreateOptions{}); err != nil {
-		s.t.Fatal(err)
-	}
-	s.heard(pv)
-	store, err := s.peers[home].Disk()
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if err := store.Create(s.t.Context(), "data", 20<<20); err != nil {
-		s.t.Fatal(err)
-	}
-	path, _ := s.open(home)
-	return pv, path
+	head := s.inventory(to).Data["data"].Head
+	s.tell(func(pv *v1.PersistentVolume) { volume.Move(pv, to, head.Snapshot, false) })
 }
 
-// tell changes the volume as the leader does, and waits until all peers have heard of it.
-func (s *site) tell(change func(pv *v1.PersistentVolume)) *v1.PersistentVolume {
-	s.t.Helper()
-	all := s.client.CoreV1().PersistentVolumes()
-	pv, err := all.Get(s.t.Context(), "data", metav1.GetOptions{})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	change(pv)
-	if pv, err = all.Update(s.t.Context(), pv, metav1.UpdateOptions{}); err != nil {
-		s.t.Fatal(err)
-	}
-	s.heard(pv)
-	return pv
-}
-
-func (s *site) heard(pv *v1.PersistentVolume) {
-	for _, p := range s.peers {
-		for {
-			have, err := p.cfg.Volumes.Lister().Get(pv.Name)
-			if err == nil && maps.Equal(have.Annotations, pv.Annotations) {
-				break
-			}
-			time.Sleep(time.Millisecond)
-		}
-	}
-}
-
-func (s *site) apply(names ...string) {
-	s.t.Helper()
-	for _, name := range names {
-		if err := s.peers[name].apply(s.t.Context()); err != nil {
-			s.t.Fatalf("%s: %v", name, err)
-		}
-	}
-}
-
-// open has a pod of the peer use the volume, and returns what is in its file.
-func (s *site) open(name string) (path, text string) {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 20*time.Second)
-	defer cancel()
-	path, err := s.peers[name].Open(ctx, &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "data"}, Spec: spec()})
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	data, err := os.ReadFile(filepath.Join(path, "file"))
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		s.t.Fatal(err)
-	}
-	return path, string(data)
-}
-
-func (s *site) write(path, text string) {
-	s.t.Helper()
-	if err := os.WriteFile(filepath.Join(path, "file"), []byte(text), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func spec() v1.PersistentVolumeSpec {
-	return v1.PersistentVolumeSpec{
-		PersistentVolumeReclaimPolicy: v1.PersistentVolumeReclaimDelete, ClaimRef: &v1.ObjectReference{Kind: "PersistentVolumeClaim", Namespace: "shop", Name: "data"},
-		PersistentVolumeSource: v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: volume.Driver, VolumeHandle: "data", VolumeAttributes: map[string]string{"kind": volume.KindReplicated}}},
-	}
+func (s *site) place(copies string) {
+	s.tell(func(pv *v1.PersistentVolume) { pv.Annotations[volume.CopiesAnnotation] = copies })
 }
 
 // TestLife walks a volume from machine to machine: as planned, and without its home, which comes back.
 func TestLife(t *testing.T) {
 	s := newSite(t, "a", "b", "c")
-	pv, path := s.begin("a", "b")
-	store, err := s.peers["a"].Disk()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.write(path, "one")
-	s.apply("a")
-	if room, err := s.peers["c"].Room(t.Context(), "a"); err != nil || room < 1<<20 {
+	s.begin("a", "b", "one")
+	s.copied("b")
+	if room, err := s.peer("c").Room(t.Context(), "a"); err != nil || room < 1<<20 {
 		t.Errorf("a has room for %d bytes, %v", room, err)
 	}
-	if states, _ := s.peers["c"].States(t.Context(), pv); len(states) != 1 || time.Since(states[0].At) > time.Minute {
+	if states, _ := s.peer("c").States(t.Context(), s.volume()); len(states) != 1 || time.Since(states[0].At) > time.Minute {
 		t.Errorf("the copies are %+v", states)
 	}
 
 	// A pod that starts elsewhere has to wait for the one that has the volume; then nothing is lost.
-	s.write(path, "two")
-	s.user = "db-0"
-	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-	_, err = s.peers["b"].Open(ctx, pv)
+	s.write("a", "file", "two")
+	ctx, cancel := context.WithTimeout(t.Context(), 900*time.Millisecond)
+	_, err := s.peer("b").Open(ctx, s.volume())
 	cancel()
 	if err == nil || !strings.Contains(err.Error(), "pod db-0 uses it") {
 		t.Errorf("two pods on two machines: %v", err)
 	}
-	s.user = ""
-	path, text := s.open("b")
-	if text != "two" {
-		t.Errorf("after a move there is %q", text)
+	s.finds("b", "data", "two")
+	if r := s.record(); r.Primary() != "b" || !slices.Equal(r.Copies, []string{"a"}) {
+		t.Errorf("after a move it is %+v", r)
 	}
-	pv, err = s.client.CoreV1().PersistentVolumes().Get(t.Context(), "data", metav1.GetOptions{})
-	if err != nil || volume.Home(pv) != "b" || fmt.Sprint(volume.Copies(pv)) != "[a]" {
-		t.Errorf("home %s, copies %v, %v", volume.Home(pv), volume.Copies(pv), err)
-	}
-	s.heard(pv)
-	if _, err := store.Path("data"); !errors.Is(err, volume.ErrMissing) {
-		t.Errorf("a has the files still: %v", err)
-	}
+	s.eventually("a has no files", func() bool { return !s.inventory("a").Data["data"].Files })
 
-	// b is cut off, with changes that nobody has; the leader gives the volume to a.
-	s.write(path, "three")
-	s.apply("b")
-	s.write(path, "lost")
-	s.cut["b"] = true
-	if err := s.peers["b"].apply(t.Context()); err == nil {
-		t.Error("a copy was sent while b was cut off")
-	}
-	all, err := s.peers["c"].Snapshots(t.Context(), "a", "data")
-	if err != nil || len(all) == 0 {
-		t.Fatal(all, err)
-	}
-	s.tell(func(pv *v1.PersistentVolume) { volume.Move(pv, "a", all[len(all)-1].ID, false) })
-	path, text = s.open("a")
-	if text != "three" {
-		t.Errorf("the copy has %q", text)
-	}
-	s.write(path, "four")
-	s.tell(func(pv *v1.PersistentVolume) { pv.Annotations[volume.CopiesAnnotation] = "c" })
-	s.apply("a")
+	// b is cut off, with changes that nobody has. The volume goes on at a, and moves once more before b is back.
+	s.write("b", "file", "three")
+	s.end()
+	s.copied("a")
+	s.change(func() { s.cut["b"] = true })
+	s.write("b", "file", "lost")
+	s.peer("b").stop()
+	s.failOver("a")
+	s.finds("a", "data", "three")
+	s.write("a", "file", "four")
+	s.finds("c", "data", "four")
 
-	// It comes back: what it alone has is kept, and never taken for the volume again.
-	s.cut["b"] = false
-	s.apply("b", "b")
-	select {
-	case event := <-s.peers["b"].events.Events:
-		if !strings.Contains(event, "ChangesKept") {
-			t.Errorf("told: %s", event)
-		}
-	default:
-		t.Error("nobody was told of the changes that were lost")
+	// What it alone has is kept, and never taken for the volume again.
+	s.change(func() { s.cut["b"] = false })
+	s.start("b")
+	name, kept := s.keptOn("b", lifecycle.Diverged)
+	s.told("b", "ChangesKept")
+	if kept.About.Claim != "shop/data" {
+		t.Errorf("it is kept as %+v", kept)
 	}
-	if valid, err := s.peers["b"].valid("data"); err != nil || len(valid) != 1 {
-		t.Errorf("b offers %v, %v", valid, err)
-	}
-	if kept, err := s.peers["b"].kept(); err != nil || len(kept) != 1 || kept[0].Bytes == 0 {
-		t.Errorf("kept: %+v, %v", kept, err)
-	}
-	s.tell(func(pv *v1.PersistentVolume) { pv.Annotations[volume.CopiesAnnotation] = "b" })
-	s.apply("a")
-	if _, text := s.open("b"); text != "four" {
-		t.Errorf("back on b there is %q", text)
-	}
+	s.finds("b", "data", "four")
 
-	// Somebody wants it elsewhere: it is copied as ever until its pod has ended, and moves then.
-	s.user = "db-0"
-	pv = s.tell(func(pv *v1.PersistentVolume) { pv.Annotations[volume.TargetAnnotation] = "a" })
-	s.apply("b")
-	s.user = ""
-	s.apply("b")
-	pv, err = s.client.CoreV1().PersistentVolumes().Get(t.Context(), pv.Name, metav1.GetOptions{})
-	if err != nil || volume.Home(pv) != "a" || pv.Annotations[volume.TargetAnnotation] != "" {
-		t.Errorf("asked to move to a: %v, %v", pv.Annotations, err)
-	}
-	s.heard(pv)
-	if _, text := s.open("a"); text != "four" {
-		t.Errorf("asked to move to a, there is %q", text)
-	}
+	// Somebody wants it elsewhere: it moves when its pod has ended.
+	s.tell(func(pv *v1.PersistentVolume) { pv.Annotations[volume.TargetAnnotation] = "a" })
+	s.write("b", "file", "five")
+	s.end()
+	s.eventually("it is on a", func() bool { return s.record().Primary() == "a" && s.record().Target == "" })
+	s.finds("a", "data", "five")
 
-	// The copies go with the volume.
-	gone := s.tell(func(pv *v1.PersistentVolume) { pv.DeletionTimestamp = &metav1.Time{Time: time.Now()} })
-	s.peers["b"].changed(gone)
-	s.apply("b")
-	if store, err = s.peers["b"].Disk(); err != nil {
-		t.Fatal(err)
+	// It goes back to what was kept, and what it had is kept in turn.
+	s.end()
+	s.tell(func(pv *v1.PersistentVolume) {
+		pv.Annotations[volume.RestoreAnnotation] = "b/" + name + "/" + kept.Head.Snapshot
+	})
+	s.finds("b", "data", "lost")
+	s.keptOn("a", lifecycle.Diverged)
+	s.must(s.peer("a").Discard(t.Context(), "b", kept.Kept.ID))
+	if _, there := s.inventory("b").Data[name]; there {
+		t.Error("what was discarded is there")
 	}
-	if names, err := store.List(); err != nil || len(names) != 0 {
-		t.Errorf("b still has %v, %v", names, err)
-	}
+	s.finds("b", "data", "lost")
 }
 
 // Its home dies, and its next pod does not start where the leader has given the volume to: that peer has only the copy.
 func TestCopyThatNoPodHasUsed(t *testing.T) {
 	s := newSite(t, "a", "b", "c")
-	_, path := s.begin("a", "b")
-	s.write(path, "one")
-	s.apply("a")
-	s.cut["a"] = true
-	all, err := s.peers["c"].Snapshots(t.Context(), "b", "data")
-	if err != nil || len(all) == 0 {
-		t.Fatal(all, err)
-	}
-	s.tell(func(pv *v1.PersistentVolume) {
-		volume.Move(pv, "b", all[len(all)-1].ID, false)
-		pv.Annotations[volume.CopiesAnnotation] = "c"
-	})
-	s.apply("b")
-	if copied, err := s.peers["c"].valid("data"); err != nil || len(copied) != 1 {
-		t.Errorf("c has the copies %v, %v", copied, err)
-	}
-	if read, done, err := s.peers["b"].Now(t.Context(), "data"); err != nil {
+	s.begin("a", "b", "one")
+	s.copied("b")
+	s.peer("a").stop()
+	s.failOver("b")
+	s.place("c")
+	s.copied("c")
+	if read, done, err := s.peer("b").Now(t.Context(), "data"); err != nil {
 		t.Errorf("it cannot be read: %v", err)
 	} else if text, err := os.ReadFile(filepath.Join(read, "file")); err != nil || string(text) != "one" || done() != nil {
 		t.Errorf("there is %q, %v", text, err)
 	}
-	if _, text := s.open("c"); text != "one" {
-		t.Errorf("on c there is %q", text)
+	s.finds("c", "data", "one")
+}
+
+// What a reader leaves behind when the daemon ends is gone after the next start.
+func TestReadingThatWasCutOff(t *testing.T) {
+	s := newSite(t, "a")
+	s.begin("a", "", "one")
+	read, _, err := s.peer("a").Now(t.Context(), "data")
+	s.must(err)
+	s.peer("a").stop()
+	s.start("a")
+	s.finds("a", "data", "one")
+	if _, err := os.Stat(read); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("%s is there: %v", read, err)
 	}
+}
+
+// A peer that is stopped leaves a copy in sync only if that has all.
+func TestStop(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.begin("a", "b", "one")
+	s.copied("b")
+	s.write("a", "file", "two")
+	a := s.peer("a")
+	a.SetStopping(true)
+	if waiting, unsafe := a.Flush(t.Context()); !slices.Equal(waiting, []string{"shop/data"}) || unsafe != nil || len(s.record().InSync) > 0 {
+		t.Errorf("under a pod: %v wait, %v are unsafe, in sync %v", waiting, unsafe, s.record().InSync)
+	}
+	s.end()
+	if waiting, unsafe := a.Flush(t.Context()); waiting != nil || unsafe != nil || len(s.record().InSync) != 1 {
+		t.Errorf("after it: %v wait, %v are unsafe, in sync %v", waiting, unsafe, s.record().InSync)
+	}
+	a.stop()
+	s.failOver("b")
+	s.finds("b", "data", "two")
+}
+
+// A deleted volume is kept, can be one again, and makes room when the disk gets full.
+func TestDeleted(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.begin("a", "b", "one")
+	s.copied("b")
+	remove := func() {
+		s.tell(func(pv *v1.PersistentVolume) { pv.DeletionTimestamp = new(metav1.Now()) })
+		s.eventually("the volume is gone", func() bool {
+			all, err := s.client.CoreV1().PersistentVolumes().List(t.Context(), metav1.ListOptions{})
+			return err == nil && len(all.Items) == 0
+		})
+		s.keptOn("b", lifecycle.Deleted)
+	}
+	remove()
+	_, kept := s.keptOn("a", lifecycle.Deleted)
+	if kept.Kept.Life != lifecycle.KeepDeleted {
+		t.Errorf("it is kept for %s", kept.Kept.Life)
+	}
+	s.create("data", map[string]string{volume.HomeAnnotation: "a", volume.MadeAnnotation: "true", volume.CopiesAnnotation: "b"})
+	s.finds("b", "data", "one")
+	s.end()
+	s.copied("a")
+	if err := s.peer("a").Discard(t.Context(), "a", kept.Kept.ID); err != nil || s.inventory("a").Data["data"].Kept != nil {
+		t.Errorf("it counts as kept still: %v", err)
+	}
+	s.finds("a", "data", "one")
+	s.end()
+	remove()
+	s.change(func() { s.room = 1 << 20 })
+	for _, name := range []string{"a", "b"} {
+		s.told(name, "KeptDataDeleted")
+		if left := s.inventory(name).Data; len(left) > 0 {
+			t.Errorf("%s has %v", name, left)
+		}
+	}
+}
+
+// What a version without a ledger has left opens whole: files, a copy, and what was put aside.
+func TestDataOfAnEarlierVersion(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.peer("a").stop()
+	s.peer("b").stop()
+	a, err := s.openStore("a")
+	s.must(err)
+	b, err := s.openStore("b")
+	s.must(err)
+	s.must(a.Create(t.Context(), "data", 20<<20))
+	path, err := a.Path("data")
+	s.must(err)
+	var ids []string
+	for _, text := range []string{"aside", "copied"} {
+		s.must(os.WriteFile(filepath.Join(path, "file"), []byte(text), 0o600))
+		taken, err := a.Snapshot(t.Context(), "data")
+		s.must(err)
+		var stream bytes.Buffer
+		s.must(a.Send(t.Context(), "data", taken.ID, "", &stream))
+		_, err = b.Receive(t.Context(), "data", &stream)
+		s.must(err)
+		ids = append(ids, taken.ID)
+	}
+	aside, err := json.Marshal([]map[string]any{{"Volume": "data", "Snapshot": ids[0], "At": time.Now(), "Bytes": 100}})
+	s.must(errors.Join(err, os.WriteFile(filepath.Join(s.dirs["b"], "aside.json"), aside, 0o600), a.Close(), b.Close()))
+	s.must(os.WriteFile(filepath.Join(path, "file"), []byte("newest"), 0o600))
+	s.create("data", map[string]string{volume.HomeAnnotation: "a", volume.CopiesAnnotation: "b", volume.MadeAnnotation: "true"})
+
+	s.start("b")
+	name, kept := s.keptOn("b", lifecycle.Diverged)
+	if head := s.inventory("b").Data["data"].Head; head.Snapshot != ids[1] || kept.Kept.Life >= 0 {
+		t.Errorf("b has the head %v, and keeps %+v", head, kept.Kept)
+	}
+	s.start("a")
+	s.finds("a", "data", "newest")
+	s.finds("b", "data", "newest")
+	s.create("rescued", map[string]string{volume.HomeAnnotation: "b", volume.SourceAnnotation: name + "/" + ids[0]})
+	s.finds("b", "rescued", "aside")
+}
+
+// A peer of an earlier version knows neither parts nor commits.
+func TestCopyToAnEarlierVersion(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.change(func() { s.old["b"] = true })
+	s.begin("a", "b", "one")
+	s.copied("b")
+	if report, err := s.peer("a").Heads(t.Context(), "b", []string{"data"}); err != nil || !report.Legacy || report.Heads["data"].Snapshot == "" {
+		t.Errorf("it has %+v, %v", report, err)
+	}
+	s.finds("b", "data", "one")
 }
 
 func TestRestAfter(t *testing.T) {
@@ -356,157 +261,83 @@ func TestRestAfter(t *testing.T) {
 // A large copy that is cut off goes on there, also after restarts, while the volume changes.
 func TestCutOffCopyGoesOn(t *testing.T) {
 	s := newSite(t, "a", "b")
-	_, path := s.begin("a", "b")
 	large := make([]byte, 12<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(large)
-	if err := os.WriteFile(filepath.Join(path, "large"), large, 0o600); err != nil {
-		t.Fatal(err)
+	s.begin("a", "", "one")
+	s.write("a", "large", string(large))
+	s.end()
+	s.eventually("there is a snapshot of it", func() (final bool) {
+		a := s.peer("a")
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		return a.state.memory.Of("data").Final
+	})
+	s.change(func() { s.wire = &wire{breaks: 10 << 20} })
+	s.place("b")
+	s.eventually("the primary says why", func() bool { return strings.Contains(s.inventory("a").Health["data"].Copies["b"], "the line is down") })
+	if head := s.inventory("b").Data["data"].Head; head.Snapshot != "" {
+		t.Errorf("a part counts as a copy: %v", head)
 	}
-	s.wire = &wire{breaks: 10 << 20}
-	if err := s.peers["a"].apply(t.Context()); err == nil || !strings.Contains(err.Error(), "the line is down") {
-		t.Fatalf("the line broke, and the error is %v", err)
-	}
-	if all, err := s.peers["b"].valid("data"); err != nil || len(all) != 0 {
-		t.Errorf("a part counts as a copy: %v, %v", all, err)
-	}
-	s.write(path, "changed meanwhile")
-	s.peers["a"].mu.Lock()
-	s.peers["a"].sent, s.peers["a"].began = map[string]map[string]sent{}, time.Now() // as after a restart
-	s.peers["a"].mu.Unlock()
-	s.cut["b"] = true
-	if err := s.peers["a"].apply(t.Context()); err == nil {
-		t.Error("a copy was sent to a peer that is cut off")
-	}
-	s.cut["b"] = false
-	s.wire = &wire{breaks: 1 << 30}
-	s.apply("a")
-	if s.wire.sent > 4<<20 {
-		t.Errorf("%d bytes were sent for the last 2 MB", s.wire.sent)
-	}
-	s.wire = nil
-	if _, text := s.open("b"); text != "changed meanwhile" {
-		t.Errorf("the copy has %q", text)
+	s.write("a", "file", "changed meanwhile")
+	s.peer("a").stop()
+	line := &wire{breaks: 1 << 30}
+	s.change(func() { s.wire = line })
+	s.start("a")
+	s.finds("b", "data", "changed meanwhile")
+	line.mu.Lock()
+	defer line.mu.Unlock()
+	if line.sent > 4<<20 {
+		t.Errorf("%d bytes were sent for the last 2 MB", line.sent)
 	}
 }
 
 // A transfer whose sender has gone without a word ends when that asks what there is.
 func TestTransferThatHangs(t *testing.T) {
 	s := newSite(t, "a", "b")
-	_, path := s.begin("a", "b")
-	s.write(path, "one")
-	store, err := s.peers["a"].Disk()
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.begin("a", "", "one")
+	s.peer("a").stop()
+	store, err := s.openStore("a")
+	s.must(err)
 	first, err := store.Snapshot(t.Context(), "data")
-	if err != nil {
-		t.Fatal(err)
-	}
+	s.must(err)
 	var all bytes.Buffer
-	if err := store.Send(t.Context(), "data", first.ID, "", &all); err != nil {
-		t.Fatal(err)
-	}
+	s.must(errors.Join(store.Send(t.Context(), "data", first.ID, "", &all), store.Close()))
 	body, w := io.Pipe()
 	defer w.Close()
 	ended := make(chan error, 1)
 	go func() {
-		resp, err := http.Post(s.peers["b"].web.URL+Prefix+"data/snapshots", "", body)
+		resp, err := http.Post(s.peer("b").web.URL+Prefix+"data/snapshots", "", body)
 		if err == nil {
 			err = resp.Body.Close()
 		}
 		ended <- err
 	}()
-	if _, err := w.Write(all.Bytes()[:all.Len()-1]); err != nil {
-		t.Fatal(err)
-	}
-	for b, began := s.peers["b"], false; !began; time.Sleep(time.Millisecond) { // else it would be the later one
+	_, err = w.Write(all.Bytes()[:all.Len()-1])
+	s.must(err)
+	s.eventually("b receives", func() bool { // else it would be the later one
+		b := s.peer("b")
 		b.mu.Lock()
-		began = b.receipts["data"] != nil
-		b.mu.Unlock()
-	}
-	if part, err := s.peers["a"].part(t.Context(), route{"data", "b"}); err != nil || part != nil {
-		t.Errorf("there is %+v, %v", part, err)
-	}
-	<-ended
-	s.apply("a")
-}
-
-// Copies that nobody wants here any more go after a day; what the user may want stays.
-func TestOrphans(t *testing.T) {
-	s := newSite(t, "a", "b")
-	s.begin("a", "b")
-	s.apply("a", "b")
-	s.tell(func(pv *v1.PersistentVolume) { pv.Annotations[volume.CopiesAnnotation] = "" })
-	a, b := s.peers["a"], s.peers["b"]
-	later := func() (left []string) {
-		for _, p := range []*peer{a, b} {
-			s.apply(p.cfg.Peer)
-			for name := range p.missed {
-				p.missed[name] = time.Now().Add(-2 * orphaned)
-			}
-			s.apply(p.cfg.Peer)
-			names, err := p.store.List()
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, name := range names {
-				left = append(left, p.cfg.Peer+"/"+name)
-			}
-		}
-		return left
-	}
-	if left := later(); fmt.Sprint(left) != "[a/data]" {
-		t.Errorf("without copies there is %v", left)
-	}
-	if err := s.client.CoreV1().PersistentVolumes().Delete(t.Context(), "data", metav1.DeleteOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	for _, p := range s.peers {
-		for _, err := p.cfg.Volumes.Lister().Get("data"); err == nil; _, err = p.cfg.Volumes.Lister().Get("data") {
-			time.Sleep(time.Millisecond)
-		}
-	}
-	if left := later(); fmt.Sprint(left) != "[a/data]" {
-		t.Errorf("of a volume that was retained there is %v", left)
-	}
-}
-
-// A peer of an earlier version gets whole copies.
-func TestCutOffCopyToAnEarlierVersion(t *testing.T) {
-	s := newSite(t, "a", "b")
-	_, path := s.begin("a", "b")
-	s.write(path, "one")
-	handler := s.peers["b"].web.Config.Handler
-	s.peers["b"].web.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if strings.HasSuffix(r.URL.Path, "/part") {
-			http.NotFound(w, r)
-			return
-		}
-		handler.ServeHTTP(w, r)
+		defer b.mu.Unlock()
+		return b.work.receipts["data"] != nil
 	})
-	s.apply("a")
-	if all, err := s.peers["b"].valid("data"); err != nil || len(all) != 1 {
-		t.Errorf("it has %v, %v", all, err)
-	}
+	s.start("a")
+	s.place("b")
+	s.copied("b")
+	<-ended
 }
 
-// A copy that was lost with its peer's disk is made again, though the volume has not changed.
-func TestLostCopy(t *testing.T) {
+// A copy that was lost with its peer's disk is made again, though the volume has not changed; and so are the files.
+func TestLostDisk(t *testing.T) {
 	s := newSite(t, "a", "b")
-	s.begin("a", "b")
-	s.apply("a")
-	disk, err := s.peers["b"].Disk()
-	if err != nil {
-		t.Fatal(err)
+	s.begin("a", "b", "one")
+	for _, name := range []string{"b", "a"} {
+		s.copied("b")
+		s.peer(name).stop()
+		store, err := s.openStore(name)
+		s.must(err)
+		s.must(errors.Join(store.Remove(t.Context(), "data"), store.Close()))
+		s.start(name)
 	}
-	if err := disk.Remove(t.Context(), "data"); err != nil {
-		t.Fatal(err)
-	}
-	last := s.peers["a"].last("data", "b")
-	last.seen = last.seen.Add(-trusted)
-	s.peers["a"].note("data", "b", last)
-	s.apply("a")
-	if all, err := s.peers["b"].valid("data"); err != nil || len(all) != 1 || all[0].ID != last.id {
-		t.Errorf("it has %v, %v; want %s", all, err, last.id)
-	}
+	s.finds("a", "data", "one")
+	s.told("a", "MovedFromCopy")
 }

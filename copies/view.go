@@ -122,10 +122,10 @@ func (c *Copier) users() (all []User, known bool) {
 	if c.cfg.Users != nil {
 		return c.cfg.Users()
 	}
-	for claim := range c.state.records.byClaim {
+	for claim, data := range c.state.records.byClaim {
 		namespace, name, _ := strings.Cut(claim, "/")
 		if pod := c.cfg.User(namespace, name); pod != "" {
-			all = append(all, User{Namespace: namespace, Name: pod, Claims: []string{name}, Running: true})
+			all = append(all, User{Namespace: namespace, Name: pod, Claims: []string{name}, Running: c.state.local[data].Files})
 		}
 	}
 	return all, true

@@ -46,6 +46,9 @@ func (p *planner) due(g group) time.Duration {
 // snapshot takes the next heads: when it is time, and when the last pod has ended.
 func (p *planner) snapshot(g group) {
 	writable, final := g.only(p.is(active)), !p.wanted(g)
+	if p.PodsUnknown && (len(writable) > 1 || p.Every != 0) {
+		return // they would have to be frozen for it
+	}
 	if len(writable) > 0 && (p.Now >= p.due(writable) || final && !p.exact(g)) {
 		p.do(Action{Kind: Snapshot, Volumes: writable.names(), At: p.Now, Final: final, Apart: len(p.parts(g)) > 1})
 	}

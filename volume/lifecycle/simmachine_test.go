@@ -44,7 +44,7 @@ type daemon struct {
 	began    time.Duration
 	view     View
 	disk     ledger.Disk
-	has int // the revision of its records
+	has      int // the revision of its records
 	jobs     []*job
 	rest     map[string]time.Duration // of actions that have failed
 	wake     time.Duration

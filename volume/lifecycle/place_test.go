@@ -1,24 +1,18 @@
-package controller
+package lifecycle
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
-	"time"
-
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/resource"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // TestPlaced: who gets the copies of a volume of 10 GB that is on h1. Nodes are NAME[:COPIES][/ROOM IN GB][!], ! is for one that has
 // not been Ready for an hour.
 func TestPlaced(t *testing.T) {
 	for _, c := range []struct {
-		name, nodes, has, copies, want string
-		asked                          bool
+		name, nodes, has, inSync, copies, want string
+		asked                                  bool
 	}{
 		{name: "the one with the fewest", nodes: "h1 h2:3/50 h3:1/50 h4:2/50", want: "h3", asked: true},
 		{name: "the same number", nodes: "h1 h3/50 h2/50", want: "h2", asked: true},
@@ -34,39 +28,36 @@ func TestPlaced(t *testing.T) {
 		{name: "its peer is gone for long", nodes: "h1 h2! h3/1 h4/50", has: "h2", want: "h4", asked: true},
 		{name: "the home is no copy", nodes: "h1 h2/50 h3/50", has: "h1", want: "h2", asked: true},
 		{name: "one copy too many", nodes: "h1 h2/50 h3/50", has: "h3,h2", want: "h3"},
+		{name: "of too many, the one in sync stays", nodes: "h1 h2/50 h3/50", has: "h3,h2", inSync: "h2", want: "h2"},
+		{name: "nothing changes without the primary", nodes: "h1! h2! h3/50", has: "h2", want: "h2"},
 	} {
-		now, asked := time.Now(), false
-		var nodes []*corev1.Node
-		load, free := map[string]int{}, map[string]int64{}
+		v, free := &View{Peers: map[string]Peer{}}, map[string]int64{}
+		names := func(list string) []string { return strings.FieldsFunc(list, func(r rune) bool { return r == ',' }) }
+		v.Records = []Record{{Name: "data", Made: true, About: About{Size: 10}, Wanted: 1 + len(c.copies), Copies: names(c.has)}}
+		v.Records[0].History, v.Records[0].InSync = []Epoch{{Number: 1, Primary: "h1"}}, names(c.inSync)
 		for _, text := range strings.Fields(c.nodes) {
 			text, away := strings.CutSuffix(text, "!")
 			text, room, says := strings.Cut(text, "/")
 			name, copies, _ := strings.Cut(text, ":")
-			ready := corev1.ConditionTrue
-			if away {
-				ready = corev1.ConditionFalse
-			}
-			nodes = append(nodes, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}, Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{
-				{Type: corev1.NodeReady, Status: ready, LastTransitionTime: metav1.NewTime(now.Add(-time.Hour))},
-			}}})
-			if copies != "" {
-				load[name] = int(copies[0] - '0')
+			v.Peers[name] = Peer{Alive: !away, Ready: !away, Absent: away}
+			n, _ := strconv.Atoi(copies)
+			for range n {
+				v.Records = append(v.Records, Record{Name: "other", Ending: true, Copies: []string{name}, State: State{History: []Epoch{{}}}})
 			}
 			if says {
-				q := resource.MustParse(room + "G")
-				free[name] = q.Value()
+				free[name], _ = strconv.ParseInt(room, 10, 64)
 			}
 		}
-		pv := &corev1.PersistentVolume{
-			ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{volume.HomeAnnotation: "h1", volume.CopiesAnnotation: c.has}},
-			Spec: corev1.PersistentVolumeSpec{
-				Capacity:               corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("10G")},
-				PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: volume.Driver, VolumeHandle: "v", VolumeAttributes: map[string]string{"kind": volume.KindReplicated, "copies": c.copies}}},
-			},
+		actions, got := Place(v), names(c.has)
+		asked := len(actions) > 0 && actions[0].Kind == AskRoom
+		if v.Room = free; asked {
+			actions = Place(v)
 		}
-		got := placed(pv, nodes, load, func() map[string]int64 { asked = true; return free }, now)
-		if want := strings.FieldsFunc(c.want, func(r rune) bool { return r == ',' }); !slices.Equal(got, want) || asked != c.asked {
-			t.Errorf("%s: %v, not %v; peers were asked: %v", c.name, got, want, asked)
+		if len(actions) > 0 {
+			got = actions[0].Records[0].Copies
+		}
+		if !slices.Equal(got, names(c.want)) || asked != c.asked {
+			t.Errorf("%s: %v, not %v; peers were asked: %v", c.name, got, c.want, asked)
 		}
 	}
 }
