@@ -234,6 +234,9 @@ func (m *machine) start(pod *corev1.Pod, group string, engine *process) error {
 	if m.barred[group] {
 		return errors.New("nothing begins in its control group")
 	}
+	if m.running[group] != nil {
+		return nil // the daemon before has asked for it too
+	}
 	h := &hold{pod: pod, on: m, group: group, keys: []string{"pod " + pod.Name}}
 	for _, v := range pod.Spec.Volumes {
 		h.keys = append(h.keys, "volume "+v.PersistentVolumeClaim.ClaimName)

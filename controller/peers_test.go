@@ -155,13 +155,12 @@ func (m *machine) boot() {
 	m.tell("%s: the daemon starts", m.name)
 	daemon := m.launch("daemon")
 	m.daemon = daemon
+	sandboxes := m.sandboxes // the engine has them, also those in which a container is about to start
 	m.peer = peer{
 		promised: m.promised, logged: m.logged, seen: m.peer.seen, heard: time.Now(), met: map[*machine]time.Time{}, dead: map[string]bool{}, leaving: map[string]bool{},
 		busy: map[string]bool{}, sandboxes: map[string]string{}, turns: map[string]int{}, broken: map[*machine]bool{},
 	}
-	for group, h := range m.running {
-		m.sandboxes[string(h.pod.UID)] = group
-	}
+	maps.Copy(m.sandboxes, sandboxes)
 	began := time.Now()
 	lease := fence.New(fence.Config{
 		Renew: func(ctx context.Context) error {

@@ -136,6 +136,13 @@ func (s *schedules) rules(claim *corev1.PersistentVolumeClaim) ([]rule, error) {
 	return rules, nil
 }
 
+// CheckSchedule says why a claim gets none of the snapshots that its schedule, or that of its class, asks for; nil: it gets
+// them, or has none.
+func CheckSchedule(claim *corev1.PersistentVolumeClaim, classes storagelisters.StorageClassLister, volumes corelisters.PersistentVolumeLister) error {
+	_, err := (&schedules{classes: classes, volumes: volumes}).rules(claim)
+	return err
+}
+
 // follow makes and deletes snapshots of a claim. It reads them from the API itself: an informer may be behind.
 func (s *schedules) follow(ctx context.Context, claim *corev1.PersistentVolumeClaim, rules []rule) error {
 	all := s.api.SnapshotV1().VolumeSnapshots(claim.Namespace)

@@ -118,6 +118,8 @@ func (c *Copier) dispatch(ctx context.Context, v *lifecycle.View, actions []life
 		switch f := w.failures[t]; {
 		case slices.ContainsFunc(a.Volumes, func(name string) bool { return c.state.looked[name].stale }):
 			c.loop.Within(time.Second)
+		case a.Kind == lifecycle.Note && c.state.records.byName[t.volume] == nil && v.Now-c.state.records.shrunk < late:
+			c.loop.Within(late) // the news of its deletion may be on its way
 		case a.Kind == lifecycle.Tell:
 			if w.told[t] != a.Event.Message {
 				w.told[t] = a.Event.Message
@@ -162,6 +164,11 @@ func (c *Copier) start(ctx context.Context, a lifecycle.Action) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.work.give(slotsOf(a))
+		if err == nil && a.Event.Snapshot != "" { // a primary fails over only without its files
+			for _, r := range a.Records {
+				c.state.lost[r.Claim] = c.now()
+			}
+		}
 		if ctx.Err() == nil {
 			c.ended(a, err)
 		}

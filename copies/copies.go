@@ -122,10 +122,9 @@ func New(cfg Config) *Copier {
 
 // Run looks after the volumes until ctx ends.
 func (c *Copier) Run(ctx context.Context) error {
-	changed := follow.Each(func(any) { c.Changed() })
-	handlers := follow.Handlers{c.cfg.Volumes.Informer(): changed}
+	handlers := follow.Handlers{c.cfg.Volumes.Informer(): follow.Each(c.heard)}
 	if c.cfg.Claims != nil {
-		handlers[c.cfg.Claims.Informer()] = changed
+		handlers[c.cfg.Claims.Informer()] = follow.Each(c.heard)
 	}
 	stop, err := follow.Watch(ctx, c.cfg.Log, handlers)
 	defer stop()

@@ -91,10 +91,10 @@ func TestLife(t *testing.T) {
 	// It goes back to what was kept, and what it had is kept in turn.
 	s.end()
 	s.tell(func(pv *v1.PersistentVolume) {
-		pv.Annotations[volume.RestoreAnnotation] = "b/" + name + "/" + kept.Head.Snapshot
+		pv.Annotations[volume.RestoreAnnotation] = volume.RestoreWord(lifecycle.Source{Peer: "b", Name: name, Snapshot: kept.Head.Snapshot})
 	})
 	s.finds("b", "data", "lost")
-	s.keptOn("a", lifecycle.Diverged)
+	s.keptOn("a", lifecycle.Replaced)
 	s.must(s.peer("a").Discard(t.Context(), "b", kept.Kept.ID))
 	if _, there := s.inventory("b").Data[name]; there {
 		t.Error("what was discarded is there")
@@ -340,4 +340,7 @@ func TestLostDisk(t *testing.T) {
 	}
 	s.finds("a", "data", "one")
 	s.told("a", "MovedFromCopy")
+	if a, b := s.inventory("a").Lost, s.inventory("b").Lost; !slices.Equal(a, []string{"shop/data"}) || b != nil {
+		t.Errorf("a has lost %v, b %v", a, b)
+	}
 }

@@ -113,7 +113,7 @@ func (c *Copier) discard(ctx context.Context, id string) (err error) {
 			if refused != nil {
 				return refused
 			}
-			c.cfg.Log.Info("kept data is deleted on a person's word", "id", id, "claim", l.About.Claim)
+			c.cfg.Log.Info("kept data is discarded, or was restored", "id", id, "claim", l.About.Claim)
 			_, err := c.execute(ctx, lifecycle.Action{Kind: lifecycle.Discard, Volumes: []string{name}}, []lifecycle.Local{l})
 			return err
 		}, name))

@@ -33,6 +33,47 @@ type records struct {
 	byClaim map[string]string // names, by NAMESPACE/NAME
 	synced  bool
 	read    time.Duration // when
+	shrunk  time.Duration // when one was last found gone
+}
+
+// heard is told of each object that is new, changed or gone. A record may go before a plan has seen that it is being
+// deleted, so it counts until this peer has noted that.
+func (c *Copier) heard(obj any) {
+	s := &stored{}
+	switch obj := obj.(type) {
+	case *v1.PersistentVolume:
+		if volume.Name(obj) != "" && volume.Ends(obj) {
+			s.Record, s.pv = volume.RecordOf(obj, nil), obj
+		}
+	case *snapshotv1.VolumeSnapshotContent:
+		s.Record, _ = volume.RecordOfContent(obj)
+		s.content = obj
+	}
+	if s.Ending {
+		c.mu.Lock()
+		c.state.ending[s.Name] = s
+		c.mu.Unlock()
+	}
+	c.Changed()
+}
+
+// lingering are the records that are gone from the informers, and whose deletion this peer has still to note.
+func (c *Copier) lingering(there []*stored) (all []*stored) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name, s := range c.state.ending {
+		i := slices.IndexFunc(there, func(s *stored) bool { return s.Name == name })
+		l, has := c.state.local[name]
+		switch {
+		case i >= 0 && there[i].Ending:
+		case i >= 0 && revision(there[i].Version) < revision(s.Version): // they were read before
+		case i >= 0 || !has || l.Kept != nil:
+			delete(c.state.ending, name)
+		default:
+			all = append(all, s)
+		}
+	}
+	return all
 }
 
 // read takes the records from the informers.
@@ -67,6 +108,7 @@ func (c *Copier) read() (records, error) {
 			all = append(all, &stored{Record: r, content: content})
 		}
 	}
+	all = append(all, c.lingering(all)...)
 	now := records{byName: map[string]*stored{}, byClaim: map[string]string{}, synced: synced, read: began}
 	for _, s := range all {
 		now.sorted = append(now.sorted, s.Record)
@@ -80,6 +122,12 @@ func (c *Copier) read() (records, error) {
 		// A volume that was released has the name of its claim still, and a new claim may have that too.
 		if s.pv != nil && (s.Manifest != "" || now.byClaim[s.Claim] == "") {
 			now.byClaim[s.Claim] = s.Name
+		}
+	}
+	now.shrunk = before.shrunk
+	for name := range before.byName {
+		if now.byName[name] == nil {
+			now.shrunk = began
 		}
 	}
 	return now, nil
@@ -131,7 +179,7 @@ const late = 2 * time.Second
 // seen waits until the informer has an object as it is, or a later version.
 func (c *Copier) seen(ctx context.Context, obj metav1.Object) error {
 	for until := time.Now().Add(late); ; sleep(ctx, 2*time.Millisecond) {
-		if have := c.cached(obj); have != nil && revision(have) >= revision(obj) {
+		if have := c.cached(obj); have != nil && revision(have.GetResourceVersion()) >= revision(obj.GetResourceVersion()) {
 			return nil
 		}
 		if ctx.Err() != nil || time.Now().After(until) {
@@ -158,8 +206,8 @@ func (c *Copier) cached(obj metav1.Object) metav1.Object {
 }
 
 // revision orders the versions of an object. One that has none is the oldest.
-func revision(obj metav1.Object) uint64 {
-	n, _ := strconv.ParseUint(obj.GetResourceVersion(), 10, 64)
+func revision(version string) uint64 {
+	n, _ := strconv.ParseUint(version, 10, 64)
 	return n
 }
 

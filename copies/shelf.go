@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -211,6 +212,10 @@ func (c *Copier) refresh(names ...string) error {
 		l := found[i]
 		if _, known := c.state.local[name]; !known && len(l.Snapshots) > 0 && c.state.memory[name] == nil {
 			c.state.memory.Of(name).Began = l.Snapshots[len(l.Snapshots)-1]
+		}
+		// They are missed also if the volume has gone on elsewhere meanwhile.
+		if s := c.state.records.byName[name]; l.Writable && !l.Files && s != nil && s.Epoch().Number <= l.Head.Epoch+1 {
+			c.state.lost[s.Claim] = cmp.Or(c.state.lost[s.Claim], c.now())
 		}
 		if delete(c.state.local, name); l.Files || len(l.Snapshots) > 0 {
 			c.state.local[name] = l

@@ -36,7 +36,7 @@ func (c *Copier) RunSnapshots(ctx context.Context) error {
 	ended := make(chan struct{})
 	go func() { defer close(ended); informer.RunWithContext(ctx) }()
 	defer func() { <-ended }()
-	stop, err := follow.Watch(ctx, c.cfg.Log, follow.Handlers{informer: follow.Each(func(any) { c.Changed() })})
+	stop, err := follow.Watch(ctx, c.cfg.Log, follow.Handlers{informer: follow.Each(c.heard)})
 	defer stop()
 	if err != nil {
 		return err

@@ -83,7 +83,9 @@ func TestSnapshotOutlivesItsVolume(t *testing.T) {
 		s.finds(home, "from-"+home, "monday")
 	}
 	s.drop(content, snapshotv1.VolumeSnapshotContentDelete)
-	s.eventually("a has deleted it", func() bool { _, has := s.inventory("a").Data[name]; return !has })
+	for _, peer := range []string{"a", "b"} {
+		s.eventually(peer+" has deleted it", func() bool { _, has := s.inventory(peer).Data[name]; return !has })
+	}
 }
 
 // What the user wants to have retained stays, and can be had again. Nothing is judged by a peer that may be behind.
@@ -105,7 +107,7 @@ func TestRetainedSnapshot(t *testing.T) {
 		t.Errorf("a peer that may be behind has judged a snapshot: %+v", d)
 	}
 	s.change(func() { s.behind = nil })
-	if name, kept := s.keptOn("a", lifecycle.Deleted); name != lost || kept.Kept.Life != lifecycle.KeepDeleted {
+	if name, kept := s.keptOn("a", lifecycle.Orphaned); name != lost || kept.Kept.Life != lifecycle.KeepDiverged {
 		t.Errorf("%s is kept as %+v", name, kept.Kept)
 	}
 	content := s.taken(volume.ContentPrefix+"again", snapshotv1.VolumeSnapshotContentSource{SnapshotHandle: &retained})

@@ -3,6 +3,7 @@ package copies
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
 	"slices"
 	"time"
@@ -154,6 +155,8 @@ type Inventory struct {
 	// failover may lose.
 	Lags   map[string]map[string]time.Duration `json:"lags"`
 	Bounds map[string]time.Duration            `json:"bounds"`
+	// Lost are the claims whose files have gone from this peer within the last day, sorted.
+	Lost []string `json:"lost,omitempty"`
 }
 
 // Data is what a peer has under a name.
@@ -191,6 +194,11 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		for _, r := range v.Records {
 			if r.Primary() == v.Self && !r.Local {
 				inv.Health[r.Name], inv.Bounds[r.Name] = c.health(v, r.Name), r.Bound(v.Every)
+			}
+		}
+		for _, claim := range slices.Sorted(maps.Keys(c.state.lost)) {
+			if v.Now-c.state.lost[claim] < 24*time.Hour {
+				inv.Lost = append(inv.Lost, claim)
 			}
 		}
 		cheap = v.Every == 0

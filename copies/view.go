@@ -14,8 +14,9 @@ import (
 type state struct {
 	surroundings
 	records records
-	planned bool // at least once
-	synced  bool // see [Copier.synchronize]
+	ending  map[string]*stored // see [Copier.heard]
+	planned bool               // at least once
+	synced  bool               // see [Copier.synchronize]
 
 	local   map[string]lifecycle.Local
 	looked  map[string]look // by volume
@@ -24,14 +25,15 @@ type state struct {
 	memory  lifecycle.Memories
 	reports map[string]report // by peer
 
-	opening  map[string]int // calls of Open, by volume
+	lost     map[string]time.Duration // claims whose files have gone from this peer, and when that was seen
+	opening  map[string]int           // calls of Open, by volume
 	stopping bool
 }
 
 func newState() state {
 	return state{
 		local: map[string]lifecycle.Local{}, looked: map[string]look{}, memory: lifecycle.Memories{},
-		reports: map[string]report{}, opening: map[string]int{},
+		reports: map[string]report{}, opening: map[string]int{}, ending: map[string]*stored{}, lost: map[string]time.Duration{},
 	}
 }
 

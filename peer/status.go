@@ -21,6 +21,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -179,10 +180,13 @@ func (p *Peer) found(ctx context.Context, backend string) (all []admin.Problem) 
 
 // survey is who asks the peers about volumes.
 func (p *Peer) survey() survey.Survey {
-	core := p.api.Informers().Core().V1()
+	core, classes := p.api.Informers().Core().V1(), p.api.Informers().Storage().V1().StorageClasses().Lister()
 	return survey.Survey{
 		Copier: p.volumes.copier, Peers: p.volumePeers,
 		PVs: core.PersistentVolumes().Lister(), Claims: core.PersistentVolumeClaims().Lister(), Pods: core.Pods().Lister(),
+		CheckSchedule: func(claim *corev1.PersistentVolumeClaim) error {
+			return controller.CheckSchedule(claim, classes, core.PersistentVolumes().Lister())
+		},
 	}
 }
 

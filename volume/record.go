@@ -20,9 +20,17 @@ const (
 	StateAnnotation = "rookery.io/volume-state"
 	// PromoteAnnotation asks for a volume that waits to go on from the copy of a peer, however old that is.
 	PromoteAnnotation = "rookery.io/volume-promote"
-	// RestoreAnnotation asks for a volume to go on from kept data, PEER/NAME/SNAPSHOT, as soon as no pod uses it.
+	// RestoreAnnotation asks for a volume to go on from kept data, as soon as no pod uses it: see [RestoreWord].
 	RestoreAnnotation = "rookery.io/volume-restore"
 )
+
+// RestoreWord is the value of a [RestoreAnnotation]; "": there is none.
+func RestoreWord(from lifecycle.Source) string {
+	if from.Name == "" {
+		return ""
+	}
+	return strings.Join([]string{from.Peer, from.Name, from.Snapshot, from.With}, "/")
+}
 
 // RecordOf reads a PersistentVolume of ours, with its claim; nil: it has none.
 func RecordOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) lifecycle.Record {
@@ -37,8 +45,8 @@ func RecordOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) lifecycl
 		},
 	}
 	r.Source.Name, r.Source.Snapshot = Source(pv)
-	if words := strings.Split(notes[RestoreAnnotation], "/"); len(words) == 3 {
-		r.Restore = lifecycle.Source{Peer: words[0], Name: words[1], Snapshot: words[2]}
+	if words := strings.Split(notes[RestoreAnnotation], "/"); len(words) == 4 {
+		r.Restore = lifecycle.Source{Peer: words[0], Name: words[1], Snapshot: words[2], With: words[3]}
 	}
 	if ref := pv.Spec.ClaimRef; ref != nil {
 		r.Claim = ref.Namespace + "/" + ref.Name
@@ -76,7 +84,7 @@ func WriteRecord(pv *v1.PersistentVolume, r lifecycle.Record) error {
 	writePlaces(&pv.ObjectMeta, r)
 	annotate(&pv.ObjectMeta, TargetAnnotation, r.Target)
 	annotate(&pv.ObjectMeta, PromoteAnnotation, r.Promote)
-	annotate(&pv.ObjectMeta, RestoreAnnotation, strings.Trim(r.Restore.Peer+"/"+r.Restore.Name+"/"+r.Restore.Snapshot, "/"))
+	annotate(&pv.ObjectMeta, RestoreAnnotation, RestoreWord(r.Restore))
 	if !r.Made {
 		return nil
 	}

@@ -40,7 +40,7 @@ Data of deleted claims, and data that a volume went on without, is listed below 
 				fmt.Fprintln(c.ErrOrStderr(), "Kept data cannot be listed:", err) // the peer may be of an earlier version
 			} else if len(kept.Items) > 0 {
 				fmt.Fprintln(c.OutOrStdout(), "\nKept data:")
-				return printKept(c.OutOrStdout(), kept, time.Now())
+				return printKept(c.OutOrStdout(), kept)
 			}
 			return nil
 		}}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,7 +37,7 @@ discard ID" deletes it.`,
 			if asJSON {
 				return json.NewEncoder(c.OutOrStdout()).Encode(kept.Items)
 			}
-			return printKept(c.OutOrStdout(), kept, time.Now())
+			return printKept(c.OutOrStdout(), kept)
 		}}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
@@ -48,13 +49,13 @@ func warnOfUnasked(out io.Writer, kept admin.KeptData) {
 	}
 }
 
-func printKept(out io.Writer, kept admin.KeptData, now time.Time) error {
+func printKept(out io.Writer, kept admin.KeptData) error {
 	if len(kept.Items) == 0 {
 		_, err := fmt.Fprintln(out, "No data is kept.")
 		return err
 	}
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
-	fmt.Fprintln(w, "ID\tCLAIM\tREASON\tSINCE\tKEPT FOR\tSIZE\tPEERS")
+	fmt.Fprintln(w, "ID\tCLAIM\tREASON\tAS OF\tKEPT FOR\tSIZE\tPEERS")
 	for _, k := range kept.Items {
 		left, size := "ever", ""
 		if k.Left >= 0 {
@@ -63,10 +64,13 @@ func printKept(out io.Writer, kept admin.KeptData, now time.Time) error {
 		if k.Bytes > 0 {
 			size = units.BytesSize(float64(k.Bytes))
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s ago\t%s\t%s\t%s\n", k.ID, claimOrName(k), k.Reason, ago(max(now.Sub(k.Since), 0)), left, orDash(size), strings.Join(k.Peers, ","))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", k.ID, claimOrName(k), k.Reason, asOf(k), left, orDash(size), strings.Join(k.Peers, ","))
 	}
 	return w.Flush()
 }
+
+// asOf is the time of kept data, by the clock of the peer that had it.
+func asOf(k admin.Kept) string { return cmp.Or(k.At, &k.Since).Local().Format(time.DateTime) }
 
 func claimOrName(k admin.Kept) string {
 	if k.Claim == "" {
@@ -75,11 +79,11 @@ func claimOrName(k admin.Kept) string {
 	return k.Claim
 }
 
-// keptByID returns the kept data with an ID.
-func keptByID(ctx context.Context, client *admin.Client, id string, errOut io.Writer) ([]admin.Kept, error) {
+// keptByID returns the kept data with an ID, and all other.
+func keptByID(ctx context.Context, client *admin.Client, id string, errOut io.Writer) (items, others []admin.Kept, err error) {
 	kept, err := client.Kept(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list kept data: %w", err)
+		return nil, nil, fmt.Errorf("list kept data: %w", err)
 	}
 	warnOfUnasked(errOut, kept)
 	var ids []string
@@ -87,14 +91,19 @@ func keptByID(ctx context.Context, client *admin.Client, id string, errOut io.Wr
 		if k.Claim == id || strings.HasSuffix(k.Claim, "/"+id) {
 			ids = append(ids, k.ID)
 		}
+		if k.ID == id {
+			items = append(items, k)
+		} else {
+			others = append(others, k)
+		}
 	}
-	switch items := slices.DeleteFunc(kept.Items, func(k admin.Kept) bool { return k.ID != id }); {
+	switch {
 	case len(items) > 0:
-		return items, nil
+		return items, others, nil
 	case len(ids) > 0:
-		return nil, fmt.Errorf("%s is a claim: name its kept data by the ID, %s", id, strings.Join(ids, " or "))
+		return nil, nil, fmt.Errorf("%s is a claim: name its kept data by the ID, %s", id, strings.Join(ids, " or "))
 	}
-	return nil, fmt.Errorf("there is no kept data with the ID %q: `rookery volumes kept` lists it", id)
+	return nil, nil, fmt.Errorf("there is no kept data with the ID %q: `rookery volumes kept` lists it", id)
 }
 
 func volumesDiscardCommand() *cobra.Command {
@@ -105,11 +114,11 @@ func volumesDiscardCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			items, err := keptByID(c.Context(), client, args[0], c.ErrOrStderr())
+			items, _, err := keptByID(c.Context(), client, args[0], c.ErrOrStderr())
 			if err != nil {
 				return err
 			}
-			if err := printKept(c.OutOrStdout(), admin.KeptData{Items: items}, time.Now()); err != nil {
+			if err := printKept(c.OutOrStdout(), admin.KeptData{Items: items}); err != nil {
 				return err
 			}
 			if err := confirm(c, yes, "Delete this for good?"); err != nil {

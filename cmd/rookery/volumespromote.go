@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -126,8 +127,27 @@ func promote(ctx context.Context, api kubernetes.Interface, out io.Writer, costs
 			return err
 		}
 		fmt.Fprintf(out, "%s goes on at %s.\n", v.Claim, volume.Home(pv))
+		if err := replaceStranded(ctx, api, out, v.Claim, costs); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// replaceStranded deletes the pods of a claim that would stay on a peer which is away.
+func replaceStranded(ctx context.Context, api kubernetes.Interface, out io.Writer, claim string, costs admin.Promotion) error {
+	namespace, name := splitClaim(claim, "")
+	pods, err := podsOfClaim(ctx, api, namespace, name)
+	for _, pod := range pods {
+		if err != nil || !costs.Away || pod.Spec.NodeName != costs.Peer || pod.DeletionTimestamp != nil {
+			continue
+		}
+		fmt.Fprintf(out, "Pod %s is deleted: it would stay on %s.\n", pod.Name, costs.Peer)
+		if err = api.CoreV1().Pods(namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{}); apierrors.IsNotFound(err) {
+			err = nil
+		}
+	}
+	return err
 }
 
 // order gives PersistentVolumes an annotation that asks for something, by their names, calls meanwhile unless that is nil,

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -40,7 +41,7 @@ and what it has now is kept in turn. With --as it becomes a new claim instead.`,
 			if err := errors.Join(err1, err2); err != nil {
 				return err
 			}
-			items, err := keptByID(c.Context(), client, args[0], c.ErrOrStderr())
+			items, others, err := keptByID(c.Context(), client, args[0], c.ErrOrStderr())
 			if err != nil {
 				return err
 			}
@@ -48,6 +49,7 @@ and what it has now is kept in turn. With --as it becomes a new claim instead.`,
 			if err := r.plan(c.Context(), items, only, as); err != nil {
 				return err
 			}
+			r.mention(others)
 			// A new claim changes nothing that there is.
 			if err := confirm(c, yes || len(r.inPlace) == 0, "Go back to the kept data?"); err != nil {
 				return err
@@ -78,7 +80,7 @@ type keptRestore struct {
 type keptTarget struct {
 	admin.Kept
 	namespace, claim string
-	volume           string // the claim's, if it is restored in place
+	volume           *v1.PersistentVolume // the claim's, if it is restored in place
 }
 
 // keptAnnotation of a claim names the kept data that it was created for.
@@ -139,7 +141,10 @@ func (r *keptRestore) add(ctx context.Context, t keptTarget, mustBeNew bool) err
 	case err != nil:
 		return err
 	case volume.Kind(pv) != volume.KindReplicated || t.Kind != volume.KindReplicated:
-		return fmt.Errorf("there is a claim %s, and only replicated volumes are restored in place: delete it first, or use --as", name)
+		return fmt.Errorf("there is a claim %s, and only replicated volumes are restored in place: "+
+			"scale its pods to 0 and delete it first, or use --as", name)
+	case t.Bytes > volume.Size(pv):
+		return fmt.Errorf("the data takes %s, which is more than claim %s has room for: raise its size first", units.BytesSize(float64(t.Bytes)), name)
 	case t.Snapshot == "":
 		return fmt.Errorf("there is no snapshot yet from which claim %s could go on: try again, delete the claim first, or use --as", name)
 	}
@@ -147,7 +152,8 @@ func (r *keptRestore) add(ctx context.Context, t keptTarget, mustBeNew bool) err
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.out, "Claim %s goes back to the data that is kept on %s. What it has now is kept in turn.\n", name, t.Peers[0])
+	fmt.Fprintf(r.out, "Claim %s goes back to the data of %s, which is kept on %s. What it has now is kept in turn.\n",
+		name, asOf(t.Kept), t.Peers[0])
 	for _, pod := range pods {
 		if metav1.GetControllerOf(&pod) == nil {
 			return fmt.Errorf("pod %s uses the volume, and nothing would create it again: delete it first", pod.Name)
@@ -157,7 +163,7 @@ func (r *keptRestore) add(ctx context.Context, t keptTarget, mustBeNew bool) err
 			fmt.Fprintf(r.out, "Pod %s is replaced for that.\n", pod.Name)
 		}
 	}
-	t.volume = pv.Name
+	t.volume = pv
 	r.inPlace = append(r.inPlace, t)
 	return nil
 }
@@ -173,8 +179,13 @@ func (r *keptRestore) run(ctx context.Context) error {
 		return nil
 	}
 	words := map[string]string{}
+	var together []string
 	for _, t := range r.inPlace {
-		words[t.volume] = t.Peers[0] + "/" + t.Name + "/" + t.Snapshot
+		together = append(together, volume.Name(t.volume))
+	}
+	for _, t := range r.inPlace {
+		from := lifecycle.Source{Peer: t.Peers[0], Name: t.Name, Snapshot: t.Snapshot, With: strings.Join(together, ",")}
+		words[t.volume.Name] = volume.RestoreWord(from)
 	}
 	err := order(ctx, r.api, volume.RestoreAnnotation, words, func() (err error) {
 		for i := 0; err == nil && i < len(r.pods); i++ {
@@ -182,28 +193,45 @@ func (r *keptRestore) run(ctx context.Context) error {
 		}
 		return err
 	})
+	if err == nil && r.whole {
+		err = r.forget(ctx)
+	}
 	if err != nil {
-		return fmt.Errorf("restore: %w", err)
+		return fmt.Errorf("restore: %w. `rookery status` says how the volume is", err)
 	}
 	for _, t := range r.inPlace {
-		fmt.Fprintf(r.out, "Claim %s/%s has the kept data now.\n", t.namespace, t.claim)
+		fmt.Fprintf(r.out, "Claim %s/%s goes on from the kept data.\n", t.namespace, t.claim)
 	}
-	r.forget(ctx)
 	return nil
 }
 
 // forget deletes the kept data that volumes have now. Its peer refuses that until they have.
-func (r *keptRestore) forget(ctx context.Context) {
-	id, err := r.inPlace[0].ID, errors.New("other claims have data with that ID")
+func (r *keptRestore) forget(ctx context.Context) error {
+	if len(r.anew) > 0 {
+		return nil // their data has that ID too, until its peer has heard of them
+	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for r.whole && ctx.Err() == nil {
-		if err = r.client.Discard(ctx, id); err == nil {
-			return
+	for {
+		err := r.client.Discard(ctx, r.inPlace[0].ID)
+		if err == nil {
+			return nil
 		}
-		_ = pause(ctx, 500*time.Millisecond) // the loop ends with ctx
+		if pause(ctx, 500*time.Millisecond) != nil {
+			return fmt.Errorf("%s has not confirmed that the volume has the data (%w)", r.inPlace[0].Peers[0], err)
+		}
 	}
-	fmt.Fprintf(r.out, "It stays listed as %s: %v.\n", id, err)
+}
+
+// mention names what else is kept of the namespaces that get data back: an application may need it too.
+func (r *keptRestore) mention(others []admin.Kept) {
+	for _, k := range others {
+		if slices.ContainsFunc(slices.Concat(r.anew, r.inPlace), func(t keptTarget) bool {
+			return strings.HasPrefix(k.Claim, t.namespace+"/") && k.Reason == t.Reason
+		}) {
+			fmt.Fprintf(r.out, "This leaves out %s as of %s, which is kept as %s.\n", k.Claim, asOf(k), k.ID)
+		}
+	}
 }
 
 // create makes a claim, and then the PersistentVolume whose data is there already.
@@ -214,7 +242,7 @@ func (r *keptRestore) create(ctx context.Context, t keptTarget) error {
 	}
 	renamed := t.Claim != t.namespace+"/"+t.claim
 	// Who looks at changes under another name may want to go back to them afterwards.
-	if t.Kind == "snapshot" || renamed && t.Reason == lifecycle.Diverged {
+	if t.Kind == "snapshot" || renamed && (t.Reason == lifecycle.Diverged || t.Reason == lifecycle.Replaced) {
 		found.Clone, found.Retain = "pvc-"+string(uuid.NewUUID()), false
 	}
 	claim, err := found.Claim(t.namespace, t.claim)

@@ -18,10 +18,12 @@ type KeptData struct {
 type Kept struct {
 	ID     string    `json:"id"` // the same for volumes that were kept together
 	Claim  string    `json:"claim"`
-	Reason string    `json:"reason"` // "deleted", "diverged" or "retained"
+	Reason string    `json:"reason"` // "deleted", "diverged", "replaced", "retained" or "orphaned"
 	Peers  []string  `json:"peers"`  // that have it, the one with the newest first
 	Bytes  int64     `json:"bytes"`  // that it takes; 0: that is not known
 	Since  time.Time `json:"since"`
+	// At is when it was last written to, as far as its snapshot tells; null: it has none.
+	At *time.Time `json:"at,omitempty"`
 	// Left is for how long it is kept still; negative: until a person deletes it.
 	Left time.Duration `json:"left"`
 
@@ -36,6 +38,7 @@ type Kept struct {
 // Promotion is what a volume that waits, and those that are used together with it, could go on with.
 type Promotion struct {
 	Peer     string           `json:"peer"`            // that they wait for
+	Away     bool             `json:"away"`            // else it lives, without their files
 	Waits    string           `json:"waits,omitempty"` // why; "": they do not
 	Unfenced bool             `json:"unfenced"`        // their pods may still run there
 	Volumes  []PromotedVolume `json:"volumes"`

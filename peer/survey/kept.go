@@ -53,6 +53,7 @@ func (t *site) kept() []admin.Kept {
 		if best.Files && best.Writable {
 			k.Snapshot = "" // the files may have more
 		}
+		k.At = takenAt(best.Head)
 		about := best.About
 		if i := slices.IndexFunc(t.Records, func(r lifecycle.Record) bool { return r.Name == best.Kept.Of }); about.Claim == "" && i >= 0 {
 			about = t.Records[i].About // an earlier version has kept it

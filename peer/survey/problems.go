@@ -1,12 +1,16 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -27,18 +31,44 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		return nil
 	}
 	s.ask(ctx, t, false)
+	kept := t.kept()
 	for _, pv := range t.volumes {
-		if claim := volume.ClaimOf(pv, s.Claims); claim != nil {
-			if err := volume.CheckClaim(claim); err != nil {
-				all = append(all, admin.Problem{
-					What: fmt.Sprintf("claim %s/%s is treated as by default: %s", claim.Namespace, claim.Name, strings.ReplaceAll(err.Error(), "\n", "; ")),
-					Do:   fmt.Sprintf("rookery -n %s edit pvc %s", claim.Namespace, claim.Name),
-				})
-			}
+		if claim := volume.ClaimOf(pv, s.Claims); claim != nil && claim.Spec.VolumeName == pv.Name {
+			all = append(all, s.ofClaim(claim, kept, time.Now())...)
 		}
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return slices.Concat(t.endangered(), t.unanswered(), t.diverged(), all)
+	return slices.Concat(t.endangered(), t.unanswered(), t.lost(), diverged(kept), t.orphans(kept), all)
+}
+
+// ending is for how long a claim may be about to be deleted: its pods take some time to end.
+const ending = time.Minute
+
+// ofClaim is what is not as the owner of a claim may think.
+func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now time.Time) (all []admin.Problem) {
+	name := claim.Namespace + "/" + claim.Name
+	edit := fmt.Sprintf("rookery -n %s edit pvc %s", claim.Namespace, claim.Name)
+	if err := volume.CheckClaim(claim); err != nil {
+		all = append(all, admin.Problem{What: "claim " + name + " is treated as by default: " + strings.ReplaceAll(err.Error(), "\n", "; "), Do: edit})
+	}
+	if err := s.CheckSchedule(claim); err != nil {
+		all = append(all, admin.Problem{What: "claim " + name + " gets no snapshots: " + err.Error(), Do: edit})
+	}
+	if at := claim.DeletionTimestamp; at != nil && now.Sub(at.Time) > ending {
+		all = append(all, admin.Problem{
+			What: "claim " + name + " was deleted, and goes as soon as no pod uses it",
+			Do:   "if that was a mistake: stop its pods, then bring it back by `rookery volumes kept` and `rookery volumes restore`",
+		})
+	}
+	for _, k := range kept {
+		if k.Claim == name && k.Reason == lifecycle.Deleted && k.Name != claim.Spec.VolumeName {
+			all = append(all, admin.Problem{
+				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + k.Left.Round(time.Minute).String(),
+				Do:   fmt.Sprintf("to go back to it: rookery volumes restore %[1]s; if it is not needed: rookery volumes discard %[1]s", k.ID),
+			})
+		}
+	}
+	return all
 }
 
 // endangered are the volumes that wait, lack copies, or are nearly full. Snapshots with the same risk are told of once.
@@ -88,10 +118,39 @@ func (t *site) unanswered() (all []admin.Problem) {
 	return all
 }
 
+// lost are the peers that have lost the files of volumes lately. Nothing of what the copies lacked is kept.
+func (t *site) lost() (all []admin.Problem) {
+	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
+		claims := slices.DeleteFunc(t.inventories[peer].Lost, func(claim string) bool {
+			return !slices.ContainsFunc(t.Records, func(r lifecycle.Record) bool { return r.Claim == claim })
+		})
+		if len(claims) > 0 {
+			all = append(all, admin.Problem{
+				What: fmt.Sprintf("peer %s has lost the files of %s, and with them what had not been copied yet", peer, strings.Join(claims, ", ")),
+				Do:   "look at the disk of " + peer + "; the events of the claims say from when their copies are. This is told for a day",
+			})
+		}
+	}
+	return all
+}
+
+// orphans are the files of volumes that the cluster does not know, as after `recover`.
+func (t *site) orphans(kept []admin.Kept) (all []admin.Problem) {
+	for _, k := range kept {
+		if k.Reason == lifecycle.Orphaned && k.Claim != "" && t.inventories[k.Peers[0]].Data[k.Name].Files {
+			all = append(all, admin.Problem{
+				What: fmt.Sprintf("the files of a claim %s that the cluster does not know are kept on %s", k.Claim, k.Peers[0]),
+				Do:   fmt.Sprintf("to have it again: rookery volumes restore %[1]s; if it was deleted: rookery volumes discard %[1]s", k.ID),
+			})
+		}
+	}
+	return all
+}
+
 // diverged is kept data that a volume went on without.
-func (t *site) diverged() (all []admin.Problem) {
+func diverged(kept []admin.Kept) (all []admin.Problem) {
 	claims, first := map[string][]string{}, []admin.Kept{}
-	for _, k := range t.kept() {
+	for _, k := range kept {
 		if k.Reason != lifecycle.Diverged {
 			continue
 		}
@@ -102,7 +161,8 @@ func (t *site) diverged() (all []admin.Problem) {
 	}
 	for _, k := range first {
 		all = append(all, admin.Problem{
-			What: fmt.Sprintf("%s went on without changes that are kept on %s", strings.Join(claims[k.ID], " and "), strings.Join(k.Peers, " and ")),
+			What: fmt.Sprintf("%s went on without changes up to %s, which are kept on %s", strings.Join(claims[k.ID], " and "),
+				cmp.Or(k.At, &k.Since).Local().Format(time.DateTime), strings.Join(k.Peers, " and ")),
 			Do: fmt.Sprintf("to look at them: rookery volumes restore %[1]s --as NAME; to go back to them: rookery volumes restore %[1]s; "+
 				"if they are not needed: rookery volumes discard %[1]s", k.ID),
 		})

@@ -37,6 +37,8 @@ type Survey struct {
 	PVs    corelisters.PersistentVolumeLister
 	Claims corelisters.PersistentVolumeClaimLister
 	Pods   corelisters.PodLister
+	// CheckSchedule says why a claim gets no snapshots by its schedule.
+	CheckSchedule func(*v1.PersistentVolumeClaim) error
 }
 
 // site is what is known at a time.
@@ -204,7 +206,8 @@ func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, 
 	var names []string
 	for _, r := range group {
 		names, costs.Peer = append(names, r.Name), r.Primary()
-		costs.Unfenced = costs.Unfenced || (r.Wait || r.Pinned) && !t.Peers[r.Primary()].Alive
+		costs.Away = !t.Peers[r.Primary()].Alive
+		costs.Unfenced = costs.Unfenced || (r.Wait || r.Pinned) && costs.Away
 		if risk := risks[r.Name]; risk.Waits {
 			costs.Waits = risk.What
 		}

@@ -1,6 +1,7 @@
 package ledger
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -82,7 +83,7 @@ func (d Disk) Do(ctx context.Context, a lifecycle.Action, local []lifecycle.Loca
 // Note notes what a volume's data is, and that it is kept; nil: it is not.
 func (l *Ledger) Note(name string, about lifecycle.About, kept *lifecycle.Kept, now time.Time) error {
 	if kept != nil {
-		kept = &lifecycle.Kept{Reason: kept.Reason, Life: kept.Life, ID: id(name), Of: name, Since: now}
+		kept = &lifecycle.Kept{Reason: kept.Reason, Life: kept.Life, ID: id(cmp.Or(about.Together, name)), Of: name, Since: now}
 	}
 	return l.each([]string{name}, func(_ int, e *lifecycle.Entry) { e.About, e.Kept = about, kept })
 }
@@ -210,28 +211,34 @@ func (d Disk) retire(ctx context.Context, a lifecycle.Action, local []lifecycle.
 // keptPrefix begins the names of diverged data.
 const keptPrefix = "kept-"
 
-func (d Disk) salvage(ctx context.Context, a lifecycle.Action, local []lifecycle.Local, now time.Time) error {
+// keep gives the heads of a salvage names of their own. These follow from all of them, so they are the same on each peer
+// that has these heads, and an unchanged snapshot can be in several sets.
+func (d Disk) keep(ctx context.Context, a lifecycle.Action, local []lifecycle.Local, now time.Time) error {
 	names := make([]string, len(a.Volumes))
 	for i, name := range a.Volumes {
 		names[i] = name + "/" + local[i].Head.Snapshot
 	}
-	kept := &lifecycle.Kept{Reason: lifecycle.Diverged, ID: id(names...), Since: now, Life: lifecycle.KeepDiverged}
+	set := id(names...)
 	for i, name := range a.Volumes {
-		// Each set has names of its own, since an unchanged snapshot may be in several.
-		names[i] = keptPrefix + id(kept.ID, name)
+		names[i] = keptPrefix + id(set, name)
 	}
 	err := d.Ledger.each(names, func(i int, e *lifecycle.Entry) {
-		this := *kept
-		this.Of = a.Volumes[i]
-		*e = lifecycle.Entry{Head: lifecycle.Position{Snapshot: local[i].Head.Snapshot}, About: local[i].About, Kept: &this}
+		kept := &lifecycle.Kept{Reason: a.Kept.Reason, Life: a.Kept.Life, ID: set, Of: a.Volumes[i], Since: now}
+		*e = lifecycle.Entry{Head: lifecycle.Position{Snapshot: local[i].Head.Snapshot}, About: local[i].About, Kept: kept}
 	})
 	for i, name := range a.Volumes {
 		if err == nil {
 			err = d.Store.Clone(ctx, names[i], name, local[i].Head.Snapshot)
 		}
 	}
-	if err != nil {
-		return err
+	return err
+}
+
+func (d Disk) salvage(ctx context.Context, a lifecycle.Action, local []lifecycle.Local, now time.Time) (err error) {
+	if a.Kept != nil {
+		if err := d.keep(ctx, a, local, now); err != nil {
+			return err
+		}
 	}
 	// The heads of a group are of one moment, so they go together. What has not diverged stays as a base.
 	if err := d.Ledger.each(a.Volumes, func(_ int, e *lifecycle.Entry) { e.Head = lifecycle.Position{} }); err != nil {

@@ -12,7 +12,7 @@ const (
 	Snapshot Kind = "snapshot" // take new heads, all at one moment
 	Seal     Kind = "seal"     // take the last heads of Epochs: nobody writes in these any more
 	Retire   Kind = "retire"   // take a head of what the files have more, in Epochs, then delete the files
-	Salvage  Kind = "salvage"  // keep the heads under names of their own, and forget those that have Diverged
+	Salvage  Kind = "salvage"  // keep the heads under names of their own as Kept, unless that is nil; delete the Diverged
 	Resize   Kind = "resize"   // give the files About's size
 	Prune    Kind = "prune"    // delete Snapshots
 	Note     Kind = "note"     // note About, and Kept

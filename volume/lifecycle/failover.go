@@ -21,11 +21,11 @@ func Lead(v *View) []Action {
 			if !member || primary.Absent {
 				p.failOver(g)
 			}
-		case member && !primary.Dead || member && !g.ordered() && p.stays(g) != "":
+		case member && !primary.Dead || member && !g.ordered() && !p.restorable(g) && p.stays(g) != "":
 		case !p.Fenced[r.Primary()]:
 			p.do(Action{Kind: Fence, Volumes: g.names(), Peer: r.Primary()})
-		case r.Restore.Name != "" && p.Peers[r.Restore.Peer].Alive:
-			p.promoteRestored(r, false)
+		case p.restorable(g):
+			p.promoteRestored(g.restoring(), nil)
 		default:
 			p.failOver(g)
 		}
@@ -33,9 +33,9 @@ func Lead(v *View) []Action {
 	return p.actions
 }
 
-// ordered tells whether a person has said how a group is to go on.
+// ordered tells whether a person has said from which copies a group is to go on.
 func (g group) ordered() bool {
-	return g.all(func(r *Record) bool { return r.Promote != "" || r.Restore.Name != "" })
+	return g.all(func(r *Record) bool { return r.Promote != "" })
 }
 
 // stays is why a group does not leave a primary that is dead; "": it does.
@@ -46,9 +46,17 @@ func (p *planner) stays(g group) string {
 	case g.any(func(r *Record) bool { return r.Pinned }):
 		return "a cluster of two peers without a witness promotes no copy by itself"
 	}
+	if pod := p.remaining(g); pod != "" {
+		return "pod " + pod + " has not been evicted from there"
+	}
+	return ""
+}
+
+// remaining names a pod of a group that stays on its primary; "": there is none.
+func (p *planner) remaining(g group) string {
 	for _, pod := range p.Pods {
 		if pod.Peer == g[0].Primary() && slices.ContainsFunc(pod.Volumes, g.has) {
-			return "pod " + pod.Name + " has not been evicted from there"
+			return pod.Name
 		}
 	}
 	return ""
@@ -83,7 +91,7 @@ func (p *planner) reassign(r *Record) {
 // failOver has a group go on without its primary's files: from the newest copy that is in sync, or from the one that a
 // person has named. Nothing may write to the group meanwhile.
 func (p *planner) failOver(g group) {
-	if g.all(func(r *Record) bool { return r.Promote != "" }) {
+	if g.ordered() {
 		for _, peer := range slices.Compact(slices.Sorted(slices.Values(each(g, func(r *Record) string { return r.Promote })))) {
 			p.choose(g.only(func(r *Record) bool { return r.Promote == peer }), []string{peer})
 		}
@@ -140,6 +148,9 @@ func (p *planner) choose(g group, candidates []string) {
 	}
 	how.event = Event{Reason: "MovedFromCopy", Warning: true, Snapshot: how.from[0].Snapshot,
 		Message: fmt.Sprintf("The volume goes on at %s with its copy. What %s has more is kept when it is back", how.to, from)}
+	if how.demoted {
+		how.event.Message = fmt.Sprintf("The volume goes on at %s with its copy: its files on %s are lost, or cannot be used", how.to, from)
+	}
 	p.promote(g, how)
 }
 

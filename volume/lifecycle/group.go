@@ -8,7 +8,7 @@ type group []*Record
 
 // joins tells whether a volume can be in a group with others.
 func (r *Record) joins() bool {
-	return r.Made && !r.Ending && !r.Awaiting && !r.Frozen && !r.Local && r.Restore.Name == ""
+	return r.Made && !r.Ending && !r.Awaiting && !r.Frozen && !r.Local
 }
 
 // groups divides all records, as is recorded. Pods make new groups only for the primary that serves them, which has that

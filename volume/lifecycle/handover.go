@@ -87,39 +87,16 @@ func (p *planner) planned(g group, to string) promotion {
 	return move
 }
 
-// restore has a volume go on from kept data. What it had until then has diverged, and is kept in turn.
-func (p *planner) restore(r *Record) {
-	g := group{r}
-	switch {
-	case p.running(g) || !p.Peers[r.Restore.Peer].Alive:
-		if p.whole(g) {
-			p.tend(g)
-			p.snapshot(g)
-			p.sync(g, "")
-		}
-	case p.whole(g) && p.role(r) != sealed:
-		p.do(p.sealing(g))
-	case p.Synced:
-		p.promoteRestored(r, true)
-	}
-}
-
-func (p *planner) promoteRestored(r *Record, demoted bool) {
-	p.promote(group{r}, promotion{
-		to: r.Restore.Peer, from: []Position{{Snapshot: r.Restore.Snapshot}}, source: r.Restore.Name, demoted: demoted,
-		event: Event{Reason: "Restored", Message: "The volume goes on from kept data. What it had until now is kept: `rookery volumes kept`"},
-	})
-}
-
 // promotion is a new primary for a group.
 type promotion struct {
-	to      string
-	from    []Position // by volume
-	source  string
-	inSync  []string // other peers that have from
-	demoted bool     // the primary before lives, and becomes a copy
-	legacy  bool     // the new one is of a version without epochs
-	event   Event
+	to       string
+	from     []Position // by volume
+	sources  []string   // by volume, if it is restored; so is replaced
+	replaced []Position
+	inSync   []string // other peers that have from
+	demoted  bool     // the primary before lives, and becomes a copy
+	legacy   bool     // the new one is of a version without epochs
+	event    Event
 }
 
 // promote begins the next epoch of each volume of a group, by one write: see [State.Joint].
@@ -132,8 +109,14 @@ func (p *planner) promote(g group, how promotion) {
 		}
 		copies = with(copies, how.to, false)
 		next := Promotion{Copies: copies, Unwatched: how.legacy, Epoch: Epoch{
-			Number: max(r.Epoch().Number, how.from[i].Epoch) + 1, Primary: how.to, From: how.from[i], Source: how.source,
+			Number: max(r.Epoch().Number, how.from[i].Epoch) + 1, Primary: how.to, From: how.from[i],
 		}}
+		if how.sources != nil {
+			next.Epoch.Source = how.sources[i]
+		}
+		if how.replaced != nil {
+			next.Epoch.Replaced = how.replaced[i]
+		}
 		for _, peer := range how.inSync {
 			gone := slices.Contains(r.Stopped, peer) && peer != r.Primary()
 			next.InSync = with(next.InSync, peer, slices.Contains(copies, peer) && !gone)
@@ -141,7 +124,7 @@ func (p *planner) promote(g group, how promotion) {
 		if records[i] = r.Promoted(next); i > 0 {
 			joint[r.Name] = next
 		}
-		if len(g) > 1 {
+		if len(g) > 1 || how.sources != nil {
 			records[i].Group = g.names()
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -11,7 +12,9 @@ import (
 const (
 	Deleted  = "deleted"  // its claim was deleted
 	Diverged = "diverged" // its volume went on without it
-	Retained = "retained" // its reclaim policy says so, or nobody knows what became of its volume
+	Replaced = "replaced" // a person has had its volume go on from other kept data
+	Retained = "retained" // its reclaim policy says so
+	Orphaned = "orphaned" // its record went while its peer did not look
 )
 
 const (
@@ -36,6 +39,7 @@ type Kept struct {
 // about is what is to be noted of a volume. What its claim said holds after the claim is gone.
 func (p *planner) about(r *Record) About {
 	about, before := r.About, p.Local[r.Name].About
+	about.Together = strings.Join(r.Group, ",")
 	if about.Manifest == "" && before.Manifest != "" {
 		about.Manifest, about.KeepDeleted = before.Manifest, before.KeepDeleted
 	}
@@ -96,12 +100,17 @@ func (p *planner) leftovers() {
 }
 
 // orphaned is how data is kept whose record went while this peer did not look. That was a deletion, or the cluster's
-// state was set back. A primary would have been waited for, and what may be the last of a volume stays.
+// state was set back. What may be the last of a volume stays.
 func orphaned(l Local) *Kept {
-	if l.About.Retain || l.About == (About{Local: l.About.Local}) || l.Files {
+	switch about := l.About; {
+	case about.Retain:
 		return &Kept{Reason: Retained, Life: -1}
+	case about.Manifest != "" && about.KeepDeleted == 0 && !l.Files:
+		return &Kept{Reason: Deleted}
+	case about == About{Local: about.Local} || l.Files:
+		return &Kept{Reason: Orphaned, Life: -1}
 	}
-	return &Kept{Reason: Deleted, Life: max(l.About.KeepDeleted, KeepDeleted)}
+	return &Kept{Reason: Orphaned, Life: max(l.About.KeepDeleted, KeepDiverged)}
 }
 
 // needed tells whether a volume is about to begin with data that this peer has.

@@ -21,7 +21,7 @@ func Openable(v *View, name string) error {
 		return errors.New("it is being made")
 	case r.Ending:
 		return errors.New("it is being deleted")
-	case r.Restore.Name != "":
+	case g.any(func(r *Record) bool { return r.Restore.Name != "" }):
 		return errors.New("it is being restored from kept data")
 	case r.Primary() != p.Self:
 		return &Elsewhere{Primary: r.Primary()}

@@ -44,6 +44,9 @@ func Wake(v *View) (in time.Duration) {
 		if g[0].Primary() != p.Self || !g[0].joins() {
 			continue
 		}
+		if g.restoring() != nil {
+			in = 0
+		}
 		if active := g.only(p.is(active)); len(active) > 0 {
 			in = min(in, p.due(active)-p.Now)
 		}

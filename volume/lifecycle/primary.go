@@ -66,8 +66,7 @@ func (p *planner) whole(g group) bool {
 func (p *planner) primary(g group) {
 	switch {
 	case p.completeJoint(g):
-	case g[0].Restore.Name != "":
-		p.restore(g[0])
+	case p.restorable(g) && p.restore(g):
 	case p.whole(g):
 		to := p.destination(g)
 		if !p.handOver(g, to) {
@@ -89,7 +88,7 @@ func (p *planner) mend(g group) {
 	if p.Broken {
 		if user := p.user(g); user != nil && user.Running {
 			p.tend(g) // it writes, and nothing is copied
-		} else if g.all(func(r *Record) bool { return r.Promote != "" }) {
+		} else if g.ordered() {
 			p.failOver(g)
 		}
 		return

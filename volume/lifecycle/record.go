@@ -22,6 +22,8 @@ type Epoch struct {
 	From    Position `json:"from"` // what it began with
 	// Source names the kept data that has From, if the volume was restored: then it descends from no earlier epoch.
 	Source string `json:"source,omitempty"`
+	// Replaced is the last snapshot of the branch that a restore has ended, if that was sealed.
+	Replaced Position `json:"replaced,omitzero"`
 }
 
 // historyLength is how many epochs are remembered. A copy that is older counts as diverged, and is kept.
@@ -55,15 +57,18 @@ type Promotion struct {
 
 // Source is data that a volume begins with.
 type Source struct {
-	Peer     string // that has it; only of a restore
-	Name     string // in its store; "": there is none
+	Name     string // in the stores; "": there is none
 	Snapshot string // "": as it is when the volume is made
+	// Of a restore:
+	Peer string // that has it
+	With string // the volumes that are restored together, apart by commas
 }
 
 // About is what has to be known of a volume's data when its record is gone.
 type About struct {
 	Claim       string        `json:"claim,omitempty"`    // NAMESPACE/NAME
 	Manifest    string        `json:"manifest,omitempty"` // of the claim; "": that is gone
+	Together    string        `json:"together,omitempty"` // [State.Group], apart by commas
 	Size        int64         `json:"size,omitempty"`     // in bytes
 	Local       bool          `json:"local,omitempty"`    // it is a directory of one machine
 	Frozen      bool          `json:"frozen,omitempty"`   // it is a snapshot that a user keeps, and never changes
@@ -105,24 +110,38 @@ func (r *Record) Primary() string { return r.Epoch().Primary }
 // Descends tells whether the volume has all that was written up to a position.
 func (r *Record) Descends(p Position) bool {
 	e := r.Epoch()
-	if p.Epoch == 0 || p.Epoch == e.Number {
-		return true
-	}
+	return p.Epoch == 0 || p.Epoch == e.Number || p.Snapshot == e.From.Snapshot || e.Source == "" && r.leadsTo(p, e.From, e.Number)
+}
+
+// leadsTo tells whether a position is another one or among its ancestors. That other one is of an epoch before some number.
+func (r *Record) leadsTo(p, tip Position, before int) bool {
 	for {
 		switch {
-		case p.Snapshot == e.From.Snapshot:
+		case p.Snapshot == tip.Snapshot:
 			return true
-		case e.Source != "":
-			return false
-		case p.Epoch == e.From.Epoch:
-			return p.Snapshot < e.From.Snapshot
+		case p.Epoch == tip.Epoch:
+			return p.Snapshot < tip.Snapshot
 		}
-		i := slices.IndexFunc(r.History, func(before Epoch) bool { return before.Number == e.From.Epoch })
-		if i < 0 || r.History[i].Number >= e.Number {
+		i := slices.IndexFunc(r.History, func(e Epoch) bool { return e.Number == tip.Epoch })
+		if i < 0 || tip.Epoch >= before {
 			return false
 		}
-		e = r.History[i]
+		e := r.History[i]
+		if e.Source != "" {
+			return p.Snapshot == e.From.Snapshot
+		}
+		tip, before = e.From, e.Number
 	}
+}
+
+// replaced tells whether a position is of a branch that a restore has ended in order, and whether it is all of that.
+func (r *Record) replaced(p Position) (is, whole bool) {
+	for _, e := range r.History {
+		if e.Replaced.Snapshot != "" && r.leadsTo(p, e.Replaced, e.Number) {
+			return true, p.Snapshot == e.Replaced.Snapshot
+		}
+	}
+	return false, false
 }
 
 // ledBy tells whether a peer is known to have been the primary of an epoch.

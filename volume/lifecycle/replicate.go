@@ -184,7 +184,9 @@ func (p *planner) tend(g group) {
 			next := *r
 			next.InSync, next.Stopped, next.Pinned = inSync, with(r.Stopped, p.Self, p.Stopping), p.pinned(g)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
-			if len(part) > 1 {
+			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {
+				next.Group = r.Group // claims that are deleted one after the other are kept together
+			} else if len(part) > 1 {
 				next.Group = part.names()
 			}
 			if next.Target == p.Self {

@@ -67,6 +67,9 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}
 	}
 	why := ""
+	if pod := p.remaining(g); member && !primary.Alive && !g.any((*Record).manual) && pod != "" {
+		do = "bring " + name + " back; or delete the pod, if it is to run elsewhere sooner than its tolerations say"
+	}
 	if member && (!primary.Alive || g.any((*Record).manual)) {
 		why = p.stays(g)
 	}

@@ -46,7 +46,8 @@ func (p *planner) secondary(g group) {
 }
 
 // leave deals with what this peer has of a branch that a group has left, and tells whether there is something.
-// Files become a snapshot; a snapshot from which the volume does not descend is kept for the user.
+// Files become a snapshot; a snapshot from which the volume does not descend is kept for the user, unless it is an
+// earlier state of what a restore has replaced: the primary of that time keeps all of it.
 func (p *planner) leave(g group) bool {
 	if with := g.only(func(r *Record) bool { return p.Local[r.Name].Files }); len(with) > 0 {
 		if !p.running(g) {
@@ -59,8 +60,19 @@ func (p *planner) leave(g group) bool {
 	if !slices.Contains(diverged, true) {
 		return false
 	}
-	p.do(Action{Kind: Salvage, Volumes: g.names(), Diverged: diverged, Event: Event{Reason: "ChangesKept", Warning: true,
-		Message: p.Self + " has data that the volume went on without. It is kept: `rookery volumes kept` lists it"}})
+	a := Action{Kind: Salvage, Volumes: g.names(), Diverged: diverged}
+	for i, r := range g {
+		switch is, whole := r.replaced(p.Local[r.Name].Head); {
+		case !diverged[i]:
+		case !is:
+			a.Kept = &Kept{Reason: Diverged, Life: KeepDiverged}
+			a.Event = Event{Reason: "ChangesKept", Warning: true,
+				Message: p.Self + " has data that the volume went on without. It is kept: `rookery volumes kept` lists it"}
+		case a.Kept == nil && whole && g.all(func(r *Record) bool { is, whole := r.replaced(p.Local[r.Name].Head); return whole || !is }):
+			a.Kept = &Kept{Reason: Replaced, Life: KeepDiverged}
+		}
+	}
+	p.do(a)
 	return true
 }
 

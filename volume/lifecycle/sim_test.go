@@ -367,13 +367,30 @@ func (w *world) useKept() {
 		w.change(name, func(*object) { w.objects[name] = &object{pv: found.Volume(claim, nil), claim: claim} })
 		w.truths[name] = &truth{data: content(m, name)}
 		w.deploy(name)
-	case o.record.Restore.Name == "":
-		w.tell("%s goes back to %s on %s", l.Kept.Of, name, m.name)
-		w.truths[l.Kept.Of].word, w.apart = true, true
-		w.annotate([]string{l.Kept.Of}, volume.RestoreAnnotation, m.name+"/"+name+"/"+l.Head.Snapshot)
-		w.evict([]string{l.Kept.Of})
-		w.turnOff(o.record)
+	case !slices.ContainsFunc(w.records, func(r Record) bool { return r.Restore.Name != "" }):
+		w.restore(m, l.Kept.ID)
 	}
+}
+
+// restore has volumes go back to the kept data with an ID.
+func (w *world) restore(m *machine, id string) {
+	names := map[string]string{} // of the kept data, by volume
+	for name, l := range m.view.Local {
+		if l.Kept != nil && l.Kept.ID == id && w.objects[l.Kept.Of] != nil && l.Head.Snapshot != "" && w.objects[name] == nil {
+			names[l.Kept.Of] = name
+		}
+	}
+	volumes := slices.Sorted(maps.Keys(names))
+	w.apart = w.apart || (names["data"] == "") != (names["log"] == "")
+	for _, of := range volumes {
+		w.tell("%s goes back to %s on %s", of, names[of], m.name)
+		from := Source{Peer: m.name, Name: names[of], Snapshot: m.view.Local[names[of]].Head.Snapshot, With: strings.Join(volumes, ",")}
+		w.truths[of].word = true
+		w.annotate([]string{of}, volume.RestoreAnnotation, volume.RestoreWord(from))
+		w.turnOff(w.objects[of].record)
+		w.pass(time.Duration(w.fate.IntN(2)) * time.Second)
+	}
+	w.evict(volumes)
 }
 
 // turnOff is what a person is told to do before a volume without a lease goes on elsewhere.
@@ -478,7 +495,31 @@ func (w *world) mend() {
 	}
 	w.pass(3 * time.Second)
 	w.checkKept()
-	w.checkRest(off)
+	if off == nil && w.failure == "" && w.seed%4 == 0 {
+		w.checkRest()
+	} else if off == nil && w.failure == "" && w.seed%4 == 1 {
+		w.checkDrain()
+	}
+}
+
+// checkDrain judges that all volumes leave a machine that is drained, used or not.
+func (w *world) checkDrain() {
+	m := w.anyMachine()
+	if !slices.ContainsFunc(w.machines, func(other *machine) bool { return other != m && !other.witness && !other.removed }) {
+		return
+	}
+	w.tell("%s is drained", m.name)
+	m.cordoned, m.sudden = true, -time.Hour
+	for _, p := range w.pods {
+		p.evicted, p.wanted = p.evicted || p.on == m, w.fate.IntN(2) == 0
+	}
+	w.pass(20 * time.Second)
+	risks := w.risks()
+	for _, r := range w.records {
+		if r.Primary() == m.name && r.Made && !r.Frozen && !w.stuck(r.Name, risks) {
+			w.fail("%s has not left %s", r.Name, m.name)
+		}
+	}
 }
 
 func (w *world) anyWiped() bool {
@@ -563,10 +604,7 @@ func (w *world) unwell(off *machine) string {
 }
 
 // checkRest judges that nothing is written while the pods write nothing.
-func (w *world) checkRest(off *machine) {
-	if off != nil || w.failure != "" || w.seed%4 != 0 {
-		return
-	}
+func (w *world) checkRest() {
 	w.idle = true
 	w.pass(100 * time.Second) // the last copies are sent, and deleted claims' time ends
 	before := w.writes
