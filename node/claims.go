@@ -5,6 +5,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -52,6 +53,13 @@ func (w *worker) use() claimUse {
 		return mounted
 	}
 	return awaited
+}
+
+// abandonVolumes ends the wait of a pod that ends: a volume may be on a peer that is away. Called with mu.
+func (w *worker) abandonVolumes() {
+	if t := w.busy[""]; t != nil && !w.ending.halt.Since.IsZero() && (t.Kind == plan.SetupVolumes || t.Kind == refreshVolumes) {
+		t.cancel()
+	}
 }
 
 // tellUse says if what the pod does with its claims has changed. Called with mu.

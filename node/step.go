@@ -40,6 +40,7 @@ func (w *worker) step() {
 	now := time.Now()
 	w.beActive(now)
 	w.decideHalt(now)
+	w.abandonVolumes()
 	w.admit()
 	w.syncProbes()
 	w.book()

@@ -127,7 +127,7 @@ func volumesDiscardCommand() *cobra.Command {
 			if err := client.Discard(c.Context(), args[0]); err != nil {
 				return fmt.Errorf("delete kept data: %w", err)
 			}
-			fmt.Fprintln(c.OutOrStdout(), "It is deleted.")
+			fmt.Fprintf(c.OutOrStdout(), "It is deleted on %s.\n", strings.Join(items[0].Peers, " and "))
 			return nil
 		}}
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask")

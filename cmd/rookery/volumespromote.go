@@ -94,14 +94,17 @@ func describePromotion(out io.Writer, costs admin.Promotion, chosen []admin.Volu
 	for i, v := range costs.Volumes {
 		when := "of an unknown time"
 		if at := chosen[i].At; at != nil {
-			when = fmt.Sprintf("as it was at %s, %s ago", at.Local().Format(time.DateTime), ago(max(now.Sub(*at), 0)))
+			when = fmt.Sprintf("with the changes up to %s (%s ago)", at.Local().Format(time.DateTime), ago(max(now.Sub(*at), 0)))
 		}
 		fmt.Fprintf(out, "%s would go on at %s, %s.\n", v.Claim, chosen[i].Peer, when)
 	}
 	if slices.ContainsFunc(chosen, func(c admin.VolumeCopy) bool { return c.Peer != chosen[0].Peer }) {
 		fmt.Fprintln(out, "No peer has copies of all of them, so they are not of one moment.")
 	}
-	fmt.Fprintf(out, "What was written later is missing. If %s comes back with it, it is kept there.\n", costs.Peer)
+	fmt.Fprintln(out, "What was written later, if anything, is missing.")
+	if costs.Away && !costs.Removed {
+		fmt.Fprintf(out, "If %s comes back with it, it is kept there.\n", costs.Peer)
+	}
 	if costs.Unfenced {
 		fmt.Fprintf(out, "Its pods hold no lease: if %s is only cut off, they still run there. Turn that machine off first.\n", costs.Peer)
 	}
@@ -121,12 +124,16 @@ func promote(ctx context.Context, api kubernetes.Interface, out io.Writer, costs
 	if err := order(ctx, api, volume.PromoteAnnotation, words, nil); err != nil {
 		return fmt.Errorf("promote the copy: %w. `rookery status` says what the volume waits for", err)
 	}
-	for _, v := range costs.Volumes {
+	for i, v := range costs.Volumes {
 		pv, err := api.CoreV1().PersistentVolumes().Get(ctx, v.Name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(out, "%s goes on at %s.\n", v.Claim, volume.Home(pv))
+		if volume.Home(pv) == costs.Peer && costs.Away {
+			fmt.Fprintf(out, "%s has come back meanwhile, and %s is there.\n", costs.Peer, v.Claim)
+			continue
+		}
+		fmt.Fprintf(out, "%s goes on from the copy on %s.\n", v.Claim, chosen[i].Peer)
 		if err := replaceStranded(ctx, api, out, v.Claim, costs); err != nil {
 			return err
 		}

@@ -64,6 +64,9 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 		due, err := m.setup(ctx, pod, v, info, src)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("volume %q: %w", v.Name, err))
+			if ctx.Err() != nil {
+				break // it has used up the time of the others
+			}
 		}
 		if !due.IsZero() && (next.IsZero() || due.Before(next)) {
 			next = due

@@ -37,8 +37,9 @@ type Kept struct {
 
 // Promotion is what a volume that waits, and those that are used together with it, could go on with.
 type Promotion struct {
-	Peer     string           `json:"peer"`            // that they wait for
-	Away     bool             `json:"away"`            // else it lives, without their files
+	Peer     string           `json:"peer"` // that they wait for
+	Away     bool             `json:"away"` // else it lives, without their files
+	Removed  bool             `json:"removed"`
 	Waits    string           `json:"waits,omitempty"` // why; "": they do not
 	Unfenced bool             `json:"unfenced"`        // their pods may still run there
 	Volumes  []PromotedVolume `json:"volumes"`

@@ -206,7 +206,8 @@ func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, 
 	var names []string
 	for _, r := range group {
 		names, costs.Peer = append(names, r.Name), r.Primary()
-		costs.Away = !t.Peers[r.Primary()].Alive
+		primary, member := t.Peers[r.Primary()]
+		costs.Away, costs.Removed = !primary.Alive, !member
 		costs.Unfenced = costs.Unfenced || (r.Wait || r.Pinned) && costs.Away
 		if risk := risks[r.Name]; risk.Waits {
 			costs.Waits = risk.What

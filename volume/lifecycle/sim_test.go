@@ -158,7 +158,7 @@ func (w *world) fault() {
 			m = w.machine(name)
 		}
 	}
-	switch w.fate.IntN(14) {
+	switch w.fate.IntN(16) {
 	case 0, 1:
 		w.tell("%s loses its power", m.name)
 		m.crash()
@@ -199,6 +199,9 @@ func (w *world) fault() {
 		m.crash()
 		m.store.volumes, m.saved, m.backup, m.wiped, m.setBack = m.backup.volumes, m.backup.saved, nil, w.now, w.now
 		m.start()
+	case 11:
+		w.refusing = !w.refusing
+		w.tell("the API refuses writes: %t", w.refusing)
 	default:
 		w.heal(m)
 	}
@@ -214,7 +217,15 @@ func (w *world) heal(m *machine) {
 func (w *world) verb() {
 	m := w.anyMachine()
 	load, _ := pick(w, w.workloads)
-	switch what := w.fate.IntN(20); {
+	switch what := w.fate.IntN(21); {
+	case what == 20:
+		w.tell("the site is stopped, one after the other")
+		for _, i := range w.fate.Perm(len(w.machines)) {
+			if m := w.machines[i]; m.daemon != nil && m.stopping == 0 {
+				m.stopping, m.endPods, m.wake = w.now, w.fate.IntN(2) == 0, 0
+				w.pass(time.Duration(2+w.fate.IntN(12)) * time.Second)
+			}
+		}
 	case what < 3:
 		if any, _ := pick(w, w.machines); any.daemon != nil && any.stopping == 0 {
 			any.stopping, any.endPods, any.wake = w.now, what == 0, 0
@@ -396,7 +407,7 @@ func (w *world) restore(m *machine, id string) {
 // turnOff is what a person is told to do before a volume without a lease goes on elsewhere.
 func (w *world) turnOff(r Record) {
 	m := w.machine(r.Primary())
-	if (r.Wait || r.Pinned || r.Group != nil) && !w.leader.reaches(m) {
+	if (r.Wait || r.Pinned || r.Group != nil) && (w.leader == nil || !w.leader.reaches(m)) {
 		m.crash()
 		for _, p := range slices.Concat(m.pods, w.pods) {
 			p.barred, p.evicted = p.barred || p.on == m, p.evicted || p.on == m
@@ -408,7 +419,7 @@ func (w *world) turnOff(r Record) {
 func (w *world) promote() (gone []string) {
 	risks := w.risks()
 	for _, name := range slices.Sorted(maps.Keys(risks)) {
-		if !risks[name].Waits || w.objects[name].record.Promote != "" {
+		if !risks[name].Waits {
 			continue
 		}
 		group := GroupOf(&View{Records: w.records}, name)
@@ -458,7 +469,7 @@ const patience = 90 * time.Second
 // mend ends the faults, perhaps but for one machine that stays off. Then all has to be well without a person, unless
 // status says that it waits for one, and has a reason to.
 func (w *world) mend() {
-	w.chaos, w.idle = false, false
+	w.chaos, w.idle, w.refusing = false, false, false
 	w.pass(13 * time.Second) // those that are being stopped have
 	var off *machine
 	if m := w.anyMachine(); len(w.peersSeenBy(m)) > 2 && w.fate.IntN(3) == 0 {

@@ -18,6 +18,7 @@ type machine struct {
 	name                   string
 	witness, voter         bool
 	on, cut, full, removed bool // it has power; its cable is pulled; its disk takes no writes
+	orderly                bool // it was stopped, with a majority to hear of it
 	cordoned               bool
 	clock                  time.Duration // by how much it is wrong
 	fuse                   int           // it loses its power at this write from now; 0: it does not
@@ -57,6 +58,7 @@ type job struct {
 	Action
 	local []Local
 	sent  bool
+	due   time.Duration // it takes until then
 }
 
 func (j *job) slot() string {
@@ -97,7 +99,7 @@ func (m *machine) start() {
 	if m.daemon != nil || m.removed {
 		return
 	}
-	m.on, m.full = true, false
+	m.on, m.full, m.orderly = true, false, false
 	for _, p := range m.pods {
 		p.over = p.over && p.evicted // one that was ended with the machine runs again
 	}
@@ -188,7 +190,7 @@ func (m *machine) work() {
 		if m.daemon == nil {
 			return
 		}
-		if !m.unlucky(3) {
+		if m.now >= j.due && !m.unlucky(3) {
 			m.advance(j)
 		}
 	}
@@ -218,6 +220,9 @@ func (m *machine) plan() {
 		case !m.busy(j.slot(), a.Volumes...) && (a.Kind != Seed || !m.busy("disk", a.Source.Name)):
 			for _, name := range a.Volumes {
 				j.local = append(j.local, v.Local[name])
+			}
+			if m.unlucky(8) {
+				j.due = m.now + time.Duration(m.fate.IntN(4))*time.Second
 			}
 			m.jobs = append(m.jobs, j)
 		}
@@ -352,6 +357,9 @@ func (m *machine) runPods() {
 		switch {
 		case p.over:
 		case m.fenced(p) && m.now >= m.lease:
+			if o := m.objects[p.volumes[0]]; p.running && len(m.machines) == 2 && o != nil && len(o.record.InSync) > 0 && !o.record.Pinned {
+				m.fail("%s is stopped on %s, one of two machines", p.name, m.name)
+			}
 			p.running = false
 			if m.daemon != nil && p.evicted && m.reaches(m.leader) {
 				m.end(p)
@@ -409,8 +417,14 @@ func (m *machine) flush() {
 	}
 	if _, unsafe := LeftBehind(v); len(unsafe) > 0 || !v.Synced {
 		m.tell("%s says that it could not record its stop", m.name)
-		m.sudden = m.now
+		// That is no excuse where the peer of the copy could have recorded its own stop.
+		if !slices.ContainsFunc(m.records, func(r Record) bool {
+			return r.Primary() == m.name && slices.ContainsFunc(r.InSync, func(peer string) bool { return m.machine(peer).orderly })
+		}) {
+			m.sudden = m.now
+		}
 	}
+	m.orderly = m.reaches(m.leader) && !m.chaos && !m.refusing && v.Synced
 	m.tell("%s has stopped", m.name)
 	if m.endPods {
 		m.on, m.lease = false, 0

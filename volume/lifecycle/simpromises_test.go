@@ -147,6 +147,11 @@ func (w *world) risks() map[string]Risk {
 			if m.full {
 				h.Failing = "the disk is full"
 			}
+			for _, peer := range r.Copies {
+				if other := w.machine(peer); w.leader.reaches(other) && !r.Usable(other.view.Local[r.Name].Head) {
+					h.Lacking = append(h.Lacking, peer)
+				}
+			}
 			health[r.Name] = h
 		}
 	}
@@ -154,6 +159,12 @@ func (w *world) risks() map[string]Risk {
 		all[risk.Volume] = risk
 	}
 	return all
+}
+
+// silent tells whether a peer is not dead yet, and does not answer. Status says that of the peer.
+func (w *world) silent(name string) bool {
+	m := w.machine(name)
+	return !w.leader.reaches(m) && w.now-m.heard < 4*time.Second
 }
 
 // checkStatus judges that nothing is said to be wrong with a volume: then it would survive the loss of its primary.
@@ -164,7 +175,7 @@ func (w *world) checkStatus() {
 	var risks map[string]Risk
 	for _, r := range w.records {
 		t, safe, others := w.truths[r.Name], false, 0
-		if r.Frozen || !r.Made || r.Ending || t.data == nil || t.word {
+		if r.Frozen || !r.Made || r.Ending || t.data == nil || t.word || w.silent(r.Primary()) {
 			continue
 		}
 		for _, m := range w.machines {

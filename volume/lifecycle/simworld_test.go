@@ -24,6 +24,7 @@ type world struct {
 	every    time.Duration // the stores' interval
 	machines []*machine
 	chaos    bool // messages are lost and late, and leaders die
+	refusing bool // the API takes no writes of volumes, as with a webhook that fails
 	idle     bool // pods write nothing
 	writes   int  // to disks and to the API
 	taken    map[string]int64
@@ -59,10 +60,18 @@ type object struct {
 	record  Record
 }
 
+func (o *object) history() []Epoch {
+	if o == nil {
+		return nil
+	}
+	return o.record.History
+}
+
 // pendingWrite has failed for its writer, and may still come true.
 type pendingWrite struct {
 	by     *machine
 	record Record
+	due    time.Duration
 }
 
 type workload struct {
@@ -168,14 +177,16 @@ func (w *world) writeRecords(by *machine, all []Record) error {
 		switch {
 		case !by.reaches(w.leader):
 			return errors.New("there is no majority")
-		case w.unlucky(25):
-			w.pending = append(w.pending, pendingWrite{by, r})
+		case w.refusing:
+			return errors.New("it is refused")
+		case w.unlucky(25) || r.Primary() != by.name && len(r.History) > len(w.objects[r.Name].history()) && w.unlucky(4):
+			w.pending = append(w.pending, pendingWrite{by, r, w.now + time.Duration(w.fate.IntN(6))*time.Second})
 			return errLost
 		}
 		if err := w.store(r); err != nil {
 			return err
 		}
-		if w.unlucky(25) {
+		if w.unlucky(25) || r.Joint != nil && w.unlucky(4) {
 			w.leader = nil
 			return errLost
 		}
@@ -197,12 +208,13 @@ func (w *world) release(by *machine, name string) error {
 func (w *world) second() {
 	w.now += time.Second
 	w.elect()
-	for _, write := range w.pending {
-		if w.leader != nil {
+	w.pending = slices.DeleteFunc(w.pending, func(write pendingWrite) bool {
+		if w.leader != nil && w.now >= write.due {
 			_ = w.store(write.record) // its writer has given it up
 		}
-	}
-	if w.pending = nil; w.leader != nil {
+		return w.now >= write.due
+	})
+	if w.leader != nil {
 		w.schedule()
 		w.lead()
 	}
@@ -302,6 +314,7 @@ func (w *world) lead() {
 		actions = Lead(v)
 	}
 	v.Pods = nil
+	others := len(w.pending)
 	for _, a := range append(actions, Place(v)...) {
 		if w.leader == nil {
 			break
@@ -309,10 +322,10 @@ func (w *world) lead() {
 		_ = w.writeRecords(w.leader, a.Records) // it is planned again
 	}
 	// What a leader has begun to write comes before the next lease that it gives.
-	for _, write := range w.pending {
+	for _, write := range w.pending[others:] {
 		_ = w.store(write.record)
 	}
-	w.pending = nil
+	w.pending = w.pending[:others]
 }
 
 // schedule is Kubernetes' controllers and the scheduler: each workload is a StatefulSet of one pod.

@@ -1,0 +1,89 @@
+package lifecycle
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+)
+
+// pair is the view of a peer on two volumes of h1 that are used together, whose copy on h2 is in sync.
+func pair(self string) *View {
+	v := &View{Self: self, Now: time.Hour, Synced: true, Local: map[string]Local{}, Memory: Memories{}, Peers: map[string]Peer{}}
+	for _, name := range []string{"h1", "h2", "h3"} {
+		v.Peers[name] = Peer{Alive: true, Ready: true}
+	}
+	for _, name := range []string{"data", "log"} {
+		head := Position{1, name + "-b"}
+		v.Records = append(v.Records, Record{Name: name, Made: true, Copies: []string{"h2"}, Wanted: 1, State: State{
+			History: []Epoch{{Number: 1, Primary: "h1", From: Position{0, name + "-a"}}}, InSync: []string{"h2"}, Group: []string{"data", "log"},
+		}})
+		entry := Entry{Head: head, Writable: self == "h1", About: About{Together: "data,log"}}
+		v.Local[name] = Local{Entry: entry, Files: self == "h1", Snapshots: []string{head.Snapshot}}
+		v.Memory[name] = &Memory{Head: head.Snapshot, Checked: v.Now, Final: true, Acks: map[string]Ack{"h2": {Head: head, At: v.Now, Heard: v.Now}}}
+	}
+	return v
+}
+
+func only(t *testing.T, actions []Action, kind Kind) Action {
+	t.Helper()
+	if len(actions) != 1 || actions[0].Kind != kind {
+		t.Fatalf("want %s, and there is %+v", kind, actions)
+	}
+	return actions[0]
+}
+
+// The write of a handover may come true at any time. So no pod gets the files before another epoch is written.
+func TestHandoverThatWasCutOff(t *testing.T) {
+	v := pair("h1")
+	v.Records[0].Target = "h2"
+	for _, name := range only(t, Plan(v), Seal).Volumes {
+		l := v.Local[name]
+		l.Writable = false
+		v.Local[name] = l
+	}
+	if moved := only(t, Plan(v), Write).Records; len(moved) != 2 || moved[1].Primary() != "h2" || !slices.Equal(moved[1].InSync, []string{"h1"}) {
+		t.Errorf("it writes %+v", moved)
+	}
+	v.Pods = []Pod{{Name: "db", Peer: "h1", Volumes: []string{"data", "log"}}}
+	if err := Openable(v, "data"); err == nil {
+		t.Error("a pod gets files that were sealed")
+	}
+	if e := only(t, Plan(v), Write).Records[0].Epoch(); e.Number != 2 || e.Primary != "h1" {
+		t.Errorf("to go on it writes %+v", e)
+	}
+}
+
+// The leader dies after the first record of a group, and the primary comes back.
+func TestFailoverThatWasCutOff(t *testing.T) {
+	leader := pair("")
+	leader.Peers["h1"] = Peer{Dead: true}
+	only(t, Lead(leader), Fence)
+	leader.Fenced = map[string]bool{"h1": true}
+	only(t, Lead(leader), Ask)
+	leader.Reports = map[string]Report{"h2": {Heads: map[string]Position{"data": {1, "data-b"}, "log": {1, "log-b"}}}}
+	first := only(t, Lead(leader), Write).Records[0]
+
+	back := pair("h1")
+	back.Records[0] = first
+	if err, elsewhere := Openable(back, "log"), new(Elsewhere); !errors.As(err, &elsewhere) || elsewhere.Primary != "h2" {
+		t.Errorf("the second volume opens with %v", err)
+	}
+	if rest := only(t, Lead(back), Write).Records; len(rest) != 1 || rest[0].Name != "log" || rest[0].Primary() != "h2" {
+		t.Errorf("the next leader writes %+v", rest)
+	}
+}
+
+// The peer of a copy may be the last one that is stopped with a majority.
+func TestStoppedCopyIsNotInSync(t *testing.T) {
+	v := pair("h2")
+	v.Stopping = true
+	primary := pair("h1")
+	primary.Records = only(t, Plan(v), Write).Records
+	if r := primary.Records[1]; len(r.InSync) > 0 || !slices.Equal(r.Stopped, []string{"h2"}) {
+		t.Errorf("it writes %+v", r)
+	}
+	if actions := Plan(primary); len(actions) > 0 {
+		t.Errorf("the primary does %+v", actions)
+	}
+}
