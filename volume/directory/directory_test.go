@@ -1,6 +1,8 @@
 package directory_test
 
 import (
+	"crypto/rand"
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
@@ -38,5 +40,22 @@ func TestRemovalThatWasCutOff(t *testing.T) {
 		if left, err := os.ReadDir(dir); err != nil || len(left) != 0 {
 			t.Errorf("left: %v, %v", left, err)
 		}
+	}
+}
+
+func TestUsedCountsDataOnceAndNoHoles(t *testing.T) {
+	dir, data := t.TempDir(), make([]byte, 2<<20)
+	s, file := directory.New(dir), filepath.Join(dir, "a", "data", "file")
+	if n, err := s.Used("a"); !errors.Is(err, volume.ErrMissing) {
+		t.Errorf("a volume that is not here takes %d, %v", n, err)
+	}
+	_, _ = rand.Read(data)
+	err := errors.Join(s.Create(t.Context(), "a", 0), os.WriteFile(file, data, 0o600),
+		os.Link(file, file+"-again"), os.Truncate(file, 30<<20))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err := s.Used("a"); err != nil || n < 2<<20 || n > 3<<20 {
+		t.Errorf("2 MiB take %d, %v", n, err)
 	}
 }
