@@ -34,6 +34,7 @@ func TestRoundTrip(t *testing.T) {
 		os.Link(at("tool"), at("deep/same")),
 		os.Symlink("/etc/passwd", at("link")),
 		os.Lchown(at("link"), 5, 6),
+		unix.Lutimes(at("link"), []unix.Timeval{{Sec: 7}, {Sec: 2000}}),
 		unix.Mkfifo(at("pipe"), 0o600),
 		unix.Setxattr(at("deep"), "trusted.note", []byte("a\x00b"), 0),
 		os.Chtimes(at("deep"), time.Unix(5, 0), time.Unix(1000, 123)),
@@ -70,9 +71,7 @@ func describe(t *testing.T, dir string) string {
 		}
 		st, name := info.Sys().(*syscall.Stat_t), strings.TrimPrefix(path, dir)
 		fmt.Fprintf(&out, "%q %v %d:%d links %d", name, info.Mode(), st.Uid, st.Gid, st.Nlink)
-		if info.Mode()&fs.ModeSymlink == 0 {
-			fmt.Fprintf(&out, " at %v", info.ModTime().UnixNano())
-		}
+		fmt.Fprintf(&out, " at %v", info.ModTime().UnixNano())
 		if info.Mode().IsRegular() {
 			data, err := os.ReadFile(path)
 			if err != nil {
@@ -147,12 +146,13 @@ func TestArchivesNothingFromOutside(t *testing.T) {
 // TestStaysInside: an archive of somebody else's writes nothing outside of the directory.
 func TestStaysInside(t *testing.T) {
 	for name, headers := range map[string][]tar.Header{
-		"a name with dots":      {{Name: "../out", Typeflag: tar.TypeReg}},
-		"an absolute name":      {{Name: "/tmp/out", Typeflag: tar.TypeReg}},
-		"through a link":        {{Name: "up", Linkname: "..", Typeflag: tar.TypeSymlink}, {Name: "up/out", Typeflag: tar.TypeReg}},
-		"a hard link":           {{Name: "here", Linkname: "../secret", Typeflag: tar.TypeLink}},
-		"a directory elsewhere": {{Name: "up", Linkname: "..", Typeflag: tar.TypeSymlink}, {Name: "up", Typeflag: tar.TypeDir, Mode: 0o777}},
-		"a kind of its own":     {{Name: "x", Typeflag: 'Z'}},
+		"a name with dots":       {{Name: "../out", Typeflag: tar.TypeReg}},
+		"a slash and dots":       {{Name: "/../out", Typeflag: tar.TypeReg}},
+		"parents through a link": {{Name: "up", Linkname: "..", Typeflag: tar.TypeSymlink}, {Name: "up/new/out", Typeflag: tar.TypeReg}},
+		"through a link":         {{Name: "up", Linkname: "..", Typeflag: tar.TypeSymlink}, {Name: "up/out", Typeflag: tar.TypeReg}},
+		"a hard link":            {{Name: "here", Linkname: "../secret", Typeflag: tar.TypeLink}},
+		"a directory elsewhere":  {{Name: "up", Linkname: "..", Typeflag: tar.TypeSymlink}, {Name: "up", Typeflag: tar.TypeDir, Mode: 0o777}},
+		"a kind of its own":      {{Name: "x", Typeflag: 'Z'}},
 	} {
 		parent := t.TempDir()
 		dir := filepath.Join(parent, "dir")

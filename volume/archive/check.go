@@ -3,10 +3,7 @@ package archive
 import (
 	"archive/tar"
 	"context"
-	"errors"
 	"io"
-	"path"
-	"path/filepath"
 )
 
 // Contents says how much is in an archive.
@@ -20,9 +17,6 @@ type Contents struct {
 // which Read refuses whatever else is in the directory.
 func Check(ctx context.Context, r io.Reader) (c Contents, err error) {
 	err = eachEntry(ctx, r, func(h *tar.Header, e *entries) error {
-		if !filepath.IsLocal(path.Clean(h.Name)) || h.Typeflag == tar.TypeLink && !filepath.IsLocal(h.Linkname) {
-			return errors.New("it is outside of the volume")
-		}
 		switch h.Typeflag {
 		case tar.TypeDir:
 			return nil

@@ -28,7 +28,7 @@ type entries struct {
 	chunk    []byte
 }
 
-// eachEntry calls do for each entry, whose data do may read with [entries.data].
+// eachEntry calls do for each entry, whose data do may read with [entries.data]. Its name is clean and relative.
 func eachEntry(ctx context.Context, r io.Reader, do func(*tar.Header, *entries) error) error {
 	e := &entries{in: bufio.NewReaderSize(r, 64<<10), chunk: make([]byte, chunkSize)}
 	for ctx.Err() == nil {
@@ -41,7 +41,10 @@ func eachEntry(ctx context.Context, r io.Reader, do func(*tar.Header, *entries) 
 		case h.Typeflag == tar.TypeXGlobalHeader: // comments, such as the commit of `git archive`
 			continue
 		}
-		if err = do(h, e); err == nil {
+		if err = localize(h); err == nil {
+			err = do(h, e)
+		}
+		if err == nil {
 			err = e.data(ctx, func(int64, []byte) error { return nil })
 		}
 		if err != nil {

@@ -12,10 +12,15 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
 // Read makes files of an archive in a directory, and nothing outside of it, whatever the archive says. When it
 // returns without an error all of it is on the disk; after an error a part may be there.
+//
+// As with tar, leading slashes are stripped, missing parent directories are made, and of two files with one name
+// the later stays.
 //
 // Blocks of zeros become holes, and equal data is shared where the file system has reflinks. Files get the ACLs that the
 // archive has for them and inherit none; a default ACL that dir had is removed.
@@ -38,7 +43,7 @@ func Read(ctx context.Context, r io.Reader, dir string) error {
 		return err
 	}
 	for _, h := range slices.Backward(in.dirs) {
-		if err := in.describe(path.Clean(h.Name), h); err != nil {
+		if err := in.describe(h.Name, h); err != nil {
 			return fmt.Errorf("unpack %s: %w", h.Name, err)
 		}
 	}
@@ -52,8 +57,25 @@ type reader struct {
 	dirs []*tar.Header
 }
 
+// make makes the file of an entry.
 func (in *reader) make(ctx context.Context, h *tar.Header, e *entries) error {
-	name := path.Clean(h.Name)
+	if h.Typeflag == tar.TypeLink && h.Linkname == h.Name { // GNU tar writes that for a file that is named twice
+		_, err := in.root.Lstat(h.Name)
+		return err
+	}
+	if err := in.makeParents(h.Name); err != nil {
+		return err
+	}
+	if _, err := in.root.Lstat(h.Name); err == nil && h.Typeflag != tar.TypeDir {
+		if err := in.makeRoom(h.Name); err != nil {
+			return err
+		}
+	}
+	return in.create(ctx, h, e)
+}
+
+func (in *reader) create(ctx context.Context, h *tar.Header, e *entries) error {
+	name := h.Name
 	switch h.Typeflag {
 	case tar.TypeDir:
 		if err := in.root.Mkdir(name, 0o700); err != nil && !(errors.Is(err, fs.ErrExist) && in.isDir(name)) {
@@ -66,12 +88,12 @@ func (in *reader) make(ctx context.Context, h *tar.Header, e *entries) error {
 			return err
 		}
 	case tar.TypeLink:
-		return in.root.Link(path.Clean(h.Linkname), name)
+		return in.root.Link(h.Linkname, name)
 	case tar.TypeSymlink:
 		if err := in.root.Symlink(h.Linkname, name); err != nil {
 			return err
 		}
-		return in.root.Lchown(name, h.Uid, h.Gid)
+		return in.describeSymlink(name, h)
 	case tar.TypeFifo, tar.TypeChar, tar.TypeBlock:
 		if err := in.node(name, h); err != nil {
 			return err
@@ -96,6 +118,24 @@ func (in *reader) describe(name string, h *tar.Header) error {
 		return err
 	}
 	return in.root.Chtimes(name, h.ModTime, h.ModTime)
+}
+
+// describeSymlink gives the link itself its owner and time.
+func (in *reader) describeSymlink(name string, h *tar.Header) error {
+	if err := in.root.Lchown(name, h.Uid, h.Gid); err != nil {
+		return err
+	}
+	parent, err := in.root.Open(path.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	fd, err := unix.Openat(int(parent.Fd()), path.Base(name), unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(fd)
+	return beneath.SetTimes(fd, h.ModTime, h.ModTime)
 }
 
 func (in *reader) isDir(name string) bool {

@@ -89,6 +89,9 @@ func (t *writer) add(name string, fd int, stat *unix.Stat_t) error {
 	h.PAXRecords = map[string]string{}
 	for _, a := range attributes {
 		h.PAXRecords[recordOf(a.Name)] = string(a.Value)
+		if err := addACLRecord(h.PAXRecords, a.Name, a.Value); err != nil {
+			return fmt.Errorf("read the ACL of %s: %w", name, err)
+		}
 	}
 	if !info.IsDir() && stat.Nlink > 1 {
 		id := inode{stat.Dev, stat.Ino}
