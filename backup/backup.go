@@ -42,6 +42,8 @@ type Info struct {
 	Scheduled bool `json:"scheduled,omitempty"`
 	// Volumes are those whose files follow the state.
 	Volumes []Volume `json:"volumes,omitempty"`
+	// Sum is the checksum of the identity, the state and the keys, for [Salvage]; "": an earlier version made it.
+	Sum string `json:"crc64,omitempty"`
 }
 
 // Backup is all of it but the files of volumes, in memory.
@@ -54,9 +56,14 @@ type Backup struct {
 	StateBytes int64
 	// OpenedWith says in words which kind of key opened a backup that was read; "": it is not encrypted.
 	OpenedWith string
+	// StateUnchecked: [Salvage] may have missed damage to the state. Unencrypted backups of earlier versions have only
+	// one checksum for that, which is of the whole file.
+	StateUnchecked bool
 	// Files opens a tar archive of a volume's files to be written; needed if there are Volumes. If it fails, or reading does,
 	// the backup is made without them, and the volume says why.
 	Files func(Volume) (io.ReadCloser, error)
+	// Deleted is asked when the files of a volume cannot be read: whether it has been deleted meanwhile. nil: none is.
+	Deleted func(Volume) (bool, error)
 }
 
 // Write writes the file. key nil: it is not encrypted.
@@ -77,6 +84,7 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 	if len(b.SecretsKeys) > 0 {
 		b.Format = format
 	}
+	b.Sum = sumOf(b.Identity, b.State, b.Keys)
 	info, err := json.MarshalIndent(b.Info, "", "  ")
 	if err != nil {
 		return err

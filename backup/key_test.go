@@ -91,7 +91,8 @@ func TestKeyFiles(t *testing.T) {
 		sshKey: "an SSH key", "ssh-ed25519 AAAAC3Nza me@home": "an SSH key", "Bag Attributes\n-----BEGIN PRIVATE KEY-----\n": "PEM",
 		"AGE-PLUGIN-YUBIKEY-1QQQ": "needs a plugin", publicLabel + public[:50]: "damaged", secret[:50]: "damaged",
 		"apiVersion: v1\nkind: Config\n": "YAML", "\x8f\x01abcdefghij\n\xfe\x02": "binary", "abc\ndef": "too short",
-		"# write it here\n": "has no key", "": "has no key", public + "\n" + pq.Recipient().String(): "cannot encrypt",
+		"Rookery backup password:\nsecret": "a title",
+		"# write it here\n":                "has no key", "": "has no key", public + "\n" + pq.Recipient().String(): "cannot encrypt",
 	} {
 		key, err := fileKey(t, file)
 		if err == nil {

@@ -156,6 +156,8 @@ func foreignKind(lines []string) string {
 		return ""
 	case !utf8.ValidString(text) && strings.ContainsFunc(text, control), strings.Contains(text, "\x00"):
 		return "binary data, of which only the bytes before the first line break would count"
+	case strings.HasSuffix(lines[0], ":") && len(ageKeys(text)) == 0:
+		return "several lines, of which the first is a title that would be taken for the passphrase"
 	case len(lines[0]) < minFirstLine && len(ageKeys(text)) == 0:
 		return "several lines, of which the first is too short for a passphrase"
 	}

@@ -23,14 +23,25 @@ const (
 // ErrKey is that a backup is encrypted and no key was given.
 var ErrKey = errors.New("the backup is encrypted: give the key with --key-file")
 
+// ErrDamaged is that a backup is damaged or cut off behind its state. [Salvage] may read the rest of it.
+var ErrDamaged = errors.New("the backup is damaged")
+
 // Read reads the whole file, and fails unless it is whole.
 func Read(r io.Reader, key *Key) (*Backup, error) { return ReadVolumes(r, key, nil) }
 
 // ReadVolumes does the same, and calls each with a tar archive of the files of every volume that has some there. Reading one ends
 // with an error if it is damaged or not whole; each may leave it unread. An error of each is returned at once.
 func ReadVolumes(r io.Reader, key *Key, each func(v Volume, files io.Reader) error) (*Backup, error) {
+	return withState(Scan, r, key, each)
+}
+
+// ReadSalvaged is [Read] for a damaged file, as [Salvage] is for [Scan].
+func ReadSalvaged(r io.Reader, key *Key) (*Backup, error) { return withState(Salvage, r, key, nil) }
+
+func withState(scan func(io.Reader, *Key, Visitor) (*Backup, error), r io.Reader, key *Key,
+	each func(Volume, io.Reader) error) (*Backup, error) {
 	var state []byte
-	b, err := Scan(r, key, Visitor{Volume: each, State: func(r io.Reader) (err error) {
+	b, err := scan(r, key, Visitor{Volume: each, State: func(r io.Reader) (err error) {
 		state, err = io.ReadAll(r)
 		return err
 	}})
@@ -50,7 +61,9 @@ type Visitor struct {
 }
 
 // Scan reads the whole file in bounded memory, and fails unless it is whole. The result has no State.
-func Scan(r io.Reader, key *Key, visit Visitor) (*Backup, error) {
+func Scan(r io.Reader, key *Key, visit Visitor) (*Backup, error) { return scan(r, key, visit, false) }
+
+func scan(r io.Reader, key *Key, visit Visitor, salvage bool) (*Backup, error) {
 	b, in := &Backup{}, bufio.NewReader(r)
 	if head, err := in.Peek(len(ageMagic)); err == nil && string(head) == ageMagic {
 		if key == nil {
@@ -65,12 +78,13 @@ func Scan(r io.Reader, key *Key, visit Visitor) (*Backup, error) {
 	if head, err := in.Peek(4); err != nil || !bytes.Equal(head, []byte("\x28\xb5\x2f\xfd")) {
 		return nil, errors.Join(errors.New("this is no backup of a cluster"), noEOF(err))
 	}
-	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
+	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow),
+		zstd.IgnoreChecksum(salvage))
 	if err != nil {
 		return nil, err
 	}
 	defer z.Close()
-	t := tar.NewReader(z)
+	t, head := tar.NewReader(z), sum()
 	for _, part := range []string{infoPart, identityPart, statePart, keysPart} {
 		h, err := t.Next()
 		if part == keysPart && errors.Is(err, io.EOF) {
@@ -79,23 +93,32 @@ func Scan(r io.Reader, key *Key, visit Visitor) (*Backup, error) {
 		if err != nil || h.Name != part {
 			return nil, errors.Join(fmt.Errorf("this is no backup of a cluster, or a part of one: %s is missing", part), noEOF(err))
 		}
-		if err := b.readPart(t, h, visit); err != nil {
+		if part == identityPart {
+			head.Reset() // the info has the sum, and is not in it
+		}
+		if err := b.readPart(io.TeeReader(t, head), h, visit); err != nil {
 			return nil, fmt.Errorf("the backup is damaged: read %s: %w", part, err)
 		}
 		if b.Format > format {
 			return nil, fmt.Errorf("the backup was made by a newer program (%s): use that one", b.Version)
 		}
 	}
+	if salvage {
+		if err := b.salvageVolumes(t, head, visit.Volume); err != nil {
+			return nil, err
+		}
+		return b, nil
+	}
 	if err := b.readVolumes(t, visit.Volume); err != nil {
 		return nil, err
 	}
 	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
-		return nil, fmt.Errorf("the backup is damaged: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	return b, nil
 }
 
-func (b *Backup) readPart(t *tar.Reader, h *tar.Header, visit Visitor) (err error) {
+func (b *Backup) readPart(t io.Reader, h *tar.Header, visit Visitor) (err error) {
 	switch {
 	case sparse(h):
 		return errors.New("it has holes, which would fill the memory")

@@ -21,6 +21,8 @@ type Volume struct {
 	Sum   string `json:"crc64,omitempty"`
 	// Lacks is why the backup does not have its files; "": it has them.
 	Lacks string `json:"lacks,omitempty"`
+	// Transient: it lacks them because it was created or deleted while the backup was made, which is no failure.
+	Transient bool `json:"transient,omitempty"`
 }
 
 // Lacking is an error that names the volumes whose files are not in the backup; nil: it has all that were to be there. Of one that
@@ -28,7 +30,7 @@ type Volume struct {
 func (b *Backup) Lacking() error {
 	var errs []error
 	for _, v := range b.Volumes {
-		if v.Lacks != "" {
+		if v.Lacks != "" && !v.Transient {
 			errs = append(errs, fmt.Errorf("the backup lacks the files of claim %s: %s", v.Claim, v.Lacks))
 		}
 	}
@@ -50,7 +52,7 @@ func (b *Backup) writeVolumes(t *tar.Writer) error {
 	buf := make([]byte, piece)
 	for i := range b.Volumes {
 		v := &b.Volumes[i]
-		v.Bytes, v.Sum, v.Lacks = 0, "", ""
+		v.Bytes, v.Sum, v.Lacks, v.Transient = 0, "", "", false
 		files, err := b.Files(*v)
 		if err == nil {
 			err = b.writePieces(t, v, files, buf)
@@ -61,7 +63,7 @@ func (b *Backup) writeVolumes(t *tar.Writer) error {
 			return err
 		}
 		if err != nil {
-			v.Lacks = err.Error()
+			b.noteLack(v, err)
 		}
 		end, err := json.Marshal(v)
 		if err == nil {
@@ -72,6 +74,19 @@ func (b *Backup) writeVolumes(t *tar.Writer) error {
 		}
 	}
 	return nil
+}
+
+// noteLack notes why the files of a volume could not be read.
+func (b *Backup) noteLack(v *Volume, cause error) {
+	if v.Lacks = cause.Error(); b.Deleted == nil {
+		return
+	}
+	switch deleted, err := b.Deleted(*v); {
+	case err != nil:
+		v.Lacks += fmt.Sprintf(" (it is not known whether it has been deleted: %v)", err)
+	case deleted:
+		v.Lacks, v.Transient = "it was deleted while the backup was made", true
+	}
 }
 
 func (b *Backup) writePieces(t *tar.Writer, v *Volume, files io.Reader, buf []byte) error {
@@ -195,7 +210,7 @@ func (f *files) next() error {
 		return f.damaged(fmt.Errorf("it ends as volume %q", end.Name))
 	}
 	if end.Lacks == "" && (end.Bytes != f.bytes || end.Sum != fmt.Sprintf("%x", f.sum.Sum(nil))) {
-		return f.damaged(errors.New("the checksum is another one"))
+		return f.damaged(errChecksum)
 	}
 	*f.volume = end
 	if end.Lacks != "" {
@@ -205,5 +220,5 @@ func (f *files) next() error {
 }
 
 func (f *files) damaged(err error) error {
-	return fmt.Errorf("the backup is damaged, or a part of one: read the files of claim %s: %w", f.volume.Claim, err)
+	return fmt.Errorf("%w, or a part of one: read the files of claim %s: %w", ErrDamaged, f.volume.Claim, err)
 }

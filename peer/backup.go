@@ -93,6 +93,22 @@ func keysOf(b *backup.Backup, more []keyring.Key) ([]keyring.Key, error) {
 	return append(keys, more...), nil
 }
 
+func isPeerError(dir string) error {
+	return fmt.Errorf("this machine is a peer of a cluster: stop rookery here, and move %s away", dir)
+}
+
+// CanRestore is the error of [Restore] if dir is that of a peer, so that it can be told before a backup is read.
+func CanRestore(dir string) error {
+	there, err := identity.Exists(dir)
+	if err != nil || !there {
+		return err
+	}
+	if _, err = os.Stat(filepath.Join(dir, restoringMark)); errors.Is(err, fs.ErrNotExist) {
+		return isPeerError(dir)
+	}
+	return err
+}
+
 // Restore makes a machine that is no peer the first one of the cluster that a backup is of. It is that when it starts next. A
 // restore that was cut off is done again. Its keys and more go to the file keysTo; Secrets that these do not open are left out.
 // Volumes whose files are in the backup wait for them on this machine.
@@ -108,7 +124,7 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 	case there && began: // only the mark was left to do
 		return os.Remove(mark)
 	case there:
-		return fmt.Errorf("this machine is a peer of a cluster: stop rookery here, and move %s away", dir)
+		return isPeerError(dir)
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return err
 	case began:

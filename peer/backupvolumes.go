@@ -8,6 +8,11 @@ import (
 	"slices"
 	"strings"
 
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
@@ -38,6 +43,19 @@ func VolumesOf(claims []string, all []admin.Volume) (out []backup.Volume, err er
 	return out, nil
 }
 
+// VolumeDeleted tells whether a PersistentVolume is gone, or is going because its claim is gone.
+func VolumeDeleted(ctx context.Context, client kubernetes.Interface, name string) (bool, error) {
+	pv, err := client.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		return true, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	doomed := pv.DeletionTimestamp != nil || pv.Spec.PersistentVolumeReclaimPolicy == v1.PersistentVolumeReclaimDelete
+	return doomed && pv.Status.Phase == v1.VolumeReleased, nil
+}
+
 // withVolumes has the files of all volumes be read when a backup is written.
 func (p *Peer) withVolumes(ctx context.Context, b *backup.Backup) error {
 	all, err := p.survey().Volumes(ctx)
@@ -45,6 +63,7 @@ func (p *Peer) withVolumes(ctx context.Context, b *backup.Backup) error {
 		return fmt.Errorf("list volumes: %w", err)
 	}
 	b.Files = func(v backup.Volume) (io.ReadCloser, error) { return p.volumeArchive(ctx, v.Name) }
+	b.Deleted = func(v backup.Volume) (bool, error) { return VolumeDeleted(ctx, p.volumes.client, v.Name) }
 	b.Volumes, err = VolumesOf([]string{AllVolumes}, all)
 	return err
 }

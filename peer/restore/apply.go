@@ -67,8 +67,11 @@ func (a *applier) steps(ctx context.Context, steps []Step) error {
 	var errs []error
 	for _, s := range steps {
 		var err error
-		if s.Action == Create {
+		switch s.Action {
+		case Create:
 			err = a.create(ctx, s)
+		case Update:
+			err = s.addMetadata(ctx)
 		}
 		if err == nil && s.volume != nil {
 			err = a.giveVolume(ctx, s)

@@ -66,7 +66,7 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 		s.Action, s.Note, s.volume = Resume, size(saved)+" of files", &volumeStep{name: name, files: was}
 	case now != nil && filledFrom(now, saved):
 		s.Note = "it was restored from this backup already"
-	case live.GetUID() == s.old.GetUID():
+	case live.GetUID() == s.old.GetUID(), name == was && s.Name == s.old.GetName(): // or its kept data was restored
 		s.Note = "its data stays as it is"
 		p.plan.Intact = append(p.plan.Intact, s.old.GetName())
 	default:

@@ -31,6 +31,8 @@ type Options struct {
 	SecretsKeys []keyring.Key
 	// Namespace is the one whose objects are kept for [Cluster.Plan]; "": none.
 	Namespace string
+	// Salvage reads what is whole in a damaged file, as [backup.Salvage] does.
+	Salvage bool
 }
 
 // Contents is a backup that has been read to its end.
@@ -58,7 +60,11 @@ func Read(ctx context.Context, file io.Reader, o Options) (*Contents, error) {
 	c := &Contents{Files: map[string]archive.Contents{}, volumes: persistentVolumes{}}
 	var secrets []*raftstore.KV // their keys come later in the file
 	broken := map[string]error{}
-	b, err := backup.Scan(file, o.Key, backup.Visitor{
+	scan := backup.Scan
+	if o.Salvage {
+		scan = backup.Salvage
+	}
+	b, err := scan(file, o.Key, backup.Visitor{
 		State: func(state io.Reader) error {
 			return raftstore.WalkExport(state, func(kv *raftstore.KV) error {
 				if strings.HasPrefix(kv.Key, keyring.SecretsPrefix) {
@@ -144,13 +150,13 @@ func (c *Contents) judgeVolumes(broken map[string]error) {
 	for i := range c.Volumes {
 		v := &c.Volumes[i]
 		switch err, read := broken[v.Name]; {
+		case c.volumes[v.Name] == nil: // so nothing in the state needs its files
+			v.Lacks, v.Transient = "it was created or deleted while the backup was made", true
 		case v.Lacks != "":
 		case !read:
 			v.Lacks = "its archive is empty"
 		case err != nil:
 			v.Lacks = "its archive cannot be unpacked: " + err.Error()
-		case c.volumes[v.Name] == nil:
-			v.Lacks = "its PersistentVolume was made after the state was saved"
 		}
 	}
 	for name, claim := range c.volumes.claims() {

@@ -49,6 +49,7 @@ type Action string
 const (
 	Create Action = "create"
 	Resume Action = "resume" // a claim that is there, and still waits for its files
+	Update Action = "update" // a namespace that is there, and gets the labels and annotations that it lacks
 	Keep   Action = "keep"   // the cluster has an object of that name
 	Skip   Action = "skip"
 )
@@ -69,7 +70,7 @@ type Step struct {
 type Plan struct {
 	Steps []Step
 	// Occupied are the claims whose files stay in the backup, because another claim has got their name; Intact those that
-	// were never deleted. What is in either may differ from the backup.
+	// still have their volume. What is in either may differ from the backup.
 	Occupied, Intact []string
 	// Unserved are the kinds that the cluster does not have; their objects are skipped.
 	Unserved []string
@@ -80,7 +81,7 @@ type Plan struct {
 // Changes is how many steps do something.
 func (p *Plan) Changes() (n int) {
 	for _, s := range p.Steps {
-		if s.Action == Create || s.Action == Resume {
+		if s.Action == Create || s.Action == Resume || s.Action == Update {
 			n++
 		}
 	}
@@ -192,6 +193,9 @@ func (p *planner) step(ctx context.Context, old *unstructured.Unstructured) (Ste
 	if kindOf(old) == kindClaim {
 		err := p.claim(ctx, &s, live)
 		return s, err
+	}
+	if kindOf(old) == kindNamespace && live != nil {
+		p.namespace(&s, live)
 	}
 	return s, nil
 }

@@ -1,0 +1,54 @@
+package restore
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/backup"
+)
+
+// has puts an object of the core group into the cluster.
+func (s *site) has(resource, text string) {
+	obj := &unstructured.Unstructured{}
+	must(s.t, obj.UnmarshalJSON([]byte(text)))
+	must(s.t, s.objects.Tracker().Create(v1.SchemeGroupVersion.WithResource(resource), obj, obj.GetNamespace()))
+}
+
+// `rookery volumes restore` has made a bare namespace, and a new claim with the old volume.
+func TestAfterKeptDataWasRestored(t *testing.T) {
+	from := saved(t, true)
+	from.objects[0].SetLabels(map[string]string{"team": "a", "tier": "old"})
+	from.objects[0].SetAnnotations(map[string]string{"owner": "ann"})
+	s := newSite(t, from.volumes["old"].DeepCopy())
+	s.has("namespaces", `{"apiVersion":"v1","kind":"Namespace","metadata":{"name":"shop","labels":{"tier":"new"}}}`)
+	s.has("persistentvolumeclaims", `{"apiVersion":"v1","kind":"PersistentVolumeClaim",
+		"metadata":{"name":"data","namespace":"shop","uid":"new"},"spec":{"volumeName":"old"}}`)
+	plan, err := s.restore(from, Request{Claim: "data"})
+	must(t, err)
+	if s.writes > 0 || !strings.Contains(rendered(plan), "keep Namespace shop it lacks the saved label team") {
+		t.Errorf("after %d writes for one claim:\n%s", s.writes, rendered(plan))
+	}
+	plan, err = s.restore(from, Request{})
+	must(t, err)
+	want := "update Namespace shop it gets the saved label team, annotation owner; it keeps its own value of label tier\n"
+	if !strings.HasPrefix(rendered(plan), want) || len(plan.Occupied) > 0 || !slices.Equal(plan.Intact, []string{"data"}) {
+		t.Errorf("occupied: %v, after\n%s", plan.Occupied, rendered(plan))
+	}
+	ns := s.get(plan, "shop")
+	if !maps.Equal(ns.GetLabels(), map[string]string{"team": "a", "tier": "new"}) || ns.GetAnnotations()["owner"] != "ann" {
+		t.Errorf("the namespace is %v", ns)
+	}
+}
+
+func TestVolumeThatIsNotInTheStateIsNoFailure(t *testing.T) {
+	c := saved(t, true)
+	c.Volumes = append(c.Volumes, backup.Volume{Name: "later", Claim: "shop/later"})
+	if c.judgeVolumes(map[string]error{"old": nil, "later": nil}); c.Lacking() != nil || c.Volumes[1].Lacks == "" {
+		t.Errorf("%v: %+v", c.Lacking(), c.Volumes)
+	}
+}
