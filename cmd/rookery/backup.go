@@ -94,7 +94,7 @@ Where to keep it: a directory, or an S3 bucket.
 ` + buckets}
 	var keyFile, secretsKeys string
 	var volumes []string
-	save := &cobra.Command{Use: "save DIRECTORY|s3://BUCKET/PREFIX", Short: "Make a backup now", Args: cobra.ExactArgs(1),
+	save := &cobra.Command{Use: "save DIRECTORY|s3://BUCKET/PREFIX", Short: "Make a backup now", Args: oneArgumentBesideVolumes,
 		Long: `Saves the cluster's state and identity in one file, and with --volumes the files of all volumes,
 too. Pods may go on writing: a replicated volume is saved as it is at one moment, a local one file
 by file, so scale a database on that to 0 first. The file is read back afterwards, as by
@@ -103,7 +103,12 @@ by file, so scale a database on that to 0 first. The file is read back afterward
   rookery backup save /mnt/usb --volumes
   rookery backup save /mnt/usb --volumes=shop/data,shop/photos`,
 		RunE: func(c *cobra.Command, args []string) error {
-			return saveBackup(c.Context(), args[0], keyFile, secretsKeys, volumes, c.OutOrStdout())
+			if keyFile == "" && c.Flags().Changed("key-file") {
+				return errors.New("--key-file is empty: name the file, or leave the flag out to save without encryption")
+			}
+			ctx, stop := untilHangup(c.Context())
+			defer stop()
+			return saveBackup(ctx, args[0], keyFile, secretsKeys, volumes, c.OutOrStdout())
 		}}
 	save.Flags().StringSliceVar(&volumes, "volumes", nil, "save the files of volumes, too: all, or those of some claims (=NAMESPACE/NAME,…)")
 	save.Flags().Lookup("volumes").NoOptDefVal = peer.AllVolumes
@@ -148,7 +153,13 @@ func saveBackup(ctx context.Context, target, keyFile, secretsKeys string, volume
 	if err != nil {
 		return err
 	}
-	b, err := client.Backup(ctx, keys.In(key != nil))
+	var b *backup.Backup
+	name, err := freeName(ctx, store, func() (_ string, err error) {
+		if b, err = client.Backup(ctx, keys.In(key != nil)); err != nil {
+			return "", err
+		}
+		return b.Name(key), nil
+	})
 	if err != nil {
 		return err
 	}
@@ -157,8 +168,7 @@ func saveBackup(ctx context.Context, target, keyFile, secretsKeys string, volume
 	}
 	file, atMost := b.Open(key)
 	defer file.Close()
-	name := b.Name(key)
-	if err := store.Put(ctx, name, file, atMost); err != nil {
+	if err := blobstore.PutNew(ctx, store, name, file, atMost); err != nil {
 		return err
 	}
 	contents, err := restore.ReadBack(ctx, store, name, key)
@@ -250,12 +260,10 @@ func openBackup(ctx context.Context, from, keyFile string) (io.ReadCloser, *back
 	if err != nil {
 		return nil, nil, err
 	}
-	address, name := blobstore.Split(from)
-	store, err := blobstore.Open(address)
-	if err != nil {
-		return nil, nil, err
+	if namesDirectory(from) {
+		return nil, nil, fmt.Errorf("%s is a directory: name one backup in it; `rookery backup list '%[1]s'` lists them", from)
 	}
-	f, err := store.Get(ctx, name)
+	f, err := openStored(ctx, from)
 	return f, key, err
 }
 

@@ -89,7 +89,8 @@ func fillTargets(ctx context.Context, o *restoreOptions, waiting map[string]rest
 	}
 	defer file.Close()
 	var failed []error
-	_, err = backup.Scan(file, key, backup.Visitor{Volume: func(v backup.Volume, files io.Reader) error {
+	// Each volume has its own checksum, so damage to one is no reason to leave others waiting.
+	b, err := backup.Salvage(file, key, backup.Visitor{Volume: func(v backup.Volume, files io.Reader) error {
 		target, ok := waiting[v.Name]
 		if !ok {
 			return nil
@@ -110,6 +111,11 @@ func fillTargets(ctx context.Context, o *restoreOptions, waiting map[string]rest
 		failed = append(failed, err)
 	case err == nil:
 		for _, name := range slices.Sorted(maps.Keys(waiting)) {
+			if i := slices.IndexFunc(b.Volumes, func(v backup.Volume) bool { return v.Name == name }); i >= 0 {
+				failed = append(failed, fmt.Errorf("claim %s still waits: its files cannot be read from this backup (%s); "+
+					"use another copy of the file", waiting[name].Claim, b.Volumes[i].Lacks))
+				continue
+			}
 			failed = append(failed, fmt.Errorf("claim %s still waits: its volume is not in this backup; "+
 				"if --namespace or --claim made it, run that command again", waiting[name].Claim))
 		}
@@ -150,8 +156,8 @@ func fillVolume(ctx context.Context, api kubernetes.Interface, client *admin.Cli
 		return sendFiles(ctx, client, name, files)
 	}
 	if want != "" {
-		if _, err := api.CoreV1().Nodes().Get(ctx, want, metav1.GetOptions{}); err != nil {
-			return fmt.Errorf("there is no peer %s that takes pods: `rookery peers` lists them: %w", want, err)
+		if _, err := readyNode(ctx, api, want); err != nil {
+			return err
 		}
 	}
 	users := &volumeMove{client: api, namespace: pv.Spec.ClaimRef.Namespace, claim: pv.Spec.ClaimRef.Name}

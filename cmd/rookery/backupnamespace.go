@@ -64,12 +64,16 @@ func restorePart(c *cobra.Command, o *restoreOptions) error {
 		fmt.Fprintf(c.ErrOrStderr(), "This peer's keys are not used: %v\n", err)
 	}
 	contents, err := readContents(c, o.file, o.keyFile,
-		restore.Options{Namespace: request.Namespace, SecretsKeys: append(keys, own...)})
+		restore.Options{Namespace: request.Namespace, SecretsKeys: append(keys, own...), Salvage: o.salvage})
 	if err != nil {
 		return err
 	}
+	if contents.StateUnchecked {
+		fmt.Fprintln(out, stateUnchecked)
+	}
 	plan, err := cluster.Plan(ctx, contents, request)
 	if err != nil {
+		tellNewerKept(ctx, contents.Made, request, nil, out)
 		return errors.Join(err, errors.New("nothing was changed"))
 	}
 	fmt.Fprintf(out, "Namespace %s in the backup of %s, %s ago:\n\n",
@@ -77,6 +81,7 @@ func restorePart(c *cobra.Command, o *restoreOptions) error {
 	if err := describePlan(plan, out); err != nil {
 		return err
 	}
+	tellNewerKept(ctx, contents.Made, request, plan, out)
 	left := o.leftOut(plan, request)
 	if plan.Changes() > 0 && left != nil {
 		fmt.Fprintf(out, "%v\n\n", left)
@@ -124,7 +129,7 @@ func (o *restoreOptions) leftOut(plan *restore.Plan, r restore.Request) error {
 	}
 	for _, claim := range claims {
 		errs = append(errs, fmt.Errorf("claim %s exists, and its data is never overwritten: "+
-			"delete it first, or restore the files beside it:\n  %s",
+			"to get the files in the backup, restore them beside it:\n  %s",
 			cmp.Or(r.As, claim), o.command(fmt.Sprintf("--claim %s/%s --as %s-restored", r.Namespace, claim, cmp.Or(r.As, claim)))))
 	}
 	if len(plan.Unserved) > 0 {

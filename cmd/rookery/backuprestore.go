@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/netip"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ type restoreOptions struct {
 	file, keyFile  string
 	keysFrom       string // a file with the keys of Secrets; "": there is none
 	withoutSecrets bool
+	salvage        bool
 	peer           string // that gets the volumes
 
 	name    string   // of the first peer; "": that of the configuration
@@ -34,7 +36,7 @@ type restoreOptions struct {
 
 func backupRestoreCommand() *cobra.Command {
 	o := &restoreOptions{}
-	c := &cobra.Command{Use: "restore FILE|s3://BUCKET/FILE", Args: cobra.ExactArgs(1),
+	c := &cobra.Command{Use: "restore FILE|s3://BUCKET/FILE", Args: oneArgumentBesideVolumes,
 		Short: "Bring back a namespace, a claim, or a whole cluster",
 		Long: `Into a running cluster: --namespace brings back the objects and volumes of a namespace that are
 missing, --claim one claim with its files. It shows what it will do, and asks. What exists is not
@@ -62,17 +64,22 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
 				return errors.New("--namespace and --claim need a name")
 			case o.as != "" && o.claim == "":
 				return errors.New("--as is for --claim")
+			case part && slices.ContainsFunc(o.volumes, func(claim string) bool { return claim != peer.AllVolumes }):
+				return errors.New("--namespace and --claim restore the files of their claims: leave out --volumes; " +
+					"--claim NAMESPACE/NAME restores a single one")
 			case part:
-				return restorePart(c, o)
+				return withSalvageHint(restorePart(c, o))
 			case o.dryRun || o.emptyVolumes:
 				return errors.New("--dry-run and --empty-volumes are for --namespace and --claim; " +
 					"`rookery backup verify` tries a whole backup")
+			case len(o.volumes) > 0 && (o.keysFrom != "" || o.withoutSecrets):
+				return errors.New("--volumes restores no Secrets: leave out --secrets-keys and --without-secrets")
 			case len(o.volumes) > 0:
 				return fillVolumes(c.Context(), o, c.OutOrStdout())
 			case o.peer != "":
 				return errors.New("--peer is for --volumes, --namespace and --claim")
 			}
-			err := restoreCluster(c.Context(), o, c.OutOrStdout())
+			err := withSalvageHint(restoreCluster(c.Context(), o, c.OutOrStdout()))
 			if _, isPeer := localKubeconfig(); err != nil && isPeer {
 				err = fmt.Errorf("%w\n%s", err, o.partHint())
 			}
@@ -98,9 +105,8 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	f.BoolVar(&o.emptyVolumes, "empty-volumes", false, "create the claims whose files are not in the backup, empty")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only show what --namespace or --claim would do")
 	f.BoolVar(&o.yes, "yes", false, "do not ask")
-	for _, other := range []string{"name", "secrets-keys", "without-secrets", "namespace", "claim"} {
-		c.MarkFlagsMutuallyExclusive("volumes", other)
-	}
+	f.BoolVar(&o.salvage, "salvage", false, "restore what is whole in a damaged backup")
+	c.MarkFlagsMutuallyExclusive("name", "volumes")
 	c.MarkFlagsMutuallyExclusive("name", "namespace")
 	c.MarkFlagsMutuallyExclusive("name", "claim")
 }
@@ -110,6 +116,9 @@ func (o *restoreOptions) command(flags string) string {
 	line := fmt.Sprintf("rookery backup restore '%s' %s", o.file, flags)
 	if o.keyFile != "" {
 		line += fmt.Sprintf(" --key-file '%s'", o.keyFile)
+	}
+	if o.salvage {
+		line += " --salvage"
 	}
 	return line
 }
@@ -146,18 +155,36 @@ func readSecretsKeys(path string) ([]keyring.Key, error) {
 	return keyring.File{Path: path}.Read()
 }
 
-// restoreCluster makes this machine the first peer of the cluster in a backup.
-func restoreCluster(ctx context.Context, o *restoreOptions, out io.Writer) error {
+// readWhole reads the backup with its state.
+func (o *restoreOptions) readWhole(ctx context.Context, out io.Writer) (*backup.Backup, error) {
 	file, key, err := openBackup(ctx, o.file, o.keyFile)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer file.Close()
-	b, err := backup.Read(file, key)
+	read := backup.Read
+	if o.salvage {
+		read = backup.ReadSalvaged
+	}
+	b, err := read(file, key)
+	if err != nil {
+		return nil, err
+	}
+	if describeOpened(b, out); b.StateUnchecked {
+		fmt.Fprintln(out, stateUnchecked)
+	}
+	return b, nil
+}
+
+// restoreCluster makes this machine the first peer of the cluster in a backup.
+func restoreCluster(ctx context.Context, o *restoreOptions, out io.Writer) error {
+	if err := peer.CanRestore(dataDir()); err != nil {
+		return err
+	}
+	b, err := o.readWhole(ctx, out)
 	if err != nil {
 		return err
 	}
-	describeOpened(b, out)
 	keys, err := o.secretsKeys(b)
 	if err != nil {
 		return err

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -8,8 +9,13 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
+	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/peer/restore"
 )
+
+// stateUnchecked is said of a backup with [backup.Backup.StateUnchecked].
+const stateUnchecked = "Not verified: that the objects are undamaged. The version that made this backup gave them " +
+	"no checksum of their own."
 
 func backupVerifyCommand() *cobra.Command {
 	var keyFile, keysFrom string
@@ -24,6 +30,9 @@ cluster. It fails if the backup is damaged or lacks a volume that it was to have
 				return err
 			}
 			contents, err := readContents(c, args[0], keyFile, restore.Options{SecretsKeys: keys})
+			if errors.Is(err, backup.ErrDamaged) {
+				return describeSalvage(c, args[0], keyFile, restore.Options{SecretsKeys: keys}, err)
+			}
 			if err != nil {
 				return err
 			}
@@ -33,6 +42,26 @@ cluster. It fails if the backup is damaged or lacks a volume that it was to have
 	c.Flags().StringVar(&keyFile, "key-file", "", keyFileUsage)
 	c.Flags().StringVar(&keysFrom, "secrets-keys", "", secretsKeysUsage)
 	return c
+}
+
+// describeSalvage reads a damaged backup again, says what is whole in it, and returns the damage with what to do.
+func describeSalvage(c *cobra.Command, from, keyFile string, o restore.Options, damage error) error {
+	o.Salvage = true
+	contents, err := readContents(c, from, keyFile, o)
+	if err != nil {
+		return errors.Join(damage, err)
+	}
+	describeProof(contents, c.OutOrStdout())
+	return withSalvageHint(errors.Join(damage, contents.Lacking()))
+}
+
+// withSalvageHint adds what to do to the error of a damaged backup.
+func withSalvageHint(err error) error {
+	if !errors.Is(err, backup.ErrDamaged) {
+		return err
+	}
+	return fmt.Errorf("%w\nuse another copy if you have one; otherwise `rookery backup restore --salvage` restores "+
+		"what is whole in this one", err)
 }
 
 // readContents reads a whole backup, and says which key opened it.
@@ -53,9 +82,16 @@ func readContents(c *cobra.Command, from, keyFile string, o restore.Options) (*r
 
 // describeProof says what reading a backup has proved, and what it has not.
 func describeProof(c *restore.Contents, out io.Writer) {
-	fmt.Fprintf(out, "Verified: the identity and the state of cluster %s can be restored (objects: %d, Secrets decrypted: %d).\n",
-		c.Cluster, c.Objects, c.Secrets)
+	if c.StateUnchecked {
+		fmt.Fprintln(out, stateUnchecked)
+	} else {
+		fmt.Fprintf(out, "Verified: the identity and the state of cluster %s can be restored (objects: %d, Secrets decrypted: %d).\n",
+			c.Cluster, c.Objects, c.Secrets)
+	}
 	for _, v := range c.Volumes {
+		if v.Transient {
+			fmt.Fprintf(out, "Not in the backup: the files of claim %s: %s.\n", v.Claim, v.Lacks)
+		}
 		if v.Lacks != "" {
 			continue
 		}

@@ -4,15 +4,26 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
+	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
+
+// oneArgumentBesideVolumes is the check of arguments for a command with --volumes, whose value needs an equals sign.
+func oneArgumentBesideVolumes(c *cobra.Command, args []string) error {
+	if len(args) > 1 && c.Flags().Changed("volumes") {
+		return fmt.Errorf("there are %d arguments instead of one: write claims with an equals sign and commas, "+
+			"as in --volumes=shop/data,shop/photos", len(args))
+	}
+	return cobra.ExactArgs(1)(c, args)
+}
 
 // addVolumes has the files of the claims' volumes be read when the backup is written.
 func addVolumes(ctx context.Context, client *admin.Client, b *backup.Backup, claims []string, out io.Writer) error {
@@ -34,7 +45,14 @@ func addVolumes(ctx context.Context, client *admin.Client, b *backup.Backup, cla
 		fmt.Fprintf(out, "Saving the files of claim %s, from %s\n", v.Claim, orDash(homes[v.Name]))
 		return client.ReadVolume(ctx, v.Name)
 	}
-	return nil
+	api, err := dialAPI()
+	b.Deleted = func(v backup.Volume) (bool, error) {
+		if slices.Contains(claims, v.Claim) { // it was asked for by name, so the backup fails without it
+			return false, nil
+		}
+		return peer.VolumeDeleted(ctx, api, v.Name)
+	}
+	return err
 }
 
 func describeVolumes(all []backup.Volume, out io.Writer) error {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -23,6 +24,19 @@ func splitClaim(arg, namespace string) (ns, name string) {
 		return ns, name
 	}
 	return namespace, arg
+}
+
+// claimArgument is [splitClaim] for a command with the flag --namespace, which must not contradict the argument.
+func claimArgument(c *cobra.Command, arg string) (namespace, name string, err error) {
+	flag := c.Flag("namespace")
+	namespace, name = splitClaim(arg, flag.Value.String())
+	switch {
+	case namespace == "" || name == "" || strings.Contains(name, "/"):
+		return "", "", fmt.Errorf("%q is no claim: write NAMESPACE/NAME, or NAME with -n NAMESPACE", arg)
+	case flag.Changed && namespace != flag.Value.String():
+		return "", "", fmt.Errorf("claim %s is not in namespace %s: leave out -n", arg, flag.Value)
+	}
+	return namespace, name, nil
 }
 
 // podsOfClaim returns the pods that use a claim and have not finished, pending and terminating ones included.

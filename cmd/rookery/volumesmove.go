@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -21,15 +20,19 @@ import (
 )
 
 func volumesMoveCommand() *cobra.Command {
-	var namespace string
 	var timeout time.Duration
 	c := &cobra.Command{Use: "move [NAMESPACE/]CLAIM PEER", Short: "Move a replicated volume to another peer",
 		Args: cobra.ExactArgs(2),
 		Long: `Moves the volume of a claim to another peer, with the pods that use it and their
 other replicated volumes. The pods end, the last changes are sent, and the pods
-start there; nothing is lost. Ctrl-C calls the move off.`,
+start there; nothing is lost. Ctrl-C calls the move off until a pod has ended:
+its successor may be on the other peer at once, and volumes follow their pods.`,
 		Example: `  rookery volumes move shop/data-postgres-0 pi3`,
 		RunE: func(c *cobra.Command, args []string) error {
+			namespace, claim, err := claimArgument(c, args[0])
+			if err != nil {
+				return err
+			}
 			cfg, err := clientConfig()
 			if err != nil {
 				return err
@@ -41,12 +44,11 @@ start there; nothing is lost. Ctrl-C calls the move off.`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			m := volumeMove{client: client, out: c.OutOrStdout(), to: args[1]}
-			m.namespace, m.claim = splitClaim(args[0], namespace)
+			m := volumeMove{client: client, out: c.OutOrStdout(), namespace: namespace, claim: claim, to: args[1]}
 			return m.run(ctx)
 		}}
-	c.Flags().StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
-	c.Flags().DurationVar(&timeout, "timeout", time.Hour, "how long it may take; then the volume stays")
+	c.Flags().StringP("namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
+	c.Flags().DurationVar(&timeout, "timeout", time.Hour, "how long it may take; then it is as after Ctrl-C")
 	return c
 }
 
@@ -55,6 +57,7 @@ type volumeMove struct {
 	client               kubernetes.Interface
 	out                  io.Writer
 	namespace, claim, to string
+	evicted              bool // a pod has been evicted, so its successor may be bound to the target
 }
 
 // settled is how often it is looked whether the volume has moved.
@@ -99,19 +102,11 @@ func (m *volumeMove) group(ctx context.Context) (volumeGroup, error) {
 
 // checkTarget says why the peer cannot take pods and volumes.
 func (m *volumeMove) checkTarget(ctx context.Context) error {
-	node, err := m.client.CoreV1().Nodes().Get(ctx, m.to, metav1.GetOptions{})
-	ready := func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
-	switch {
-	case apierrors.IsNotFound(err):
-		return fmt.Errorf("there is no peer %s: `rookery peers` lists them", m.to)
-	case err != nil:
-		return fmt.Errorf("read node %s: %w", m.to, err)
-	case !slices.ContainsFunc(node.Status.Conditions, ready):
-		return fmt.Errorf("%s is not Ready: `rookery status` says why; bring it back, or choose another peer", m.to)
-	case node.Spec.Unschedulable:
+	node, err := readyNode(ctx, m.client, m.to)
+	if err == nil && node.Spec.Unschedulable {
 		return fmt.Errorf("%s takes no pods: `rookery uncordon %s` ends that", m.to, m.to)
 	}
-	return nil
+	return err
 }
 
 // announce says what moves, if that is more than the one volume and its one pod.
@@ -148,7 +143,7 @@ func (m *volumeMove) move(ctx context.Context, volumes []claimedVolume) error {
 		if err := evictPod(ctx, m.client, m.out, &pod); err != nil {
 			return err
 		}
-		evicted[pod.UID] = true
+		evicted[pod.UID], m.evicted = true, true
 	}
 	return m.wait(ctx, volumes, evicted)
 }
@@ -215,6 +210,11 @@ func (m *volumeMove) callOff(ctx context.Context, volumes []claimedVolume, cause
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("The volume of claim %s is on %s.", v.claim, volume.Home(pv)))
+	}
+	if m.evicted {
+		return fmt.Errorf("%w\n%s\nThe move is no longer asked for, but it may still happen: pods have ended, and volumes "+
+			"follow their successors, which may be on %s already. `rookery volumes` shows where they end up, "+
+			"and `rookery volumes move` brings them back", cause, strings.Join(lines, "\n"), m.to)
 	}
 	return fmt.Errorf("%w\nThe move is called off; volumes follow their pods.\n%s", cause, strings.Join(lines, "\n"))
 }

@@ -109,6 +109,8 @@ func TestVolumesMove(t *testing.T) {
 		{group, "h9", nothing, "error: there is no peer h9", "", stayed},
 		{group, "h2", nothing, "error: --timeout is over", "x y", stayed},
 		{group, "h2", func(_ *moveSite, interrupt context.CancelFunc) { interrupt() }, "error: interrupted", "x y", stayed},
+		{group, "h2", nothing, "it may still happen", "x y", stayed},
+		{nil, "h2", nothing, "The move is called off", "", stayed},
 		{group, "h2", func(s *moveSite, _ context.CancelFunc) {
 			if err := s.Tracker().Add(podWithClaims("y2", rs, "b")); err != nil {
 				s.Error(err)
