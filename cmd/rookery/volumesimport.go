@@ -82,16 +82,19 @@ func importVolume(ctx context.Context, archive io.Reader, namespace, claim, peer
 // readyNode returns the node of a peer that can get a volume now, or says why it cannot.
 func readyNode(ctx context.Context, api kubernetes.Interface, name string) (*v1.Node, error) {
 	node, err := api.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
-	ready := func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
 	switch {
 	case apierrors.IsNotFound(err):
 		return nil, fmt.Errorf("there is no peer %s: `rookery peers` lists them", name)
 	case err != nil:
 		return nil, fmt.Errorf("read node %s: %w", name, err)
-	case !slices.ContainsFunc(node.Status.Conditions, ready):
+	case !slices.ContainsFunc(node.Status.Conditions, conditionReady):
 		return nil, fmt.Errorf("%s is not Ready: `rookery status` says why; bring it back, or choose another peer", name)
 	}
 	return node, nil
+}
+
+func conditionReady(c v1.NodeCondition) bool {
+	return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue
 }
 
 func self(ctx context.Context, client *admin.Client) (string, error) {

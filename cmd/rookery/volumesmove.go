@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
@@ -73,7 +74,8 @@ func (m *volumeMove) run(ctx context.Context) error {
 		fmt.Fprintf(m.out, "The volume of claim %s is on %s already.\n", m.claim, m.to)
 		return nil
 	}
-	if err := errors.Join(m.checkTarget(ctx), g.canMove(m.to), evictableTogether(ctx, m.client, pods)); err != nil {
+	err = errors.Join(m.checkTarget(ctx), m.checkSources(ctx, volumes), g.canMove(m.to), evictableTogether(ctx, m.client, pods))
+	if err != nil {
 		return err
 	}
 	m.announce(g)
@@ -107,6 +109,21 @@ func (m *volumeMove) checkTarget(ctx context.Context) error {
 		return fmt.Errorf("%s takes no pods: `rookery uncordon %s` ends that", m.to, m.to)
 	}
 	return err
+}
+
+// checkSources is an error if the peer of a volume is away, since only that can hand it over.
+func (m *volumeMove) checkSources(ctx context.Context, volumes []claimedVolume) error {
+	for _, v := range volumes {
+		node, err := m.client.CoreV1().Nodes().Get(ctx, volume.Home(v.pv), metav1.GetOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("read node %s: %w", volume.Home(v.pv), err)
+		}
+		if err != nil || !slices.ContainsFunc(node.Status.Conditions, conditionReady) {
+			return fmt.Errorf("the volume of claim %s is on %s, which is away: bring that back, "+
+				"or go on from a copy with `rookery volumes promote %s/%[1]s`", v.claim, volume.Home(v.pv), m.namespace)
+		}
+	}
+	return nil
 }
 
 // announce says what moves, if that is more than the one volume and its one pod.

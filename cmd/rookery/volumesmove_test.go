@@ -38,6 +38,7 @@ func newMoveSite(t *testing.T, objects ...runtime.Object) *moveSite {
 	}
 	ready := v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}}
 	objects = append(objects, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h2"}, Status: ready},
+		&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}, Status: ready},
 		&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "off"}})
 	s := &moveSite{T: t, Clientset: fake.NewSimpleClientset(objects...)}
 	s.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
@@ -138,5 +139,17 @@ func TestVolumesMove(t *testing.T) {
 				t.Errorf("want %q; evicted %v, homes %s, targets %s:\n%s", tt.says, s.evicted, homes, targets, &out)
 			}
 		})
+	}
+}
+
+func TestMoveFromPeerThatIsAway(t *testing.T) {
+	s := newMoveSite(t, podWithClaims("x", "ReplicaSet", "a"))
+	away := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}}
+	if _, err := s.CoreV1().Nodes().Update(t.Context(), away, metav1.UpdateOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	m := volumeMove{client: s, out: &strings.Builder{}, namespace: "shop", claim: "a", to: "h2"}
+	if err := m.run(t.Context()); err == nil || !strings.Contains(err.Error(), "h1, which is away") || len(s.evicted) > 0 {
+		t.Errorf("%v; evicted %v", err, s.evicted)
 	}
 }
