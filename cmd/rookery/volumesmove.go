@@ -21,15 +21,19 @@ import (
 )
 
 func volumesMoveCommand() *cobra.Command {
-	var namespace string
 	var timeout time.Duration
 	c := &cobra.Command{Use: "move [NAMESPACE/]CLAIM PEER", Short: "Move a replicated volume to another peer",
 		Args: cobra.ExactArgs(2),
 		Long: `Moves the volume of a claim to another peer, with the pods that use it and their
 other replicated volumes. The pods end, the last changes are sent, and the pods
-start there; nothing is lost. Ctrl-C calls the move off.`,
+start there; nothing is lost. Ctrl-C calls the move off until a pod has ended:
+its successor may be on the other peer at once, and volumes follow their pods.`,
 		Example: `  rookery volumes move shop/data-postgres-0 pi3`,
 		RunE: func(c *cobra.Command, args []string) error {
+			namespace, claim, err := claimArgument(c, args[0])
+			if err != nil {
+				return err
+			}
 			cfg, err := clientConfig()
 			if err != nil {
 				return err
@@ -41,12 +45,11 @@ start there; nothing is lost. Ctrl-C calls the move off.`,
 			}
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()
-			m := volumeMove{client: client, out: c.OutOrStdout(), to: args[1]}
-			m.namespace, m.claim = splitClaim(args[0], namespace)
+			m := volumeMove{client: client, out: c.OutOrStdout(), namespace: namespace, claim: claim, to: args[1]}
 			return m.run(ctx)
 		}}
-	c.Flags().StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
-	c.Flags().DurationVar(&timeout, "timeout", time.Hour, "how long it may take; then the volume stays")
+	c.Flags().StringP("namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
+	c.Flags().DurationVar(&timeout, "timeout", time.Hour, "how long it may take; then it is as after Ctrl-C")
 	return c
 }
 
@@ -55,6 +58,7 @@ type volumeMove struct {
 	client               kubernetes.Interface
 	out                  io.Writer
 	namespace, claim, to string
+	evicted              bool // a pod has been evicted, so its successor may be bound to the target
 }
 
 // settled is how often it is looked whether the volume has moved.
@@ -70,7 +74,8 @@ func (m *volumeMove) run(ctx context.Context) error {
 		fmt.Fprintf(m.out, "The volume of claim %s is on %s already.\n", m.claim, m.to)
 		return nil
 	}
-	if err := errors.Join(m.checkTarget(ctx), g.canMove(m.to), evictableTogether(ctx, m.client, pods)); err != nil {
+	err = errors.Join(m.checkTarget(ctx), m.checkSources(ctx, volumes), g.canMove(m.to), evictableTogether(ctx, m.client, pods))
+	if err != nil {
 		return err
 	}
 	m.announce(g)
@@ -99,17 +104,24 @@ func (m *volumeMove) group(ctx context.Context) (volumeGroup, error) {
 
 // checkTarget says why the peer cannot take pods and volumes.
 func (m *volumeMove) checkTarget(ctx context.Context) error {
-	node, err := m.client.CoreV1().Nodes().Get(ctx, m.to, metav1.GetOptions{})
-	ready := func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
-	switch {
-	case apierrors.IsNotFound(err):
-		return fmt.Errorf("there is no peer %s: `rookery peers` lists them", m.to)
-	case err != nil:
-		return fmt.Errorf("read node %s: %w", m.to, err)
-	case !slices.ContainsFunc(node.Status.Conditions, ready):
-		return fmt.Errorf("%s is not Ready: `rookery status` says why; bring it back, or choose another peer", m.to)
-	case node.Spec.Unschedulable:
+	node, err := readyNode(ctx, m.client, m.to)
+	if err == nil && node.Spec.Unschedulable {
 		return fmt.Errorf("%s takes no pods: `rookery uncordon %s` ends that", m.to, m.to)
+	}
+	return err
+}
+
+// checkSources is an error if the peer of a volume is away, since only that can hand it over.
+func (m *volumeMove) checkSources(ctx context.Context, volumes []claimedVolume) error {
+	for _, v := range volumes {
+		node, err := m.client.CoreV1().Nodes().Get(ctx, volume.Home(v.pv), metav1.GetOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("read node %s: %w", volume.Home(v.pv), err)
+		}
+		if err != nil || !slices.ContainsFunc(node.Status.Conditions, conditionReady) {
+			return fmt.Errorf("the volume of claim %s is on %s, which is away: bring that back, "+
+				"or go on from a copy with `rookery volumes promote %s/%[1]s`", v.claim, volume.Home(v.pv), m.namespace)
+		}
 	}
 	return nil
 }
@@ -148,7 +160,7 @@ func (m *volumeMove) move(ctx context.Context, volumes []claimedVolume) error {
 		if err := evictPod(ctx, m.client, m.out, &pod); err != nil {
 			return err
 		}
-		evicted[pod.UID] = true
+		evicted[pod.UID], m.evicted = true, true
 	}
 	return m.wait(ctx, volumes, evicted)
 }
@@ -215,6 +227,11 @@ func (m *volumeMove) callOff(ctx context.Context, volumes []claimedVolume, cause
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("The volume of claim %s is on %s.", v.claim, volume.Home(pv)))
+	}
+	if m.evicted {
+		return fmt.Errorf("%w\n%s\nThe move is no longer asked for, but it may still happen: pods have ended, and volumes "+
+			"follow their successors, which may be on %s already. `rookery volumes` shows where they end up, "+
+			"and `rookery volumes move` brings them back", cause, strings.Join(lines, "\n"), m.to)
 	}
 	return fmt.Errorf("%w\nThe move is called off; volumes follow their pods.\n%s", cause, strings.Join(lines, "\n"))
 }
