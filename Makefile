@@ -39,6 +39,8 @@ NFPM       := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 ARCHS      ?= amd64 arm64 arm
 FOR        ?= 10m
 KILLS      ?= 200
+# Where make check learns of vulnerabilities. Empty: there is no way there.
+VULNDB     ?= https://vuln.go.dev
 
 .PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test soak kills check bench fuzz packages clean
 
@@ -154,8 +156,8 @@ check: deps-go
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./... a/shortcut
 	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/witness # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
-	@out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 ./... 2>&1); rc=$$?; echo "$$out"; \
-	if (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; then \
+	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
+	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \
 		echo '*** WARNING: the vulnerability database could not be reached: NOTHING was checked for known vulnerabilities ***' >&2; \
 	else exit $$rc; fi
 

@@ -20,7 +20,7 @@ import (
 )
 
 func volumesPromoteCommand() *cobra.Command {
-	var namespace, peer string
+	var peer string
 	var yes bool
 	c := &cobra.Command{Use: "promote [NAMESPACE/]CLAIM", Short: "Have a volume that waits go on from an outdated copy", Args: cobra.ExactArgs(1),
 		Long: `A replicated volume waits for its peer if no copy is in sync, or if its claim says
@@ -33,7 +33,10 @@ if the peer comes back: see "rookery volumes kept".`,
 			if err := errors.Join(err1, err2); err != nil {
 				return err
 			}
-			namespace, claim := splitClaim(args[0], namespace)
+			namespace, claim, err := claimArgument(c, args[0])
+			if err != nil {
+				return err
+			}
 			pv, err := volumeOf(c.Context(), api, namespace, claim)
 			if err != nil {
 				return err
@@ -55,7 +58,7 @@ if the peer comes back: see "rookery volumes kept".`,
 			}
 			return promote(c.Context(), api, c.OutOrStdout(), costs, chosen)
 		}}
-	c.Flags().StringVarP(&namespace, "namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
+	c.Flags().StringP("namespace", "n", metav1.NamespaceDefault, "the claim's namespace")
 	c.Flags().StringVar(&peer, "peer", "", "whose copy; by default the newest")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
 	return c

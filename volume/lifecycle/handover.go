@@ -48,17 +48,6 @@ func (p *planner) handOver(g group, to string) bool {
 	ended := g.only(p.is(sealed))
 	switch leaves := to != "" && !p.wanted(g); {
 	case !leaves && len(ended) > 0:
-		if g.any(p.is(active)) && !p.running(g) { // it was cut off between two of them
-			p.do(p.sealing(g))
-			return false
-		}
-		if !g.any(p.is(active)) {
-			ended = g
-		}
-		if len(ended.only(p.is(pending))) > 0 {
-			p.do(p.sealing(ended))
-			return false
-		}
 		p.promote(ended, p.planned(ended, p.Self))
 		return true
 	case !leaves || !p.exact(g) || !p.has(g, to) || p.heard(g, to) > recent:

@@ -32,7 +32,7 @@ func Openable(v *View, name string) error {
 	case g.any(p.is(lost)):
 		return errors.New("its files on this peer are lost. It goes on from a copy that is in sync; " +
 			"if there is none, `rookery status` says what can be done")
-	case !g.all(p.is(active)):
+	case !g.all(p.is(active)) || p.joint[name]:
 		return errors.New("its files are being made ready")
 	case g.any((*Record).manual):
 		return nil
