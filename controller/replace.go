@@ -122,6 +122,7 @@ func (r *replacer) reconcile(ctx context.Context, pods []*corev1.Pod, volumes []
 		fenced[node], r.owed[node] = true, true
 		errs = append(errs, r.deletePods(ctx, evicted[node], "its peer is cut off, and has stopped it"))
 	}
+	errs = append(errs, r.redirect(ctx, pods, s.view.Records))
 	if len(s.view.Records) > 0 && (work || len(fenced) > 0) {
 		errs = append(errs, r.failOver(ctx, pods, peers, fenced))
 	}
@@ -133,6 +134,36 @@ func (r *replacer) reconcile(ctx context.Context, pods []*corev1.Pod, volumes []
 		delete(r.owed, node)
 	}
 	return nil
+}
+
+// patient is for how long a new pod may wait for a volume that cannot be sent to its node.
+const patient = 20 * time.Second
+
+// redirect deletes the pods that wait for a volume on a node to which it cannot be sent, if they are made anew. The
+// scheduler puts the next ones elsewhere.
+func (r *replacer) redirect(ctx context.Context, pods []*corev1.Pod, records []lifecycle.Record) (err error) {
+	if !slices.ContainsFunc(records, func(record lifecycle.Record) bool { return len(record.Refusing) > 0 }) {
+		return nil
+	}
+	for _, pod := range pods {
+		if pod.DeletionTimestamp != nil || metav1.GetControllerOf(pod) == nil || time.Since(pod.CreationTimestamp.Time) < patient ||
+			pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed {
+			continue
+		}
+		refused := slices.ContainsFunc(volume.UsedBy(pod, r.claims, r.volumes), func(pv *corev1.PersistentVolume) bool {
+			return slices.Contains(volume.RecordOf(pv, nil).Refusing, pod.Spec.NodeName)
+		})
+		if !refused {
+			continue
+		}
+		same := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
+		if failed := r.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, same); failed == nil {
+			r.events.Eventf(pod, corev1.EventTypeWarning, "VolumeCannotFollow", "Its volume cannot be sent to %s: the pod is replaced", pod.Spec.NodeName)
+		} else if !stale(failed) {
+			err = errors.Join(err, fmt.Errorf("delete pod %s/%s: %w", pod.Namespace, pod.Name, failed))
+		}
+	}
+	return err
 }
 
 // failOver does what package lifecycle says, of the volumes as they are now: the informer may be late.

@@ -155,6 +155,8 @@ type Inventory struct {
 	// failover may lose.
 	Lags   map[string]map[string]time.Duration `json:"lags"`
 	Bounds map[string]time.Duration            `json:"bounds"`
+	// Full: its store has hardly any room left, whatever the sizes of the volumes allow.
+	Full bool `json:"full,omitempty"`
 	// Lost are the claims whose files have gone from this peer within the last day, sorted.
 	Lost []string `json:"lost,omitempty"`
 }
@@ -165,6 +167,9 @@ type Data struct {
 	Files bool  `json:"files,omitempty"`
 	Bytes int64 `json:"bytes,omitempty"` // that it takes; 0: that is not known
 }
+
+// full is the room below which a store is, in bytes.
+const full = 64 << 20
 
 // ErrNoInventory is that a peer is of a version that has none.
 var ErrNoInventory = errors.New("it is of an earlier version")
@@ -204,6 +209,10 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		cheap = v.Every == 0
 		return nil
 	})
+	if err == nil && c.opened() != nil {
+		room, unread := c.cfg.Room()
+		inv.Full = unread == nil && room < full
+	}
 	for name, d := range inv.Data {
 		var store any = c.opened()
 		if d.About.Local {

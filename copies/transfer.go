@@ -48,6 +48,8 @@ func (c *Copier) transfer(ctx context.Context, a lifecycle.Action) func() error 
 		delete(c.work.transfers, taskOf(a))
 		if err == nil {
 			c.state.memory.Synced(a, legacy, c.now())
+		} else if ctx.Err() == nil {
+			c.state.memory.Failed(a, c.now())
 		}
 		return err
 	}

@@ -98,7 +98,7 @@ func (c *Copier) view() *lifecycle.View {
 			v.Reports[peer] = r.Report
 		}
 	}
-	if len(v.Records) == 0 {
+	if len(v.Records) == 0 && len(v.Local) == 0 {
 		return v
 	}
 	users, known := c.users()
@@ -106,7 +106,7 @@ func (c *Copier) view() *lifecycle.View {
 	for _, u := range users {
 		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running}
 		for _, claim := range u.Claims {
-			if name := s.records.byClaim[u.Namespace+"/"+claim]; name != "" {
+			if name := s.volumeOf(u.Namespace + "/" + claim); name != "" {
 				pod.Volumes = append(pod.Volumes, name)
 			}
 		}
@@ -117,6 +117,19 @@ func (c *Copier) view() *lifecycle.View {
 	}
 	c.work.pinBases(s)
 	return v
+}
+
+// volumeOf names the volume of a claim; "": there is none. A claim that was deleted by force may have left a pod with files.
+func (s *state) volumeOf(claim string) string {
+	if name := s.records.byClaim[claim]; name != "" {
+		return name
+	}
+	for name, l := range s.local {
+		if l.Files && l.About.Claim == claim {
+			return name
+		}
+	}
+	return ""
 }
 
 // users is [Config.Users], or what follows from User. Called with mu.

@@ -23,8 +23,10 @@ const (
 // location is where the replicated volume of a claim is. It is zero for a claim that is not bound yet.
 type location struct {
 	home   string
-	target string // "": no move is asked for
-	copies []string
+	target string   // "": no move is asked for
+	copies []string // that are in sync
+	// refusing are the nodes to which it cannot be sent.
+	refusing []string
 }
 
 // locate returns the location of a claim in the pod's namespace; false: its volume is not, and will not be, replicated.
@@ -36,6 +38,8 @@ type placement struct {
 	wait string
 	// only is the one node that will do, and why is the reason to refuse the others; "": any will.
 	only, why string
+	// barred are the nodes that cannot get one of the volumes of the pod, with why.
+	barred map[string]string
 	// volumes are those of the pod's group, and nodes are where its other pods are.
 	volumes []location
 	nodes   []string
@@ -53,6 +57,12 @@ func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
 		at, replicated := find(claim)
 		if !replicated {
 			continue
+		}
+		for _, node := range at.refusing {
+			if p.barred == nil {
+				p.barred = map[string]string{}
+			}
+			p.barred[node] = fmt.Sprintf("the volume of claim %s cannot be sent there (`rookery status` says why)", claim)
 		}
 		user := holder(claim, at, others)
 		if user == nil {
@@ -129,6 +139,14 @@ func group(pod *corev1.Pod, others []*corev1.Pod, find locate) (volumes []locati
 		}
 	}
 	return volumes, nodes
+}
+
+// refusal is why a node will not do; "": it will.
+func (p *placement) refusal(node string) string {
+	if p.wait == "" && p.only != "" && p.only != node {
+		return p.why
+	}
+	return cmp.Or(p.wait, p.barred[node])
 }
 
 // score says how well a node suits the pod, from 0 to fwk.MaxScore.

@@ -41,6 +41,7 @@ func TestPlace(t *testing.T) {
 		"moving":  {home: "h1", target: "h3", copies: []string{"h2"}},
 		"new-tmp": {home: "h2"},
 		"unbound": {},
+		"large":   {home: "h1", refusing: []string{"h3"}},
 	}
 	for _, tt := range []struct {
 		name, pod, others string
@@ -51,6 +52,7 @@ func TestPlace(t *testing.T) {
 		{"the home, then a copy", "new a", "", "50 25 0", ""},
 		{"the target, the home, a copy", "new moving", "", "50 25 75", ""},
 		{"one target takes the group", "new a moving", "", "50 25 75", ""},
+		{"a peer that is full", "new large", "", "50 0 -", "cannot be sent there"},
 		{"shared", "new a", "old@h1 a", "100 - -", "claim a is used by pod old on h1"},
 		{"shared, and the volume is on its way", "new a", "old@h3 a", "- - 100", "pod old on h3"},
 		{"shared before it is bound", "new unbound", "old@h2 unbound", "- 100 -", "claim unbound"},
@@ -78,14 +80,14 @@ func TestPlace(t *testing.T) {
 			p := place(podOf(tt.pod), others, func(claim string) (location, bool) { at, ok := volumes[claim]; return at, ok })
 			var got []string
 			for _, node := range []string{"h1", "h2", "h3"} {
-				if p.wait != "" || p.only != "" && p.only != node {
+				if p.refusal(node) != "" {
 					got = append(got, "-")
 				} else {
 					got = append(got, fmt.Sprint(p.score(node)))
 				}
 			}
-			if strings.Join(got, " ") != tt.want || !strings.Contains(p.wait+p.why, tt.says) {
-				t.Errorf("%s: %v, %q; want %s, %q", tt.name, got, p.wait+p.why, tt.want, tt.says)
+			if strings.Join(got, " ") != tt.want || !strings.Contains(p.wait+p.why+p.barred["h3"], tt.says) {
+				t.Errorf("%s: %v, %q; want %s, %q", tt.name, got, p.wait+p.why+p.barred["h3"], tt.want, tt.says)
 			}
 			slices.Reverse(others)
 		}

@@ -74,7 +74,7 @@ func (l *locality) PreFilter(
 		p = place(pod, others, func(claim string) (location, bool) { return l.locate(pod.Namespace, claim) })
 	}
 	state.Write(placementKey, &p)
-	if p.wait == "" && p.only == "" {
+	if p.wait == "" && p.only == "" && len(p.barred) == 0 {
 		return nil, fwk.NewStatus(fwk.Skip)
 	}
 	return nil, nil
@@ -115,11 +115,15 @@ func (l *locality) locate(namespace, name string) (location, bool) {
 		class, err := l.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim))
 		return location{}, err == nil && class.Provisioner == volume.Driver && class.Parameters["kind"] == volume.KindReplicated
 	}
-	at := location{home: volume.Home(pv), target: pv.Annotations[volume.TargetAnnotation], copies: volume.Copies(pv)}
+	if volume.Kind(pv) != volume.KindReplicated {
+		return location{}, false
+	}
+	r := volume.RecordOf(pv, nil)
+	at := location{home: r.Primary(), target: r.Target, copies: r.InSync, refusing: r.Refusing}
 	if _, err := l.snapshot.NodeInfos().Get(at.target); err != nil {
 		at.target = "" // no pod waits for a move to a peer that was removed
 	}
-	return at, volume.Kind(pv) == volume.KindReplicated
+	return at, true
 }
 
 // PreFilterExtensions implements fwk.PreFilterPlugin. There are none: preempting pods of one node frees no claim that
@@ -132,11 +136,8 @@ func (*locality) Filter(_ context.Context, state fwk.CycleState, _ *corev1.Pod, 
 	if err != nil {
 		return fwk.AsStatus(err)
 	}
-	switch {
-	case p.wait != "":
-		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.wait)
-	case node.Node().Name != p.only:
-		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, p.why)
+	if why := p.refusal(node.Node().Name); why != "" {
+		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
 	}
 	return nil
 }
@@ -187,14 +188,15 @@ func afterPodChange(_ klog.Logger, pod *corev1.Pod, oldObj, newObj any) (fwk.Que
 	return fwk.Queue, nil
 }
 
-// afterVolumeChange queues a pod when a volume has another home or target.
+// afterVolumeChange queues a pod when a volume has another home, target or state.
 func afterVolumeChange(_ klog.Logger, _ *corev1.Pod, oldObj, newObj any) (fwk.QueueingHint, error) {
 	before, after, err := util.As[*corev1.PersistentVolume](oldObj, newObj)
 	if err != nil {
 		return fwk.Queue, err
 	}
 	if before != nil && after != nil && volume.Home(before) == volume.Home(after) &&
-		before.Annotations[volume.TargetAnnotation] == after.Annotations[volume.TargetAnnotation] {
+		before.Annotations[volume.TargetAnnotation] == after.Annotations[volume.TargetAnnotation] &&
+		before.Annotations[volume.StateAnnotation] == after.Annotations[volume.StateAnnotation] {
 		return fwk.QueueSkip, nil
 	}
 	return fwk.Queue, nil

@@ -111,9 +111,13 @@ func (m *volumeMove) checkTarget(ctx context.Context) error {
 	return err
 }
 
-// checkSources is an error if the peer of a volume is away, since only that can hand it over.
+// checkSources is an error if the peer of a volume is away, since only that can hand it over, or has just failed to.
 func (m *volumeMove) checkSources(ctx context.Context, volumes []claimedVolume) error {
 	for _, v := range volumes {
+		if slices.Contains(volume.RecordOf(v.pv, nil).Refusing, m.to) {
+			return fmt.Errorf("the volume of claim %s could not be sent to %s within the last ten minutes: "+
+				"`rookery status` says why, or the log of %s", v.claim, m.to, volume.Home(v.pv))
+		}
 		node, err := m.client.CoreV1().Nodes().Get(ctx, volume.Home(v.pv), metav1.GetOptions{})
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("read node %s: %w", volume.Home(v.pv), err)

@@ -86,9 +86,10 @@ type keptTarget struct {
 // keptAnnotation of a claim names the kept data that it was created for.
 const keptAnnotation = "rookery.io/kept"
 
-// begun tells whether an earlier try has created a claim, and was cut off.
+// begun tells whether an earlier try has created a claim and was cut off, or the claim lacks only its PersistentVolume.
 func (t keptTarget) begun(claim *v1.PersistentVolumeClaim) bool {
-	return claim.Status.Phase == v1.ClaimPending && claim.Annotations[keptAnnotation] == t.Name
+	return claim.Status.Phase == v1.ClaimPending && claim.Annotations[keptAnnotation] == t.Name ||
+		claim.Status.Phase == v1.ClaimLost && claim.Spec.VolumeName == t.Name
 }
 
 func (r *keptRestore) plan(ctx context.Context, items []admin.Kept, only, as string) error {
@@ -122,6 +123,12 @@ func (r *keptRestore) plan(ctx context.Context, items []admin.Kept, only, as str
 // add plans for one claim, and says so.
 func (r *keptRestore) add(ctx context.Context, t keptTarget, mustBeNew bool) error {
 	name := t.namespace + "/" + t.claim
+	if pv, err := r.api.CoreV1().PersistentVolumes().Get(ctx, t.Name, metav1.GetOptions{}); err == nil && pv.DeletionTimestamp != nil {
+		return fmt.Errorf("the deletion of volume %s waits for %s, which may have newer data: bring that back, "+
+			"or `rookery peers remove` it, and try again", pv.Name, volume.Home(pv))
+	} else if err != nil && !apierrors.IsNotFound(err) {
+		return err
+	}
 	claim, err := r.api.CoreV1().PersistentVolumeClaims(t.namespace).Get(ctx, t.claim, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err) || err == nil && t.begun(claim):

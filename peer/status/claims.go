@@ -29,7 +29,12 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		if asked++; asked > maxWaiting {
 			break
 		}
-		last, ok := lastEvent(events(claim))
+		told := events(claim)
+		// The binder goes on saying that it waits for a volume that was refused.
+		if slices.ContainsFunc(told, func(e corev1.Event) bool { return e.Reason == "ProvisioningFailed" }) {
+			told = slices.DeleteFunc(slices.Clone(told), func(e corev1.Event) bool { return e.Reason == "ExternalProvisioning" })
+		}
+		last, ok := lastEvent(told)
 		if claim.Status.Phase != corev1.ClaimLost && (!ok || slices.Contains(patient, last.Reason)) {
 			continue
 		}

@@ -38,7 +38,7 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		}
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return slices.Concat(t.endangered(), t.unanswered(), t.lost(), diverged(kept), t.orphans(kept), all)
+	return slices.Concat(t.endangered(), t.unanswered(), t.disks(), diverged(kept), t.orphans(kept), all)
 }
 
 // ending is for how long a claim may be about to be deleted: its pods take some time to end.
@@ -118,9 +118,15 @@ func (t *site) unanswered() (all []admin.Problem) {
 	return all
 }
 
-// lost are the peers that have lost the files of volumes lately. Nothing of what the copies lacked is kept.
-func (t *site) lost() (all []admin.Problem) {
+// disks are the peers whose store is full, or has lost the files of volumes lately: nothing is kept of these.
+func (t *site) disks() (all []admin.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
+		if t.inventories[peer].Full {
+			all = append(all, admin.Problem{
+				What: "peer " + peer + " has no room left for replicated volumes: writes to them and copies to it fail",
+				Do:   "free space on its disk, delete snapshots or what `rookery volumes kept` lists, or move volumes away",
+			})
+		}
 		claims := slices.DeleteFunc(t.inventories[peer].Lost, func(claim string) bool {
 			return !slices.ContainsFunc(t.Records, func(r lifecycle.Record) bool { return r.Claim == claim })
 		})

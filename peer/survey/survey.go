@@ -117,7 +117,7 @@ func (t *site) risks() map[string]lifecycle.Risk {
 	for _, r := range t.Records {
 		h := t.inventories[r.Primary()].Health[r.Name]
 		for _, peer := range r.Copies {
-			if inv, answered := t.inventories[peer]; answered && !r.Usable(inv.Data[r.Name].Head) {
+			if inv, answered := t.inventories[peer]; answered && !r.Recent(inv.Data[r.Name].Head) {
 				h.Lacking = append(h.Lacking, peer)
 			}
 		}

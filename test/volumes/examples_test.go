@@ -154,6 +154,7 @@ func lostDiskGoesOnFromTheCopy(r *trial) {
 	r.must(os.Remove(filepath.Join(r.VolumeDir(first), "pool.img")))
 	r.bringBack(first)
 	r.settle(time.Now())
+	labtest.Shows(r.t, r.Lab, time.Minute, "h1", "rookery status", first+" has lost the files of")
 	for _, loss := range r.audit() {
 		if loss.Span() > bound || loss.Records[0] == copied {
 			r.lost("the pod did not go on from the copy: %s", loss)

@@ -121,6 +121,8 @@ func (p *planner) choose(g group, candidates []string) {
 			lacks = append(lacks, peer+" does not answer")
 		case !g.all(func(r *Record) bool { return r.Usable(report.Heads[r.Name]) }):
 			lacks = append(lacks, peer+" has no copy")
+		case !g.ordered() && !g.all(func(r *Record) bool { return r.Recent(report.Heads[r.Name]) }):
+			lacks = append(lacks, peer+" has an older copy than it had")
 		default:
 			heads[peer] = each(g, func(r *Record) Position { return report.Heads[r.Name] })
 			if how.to == "" || slices.CompareFunc(heads[peer], how.from, Position.Compare) > 0 {
@@ -160,6 +162,12 @@ func (r *Record) Usable(head Position) bool {
 		return head.Snapshot == r.Epoch().From.Snapshot
 	}
 	return head.Snapshot != "" && (r.Descends(head) || head.Epoch > r.Epoch().Number)
+}
+
+// Recent tells whether a head can be that of a copy which is in sync: it is usable, and not from before the epoch began.
+func (r *Record) Recent(head Position) bool {
+	e := r.Epoch()
+	return r.Usable(head) && (r.Unwatched || head.Epoch == 0 || head.Epoch >= e.Number || e.begins(head))
 }
 
 // Compare orders two positions from which a volume descends: the older one is less.

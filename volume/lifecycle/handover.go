@@ -32,7 +32,8 @@ func (p *planner) destination(g group) string {
 	copies := g.copies()
 	inSync := slices.DeleteFunc(slices.Clone(copies), func(peer string) bool { return !g.inSync(peer) })
 	for _, peer := range slices.Concat(inSync, copies, slices.Sorted(maps.Keys(p.Peers))) {
-		if takes(peer) && p.Peers[peer].Ready && !p.Peers[peer].Cordoned {
+		refuses := g.any(func(r *Record) bool { return slices.Contains(r.Refusing, peer) })
+		if takes(peer) && p.Peers[peer].Ready && !p.Peers[peer].Cordoned && !refuses {
 			return peer
 		}
 	}

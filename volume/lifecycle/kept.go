@@ -113,8 +113,11 @@ func orphaned(l Local) *Kept {
 	return &Kept{Reason: Orphaned, Life: max(l.About.KeepDeleted, KeepDiverged)}
 }
 
-// needed tells whether a volume is about to begin with data that this peer has.
+// needed tells whether a pod has data of this peer, or a volume is about to begin with it.
 func (p *planner) needed(name string) bool {
+	if slices.ContainsFunc(p.Pods, func(pod Pod) bool { return pod.Running && slices.Contains(pod.Volumes, name) }) {
+		return true // its claim was deleted by force
+	}
 	for i := range p.records {
 		r := &p.records[i]
 		restoring := r.Epoch().Source == name && r.Primary() == p.Self && !p.role(r).whole()

@@ -32,7 +32,9 @@ type Ack struct {
 	At      time.Duration // when that was last all that there was
 	Heard   time.Duration // when the peer last said so
 	Offered bool          // it may have got a head from this process
-	Legacy  bool          // it is of a version without epochs
+	// Failing and Failed are the first and the last of the syncs that have failed since one has succeeded.
+	Failing, Failed time.Duration
+	Legacy          bool // it is of a version without epochs
 }
 
 // Of is a volume's memory, to be changed.
@@ -124,6 +126,21 @@ func (m Memories) Synced(a Action, legacy bool, now time.Duration) {
 	}
 }
 
+// A peer refuses a volume once syncs have failed for refusingAfter, and until none has for refusingFor.
+const refusingAfter, refusingFor = 15 * time.Second, 10 * time.Minute
+
+// Failed notes a [Sync] that has not succeeded.
+func (m Memories) Failed(a Action, now time.Duration) {
+	for _, name := range a.Volumes {
+		ack := m.Of(name).Acks[a.Peer]
+		if ack.Failing == 0 || now-ack.Failed > refusingFor {
+			ack.Failing = now
+		}
+		ack.Failed = now
+		m.Of(name).Acks[a.Peer] = ack
+	}
+}
+
 // Received notes that this peer has accepted a commit. What it knew as a primary is over.
 func (m Memories) Received(c Commit, now time.Duration) {
 	for name := range c.Heads {
@@ -136,7 +153,7 @@ func (m Memories) Received(c Commit, now time.Duration) {
 func (m Memories) Doubt(peer string) {
 	for _, mem := range m {
 		if ack, ok := mem.Acks[peer]; ok {
-			ack.Heard = 0
+			ack.Heard, ack.Failing, ack.Failed = 0, 0, 0
 			mem.Acks[peer] = ack
 		}
 	}

@@ -36,6 +36,8 @@ type State struct {
 	InSync []string `json:"inSync,omitempty"`
 	// Stopped are peers that were stopped in order, and are not back.
 	Stopped []string `json:"stopped,omitempty"`
+	// Refusing are peers to which the volume cannot be sent, although they live. No pod is to wait for it there.
+	Refusing []string `json:"refusing,omitempty"`
 	// Group are the volumes that pods use together with this one, itself included, sorted; empty: it is alone.
 	Group []string `json:"group,omitempty"`
 	// Joint makes the promotion of a group atomic. It is in the record that is written first, and has what follows for
@@ -159,6 +161,7 @@ func (r Record) Promoted(p Promotion) Record {
 	}
 	r.History = append(slices.Clone(r.History[max(len(r.History)+1-historyLength, 0):]), p.Epoch)
 	r.Copies, r.InSync, r.Unwatched, r.Pinned = p.Copies, p.InSync, p.Unwatched, r.Pinned && !p.Unwatched
+	r.Refusing = with(r.Refusing, p.Epoch.Primary, false)
 	r.Made, r.Promote, r.Restore, r.Joint = true, "", Source{}, nil
 	return r
 }

@@ -183,6 +183,7 @@ func (p *planner) tend(g group) {
 		for _, r := range part {
 			next := *r
 			next.InSync, next.Stopped, next.Pinned = inSync, with(r.Stopped, p.Self, p.Stopping), p.pinned(g)
+			next.Refusing = p.refusing(r)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
 			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {
 				next.Group = r.Group // claims that are deleted one after the other are kept together
@@ -194,12 +195,20 @@ func (p *planner) tend(g group) {
 			}
 			if r.Unsaved || r.Unwatched || r.Joint != nil || next.Promote != r.Promote || next.Target != r.Target ||
 				next.Pinned != r.Pinned || !sameSet(next.InSync, r.InSync) || !sameSet(next.Stopped, r.Stopped) ||
-				!slices.Equal(next.Group, r.Group) {
+				!slices.Equal(next.Group, r.Group) || !sameSet(next.Refusing, r.Refusing) {
 				changed = append(changed, next)
 			}
 		}
 	}
 	p.write(event, changed...)
+}
+
+// refusing is a volume's [State.Refusing], as this peer knows it.
+func (p *planner) refusing(r *Record) (peers []string) {
+	for peer, ack := range p.Memory.get(r.Name).Acks {
+		peers = with(peers, peer, ack.Failed-ack.Failing >= refusingAfter && p.Now-ack.Failed < refusingFor)
+	}
+	return peers
 }
 
 func sameSet(a, b []string) bool {

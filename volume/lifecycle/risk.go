@@ -29,6 +29,10 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 	p := newPlanner(v)
 	for _, g := range p.groups() {
 		for _, r := range g {
+			if r.Awaiting && !r.Ending {
+				all = append(all, Risk{Volume: r.Name, What: "has no files yet: they are still in a backup",
+					Do: "unless a restore is at work: `rookery backup restore FILE --volumes`; or delete the claim"})
+			}
 			if !r.Made || r.Local || r.Ending || r.Awaiting {
 				continue
 			}
@@ -62,6 +66,10 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		what, do = "its files on "+name+" are lost", promote+", `rookery volumes kept` lists what else there is"
 	default:
 		return Risk{}
+	}
+	has := func(peer string) bool { return p.Peers[peer].Alive && !slices.Contains(h.Lacking, peer) }
+	if r.Frozen && !slices.ContainsFunc(r.Copies, has) {
+		return Risk{What: "cannot be used: no peer that answers has it", Do: "bring back a peer that had it; if there is none, delete it"}
 	}
 	if r.Frozen {
 		return Risk{What: "has lost a copy: " + what, Do: "bring " + name + " back; else another peer gets it within ten minutes"}

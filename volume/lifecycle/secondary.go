@@ -22,7 +22,7 @@ func (p *planner) secondary(g group) {
 		}
 		// A peer that is stopped may be the last one that can write. It cannot know what its primary does from now on.
 		stopped := p.Stopping && (slices.Contains(r.Copies, p.Self) || slices.Contains(r.Stopped, p.Self))
-		good := !p.Stopping && !p.Broken && r.Usable(p.Local[r.Name].Head)
+		good := !p.Stopping && !p.Broken && r.Recent(p.Local[r.Name].Head)
 		if stopped != slices.Contains(r.Stopped, p.Self) || !good && slices.Contains(r.InSync, p.Self) {
 			next := *r
 			next.Stopped, next.InSync = with(r.Stopped, p.Self, stopped), with(r.InSync, p.Self, false)

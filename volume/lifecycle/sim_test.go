@@ -43,10 +43,14 @@ func TestPromises(t *testing.T) {
 	for part := range parts {
 		t.Run(strconv.FormatUint(part, 10), func(t *testing.T) {
 			t.Parallel()
+			failed := 0
 			for seed := *firstSeed + part; seed < *firstSeed+uint64(n); seed += parts {
 				w := newWorld(seed, n == 1)
 				if w.live(); w.failure != "" {
-					t.Fatalf("seed %d: %s\n%s", seed, w.failure, strings.Join(w.story, "\n"))
+					t.Errorf("seed %d: %s\n%s", seed, w.failure, strings.Join(w.story, "\n"))
+					if failed++; failed == 5 {
+						return
+					}
 				}
 			}
 		})

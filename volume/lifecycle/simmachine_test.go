@@ -270,6 +270,9 @@ func (m *machine) advance(j *job) {
 	if m.verbose {
 		m.tell("%s: %s %v %s %v %v", m.name, j.Kind, j.Volumes, j.Peer, d.disk.Ledger.Content().Entries[j.Volumes[0]].Head, err)
 	}
+	if err != nil && j.Kind == Sync {
+		d.view.Memory.Failed(j.Action, m.now-d.began)
+	}
 	if err != nil {
 		d.rest[string(j.Kind)+j.Volumes[0]+j.Peer] = m.now + time.Second
 	}

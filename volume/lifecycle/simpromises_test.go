@@ -148,7 +148,7 @@ func (w *world) risks() map[string]Risk {
 				h.Failing = "the disk is full"
 			}
 			for _, peer := range r.Copies {
-				if other := w.machine(peer); w.leader.reaches(other) && !r.Usable(other.view.Local[r.Name].Head) {
+				if other := w.machine(peer); w.leader.reaches(other) && !r.Recent(other.view.Local[r.Name].Head) {
 					h.Lacking = append(h.Lacking, peer)
 				}
 			}
@@ -169,7 +169,8 @@ func (w *world) silent(name string) bool {
 
 // checkStatus judges that nothing is said to be wrong with a volume: then it would survive the loss of its primary.
 func (w *world) checkStatus() {
-	if w.leader == nil || w.now%(3*time.Second) != 0 {
+	// A disk that was set back within an epoch shows only when it is compared with the primary.
+	if w.leader == nil || w.now%(3*time.Second) != 0 || slices.ContainsFunc(w.machines, func(m *machine) bool { return m.setBack > 0 }) {
 		return
 	}
 	var risks map[string]Risk

@@ -68,10 +68,10 @@ func (c *Cluster) Kept(ctx context.Context, host, namespace string) (all []Kept,
 	return slices.DeleteFunc(all, func(k Kept) bool { return !strings.HasPrefix(k.Claim, namespace+"/") }), err
 }
 
-// Troubles are the problems other than kept changes, which stay until a person decides.
+// Troubles are the problems other than kept changes and lost files, which are told of after all runs again.
 func (s Status) Troubles() (all []string) {
 	for _, p := range s.Problems {
-		if !strings.Contains(p.What, "kept") {
+		if !strings.Contains(p.What, "kept") && !strings.Contains(p.What, "has lost the files of") {
 			all = append(all, p.What)
 		}
 	}
