@@ -120,6 +120,9 @@ func (l *locality) locate(namespace, name string) (location, bool) {
 	}
 	r := volume.RecordOf(pv, nil)
 	at := location{home: r.Primary(), target: r.Target, copies: r.InSync, refusing: r.Refusing}
+	if !r.Made {
+		at.copies = r.Copies // they may have what it begins with
+	}
 	if _, err := l.snapshot.NodeInfos().Get(at.target); err != nil {
 		at.target = "" // no pod waits for a move to a peer that was removed
 	}

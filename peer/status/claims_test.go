@@ -26,6 +26,8 @@ func TestClaims(t *testing.T) {
 		{"is new", corev1.ClaimPending, time.Second, []corev1.Event{event("ProvisioningFailed", "no such class", 0)}, ""},
 		{"cannot be had", corev1.ClaimPending, time.Hour, []corev1.Event{event("ProvisioningFailed", "no such class", time.Second), event("WaitForFirstConsumer", "waiting", time.Minute)},
 			"claim shop/data has no volume: ProvisioningFailed: no such class"},
+		{"its class is wrong", corev1.ClaimPending, time.Hour, []corev1.Event{event("ProvisioningFailed", "a typo", time.Minute), event("ExternalProvisioning", "waiting", time.Second)},
+			"claim shop/data has no volume: ProvisioningFailed: a typo"},
 		{"its volume was deleted", corev1.ClaimLost, time.Hour, nil, "claim shop/data has lost its volume pv1"},
 	} {
 		claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", CreationTimestamp: metav1.NewTime(now.Add(-tt.age))}}
