@@ -57,10 +57,13 @@ func (r peerRemoval) run(ctx context.Context) error {
 	for _, v := range volumes {
 		fate, goesOn := fateOf(v, time.Now())
 		fmt.Fprintf(r.out, "Volume %s %s.\n", cmp.Or(v.Claim, v.Name), fate)
-		leftBehind = leftBehind || !goesOn
+		if v.Unfenced {
+			warnOfNoLease(r.out, r.name)
+		}
+		leftBehind = leftBehind || !goesOn || v.Unfenced
 	}
 	if leftBehind && r.answers != nil {
-		fmt.Fprintf(r.errOut, "Data is left behind on %s, which cannot come back as this peer. Remove it? (yes/no) ", r.name)
+		fmt.Fprintf(r.errOut, "Data may be left behind on %s, which cannot come back as this peer. Remove it? (yes/no) ", r.name)
 		if err := r.confirm(ctx); err != nil {
 			return err
 		}

@@ -109,8 +109,13 @@ func describePromotion(out io.Writer, costs admin.Promotion, chosen []admin.Volu
 		fmt.Fprintf(out, "If %s comes back with it, it is kept there.\n", costs.Peer)
 	}
 	if costs.Unfenced {
-		fmt.Fprintf(out, "Its pods hold no lease: if %s is only cut off, they still run there. Turn that machine off first.\n", costs.Peer)
+		warnOfNoLease(out, costs.Peer)
 	}
+}
+
+// warnOfNoLease is said before a volume leaves a peer that does not stop its pods when it is cut off.
+func warnOfNoLease(out io.Writer, peer string) {
+	fmt.Fprintf(out, "Its pods hold no lease: if %s is only cut off, they still run there. Turn that machine off first.\n", peer)
 }
 
 // promotionTime is well above the time in which the lease of a peer ends.

@@ -155,13 +155,17 @@ func (r *keptRestore) add(ctx context.Context, t keptTarget, mustBeNew bool) err
 	case t.Snapshot == "":
 		return fmt.Errorf("there is no snapshot yet from which claim %s could go on: try again, delete the claim first, or use --as", name)
 	}
-	pods, err := podsOfClaim(ctx, r.api, t.namespace, t.claim)
-	if err != nil {
+	group, err1 := groupOfClaim(ctx, r.api, t.namespace, t.claim)
+	costs, err2 := r.client.Promotion(ctx, pv.Name)
+	if err := errors.Join(err1, err2, evictableTogether(ctx, r.api, group.pods)); err != nil {
 		return err
 	}
 	fmt.Fprintf(r.out, "Claim %s goes back to the data of %s, which is kept on %s. What it has now is kept in turn.\n",
 		name, asOf(t.Kept), t.Peers[0])
-	for _, pod := range pods {
+	if costs.Unfenced {
+		warnOfNoLease(r.out, costs.Peer)
+	}
+	for _, pod := range group.pods {
 		if metav1.GetControllerOf(&pod) == nil {
 			return fmt.Errorf("pod %s uses the volume, and nothing would create it again: delete it first", pod.Name)
 		}

@@ -23,6 +23,8 @@ type Volume struct {
 	MaxLag time.Duration `json:"maxLag,omitempty"`
 	// Waits is why no pod gets it until its peer is back or a person has decided; "": it does not wait.
 	Waits string `json:"waits,omitempty"`
+	// Unfenced: its pods hold no lease, and run on when its peer is cut off.
+	Unfenced bool `json:"unfenced,omitempty"`
 }
 
 // VolumeCopy is what another peer has of a volume.

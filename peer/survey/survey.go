@@ -141,7 +141,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 		primary := t.inventories[r.Primary()]
 		v := admin.Volume{
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim,
-			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r),
+			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
 		}
 		if risk := risks[r.Name]; risk.Waits {
 			v.Waits = risk.What

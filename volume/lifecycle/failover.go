@@ -3,6 +3,7 @@ package lifecycle
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -21,7 +22,7 @@ func Lead(v *View) []Action {
 			if !member || primary.Absent {
 				p.failOver(g)
 			}
-		case member && !primary.Dead || member && !g.ordered() && !p.restorable(g) && p.stays(g) != "":
+		case member && !primary.Dead || member && !p.ordered(g) && !p.restorable(g) && p.stays(g) != "":
 		case !p.Fenced[r.Primary()]:
 			p.do(Action{Kind: Fence, Volumes: g.names(), Peer: r.Primary()})
 		case p.restorable(g):
@@ -33,9 +34,9 @@ func Lead(v *View) []Action {
 	return p.actions
 }
 
-// ordered tells whether a person has said from which copies a group is to go on.
-func (g group) ordered() bool {
-	return g.all(func(r *Record) bool { return r.Promote != "" })
+// ordered tells whether a person has said from which copies a group is to go on, and their peers live.
+func (p *planner) ordered(g group) bool {
+	return g.all(func(r *Record) bool { return p.Peers[r.Promote].Alive })
 }
 
 // stays is why a group does not leave a primary that is dead; "": it does.
@@ -43,8 +44,10 @@ func (p *planner) stays(g group) string {
 	switch {
 	case g.any(func(r *Record) bool { return r.Wait }):
 		return "its claim says so (rookery.io/failover: wait)"
-	case g.any(func(r *Record) bool { return r.Pinned }):
+	case g.any((*Record).manual) && len(p.Peers) == 2:
 		return "a cluster of two peers without a witness promotes no copy by itself"
+	case g.any((*Record).manual):
+		return "its pods may still run there: that peer has not heard that they need a lease now"
 	}
 	if pod := p.remaining(g); pod != "" {
 		return "pod " + pod + " has not been evicted from there"
@@ -91,14 +94,18 @@ func (p *planner) reassign(r *Record) {
 // failOver has a group go on without its primary's files: from the newest copy that is in sync, or from the one that a
 // person has named. Nothing may write to the group meanwhile.
 func (p *planner) failOver(g group) {
-	if g.ordered() {
+	if p.ordered(g) {
 		for _, peer := range slices.Compact(slices.Sorted(slices.Values(each(g, func(r *Record) string { return r.Promote })))) {
 			p.choose(g.only(func(r *Record) bool { return r.Promote == peer }), []string{peer})
 		}
 		return
 	}
 	candidates := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) })
-	if g[0].Primary() == p.Self && g.all(func(r *Record) bool { return p.Local[r.Name].exists() && !p.Local[r.Name].Files }) {
+	if g[0].Frozen { // each copy of it is all of it, also one that is wanted elsewhere
+		candidates = slices.DeleteFunc(slices.Sorted(maps.Keys(p.Peers)), func(peer string) bool {
+			return !p.Peers[peer].Alive || p.Peers[peer].Witness
+		})
+	} else if g[0].Primary() == p.Self && g.all(func(r *Record) bool { return p.Local[r.Name].exists() && !p.Local[r.Name].Files }) {
 		candidates = append(candidates, p.Self) // only the files are gone
 	}
 	p.choose(g, candidates)
@@ -121,7 +128,7 @@ func (p *planner) choose(g group, candidates []string) {
 			lacks = append(lacks, peer+" does not answer")
 		case !g.all(func(r *Record) bool { return r.Usable(report.Heads[r.Name]) }):
 			lacks = append(lacks, peer+" has no copy")
-		case !g.ordered() && !g.all(func(r *Record) bool { return r.Recent(report.Heads[r.Name]) }):
+		case !p.ordered(g) && !g.all(func(r *Record) bool { return r.Recent(report.Heads[r.Name]) }):
 			lacks = append(lacks, peer+" has an older copy than it had")
 		default:
 			heads[peer] = each(g, func(r *Record) Position { return report.Heads[r.Name] })

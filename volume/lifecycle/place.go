@@ -26,6 +26,10 @@ func Place(v *View) []Action {
 			p.do(Action{Kind: AskRoom})
 			continue
 		}
+		// A copy that is in sync stays so while it is away, until another one is: the primary may have lost its files.
+		if !g[0].Unwatched && !slices.ContainsFunc(want, g.inSync) {
+			want = append(want, slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) || !p.Peers[peer].Absent })...)
+		}
 		for _, r := range g {
 			next := *r
 			next.Copies, next.InSync, next.Stopped = want, among(r.InSync, want), among(r.Stopped, append(slices.Clone(want), r.Primary()))

@@ -88,7 +88,7 @@ func (p *planner) mend(g group) {
 	if p.Broken {
 		if user := p.user(g); user != nil && user.Running {
 			p.tend(g) // it writes, and nothing is copied
-		} else if g.ordered() {
+		} else if p.ordered(g) {
 			p.failOver(g)
 		}
 		return
@@ -110,7 +110,7 @@ func (p *planner) mend(g group) {
 			}
 		}
 		// A primary without a lease may have written on while it could not have its copies recorded as outdated.
-		if !p.running(g) && (g.ordered() || !g.any((*Record).manual)) {
+		if !p.running(g) && (p.ordered(g) || !g.any((*Record).manual)) {
 			p.failOver(g)
 		}
 	}

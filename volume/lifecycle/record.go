@@ -43,7 +43,8 @@ type State struct {
 	// Joint makes the promotion of a group atomic. It is in the record that is written first, and has what follows for
 	// the others, by name. That holds from then on, whether it is written or not.
 	Joint map[string]Promotion `json:"joint,omitempty"`
-	// Pinned: the cluster has two peers, so no copy is promoted by itself, and the primary needs no lease.
+	// Pinned: the primary may hold no lease, so no copy is promoted by itself. That is so in a cluster of two peers, and
+	// while the claim says to wait. Only the primary takes it away.
 	Pinned bool `json:"pinned,omitempty"`
 	// Unwatched: the primary may be of a version that does not keep InSync. All copies count as in sync.
 	Unwatched bool `json:"unwatched,omitempty"`

@@ -182,7 +182,7 @@ func (p *planner) tend(g group) {
 	for _, part := range p.regroup(g) {
 		for _, r := range part {
 			next := *r
-			next.InSync, next.Stopped, next.Pinned = inSync, with(r.Stopped, p.Self, p.Stopping), p.pinned(g)
+			next.InSync, next.Stopped, next.Pinned = inSync, with(r.Stopped, p.Self, p.Stopping), r.Wait || p.pinned(g)
 			next.Refusing = p.refusing(r)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
 			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {
@@ -224,8 +224,8 @@ func (p *planner) regroup(g group) []group {
 	return p.parts(g)
 }
 
-// pinned tells whether a group is to be [State.Pinned]. Of two peers only one votes: with a lease, the loss of that one
-// would stop pods on the other. The other peer has to be of a version that knows of this.
+// pinned tells whether a group is to be [State.Pinned] whatever its claims say. Of two peers only one votes: with a lease,
+// the loss of that one would stop pods on the other. The other peer has to be of a version that knows of this.
 func (p *planner) pinned(g group) bool {
 	return len(p.Peers) == 2 && g.all(func(r *Record) bool {
 		for peer, ack := range p.Memory.get(r.Name).Acks {

@@ -33,10 +33,18 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 				all = append(all, Risk{Volume: r.Name, What: "has no files yet: they are still in a backup",
 					Do: "unless a restore is at work: `rookery backup restore FILE --volumes`; or delete the claim"})
 			}
+			if _, member := p.Peers[r.Primary()]; r.Local && !member && !r.Ending && !r.Awaiting && r.Primary() != "" {
+				all = append(all, Risk{Volume: r.Name, What: "has no files: it is local, and its peer " + r.Primary() + " was removed",
+					Do: "delete the claim; then create it again, or restore it from a backup"})
+			}
 			if !r.Made || r.Local || r.Ending || r.Awaiting {
 				continue
 			}
 			risk := p.waiting(g, r, health[r.Name])
+			if risk.What == "" && r.Restore.Name != "" {
+				risk = Risk{What: "is to go on from data that is kept on " + r.Restore.Peer + ", and no pod gets it until then",
+					Do: "that needs " + r.Restore.Peer + ", and the end of the pods that use it or claims of its group: run `rookery volumes restore` again"}
+			}
 			if risk.What == "" {
 				risk = p.exposed(g, r, health[r.Name])
 			}

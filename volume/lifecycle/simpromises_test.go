@@ -176,6 +176,9 @@ func (w *world) checkStatus() {
 	var risks map[string]Risk
 	for _, r := range w.records {
 		t, safe, others := w.truths[r.Name], false, 0
+		if slices.ContainsFunc(w.records, func(first Record) bool { return first.Joint[r.Name].Epoch.Number > r.Epoch().Number }) {
+			continue // the record is not what holds
+		}
 		if r.Frozen || !r.Made || r.Ending || t.data == nil || t.word || w.silent(r.Primary()) {
 			continue
 		}
