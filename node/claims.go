@@ -106,7 +106,8 @@ func (a *Agent) Sandboxes(namespace, claim string) (all []*runtime.Sandbox, star
 func (a *Agent) eachUser(namespace, claim string, do func(*worker)) {
 	for _, w := range a.allWorkers() {
 		w.mu.Lock()
-		if !w.ending.over && w.pod.Namespace == namespace && slices.ContainsFunc(w.pod.Spec.Volumes, func(v v1.Volume) bool { return volume.ClaimName(w.pod, &v) == claim }) {
+		isClaim := func(v v1.Volume) bool { return volume.ClaimName(w.pod, &v) == claim }
+		if !w.ending.over && w.pod.Namespace == namespace && slices.ContainsFunc(w.pod.Spec.Volumes, isClaim) {
 			do(w)
 		}
 		w.mu.Unlock()

@@ -30,6 +30,8 @@ func TestExamples(t *testing.T) {
 		{"diverged", divergedComesBack},
 		{"outdated", outdatedWaitsForAWord},
 		{"lost-disk", lostDiskGoesOnFromTheCopy},
+		{"refused", refusedMoveLeavesNoPodWaiting},
+		{"wait-taken-back", waitTakenBackUnheard},
 		{"removed-peer", removedPeerGivesUpItsVolumes},
 	} {
 		if !t.Run(example.name, func(t *testing.T) { example.run(newTrial(t, l.siteFor(t, btrfs), example.name)) }) {
@@ -160,6 +162,45 @@ func lostDiskGoesOnFromTheCopy(r *trial) {
 			r.lost("the pod did not go on from the copy: %s", loss)
 		}
 	}
+	r.clear()
+}
+
+// A pod that was moved to a peer which cannot take its volumes runs again elsewhere, without a person.
+func refusedMoveLeavesNoPodWaiting(r *trial) {
+	first, second, _ := r.roles()
+	copies := filepath.Join(r.VolumeDir(second), "pool", "pvc-*")
+	r.Must(r.t, second, "sh", "-c", "chattr +i "+copies)
+	time.Sleep(2 * time.Second) // the copy lacks something
+	line := fmt.Sprintf("volumes move data %s -n %s --timeout 10s", second, r.ledger.Namespace)
+	if _, err := r.rookery(first, patience, line); err == nil {
+		r.violated("the volume has moved to a peer that cannot write it")
+	}
+	_, err := r.writes(patience, second)
+	r.Must(r.t, second, "sh", "-c", "chattr -i "+copies)
+	r.must(err)
+	r.nothingLost()
+	r.clear()
+}
+
+// A primary that is cut off cannot hear that its pod needs a lease now, so nobody else gets its volumes.
+func waitTakenBackUnheard(r *trial) {
+	for _, claim := range ledger.Claims() {
+		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/failover":"wait"}}}`)
+	}
+	r.settle(time.Now())
+	first, _, _ := r.roles()
+	r.takeAway(cut, first)
+	r.must(poll(ordinaryGrace, time.Second, r.waiting))
+	for _, claim := range ledger.Claims() {
+		r.patch(r.claimPath(claim), `{"metadata":{"annotations":{"rookery.io/failover":null}}}`)
+	}
+	if w, err := r.writes(failoverTime, first); err == nil {
+		r.lost("the pod runs on %s too", w.Peer)
+	}
+	r.must(r.waiting())
+	r.bringBack(first)
+	r.settle(time.Now())
+	r.nothingLost()
 	r.clear()
 }
 
