@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
@@ -238,7 +240,24 @@ func (r *trial) settled(began time.Duration, since time.Time) error {
 	if err == nil && (!s.Quorum || len(s.Troubles()) > 0 || s.Pods.Ready < s.Pods.Total) {
 		err = fmt.Errorf("status has quorum %t, pods %+v and the problems %q", s.Quorum, s.Pods, s.Troubles())
 	}
-	return err
+	return errors.Join(err, r.nodesReady())
+}
+
+// nodesReady is nil if each peer takes pods. Status gives one that has just started some seconds for that.
+func (r *trial) nodesReady() error {
+	ctx, cancel := r.briefly()
+	defer cancel()
+	nodes, err := r.On(r.t, r.present()[0]).CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	ready := func(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
+	for _, node := range nodes.Items {
+		if slices.Contains(r.present(), node.Name) && !slices.ContainsFunc(node.Status.Conditions, ready) {
+			return fmt.Errorf("%s is not Ready", node.Name)
+		}
+	}
+	return nil
 }
 
 // audit returns all losses so far, and fails the test for what nothing excuses.
