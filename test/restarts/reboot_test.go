@@ -42,7 +42,7 @@ spec:
 `
 
 const kept = `
-metadata: {name: kept}
+metadata: {name: kept, annotations: {rookery.io/keep-deleted: "0"}}
 spec: {storageClassName: local, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}
 `
 

@@ -163,7 +163,10 @@ func (r Record) Promoted(p Promotion) Record {
 	r.History = append(slices.Clone(r.History[max(len(r.History)+1-historyLength, 0):]), p.Epoch)
 	r.Copies, r.InSync, r.Unwatched, r.Pinned = p.Copies, p.InSync, p.Unwatched, r.Pinned && !p.Unwatched
 	r.Refusing = with(r.Refusing, p.Epoch.Primary, false)
-	r.Made, r.Promote, r.Restore, r.Joint = true, "", Source{}, nil
+	if p.Epoch.Source != "" { // else it is still to be done
+		r.Restore = Source{}
+	}
+	r.Made, r.Promote, r.Joint = true, "", nil
 	return r
 }
 

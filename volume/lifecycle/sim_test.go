@@ -249,22 +249,35 @@ func (w *world) settle(off *machine) (wrong string) {
 func (w *world) stuck(name string, risks map[string]Risk) bool {
 	r := w.objects[name].record
 	if !r.Made {
-		return w.objects[r.Source.Name] != nil && (w.stuck(r.Source.Name, risks) || w.objects[r.Source.Name].record.Frozen && w.hopeless(r.Source.Name, risks))
+		return w.objects[r.Source.Name] != nil && w.stuck(r.Source.Name, risks)
+	}
+	if _, told := risks[name]; r.Frozen {
+		return told && !w.reachable(r)
 	}
 	return risks[name].Waits || r.Restore.Name != "" && w.machine(r.Restore.Peer).daemon == nil ||
 		(name == "data" || name == "log") && (risks["data"].Waits || risks["log"].Waits)
+}
+
+// gone tells whether a volume is hopeless, or one that it is used with.
+func (w *world) gone(name string, risks map[string]Risk) bool {
+	return w.hopeless(name, risks) || (name == "data" || name == "log") && (w.hopeless("data", risks) || w.hopeless("log", risks))
 }
 
 // hopeless tells whether a volume has no copy that it could go on from, and status says so.
 func (w *world) hopeless(name string, risks map[string]Risk) bool {
 	r := w.objects[name].record
 	if !r.Made {
-		return w.objects[r.Source.Name] == nil || w.hopeless(r.Source.Name, risks)
+		return w.objects[r.Source.Name] == nil || w.gone(r.Source.Name, risks)
 	}
 	if _, told := risks[name]; !told || !w.anyWiped() && !slices.ContainsFunc(w.machines, func(m *machine) bool { return m.removed }) {
 		return false
 	}
-	return !slices.ContainsFunc(w.machines, func(m *machine) bool { return w.leader.reaches(m) && r.Usable(m.view.Local[name].Head) })
+	return !w.reachable(r)
+}
+
+// reachable tells whether a peer that answers has something that a volume could go on from.
+func (w *world) reachable(r Record) bool {
+	return slices.ContainsFunc(w.machines, func(m *machine) bool { return w.leader.reaches(m) && r.Usable(m.view.Local[r.Name].Head) })
 }
 
 // unwell is the first thing that is not as it should be; "": all is.
@@ -274,9 +287,7 @@ func (w *world) unwell(off *machine) string {
 		return w.failure
 	}
 	risks := w.risks()
-	lost := func(name string) bool {
-		return w.hopeless(name, risks) || (name == "data" || name == "log") && (w.hopeless("data", risks) || w.hopeless("log", risks))
-	}
+	lost := func(name string) bool { return w.gone(name, risks) }
 	for _, load := range w.workloads {
 		if p := w.podOf(load); (p == nil || !p.running) && !slices.ContainsFunc(load.volumes, lost) {
 			return load.name + " does not run"

@@ -317,6 +317,7 @@ func (w *world) promote() (gone []string) {
 			gone = append(gone, name)
 			continue
 		}
+		w.apart = w.apart || len(group) == 1 && (name == "data" || name == "log") // no pod had used them together for a while
 		for _, r := range group {
 			w.tell("%s is promoted on %s", r.Name, words[r.Name])
 			w.truths[r.Name].word = true

@@ -79,7 +79,6 @@ type workload struct {
 	volumes   []string
 	wanted    bool
 	tolerates time.Duration
-	since     time.Duration // when its pod last ran, or was not wanted
 }
 
 type pod struct {
