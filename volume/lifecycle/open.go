@@ -25,6 +25,8 @@ func Openable(v *View, name string) error {
 		return errors.New("it is being restored from kept data")
 	case r.Primary() != p.Self:
 		return &Elsewhere{Primary: r.Primary()}
+	case g.any(func(r *Record) bool { return r.Promote != "" }): // until this peer has taken that back, it may still happen
+		return errors.New("a person has asked for it to go on from a copy")
 	case p.Stopping:
 		return errors.New("this peer is being stopped")
 	case p.Broken:

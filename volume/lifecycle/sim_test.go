@@ -158,6 +158,11 @@ const patience = 90 * time.Second
 func (w *world) mend() {
 	w.chaos, w.idle, w.refusing = false, false, false
 	w.pass(13 * time.Second) // those that are being stopped have
+	for _, r := range w.records {
+		if r.Promote != "" { // the command takes back what has not happened in time
+			w.change(r.Name, func(o *object) { delete(o.pv.Annotations, volume.PromoteAnnotation) })
+		}
+	}
 	var off *machine
 	if m := w.anyMachine(); len(w.peersSeenBy(m)) > 2 && w.fate.IntN(3) == 0 {
 		w.tell("%s stays off", m.name)

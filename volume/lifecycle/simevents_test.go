@@ -268,6 +268,9 @@ func (w *world) restore(m *machine, id string) {
 	volumes := slices.Sorted(maps.Keys(names))
 	w.apart = w.apart || (names["data"] == "") != (names["log"] == "")
 	for _, of := range volumes {
+		if w.objects[of] == nil { // its deletion has ended meanwhile
+			continue
+		}
 		w.tell("%s goes back to %s on %s", of, names[of], m.name)
 		from := Source{Peer: m.name, Name: names[of], Snapshot: m.view.Local[names[of]].Head.Snapshot, With: strings.Join(volumes, ",")}
 		w.truths[of].word = true
