@@ -268,7 +268,7 @@ func (w *world) restore(m *machine, id string) {
 	volumes := slices.Sorted(maps.Keys(names))
 	w.apart = w.apart || (names["data"] == "") != (names["log"] == "")
 	for _, of := range volumes {
-		if w.objects[of] == nil { // its deletion has ended meanwhile
+		if w.objects[of] == nil || w.truths[of] == nil { // its deletion has ended meanwhile, or it is no claim's
 			continue
 		}
 		w.tell("%s goes back to %s on %s", of, names[of], m.name)
