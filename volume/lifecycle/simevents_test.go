@@ -259,8 +259,9 @@ func (w *world) useKept() {
 
 // restore has volumes go back to the kept data with an ID.
 func (w *world) restore(m *machine, id string) {
+	kept := m.view.Local         // as it was listed: the peer may die while the words are given
 	names := map[string]string{} // of the kept data, by volume
-	for name, l := range m.view.Local {
+	for name, l := range kept {
 		if l.Kept != nil && l.Kept.ID == id && w.objects[l.Kept.Of] != nil && l.Head.Snapshot != "" && w.objects[name] == nil {
 			names[l.Kept.Of] = name
 		}
@@ -268,11 +269,8 @@ func (w *world) restore(m *machine, id string) {
 	volumes := slices.Sorted(maps.Keys(names))
 	w.apart = w.apart || (names["data"] == "") != (names["log"] == "")
 	for _, of := range volumes {
-		if w.objects[of] == nil || w.truths[of] == nil { // its deletion has ended meanwhile, or it is no claim's
-			continue
-		}
 		w.tell("%s goes back to %s on %s", of, names[of], m.name)
-		from := Source{Peer: m.name, Name: names[of], Snapshot: m.view.Local[names[of]].Head.Snapshot, With: strings.Join(volumes, ",")}
+		from := Source{Peer: m.name, Name: names[of], Snapshot: kept[names[of]].Head.Snapshot, With: strings.Join(volumes, ",")}
 		w.truths[of].word = true
 		w.annotate([]string{of}, volume.RestoreAnnotation, volume.RestoreWord(from))
 		w.turnOff(w.objects[of].record)
