@@ -105,8 +105,11 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 		start(g, ctx, map[string]func(context.Context) error{"announcements": p.announcer(p.cfg.LoadBalancer).Run})
 	}
 	start(g, ctx, map[string]func(context.Context) error{
-		"api": p.api.Run, "http": p.serve, "kubelet port": p.serveKubelet, "routes": p.runRoutes, "services": balancer.Run, "policies": p.policies.Run, "refusals": refusals.Run, "dns": dns.Run, "ingress": proxy.Run, "agent": p.agent.Run, "volumes": p.volumes.keeper.Run, "copies of volumes": p.volumes.copier.Run, "snapshots": p.runSnapshots, "events of volumes": p.volumes.runEvents,
-		"peers of volumes": p.watchPeers, "leases": p.once.Run, "rollouts": p.rollouts.Run, "logind": p.watchShutdown,
+		"api": p.api.Run, "http": p.serve, "kubelet port": p.serveKubelet, "routes": p.runRoutes, "services": balancer.Run,
+		"policies": p.policies.Run, "refusals": refusals.Run, "dns": dns.Run, "ingress": proxy.Run, "agent": p.agent.Run,
+		"volumes": p.volumes.keeper.Run, "copies of volumes": p.volumes.copier.Run, "snapshots": p.runSnapshots,
+		"events of volumes": p.volumes.runEvents,
+		"peers of volumes":  p.watchPeers, "leases": p.once.Run, "rollouts": p.rollouts.Run, "logind": p.watchShutdown,
 	})
 	for p.api.Ready() != nil {
 		select {
