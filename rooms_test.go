@@ -17,30 +17,31 @@ const module = "github.com/rundigitalplatform/rookery/"
 // rooms lists, for each room, which others it may import. What is not listed is
 // a wall; the reasons are those of docs/design/rooms.md.
 var rooms = map[string][]string{
-	"raftstore":  {},                                       // knows neither Kubernetes, nor who is here, nor how bytes travel
-	"spare":      {},                                       // second copies of small files
-	"cluster":    {"raftstore", "spare"},                   // peer records and tokens are keys in the store
-	"keyring":    {"raftstore"},                            // which key Secrets are written with is in the store
-	"fence":      {},                                       // who may run what must not run twice
-	"volume":     {"follow"},                               // lasting data on this machine
-	"copies":     {"volume", "follow"},                     // replicated volumes on several machines
-	"runtime":    {},                                       // a pod on this machine, for whoever wants one
-	"follow":     {},                                       // keeps things equal to the API's objects
-	"network":    {"follow", "balance"},                    // packets; told of pods by pid, of Services by listers
-	"dnsserver":  {},                                       // names, from listers
-	"ingress":    {"follow", "balance"},                    // requests, from listers
-	"apiserver":  {"raftstore"},                            // every object is a key in the store
-	"node":       {"runtime", "volume", "fence", "follow"}, // talks to the API as any client, to containers through runtime
-	"rollout":    {},                                       // how a new version gets its connections
-	"scheduler":  {"volume"},                               // talks to the API as any client
-	"controller": {"volume", "fence", "rollout"},           // talks to the API as any client
-	"backup":     {},                                       // the file that a cluster is saved in
-	"balance":    {},                                       // shares of connections
-	"blobstore":  {},                                       // files outside of the cluster
-	"console":    {},                                       // files for a browser, which talks to the API as any client
-	"configs":    {},                                       // the sample is a user's program
-	"machines":   {"configs"},                              // other machines, over SSH
-	"peer":       {"raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console"},
+	"raftstore":  {},                                                    // knows neither Kubernetes, nor who is here, nor how bytes travel
+	"spare":      {},                                                    // second copies of small files
+	"cluster":    {"raftstore", "spare"},                                // peer records and tokens are keys in the store
+	"keyring":    {"raftstore"},                                         // which key Secrets are written with is in the store
+	"fence":      {},                                                    // who may run what must not run twice
+	"volume":     {"follow"},                                            // lasting data on this machine
+	"copies":     {"volume", "follow"},                                  // replicated volumes on several machines
+	"runtime":    {},                                                    // a pod on this machine, for whoever wants one
+	"follow":     {},                                                    // keeps things equal to the API's objects
+	"network":    {"follow", "balance"},                                 // packets; told of pods by pid, of Services by listers
+	"dnsserver":  {},                                                    // names, from listers
+	"ingress":    {"follow", "balance"},                                 // requests, from listers
+	"apiserver":  {"raftstore"},                                         // every object is a key in the store
+	"node":       {"runtime", "volume", "fence", "follow", "placement"}, // talks to the API as any client, to containers through runtime
+	"rollout":    {},                                                    // how a new version gets its connections
+	"scheduler":  {"volume"},                                            // talks to the API as any client
+	"controller": {"volume", "fence", "rollout", "placement"},           // talks to the API as any client
+	"backup":     {},                                                    // the file that a cluster is saved in
+	"placement":  {},                                                    // where a pod could run
+	"balance":    {},                                                    // shares of connections
+	"blobstore":  {},                                                    // files outside of the cluster
+	"console":    {},                                                    // files for a browser, which talks to the API as any client
+	"configs":    {},                                                    // the sample is a user's program
+	"machines":   {"configs"},                                           // other machines, over SSH
+	"peer":       {"raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement"},
 	"cmd":        {"peer", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }

@@ -1,0 +1,129 @@
+package placement
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/resource"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+	schedulerutil "k8s.io/kubernetes/pkg/scheduler/util"
+)
+
+// Site is nodes with their pods, in which moves can be tried. It changes none of the objects that it is given.
+// It is not for concurrent use.
+type Site struct {
+	nodes map[string]*corev1.Node
+	pods  map[string][]*corev1.Pod // by node
+	// requests caches what pods ask for; the sites of [Site.Without] share it.
+	requests map[*corev1.Pod]corev1.ResourceList
+}
+
+// NewSite has the pods that are bound to these nodes, without those that have ended or are being deleted.
+func NewSite(nodes []*corev1.Node, pods []*corev1.Pod) *Site {
+	s := &Site{nodes: map[string]*corev1.Node{}, pods: map[string][]*corev1.Pod{}, requests: map[*corev1.Pod]corev1.ResourceList{}}
+	for _, node := range nodes {
+		s.nodes[node.Name] = node
+	}
+	for _, pod := range pods {
+		if s.nodes[pod.Spec.NodeName] != nil && pod.DeletionTimestamp == nil && !podutil.IsPodTerminal(pod) {
+			s.pods[pod.Spec.NodeName] = append(s.pods[pod.Spec.NodeName], pod)
+		}
+	}
+	return s
+}
+
+// Nodes are the names of all nodes, sorted.
+func (s *Site) Nodes() []string { return slices.Sorted(maps.Keys(s.nodes)) }
+
+// Pods are those on a node. The caller must not change the slice.
+func (s *Site) Pods(node string) []*corev1.Pod { return s.pods[node] }
+
+// Without returns a copy of the site as it is after that machine has died: its node is unreachable, and its pods are gone.
+func (s *Site) Without(node string) *Site {
+	rest := &Site{nodes: maps.Clone(s.nodes), pods: maps.Clone(s.pods), requests: s.requests}
+	delete(rest.pods, node)
+	if was := s.nodes[node]; was != nil {
+		lost := *was
+		lost.Spec.Taints = append(slices.Clone(was.Spec.Taints), corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoSchedule})
+		rest.nodes[node] = &lost
+	}
+	return rest
+}
+
+// Move puts the pod on a node, and takes it from the one where it was. It does not check that it fits.
+func (s *Site) Move(pod *corev1.Pod, to string) {
+	for node, pods := range s.pods {
+		if i := slices.IndexFunc(pods, func(other *corev1.Pod) bool { return same(pod, other) }); i >= 0 {
+			s.pods[node] = slices.Concat(pods[:i], pods[i+1:])
+		}
+	}
+	s.pods[to] = append(slices.Clip(s.pods[to]), pod)
+}
+
+// Fits says why the pod could not be put on the node now; nil if it could. The error reads as that of [Suits].
+// If the pod is in the site, it is in nobody's way: ask with a copy of another name to have it run beside its successor.
+func (s *Site) Fits(pod *corev1.Pod, name string) error {
+	node := s.nodes[name]
+	if node == nil {
+		return errors.New("has no Node")
+	}
+	if err := Suits(pod, node); err != nil {
+		return err
+	}
+	for _, rule := range []func(*corev1.Pod, *corev1.Node) error{s.room, s.ports, s.affinity, s.antiAffinity, s.spread} {
+		if err := rule(pod, node); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func same(a, b *corev1.Pod) bool { return a.Namespace == b.Namespace && a.Name == b.Name }
+
+// others are the pods on a node but this one.
+func (s *Site) others(pod *corev1.Pod, node string) []*corev1.Pod {
+	return slices.DeleteFunc(slices.Clone(s.pods[node]), func(other *corev1.Pod) bool { return same(pod, other) })
+}
+
+func (s *Site) requestsOf(pod *corev1.Pod) corev1.ResourceList {
+	if s.requests[pod] == nil {
+		s.requests[pod] = resource.PodRequests(pod, resource.PodResourcesOptions{UseStatusResources: true})
+	}
+	return s.requests[pod]
+}
+
+func (s *Site) room(pod *corev1.Pod, node *corev1.Node) error {
+	others := s.others(pod, node.Name)
+	if int64(len(others)) >= node.Status.Allocatable.Pods().Value() {
+		return errors.New("has as many pods as it takes")
+	}
+	wanted := s.requestsOf(pod)
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		want, free := wanted[name], node.Status.Allocatable[name].DeepCopy()
+		for _, other := range others {
+			free.Sub(s.requestsOf(other)[name])
+		}
+		if !want.IsZero() && free.Cmp(want) < 0 {
+			return fmt.Errorf("has too little %s", name)
+		}
+	}
+	return nil
+}
+
+func (s *Site) ports(pod *corev1.Pod, node *corev1.Node) error {
+	every := func(ip string) bool { return ip == "" || ip == "0.0.0.0" }
+	for _, want := range schedulerutil.GetHostPorts(pod) {
+		for _, other := range s.others(pod, node.Name) {
+			for _, taken := range schedulerutil.GetHostPorts(other) {
+				if taken.HostPort == want.HostPort && taken.Protocol == want.Protocol &&
+					(taken.HostIP == want.HostIP || every(taken.HostIP) || every(want.HostIP)) {
+					return fmt.Errorf("has a pod on host port %d", want.HostPort)
+				}
+			}
+		}
+	}
+	return nil
+}
