@@ -79,7 +79,22 @@ type Pods struct {
 type Problem struct {
 	What string `json:"what"`
 	Do   string `json:"do"`
+	// ID is the same for as long as the problem lasts, and on every peer, while What may change:
+	// "deployment/default/web", "peer/h2/dns". Its first part is the kind of thing that it is about.
+	ID       string    `json:"id,omitempty"`
+	Severity string    `json:"severity,omitempty"`
+	Since    time.Time `json:"since,omitzero"` // when it began, by the answering peer's clock
 }
+
+// Severities of a problem.
+const (
+	Critical = "critical" // something does not work, or data is about to be lost
+	Warning  = "warning"  // something is not as declared, or would not survive the loss of a machine
+	Remark   = "remark"   // worth knowing; it raises no alert
+)
+
+// QuorumID is the ID of the problem that there is no leader.
+const QuorumID = "cluster/quorum"
 
 // TokenInfo is one row of `rookery token list`. Token is set when it was just created.
 type TokenInfo struct {
