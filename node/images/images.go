@@ -278,3 +278,8 @@ func (m *Manager) look(ctx context.Context) ([]runtime.Image, error) {
 func sameImage(a, b runtime.Image) bool {
 	return a.ID == b.ID && a.Size == b.Size && slices.Equal(a.Names, b.Names) && slices.Equal(a.Digests, b.Digests)
 }
+
+// Has says whether an image of that name was here when the engine was last asked.
+func (m *Manager) Has(ref string) bool {
+	return slices.ContainsFunc(m.List(), func(image runtime.Image) bool { return names([]string{ref}, &image) })
+}
