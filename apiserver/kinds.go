@@ -32,6 +32,12 @@ func (s *Server) Unused(kind schema.GroupResource) bool {
 	return err == nil && all.Total == 0
 }
 
+// Used tells whether this peer's state has an object of a kind. It loads no definition.
+func (s *Server) Used(kind schema.GroupResource) bool {
+	_, stored := s.prefixOf(kind)
+	return stored && !s.Unused(kind)
+}
+
 // AwaitUse blocks while a kind is [Server.Unused], or until ctx ends. It costs next to nothing.
 func (s *Server) AwaitUse(ctx context.Context, kind schema.GroupResource) error {
 	prefix, ok := s.prefixOf(kind)

@@ -107,10 +107,31 @@ func clientOf(addr net.Addr) netip.Addr {
 	return ap.Addr()
 }
 
+type socket struct {
+	network string
+	addr    netip.AddrPort
+}
+
+// Unserved is an address that somebody else has.
+type Unserved struct {
+	Addr netip.AddrPort
+	Err  error
+	Cure string
+}
+
+// Unserved lists the addresses that the server waits for, once for udp and once for tcp, in no order.
+func (s *Server) Unserved() (all []Unserved) {
+	for _, u := range s.unserved.Range {
+		all = append(all, u.(Unserved))
+	}
+	return all
+}
+
 // bind opens the socket, again and again while the address is taken by somebody
 // else. It returns nil, nil when ctx ended first.
 func (s *Server) bind(ctx context.Context, network string, addr netip.AddrPort, what string) (*dns.Server, error) {
 	lc := net.ListenConfig{Control: Freebind}
+	defer s.unserved.Delete(socket{network, addr})
 	for logged := false; ; {
 		srv := &dns.Server{Net: network, UDPSize: dns.MaxMsgSize, IdleTimeout: func() time.Duration { return tcpIdle }}
 		var err error
@@ -129,6 +150,7 @@ func (s *Server) bind(ctx context.Context, network string, addr netip.AddrPort, 
 		case ctx.Err() != nil:
 			return nil, nil
 		case errors.Is(err, syscall.EADDRINUSE), errors.Is(err, syscall.EADDRNOTAVAIL):
+			s.unserved.Store(socket{network, addr}, Unserved{addr, err, cure(err, addr)})
 			if !logged {
 				s.logger.Error("dns address is taken, trying again: "+what,
 					"address", addr, "network", network, "err", err, "cure", cure(err, addr))

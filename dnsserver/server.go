@@ -33,6 +33,7 @@ type Server struct {
 	lookAgain time.Duration // how often the LAN's addresses are asked for
 	metrics   *Metrics
 	logger    *slog.Logger
+	unserved  sync.Map // why an address cannot be bound, by [socket]
 }
 
 // New checks the configuration and makes a server that does nothing until [Server.Run].

@@ -32,6 +32,7 @@ type Loop struct {
 	running bool          // Apply runs
 	missed  bool          // something has changed meanwhile
 	pace    time.Duration // the shortest of what has
+	err     error         // of the last call
 }
 
 // NewLoop returns a loop that does nothing until [Loop.Run].
@@ -94,7 +95,7 @@ func (l *Loop) Run(ctx context.Context) {
 			continue
 		}
 		err := l.cfg.Apply(ctx, now)
-		l.end()
+		l.end(err)
 		if err == nil {
 			retry = l.cfg.RetryMin
 			continue
@@ -131,10 +132,17 @@ func (l *Loop) begin(now bool) bool {
 	return true
 }
 
-func (l *Loop) end() {
+// Err is what Apply returned last; nil before the first time.
+func (l *Loop) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.last, l.running = time.Now(), false
+	return l.err
+}
+
+func (l *Loop) end(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.last, l.running, l.err = time.Now(), false, err
 	if l.missed {
 		l.missed = false
 		l.by(l.last.Add(max(l.cfg.Settle, l.pace)))

@@ -81,6 +81,7 @@ func Certificates(ctx context.Context, cfg Config) error {
 	var following sync.WaitGroup
 	following.Go(func() { o.gateways.run(ctx, func() { loop.Changed(0) }) })
 	defer following.Wait()
+	defer cfg.Faults.set(o, nil)
 	loop.Within(0)
 	loop.Run(ctx)
 	return nil
@@ -100,6 +101,7 @@ type orders struct {
 type retry struct {
 	at   time.Time
 	wait time.Duration
+	why  string
 }
 
 // sync obtains what is due, one after the other, and returns when to look again.
@@ -111,8 +113,10 @@ func (o *orders) sync(ctx context.Context) time.Duration {
 	}
 	next := acmeEvery
 	wanted, refused := certificatesOf(orderedBy(all, o.gateways.merged(), o.cfg.BalancerClass != ""))
+	var faults []Fault
 	for _, r := range refused {
 		o.say(ctx, r.of, r.why)
+		faults = append(faults, acmeFault(r.of, r.why))
 	}
 	for _, c := range wanted {
 		r := o.retry[c.certRef]
@@ -126,7 +130,7 @@ func (o *orders) sync(ctx context.Context) time.Duration {
 			continue
 		}
 		r.wait = min(max(2*r.wait, acmeBackoffMin), acmeBackoffMax)
-		r.at = time.Now().Add(r.wait)
+		r.at, r.why = time.Now().Add(r.wait), err.Error()
 		o.retry[c.certRef] = r
 		next = min(next, r.wait)
 		o.cfg.Logger.Warn("no certificate by ACME", "secret", c.namespace+"/"+c.name, "hosts", c.hosts, "err", err, "again", r.wait)
@@ -134,6 +138,14 @@ func (o *orders) sync(ctx context.Context) time.Duration {
 			o.say(ctx, of, err.Error())
 		}
 	}
+	for _, c := range wanted {
+		if r, failed := o.retry[c.certRef]; failed {
+			for _, of := range c.of {
+				faults = append(faults, acmeFault(of, r.why))
+			}
+		}
+	}
+	o.cfg.Faults.set(o, faults)
 	return next
 }
 

@@ -35,6 +35,8 @@ const (
 type Config struct {
 	// HTTP and HTTPS are the ports; 0 means that there is none. The proxy listens on all addresses.
 	HTTP, HTTPS uint16
+	// Faults is told what cannot be served. nil: only Events and the log say it.
+	Faults *Faults
 	// Node is this peer's.
 	Node string
 	// Client writes Events, the Node's annotation and Ingresses' status, and reads Secrets. Required.

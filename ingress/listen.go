@@ -75,15 +75,18 @@ type openPort struct {
 	handler http.Handler
 	logger  *slog.Logger
 	opened  func(port uint16, open bool)
+	faults  *Faults
 }
 
 // serve opens the port, again and again while somebody else has it, and serves until ctx
 // ends. That it cannot be opened is said and stops nothing else.
 func (d *openPort) serve(ctx context.Context) {
+	defer d.faults.set(d, nil)
 	for logged := ""; ctx.Err() == nil; {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", ":"+strconv.Itoa(int(d.port)))
 		if err == nil {
 			logged = ""
+			d.faults.set(d, nil)
 			d.opened(d.port, true)
 			err = d.accept(ctx, netutil.LimitListener(l, maxClients))
 			d.opened(d.port, false)
@@ -91,6 +94,7 @@ func (d *openPort) serve(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
+		d.faults.set(d, []Fault{{Port: d.port, Message: err.Error(), Cure: d.cure(err)}})
 		if err.Error() != logged {
 			logged = err.Error()
 			d.logger.Error("this peer does not serve HTTP on this port, trying again", "port", d.port, "err", err, "cure", d.cure(err))

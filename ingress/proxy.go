@@ -265,7 +265,7 @@ func tableOf(cfg Config, k kinds, all []*networkingv1.Ingress, rules gateway.Res
 func (p *Proxy) wanted(shared bool) map[portKey]*openPort {
 	h, out := p.handler.Load(), map[portKey]*openPort{}
 	add := func(port, door uint16, certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)) {
-		d := &openPort{port: port, shared: door == 0, handler: doorway{h, door}, logger: p.cfg.Logger, opened: p.opened}
+		d := &openPort{port: port, shared: door == 0, handler: doorway{h, door}, logger: p.cfg.Logger, opened: p.opened, faults: p.cfg.Faults}
 		if certificate != nil {
 			d.tls = &tls.Config{MinVersion: tls.VersionTLS12, GetCertificate: certificate, GetConfigForClient: h.split(door, certificate)}
 		}

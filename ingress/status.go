@@ -72,6 +72,7 @@ func Status(ctx context.Context, cfg Config) error {
 	var following sync.WaitGroup
 	following.Go(func() { s.gateways.run(ctx, func() { s.kick(nil) }) })
 	defer following.Wait()
+	defer cfg.Faults.set(s, nil)
 	s.kick(nil)
 	s.loop.Run(ctx)
 	return nil
@@ -124,6 +125,9 @@ func (s *status) ensureClass(ctx context.Context) error {
 
 func (s *status) sync(ctx context.Context, _ bool) error {
 	all, err := s.kinds.ours()
+	if err == nil && len(all) == 0 {
+		s.cfg.Faults.set(s, nil)
+	}
 	if err != nil || len(all) == 0 && !s.gateways.followed() {
 		return err
 	}
@@ -171,6 +175,7 @@ func (s *status) sync(ctx context.Context, _ bool) error {
 			problems = append(problems, problem{ing, p.err.Error() + "; nobody is let in"})
 		}
 	}
+	s.cfg.Faults.set(s, faultsOf(problems))
 	return errors.Join(append(errs, s.complaints.update(ctx, problems))...)
 }
 

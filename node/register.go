@@ -272,3 +272,6 @@ func (r *registrar) labels() map[string]string {
 	out[v1.LabelArchStable] = arch
 	return out
 }
+
+// NodeErr is why this peer's Node could not be created or updated; nil: it could.
+func (a *Agent) NodeErr() error { return a.node.loop.Err() }

@@ -13,6 +13,9 @@ import (
 // backupsKey is the store's key of [backupRecord].
 const backupsKey = "/rookery/backups"
 
+// backupTime is how long a backup may take at least before it is overdue.
+const backupTime = time.Hour
+
 // backupRecord is how the backups of the schedule go: the leader makes them, and every peer can say it.
 type backupRecord struct {
 	// Last is when the newest backup was made; zero: none was, since this is written down.
@@ -39,6 +42,12 @@ func (r backupRecord) problem(to string, every time.Duration, now time.Time) *ad
 		return &admin.Problem{
 			What: fmt.Sprintf("the newest backup in %s is not whole: %s", to, r.Lacks),
 			Do:   "bring the peers back that have these volumes, or delete the claims; the next backup tries again",
+		}
+	case r.Failed == "" && (r.Last.IsZero() || now.Sub(r.Last) > every):
+		return &admin.Problem{
+			Early: admin.Hidden, Patience: max(backupTime, every/4),
+			What: fmt.Sprintf("a backup to %s is overdue, and none has failed", to),
+			Do:   "the leader makes them: give every peer the same backup-to; if they have it, see the leader's log",
 		}
 	}
 	return nil
@@ -100,14 +109,15 @@ func (p *Peer) backupProblems() []admin.Problem {
 		return nil
 	}
 	if err := to.Key.CanEncrypt(); err != nil {
-		return []admin.Problem{{What: "no backups are made: " + err.Error(),
+		return []admin.Problem{{ID: "backup/schedule", What: "no backups are made: " + err.Error(),
 			Do: "change backup-key-file, and keep that file for the old backups"}}
 	}
 	r, err := readBackupRecord(p.store)
 	if err != nil {
-		return []admin.Problem{{What: err.Error(), Do: "the next backup writes it again"}}
+		return []admin.Problem{{ID: "backup/schedule", What: err.Error(), Do: "the next backup writes it again"}}
 	}
 	if problem := r.problem(to.To, to.Every, time.Now()); problem != nil {
+		problem.ID = "backup/schedule"
 		return []admin.Problem{*problem}
 	}
 	return nil

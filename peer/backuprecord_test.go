@@ -16,7 +16,8 @@ func TestBackupProblems(t *testing.T) {
 		r    backupRecord
 		want string // "": nothing is wrong
 	}{
-		"none was tried yet":        {backupRecord{}, ""},
+		"none was tried yet":        {backupRecord{}, "a backup to /mnt is overdue"},
+		"one hangs":                 {backupRecord{Last: now.Add(-2 * day)}, "a backup to /mnt is overdue"},
 		"all is well":               {backupRecord{Last: now.Add(-day / 2)}, ""},
 		"there never was one":       {backupRecord{Failed: "connection refused"}, "there is no backup in /mnt: connection refused"},
 		"one try failed":            {backupRecord{Last: now.Add(-day / 2), Failed: "connection refused"}, ""},

@@ -84,7 +84,7 @@ func (p *Peer) backUp(ctx context.Context, to Backups) (next time.Duration, err 
 	}
 	if wait := to.Every - time.Since(newest); wait > 0 && wait <= to.Every { // else it is of the future: the clock was wrong
 		_, err := p.noteBackups(ctx, func(r *backupRecord) {
-			if r.Failed != "" { // the newest is recent enough after all
+			if r.Failed != "" || r.Last.IsZero() { // the newest is recent enough after all
 				r.Last, r.Failed = newest, ""
 			}
 		})

@@ -153,12 +153,14 @@ func (p *Peer) keyProblems() (all []admin.Problem) {
 			name += fmt.Sprintf(" (%v)", err)
 		}
 		all = append(all, admin.Problem{
-			What: fmt.Sprintf("Secrets cannot be read on this peer: it does not have their key %s", name),
-			Do:   fmt.Sprintf("start or reconnect another peer, which has it; or put your copy of the keys to %s, and restart rookery here", p.keys.Path()),
+			ID: admin.PeerID(p.id.Name(), "keys"), Severity: admin.Critical,
+			What: fmt.Sprintf("Secrets cannot be read on %s: it does not have their key %s", p.id.Name(), name),
+			Do:   fmt.Sprintf("start or reconnect another peer, which has it; or put your copy of the keys to %s, and restart rookery there", p.keys.Path()),
 		})
 	}
 	if to := p.cfg.Backups; to.To != "" && to.Key == nil && to.SecretsKeys == KeysAuto {
 		all = append(all, admin.Problem{
+			ID:   "backup/keys",
 			What: fmt.Sprintf("the backups in %s do not have the keys of the Secrets: if all machines are lost, so are the Secrets", to.To),
 			Do:   "set backup-key-file, which encrypts the backups and puts the keys into them; or keep elsewhere what `rookery backup keys` prints, and set `backup-secrets-keys: \"no\"`",
 		})

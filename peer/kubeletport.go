@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/netutil"
 
 	"github.com/rundigitalplatform/rookery/cluster/lobby"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 const (
@@ -35,6 +36,7 @@ func (p *Peer) serveKubelet(ctx context.Context) error {
 		l, err := new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort("", strconv.Itoa(int(p.cfg.Ports.Kubelet))))
 		if err == nil {
 			logged = ""
+			p.unopened.Store(nil)
 			err = p.serveOn(ctx, tls.NewListener(lobby.New(kubeletStrangers).Listener(netutil.LimitListener(l, maxKubeletClients)), &tls.Config{
 				MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, GetCertificate: p.id.GetCertificate,
 				ClientAuth: tls.RequestClientCert, // the API checks it
@@ -49,6 +51,9 @@ func (p *Peer) serveKubelet(ctx context.Context) error {
 			if errors.Is(err, syscall.EADDRINUSE) {
 				cure = "see who has it with `ss -lntp` and stop it (perhaps a kubelet), or " + cure
 			}
+			p.unopened.Store(&admin.Problem{
+				ID: admin.PeerID(p.id.Name(), "kubelet-port"), What: "monitoring does not find the pods of " + p.id.Name() + ": " + logged, Do: cure,
+			})
 			p.log.Warn("monitoring does not find this peer's pods, trying again", "port", p.cfg.Ports.Kubelet, "err", err, "cure", cure)
 		}
 		select {

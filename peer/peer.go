@@ -27,6 +27,9 @@ import (
 	"github.com/rundigitalplatform/rookery/network/policy"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/declared"
+	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -58,7 +61,11 @@ type Peer struct {
 	volumes  *volumes
 	serving  atomic.Bool // all of it is made, and runs
 	rollouts *rollouts
-	grants   atomic.Pointer[fence.Grants] // of this peer's term; nil: it does not lead
+	monitor  *monitor.Monitor
+	declared *declared.Reader
+	faults   ingress.Faults
+	unopened atomic.Pointer[admin.Problem] // of the kubelet's port; nil: it is open
+	grants   atomic.Pointer[fence.Grants]  // of this peer's term; nil: it does not lead
 }
 
 // New composes the ground floor and the API; it opens the peer port. What needs this

@@ -32,6 +32,7 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 		case <-ground.Done(): // without a ground floor nothing stands
 		case <-ctx.Done():
 			if p.serving.Load() {
+				p.monitor.Farewell(upperCtx)
 				p.stop(upperCtx)
 			}
 		}
@@ -101,8 +102,13 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 	}
 	balancer, refusals := p.balancer(), p.refusals()
 	legacyregistry.Registerer().MustRegister(p.policies, refusals)
+	parts := &parts{Peer: p, dns: dns, proxy: proxy, balancer: balancer}
 	if len(p.cfg.LoadBalancer) > 0 {
-		start(g, ctx, map[string]func(context.Context) error{"announcements": p.announcer(p.cfg.LoadBalancer).Run})
+		parts.announcer = p.announcer(p.cfg.LoadBalancer)
+		start(g, ctx, map[string]func(context.Context) error{"announcements": parts.announcer.Run})
+	}
+	if err := p.newMonitor(parts); err != nil {
+		return err
 	}
 	start(g, ctx, map[string]func(context.Context) error{
 		"api": p.api.Run, "http": p.serve, "kubelet port": p.serveKubelet, "routes": p.runRoutes, "services": balancer.Run,
@@ -119,6 +125,7 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 		}
 	}
 	p.serving.Store(true)
+	start(g, ctx, map[string]func(context.Context) error{"problems": p.monitor.Run})
 	ready(time.Since(p.started).Round(time.Millisecond))
 	<-ctx.Done()
 	return nil

@@ -10,22 +10,15 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/fields"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/controller"
-	"github.com/rundigitalplatform/rookery/ingress"
-	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/peer/survey"
 	"github.com/rundigitalplatform/rookery/rollout"
@@ -35,7 +28,7 @@ import (
 func (p *Peer) admin() *admin.Server {
 	return &admin.Server{
 		Self: p.id.Name(), Tokens: p.tokens, Registry: p.registry, Log: p.log.With("component", "http"),
-		Status: p.status, Peers: p.peers,
+		Status: p.status, Peers: p.peers, Problems: p.monitor.Handler(),
 		Address: func() string {
 			host := p.whereabouts().Address.String()
 			if p.cfg.Ports.API != cluster.DefaultPort {
@@ -120,62 +113,46 @@ func stateOf(state cluster.State, joined, started time.Duration) string {
 
 // status sums up what this peer knows; it works without quorum too.
 func (p *Peer) status(ctx context.Context) admin.Status {
-	raft := p.store.Status()
-	s := admin.Status{
-		Peer: p.id.Name(), Version: p.cfg.Version, Leader: raft.Leader, Term: raft.Term, Missing: raft.Missing,
-		Peers: p.peers(), Network: p.network.Backend(), Pods: p.pods(ctx),
-	}
-	if want := p.registry.Backend(); want != s.Network {
-		s.Change = want
-	}
-	sync, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	if s.Quorum = p.store.Sync(sync) == nil; s.Quorum {
+	var asking sync.WaitGroup
+	var problems, remarks []admin.Problem
+	var engine string
+	asking.Go(func() { problems, remarks = p.monitor.Status(ctx) })
+	asking.Go(func() { engine, _ = p.engineStatus(ctx) })
+	s := p.summary()
+	s.Pods = p.pods(ctx)
+	if s.Quorum = p.hasQuorum(ctx); s.Quorum {
 		s.Missing = nil
 	}
-	f := status.Facts{Now: time.Now(), Ports: status.Ports{API: p.cfg.Ports.API, Gossip: p.cfg.Ports.Gossip, WireGuard: p.cfg.Ports.WireGuard}}
-	s.Digest, s.Revision, f.State = p.store.Digest(0)
 	for _, path := range p.network.Paths(ctx, false) {
 		if path.MTU > 0 {
 			s.Paths = append(s.Paths, fmt.Sprintf("to %s (%s): %s", path.Peer, path.To, smaller(path)))
 		}
-		if why := p.tooSmall(path); why != "" {
-			f.Found = append(f.Found, admin.Problem{What: why, Do: "raise the MTU on the way there (a tunnel, a VPN, a router's uplink), then look again: rookery net check"})
-		}
 	}
-	if why := p.unrouted.Load(); why != nil {
-		f.Unrouted = *why
-	}
-	f.Fenced, f.Superseded = p.once.lost(), raft.Superseded
-	f.Strain = status.Strain{Running: time.Since(p.started), Mended: p.cfg.Mended, Repair: raft.Repair, Refusals: status.Refusals(p.api.Refusals())}
-	s.Engine, f.Engine = p.engineStatus(ctx)
-	f.Found = slices.Concat(f.Found, p.found(ctx, s.Network), p.unserved(), p.claims(ctx), p.survey().Problems(ctx), p.keyProblems(), p.backupProblems())
-	nodes, err := p.api.Informers().Core().V1().Nodes().Lister().List(labels.Everything())
-	f.Nodes, f.State = nodes, errors.Join(f.State, err)
-	f.Address = p.addressFacts()
-	f.Others, f.Silence = p.others(ctx)
-	f.Status = s
-	s.Problems = f.Problems()
+	var unread error
+	s.Digest, s.Revision, unread = p.store.Digest(0)
+	asking.Wait()
+	s.Engine, s.Problems, s.Remarks = engine, problems, remarks
+	s.Problems = append(s.Problems, status.Facts{Status: admin.Status{Peer: s.Peer}, State: unread}.Own()...)
 	return s
 }
 
-// found is what others have found wrong with this machine.
-func (p *Peer) found(ctx context.Context, backend string) (all []admin.Problem) {
-	self, _ := p.members.Member(p.id.Name())
-	if f := check.DataDir(p.cfg.DataDir); f.Level != check.OK && !self.Full { // else status says it of the peer
-		all = append(all, admin.Problem{What: f.What + ": " + f.Found, Do: f.Cure})
+// summary is the part of a status that is known at once.
+func (p *Peer) summary() admin.Status {
+	raft := p.store.Status()
+	s := admin.Status{
+		Peer: p.id.Name(), Version: p.cfg.Version, Leader: raft.Leader, Term: raft.Term, Missing: raft.Missing,
+		Peers: p.peers(), Network: p.network.Backend(),
 	}
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	if want := p.registry.Backend(); want != s.Network {
+		s.Change = want
+	}
+	return s
+}
+
+func (p *Peer) hasQuorum(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	for _, r := range p.id.Settings().Ranges() {
-		if f := network.CheckFirewall(ctx, r.PodCIDR, p.cfg.Ports.Between(backend)...); !f.OK && ctx.Err() == nil {
-			all = append(all, admin.Problem{What: f.Detail, Do: f.Cure})
-		}
-	}
-	for _, d := range p.agent.Damage() {
-		all = append(all, admin.Problem{What: "Podman's storage was damaged: " + d.What + "; " + d.Done, Do: d.Cure})
-	}
-	return all
+	return p.store.Sync(ctx) == nil
 }
 
 // survey is who asks the peers about volumes.
@@ -188,24 +165,6 @@ func (p *Peer) survey() survey.Survey {
 			return controller.CheckSchedule(claim, classes, core.PersistentVolumes().Lister())
 		},
 	}
-}
-
-// unserved tells of Ingresses that nobody serves.
-func (p *Peer) unserved() (all []admin.Problem) {
-	from := p.api.Informers().Networking().V1()
-	classes, err := from.IngressClasses().Lister().List(labels.Everything())
-	ingresses, err2 := from.Ingresses().Lister().List(labels.Everything())
-	if err := errors.Join(err, err2); err != nil {
-		p.log.Error("ingresses are not readable", "err", err)
-	}
-	for _, ing := range ingresses {
-		if why := ingress.Unserved(ing, classes); why != "" {
-			all = append(all, admin.Problem{What: fmt.Sprintf("Ingress %s/%s is not served: %s", ing.Namespace, ing.Name, why),
-				Do: fmt.Sprintf("rookery -n %s edit ingress %s; `rookery get ingressclass` lists the classes", ing.Namespace, ing.Name)})
-		}
-	}
-	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return all
 }
 
 // engineStatus is what Podman is, and how. It is asked for next to nothing: what it says of itself
@@ -236,10 +195,8 @@ func (p *Peer) addressFacts() status.Address {
 	return a
 }
 
-// others are the peers that live, and how they and this one reach each other. The error says why
-// it is not known which of them are silent.
-func (p *Peer) others(ctx context.Context) (map[string]status.Other, error) {
-	silent, err := p.silent(ctx)
+// others are the peers that live, and how they and this one reach each other.
+func (p *Peer) others(silent []string) map[string]status.Other {
 	all := map[string]status.Other{}
 	for _, m := range p.members.Snapshot() {
 		if !m.Self && m.State.Up() {
@@ -247,7 +204,7 @@ func (p *Peer) others(ctx context.Context) (map[string]status.Other, error) {
 			all[m.Name] = status.Other{Unmet: p.unmet(m), Silent: slices.Contains(silent, m.Name), Undialled: meeting.Undialled, Ahead: meeting.Ahead, Timed: meeting.Timed, Behind: p.behind(m)}
 		}
 	}
-	return all, err
+	return all
 }
 
 // behind is how many log entries another peer lacked of this one's when gossip asked it last; 0 if it does not say.
@@ -297,41 +254,7 @@ func (p *Peer) pods(ctx context.Context) admin.Pods {
 	if err != nil {
 		p.log.Error("pods are not readable", "err", err)
 	}
-	events := p.events(ctx)
 	return status.Pods(pods, time.Now(), func(pod *corev1.Pod) string {
-		return status.LastWarning(events(pod, fields.Set{"type": corev1.EventTypeWarning}))
+		return status.LastWarning(slices.DeleteFunc(p.declared.Events(ctx, pod), func(e corev1.Event) bool { return e.Type != corev1.EventTypeWarning }))
 	})
-}
-
-// claims tells of PersistentVolumeClaims that get no volume.
-func (p *Peer) claims(ctx context.Context) []admin.Problem {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	claims, err := p.api.Informers().Core().V1().PersistentVolumeClaims().Lister().List(labels.Everything())
-	if err != nil {
-		p.log.Error("claims are not readable", "err", err)
-	}
-	events := p.events(ctx)
-	return status.Claims(claims, time.Now(), func(claim *corev1.PersistentVolumeClaim) []corev1.Event { return events(claim, nil) })
-}
-
-// events returns a function that lists the events of an object; none if they cannot be read, which is logged.
-func (p *Peer) events(ctx context.Context) func(obj metav1.Object, more fields.Set) []corev1.Event {
-	client := sync.OnceValues(func() (kubernetes.Interface, error) {
-		return kubernetes.NewForConfig(p.api.ClientConfig("system:rookery-status", "system:masters"))
-	})
-	return func(obj metav1.Object, more fields.Set) []corev1.Event {
-		about := fields.Set{"involvedObject.uid": string(obj.GetUID())}
-		maps.Copy(about, more)
-		c, err := client()
-		var list *corev1.EventList
-		if err == nil {
-			list, err = c.CoreV1().Events(obj.GetNamespace()).List(ctx, metav1.ListOptions{FieldSelector: about.String(), ResourceVersion: "0"})
-		}
-		if err != nil {
-			p.log.Warn("events are not readable", "object", obj.GetNamespace()+"/"+obj.GetName(), "err", err)
-			return nil
-		}
-		return list.Items
-	}
 }

@@ -26,7 +26,7 @@ func rootCommand() *cobra.Command {
 		SilenceUsage: true, SilenceErrors: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(upCommand(), downCommand(), checkCommand(), tokenCommand(), peersCommand(), statusCommand(), netCommand(),
+	root.AddCommand(upCommand(), downCommand(), checkCommand(), tokenCommand(), peersCommand(), statusCommand(), problemsCommand(), netCommand(),
 		volumesCommand(), rolloutCommand(), backupCommand(), recoverCommand(), resetCommand(), rotateCommand(), upgradeCommand(), imageCommand(), bundleCommand(), kubeconfigCommand(), consoleCommand(), versionCommand(), completionCommand(), manCommand(),
 		&cobra.Command{
 			Use: kubectlVerb, Short: "kubectl, as carried by this binary", DisableFlagParsing: true,

@@ -1,10 +1,14 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,23 +16,27 @@ import (
 )
 
 func statusCommand() *cobra.Command {
-	var asJSON bool
+	var asJSON, check bool
 	c := &cobra.Command{Use: "status", Short: "The cluster on one screen: what it is, what is wrong, what to do", Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			client, err := dial()
-			if err != nil {
+			s, err := askStatus(c.Context())
+			if err != nil && check {
+				return checkError{err, exitUnknown}
+			} else if err != nil {
 				return err
 			}
-			s, err := client.Status(c.Context())
-			if err != nil {
-				return fmt.Errorf("ask for the status: %w", err)
-			}
 			if asJSON {
-				return json.NewEncoder(c.OutOrStdout()).Encode(s)
+				err = json.NewEncoder(c.OutOrStdout()).Encode(s)
+			} else {
+				err = printStatus(c.OutOrStdout(), s)
 			}
-			return printStatus(c.OutOrStdout(), s)
+			if err != nil || !check {
+				return err
+			}
+			return checked(s.Problems)
 		}}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	c.Flags().BoolVar(&check, "check", false, "end with 0 if nothing is wrong, 1 for warnings, 2 if something is critical, 3 if the peer does not answer")
 	return c
 }
 
@@ -40,7 +48,7 @@ func printStatus(out io.Writer, s admin.Status) error {
 			quorum += ". Missing: " + strings.Join(s.Missing, ", ")
 		}
 	}
-	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, s.Engine)
+	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, printable(s.Engine))
 	fmt.Fprintf(out, "Quorum       %s\n", quorum)
 	fmt.Fprintf(out, "State        revision %d, term %d, digest %.12s\n", s.Revision, s.Term, s.Digest)
 	network := s.Network
@@ -60,11 +68,67 @@ func printStatus(out io.Writer, s admin.Status) error {
 	}
 	if len(s.Problems) == 0 {
 		fmt.Fprintln(out, "\nNothing is wrong.")
-		return nil
 	}
-	fmt.Fprintln(out, "\nWhat is wrong, and what to do:")
-	for _, p := range s.Problems {
-		fmt.Fprintf(out, "  ! %s\n    %s\n", p.What, p.Do)
+	printProblems(out, "What is wrong, and what to do:", s.Problems)
+	printProblems(out, "Worth knowing:", s.Remarks)
+	return nil
+}
+
+func printProblems(out io.Writer, heading string, problems []admin.Problem) {
+	if len(problems) > 0 {
+		fmt.Fprintln(out, "\n"+heading)
+	}
+	for _, p := range problems {
+		mark, when := "!", ""
+		if p.Severity == admin.Remark {
+			mark = "-"
+		} else if !p.Since.IsZero() {
+			when = fmt.Sprintf(" [%s, since %s]", printable(p.Severity), p.Since.Local().Format(time.DateTime))
+		}
+		fmt.Fprintf(out, "  %s %s%s\n    %s\n", mark, printable(p.What), when, printable(p.Do))
+	}
+}
+
+func askStatus(ctx context.Context) (admin.Status, error) {
+	client, err := dial()
+	if err != nil {
+		return admin.Status{}, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, statusTime, errors.New("no answer within "+statusTime.String()))
+	defer cancel()
+	s, err := client.Status(ctx)
+	if err != nil {
+		return s, fmt.Errorf("ask for the status: %w", err)
+	}
+	return s, nil
+}
+
+// statusTime is more than a peer takes that waits for others in vain: a script is not to hang with a daemon that does.
+const statusTime = 30 * time.Second
+
+// Exit codes of `status --check`, as those of Nagios plugins.
+const (
+	exitWarning = 1 + iota
+	exitCritical
+	exitUnknown
+)
+
+type checkError struct {
+	error
+	code int
+}
+
+func (e checkError) ExitCode() int { return e.code }
+
+// checked is the outcome of `status --check`.
+func checked(problems []admin.Problem) error {
+	critical := len(slices.DeleteFunc(slices.Clone(problems), func(p admin.Problem) bool { return p.Severity != admin.Critical }))
+	err := fmt.Errorf("problems: %d critical, %d other", critical, len(problems)-critical)
+	switch {
+	case critical > 0:
+		return checkError{err, exitCritical}
+	case len(problems) > 0:
+		return checkError{err, exitWarning}
 	}
 	return nil
 }

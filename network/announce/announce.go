@@ -64,9 +64,10 @@ type Peer struct {
 
 // Announcer answers for the addresses that are this peer's to answer for.
 type Announcer struct {
-	cfg   Config
-	dirty chan struct{}
-	mine  atomic.Pointer[map[netip.Addr]bool]
+	cfg     Config
+	dirty   chan struct{}
+	mine    atomic.Pointer[map[netip.Addr]bool]
+	failure atomic.Pointer[error] // nil: none
 }
 
 // Addresses are those that this peer answers for now. It does not block.
@@ -159,6 +160,7 @@ func (a *Announcer) Run(ctx context.Context) error {
 		if err == nil || ctx.Err() != nil {
 			break
 		}
+		a.failure.Store(&err)
 		// What fails for the same reason each time is said once, until it has worked for a while.
 		if err.Error() != logged || time.Since(began) > retry {
 			logged = err.Error()
@@ -168,6 +170,14 @@ func (a *Announcer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 		case <-time.After(retry):
 		}
+	}
+	return nil
+}
+
+// Err is why no address is announced; nil: they are.
+func (a *Announcer) Err() error {
+	if err := a.failure.Load(); err != nil {
+		return *err
 	}
 	return nil
 }
@@ -187,6 +197,7 @@ func (a *Announcer) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	a.failure.Store(nil)
 	a.mine.Store(&map[netip.Addr]bool{}) // all is new to a new device
 	ended := make(chan error, len(sockets))
 	for _, s := range sockets {

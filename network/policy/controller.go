@@ -234,3 +234,6 @@ func narrower(was, is nft.State) bool {
 	}
 	return false
 }
+
+// Err is why the rules are not as the policies say; nil: they are.
+func (c *Controller) Err() error { return c.loop.Err() }

@@ -294,3 +294,6 @@ func (c *Controller) forget(family knftables.Family, flows *staleFlows) {
 		c.cfg.Log.Info("ended stale connections", "connections", n, "dead endpoints", len(flows.newDead))
 	}
 }
+
+// Err is why the rules are not as the Services say; nil: they are.
+func (c *Controller) Err() error { return c.loop.Err() }

@@ -63,8 +63,9 @@ type Status struct {
 	Network  string     `json:"network"`          // how the answering peer's packets travel to others: "vxlan"
 	Change   string     `json:"change,omitempty"` // what the cluster wants instead, if the peer has not followed yet
 	Engine   string     `json:"engine"`           // "podman 4.3.1 (runc)", or why it does not answer
-	// Problems are for a human: what is wrong and what to do.
+	// Problems are for a human: what is wrong and what to do, the gravest first. Remarks are worth knowing, and not wrong.
 	Problems []Problem `json:"problems,omitempty"`
+	Remarks  []Problem `json:"remarks,omitempty"`
 }
 
 // Pods counts pods by what they are up to.
@@ -74,27 +75,6 @@ type Pods struct {
 	ByPeer  map[string]int `json:"byPeer,omitempty"`
 	Waiting []string       `json:"waiting,omitempty"` // "namespace/name: reason", the first few
 }
-
-// Problem is something wrong, with its cure.
-type Problem struct {
-	What string `json:"what"`
-	Do   string `json:"do"`
-	// ID is the same for as long as the problem lasts, and on every peer, while What may change:
-	// "deployment/default/web", "peer/h2/dns". Its first part is the kind of thing that it is about.
-	ID       string    `json:"id,omitempty"`
-	Severity string    `json:"severity,omitempty"`
-	Since    time.Time `json:"since,omitzero"` // when it began, by the answering peer's clock
-}
-
-// Severities of a problem.
-const (
-	Critical = "critical" // something does not work, or data is about to be lost
-	Warning  = "warning"  // something is not as declared, or would not survive the loss of a machine
-	Remark   = "remark"   // worth knowing; it raises no alert
-)
-
-// QuorumID is the ID of the problem that there is no leader.
-const QuorumID = "cluster/quorum"
 
 // TokenInfo is one row of `rookery token list`. Token is set when it was just created.
 type TokenInfo struct {

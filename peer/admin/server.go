@@ -44,7 +44,9 @@ type Server struct {
 	CA *rotation.Rotator
 	// Answers are those of this peer's Ingresses while versions are tried.
 	Answers func() map[string]rollout.Answers
-	Log     *slog.Logger
+	// Problems answers what is under problems/.
+	Problems http.Handler
+	Log      *slog.Logger
 }
 
 // Handler returns the HTTP handler of s.
@@ -84,6 +86,9 @@ func (s *Server) Handler() http.Handler {
 		s.reply(w, all, err)
 	})
 	s.handleKept(mux)
+	if s.Problems != nil {
+		mux.Handle(Prefix+"problems/", s.Problems)
+	}
 	mux.HandleFunc("GET "+Prefix+"archives/{volume}", s.readVolume)
 	mux.HandleFunc("PUT "+Prefix+"archives/{volume}", s.fillVolume)
 	mux.HandleFunc(Prefix+"debug/pprof/profile", pprof.Profile)

@@ -121,7 +121,27 @@ func tryListen(p Port) error {
 const minFree = 64 << 20
 
 // DataDir tells whether dir, or the directory it would be made in, can be written and has room.
-func DataDir(dir string) Finding {
+func DataDir(dir string) Finding { return dataDir(dir, tryWriting) }
+
+// DataDirAtRest is [DataDir] by what the file system says of itself: it writes nothing.
+func DataDirAtRest(dir string) Finding {
+	return dataDir(dir, func(_ string, st *unix.Statfs_t) error {
+		if st.Flags&unix.ST_RDONLY != 0 {
+			return syscall.EROFS
+		}
+		return nil
+	})
+}
+
+func tryWriting(dir string, _ *unix.Statfs_t) error {
+	tmp, err := os.CreateTemp(dir, ".rookery-check-*")
+	if err != nil {
+		return err
+	}
+	return errors.Join(tmp.Close(), os.Remove(tmp.Name()))
+}
+
+func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error) Finding {
 	f := Finding{What: "data directory", Level: OK}
 	probe := dir
 	for {
@@ -134,18 +154,13 @@ func DataDir(dir string) Finding {
 	if err := unix.Statfs(probe, &st); err != nil {
 		return Finding{f.What, Fatal, fmt.Sprintf("%s: %v", probe, err), "choose another with --data-dir"}
 	}
-	tmp, err := os.CreateTemp(probe, ".rookery-check-*")
-	switch {
+	switch err := writable(probe, &st); {
 	case errors.Is(err, syscall.EROFS):
 		return Finding{f.What, Fatal, dir + " is on a read-only file system", "remount it writable (mount -o remount,rw), check the disk if it turned read-only by itself, or choose another with --data-dir"}
 	case errors.Is(err, syscall.ENOSPC):
 		return Finding{f.What, Fatal, dir + " is on a full disk", "free some space, or choose another with --data-dir"}
 	case err != nil:
 		return Finding{f.What, Fatal, fmt.Sprintf("%s cannot be written: %v", dir, err), "make it writable for root, or choose another with --data-dir"}
-	}
-	tmp.Close()
-	if err := os.Remove(tmp.Name()); err != nil {
-		return Finding{f.What, Fatal, err.Error(), "choose another with --data-dir"}
 	}
 	free := st.Bavail * uint64(st.Bsize)
 	if free < minFree {

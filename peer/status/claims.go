@@ -45,7 +45,10 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		if ok {
 			what += ": " + last.Reason + ": " + last.Message
 		}
-		all = append(all, admin.Problem{What: what, Do: fmt.Sprintf("rookery -n %s describe pvc %s", claim.Namespace, claim.Name)})
+		all = append(all, admin.Problem{
+			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime,
+			What: what, Do: fmt.Sprintf("rookery -n %s describe pvc %s", claim.Namespace, claim.Name),
+		})
 	}
 	return all
 }

@@ -32,10 +32,11 @@ func (f Facts) clocks() []admin.Problem {
 	slices.Sort(all)
 	apart := all[len(all)-1] - all[0]
 	if f.Now.Year() < oldest && apart <= clockTolerance {
-		return []admin.Problem{wrongClock(fmt.Sprintf("the clock of this peer is wrong: it is %s there", f.Now.Format(time.DateOnly)))}
+		return []admin.Problem{wrongClock("cluster/clocks", fmt.Sprintf("the clock of peer %s is wrong: it is %s there", own, f.Now.Format(time.DateOnly)))}
 	}
 	if len(all) == 2 && apart > clockTolerance {
-		return []admin.Problem{wrongClock(fmt.Sprintf("the clocks of the two peers are %s apart; on this one it is %s", span(apart), f.Now.Format(time.DateTime)))}
+		what := fmt.Sprintf("the clocks of the two peers are %s apart; on %s it is %s", span(apart), own, f.Now.Format(time.DateTime))
+		return []admin.Problem{wrongClock("cluster/clocks", what)}
 	}
 	var found []admin.Problem
 	most := all[len(all)/2]
@@ -48,13 +49,16 @@ func (f Facts) clocks() []admin.Problem {
 		if off < 0 {
 			way = "behind"
 		}
-		found = append(found, wrongClock(fmt.Sprintf("the clock of peer %s is %s %s the others: it is %s there", peer.Name, span(off.Abs()), way, f.Now.Add(ahead[peer.Name]).Format(time.DateTime))))
+		what := fmt.Sprintf("the clock of peer %s is %s %s the others: it is %s there",
+			peer.Name, span(off.Abs()), way, f.Now.Add(ahead[peer.Name]).Format(time.DateTime))
+		found = append(found, wrongClock(admin.PeerID(peer.Name, "clock"), what))
 	}
 	return found
 }
 
-func wrongClock(what string) admin.Problem {
-	return admin.Problem{What: what, Do: "install chrony or systemd-timesyncd there, or set the clock with `date`; until then, tokens and users' certificates may be refused"}
+func wrongClock(id, what string) admin.Problem {
+	return admin.Problem{ID: id, What: what, Patience: busyTime,
+		Do: "install chrony or systemd-timesyncd there, or set the clock with `date`; until then, tokens and users' certificates may be refused"}
 }
 
 // span is a duration as people say it.

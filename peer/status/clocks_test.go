@@ -18,10 +18,10 @@ func TestClocks(t *testing.T) {
 		want  []string
 	}{
 		{"alone", now, nil, nil},
-		{"alone, in 1970", time.Unix(100, 0).UTC(), nil, []string{"the clock of this peer is wrong: it is 1970-01-01 there"}},
+		{"alone, in 1970", time.Unix(100, 0).UTC(), nil, []string{"the clock of peer a is wrong: it is 1970-01-01 there"}},
 		{"all well", now, []time.Duration{time.Second, -9 * time.Second}, nil},
-		{"all in 1970", time.Unix(100, 0).UTC(), []time.Duration{time.Second}, []string{"the clock of this peer is wrong: it is 1970-01-01 there"}},
-		{"two peers", now, []time.Duration{-time.Minute}, []string{"the clocks of the two peers are 1m0s apart; on this one it is 2027-03-01 12:00:00"}},
+		{"all in 1970", time.Unix(100, 0).UTC(), []time.Duration{time.Second}, []string{"the clock of peer a is wrong: it is 1970-01-01 there"}},
+		{"two peers", now, []time.Duration{-time.Minute}, []string{"the clocks of the two peers are 1m0s apart; on a it is 2027-03-01 12:00:00"}},
 		{"another one is ahead", now, []time.Duration{0, 23 * year}, []string{"the clock of peer c is 23 years ahead of the others: it is 2050-02-23 12:00:00 there"}},
 		{"this one is behind", time.Unix(100, 0).UTC(), []time.Duration{57 * year, 57 * year}, []string{"the clock of peer a is 57 years behind the others: it is 1970-01-01 00:01:40 there"}},
 		{"two are wrong", now, []time.Duration{-time.Hour, 0, 0, 3 * 24 * time.Hour}, []string{"the clock of peer b is 1h0m0s behind", "the clock of peer e is 3 days ahead"}},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -134,4 +135,16 @@ func unreadyReason(pod *corev1.Pod) string {
 		}
 	}
 	return "it is not ready, and nothing says why"
+}
+
+// podCure is what to do about a pod that waits for this reason.
+func podCure(namespace, name, reason string) string {
+	do := fmt.Sprintf("rookery -n %s describe pod %s", namespace, name)
+	switch {
+	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
+		do += "; where its registry cannot be reached: rookery image load FILE"
+	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
+		do += fmt.Sprintf("; rookery -n %s logs --previous --all-containers %s", namespace, name)
+	}
+	return do
 }

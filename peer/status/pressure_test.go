@@ -25,7 +25,8 @@ func TestPressure(t *testing.T) {
 		node := &corev1.Node{Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: tt.condition, Status: tt.status}}}}
 		node.Name = "b"
 		peers := []admin.PeerInfo{{Name: "witness", State: admin.Alive}, {Name: "b", State: tt.state}}
-		got := Facts{Nodes: []*corev1.Node{node}, Status: admin.Status{Quorum: true, Peers: peers}}.Problems()
+		f := Facts{Nodes: []*corev1.Node{node}, Status: admin.Status{Quorum: true, Peers: peers}}
+		got := append(f.peers(), f.pressure()...)
 		if len(got) != min(1, len(tt.want)) || len(got) > 0 && !strings.Contains(got[0].What, tt.want) {
 			t.Errorf("it says %v, want %q", got, tt.want)
 		}

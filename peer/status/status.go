@@ -1,6 +1,6 @@
-// Package status says what is wrong, as one peer sees it, and what to do about it: facts go
-// in, problems in the user's words come out. It asks nobody and waits for nothing; package
-// peer collects the facts.
+// Package status says what is wrong and what to do about it: facts go in, problems in the user's words come out.
+// [Facts] are about peers; [Objects] compare what is declared in the API with what is. It asks nobody, waits for nothing
+// and remembers nothing: package peer collects the facts, and package monitor follows the problems over time.
 package status
 
 import (
@@ -40,6 +40,8 @@ type Facts struct {
 	Others map[string]Other
 	// Silence is why it is not known which of them are silent; nil: it is.
 	Silence error
+	// Announced are the peers that said that they stop, and have not come back.
+	Announced map[string]bool
 }
 
 // Engine is what Podman is like.
@@ -73,76 +75,57 @@ type Other struct {
 
 // Problems are what a human should act on, what concerns the whole cluster first.
 func (f Facts) Problems() []admin.Problem {
-	return slices.Concat(f.cluster(), f.clocks(), f.machine(), f.pressure(), f.damage(), f.load(), f.Found, f.address(), f.network(), f.pods())
+	return slices.Concat(f.Shared(), f.Own(), f.pods())
 }
 
-func (f Facts) cluster() (all []admin.Problem) {
+// Shared are the problems of peers that any peer can see. They need Status, Now, Nodes, Others and Announced.
+func (f Facts) Shared() []admin.Problem {
+	return slices.Concat(f.quorum(), f.peers(), f.nodes(), f.clocks(), f.pressure(), f.lagging(), f.voters())
+}
+
+// Own are the problems that only this peer can see. They name it, since other peers show them.
+func (f Facts) Own() []admin.Problem {
+	return slices.Concat(f.apart(), f.machine(), f.damage(), f.load(), f.Found, f.address(), f.network())
+}
+
+// own is a problem of this peer.
+func (f Facts) own(part, severity, what, do string) admin.Problem {
+	return admin.Problem{ID: admin.PeerID(f.Status.Peer, part), Severity: severity, What: what, Do: do}
+}
+
+// apart is what a peer suffers that is not with the majority.
+func (f Facts) apart() (all []admin.Problem) {
+	self := f.Status.Peer
 	if f.Superseded {
-		all = append(all, admin.Problem{
-			What: "`rookery recover` was run on another peer, and this one still has the state from before: it does not vote",
-			Do:   "start or reconnect that peer; if it is lost too, stop rookery here and run `rookery recover`",
-		})
-	}
-	if !f.Status.Quorum {
-		all = append(all, admin.Problem{
-			What: "there is no quorum: this peer runs what it last knew, and nothing can be changed",
-			Do: "start or reconnect the missing peers; as soon as a majority of the voters is back, all heals by itself. If they are lost for good: `rookery recover`. " +
-				"Where machines have got other addresses and are not on one LAN: set `join: HOST`, one of them, in the configuration of the others, and restart those",
-		})
-	}
-	for _, peer := range f.Status.Peers {
-		switch peer.State {
-		case admin.Dead:
-			all = append(all, admin.Problem{
-				What: fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address),
-				Do:   fmt.Sprintf("look at its power, cable and `systemctl status rookery`; if it is gone for good: rookery peers remove %s", peer.Name),
-			})
-		case admin.Suspect:
-			all = append(all, admin.Problem{What: fmt.Sprintf("peer %s answers badly", peer.Name), Do: "look at its network if that stays so"})
-		}
-		if peer.DiskFull {
-			all = append(all, fullDisk(peer))
-		}
-		if peer.Outdated {
-			all = append(all, admin.Problem{
-				What: fmt.Sprintf("peer %s has gone back to a rookery (%s) that does not know all that the cluster stores: its pods may miss their Secrets, and it may not start again", peer.Name, peer.Version),
-				Do:   fmt.Sprintf("install the version of the other peers on %s (`rookery peers` lists them)", peer.Name),
-			})
-		}
+		all = append(all, f.own("superseded", admin.Critical,
+			fmt.Sprintf("`rookery recover` was run on another peer, and %s still has the state from before: it does not vote", self),
+			fmt.Sprintf("start or reconnect that peer; if it is lost too, stop rookery on %s and run `rookery recover`", self)))
 	}
 	if f.Fenced {
-		all = append(all, admin.Problem{
-			What: "pods that must not run twice are stopped here, because this peer is cut off from the majority",
-			Do:   "start or reconnect the missing peers; then they run here again, or elsewhere",
-		})
+		all = append(all, f.own("fenced", admin.Critical,
+			fmt.Sprintf("pods that must not run twice are stopped on %s, because it is cut off from the majority", self),
+			"start or reconnect the missing peers; then they run there again, or elsewhere"))
 	}
 	return all
 }
 
-// fullDisk says what becomes of a peer whose disk is nearly full.
-func fullDisk(peer admin.PeerInfo) admin.Problem {
-	means := "others lead in its place, and vote where they can; with no space at all it stops following the cluster after a while"
-	if peer.Role == admin.Leader {
-		means = "it still leads, because the others cannot without it; when 16 MB are left, nothing can be changed in the cluster"
-	}
-	return admin.Problem{
-		What: fmt.Sprintf("the disk of peer %s, which has its data directory, is nearly full: %s", peer.Name, means),
-		Do:   fmt.Sprintf("free some space on %s (`df -h /var/lib/rookery` shows how much there is); when 128 MB have been free for a minute, all is as before", peer.Name),
-	}
-}
-
 func (f Facts) machine() (all []admin.Problem) {
+	self := f.Status.Peer
 	if f.State != nil {
-		all = append(all, admin.Problem{What: "the state cannot be read: " + f.State.Error(), Do: "restart rookery on this peer; if that does not help, see its log"})
+		all = append(all, f.own("state", admin.Critical, fmt.Sprintf("the state cannot be read on %s: %v", self, f.State),
+			"restart rookery there; if that does not help, see its log"))
 	}
-	e := f.Engine
-	switch {
+	switch e := f.Engine; {
 	case e.Down():
-		all = append(all, admin.Problem{What: "Podman on this peer does not answer: " + e.Ping.Error(), Do: "systemctl restart podman.socket podman.service"})
+		all = append(all, f.own("podman", admin.Critical, fmt.Sprintf("Podman on %s does not answer: %v", self, e.Ping),
+			"there: systemctl restart podman.socket podman.service"))
 	case len(e.Hanging) > 0:
-		all = append(all, admin.Problem{What: "Podman does not answer in time about " + strings.Join(e.Hanging, ", "), Do: check.Hangs})
+		all = append(all, f.own("podman", admin.Warning,
+			fmt.Sprintf("Podman does not answer in time about %s on %s", strings.Join(e.Hanging, ", "), self), check.Hangs))
 	case e.Ping != nil:
-		all = append(all, admin.Problem{What: "Podman on this peer has not answered within 3 s: it is busy, or a container hangs", Do: check.Hangs})
+		busy := f.own("podman", admin.Warning, fmt.Sprintf("Podman on %s has not answered within 3 s: it is busy, or a container hangs", self), check.Hangs)
+		busy.Patience = busyTime
+		all = append(all, busy)
 	}
 	return all
 }
@@ -152,82 +135,11 @@ func (e Engine) Down() bool {
 	return e.Ping != nil && (e.Failed || !errors.Is(e.Ping, context.DeadlineExceeded))
 }
 
-// address says that the others look for this peer where it is not: at an address that was given, and
-// that this machine does not have. While they find it nevertheless (a router passes that on), nothing
-// is wrong; nor while this peer is alone.
-func (f Facts) address() []admin.Problem {
-	a := f.Address
-	if !a.Given.IsValid() || a.Given.IsLoopback() || len(f.Status.Peers) < 2 || a.Dialled {
-		return nil
-	}
-	if a.Unread != nil {
-		return []admin.Problem{{What: "this machine's addresses are not known: " + a.Unread.Error(), Do: "see `ip address`"}}
-	}
-	if slices.Contains(a.Have, a.Given.Unmap()) {
-		return nil
-	}
-	return []admin.Problem{{
-		What: fmt.Sprintf("the others look for this peer at %s, its advertise-address, which this machine does not have (it has %v)", a.Given, a.Have),
-		Do:   "give this machine that address again; or change advertise-address, or leave it out, in rookery's configuration here, and restart rookery",
-	}}
-}
-
-func (f Facts) network() (all []admin.Problem) {
-	if f.Unrouted != "" {
-		all = append(all, admin.Problem{
-			What: "pods of this peer may not reach those of others: " + f.Unrouted,
-			Do:   "mend that, it is tried again every few seconds; if this machine cannot do it, `rookery net use wireguard` works on every machine",
-		})
-	}
-	if f.Silence != nil {
-		all = append(all, admin.Problem{
-			What: "which peers answer this one on the pod network is not known: " + f.Silence.Error(),
-			Do:   "see the log of rookery on this peer; what has ended is brought up again by itself",
-		})
-	}
-	for _, peer := range f.Status.Peers {
-		if other, lives := f.Others[peer.Name]; lives {
-			all = append(all, f.between(peer, other)...)
-		}
-	}
-	return all
-}
-
-// between is what is wrong between this peer and one that lives.
-func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
-	switch {
-	case other.Unmet != nil:
-		return []admin.Problem{{
-			What: fmt.Sprintf("peer %s and this one cannot dial each other: neither pods nor logs nor the cluster's state pass between them: %s", peer.Name, other.Unmet),
-			Do:   fmt.Sprintf("let one of the two be dialled: its firewall or router has to let in %d/tcp, %d/tcp and udp, and %d/udp", f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard),
-		}}
-	case other.Silent:
-		return []admin.Problem{{
-			What: fmt.Sprintf("pods of this peer and of %s do not reach each other: it lives, and has answered none of WireGuard's handshakes when there was last something to send", peer.Name),
-			Do:   fmt.Sprintf("let %d/udp pass in both directions between the two machines (%s), then look again: rookery net check", f.Ports.WireGuard, peer.Address),
-		}}
-	case f.Status.Network == "wireguard" || !peer.Hidden && other.Undialled == "":
-		return nil
-	}
-	who, whom := "this peer", peer.Name
-	if !peer.Hidden {
-		who, whom = whom, who
-	}
-	return []admin.Problem{{
-		What: fmt.Sprintf("pods of this peer and of %s may not reach each other: %s cannot dial %s, and the network %s needs both directions", peer.Name, who, whom, f.Status.Network),
-		Do:   fmt.Sprintf("`rookery net use wireguard`, which does with one; or let %s be dialled", whom),
-	}}
-}
-
 func (f Facts) pods() (all []admin.Problem) {
 	for _, w := range f.Status.Pods.Waiting {
 		pod, _, _ := strings.Cut(w, ":")
 		namespace, name, _ := strings.Cut(pod, "/")
-		do := fmt.Sprintf("rookery -n %s describe pod %s", cmp.Or(namespace, "default"), name)
-		if strings.Contains(w, ": ImagePullBackOff") || strings.Contains(w, ": ErrImagePull") {
-			do += "; where its registry cannot be reached: rookery image load FILE"
-		}
-		all = append(all, admin.Problem{What: "pod " + w, Do: do})
+		all = append(all, admin.Problem{ID: "pod/" + pod, What: "pod " + w, Do: podCure(cmp.Or(namespace, "default"), name, w)})
 	}
 	return all
 }

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -36,19 +37,19 @@ func (f Facts) damage() (all []admin.Problem) {
 	if f.Strain.Running > damageShown {
 		return nil
 	}
-	say := func(format string, args ...any) {
-		all = append(all, admin.Problem{What: fmt.Sprintf(format, args...),
-			Do: "look at this machine's disk (`dmesg`), and replace it if that happens again; this is shown for a day, or until rookery is restarted"})
+	say := func(path, what string) {
+		all = append(all, f.own("damage/"+filepath.Base(path), admin.Warning, fmt.Sprintf("on %s, %s %s", f.Status.Peer, path, what),
+			"look at that machine's disk (`dmesg`), and replace it if that happens again; this is shown for a day, or until rookery is restarted"))
 	}
 	for _, path := range f.Strain.Mended {
-		say("%s was damaged, and was put back from its spare copy", path)
+		say(path, "was damaged, and was put back from its spare copy")
 	}
 	switch r := f.Strain.Repair; {
 	case r == nil:
 	case r.Fetched:
-		say("%s was damaged (%v), and the state was fetched from the leader", r.Damage.Path, r.Damage.Cause)
+		say(r.Damage.Path, fmt.Sprintf("was damaged (%v), and the state was fetched from the leader", r.Damage.Cause))
 	default:
-		say("%s was damaged (%v): the last change before this peer stopped may be missing", r.Damage.Path, r.Damage.Cause)
+		say(r.Damage.Path, fmt.Sprintf("was damaged (%v): the last change before it stopped may be missing", r.Damage.Cause))
 	}
 	return all
 }
@@ -56,14 +57,21 @@ func (f Facts) damage() (all []admin.Problem) {
 func (f Facts) load() (all []admin.Problem) {
 	if r := f.Strain.Refusals; !r.Last.IsZero() && f.Now.Sub(r.Last) < refusalsShown {
 		all = append(all, admin.Problem{
-			What: fmt.Sprintf("this peer is asked too much: it has refused %d requests and %d events, the last of %q at %s", r.Requests, r.Events, r.User, r.From),
-			Do:   "stop or slow down that client; others get their turn meanwhile",
+			ID: admin.PeerID(f.Status.Peer, "load"), Patience: busyTime,
+			What: fmt.Sprintf("peer %s is asked too much: it has refused %d requests and %d events, the last of %q at %s",
+				f.Status.Peer, r.Requests, r.Events, r.User, r.From),
+			Do: "stop or slow down that client; others get their turn meanwhile",
 		})
 	}
+	return all
+}
+
+func (f Facts) lagging() (all []admin.Problem) {
 	for _, peer := range f.Status.Peers {
 		if behind := f.Others[peer.Name].Behind; behind > farBehind {
 			all = append(all, admin.Problem{
-				What: fmt.Sprintf("peer %s is %d log entries behind this one", peer.Name, behind),
+				ID: admin.PeerID(peer.Name, "lag"), Patience: busyTime,
+				What: fmt.Sprintf("peer %s is %d log entries behind %s", peer.Name, behind, f.Status.Peer),
 				Do:   "if that stays so, look at its disk and its line; the others do not wait for it while they are a majority",
 			})
 		}

@@ -2,6 +2,7 @@ package status
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -29,7 +30,7 @@ func TestStrain(t *testing.T) {
 	} {
 		f := Facts{Now: now, Strain: tt.strain, Others: map[string]Other{"b": {Behind: tt.behind}},
 			Status: admin.Status{Quorum: true, Peers: []admin.PeerInfo{{Name: "b"}}}}
-		got := f.Problems()
+		got := slices.Concat(f.damage(), f.load(), f.lagging())
 		if len(got) != min(1, len(tt.want)) || len(got) > 0 && !strings.Contains(got[0].What, tt.want) {
 			t.Errorf("it says %v, want %q", got, tt.want)
 		}

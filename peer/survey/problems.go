@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"strings"
@@ -21,11 +22,17 @@ import (
 // nearlyFull is the percentage of its size from which on a volume is told of. Its pod cannot see that: df shows the pool.
 const nearlyFull = 90
 
+// catchUp is how long a volume may lack a copy before that raises an alert: a new one is made within that, unless it is large.
+const catchUp = 2 * time.Minute
+
+// digest stands for a text in the ID of a problem.
+func digest(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE([]byte(text))) }
+
 // Problems are what a person has to know about volumes.
 func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 	t, err := s.recorded()
 	if err != nil {
-		return []admin.Problem{{What: "it is not known how the volumes are: " + err.Error(), Do: "see the log of rookery on this peer"}}
+		return []admin.Problem{{ID: "cluster/volumes", What: "it is not known how the volumes are: " + err.Error(), Do: "see the log of rookery on this peer"}}
 	}
 	if len(t.Records) == 0 {
 		return nil
@@ -49,13 +56,15 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	name := claim.Namespace + "/" + claim.Name
 	edit := fmt.Sprintf("rookery -n %s edit pvc %s", claim.Namespace, claim.Name)
 	if err := volume.CheckClaim(claim); err != nil {
-		all = append(all, admin.Problem{What: "claim " + name + " is treated as by default: " + strings.ReplaceAll(err.Error(), "\n", "; "), Do: edit})
+		all = append(all, admin.Problem{ID: "claim/" + name + "/settings",
+			What: "claim " + name + " is treated as by default: " + strings.ReplaceAll(err.Error(), "\n", "; "), Do: edit})
 	}
 	if err := s.CheckSchedule(claim); err != nil {
-		all = append(all, admin.Problem{What: "claim " + name + " gets no snapshots: " + err.Error(), Do: edit})
+		all = append(all, admin.Problem{ID: "claim/" + name + "/schedule", What: "claim " + name + " gets no snapshots: " + err.Error(), Do: edit})
 	}
 	if at := claim.DeletionTimestamp; at != nil && now.Sub(at.Time) > ending {
 		all = append(all, admin.Problem{
+			ID:   "claim/" + name + "/deleted",
 			What: "claim " + name + " was deleted, and goes as soon as no pod uses it",
 			Do:   "if that was a mistake: stop its pods, then bring it back by `rookery volumes kept` and `rookery volumes restore`",
 		})
@@ -63,6 +72,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	for _, k := range kept {
 		if k.Claim == name && k.Reason == lifecycle.Deleted && k.Name != claim.Spec.VolumeName {
 			all = append(all, admin.Problem{
+				ID:   "kept/" + k.ID + "/" + name,
 				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + k.Left.Round(time.Minute).String(),
 				Do:   fmt.Sprintf("to go back to it: rookery volumes restore %[1]s; if it is not needed: rookery volumes discard %[1]s", k.ID),
 			})
@@ -75,18 +85,23 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 func (t *site) endangered() (all []admin.Problem) {
 	risks, snapshots := t.risks(), map[admin.Problem][]string{}
 	for _, r := range t.Records {
-		what := "volume " + r.Name
+		id, what := "volume/"+r.Name, "volume "+r.Name
 		if r.Claim != "" {
-			what = "the volume of claim " + r.Claim
+			id, what = "volume/"+r.Claim, "the volume of claim "+r.Claim
 		}
 		if risk, is := risks[r.Name]; is && r.Frozen {
 			key := admin.Problem{What: risk.What, Do: risk.Do}
 			snapshots[key] = append(snapshots[key], r.Claim)
 		} else if is {
-			all = append(all, admin.Problem{What: what + " " + risk.What, Do: risk.Do})
+			problem := admin.Problem{ID: id, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
+			if risk.Waits {
+				problem.Severity, problem.Patience = admin.Critical, 0
+			}
+			all = append(all, problem)
 		}
 		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
 			all = append(all, admin.Problem{
+				ID:   id + "/full",
 				What: fmt.Sprintf("%s is %d %% full, whatever `df` says in its pod", what, min(used/max(r.Size/100, 1), 100)),
 				Do:   "delete files in it, or raise the claim's resources.requests.storage",
 			})
@@ -97,7 +112,7 @@ func (t *site) endangered() (all []admin.Problem) {
 		if more := len(snapshots[key]) - 1; more > 0 {
 			what += fmt.Sprintf(", like %d others,", more)
 		}
-		all = append(all, admin.Problem{What: what + " " + key.What, Do: key.Do})
+		all = append(all, admin.Problem{ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do})
 	}
 	return all
 }
@@ -110,6 +125,7 @@ func (t *site) unanswered() (all []admin.Problem) {
 		})
 		if err := t.silent[peer]; has && !errors.Is(err, errAway) && !errors.Is(err, copies.ErrNoInventory) {
 			all = append(all, admin.Problem{
+				ID: "volumes/" + peer + "/silent", Patience: catchUp,
 				What: fmt.Sprintf("peer %s does not say how its volumes and copies are: %v", peer, err),
 				Do:   "look again in a moment; if it stays so, see its log",
 			})
@@ -123,6 +139,7 @@ func (t *site) disks() (all []admin.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
 		if t.inventories[peer].Full {
 			all = append(all, admin.Problem{
+				ID: "volumes/" + peer + "/full", Severity: admin.Critical,
 				What: "peer " + peer + " has no room left for replicated volumes: writes to them and copies to it fail",
 				Do:   "free space on its disk, delete snapshots or what `rookery volumes kept` lists, or move volumes away",
 			})
@@ -132,6 +149,7 @@ func (t *site) disks() (all []admin.Problem) {
 		})
 		if len(claims) > 0 {
 			all = append(all, admin.Problem{
+				ID:   "volumes/" + peer + "/lost",
 				What: fmt.Sprintf("peer %s has lost the files of %s, and with them what had not been copied yet", peer, strings.Join(claims, ", ")),
 				Do:   "look at the disk of " + peer + "; the events of the claims say from when their copies are. This is told for a day",
 			})
@@ -145,6 +163,7 @@ func (t *site) orphans(kept []admin.Kept) (all []admin.Problem) {
 	for _, k := range kept {
 		if k.Reason == lifecycle.Orphaned && k.Claim != "" && t.inventories[k.Peers[0]].Data[k.Name].Files {
 			all = append(all, admin.Problem{
+				ID:   "kept/" + k.ID,
 				What: fmt.Sprintf("the files of a claim %s that the cluster does not know are kept on %s", k.Claim, k.Peers[0]),
 				Do:   fmt.Sprintf("to have it again: rookery volumes restore %[1]s; if it was deleted: rookery volumes discard %[1]s", k.ID),
 			})
@@ -167,6 +186,7 @@ func diverged(kept []admin.Kept) (all []admin.Problem) {
 	}
 	for _, k := range first {
 		all = append(all, admin.Problem{
+			ID: "kept/" + k.ID,
 			What: fmt.Sprintf("%s went on without changes up to %s, which are kept on %s", strings.Join(claims[k.ID], " and "),
 				cmp.Or(k.At, &k.Since).Local().Format(time.DateTime), strings.Join(k.Peers, " and ")),
 			Do: fmt.Sprintf("to look at them: rookery volumes restore %[1]s --as NAME; to go back to them: rookery volumes restore %[1]s; "+

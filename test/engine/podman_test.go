@@ -101,7 +101,7 @@ func TestPodmanServiceRestarts(t *testing.T) {
 	if c := waitNode(t, v1.ConditionFalse, 20*time.Second); c.Reason != "ContainerEngineUnavailable" || !strings.Contains(c.Message, "systemctl") {
 		t.Errorf("the condition does not help: %+v", c)
 	}
-	if out, err := shared.Try(t, "rookery", "status"); err != nil || !strings.Contains(out, "Podman on this peer does not answer") {
+	if out, err := shared.Try(t, "rookery", "status"); err != nil || !strings.Contains(out, "Podman on h1 does not answer") {
 		t.Errorf("status does not say it: %s, %v", out, err)
 	}
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "meanwhile"))
@@ -149,7 +149,7 @@ func TestPodmanHangs(t *testing.T) {
 	if c := waitNode(t, v1.ConditionFalse, patience); !strings.Contains(c.Message, "systemctl restart podman.service") {
 		t.Errorf("the condition does not help: %+v", c)
 	}
-	if out, err := shared.Try(t, "rookery", "status"); err != nil || !strings.Contains(out, "Podman on this peer does not answer") {
+	if out, err := shared.Try(t, "rookery", "status"); err != nil || !strings.Contains(out, "Podman on h1 does not answer") {
 		t.Errorf("status does not say it: %s, %v", out, err)
 	}
 	if b, err := shared.Pod("before"); err != nil || labtest.Ready(b) != nil {

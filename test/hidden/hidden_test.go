@@ -157,11 +157,11 @@ func (w world) said() {
 			return fmt.Errorf("no problem %q among %v", text, s.Problems)
 		}
 	}
-	w.until("h3", problem("peer h4 and this one cannot dial each other"))
-	w.until("h4", problem("peer h3 and this one cannot dial each other"))
+	w.until("h3", problem("peers h3 and h4 cannot dial each other"))
+	w.until("h4", problem("peers h3 and h4 cannot dial each other"))
 	w.sh("h1", "rookery net use vxlan")
-	w.until("h1", problem("pods of this peer and of h4 may not reach each other: this peer cannot dial h4, and the network vxlan needs both directions"))
-	w.until("h4", problem("pods of this peer and of h1 may not reach each other: h1 cannot dial this peer"))
+	w.until("h1", problem("pods of h1 and of h4 may not reach each other: h1 cannot dial h4, and the network vxlan needs both directions"))
+	w.until("h4", problem("pods of h1 and of h4 may not reach each other: h1 cannot dial h4"))
 	w.sh("h1", "rookery net use wireguard")
 	for _, h := range open() {
 		w.until(h, func(s status) error {

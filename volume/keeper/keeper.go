@@ -192,3 +192,6 @@ func (k *Keeper) resize(ctx context.Context, pv *v1.PersistentVolume) error {
 	}
 	return store.Create(ctx, volume.Name(pv), volume.Size(pv))
 }
+
+// Err is why the volumes of this peer are not as wanted; nil: they are.
+func (k *Keeper) Err() error { return k.loop.Err() }

@@ -1,0 +1,52 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+	"k8s.io/apimachinery/pkg/util/duration"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+func problemsCommand() *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{Use: "problems", Short: "What was wrong in the last six weeks, the oldest first", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			all, err := client.ProblemHistory(c.Context())
+			if err != nil {
+				return fmt.Errorf("ask for the problems: %w", err)
+			}
+			if asJSON {
+				return json.NewEncoder(c.OutOrStdout()).Encode(all)
+			}
+			return printHistory(c.OutOrStdout(), all)
+		}}
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+func printHistory(out io.Writer, all []admin.Problem) error {
+	if len(all) == 0 {
+		_, err := fmt.Fprintln(out, "No problem has lasted long enough to be remembered. `rookery status` shows what is wrong now.")
+		return err
+	}
+	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(table, "BEGAN\tLASTED\tSEVERITY\tWHAT")
+	for _, p := range all {
+		lasted := "still"
+		if !p.Ended.IsZero() {
+			lasted = duration.HumanDuration(max(p.Ended.Sub(p.Since), 0))
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, printable(p.Severity), printable(p.What))
+	}
+	return table.Flush()
+}

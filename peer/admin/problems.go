@@ -1,0 +1,51 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// Problem is something wrong, with its cure.
+type Problem struct {
+	What string `json:"what"`
+	Do   string `json:"do"`
+	// ID is the same for as long as the problem lasts, and on every peer, while What may change:
+	// "deployment/default/web", "peer/h2/dns". Its first part is the kind of thing that it is about.
+	ID       string `json:"id,omitempty"`
+	Severity string `json:"severity,omitempty"`
+	// Since and Ended are by the clock of the peer that judged the site then. Ended is zero while it lasts.
+	Since time.Time `json:"since,omitzero"`
+	Ended time.Time `json:"ended,omitzero"`
+	// Pending: it may still pass by itself, and has raised no alert.
+	Pending bool `json:"pending,omitempty"`
+	// Patience is how long it is pending, in nanoseconds; 0: half a minute. Early is how it is shown for so long: as it
+	// is, as a [Remark], or [Hidden]. Who finds a problem sets both; a status has neither.
+	Patience time.Duration `json:"patience,omitempty"`
+	Early    string        `json:"early,omitempty"`
+}
+
+// Severities of a problem. One that has none is a warning.
+const (
+	Critical = "critical" // something does not work, or data is about to be lost
+	Warning  = "warning"  // something is not as declared, or would not survive the loss of a machine
+	Remark   = "remark"   // worth knowing; it raises no alert
+)
+
+// Hidden is the Early of a problem that is usual while things start.
+const Hidden = "hidden"
+
+// QuorumID is the ID of the problem that there is no leader.
+const QuorumID = "cluster/quorum"
+
+// PeerID is the ID of a problem with a part of a peer.
+func PeerID(peer, part string) string { return "peer/" + peer + "/" + part }
+
+// Away is the part of [PeerID] for a peer that does not answer.
+const Away = "away"
+
+// ProblemHistory asks for the problems of the last weeks, the oldest first.
+func (c *Client) ProblemHistory(ctx context.Context) (all []Problem, err error) {
+	err = c.call(ctx, http.MethodGet, "problems/history", &all)
+	return all, err
+}

@@ -1,0 +1,181 @@
+package monitor
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+const (
+	// defaultPatience is that of a problem that names none.
+	defaultPatience = 30 * time.Second
+	// linger is how long a problem has to be gone before it has ended: one that is back by then is the same one.
+	linger = 10 * time.Second
+	// longestWait is how much later than usual a problem is raised in a site that never settles.
+	longestWait = 10 * time.Minute
+	// bootTime is how long a machine that has come back may take to be as before.
+	bootTime = 2 * time.Minute
+	// noticeTime is how long a daemon that has just started may take to find again what was wrong before.
+	noticeTime = 30 * time.Second
+	// maxText bounds what a problem says, in bytes: pods and users write most of it.
+	maxText = 1000
+)
+
+// sight is what one look at the site has found.
+type sight struct {
+	now    time.Duration // by a clock that nobody sets
+	wall   time.Time
+	found  []admin.Problem
+	quorum bool
+	judge  string
+	// peers are all that have a record. It has 0 for one that has not reported, else how long ago its daemon came back.
+	peers map[string]time.Duration
+}
+
+// tracker follows problems from one look to the next. It does no I/O and reads no clock.
+type tracker map[string]*tracked
+
+type tracked struct {
+	admin.Problem
+	first, last time.Duration // when it was found
+	raised      bool          // it has lasted for its patience, and alerts know of it
+}
+
+// trackerOf goes on from the verdict of another peer, or of an earlier daemon.
+func trackerOf(v verdict, now time.Duration) tracker {
+	t := tracker{}
+	for _, p := range v.Problems {
+		t[p.ID] = &tracked{Problem: p, first: now - max(v.At.Sub(p.Since), 0), last: now, raised: raised(p)}
+	}
+	return t
+}
+
+// raised tells whether a problem of a verdict is one for alerts and for the history.
+func raised(p admin.Problem) bool { return !p.Pending && p.Severity != admin.Remark }
+
+// see takes a look in, and returns the problems that are to be shown, the gravest first. Those that were raised and are
+// not found any more stay for a while, with Ended set.
+func (t tracker) see(s sight) (all []admin.Problem) {
+	found := map[string]bool{}
+	for _, p := range s.found {
+		if p = complete(p); !found[p.ID] {
+			found[p.ID] = true
+			t.note(p, s)
+		}
+	}
+	for id, e := range t {
+		switch {
+		case found[id]:
+		case e.raised && (e.Ended.IsZero() || s.blind(id)):
+			e.Ended, e.last = s.wall, s.now
+		case !e.raised || s.now-e.last >= linger:
+			delete(t, id)
+		}
+	}
+	t.raise(s)
+	for _, e := range t {
+		if p, shown := e.shown(s.now); shown {
+			all = append(all, p)
+		}
+	}
+	slices.SortFunc(all, graver)
+	return all
+}
+
+// complete fills in the defaults of a problem, and bounds it.
+func complete(p admin.Problem) admin.Problem {
+	if len(p.What) > maxText {
+		p.What = strings.ToValidUTF8(p.What[:maxText], "") + "…"
+	}
+	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
+	return p
+}
+
+func (t tracker) note(p admin.Problem, s sight) {
+	e := t[p.ID]
+	if e == nil {
+		e = &tracked{Problem: admin.Problem{Since: s.wall}, first: s.now}
+		t[p.ID] = e
+	}
+	p.Since = e.Since
+	e.Problem, e.last = p, s.now
+	e.raised = e.raised && p.Severity != admin.Remark
+}
+
+// raise raises the problems whose patience is over. While a machine is away for what may be a reboot, or has just come
+// back, much else is amiss that follows from it, and that waits.
+func (t tracker) raise(s sight) {
+	unsettled := false
+	for _, since := range s.peers {
+		unsettled = unsettled || since > 0 && since < bootTime
+	}
+	for id, e := range t {
+		unsettled = unsettled || absence(id) && !e.raised
+	}
+	for id, e := range t {
+		waits := unsettled
+		if absence(id) {
+			waits = s.peers[s.judge] < bootTime // the whole site may be booting
+		}
+		over := s.now - e.first - e.Patience
+		e.raised = e.raised || e.Severity != admin.Remark && over >= 0 && (!waits || over >= longestWait)
+	}
+}
+
+// absence tells whether a problem is that machines do not answer.
+func absence(id string) bool {
+	return id == admin.QuorumID || strings.HasPrefix(id, "peer/") && strings.HasSuffix(id, "/"+admin.Away)
+}
+
+// blind tells whether a problem could be there without having been found: then it has not ended.
+func (s sight) blind(id string) bool {
+	if absence(id) {
+		return false
+	}
+	for peer, since := range s.peers {
+		if since < noticeTime && (peer == s.judge || strings.HasPrefix(id, admin.PeerID(peer, ""))) {
+			return true
+		}
+	}
+	return !s.quorum
+}
+
+// shown is the problem as a verdict has it; false while it is hidden.
+func (e *tracked) shown(now time.Duration) (admin.Problem, bool) {
+	p, early := e.Problem, !e.raised && now-e.first < e.Patience
+	if early && e.Early == admin.Remark {
+		p.Severity = admin.Remark
+	}
+	p.Pending, p.Patience, p.Early = !e.raised && p.Severity != admin.Remark, 0, ""
+	return p, !early || e.Early != admin.Hidden
+}
+
+// due is how long it is until time alone changes a problem; zero: it does not.
+func (t tracker) due(now time.Duration) (next time.Duration) {
+	for _, e := range t {
+		left := e.first + e.Patience - now
+		if !e.Ended.IsZero() {
+			left = e.last + linger - now
+		} else if e.raised || e.Severity == admin.Remark {
+			continue
+		}
+		if left > 0 && (next == 0 || left < next) {
+			next = left
+		}
+	}
+	return next
+}
+
+// graver orders problems by severity, and among equals those first that others follow from.
+func graver(a, b admin.Problem) int {
+	rank := func(p admin.Problem) int {
+		if absence(p.ID) {
+			return -1
+		}
+		return slices.Index([]string{admin.Critical, admin.Warning, admin.Remark}, p.Severity)
+	}
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
+}

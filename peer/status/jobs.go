@@ -1,0 +1,125 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/kubernetes/pkg/util/parsers"
+	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// jobs are the problems of Jobs of no CronJob.
+func (c comparison) jobs() (all []admin.Problem) {
+	for _, job := range c.Jobs {
+		if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" || job.DeletionTimestamp != nil {
+			continue
+		}
+		if p, is := c.job(job); is {
+			all = append(all, c.about("Job", job, p))
+		}
+	}
+	return all
+}
+
+// ended is the condition that ended a Job; nil while it runs.
+func ended(job *batchv1.Job) *batchv1.JobCondition {
+	for i, cond := range job.Status.Conditions {
+		if (cond.Type == batchv1.JobFailed || cond.Type == batchv1.JobComplete) && cond.Status == corev1.ConditionTrue {
+			return &job.Status.Conditions[i]
+		}
+	}
+	return nil
+}
+
+// job says that a Job has failed, or does not get on. That its pods fail and are tried again is as declared.
+func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
+	if end := ended(job); end != nil {
+		return admin.Problem{
+			What: reasoned("has failed", end.Message),
+			Do:   fmt.Sprintf("rookery -n %s logs job/%s; this is shown until that Job is deleted or a later run succeeds", job.Namespace, job.Name),
+		}, end.Type == batchv1.JobFailed
+	}
+	if ptr.Deref(job.Spec.Suspend, false) {
+		return admin.Problem{}, false
+	}
+	pods := c.podsOf[owner{"Job", job.Namespace, job.Name}]
+	if len(pods) == 0 {
+		p := admin.Problem{What: "has no pod", Early: admin.Hidden, Patience: longTime} // more than the pause between two tries
+		if why := c.warning(job); why != "" {
+			p.What, p.Patience = reasoned(p.What, why), settleTime
+		}
+		return p, true
+	}
+	p, stuck := c.stuck(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Status.Phase != corev1.PodPending }))
+	p.What = reasoned("does not start", p.What)
+	return p, stuck
+}
+
+func (c comparison) cronJobs() (all []admin.Problem) {
+	for _, cron := range c.CronJobs {
+		if ptr.Deref(cron.Spec.Suspend, false) || cron.DeletionTimestamp != nil {
+			continue
+		}
+		if p, is := c.lastRun(cron); is {
+			all = append(all, c.about("CronJob", cron, p))
+		}
+		if due := due(cron); !due.IsZero() && due.Before(c.Now) {
+			p := admin.Problem{ID: "schedule", Early: admin.Hidden, Patience: settleTime}
+			why := c.warning(cron)
+			if len(cron.Status.Active) > 0 && cron.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent {
+				why, p.Patience = "the run before has not ended", time.Hour
+			}
+			p.What = reasoned("was due at "+due.Local().Format(time.DateTime)+", and has not run", why)
+			all = append(all, c.about("CronJob", cron, p))
+		}
+	}
+	return all
+}
+
+// lastRun is the problem of a run of a CronJob since its last success. A failure counts until a later run succeeds.
+func (c comparison) lastRun(cron *batchv1.CronJob) (admin.Problem, bool) {
+	runs := slices.DeleteFunc(slices.Clone(c.Jobs), func(job *batchv1.Job) bool {
+		return !metav1.IsControlledBy(job, cron) || job.DeletionTimestamp != nil
+	})
+	slices.SortFunc(runs, func(a, b *batchv1.Job) int {
+		return cmp.Or(b.CreationTimestamp.Compare(a.CreationTimestamp.Time), cmp.Compare(b.Name, a.Name))
+	})
+	var passing *admin.Problem
+	for _, job := range runs {
+		if success := cron.Status.LastSuccessfulTime; ended(job) != nil && success != nil && success.After(job.CreationTimestamp.Time) {
+			break // that Job may be deleted already
+		}
+		p, is := c.job(job)
+		p.What = "has a run, " + job.Name + ", that " + p.What
+		if is && p.Early == "" {
+			return p, true
+		}
+		if is && passing == nil {
+			passing = &p
+		}
+		if ended(job) != nil {
+			break
+		}
+	}
+	return ptr.Deref(passing, admin.Problem{}), passing != nil
+}
+
+// due is when the next run of a CronJob was or is to begin; zero: never.
+func due(cron *batchv1.CronJob) time.Time {
+	text := cron.Spec.Schedule
+	if zone := cron.Spec.TimeZone; zone != nil {
+		text = "TZ=" + *zone + " " + text
+	}
+	schedule, err := parsers.ParseCronScheduleWithPanicRecovery(text)
+	if err != nil {
+		return time.Time{} // the API takes none such
+	}
+	return schedule.Next(ptr.Deref(cron.Status.LastScheduleTime, cron.CreationTimestamp).Local())
+}

@@ -1,0 +1,71 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// address says that the others look for this peer where it is not: at an address that was given, and
+// that this machine does not have. While they find it nevertheless (a router passes that on), nothing
+// is wrong; nor while this peer is alone.
+func (f Facts) address() []admin.Problem {
+	a, self := f.Address, f.Status.Peer
+	if !a.Given.IsValid() || a.Given.IsLoopback() || len(f.Status.Peers) < 2 || a.Dialled {
+		return nil
+	}
+	if a.Unread != nil {
+		return []admin.Problem{f.own("address", admin.Warning, fmt.Sprintf("the addresses of %s are not known: %v", self, a.Unread), "see `ip address` there")}
+	}
+	if slices.Contains(a.Have, a.Given.Unmap()) {
+		return nil
+	}
+	return []admin.Problem{f.own("address", admin.Critical,
+		fmt.Sprintf("the others look for %s at %s, its advertise-address, which its machine does not have (it has %v)", self, a.Given, a.Have),
+		"give the machine that address again; or change advertise-address, or leave it out, in rookery's configuration there, and restart rookery")}
+}
+
+func (f Facts) network() (all []admin.Problem) {
+	self := f.Status.Peer
+	if f.Unrouted != "" {
+		all = append(all, f.own("routes", admin.Critical, fmt.Sprintf("pods of %s may not reach those of others: %s", self, f.Unrouted),
+			"mend that, it is tried again every few seconds; if that machine cannot do it, `rookery net use wireguard` works on every machine"))
+	}
+	if f.Silence != nil {
+		all = append(all, f.own("network", admin.Warning, fmt.Sprintf("which peers answer %s on the pod network is not known: %v", self, f.Silence),
+			"see the log of rookery there; what has ended is brought up again by itself"))
+	}
+	for _, peer := range f.Status.Peers {
+		if other, lives := f.Others[peer.Name]; lives {
+			all = append(all, f.between(peer, other)...)
+		}
+	}
+	return all
+}
+
+// between is what is wrong between this peer and one that lives. Both ends say it in the same words, under one ID.
+func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
+	a, b := min(f.Status.Peer, peer.Name), max(f.Status.Peer, peer.Name)
+	p := admin.Problem{ID: "link/" + a + "/" + b, Severity: admin.Critical, Patience: settleTime}
+	switch {
+	case other.Unmet != nil:
+		p.What = fmt.Sprintf("peers %s and %s cannot dial each other: neither pods nor logs nor the cluster's state pass between them: %s", a, b, other.Unmet)
+		p.Do = fmt.Sprintf("let one of the two be dialled: its firewall or router has to let in %d/tcp, %d/tcp and udp, and %d/udp",
+			f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard)
+	case other.Silent:
+		p.What = fmt.Sprintf("pods of %s and of %s do not reach each other: WireGuard's handshakes were not answered when there was last something to send", a, b)
+		p.Do = fmt.Sprintf("let %d/udp pass in both directions between the two machines, then look again: rookery net check", f.Ports.WireGuard)
+	case f.Status.Network == "wireguard" || !peer.Hidden && other.Undialled == "":
+		return nil
+	default:
+		who, whom := f.Status.Peer, peer.Name
+		if !peer.Hidden {
+			who, whom = whom, who
+		}
+		p.What = fmt.Sprintf("pods of %s and of %s may not reach each other: %s cannot dial %s, and the network %s needs both directions",
+			a, b, who, whom, f.Status.Network)
+		p.Do = fmt.Sprintf("`rookery net use wireguard`, which does with one; or let %s be dialled", whom)
+	}
+	return []admin.Problem{p}
+}

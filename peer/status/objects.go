@@ -1,0 +1,145 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	autoscalingv2 "k8s.io/api/autoscaling/v2"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// acceptAnnotation on an object or its namespace makes remarks of its problems, if it is "true".
+const acceptAnnotation = "rookery.io/accept-problems"
+
+// Objects are what is declared in the API, with what their controllers say has become of it. They are not changed.
+type Objects struct {
+	Now time.Time
+	// Alive tells whether a peer lives.
+	Alive func(peer string) bool
+	// Events are those about an object. They are asked for only where something is wrong.
+	Events func(metav1.Object) []corev1.Event
+	// Lacks is why a peer could not start a pod of [Exposed] without a registry; empty: it could, or has not said.
+	Lacks func(peer string, pod *corev1.Pod) string
+
+	Namespaces   []*corev1.Namespace
+	Nodes        []*corev1.Node
+	Pods         []*corev1.Pod
+	Deployments  []*appsv1.Deployment
+	ReplicaSets  []*appsv1.ReplicaSet // those of no Deployment
+	StatefulSets []*appsv1.StatefulSet
+	DaemonSets   []*appsv1.DaemonSet
+	Jobs         []*batchv1.Job
+	CronJobs     []*batchv1.CronJob
+	Autoscalers  []*autoscalingv2.HorizontalPodAutoscaler
+	Services     []*corev1.Service
+	Slices       []*discoveryv1.EndpointSlice
+	Ingresses    []*networkingv1.Ingress
+	Claims       []*corev1.PersistentVolumeClaim
+	Volumes      []*corev1.PersistentVolume
+	// Others are objects that say by their conditions whether they work: Gateways, routes, VolumeSnapshots, APIServices.
+	Others []*unstructured.Unstructured
+	// Faults are what the Ingress controller has found.
+	Faults []Fault
+}
+
+// Fault is something that an object asks for and does not get, as its controller says it.
+type Fault struct {
+	Kind, Namespace, Name, Message string
+}
+
+// Problems are the differences between what is declared and what is, and what would not survive the loss of a machine.
+func (o Objects) Problems() []admin.Problem {
+	c := comparison{Objects: o, podsOf: podsByOwner(o.Pods), accepting: map[string]bool{}, asked: new(int)}
+	for _, ns := range o.Namespaces {
+		c.accepting[ns.Name] = accepted(ns)
+	}
+	sets := c.replicated()
+	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(),
+		c.conditions(), c.storage(), c.undeleted(), c.survival(sets))
+}
+
+// comparison is one look at the objects.
+type comparison struct {
+	Objects
+	podsOf    map[owner][]*corev1.Pod
+	accepting map[string]bool // namespaces
+	asked     *int            // how often Events was
+}
+
+// maxAsked bounds the objects whose events are read in one look: each read walks through all events of a namespace.
+const maxAsked = 50
+
+func (c comparison) events(obj metav1.Object) []corev1.Event {
+	if *c.asked++; *c.asked > maxAsked {
+		return nil
+	}
+	return c.Events(obj)
+}
+
+// warning is what the newest Warning event of an object says; empty: there is none.
+func (c comparison) warning(obj metav1.Object) string {
+	return LastWarning(slices.DeleteFunc(slices.Clone(c.events(obj)), func(e corev1.Event) bool { return e.Type != corev1.EventTypeWarning }))
+}
+
+func accepted(obj metav1.Object) bool { return obj.GetAnnotations()[acceptAnnotation] == "true" }
+
+// about completes a problem of an object. p.What goes on from the object's name, p.ID from the object's ID; without a
+// cure, describing the object is one.
+func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin.Problem {
+	name, lower, in := obj.GetName(), strings.ToLower(kind), ""
+	if obj.GetNamespace() != "" {
+		name, in = obj.GetNamespace()+"/"+name, "-n "+obj.GetNamespace()+" "
+	}
+	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
+	if p.Do == "" {
+		p.Do = fmt.Sprintf("rookery %sdescribe %s %s", in, lower, obj.GetName())
+	}
+	if accepted(obj) || c.accepting[obj.GetNamespace()] {
+		p.Severity = admin.Remark
+	}
+	return p
+}
+
+// reasoned joins those of the parts that say something.
+func reasoned(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ": ")
+}
+
+// undeleted are objects that were deleted and do not go. A pod on a dead peer is that peer's problem.
+func (c comparison) undeleted() (all []admin.Problem) {
+	check := func(kind string, obj metav1.Object, why string) {
+		if at := obj.GetDeletionTimestamp(); at != nil && at.Time.Before(c.Now) { // that of a pod is the end of its grace period
+			if why == "" && len(obj.GetFinalizers()) > 0 {
+				why = "it waits for the finalizers " + strings.Join(obj.GetFinalizers(), ", ")
+			}
+			all = append(all, c.about(kind, obj, admin.Problem{
+				ID: "deleted", Early: admin.Hidden, Patience: busyTime, What: reasoned("was deleted, and does not go", why),
+			}))
+		}
+	}
+	for _, pod := range c.Pods {
+		if pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName) {
+			check("pod", pod, "")
+		}
+	}
+	for _, ns := range c.Namespaces {
+		why := ""
+		for _, cond := range ns.Status.Conditions {
+			if cond.Status == corev1.ConditionTrue {
+				why = cond.Message
+			}
+		}
+		check("Namespace", ns, why)
+	}
+	return all
+}

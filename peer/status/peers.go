@@ -1,0 +1,134 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+func (f Facts) quorum() []admin.Problem {
+	if f.Status.Quorum {
+		return nil
+	}
+	p := admin.Problem{
+		ID: admin.QuorumID, Severity: admin.Critical, Patience: electionTime,
+		What: "there is no quorum: the peers run what they last knew, and nothing can be changed",
+		Do: "start or reconnect the missing peers; as soon as a majority of the voters is back, all heals by itself. " +
+			"If they are lost for good: `rookery recover`. Where machines have got other addresses and are not on one LAN: " +
+			"set `join: HOST`, one of them, in the configuration of the others, and restart those",
+	}
+	if missing := f.Status.Missing; len(missing) > 0 {
+		p.What += "; missing: " + strings.Join(missing, ", ")
+		if !slices.ContainsFunc(missing, func(name string) bool { return !f.Announced[name] }) {
+			p.Patience = rebootTime
+		}
+	}
+	return []admin.Problem{p}
+}
+
+func (f Facts) peers() (all []admin.Problem) {
+	for _, peer := range f.Status.Peers {
+		away := admin.Problem{ID: admin.PeerID(peer.Name, admin.Away)}
+		if f.Announced[peer.Name] {
+			away.Patience = rebootTime
+		}
+		switch peer.State {
+		case admin.Dead, admin.Left:
+			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
+			away.Do = "look at its power, cable and `systemctl status rookery`; if it is gone for good: rookery peers remove " + peer.Name
+			all = append(all, away)
+		case admin.Suspect:
+			away.What, away.Do = fmt.Sprintf("peer %s answers badly", peer.Name), "look at its network if that stays so"
+			all = append(all, away)
+		}
+		if peer.DiskFull {
+			all = append(all, fullDisk(peer))
+		}
+		if peer.Outdated {
+			all = append(all, admin.Problem{
+				ID: admin.PeerID(peer.Name, "version"),
+				What: fmt.Sprintf("peer %s has gone back to a rookery (%s) that does not know all that the cluster stores: "+
+					"its pods may miss their Secrets, and it may not start again", peer.Name, peer.Version),
+				Do: fmt.Sprintf("install the version of the other peers on %s (`rookery peers` lists them)", peer.Name),
+			})
+		}
+	}
+	return all
+}
+
+// fullDisk says what becomes of a peer whose disk is nearly full.
+func fullDisk(peer admin.PeerInfo) admin.Problem {
+	means := "others lead in its place, and vote where they can; with no space at all it stops following the cluster after a while"
+	if peer.Role == admin.Leader {
+		means = "it still leads, because the others cannot without it; when 16 MB are left, nothing can be changed in the cluster"
+	}
+	return admin.Problem{
+		ID: admin.PeerID(peer.Name, "disk"), Severity: admin.Critical,
+		What: fmt.Sprintf("the disk of peer %s, which has its data directory, is nearly full: %s", peer.Name, means),
+		Do: fmt.Sprintf("free some space on %s (`df -h /var/lib/rookery` shows how much there is); "+
+			"when 128 MB have been free for a minute, all is as before", peer.Name),
+	}
+}
+
+// nodes compares the peers that live with their Nodes: each is to have one that takes pods.
+func (f Facts) nodes() (all []admin.Problem) {
+	for _, peer := range f.Status.Peers {
+		if peer.State != admin.Alive || peer.Witness {
+			continue
+		}
+		p := admin.Problem{ID: admin.PeerID(peer.Name, "node"), Early: admin.Hidden, Do: "see the log of rookery on " + peer.Name}
+		i := slices.IndexFunc(f.Nodes, func(n *corev1.Node) bool { return n.Name == peer.Name })
+		if i < 0 {
+			p.What = fmt.Sprintf("peer %s has no Node, and so gets no pods", peer.Name)
+			all = append(all, p)
+			continue
+		}
+		if ready := readiness(f.Nodes[i]); ready.Status != corev1.ConditionTrue {
+			p.What, p.Patience = reasoned("peer "+peer.Name+" is not ready, and gets no pods", ready.Reason, ready.Message), busyTime
+			if ready.Reason == "ContainerEngineUnavailable" {
+				p.ID = admin.PeerID(peer.Name, "podman") // the peer says it better, if it can
+			}
+			all = append(all, p)
+		}
+		if f.Nodes[i].Spec.Unschedulable {
+			all = append(all, admin.Problem{
+				ID: admin.PeerID(peer.Name, "cordoned"), Severity: admin.Remark,
+				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "rookery uncordon " + peer.Name,
+			})
+		}
+	}
+	return all
+}
+
+// readiness is the condition Ready of a Node; zero if it has none.
+func readiness(node *corev1.Node) (ready corev1.NodeCondition) {
+	if i := slices.IndexFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool { return c.Type == corev1.NodeReady }); i >= 0 {
+		ready = node.Status.Conditions[i]
+	}
+	return ready
+}
+
+// voters says that the cluster would have no quorum after the loss of one peer, although all are there.
+func (f Facts) voters() []admin.Problem {
+	peers := f.Status.Peers
+	p := admin.Problem{ID: "survival/quorum"}
+	switch len(peers) {
+	case 1:
+		p.Severity, p.What = admin.Remark, "this site is one machine: nothing here survives its loss"
+		p.Do = "set backup-to; `rookery token create` prints how to add machines"
+	case 2:
+		p.Early, p.Patience = admin.Remark, longTime
+		p.What = "this site has two peers: if the one that votes is lost, nothing can be changed and no pod is moved"
+		p.Do = "add a third one; a very small machine does as a witness (`rookery up --witness`)"
+		if slices.ContainsFunc(f.Nodes, func(n *corev1.Node) bool { return accepted(n) }) {
+			p.Severity = admin.Remark
+		}
+	default:
+		return nil
+	}
+	return []admin.Problem{p}
+}

@@ -1,0 +1,121 @@
+package status
+
+import (
+	"cmp"
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+func (c comparison) services(sets []workload) (all []admin.Problem) {
+	served := map[string]map[string]bool{} // the names of the ports that have endpoints, by Service
+	for _, slice := range c.Slices {
+		key := slice.Namespace + "/" + slice.Labels[discoveryv1.LabelServiceName]
+		if served[key] == nil {
+			served[key] = map[string]bool{}
+		}
+		for _, port := range slice.Ports {
+			if port.Name != nil && len(slice.Endpoints) > 0 {
+				served[key][*port.Name] = true
+			}
+		}
+	}
+	for _, s := range c.Services {
+		if s.DeletionTimestamp != nil {
+			continue
+		}
+		if s.Spec.Type == corev1.ServiceTypeLoadBalancer && len(s.Status.LoadBalancer.Ingress) == 0 {
+			all = append(all, c.about("Service", s, admin.Problem{
+				ID: "address", Early: admin.Hidden, What: reasoned("has no address on the LAN", c.warning(s)),
+				Do: "give every peer load-balancer-addresses with a free one that suits it, or make it a NodePort",
+			}))
+		}
+		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {
+			all = append(all, c.about("Service", s, admin.Problem{Early: admin.Hidden, Patience: settleTime, What: "leads nowhere: " + why}))
+		}
+	}
+	return all
+}
+
+// leadsNowhere says why a port of a Service has no endpoints. Pods that are not ready are their workload's problem, and
+// one that is scaled to zero is as declared.
+func (c comparison) leadsNowhere(s *corev1.Service, served map[string]bool, sets []workload) string {
+	i := slices.IndexFunc(s.Spec.Ports, func(port corev1.ServicePort) bool { return !served[port.Name] })
+	if i < 0 || len(s.Spec.Selector) == 0 || s.Spec.ClusterIP == corev1.ClusterIPNone || s.Spec.Type == corev1.ServiceTypeExternalName {
+		return ""
+	}
+	selector := labels.SelectorFromValidatedSet(s.Spec.Selector)
+	selects := func(namespace string, has map[string]string) bool {
+		return namespace == s.Namespace && selector.Matches(labels.Set(has))
+	}
+	switch {
+	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) && podutil.IsPodReady(pod) }):
+		return fmt.Sprintf("none of its pods has the target port %s", s.Spec.Ports[i].TargetPort.String())
+	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) }),
+		slices.ContainsFunc(sets, func(w workload) bool { return selects(w.meta.GetNamespace(), w.template.Labels) }):
+		return ""
+	}
+	return "no pod and no workload has the labels " + selector.String()
+}
+
+// ingresses makes one problem of the faults of each object.
+func (c comparison) ingresses() (all []admin.Problem) {
+	messages := map[owner][]string{}
+	for _, f := range c.Faults {
+		of := owner{f.Kind, f.Namespace, f.Name}
+		messages[of] = append(messages[of], f.Message)
+	}
+	for of, said := range messages {
+		var obj metav1.Object = &metav1.ObjectMeta{Namespace: of.namespace, Name: of.name}
+		if ing := find(c.Ingresses, func(ing *networkingv1.Ingress) bool { return of == owner{"Ingress", ing.Namespace, ing.Name} }); ing != nil {
+			obj = ing
+		}
+		slices.Sort(said)
+		all = append(all, c.about(of.kind, obj, admin.Problem{
+			ID: "served", Patience: settleTime, What: "is not served as it asks: " + strings.Join(slices.Compact(said), "; "),
+		}))
+	}
+	return all
+}
+
+// expiryNotice is how long before its end a certificate is a problem, unless that is more than a quarter of its life:
+// what is renewed by itself is so at a third.
+const expiryNotice = 14 * 24 * time.Hour
+
+// Certificates names those that clients refuse, or soon will. They are by "namespace/name" of their Secret.
+func Certificates(served map[string]*x509.Certificate, now time.Time) (all []admin.Problem) {
+	for _, name := range slices.Sorted(maps.Keys(served)) {
+		cert := served[name]
+		p := admin.Problem{
+			ID: "certificate/" + name, Severity: admin.Critical,
+			What: fmt.Sprintf("the certificate of Secret %s (%s) ", name, cmp.Or(strings.Join(cert.DNSNames, ", "), cert.Subject.CommonName)),
+			Do:   "put a new one into that Secret; if it comes by ACME, the events of its Ingress or Gateway say why none does",
+		}
+		switch left := cert.NotAfter.Sub(now); {
+		case left < 0:
+			p.What += "has expired on " + cert.NotAfter.Local().Format(time.DateTime) + ", and is still served"
+		case now.Before(cert.NotBefore):
+			p.What += "is served, and not valid before " + cert.NotBefore.Local().Format(time.DateTime)
+			p.Patience = busyTime
+		case left < min(expiryNotice, cert.NotAfter.Sub(cert.NotBefore)/4):
+			p.Severity = admin.Warning
+			p.What += "expires on " + cert.NotAfter.Local().Format(time.DateTime)
+		default:
+			continue
+		}
+		all = append(all, p)
+	}
+	return all
+}

@@ -1,0 +1,138 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/component-helpers/resource"
+	corehelpers "k8s.io/component-helpers/scheduling/corev1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// replaceable are the kinds whose pods are made again on another machine.
+var replaceable = []string{"Deployment", "ReplicaSet", "StatefulSet"}
+
+// Exposed has one pod of each workload whose pods are all on one machine. Other workloads outlive a machine, if with fewer pods.
+func Exposed(pods []*corev1.Pod) (all []*corev1.Pod) {
+	for of, pods := range podsByOwner(pods) {
+		bound := slices.DeleteFunc(pods, func(pod *corev1.Pod) bool { return pod.Spec.NodeName == "" })
+		if len(bound) > 0 && slices.Contains(replaceable, of.kind) &&
+			!slices.ContainsFunc(bound, func(pod *corev1.Pod) bool { return pod.Spec.NodeName != bound[0].Spec.NodeName }) {
+			all = append(all, bound[0])
+		}
+	}
+	return all
+}
+
+// survival tries the loss of each machine, and names the workloads of which no pod would run afterwards. That is only a
+// remark if the workload says itself that it belongs there. Volumes that lack a copy are named by package survey.
+func (c comparison) survival(sets []workload) (all []admin.Problem) {
+	if len(c.Nodes) < 2 {
+		return nil // one remark says it of everything
+	}
+	exposed := Exposed(c.Pods)
+	slices.SortFunc(exposed, firstPlaced)
+	site, without := placement.NewSite(c.Nodes, c.Pods), map[string]*placement.Site{}
+	for _, pod := range exposed {
+		home := pod.Spec.NodeName
+		i := slices.IndexFunc(sets, func(w workload) bool { return w.owner() == ownerOf(pod) })
+		if i < 0 || !c.Alive(home) || pod.Status.Phase != corev1.PodRunning {
+			continue // it has a problem now, or is about to start
+		}
+		if without[home] == nil {
+			without[home] = site.Without(home)
+		}
+		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime}
+		if tie := c.tie(pod, sets[i]); tie != "" {
+			p.Severity, p.What, p.Do = admin.Remark, tie, "nothing, if that is meant; else let it run on any machine, with a claim of the class replicated"
+		} else if p.What, p.Do = c.refuge(without[home], pod); p.What == "" {
+			continue
+		}
+		p.What = fmt.Sprintf("would not survive the loss of %s: %s", home, p.What)
+		all = append(all, c.about(sets[i].kind, sets[i].meta, p))
+	}
+	return all
+}
+
+// firstPlaced orders pods as they are given room: by priority, then the largest first.
+func firstPlaced(a, b *corev1.Pod) int {
+	memory := func(pod *corev1.Pod) int64 {
+		requests := resource.PodRequests(pod, resource.PodResourcesOptions{})
+		return requests.Memory().Value()
+	}
+	return cmp.Or(cmp.Compare(corehelpers.PodPriority(b), corehelpers.PodPriority(a)), cmp.Compare(memory(b), memory(a)),
+		cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+}
+
+// tie is what a pod declares that keeps it on its machine; empty: nothing.
+func (c comparison) tie(pod *corev1.Pod, w workload) string {
+	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *corev1.Node) bool { return n.Name == pod.Spec.NodeName })
+	selected := func(n *corev1.Node) bool {
+		matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n)
+		return matches && err == nil
+	}
+	if w.template.Spec.NodeName != "" || !slices.ContainsFunc(others, selected) {
+		return "it selects no other machine"
+	}
+	if w.kind == "StatefulSet" && pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait {
+		return "it says " + volume.FailoverAnnotation + ": wait"
+	}
+	for i := range pod.Spec.Volumes {
+		name := volume.ClaimName(pod, &pod.Spec.Volumes[i])
+		claim := find(c.Claims, func(claim *corev1.PersistentVolumeClaim) bool {
+			return claim.Namespace == pod.Namespace && claim.Name == name
+		})
+		if claim == nil || pod.Spec.Volumes[i].Ephemeral != nil {
+			continue
+		}
+		switch pv := find(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == claim.Spec.VolumeName }); {
+		case claim.Annotations[volume.FailoverAnnotation] == volume.FailoverWait:
+			return fmt.Sprintf("its claim %s says %s: wait", name, volume.FailoverAnnotation)
+		case pv == nil || volume.Kind(pv) == volume.KindReplicated:
+		case pv.Spec.HostPath != nil || !slices.ContainsFunc(others, func(n *corev1.Node) bool { return storagehelpers.CheckNodeAffinity(pv, n.Labels) == nil }):
+			return fmt.Sprintf("no other machine has a copy of its claim %s", name)
+		}
+	}
+	return ""
+}
+
+func find[T any](all []*T, is func(*T) bool) *T {
+	if i := slices.IndexFunc(all, is); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// refuge puts a pod on a machine that could start it, or says why there is none.
+func (c comparison) refuge(site *placement.Site, pod *corev1.Pod) (why, do string) {
+	var full, lacking []string
+	for _, node := range site.Nodes() {
+		if node == pod.Spec.NodeName {
+			continue
+		}
+		switch err := site.Fits(pod, node); {
+		case !c.Alive(node):
+			full = append(full, node+" does not answer")
+		case err != nil:
+			full = append(full, node+" "+err.Error())
+		case c.Lacks(node, pod) != "":
+			lacking = append(lacking, node+" lacks "+c.Lacks(node, pod))
+		default:
+			site.Move(pod, node)
+			return "", ""
+		}
+	}
+	some := func(all []string) string { return strings.Join(all[:min(len(all), 3)], "; ") }
+	if len(lacking) > 0 {
+		return "no other machine with room has its image (" + some(lacking) + ")", "`rookery image list` shows what is where; `rookery image load FILE` gives it to all"
+	}
+	return "no other machine has room for it (" + some(full) + ")", "lower what it or others request, uncordon or add a machine"
+}
