@@ -3,7 +3,7 @@ import { age, condition } from "./model.js";
 
 // Problems are what `rookery status` finds wrong, with what to do.
 export function Problems({ world }) {
-  return (world.status?.problems ?? []).map((p) => html`<div class="note bad" key=${p.what}>${p.what}<code>${p.do}</code></div>`);
+  return (world.status?.problems ?? []).map((p) => html`<div class="note bad" key=${p.id ?? p.what}>${p.what}<code>${p.do}</code></div>`);
 }
 
 export function Peers({ world }) {

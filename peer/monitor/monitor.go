@@ -102,7 +102,8 @@ type Monitor struct {
 	mu        sync.Mutex
 	current   verdict              // zero: there was none since the start
 	settled   verdict              // the last one that was made with a quorum
-	told      time.Time            // when a judge did so last
+	first     string               // in line
+	told      time.Time            // when a judge told this peer last, or first became so
 	due       time.Time            // of the next look, if this peer judges
 	announced map[string]time.Time // when peers said that they stop
 }
@@ -157,7 +158,10 @@ func line(site Site) (names []string) {
 func (m *Monitor) judges(site Site) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Index(line(site), m.cfg.Self) == 0 || time.Since(m.told) > deserted
+	if names := line(site); len(names) > 0 && names[0] != m.first {
+		m.first, m.told = names[0], time.Now()
+	}
+	return m.first == m.cfg.Self || time.Since(m.told) > deserted
 }
 
 // Status has the judge look now, and returns what lasts. If the judge does not answer, this peer looks itself.
