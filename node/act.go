@@ -23,11 +23,13 @@ func (w *worker) act(action plan.Action) {
 	case plan.Start:
 		w.launch(action.Container, t, func(ctx context.Context) bool { return w.start(ctx, action) })
 	case plan.Warn:
+		w.noteStop(action) // its hook may end it
 		w.launch(action.Container, t, func(ctx context.Context) bool {
 			w.preStop(ctx, action, time.Now().Add(action.Grace))
 			return true
 		})
 	case plan.Stop:
+		w.noteStop(action)
 		w.launch(action.Container, t, func(ctx context.Context) bool {
 			w.stop(ctx, action)
 			return false // the engine knows how it ended

@@ -66,6 +66,8 @@ type Config struct {
 	Once Once
 	// ClaimsChanged is told that [Agent.ClaimUsers] may answer otherwise. It must not block, and may be nil.
 	ClaimsChanged func()
+	// Crashed is told of each container that fails, as a rule once. Its pod waits meanwhile. It may be nil.
+	Crashed func(context.Context, Crash)
 	// Network wires pods that are not in the host's network.
 	Network Network
 

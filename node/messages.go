@@ -33,6 +33,7 @@ func (w *worker) readMessages() {
 	w.mu.Unlock()
 	for _, c := range exited {
 		message := w.lastWords(pod, c)
+		w.tellCrash(pod, c, message)
 		w.mu.Lock()
 		w.container(c.ID).message = &message
 		w.mu.Unlock()

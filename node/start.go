@@ -120,6 +120,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 		return false, &waiting{plan.StartFailed, err.Error(), retryEngine}
 	} else if err != nil {
 		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
+		w.tellStartError(pod, c, id, err)
 		w.mu.Lock()
 		now := metav1.Now()
 		m.Ended = &v1.ContainerStateTerminated{

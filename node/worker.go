@@ -83,6 +83,8 @@ type reports struct {
 type container struct {
 	ours      bool              // this daemon has started it
 	unhealthy string            // why it must be restarted; empty: it need not
+	stopped   bool              // this daemon has stopped it
+	failed    string            // the probe or hook for which it did; empty: it was an ordinary stop
 	message   *string           // of its termination; nil: not read yet
 	asked     bool              // as whom it was started
 	user      *v1.ContainerUser // the answer; nil: it cannot be told

@@ -47,6 +47,9 @@ func (p *Peer) compose(self cluster.Peer) error {
 		return err
 	}
 	pods := p.cfg.Pods
+	if p.past, err = p.newPast(); err != nil {
+		return err
+	}
 	p.once = p.newOnce()
 	if p.rollouts, err = p.newRollouts(); err != nil {
 		return err
@@ -60,7 +63,7 @@ func (p *Peer) compose(self cluster.Peer) error {
 		Runtime: p.cfg.Engine, Sources: p.exchange, Storage: p.cfg.Storage, Volumes: p.volumes, ClaimsChanged: p.volumes.copier.Changed,
 		Once: p.once, Network: p.network, ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,
 		NodeAddresses: func() []corev1.NodeAddress { return nodeAddresses(p.whereabouts(), settings) }, PodCIDRs: settings.PeerCIDRs(self.PodCIDR), Labels: pods.Labels, Version: p.cfg.KubernetesVersion, Port: p.kubeletPort(), Images: pods.Images,
-		MaxPods: pods.Max, Resources: pods.Resources,
+		MaxPods: pods.Max, Resources: pods.Resources, Crashed: p.past.crashed,
 		Host:   spec.ThisHost(pods.UnsafeSysctls),
 		Logger: p.log.With("component", "node"),
 	})

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"net/netip"
@@ -16,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
@@ -49,6 +51,8 @@ type Config struct {
 
 	Engine  *podman.Runtime
 	Storage node.Storage // Podman's
+	// Diagnosis is the daemon's settings, versions and log, for a report.
+	Diagnosis func(context.Context) admin.Diagnosis
 	// WireGuard is the command that carries packets where the kernel has no WireGuard.
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.

@@ -61,6 +61,7 @@ type Peer struct {
 	volumes  *volumes
 	serving  atomic.Bool // all of it is made, and runs
 	rollouts *rollouts
+	past     *past
 	monitor  *monitor.Monitor
 	declared *declared.Reader
 	faults   ingress.Faults

@@ -117,6 +117,7 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 		"events of volumes": p.volumes.runEvents,
 		"peers of volumes":  p.watchPeers, "leases": p.once.Run, "rollouts": p.rollouts.Run, "logind": p.watchShutdown,
 	})
+	start(g, ctx, map[string]func(context.Context) error{"usage": p.past.usage.Run, "crashes": p.past.crashes.Run})
 	for p.api.Ready() != nil {
 		select {
 		case <-ctx.Done():

@@ -38,6 +38,7 @@ func (p *Peer) admin() *admin.Server {
 		},
 		Net:     admin.Net{Service: p.netService, Check: p.netCheck},
 		Backup:  p.backup,
+		History: p.past.admin(),
 		Secrets: p.keys, CA: p.rotator,
 		Answers: func() map[string]rollout.Answers { return p.rollouts.counted() },
 		Volumes: admin.Volumes{

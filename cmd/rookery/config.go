@@ -62,6 +62,8 @@ type config struct {
 	Resources     resourcesConfig
 
 	mended []string // no setting: the files that were put back before all this was read
+
+	given map[string]string // no setting: those that were set, as text, for a report
 }
 
 // portsConfig is where this machine listens.

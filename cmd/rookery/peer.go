@@ -21,6 +21,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	}
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }
+	cfg.Diagnosis = c.diagnose
 	if c.AdvertiseAddress != "" {
 		cfg.Advertised = addr
 	}

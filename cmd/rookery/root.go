@@ -32,6 +32,7 @@ func rootCommand() *cobra.Command {
 			Use: kubectlVerb, Short: "kubectl, as carried by this binary", DisableFlagParsing: true,
 			RunE: func(_ *cobra.Command, args []string) error { return asKubectl(args) },
 		})
+	root.AddCommand(usageCommand(), crashesCommand(), reportCommand())
 	return root
 }
 

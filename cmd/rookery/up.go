@@ -54,6 +54,7 @@ It runs until it is told to stop; pods live on without it.`,
 			if err := cfg.validate(); err != nil {
 				return err
 			}
+			cfg.given = givenSettings(c.Flags())
 			if from != "" {
 				return upFrom(c.Context(), from, cfg, detach, c.OutOrStdout())
 			}

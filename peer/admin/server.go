@@ -36,6 +36,7 @@ type Server struct {
 	Remote  func(peer string) (*url.URL, http.RoundTripper, error)
 	Net     Net
 	Volumes Volumes
+	History History
 	// Backup is the cluster's state and identity, and the keys of its Secrets if keys is set.
 	Backup func(ctx context.Context, keys bool) (*backup.Backup, error)
 	// Secrets rotates the key of Secrets.
@@ -89,6 +90,7 @@ func (s *Server) Handler() http.Handler {
 	if s.Problems != nil {
 		mux.Handle(Prefix+"problems/", s.Problems)
 	}
+	s.handleHistory(mux)
 	mux.HandleFunc("GET "+Prefix+"archives/{volume}", s.readVolume)
 	mux.HandleFunc("PUT "+Prefix+"archives/{volume}", s.fillVolume)
 	mux.HandleFunc(Prefix+"debug/pprof/profile", pprof.Profile)

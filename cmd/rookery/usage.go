@@ -1,0 +1,154 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/report"
+)
+
+// sparkWidth is how many characters a sparkline has at most: an hour each for a day.
+const sparkWidth = 24
+
+func usageCommand() *cobra.Command {
+	var q admin.UsageQuery
+	var asJSON bool
+	since := lifetime(admin.UsageKept)
+	c := &cobra.Command{Use: "usage [nodes|workloads|volumes]", Short: "A day of processor, memory and disk use", Args: cobra.MaximumNArgs(1),
+		ValidArgs: []string{admin.UsageOfNodes, admin.UsageOfWorkloads, admin.UsageOfVolumes},
+		Long: `Shows what nodes, workloads and claims use now, and their mean, peak and course over the last day.
+A workload is the sum of its pods on all peers. Each peer takes a sample a minute and keeps them in
+memory: a daemon that restarts begins anew.`,
+		RunE: func(c *cobra.Command, args []string) error {
+			if q.Since = time.Duration(since); q.Since > admin.UsageKept {
+				return fmt.Errorf("--since %s: usage is kept for 24h", &since)
+			}
+			if len(args) > 0 {
+				q.Of = args[0]
+			}
+			if !asJSON {
+				q.Step = q.Since / sparkWidth
+			}
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			u, err := client.Usage(c.Context(), q)
+			if err != nil {
+				return fmt.Errorf("ask for the usage: %w", err)
+			}
+			if asJSON {
+				return printJSON(c.OutOrStdout(), u)
+			}
+			defer printSilent(c.ErrOrStderr(), u.Missing)
+			return printUsage(c.OutOrStdout(), u, q)
+		}}
+	c.Flags().StringVarP(&q.Namespace, "namespace", "n", "", "only the workloads and claims of this namespace (default: all)")
+	c.Flags().Var(&since, "since", "how far back, such as 6h")
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	return c
+}
+
+// printJSON prints JSON that may have foreign text in it.
+func printJSON(out io.Writer, v any) error {
+	data, err := report.JSON(v, "")
+	if err == nil {
+		_, err = out.Write(data)
+	}
+	return err
+}
+
+func printSilent(out io.Writer, all []admin.Silent) {
+	for _, s := range all {
+		fmt.Fprintln(out, printable("The part of "+s.Peer+" is missing: "+s.Why))
+	}
+}
+
+func printUsage(out io.Writer, u admin.Usage, q admin.UsageQuery) error {
+	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
+	course := "LAST " + strings.ToUpper(shortDuration(q.Since))
+	table := func(of, header string, all []admin.Series, rows func(admin.Series)) {
+		switch {
+		case q.Of != "" && q.Of != of:
+		case len(all) == 0:
+			fmt.Fprintf(w, "No %s were measured.\n", of)
+		default:
+			fmt.Fprintf(w, "%s\t\tNOW\tMEAN\tPEAK\tOF\t%s\n", header, course)
+			for _, s := range all {
+				rows(s)
+			}
+		}
+		if q.Of == "" && of != admin.UsageOfVolumes {
+			fmt.Fprintln(w)
+		}
+	}
+	table(admin.UsageOfNodes, "NODE", u.Nodes, func(s admin.Series) { printSeries(w, printable(s.Name), s) })
+	table(admin.UsageOfWorkloads, "NAMESPACE\tWORKLOAD", u.Workloads, func(s admin.Series) {
+		printSeries(w, printable(s.Namespace)+"\t"+printable(strings.ToLower(s.Kind)+"/"+s.Name), s)
+	})
+	table(admin.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s admin.Series) { printSeries(w, printable(s.Namespace)+"\t"+printable(s.Name), s) })
+	return w.Flush()
+}
+
+// printSeries prints a row for each metric, the first with the columns that name the series.
+func printSeries(w io.Writer, name string, s admin.Series) {
+	row := func(what string, m *admin.Metric, format func(float32) string) {
+		if m == nil {
+			return
+		}
+		now, of := "-", "-"
+		if m.Now != nil {
+			now = format(*m.Now)
+		}
+		if m.Capacity > 0 {
+			of = format(m.Capacity)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", name, what, now, format(m.Mean), format(m.Peak), of, sparkline(m.Values))
+		name = strings.Repeat("\t", strings.Count(name, "\t"))
+	}
+	row("cpu", s.CPU, func(cores float32) string { return fmt.Sprintf("%.0fm", cores*1000) })
+	row("memory", s.Memory, binarySize)
+	row("disk", s.Disk, binarySize)
+}
+
+// binarySize writes bytes as Kubernetes does, with a decimal below ten: 512Ki, 1.5Gi.
+func binarySize(bytes float32) string {
+	units := []string{"", "Ki", "Mi", "Gi", "Ti", "Pi"}
+	for bytes >= 1023.5 && len(units) > 1 {
+		bytes, units = bytes/1024, units[1:]
+	}
+	if bytes < 10 {
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", bytes), ".0") + units[0]
+	}
+	return fmt.Sprintf("%.0f%s", bytes, units[0])
+}
+
+// sparkline draws values from zero to the largest of them; a dot is a time without one.
+func sparkline(values []*float32) string {
+	bars, top := []rune("▁▂▃▄▅▆▇█"), float32(0)
+	for _, v := range values {
+		if v != nil {
+			top = max(top, *v)
+		}
+	}
+	line := slices.Repeat([]rune{'·'}, len(values))
+	for i, v := range values {
+		if v != nil {
+			line[i] = bars[int(max(*v, 0)/cmp.Or(top, 1)*float32(len(bars)-1)+0.5)]
+		}
+	}
+	return string(line)
+}
+
+// shortDuration is d without its units that are zero: 6h, 1h30m.
+func shortDuration(d time.Duration) string {
+	return strings.NewReplacer("h0m0s", "h", "m0s", "m").Replace(d.String())
+}
