@@ -109,6 +109,9 @@ func (w *worker) tellCrash(pod *v1.Pod, c runtime.Container, message string) {
 // tellStartError passes on a container whose program could not be started.
 func (w *worker) tellStartError(pod *v1.Pod, c *v1.Container, id string, err error) {
 	if w.a.cfg.Crashed != nil {
-		w.a.cfg.Crashed(w.ctx, Crash{Pod: pod, ID: id, Name: c.Name, Image: c.Image, ExitCode: 128, Reason: "StartError", Message: err.Error(), Stopped: time.Now()})
+		w.a.cfg.Crashed(w.ctx, Crash{
+			Pod: pod, ID: id, Name: c.Name, Image: c.Image,
+			ExitCode: 128, Reason: "StartError", Message: err.Error(), Stopped: time.Now(),
+		})
 	}
 }

@@ -53,6 +53,7 @@ type world struct {
 	exec     func(container string, command []string) int
 	pull     func(ctx context.Context, ref string, auth *runtime.RegistryAuth) error // nil: the registry has it
 	log      []string                                                                // what containers did, in order
+	crashes  []Crash
 	hostIPs  []string
 	podCIDRs []netip.Prefix
 	wrap     func(runtime.Runtime) runtime.Runtime // nil: nothing stands before the engine
@@ -233,6 +234,7 @@ func (w *world) start() {
 		NodeAddresses: w.addresses, PodCIDRs: w.podCIDRs,
 		ClusterDNS: netip.MustParseAddr("10.43.0.10"), Version: "v1.37.2+rookery",
 		Resources: w.resources(),
+		Crashed:   func(_ context.Context, c Crash) { w.mu.Lock(); defer w.mu.Unlock(); w.crashes = append(w.crashes, c) },
 		Logger:    slog.New(slog.NewTextHandler(w.t.Output(), nil)),
 	})
 	if err != nil {

@@ -66,7 +66,9 @@ func (h *past) read(ctx context.Context) (history.Reading, error) {
 	}
 	running, err := h.peer.agent.Running(ctx)
 	for _, c := range running {
-		out.Containers = append(out.Containers, history.Container{ID: c.ID, Workload: h.owners.Of(ctx, c.Pod), CPU: c.CPU, Memory: c.Memory, Adopted: c.Adopted})
+		out.Containers = append(out.Containers, history.Container{
+			ID: c.ID, Workload: h.owners.Of(ctx, c.Pod), CPU: c.CPU, Memory: c.Memory, Adopted: c.Adopted,
+		})
 	}
 	return out, err
 }

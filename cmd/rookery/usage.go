@@ -21,15 +21,14 @@ const sparkWidth = 24
 func usageCommand() *cobra.Command {
 	var q admin.UsageQuery
 	var asJSON bool
-	since := lifetime(admin.UsageKept)
 	c := &cobra.Command{Use: "usage [nodes|workloads|volumes]", Short: "A day of processor, memory and disk use", Args: cobra.MaximumNArgs(1),
 		ValidArgs: []string{admin.UsageOfNodes, admin.UsageOfWorkloads, admin.UsageOfVolumes},
 		Long: `Shows what nodes, workloads and claims use now, and their mean, peak and course over the last day.
 A workload is the sum of its pods on all peers. Each peer takes a sample a minute and keeps them in
 memory: a daemon that restarts begins anew.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			if q.Since = time.Duration(since); q.Since > admin.UsageKept {
-				return fmt.Errorf("--since %s: usage is kept for 24h", &since)
+			if q.Since < time.Minute || q.Since > admin.UsageKept {
+				return fmt.Errorf("--since %s: it has to be from 1m to 24h, for which usage is kept", shortDuration(q.Since))
 			}
 			if len(args) > 0 {
 				q.Of = args[0]
@@ -52,7 +51,7 @@ memory: a daemon that restarts begins anew.`,
 			return printUsage(c.OutOrStdout(), u, q)
 		}}
 	c.Flags().StringVarP(&q.Namespace, "namespace", "n", "", "only the workloads and claims of this namespace (default: all)")
-	c.Flags().Var(&since, "since", "how far back, such as 6h")
+	c.Flags().DurationVar(&q.Since, "since", admin.UsageKept, "how far back, such as 6h")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
 }

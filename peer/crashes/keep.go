@@ -58,32 +58,27 @@ func keep(all []record, c admin.Crash) []record {
 	return all
 }
 
-// The first crash of a source is written at once, ten in a row and then one every half hour. A repeated one waits
-// until an hour after the last write.
+// Ten writes may follow each other, then one every half hour. Half of the ten are kept for the first crash of a
+// source, so that a loop does not delay it.
 const (
-	burst       = 10
-	burstRefill = 30 * time.Minute
-	repeatPause = time.Hour
+	burst  = 10
+	refill = 30 * time.Minute
 )
 
-// pace spares the disk.
-type pace struct {
-	last time.Time // of the last write
-	paid time.Time // when the writes so far are made up for
-}
+// pace spares the disk: it is a token bucket.
+type pace struct{ full time.Time } // when all tokens are back
 
 // due is when a write may be. news: it has the first crash of a source.
 func (p pace) due(news bool) time.Time {
-	at := p.last.Add(repeatPause)
-	if sooner := p.paid.Add(-(burst - 1) * burstRefill); news && sooner.Before(at) {
-		return sooner
+	if news {
+		return p.full.Add(-(burst - 1) * refill)
 	}
-	return at
+	return p.full.Add(-(burst/2 - 1) * refill)
 }
 
 func (p *pace) wrote(now time.Time) {
-	if p.last = now; p.paid.Before(now) {
-		p.paid = now
+	if p.full.Before(now) {
+		p.full = now
 	}
-	p.paid = p.paid.Add(burstRefill)
+	p.full = p.full.Add(refill)
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -33,9 +34,9 @@ type hour struct {
 
 const (
 	// budget is the memory of all tracks in bytes: a whole day of 110 workloads, each with a claim.
-	budget = 2_400_000
+	budget = 2_450_000
 	// What the heap gives an hour with its pointer, and a track with its place in the map but without its names.
-	hourCost, trackCost = 256 + 16, 320
+	hourCost, trackCost = 256 + 16, 400
 
 	keptMinutes = int(admin.UsageKept / time.Minute)
 )
@@ -100,9 +101,11 @@ func (s *store) trim(minute int) {
 	if size <= budget {
 		return
 	}
-	for _, k := range s.ended(minute) {
-		size -= s.tracks[k].cost(k)
-		if delete(s.tracks, k); size <= budget {
+	// A map keeps the room of what was deleted from it.
+	defer func() { s.tracks = maps.Collect(maps.All(s.tracks)) }()
+	for _, c := range s.ended(minute) {
+		size -= s.tracks[c.key].cost(c.key)
+		if delete(s.tracks, c.key); size <= budget {
 			return
 		}
 	}
@@ -124,22 +127,24 @@ func (s *store) dropBefore(first int) (size int) {
 	return size
 }
 
+// candidate is a track that may be given up.
+type candidate struct {
+	key
+	worth, last int
+}
+
 // ended are the tracks without a value in this minute, in the order in which they are given up: Jobs and bare pods,
 // whose names do not come back, before the others, and among equals what ended first.
-func (s *store) ended(minute int) (all []key) {
+func (s *store) ended(minute int) (all []candidate) {
 	for k, t := range s.tracks {
+		c := candidate{key: k, last: t.last}
+		if k.kind != "Job" && k.kind != "Pod" {
+			c.worth = 1
+		}
 		if t.last < minute {
-			all = append(all, k)
+			all = append(all, c)
 		}
 	}
-	worth := func(k key) int {
-		if k.kind == "Job" || k.kind == "Pod" {
-			return 0
-		}
-		return 1
-	}
-	slices.SortFunc(all, func(a, b key) int {
-		return cmp.Or(worth(a)-worth(b), s.tracks[a].last-s.tracks[b].last, cmp.Compare(a.name, b.name))
-	})
+	slices.SortFunc(all, func(a, b candidate) int { return cmp.Or(a.worth-b.worth, a.last-b.last) })
 	return all
 }

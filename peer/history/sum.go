@@ -111,7 +111,10 @@ func (s *Sum) Usage() admin.Usage {
 		})
 		return out
 	}
-	return admin.Usage{StepSeconds: s.step * 60, Nodes: group(admin.UsageOfNodes), Workloads: group(admin.UsageOfWorkloads), Volumes: group(admin.UsageOfVolumes)}
+	return admin.Usage{
+		StepSeconds: s.step * 60,
+		Nodes:       group(admin.UsageOfNodes), Workloads: group(admin.UsageOfWorkloads), Volumes: group(admin.UsageOfVolumes),
+	}
 }
 
 func (t *total) metric(step int) *admin.Metric {

@@ -25,8 +25,8 @@ const (
 
 // Redactor knows secret values. Its methods may be called concurrently.
 type Redactor struct {
-	named, pair, address *regexp.Regexp
-	shapes               []shape
+	named, pair, address, privateKey *regexp.Regexp
+	shapes                           []shape
 
 	mu       sync.Mutex
 	known    map[string]bool
@@ -35,8 +35,9 @@ type Redactor struct {
 
 // shape is what a credential looks like, and what it is replaced with.
 type shape struct {
-	is   *regexp.Regexp
-	with string
+	hints []string // one of them is in every match, in lower case: regexp is too slow for each line of a log
+	is    *regexp.Regexp
+	with  string
 }
 
 // New returns a redactor that knows no values yet.
@@ -48,14 +49,14 @@ func New() *Redactor {
 		pair:    regexp.MustCompile(`(?i)(` + name + `(?:\\?["']\s*[:=]\s*|=|: +))(\\"[^"]*"|"(?:[^"\\]|\\.)*"|'[^']*'|[^\s"']+)`),
 		address: regexp.MustCompile(`(?i)\b([a-z][a-z0-9+.-]*://)([^\s"]*:[^\s"]*@|[^\s/"]*@)?([^\s/?#"'@]*)(/[^\s?#"']*)?([?#][^\s"']*)?`),
 	}
-	for _, s := range [][2]string{
-		{`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`, Hidden},
-		{`eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*`, Hidden}, // a JSON web token
-		{`AGE-SECRET-KEY-1\w+`, Hidden},
-		{`(?i)\b(bearer |authorization\W{1,6}basic )[\w.~+/=-]{8,}`, "${1}" + Hidden},
-		{`(?i)((?:^|\s)--?[\w-]*(?:password|token|secret|requirepass) +)[^\s-]\S*`, "${1}" + Hidden},
-	} {
-		r.shapes = append(r.shapes, shape{regexp.MustCompile(s[0]), s[1]})
+	r.privateKey = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|$)`)
+	r.shapes = []shape{
+		{[]string{"eyj"}, regexp.MustCompile(`eyJ[\w-]{8,}\.[\w-]{8,}\.[\w-]*`), Hidden}, // a JSON web token
+		{[]string{"age-secret"}, regexp.MustCompile(`AGE-SECRET-KEY-1\w+`), Hidden},
+		{[]string{"rk1."}, regexp.MustCompile(`\brk1\.\w{8}\.\w+\.\w+`), Hidden}, // a join token
+		{[]string{"bearer", "basic"}, regexp.MustCompile(`(?i)\b(bearer |authorization\W{1,6}basic )[\w.~+/=-]{8,}`), "${1}" + Hidden},
+		{[]string{"pass", "token", "secret"}, regexp.MustCompile(`(?i)((?:^|\s)--?[\w-]*(?:password|token|secret|requirepass) +)[^\s-]\S*`), "${1}" + Hidden},
+		{[]string{"pass", "pwd", "secret", "token", "credential", "key"}, r.pair, "${1}" + Hidden},
 	}
 	return r
 }
@@ -132,11 +133,21 @@ func (r *Redactor) learn(value string) {
 
 // Text blanks known values, keys, tokens, the values of names such as "password", and credentials and queries in URLs.
 func (r *Redactor) Text(text string) string {
-	text = r.blanks().Replace(text)
-	for _, s := range r.shapes {
-		text = s.is.ReplaceAllString(text, s.with)
+	if strings.Contains(text, "PRIVATE KEY-----") { // first: its BEGIN may be a known line
+		text = r.privateKey.ReplaceAllString(text, Hidden)
 	}
-	return r.pair.ReplaceAllString(r.addresses(text, false), "${1}"+Hidden)
+	var b strings.Builder
+	for line := range strings.Lines(r.blanks().Replace(text)) {
+		line = r.addresses(line, false)
+		lower := strings.ToLower(line)
+		for _, s := range r.shapes {
+			if slices.ContainsFunc(s.hints, func(hint string) bool { return strings.Contains(lower, hint) }) {
+				line = s.is.ReplaceAllString(line, s.with)
+			}
+		}
+		b.WriteString(line)
+	}
+	return b.String()
 }
 
 func (r *Redactor) blanks() *strings.Replacer {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -48,9 +49,11 @@ func logsOf(pods []v1.Pod) []podLog {
 			if c.RestartCount == 0 && (c.Ready || ended != nil && ended.ExitCode == 0) {
 				into = &well
 			}
-			if c.State.Running != nil || ended != nil || c.LastTerminationState.Terminated != nil {
-				*into = append(*into, podLog{pod, c.Name, false})
+			last := cmp.Or(ended, c.LastTerminationState.Terminated)
+			if c.State.Running == nil && (last == nil || last.Reason == "StartError") {
+				continue // it has printed nothing
 			}
+			*into = append(*into, podLog{pod, c.Name, false})
 			if c.RestartCount > 0 {
 				*into = append(*into, podLog{pod, c.Name, true})
 			}

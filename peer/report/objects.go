@@ -42,13 +42,33 @@ func (r *Report) objects(ctx context.Context) (pods []v1.Pod) {
 		case name == "events":
 			r.events(typed[v1.Event](r, l))
 		case name == "pods":
-			pods = typed[v1.Pod](r, l)
+			if pods = typed[v1.Pod](r, l); r.blind {
+				for _, pod := range l.items {
+					hideMessages(pod["status"])
+				}
+			}
 			fallthrough
 		default:
 			r.putObjects(l)
 		}
 	}
 	return pods
+}
+
+// hideMessages hides what containers may have written into a pod's status.
+func hideMessages(v any) {
+	switch v := v.(type) {
+	case []any:
+		for _, e := range v {
+			hideMessages(e)
+		}
+	case map[string]any:
+		for key, e := range v {
+			if hideMessages(e); key == "message" {
+				v[key] = redact.Hidden
+			}
+		}
+	}
 }
 
 func (l *listed) name() string { return l.resource.GroupResource().String() }
@@ -143,7 +163,8 @@ func (r *Report) events(all []v1.Event) {
 	fmt.Fprintln(w, "LAST SEEN\tCOUNT\tTYPE\tREASON\tOBJECT\tMESSAGE")
 	for _, e := range all {
 		o := e.InvolvedObject
-		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", last(e).UTC().Format(time.RFC3339), max(e.Count, 1), r.cfg.Line(e.Type), r.cfg.Line(r.redactor.Text(e.Reason)),
+		fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%s\n", last(e).UTC().Format(time.RFC3339), max(e.Count, 1),
+			r.cfg.Line(e.Type), r.cfg.Line(r.redactor.Text(e.Reason)),
 			r.cfg.Line(o.Kind+" "+strings.TrimPrefix(o.Namespace+"/"+o.Name, "/")), r.cfg.Line(r.redactor.Text(e.Message)))
 	}
 	_ = w.Flush() // a Builder takes all
