@@ -59,6 +59,8 @@ func (p *parts) loops() (all []admin.Problem) {
 	}
 	failed("services", admin.Critical, "the rules of Services are not written", p.balancer.Err())
 	failed("policies", admin.Critical, "the rules of NetworkPolicies are not written", p.policies.Err())
+	failed("usage", admin.Warning, "what pods use is not remembered", p.past.usage.Err())
+	failed("crashes", admin.Warning, "the last lines of crashed containers are not kept", p.past.crashes.Err())
 	if p.announcer != nil {
 		failed("announcements", admin.Warning, "addresses of Services are not announced", p.announcer.Err())
 	}
