@@ -32,17 +32,18 @@ var rooms = map[string][]string{
 	"apiserver":  {"raftstore"},                                         // every object is a key in the store
 	"node":       {"runtime", "volume", "fence", "follow", "placement"}, // talks to the API as any client, to containers through runtime
 	"rollout":    {},                                                    // how a new version gets its connections
-	"scheduler":  {"volume"},                                            // talks to the API as any client
-	"controller": {"volume", "fence", "rollout", "placement"},           // talks to the API as any client
-	"backup":     {},                                                    // the file that a cluster is saved in
-	"placement":  {},                                                    // where a pod could run
-	"balance":    {},                                                    // shares of connections
-	"blobstore":  {},                                                    // files outside of the cluster
-	"console":    {},                                                    // files for a browser, which talks to the API as any client
-	"configs":    {},                                                    // the sample is a user's program
-	"machines":   {"configs"},                                           // other machines, over SSH
+	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
+	"scheduler":  {"volume", "rebalance"},                               // talks to the API as any client
+	"controller": {"volume", "fence", "rollout", "placement", "rebalance"},
+	"backup":     {},          // the file that a cluster is saved in
+	"placement":  {},          // where a pod could run
+	"balance":    {},          // shares of connections
+	"blobstore":  {},          // files outside of the cluster
+	"console":    {},          // files for a browser, which talks to the API as any client
+	"configs":    {},          // the sample is a user's program
+	"machines":   {"configs"}, // other machines, over SSH
 	"peer":       {"raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement"},
-	"cmd":        {"peer", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
+	"cmd":        {"peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 

@@ -118,6 +118,10 @@
 # their tolerationSeconds say otherwise.
 #evict-after: 5s
 
+# How long a peer that returns, joins or is uncordoned has to be steady before pods
+# move to it, or off. The leader's value counts: write the same on every peer.
+#rebalance-after: 5m
+
 # MB a second that this peer sends at most to copy its replicated volumes. Without a limit, a large copy
 # leaves half of the line to others. A volume that a pod waits for has no limit. 0 is none.
 #volume-copy-limit: 0

@@ -88,6 +88,8 @@ type Config struct {
 	Settle time.Duration
 	// Autoscale is how often each HorizontalPodAutoscaler is looked at. Zero means 15 s, as upstream.
 	Autoscale time.Duration
+	// RebalanceAfter is how long a node is steady before it gets its share of the pods. Zero: pods move only when asked.
+	RebalanceAfter time.Duration
 	// Leases are of pods that must not run twice. nil: such a pod waits for a peer that is gone.
 	Leases Leases
 	// Copies are of replicated volumes. nil: such a volume waits for a peer that is gone.

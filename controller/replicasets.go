@@ -24,7 +24,7 @@ const progressEvery = time.Second
 func runReplicaSet(ctx context.Context, e *env) error {
 	sets := e.Apps().V1().ReplicaSets()
 	p := &pacer{sets: sets.Lister(), recent: map[types.UID]bool{}}
-	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, e.Core().V1().Pods(), pacedClient{e.client, p}, replicaset.BurstReplicas)
+	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus{e.Core().V1().Pods()}, pacedClient{e.client, p}, replicaset.BurstReplicas)
 	e.Start(ctx.Done())
 	c.Run(ctx, workers)
 	return nil

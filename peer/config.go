@@ -39,6 +39,7 @@ type Config struct {
 	Ports      Ports
 
 	EvictAfter   time.Duration             // how long pods stay on a peer that is gone
+	Rebalance    time.Duration             // how long a peer is steady before it gets its share of the pods; 0: never
 	CopyLimit    int64                     // bytes a second that go into copies of volumes; 0: no limit
 	LoadBalancer []controller.AddressRange // of the LAN, for Services; may be empty
 	Pods         Pods

@@ -97,7 +97,7 @@ func (p *Peer) runControllers(ctx context.Context) error {
 		ClientConfig: p.api.ClientConfig, Informers: p.api.Informers(), StartInformers: p.api.StartInformers,
 		Members: membership{p}, RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key, Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed, LoadBalancerAddresses: p.cfg.LoadBalancer,
 		GatewayClass: controller.GatewayClass{Name: gateway.Class, Controller: gateway.Controller}, Leases: p.grants.Load(), Copies: p.volumes.copier, Kinds: p.api, Answers: p.allAnswers,
-		Logger: p.log.With("component", "controller"),
+		Logger: p.log.With("component", "controller"), RebalanceAfter: p.cfg.Rebalance,
 	})
 }
 

@@ -2,7 +2,7 @@
 // only for pods that exist. It is asked ahead: where images are needed, what would survive the loss of a machine, and
 // where a pod could be moved.
 //
-// It applies the scheduler's hard rules and none of its preferences. It does not know volumes and does not preempt.
+// It applies the scheduler's hard rules; only [Site.NoWorse] is about preferences. It does not know volumes and does not preempt.
 package placement
 
 import (

@@ -1,0 +1,219 @@
+package rebalance
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/placement"
+)
+
+// Stay is a pod that would make the cluster more even by moving, and does not move.
+type Stay struct{ Namespace, Pod, Node, Why string }
+
+// Plan returns the moves of `rookery rebalance` in order, and the pods that keep the cluster uneven after them.
+// No pod moves twice. The move that is under way, which may be nil, is taken as done.
+func Plan(f Facts, underWay *Active) (moves []Move, stays []Stay) {
+	p := newPlanner(index(f))
+	if underWay != nil && slices.Contains(p.pods, p.pod(underWay.UID)) {
+		p.apply(underWay.Move)
+	}
+	for m, ok := p.next(); ok; m, ok = p.next() {
+		moves = append(moves, m)
+		p.apply(m)
+	}
+	told := map[*corev1.Pod]bool{}
+	for _, o := range p.options() {
+		if _, err := p.move(o.pod, o.to); err != nil && !told[o.pod] {
+			told[o.pod] = true
+			stays = append(stays, Stay{o.pod.Namespace, o.pod.Name, o.pod.Spec.NodeName, err.Error()})
+		}
+	}
+	return moves, stays
+}
+
+// slot is a ReplicaSet or StatefulSet on a node.
+type slot struct {
+	owner types.UID
+	node  string
+}
+
+// planner tries moves in a copy of the cluster.
+type planner struct {
+	*cluster
+	site  *placement.Site
+	load  map[string]int // pods that count, by node
+	own   map[slot]int
+	moved map[types.UID]bool
+	// refuses is a further rule about moves that are possible; may be nil.
+	refuses func(Move) error
+	// waiting: a move was refused for a reason that passes.
+	waiting bool
+}
+
+func newPlanner(c *cluster) *planner {
+	p := &planner{
+		cluster: c, site: placement.NewSite(c.Nodes, c.pods), load: map[string]int{}, own: map[slot]int{}, moved: map[types.UID]bool{},
+	}
+	for _, pod := range c.pods {
+		if counts(pod) {
+			p.load[pod.Spec.NodeName]++
+			p.own[slot{ownerOf(pod), pod.Spec.NodeName}]++
+		}
+	}
+	return p
+}
+
+// counts tells whether a pod is part of a node's share. Those of DaemonSets are everywhere, and those of Jobs pass.
+func counts(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	return owner == nil || owner.Kind != "DaemonSet" && owner.Kind != "Job"
+}
+
+func (p *planner) apply(m Move) {
+	p.site.Move(p.pod(m.UID), m.To)
+	p.moved[m.UID] = true
+	p.load[m.From]--
+	p.load[m.To]++
+	p.own[slot{m.Owner, m.From}]--
+	p.own[slot{m.Owner, m.To}]++
+}
+
+// option is a move that makes the cluster more even, whether it is possible or not.
+type option struct {
+	pod *corev1.Pod
+	to  string
+	// spread and load are how many more pods the source has than the target: of the pod's workload, and of all.
+	spread, load int
+}
+
+// evens tells whether a move spreads the pod's workload better, or as well and evens out the nodes. Either lowers a sum
+// of squares, the first without regard to the second: so moves come to an end, and no state returns.
+func (p *planner) evens(pod *corev1.Pod, to string) (option, bool) {
+	from := pod.Spec.NodeName
+	o := option{pod: pod, to: to, spread: 1, load: p.load[from] - p.load[to]}
+	if !open(p.nodes[from]) || !open(p.nodes[to]) || from == to || !counts(pod) {
+		return o, false
+	}
+	if owner := ownerOf(pod); owner != "" {
+		o.spread = p.own[slot{owner, from}] - p.own[slot{owner, to}]
+	}
+	memory := func(node string) int64 { return p.nodes[node].Status.Allocatable.Memory().Value() }
+	crowds := int64(p.load[to]+1)*memory(from) > int64(p.load[from])*memory(to) // a small machine has a small share
+	return o, o.spread > 1 || o.spread == 1 && o.load > 1 && !crowds
+}
+
+// options are sorted by what they gain, then by name.
+func (p *planner) options() (all []option) {
+	nodes := p.site.Nodes()
+	for _, pod := range p.pods {
+		for _, to := range nodes {
+			if o, ok := p.evens(pod, to); ok && !p.moved[pod.UID] {
+				all = append(all, o)
+			}
+		}
+	}
+	slices.SortStableFunc(all, func(a, b option) int { return cmp.Or(b.spread-a.spread, b.load-a.load) })
+	return all
+}
+
+// next returns the move that gains most, and of those that gain as much the one that costs least.
+func (p *planner) next() (best Move, found bool) {
+	var first option
+	for _, o := range p.options() {
+		if found && (o.spread != first.spread || o.load != first.load || p.cost(best) == 0) {
+			break
+		}
+		m, err := p.move(o.pod, o.to)
+		if err == nil && p.refuses != nil {
+			err = p.refuses(m)
+		}
+		p.waiting = p.waiting || errors.As(err, new(passing))
+		if err == nil && (!found || p.cost(m) < p.cost(best)) {
+			best, first, found = m, o, true
+		}
+	}
+	return best, found
+}
+
+// cost ranks what a move takes: a person, a stop, a copy of a volume, an image.
+func (p *planner) cost(m Move) (cost int) {
+	image, _ := missingImage(p.pod(m.UID), p.nodes[m.To])
+	uncopied := slices.ContainsFunc(m.Volumes, func(name string) bool { return !copied(p.volume(name), m.To) })
+	for _, takes := range []bool{m.Manual != "", m.Stops != "", uncopied, image != ""} {
+		if cost *= 2; takes {
+			cost++
+		}
+	}
+	return cost
+}
+
+// passing is a reason against a move that may end by itself.
+type passing string
+
+func (p passing) Error() string { return string(p) }
+
+// move says how a pod would move to a node, or why it cannot. With a [passing] error it returns the move, too.
+func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
+	w, s := p.workloads[ownerOf(pod)], p.storageOf(pod)
+	if why := cmp.Or(fixed(pod, w), s.fixed); why != "" {
+		return Move{}, errors.New(why)
+	}
+	if err := cmp.Or(p.site.Fits(pod, to), p.site.NoWorse(pod, to), s.takenBy(to)); err != nil {
+		return Move{}, fmt.Errorf("%s %w", to, err)
+	}
+	m := Move{Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, Owner: ownerOf(pod), Workload: w.name(), From: pod.Spec.NodeName, To: to}
+	m.Stops = p.stops(pod, w, s, to)
+	m.Manual = manual(pod, w, s, m.Stops != "")
+	for _, pv := range s.replicated {
+		m.Volumes = append(m.Volumes, pv.Name)
+	}
+	// A successor that cannot get its image is taken back at no cost. A pod that has stopped cannot be.
+	if image, never := missingImage(pod, p.nodes[to]); never || image != "" && m.Stops != "" {
+		return m, passing(fmt.Sprintf("%s does not have the image %s yet", to, image))
+	}
+	if why := p.busy(pod, w); why != "" {
+		return m, passing(why)
+	}
+	return m, nil
+}
+
+// stops says why the pod has to end before its successor starts; "": it does not.
+func (p *planner) stops(pod *corev1.Pod, w *workload, s storage, to string) string {
+	if slices.ContainsFunc(s.replicated, func(pv *corev1.PersistentVolume) bool { return !copied(pv, to) && !catchesUp(pv, to) }) {
+		return fmt.Sprintf("%s has no copy, so until all data is sent", to)
+	}
+	if s.oneWriter != "" {
+		return fmt.Sprintf("claim %s is on one machine at a time", s.oneWriter)
+	}
+	if w.noSurge != "" {
+		return w.noSurge
+	}
+	twin := *pod
+	twin.Name = ""
+	if err := p.site.Fits(&twin, to); err != nil {
+		return fmt.Sprintf("while it runs, %s %v", to, err)
+	}
+	return ""
+}
+
+// manual says why a person has to ask for the move; "": nobody has to.
+func manual(pod *corev1.Pod, w *workload, s storage, stops bool) string {
+	value, _ := setting(w.object.GetAnnotations(), pod.Annotations) // fixed has refused a wrong one
+	switch {
+	case s.scratch != "" && value != "on":
+		return fmt.Sprintf("the files in its volume %s are lost", s.scratch)
+	case s.oneWriter != "":
+		return "its volume moves with it"
+	case stops && w.replicas == 1:
+		return "it is the only replica"
+	case stops && !w.mayDip:
+		return "its maxUnavailable is 0"
+	}
+	return ""
+}

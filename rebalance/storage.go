@@ -1,0 +1,121 @@
+package rebalance
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/util/parsers"
+
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// storage is what a pod's volumes mean for a move.
+type storage struct {
+	fixed      string // why the pod never moves
+	oneWriter  string // a claim that one machine at a time may have
+	scratch    string // a volume on the disk that ends with the pod
+	replicated []*corev1.PersistentVolume
+}
+
+func (c *cluster) storageOf(pod *corev1.Pod) (s storage) {
+	for _, v := range pod.Spec.Volumes {
+		switch {
+		case v.HostPath != nil:
+			s.fixed = fmt.Sprintf("its hostPath volume %s is on this machine", v.Name)
+		case v.Ephemeral != nil, v.EmptyDir != nil && v.EmptyDir.Medium == corev1.StorageMediumDefault:
+			s.scratch = v.Name
+		case v.PersistentVolumeClaim != nil:
+			c.addClaim(&s, pod, v.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	return s
+}
+
+func (c *cluster) addClaim(s *storage, pod *corev1.Pod, name string) {
+	var pv *corev1.PersistentVolume
+	claim := find(c.Claims, func(o *corev1.PersistentVolumeClaim) bool { return o.Namespace == pod.Namespace && o.Name == name })
+	if claim != nil && claim.DeletionTimestamp == nil {
+		pv = c.volume(claim.Spec.VolumeName)
+	}
+	switch {
+	case pv == nil:
+		s.fixed = fmt.Sprintf("claim %s has no volume, or is being deleted", name)
+		return
+	case volume.Kind(pv) == volume.KindReplicated:
+		s.replicated = append(s.replicated, pv)
+	case volume.Kind(pv) == volume.KindLocal || pv.Spec.NodeAffinity != nil || pv.Spec.HostPath != nil || pv.Spec.Local != nil:
+		s.fixed = fmt.Sprintf("the volume of claim %s is on this machine only", name)
+		return
+	case slices.Contains(claim.Spec.AccessModes, corev1.ReadWriteMany), slices.Contains(claim.Spec.AccessModes, corev1.ReadOnlyMany):
+		return
+	}
+	s.oneWriter = name
+	if other := find(c.pods, func(o *corev1.Pod) bool { return o != pod && o.Namespace == pod.Namespace && uses(o, name) }); other != nil {
+		s.fixed = fmt.Sprintf("it shares claim %s with pod %s: `rookery volumes move` moves them together", name, other.Name)
+	}
+}
+
+func uses(pod *corev1.Pod, claim string) bool {
+	return slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return volume.ClaimName(pod, &v) == claim })
+}
+
+// takenBy says why a node cannot have the volumes. The error reads after the node's name.
+func (s storage) takenBy(node string) error {
+	for _, pv := range s.replicated {
+		if slices.Contains(volume.RecordOf(pv, nil).Refusing, node) {
+			return errors.New("cannot be sent its volume (`rookery status` says why)")
+		}
+	}
+	return nil
+}
+
+// copied tells whether a node has a volume, or a copy of it that is in sync.
+func copied(pv *corev1.PersistentVolume, node string) bool {
+	return volume.Home(pv) == node || slices.Contains(volume.RecordOf(pv, nil).InSync, node)
+}
+
+// catchesUp tells whether a node has a copy that is not in sync yet. Of other nodes the record does not tell what they have.
+func catchesUp(pv *corev1.PersistentVolume, node string) bool {
+	return slices.Contains(volume.Copies(pv), node) && !copied(pv, node)
+}
+
+// missingImage returns an image of the pod that the node does not list, and whether one of those may not be pulled.
+func missingImage(pod *corev1.Pod, node *corev1.Node) (image string, never bool) {
+	need := func(name string, policy corev1.PullPolicy) {
+		if !never && !hasImage(node, name) {
+			image, never = name, policy == corev1.PullNever
+		}
+	}
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		need(c.Image, c.ImagePullPolicy)
+	}
+	for _, v := range pod.Spec.Volumes {
+		if v.Image != nil {
+			need(v.Image.Reference, v.Image.PullPolicy)
+		}
+	}
+	return image, never
+}
+
+// hasImage knows that a short name is one of Docker Hub, or of an image that was built here.
+func hasImage(node *corev1.Node, image string) bool {
+	repository, tag, digest, err := parsers.ParseImageName(image)
+	if err != nil {
+		return false
+	}
+	version := ":" + tag
+	if digest != "" {
+		version = "@" + digest
+	}
+	short := strings.TrimPrefix(strings.TrimPrefix(repository, "docker.io/"), "library/")
+	names := []string{repository + version}
+	if !strings.HasPrefix(image, "docker.io/") {
+		names = append(names, "localhost/"+short+version)
+	}
+	return slices.ContainsFunc(node.Status.Images, func(i corev1.ContainerImage) bool {
+		return slices.ContainsFunc(i.Names, func(name string) bool { return slices.Contains(names, name) })
+	})
+}

@@ -1,0 +1,195 @@
+package rebalance
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	deploymentutil "k8s.io/kubernetes/pkg/controller/deployment/util"
+	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/rollout"
+)
+
+// Annotation of a workload or a pod is "off" to keep its pods where they are, or "on" to let their emptyDirs go.
+const Annotation = "rookery.io/rebalance"
+
+// readyTimeout is how long a new pod has to become Ready: the default of a Deployment's progressDeadlineSeconds.
+const readyTimeout = 10 * time.Minute
+
+// workload is a StatefulSet, or a Deployment as seen from one of its ReplicaSets.
+type workload struct {
+	object interface {
+		metav1.Object
+		runtime.Object
+	}
+	kind     string
+	set      *appsv1.ReplicaSet // nil for a StatefulSet
+	template *corev1.PodTemplateSpec
+	pods     []*corev1.Pod // active, and not in surplus
+
+	replicas, available int32
+	updating            bool
+	// noSurge is why no further pod may run for a while; "": one may. mayDip: one replica may be missing for a while.
+	noSurge string
+	mayDip  bool
+
+	minReady, deadline time.Duration
+}
+
+func workloadsOf(f Facts) map[types.UID]*workload {
+	all, sets := map[types.UID]*workload{}, map[types.UID][]*appsv1.ReplicaSet{}
+	for _, set := range f.ReplicaSets {
+		sets[ownerOf(set)] = append(sets[ownerOf(set)], set)
+	}
+	for _, d := range f.Deployments {
+		for _, set := range sets[d.UID] {
+			if d.DeletionTimestamp == nil && set.DeletionTimestamp == nil {
+				all[set.UID] = ofDeployment(d, set, sets[d.UID])
+			}
+		}
+	}
+	for _, s := range f.StatefulSets {
+		if s.DeletionTimestamp == nil {
+			all[s.UID] = ofStatefulSet(s)
+		}
+	}
+	return all
+}
+
+func ofDeployment(d *appsv1.Deployment, set *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) *workload {
+	w := &workload{
+		object: d, kind: "Deployment", set: set, template: &set.Spec.Template,
+		replicas: ptr.Deref(d.Spec.Replicas, 1), available: set.Status.AvailableReplicas,
+		minReady: time.Duration(d.Spec.MinReadySeconds) * time.Second, deadline: readyTimeout,
+	}
+	if deploymentutil.HasProgressDeadline(d) {
+		w.deadline = time.Duration(*d.Spec.ProgressDeadlineSeconds) * time.Second
+	}
+	w.updating = d.Spec.Paused || d.Status.ObservedGeneration < d.Generation || ptr.Deref(set.Spec.Replicas, 1) != w.replicas ||
+		slices.ContainsFunc(sets, func(other *appsv1.ReplicaSet) bool { return other != set && rivals(other, set) })
+	if !deploymentutil.IsRollingUpdate(d) || d.Spec.Strategy.RollingUpdate == nil {
+		w.noSurge, w.mayDip = "its strategy is Recreate", w.replicas > 1
+		return w
+	}
+	if w.mayDip = w.replicas > 1 && deploymentutil.MaxUnavailable(*d) > 0; deploymentutil.MaxSurge(*d) == 0 {
+		w.noSurge = "its maxSurge is 0"
+	}
+	return w
+}
+
+// rivals tells whether another version has pods, or is about to get them.
+func rivals(other, set *appsv1.ReplicaSet) bool {
+	if ptr.Deref(other.Spec.Replicas, 1) > 0 || other.Status.Replicas > 0 {
+		return true
+	}
+	theirs, err1 := deploymentutil.Revision(other)
+	ours, err2 := deploymentutil.Revision(set)
+	mark := rollout.MarkOf(other)
+	return err1 == nil && err2 == nil && theirs > ours && (mark == nil || mark.Undone == "")
+}
+
+func ofStatefulSet(s *appsv1.StatefulSet) *workload {
+	replicas := ptr.Deref(s.Spec.Replicas, 1)
+	return &workload{
+		object: s, kind: "StatefulSet", template: &s.Spec.Template, replicas: replicas, available: s.Status.AvailableReplicas,
+		updating: s.Status.ObservedGeneration < s.Generation || s.Status.UpdatedReplicas != replicas,
+		noSurge:  "it is of a StatefulSet", mayDip: replicas > 1,
+		minReady: time.Duration(s.Spec.MinReadySeconds) * time.Second, deadline: readyTimeout,
+	}
+}
+
+func (w *workload) name() string { return strings.ToLower(w.kind) + "/" + w.object.GetName() }
+
+// on counts its pods on a node.
+func (w *workload) on(node string) (n int) {
+	for _, pod := range w.pods {
+		if pod.Spec.NodeName == node {
+			n++
+		}
+	}
+	return n
+}
+
+// whole tells whether it has all its replicas, and they are Ready.
+func (w *workload) whole() bool {
+	return len(w.pods) == int(w.replicas) && !slices.ContainsFunc(w.pods, func(pod *corev1.Pod) bool { return !ready(pod) })
+}
+
+// setting returns what the annotations of a workload and its pod say: "", "on" or "off". "off" anywhere wins.
+// A wrong value is "off" and an error.
+func setting(annotations ...map[string]string) (value string, err error) {
+	for _, a := range annotations {
+		switch v, has := a[Annotation]; {
+		case !has:
+		case v != "on" && v != "off":
+			return "off", fmt.Errorf(`the annotation %s is %.40q, which counts as "off": write "off" or "on"`, Annotation, v)
+		case value != "off":
+			value = v
+		}
+	}
+	return value, nil
+}
+
+// fixed says why a pod is never moved, apart from its volumes; "": it may be. w may be nil.
+func fixed(pod *corev1.Pod, w *workload) string {
+	if w == nil {
+		return "only pods of Deployments and StatefulSets move"
+	}
+	switch value, err := setting(w.object.GetAnnotations(), pod.Annotations); {
+	case err != nil:
+		return err.Error()
+	case value == "off":
+		return fmt.Sprintf(`the annotation %s is "off"`, Annotation)
+	}
+	switch spec := &w.template.Spec; {
+	case spec.NodeName != "":
+		return "its template names the node"
+	case len(spec.SchedulingGates) > 0, spec.SchedulerName != "" && spec.SchedulerName != corev1.DefaultSchedulerName:
+		return "it has scheduling gates or a scheduler of its own"
+	}
+	return ""
+}
+
+// busy says why a pod does not move for now; "": it may.
+func (c *cluster) busy(pod *corev1.Pod, w *workload) string {
+	switch {
+	case w.updating:
+		return w.name() + " is being updated or scaled, or is paused"
+	case !w.whole() || w.available < w.replicas:
+		return "not all replicas of " + w.name() + " are available"
+	}
+	for _, a := range c.Autoscalers {
+		target := a.Spec.ScaleTargetRef
+		if a.Namespace == pod.Namespace && target.Kind == w.kind && target.Name == w.object.GetName() &&
+			a.Status.DesiredReplicas != 0 && (a.Status.DesiredReplicas != w.replicas || a.Status.CurrentReplicas != w.replicas) {
+			return "HorizontalPodAutoscaler " + a.Name + " is changing its replicas"
+		}
+	}
+	return c.budgeted(pod)
+}
+
+// budgeted says why a pod may not be evicted now; "": it may.
+func (c *cluster) budgeted(pod *corev1.Pod) string {
+	covered := false
+	for _, b := range c.Budgets {
+		selector, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+		switch {
+		case b.Namespace != pod.Namespace || err != nil || !selector.Matches(labels.Set(pod.Labels)): // as the eviction API
+		case b.Status.DisruptionsAllowed < 1 || b.Status.ObservedGeneration < b.Generation:
+			return "PodDisruptionBudget " + b.Name + " allows no disruption"
+		case covered:
+			return "it has several PodDisruptionBudgets, so it cannot be evicted"
+		default:
+			covered = true
+		}
+	}
+	return ""
+}
