@@ -1,0 +1,131 @@
+package rebalance
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+func TestItBeginsWhenTheNodeIsSteadyAndThenRests(t *testing.T) {
+	w := newWorld(t)
+	singles("bbbccc")(w)
+	w.pass(steady - time.Second)
+	w.Nodes[0].Status.NodeInfo.BootID = "again"
+	w.pass(steady - time.Second)
+	w.expect("0,3,3+0")
+	w.pass(time.Minute)
+	w.expect("2,2,2+0", "Rebalanced")
+	writes := w.writes
+	singles("cccc")(w) // no machine has returned
+	w.pass(24 * time.Hour)
+	if step := w.lead(false); w.writes != writes || step.Wake != 0 || !w.leader.Idle() {
+		t.Errorf("at rest: %d writes, wakes in %s, idle %t", w.writes-writes, step.Wake, w.leader.Idle())
+	}
+}
+
+func TestNoPodMovesTwiceWhenTwoNodesReturn(t *testing.T) {
+	w := newWorld(t)
+	singles("cccccc")(w)
+	w.Nodes[1].Spec.Unschedulable = true
+	w.pass(2 * time.Minute)
+	w.Nodes[1].Spec.Unschedulable = false
+	w.pass(4 * time.Minute)
+	w.expect("2,0,4+0")
+	w.pass(2 * time.Minute)
+	w.expect("2,2,2+0")
+}
+
+func TestItWaitsForABudget(t *testing.T) {
+	w := newWorld(t)
+	web("", "", budget(0))(w)
+	w.pass(time.Hour)
+	w.expect("0,2,1+0")
+	w.Budgets[0].Status.DisruptionsAllowed = 1
+	w.pass(time.Minute)
+	w.expect("1,1,1+0")
+}
+
+func TestAPodThatIsNotReadyIsTakenBack(t *testing.T) {
+	for _, strategy := range []string{"", recreate} {
+		w := newWorld(t)
+		web("", strategy)(w)
+		w.broken = "a"
+		w.pass(steady + 2*time.Minute)
+		w.expect("0,2,1+0", "RebalanceFailed", "ImagePullBackOff: no route")
+		if strategy == "" && (w.named("web-0") == nil || w.named("web-1") == nil) {
+			t.Error("the old pod has not stayed")
+		}
+		w.broken, w.leader = "", NewLeader(steady)
+		w.pass(retryAfter - time.Minute)
+		w.expect("0,2,1+0")
+		w.pass(2 * time.Minute)
+		w.expect("1,1,1+0")
+	}
+}
+
+func TestInTheMiddleOfAMove(t *testing.T) {
+	forbidden := apierrors.NewForbidden(corev1.Resource("pods"), "web", errors.New("exceeded quota"))
+	for name, c := range map[string]struct {
+		happens      setup
+		spread, told string
+	}{
+		"scaled to 0":       {func(w *world) { *w.Deployments[0].Spec.Replicas = 0; w.Deployments[0].Generation++ }, "0,0,0+0", "was changed"},
+		"updated":           {func(w *world) { w.Deployments[0].Generation++ }, "0,2,1+0", "was changed"},
+		"cordoned":          {nodeA(`spec: {unschedulable: true}`), "0,2,1+0", "cordoned"},
+		"old pod deleted":   {func(w *world) { end(w.named("web-0")) }, "1,1,1+0", "Rebalanced"},
+		"successor deleted": {func(w *world) { end(w.Pods[3]) }, "0,2,1+0", "successor was deleted"},
+		"successor failed":  {func(w *world) { patch(w, &w.Pods[3].Status, `{phase: Failed, reason: OutOfmemory}`) }, "0,2,1+0", "OutOfmemory"},
+		"refused":           {func(w *world) { w.leader.Refused(forbidden) }, "0,2,1+0", "exceeded quota"},
+		"new leader":        {func(w *world) { w.leader = NewLeader(steady) }, "1,1,1+0", "Rebalanced"},
+		"switched off":      {func(w *world) { w.leader = NewLeader(0) }, "0,2,1+0", "is off"},
+		"state deleted":     {func(w *world) { w.stored = nil }, "1,1,1+0", "Rebalanced"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			web("", "")(w)
+			w.until(func() bool { a := w.state().Active; return a != nil && a.Created })
+			w.expect("1,2,1+0")
+			c.happens(w)
+			w.pass(time.Minute)
+			w.expect(c.spread, c.told)
+		})
+	}
+}
+
+func TestAVolumeMovesOnlyWhenAsked(t *testing.T) {
+	for _, after := range []time.Duration{0, steady} {
+		w := newWorld(t)
+		w.leader = NewLeader(after)
+		database("replicated", "a")(w)
+		notes := w.Volumes[0].Annotations
+		w.pass(time.Hour)
+		w.ask()
+		w.until(func() bool { return notes[volume.TargetAnnotation] == "a" })
+		w.interrupt()
+		w.pass(time.Minute)
+		w.expect("0,2,1+0", "interrupted")
+		if notes[volume.TargetAnnotation] != "" {
+			t.Error("the volume still has a target")
+		}
+		w.ask()
+		w.pass(time.Minute)
+		w.expect("1,1,1+0")
+		if s := w.state(); s.Requested() || s.Request.Results[0].Outcome != Moved || notes[volume.HomeAnnotation] != "a" {
+			t.Errorf("request %+v, volume %v", s.Request, notes)
+		}
+	}
+}
+
+func TestAWrongAnnotationIsToldOnce(t *testing.T) {
+	w := newWorld(t)
+	web("", `metadata: {annotations: {rookery.io/rebalance: "false"}}`)(w)
+	w.pass(time.Hour)
+	if w.expect("0,2,1+0", `is "false"`); len(w.events) != 1 {
+		t.Errorf("events: %q", w.events)
+	}
+}
