@@ -8,9 +8,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -107,7 +109,7 @@ func (l *Leader) stop(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 			return Step{}
 		}
 	}
-	if err := newPlanner(c).site.Fits(old, a.To); err != nil {
+	if err := placement.NewSite(c.Nodes, c.pods).Fits(old, a.To); err != nil {
 		return l.end(c, s, Skipped, fmt.Sprintf("%s %v", a.To, err))
 	}
 	return l.evict(c, s, w, old)
@@ -184,8 +186,12 @@ func (l *Leader) givesUp(a *Active, pod *corev1.Pod, late bool) string {
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		waits := ptr.Deref(c.State.Waiting, corev1.ContainerStateWaiting{})
 		switch waits.Reason {
-		case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "CrashLoopBackOff", "CreateContainerConfigError", "CreateContainerError":
+		case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "CreateContainerConfigError", "CreateContainerError", "RunContainerError":
 			why, failing = fmt.Sprintf("%s: %.300s", waits.Reason, waits.Message), true
+		default:
+			if c.RestartCount > 1 && !c.Ready {
+				why, failing = fmt.Sprintf("container %s has been restarted %d times", c.Name, c.RestartCount), true
+			}
 		}
 	}
 	if failing && l.took(a, "back-off", backOffTimeout) || late {
@@ -217,7 +223,12 @@ func (l *Leader) end(c *cluster, s State, outcome Outcome, why string) Step {
 	}
 	switch outcome {
 	case Moved:
-		l.left[slot{a.Owner, a.From}] = l.now
+		if s.Left == nil {
+			s.Left, s.Nodes = map[string][]types.UID{}, l.fingerprint()
+		}
+		if !slices.Contains(s.Left[a.From], a.Owner) {
+			s.Left[a.From] = append(s.Left[a.From], a.Owner)
+		}
 	case Failed:
 		s.Failures = append(s.Failures, result)
 		delete(l.asked, "failure "+string(a.Owner)+a.To)

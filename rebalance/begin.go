@@ -21,7 +21,7 @@ func (l *Leader) beginOwn(c *cluster, s State) Step {
 	if len(due) == 0 {
 		return Step{}
 	}
-	p, present := newPlanner(c), newPlanner(c)
+	p, present := newPlanner(c, s), newPlanner(c, s)
 	p.refuses = func(m Move) error { return l.refuses(m, s) }
 	for m, ok := p.next(); ok; m, ok = p.next() {
 		if due[m.To] {
@@ -40,14 +40,11 @@ func (l *Leader) beginOwn(c *cluster, s State) Step {
 
 // refuses says why the leader does not make a possible move by itself.
 func (l *Leader) refuses(m Move, s State) error {
-	_, left := l.left[slot{m.Owner, m.To}]
 	switch {
 	case m.Manual != "":
 		return errors.New(m.Manual)
 	case l.nodes[m.To].served:
 		return errors.New("the node has its share")
-	case left:
-		return errors.New("a pod of the workload was just moved away from there")
 	case slices.ContainsFunc(s.Failures, func(r Result) bool { return r.Owner == m.Owner && r.To == m.To }):
 		return passing("it has failed")
 	}
@@ -76,7 +73,7 @@ func (p *planner) recheck(m Move) (Move, error) {
 func (l *Leader) beginAsked(c *cluster, s State) Step {
 	r := s.Request
 	agreed := r.Moves[0]
-	m, err := newPlanner(c).recheck(agreed)
+	m, err := newPlanner(c, s).recheck(agreed)
 	if errors.As(err, new(passing)) && !l.lasted("asked "+r.ID+string(agreed.UID), askedWait) {
 		return Step{}
 	}

@@ -2,6 +2,7 @@ package rebalance
 
 import (
 	"fmt"
+	"hash/fnv"
 	"maps"
 	"slices"
 	"time"
@@ -45,7 +46,6 @@ type Leader struct {
 	nodes map[string]*arrival
 	// seen is since when something has been so; what the last look did not ask for is forgotten.
 	seen, asked map[string]time.Time
-	left        map[slot]time.Time // when a pod was moved away from there
 	told        map[types.UID]string
 	refusal     error // of the last step of the move that is under way
 	idle        bool
@@ -65,7 +65,7 @@ type arrival struct {
 // NewLeader returns one that gives a node its share when it has been steady for so long. With zero it only makes the
 // moves that are asked for.
 func NewLeader(after time.Duration) *Leader {
-	return &Leader{after: after, nodes: map[string]*arrival{}, left: map[slot]time.Time{}, told: map[types.UID]string{}}
+	return &Leader{after: after, nodes: map[string]*arrival{}, told: map[types.UID]string{}}
 }
 
 // Idle tells whether, since the last [Leader.Next], only changes of these need another: nodes, the state, successors,
@@ -101,6 +101,9 @@ func (l *Leader) next(c *cluster, s State) Step {
 	}
 	switch r := s.Request; {
 	case len(s.Failures) != failures:
+		return Step{State: &s}
+	case s.Left != nil && (s.Nodes != l.fingerprint() || s.Active == nil && l.lasted("left", retryAfter)):
+		s.Left, s.Nodes = nil, ""
 		return Step{State: &s}
 	case r != nil && (!r.Accepted || r.Cancelled && len(r.Moves) > 0):
 		if r.Accepted = true; r.Cancelled {
@@ -150,7 +153,15 @@ func (l *Leader) watchNodes(c *cluster) {
 			l.nodes[name] = &arrival{token: token, since: l.now, served: l.after == 0}
 		}
 	}
-	maps.DeleteFunc(l.left, func(s slot, at time.Time) bool { return l.nodes[s.node] == nil || l.now.Sub(at) >= retryAfter })
+}
+
+// fingerprint changes when a node comes, goes or changes.
+func (l *Leader) fingerprint() string {
+	sum := fnv.New64a()
+	for _, name := range slices.Sorted(maps.Keys(l.nodes)) {
+		fmt.Fprintln(sum, name, l.nodes[name].token)
+	}
+	return fmt.Sprintf("%x", sum.Sum64())
 }
 
 // wrongSettings tells each wrong value of the annotation once.
@@ -158,7 +169,7 @@ func (l *Leader) wrongSettings(c *cluster) (events []Event) {
 	told := map[types.UID]string{}
 	for _, w := range c.workloads {
 		uid := w.object.GetUID()
-		if _, err := setting(w.object.GetAnnotations(), w.template.Annotations); err != nil && len(w.pods) > 0 && told[uid] == "" {
+		if _, err := optedOut(w.object.GetAnnotations(), w.template.Annotations); err != nil && len(w.pods) > 0 && told[uid] == "" {
 			if told[uid] = err.Error(); l.told[uid] != told[uid] {
 				events = append(events, Event{w.object, corev1.EventTypeWarning, "InvalidRebalance", "Its pods are not moved: " + err.Error()})
 			}

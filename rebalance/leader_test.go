@@ -20,6 +20,7 @@ func TestItBeginsWhenTheNodeIsSteadyAndThenRests(t *testing.T) {
 	w.expect("0,3,3+0")
 	w.pass(time.Minute)
 	w.expect("2,2,2+0", "Rebalanced")
+	w.pass(retryAfter)
 	writes := w.writes
 	singles("cccc")(w) // no machine has returned
 	w.pass(24 * time.Hour)

@@ -17,11 +17,11 @@ import (
 type Stay struct{ Namespace, Pod, Node, Why string }
 
 // Plan returns the moves of `rookery rebalance` in order, and the pods that keep the cluster uneven after them.
-// No pod moves twice. The move that is under way, which may be nil, is taken as done.
-func Plan(f Facts, underWay *Active) (moves []Move, stays []Stay) {
-	p := newPlanner(index(f))
-	if underWay != nil && slices.Contains(p.pods, p.pod(underWay.UID)) {
-		p.apply(underWay.Move)
+// No pod moves twice. The move that is under way is taken as done.
+func Plan(f Facts, s State) (moves []Move, stays []Stay) {
+	p := newPlanner(index(f), s)
+	if s.Active != nil && slices.Contains(p.pods, p.pod(s.Active.UID)) {
+		p.apply(s.Active.Move)
 	}
 	for m, ok := p.next(); ok; m, ok = p.next() {
 		moves = append(moves, m)
@@ -50,15 +50,22 @@ type planner struct {
 	load  map[string]int // pods that count, by node
 	own   map[slot]int
 	moved map[types.UID]bool
+	left  map[slot]bool // as [State.Left]
 	// refuses is a further rule about moves that are possible; may be nil.
 	refuses func(Move) error
 	// waiting: a move was refused for a reason that passes.
 	waiting bool
 }
 
-func newPlanner(c *cluster) *planner {
+func newPlanner(c *cluster, s State) *planner {
 	p := &planner{
 		cluster: c, site: placement.NewSite(c.Nodes, c.pods), load: map[string]int{}, own: map[slot]int{}, moved: map[types.UID]bool{},
+		left: map[slot]bool{},
+	}
+	for node, owners := range s.Left {
+		for _, owner := range owners {
+			p.left[slot{owner, node}] = true
+		}
 	}
 	for _, pod := range c.pods {
 		if counts(pod) {
@@ -77,7 +84,7 @@ func counts(pod *corev1.Pod) bool {
 
 func (p *planner) apply(m Move) {
 	p.site.Move(p.pod(m.UID), m.To)
-	p.moved[m.UID] = true
+	p.moved[m.UID], p.left[slot{m.Owner, m.From}] = true, true
 	p.load[m.From]--
 	p.load[m.To]++
 	p.own[slot{m.Owner, m.From}]--
@@ -105,7 +112,15 @@ func (p *planner) evens(pod *corev1.Pod, to string) (option, bool) {
 	}
 	memory := func(node string) int64 { return p.nodes[node].Status.Allocatable.Memory().Value() }
 	crowds := int64(p.load[to]+1)*memory(from) > int64(p.load[from])*memory(to) // a small machine has a small share
-	return o, o.spread > 1 || o.spread == 1 && o.load > 1 && !crowds
+	if o.spread != 1 || o.load <= 1 || crowds || p.left[slot{ownerOf(pod), to}] {
+		return o, o.spread > 1
+	}
+	for name, node := range p.nodes {
+		if owner := ownerOf(pod); owner != "" && open(node) && p.own[slot{owner, name}] > p.own[slot{owner, from}] {
+			return o, false // a pod from there would soon take its place
+		}
+	}
+	return o, true
 }
 
 // options are sorted by what they gain, then by name.
@@ -141,11 +156,11 @@ func (p *planner) next() (best Move, found bool) {
 	return best, found
 }
 
-// cost ranks what a move takes: a person, a stop, a copy of a volume, an image.
+// cost ranks what a move takes: a person, a stop, a copy of a volume, an image, scratch files.
 func (p *planner) cost(m Move) (cost int) {
 	image, _ := missingImage(p.pod(m.UID), p.nodes[m.To])
 	uncopied := slices.ContainsFunc(m.Volumes, func(name string) bool { return !copied(p.volume(name), m.To) })
-	for _, takes := range []bool{m.Manual != "", m.Stops != "", uncopied, image != ""} {
+	for _, takes := range []bool{m.Manual != "", m.Stops != "", uncopied, image != "", m.Scratch != ""} {
 		if cost *= 2; takes {
 			cost++
 		}
@@ -169,7 +184,7 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 	}
 	m := Move{Namespace: pod.Namespace, Pod: pod.Name, UID: pod.UID, Owner: ownerOf(pod), Workload: w.name(), From: pod.Spec.NodeName, To: to}
 	m.Stops = p.stops(pod, w, s, to)
-	m.Manual = manual(pod, w, s, m.Stops != "")
+	m.Manual, m.Scratch = manual(w, s, m.Stops != ""), s.scratch
 	for _, pv := range s.replicated {
 		m.Volumes = append(m.Volumes, pv.Name)
 	}
@@ -203,11 +218,8 @@ func (p *planner) stops(pod *corev1.Pod, w *workload, s storage, to string) stri
 }
 
 // manual says why a person has to ask for the move; "": nobody has to.
-func manual(pod *corev1.Pod, w *workload, s storage, stops bool) string {
-	value, _ := setting(w.object.GetAnnotations(), pod.Annotations) // fixed has refused a wrong one
+func manual(w *workload, s storage, stops bool) string {
 	switch {
-	case s.scratch != "" && value != "on":
-		return fmt.Sprintf("the files in its volume %s are lost", s.scratch)
 	case s.oneWriter != "":
 		return "its volume moves with it"
 	case stops && w.replicas == 1:

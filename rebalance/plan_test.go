@@ -126,6 +126,10 @@ func TestPlan(t *testing.T) {
 			w.Pods[0].Annotations, w.Pods[1].Annotations = map[string]string{Annotation: "off"}, map[string]string{Annotation: "off"}
 		})},
 
+		"not safe to evict": {stays: "safe-to-evict", setup: web("", "", func(w *world) {
+			w.Pods[0].Annotations, w.Pods[1].Annotations = map[string]string{safeToEvict: "false"}, map[string]string{safeToEvict: "false"}
+		})},
+
 		"budget allows":       {setup: web("", "", budget(1)), moves: "b>a"},
 		"budget refuses":      {setup: web("", "", budget(0)), stays: "allows no disruption"},
 		"two budgets":         {setup: web("", "", budget(1), budget(1)), stays: "several"},
@@ -159,9 +163,7 @@ func TestPlan(t *testing.T) {
 		"image was built here":  {setup: web("", recreate, nodeA(`status: {images: [{names: ["localhost/app:latest"]}]}`)), moves: "b>a stops"},
 
 		"hostPath":            {setup: web(`volumes: [{name: dev, hostPath: {path: /dev}}]`, ""), stays: "hostPath"},
-		"emptyDir":            {setup: web(emptyDir, ""), moves: "b>a asked"},
-		"emptyDir may go":     {setup: web(emptyDir, `metadata: {annotations: {rookery.io/rebalance: "on"}}`), moves: "b>a"},
-		"emptyDir in memory":  {setup: web(`volumes: [{name: shm, emptyDir: {medium: Memory}}]`, ""), moves: "b>a"},
+		"emptyDir":            {setup: web(emptyDir, ""), moves: "b>a"},
 		"local volume":        {setup: database("local", ""), stays: "on this machine only"},
 		"replicated volume":   {setup: database("replicated", "a"), moves: "b>a stops asked"},
 		"a claim of two pods": {setup: func(w *world) { w.deploy("web", "bb", w.claim("data", "replicated", "a")) }, stays: "volumes move"},
@@ -170,7 +172,7 @@ func TestPlan(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			c.setup(w)
-			moves, stays := Plan(w.Facts, nil)
+			moves, stays := Plan(w.Facts, State{})
 			var got []string
 			for _, m := range moves {
 				got = append(got, m.From+">"+m.To+map[bool]string{true: " stops"}[m.Stops != ""]+map[bool]string{true: " asked"}[m.Manual != ""])
@@ -183,7 +185,7 @@ func TestPlan(t *testing.T) {
 			}
 			slices.Reverse(w.Pods)
 			slices.Reverse(w.Nodes)
-			if again, _ := Plan(w.Facts, nil); fmt.Sprint(again) != fmt.Sprint(moves) {
+			if again, _ := Plan(w.Facts, State{}); fmt.Sprint(again) != fmt.Sprint(moves) {
 				t.Errorf("in another order the plan is %v, not %v", again, moves)
 			}
 		})

@@ -29,6 +29,8 @@ type Move struct {
 	Stops string `json:"stops,omitempty"`
 	// Manual is why only `rookery rebalance` makes this move; "": the leader does it by itself, too.
 	Manual string `json:"manual,omitempty"`
+	// Scratch names an emptyDir or ephemeral volume, which starts empty; "": the pod has none.
+	Scratch string `json:"scratch,omitempty"`
 	// Volumes are the replicated PersistentVolumes that go with the pod.
 	Volumes []string `json:"volumes,omitempty"`
 }
@@ -89,6 +91,10 @@ type State struct {
 	Request *Request `json:"request,omitempty"` // the last one
 	// Failures are the moves that have failed within the last hour. The leader does not try them again by itself.
 	Failures []Result `json:"failures,omitempty"`
+	// Left has, for each node, the ReplicaSets and StatefulSets whose pods were moved away from it. They do not go back
+	// there to even out the nodes. It is dropped an hour after the last move, or when the nodes are no longer as Nodes says.
+	Left  map[string][]types.UID `json:"left,omitempty"`
+	Nodes string                 `json:"nodes,omitempty"`
 }
 
 // Requested tells whether moves of the request are left, or under way.

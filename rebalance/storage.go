@@ -16,7 +16,7 @@ import (
 type storage struct {
 	fixed      string // why the pod never moves
 	oneWriter  string // a claim that one machine at a time may have
-	scratch    string // a volume on the disk that ends with the pod
+	scratch    string // a volume that ends with the pod
 	replicated []*corev1.PersistentVolume
 }
 
@@ -25,7 +25,7 @@ func (c *cluster) storageOf(pod *corev1.Pod) (s storage) {
 		switch {
 		case v.HostPath != nil:
 			s.fixed = fmt.Sprintf("its hostPath volume %s is on this machine", v.Name)
-		case v.Ephemeral != nil, v.EmptyDir != nil && v.EmptyDir.Medium == corev1.StorageMediumDefault:
+		case v.Ephemeral != nil, v.EmptyDir != nil:
 			s.scratch = v.Name
 		case v.PersistentVolumeClaim != nil:
 			c.addClaim(&s, pod, v.PersistentVolumeClaim.ClaimName)

@@ -135,10 +135,10 @@ func (w *world) checkEnd() {
 	}
 	for range 3 { // a plan moves no pod twice
 		w.ask()
-		w.pass(time.Hour)
+		w.pass(2 * time.Hour)
 	}
 	c := index(w.Facts)
-	if moves, _ := Plan(w.Facts, nil); len(moves) > 0 || len(c.surplus) > 0 {
+	if moves, _ := Plan(w.Facts, State{}); len(moves) > 0 || len(c.surplus) > 0 {
 		w.t.Fatalf("left over: moves %+v, %d pods", moves, len(c.surplus))
 	}
 	for _, load := range c.workloads {

@@ -18,8 +18,11 @@ import (
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
-// Annotation of a workload or a pod is "off" to keep its pods where they are, or "on" to let their emptyDirs go.
+// Annotation of a workload or a pod is "off" to keep its pods where they are. "on" is the default.
 const Annotation = "rookery.io/rebalance"
+
+// safeToEvict is "false" on pods that Kubernetes' cluster autoscaler must not move. Charts set it for the same reasons.
+const safeToEvict = "cluster-autoscaler.kubernetes.io/safe-to-evict"
 
 // readyTimeout is how long a new pod has to become Ready: the default of a Deployment's progressDeadlineSeconds.
 const readyTimeout = 10 * time.Minute
@@ -123,19 +126,16 @@ func (w *workload) whole() bool {
 	return len(w.pods) == int(w.replicas) && !slices.ContainsFunc(w.pods, func(pod *corev1.Pod) bool { return !ready(pod) })
 }
 
-// setting returns what the annotations of a workload and its pod say: "", "on" or "off". "off" anywhere wins.
-// A wrong value is "off" and an error.
-func setting(annotations ...map[string]string) (value string, err error) {
+// optedOut tells whether any of these annotations keeps a pod in place. A wrong value does, and is an error.
+func optedOut(annotations ...map[string]string) (off bool, err error) {
 	for _, a := range annotations {
-		switch v, has := a[Annotation]; {
-		case !has:
-		case v != "on" && v != "off":
-			return "off", fmt.Errorf(`the annotation %s is %.40q, which counts as "off": write "off" or "on"`, Annotation, v)
-		case value != "off":
-			value = v
+		v, has := a[Annotation]
+		if has && v != "on" && v != "off" {
+			return true, fmt.Errorf(`the annotation %s is %.40q, which counts as "off": write "off" or "on"`, Annotation, v)
 		}
+		off = off || v == "off"
 	}
-	return value, nil
+	return off, nil
 }
 
 // fixed says why a pod is never moved, apart from its volumes; "": it may be. w may be nil.
@@ -143,11 +143,13 @@ func fixed(pod *corev1.Pod, w *workload) string {
 	if w == nil {
 		return "only pods of Deployments and StatefulSets move"
 	}
-	switch value, err := setting(w.object.GetAnnotations(), pod.Annotations); {
+	switch off, err := optedOut(w.object.GetAnnotations(), pod.Annotations); {
 	case err != nil:
 		return err.Error()
-	case value == "off":
+	case off:
 		return fmt.Sprintf(`the annotation %s is "off"`, Annotation)
+	case pod.Annotations[safeToEvict] == "false":
+		return fmt.Sprintf(`the annotation %s is "false"`, safeToEvict)
 	}
 	switch spec := &w.template.Spec; {
 	case spec.NodeName != "":

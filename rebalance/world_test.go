@@ -191,7 +191,7 @@ func (w *world) state() State {
 // ask does what `rookery rebalance --yes` does.
 func (w *world) ask() {
 	s := w.state()
-	moves, _ := Plan(w.Facts, s.Active)
+	moves, _ := Plan(w.Facts, s)
 	s.Request = &Request{ID: fmt.Sprint(w.now), Moves: moves}
 	w.stored = s.In(w.stored)
 }

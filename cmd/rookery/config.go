@@ -122,7 +122,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.StringToStringVar(&c.Labels, "labels", nil, "labels of this peer's Node, KEY=VALUE")
 	f.StringSliceVar(&c.UnsafeSysctls, "unsafe-sysctls", nil, "namespaced kernel settings that pods on this peer may have beside the safe ones; a name may end in *")
 	f.DurationVar(&c.EvictAfter, "evict-after", 5*time.Second, "how long pods stay on a peer that is gone, unless they say otherwise")
-	c.Rebalance = rebalanceAfter(5 * time.Minute)
+	c.Rebalance.after = 5 * time.Minute
 	f.Var(&c.Rebalance, "rebalance-after", "how long a peer that returns or joins is steady before pods move to it, or off; the same on every peer")
 	f.Uint32Var(&c.CopyLimit, "volume-copy-limit", 0, "MB a second that this peer sends at most to copy its replicated volumes, unless a pod waits for one; 0 is no limit")
 	f.StringVar(&c.LogLevel, "log-level", "info", "debug, info, warn or error")

@@ -19,7 +19,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		WireGuard: []string{"/proc/self/exe", wireguard.Verb}, Guard: []string{"/proc/self/exe", guard.Verb}, Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},
 	}
-	cfg.Rebalance = time.Duration(c.Rebalance)
+	cfg.Rebalance = c.Rebalance.after
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }
 	cfg.Diagnosis = c.diagnose

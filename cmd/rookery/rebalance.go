@@ -16,28 +16,28 @@ import (
 )
 
 // rebalanceAfter is the setting of that name; zero is off.
-type rebalanceAfter time.Duration
+type rebalanceAfter struct{ after time.Duration }
 
 // Set implements pflag.Value.
 func (r *rebalanceAfter) Set(text string) error {
 	if text == "off" || text == "false" { // YAML reads a bare off as false
-		*r = 0
+		r.after = 0
 		return nil
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {
 		return fmt.Errorf("%q is neither a time such as 5m nor off", text)
 	}
-	*r = rebalanceAfter(d)
+	r.after = d
 	return nil
 }
 
 // String implements pflag.Value.
 func (r *rebalanceAfter) String() string {
-	if *r == 0 {
+	if r.after == 0 {
 		return "off"
 	}
-	return time.Duration(*r).String()
+	return r.after.String()
 }
 
 // Type implements pflag.Value.
@@ -49,7 +49,7 @@ func rebalanceCommand() *cobra.Command {
 		Args: cobra.NoArgs,
 		Long: `Shows which pods would move to even out the peers, asks, and has the leader move
 them one at a time. Unlike automatic rebalancing it also moves pods that have a
-replicated volume or an emptyDir, and single replicas that have to stop for it.
+replicated volume, and single replicas that have to stop for it.
 Ctrl-C calls the rest off; a pod that has stopped already completes its move.`,
 		Example: "  rookery rebalance --dry-run\n  rookery rebalance",
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -74,7 +74,7 @@ Ctrl-C calls the rest off; a pod that has stopped already completes its move.`,
 			if err != nil {
 				return err
 			}
-			moves, stays := rebalance.Plan(facts, state.Active)
+			moves, stays := rebalance.Plan(facts, state)
 			if err := printRebalancePlan(r.out, state, moves, stays); err != nil || dryRun || len(moves) == 0 {
 				return err
 			}
@@ -137,6 +137,9 @@ func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.
 		}
 		if m.Manual != "" {
 			stops += "; " + m.Manual
+		}
+		if m.Scratch != "" {
+			stops += "; its volume " + m.Scratch + " starts empty"
 		}
 		fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", m.Namespace, m.Pod, m.From, m.To, printable(stops))
 	}

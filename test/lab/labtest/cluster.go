@@ -33,9 +33,10 @@ type Cluster struct {
 	broken  bool     // a test that failed has perhaps left it so
 }
 
-// Main is as [Main], over a cluster whose peers have these further flags.
+// Main is as [Main], over a cluster whose peers have these further flags. Its pods are not rebalanced: tests count on
+// their staying where they are.
 func (c *Cluster) Main(m *testing.M, name string, flags ...string) int {
-	c.flags = flags
+	c.flags = append([]string{"--rebalance-after", "off"}, flags...)
 	return Main(m, name, c.options(), c.prepare)
 }
 
@@ -198,7 +199,7 @@ func (c *Cluster) Scale(t *testing.T, host string, n int) []Pod {
 }
 
 // Spread starts nine pods anew, so that they are on all three peers again after
-// one was lost: nothing moves a running pod.
+// one was lost: in this cluster nothing moves a running pod.
 func (c *Cluster) Spread(t *testing.T, host string) []Pod {
 	t.Helper()
 	c.Scale(t, host, 0)

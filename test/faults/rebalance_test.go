@@ -1,0 +1,95 @@
+package faults
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+)
+
+const single = `
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: app%[1]d}
+spec:
+  selector: {matchLabels: {app: app%[1]d}}
+  template:
+    metadata: {labels: {app: app%[1]d, all: apps}}
+    spec:
+      containers: [{name: hello, image: "localhost/hello:1", args: [serve], readinessProbe: {httpGet: {path: /readyz, port: 8080}, periodSeconds: 1}}]
+---`
+
+const singlesService = `
+apiVersion: v1
+kind: Service
+metadata: {name: apps}
+spec: {type: NodePort, selector: {all: apps}, ports: [{port: 80, targetPort: 8080, nodePort: 30080}]}`
+
+const statefulWithVolume = `
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: db}
+spec:
+  selector: {matchLabels: {app: db}}
+  template:
+    metadata: {labels: {app: db}}
+    spec:
+      terminationGracePeriodSeconds: 1
+      containers:
+      - {name: db, image: "localhost/busybox:1", command: [sh, -c, "echo started >>/data/log; sleep 9999"], volumeMounts: [{name: data, mountPath: /data}]}
+  volumeClaimTemplates:
+  - metadata: {name: data}
+    spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 50Mi}}}`
+
+// Six Deployments of one replica on two peers become two on each of three, without a failed request or a new revision.
+// A pod with a volume moves when that is asked for.
+func TestAMachineGetsItsShareAgain(t *testing.T) {
+	c := &labtest.Cluster{Lab: labtest.Start(t, "rebalance", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "2s"}, VolumeDisks: true})}
+	spread := func(want string) {
+		t.Helper()
+		eventually(t, patience, func() error {
+			out := c.Sh(t, "h1", "rookery get pods -o wide --no-headers")
+			got := fmt.Sprintf("%d,%d,%d", strings.Count(out, " h1 "), strings.Count(out, " h2 "), strings.Count(out, " h3 "))
+			if !strings.HasSuffix(got, want) || strings.Count(out, " 1/1 ") != strings.Count(out, " Running ") ||
+				strings.Count(out, " Running ") != strings.Count(strings.TrimSpace(out), "\n")+1 {
+				return fmt.Errorf("want %s on h1,h2,h3, and all Ready:\n%s", want, out)
+			}
+			return nil
+		})
+	}
+	manifest := ""
+	for i := range 6 {
+		manifest += fmt.Sprintf(single, i)
+	}
+	c.Sh(t, "h1", "rookery cordon h3")
+	c.Apply(t, "h1", manifest+singlesService)
+	c.Sh(t, "h1", "rookery wait deployments --all --for=condition=Available --timeout=170s")
+	spread(",0")
+	load := c.StartLoad(t, "client", "http://"+c.Hosts[0].IP+":30080/", 50, 15*time.Second)
+	c.Sh(t, "h1", "rookery uncordon h3")
+	spread("2,2,2")
+	r := load()
+	labtest.NoneLost(t, "while pods moved", r.Sent, r.Failed, r.Errors)
+	if got := c.Sh(t, "h1", "rookery get replicasets -o jsonpath={.items[*].metadata.generation}"); strings.TrimSpace(got) != "1 1 1 1 1 1" {
+		t.Errorf("the generations of the ReplicaSets are %s", got)
+	}
+	t.Run("volume", func(t *testing.T) {
+		labtest.Soak(t)
+		moveAVolume(t, c)
+	})
+}
+
+func moveAVolume(t *testing.T, c *labtest.Cluster) {
+	c.Sh(t, "h1", "rookery delete deployments --all --cascade=foreground")
+	c.Sh(t, "h1", "rookery cordon h1 h3")
+	c.Apply(t, "h1", statefulWithVolume)
+	c.Sh(t, "h1", "rookery run bare --image localhost/hello:1 -- serve")
+	c.Sh(t, "h1", "rookery rollout status statefulset/db --timeout=170s")
+	c.Sh(t, "h1", "rookery uncordon h3")
+	labtest.Shows(t, c.Lab, patience, "h1", "rookery rebalance --dry-run", "default/db-0", "its volume moves with it")
+	labtest.Shows(t, c.Lab, 0, "h1", "rookery rebalance --yes", "default/db-0 has moved to h3")
+	labtest.Shows(t, c.Lab, patience, "h1", "rookery exec db-0 -- cat /data/log", "started\nstarted")
+}
