@@ -1,4 +1,4 @@
-package faults
+package volumes
 
 import (
 	"fmt"
@@ -19,7 +19,12 @@ spec:
   template:
     metadata: {labels: {app: app%[1]d, all: apps}}
     spec:
-      containers: [{name: hello, image: "localhost/hello:1", args: [serve], readinessProbe: {httpGet: {path: /readyz, port: 8080}, periodSeconds: 1}}]
+      containers:
+      - name: hello
+        image: localhost/hello:1
+        args: [serve]
+        env: [{name: GREETING, value: Hello}, {name: POD_NAME, value: app%[1]d}, {name: PEER_NAME, value: any}, {name: VERSION, value: "1"}]
+        readinessProbe: {httpGet: {path: /readyz, port: 8080}, periodSeconds: 1}
 ---`
 
 const singlesService = `
@@ -50,7 +55,7 @@ func TestAMachineGetsItsShareAgain(t *testing.T) {
 	c := &labtest.Cluster{Lab: labtest.Start(t, "rebalance", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "2s"}, VolumeDisks: true})}
 	spread := func(want string) {
 		t.Helper()
-		eventually(t, patience, func() error {
+		labtest.Eventually(t, labtest.Patience, func() error {
 			out := c.Sh(t, "h1", "rookery get pods -o wide --no-headers")
 			got := fmt.Sprintf("%d,%d,%d", strings.Count(out, " h1 "), strings.Count(out, " h2 "), strings.Count(out, " h3 "))
 			if !strings.HasSuffix(got, want) || strings.Count(out, " 1/1 ") != strings.Count(out, " Running ") ||
@@ -89,7 +94,7 @@ func moveAVolume(t *testing.T, c *labtest.Cluster) {
 	c.Sh(t, "h1", "rookery run bare --image localhost/hello:1 -- serve")
 	c.Sh(t, "h1", "rookery rollout status statefulset/db --timeout=170s")
 	c.Sh(t, "h1", "rookery uncordon h3")
-	labtest.Shows(t, c.Lab, patience, "h1", "rookery rebalance --dry-run", "default/db-0", "its volume moves with it")
+	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery rebalance --dry-run", "default/db-0", "its volume moves with it")
 	labtest.Shows(t, c.Lab, 0, "h1", "rookery rebalance --yes", "default/db-0 has moved to h3")
-	labtest.Shows(t, c.Lab, patience, "h1", "rookery exec db-0 -- cat /data/log", "started\nstarted")
+	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery exec db-0 -- cat /data/log", "started\nstarted")
 }
