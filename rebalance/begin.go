@@ -30,10 +30,10 @@ func (l *Leader) beginOwn(c *cluster, s State) Step {
 			}
 		}
 		p.apply(m)
-		p.waiting = true // for that move
+		p.waiting[m.To] = true
 	}
 	for name := range due {
-		l.nodes[name].served = !p.waiting
+		l.nodes[name].served = !p.waiting[name]
 	}
 	return Step{}
 }
@@ -52,7 +52,7 @@ func (l *Leader) refuses(m Move, s State) error {
 }
 
 // errNeedless is for a move that the cluster has changed under.
-var errNeedless = errors.New("it would no longer make the cluster more even")
+var errNeedless = errors.New("it has ended, or its move would no longer make the cluster more even")
 
 // recheck returns a planned move as it would be made now.
 func (p *planner) recheck(m Move) (Move, error) {
@@ -74,7 +74,7 @@ func (l *Leader) beginAsked(c *cluster, s State) Step {
 	r := s.Request
 	agreed := r.Moves[0]
 	m, err := newPlanner(c, s).recheck(agreed)
-	if errors.As(err, new(passing)) && !l.lasted("asked "+r.ID+string(agreed.UID), askedWait) {
+	if passes(err) && !l.lasted("asked "+r.ID+string(agreed.UID), askedWait) {
 		return Step{}
 	}
 	if err == nil && (m.Stops != "" && agreed.Stops == "" || m.Manual != "" && m.Manual != agreed.Manual) {

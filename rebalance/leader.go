@@ -93,7 +93,9 @@ func (l *Leader) Next(f Facts, s State, now time.Time) Step {
 
 func (l *Leader) next(c *cluster, s State) Step {
 	failures := len(s.Failures)
-	s.Failures = slices.DeleteFunc(s.Failures, func(r Result) bool { return l.lasted("failure "+string(r.Owner)+r.To, retryAfter) })
+	s.Failures = slices.DeleteFunc(s.Failures, func(r Result) bool {
+		return c.workloads[r.Owner] == nil || l.lasted("failure "+string(r.Owner)+r.To, retryAfter)
+	})
 	for _, pod := range c.surplus {
 		if s.Active == nil || s.Active.Namespace != pod.Namespace || s.Active.Successor != pod.Name {
 			return Step{Delete: pod} // its move has ended without it

@@ -53,14 +53,14 @@ type planner struct {
 	left  map[slot]bool // as [State.Left]
 	// refuses is a further rule about moves that are possible; may be nil.
 	refuses func(Move) error
-	// waiting: a move was refused for a reason that passes.
-	waiting bool
+	// waiting are the nodes to which a move was refused for a reason that passes.
+	waiting map[string]bool
 }
 
 func newPlanner(c *cluster, s State) *planner {
 	p := &planner{
 		cluster: c, site: placement.NewSite(c.Nodes, c.pods), load: map[string]int{}, own: map[slot]int{}, moved: map[types.UID]bool{},
-		left: map[slot]bool{},
+		left: map[slot]bool{}, waiting: map[string]bool{},
 	}
 	for node, owners := range s.Left {
 		for _, owner := range owners {
@@ -145,10 +145,12 @@ func (p *planner) next() (best Move, found bool) {
 			break
 		}
 		m, err := p.move(o.pod, o.to)
-		if err == nil && p.refuses != nil {
-			err = p.refuses(m)
+		if p.refuses != nil && (err == nil || passes(err)) {
+			err = cmp.Or(p.refuses(m), err)
 		}
-		p.waiting = p.waiting || errors.As(err, new(passing))
+		if passes(err) {
+			p.waiting[o.to] = true
+		}
 		if err == nil && (!found || p.cost(m) < p.cost(best)) {
 			best, first, found = m, o, true
 		}
@@ -172,6 +174,8 @@ func (p *planner) cost(m Move) (cost int) {
 type passing string
 
 func (p passing) Error() string { return string(p) }
+
+func passes(err error) bool { return errors.As(err, new(passing)) }
 
 // move says how a pod would move to a node, or why it cannot. With a [passing] error it returns the move, too.
 func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {

@@ -151,6 +151,8 @@ func (r *rebalanceRequest) tell(state rebalance.State) {
 	}
 	if a := state.Active; a != nil && string(a.UID) != r.begun {
 		switch r.begun = string(a.UID); {
+		case a.Undo:
+			say(a.Move, "is taken back, and its replacement starts on %s.", a.To)
 		case !a.Asked:
 			say(a.Move, "is on its way to %s; the plan waits for that.", a.To)
 		case len(a.Volumes) > 0:
