@@ -13,6 +13,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -26,6 +27,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/peer/status"
+	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
 // API is this peer's. [apiserver.Server] is one.
@@ -103,8 +105,22 @@ func (r *Reader) list(ctx context.Context, o *status.Objects) error {
 		listed(ctx, &o.Deployments, apps.Deployments("").List), listed(ctx, &o.ReplicaSets, loneSets),
 		listed(ctx, &o.StatefulSets, apps.StatefulSets("").List), listed(ctx, &o.DaemonSets, apps.DaemonSets("").List),
 		listed(ctx, &o.Jobs, batch.Jobs("").List), listed(ctx, &o.CronJobs, batch.CronJobs("").List),
-		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List), r.listOthers(ctx, o),
+		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List),
+		r.listOthers(ctx, o), r.getRebalancing(ctx, o),
 	)
+}
+
+func (r *Reader) getRebalancing(ctx context.Context, o *status.Objects) error {
+	state, err := r.client.CoreV1().ConfigMaps(rebalance.StateNamespace).Get(ctx, rebalance.StateName, metav1.GetOptions{ResourceVersion: "0"})
+	switch {
+	case apierrors.IsNotFound(err):
+		o.Rebalancing = nil
+	case err != nil:
+		return fmt.Errorf("read the state of rebalancing: %w", err)
+	default:
+		o.Rebalancing = state
+	}
+	return nil
 }
 
 // listed lists a kind from the local state. With an error, into stays as it is.

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
 // acceptAnnotation on an object or its namespace makes remarks of its problems, if it is "true".
@@ -50,6 +51,8 @@ type Objects struct {
 	Others []*unstructured.Unstructured
 	// Faults are what the Ingress controller has found.
 	Faults []Fault
+	// Rebalancing is the ConfigMap with its state; nil: there is none.
+	Rebalancing *corev1.ConfigMap
 }
 
 // Fault is something that an object asks for and does not get, as its controller says it.
@@ -59,13 +62,15 @@ type Fault struct {
 
 // Problems are the differences between what is declared and what is, and what would not survive the loss of a machine.
 func (o Objects) Problems() []admin.Problem {
+	all := o.Pods // a pod that is tried beside the one that it is to replace is no replica yet
+	o.Pods = slices.DeleteFunc(slices.Clone(all), func(pod *corev1.Pod) bool { return rebalance.Surplus(pod, all) })
 	c := comparison{Objects: o, podsOf: podsByOwner(o.Pods), accepting: map[string]bool{}, asked: new(int)}
 	for _, ns := range o.Namespaces {
 		c.accepting[ns.Name] = accepted(ns)
 	}
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(),
-		c.conditions(), c.storage(), c.undeleted(), c.survival(sets))
+		c.conditions(), c.storage(), c.undeleted(), c.survival(sets), c.moves(sets))
 }
 
 // comparison is one look at the objects.

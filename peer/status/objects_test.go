@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
 var noon = time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
@@ -109,6 +110,10 @@ func TestObjects(t *testing.T) {
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{Type: "Progressing", Status: "False", Message: "taken back"}}
 		}, "deployment/shop/web warning : is not updated: taken back"},
+		"a move has failed": {func(o *Objects) {
+			move := rebalance.Move{Namespace: "shop", Workload: "deployment/web", To: "b"}
+			o.Rebalancing = rebalance.State{Failures: []rebalance.Result{{Move: move, Why: "it crashed"}}}.In(nil)
+		}, "deployment/shop/web/rebalance warning : could not be moved to b: it crashed"},
 		"no controller":  {func(o *Objects) { o.Deployments[0].Generation = 2 }, "deployment/shop/web warning hidden: nothing follows"},
 		"scaled to zero": {func(o *Objects) { o.Pods, o.Slices, o.Deployments[0].Spec.Replicas = nil, nil, new(int32(0)) }, ""},
 		"accepted": {func(o *Objects) {

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
 // owner is what a pod is one of, as its user has written it: a Deployment, not its ReplicaSet. A pod of none is its own.
@@ -189,6 +190,25 @@ func (c comparison) lonePods() (all []admin.Problem) {
 			all = append(all, c.about("pod", pod, admin.Problem{Severity: admin.Remark, What: reasoned("has failed", pod.Status.Reason, pod.Status.Message)}))
 		} else if why, patience := c.trouble(pod); why != "" {
 			all = append(all, c.about("pod", pod, admin.Problem{What: "does not run well: " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience}))
+		}
+	}
+	return all
+}
+
+// moves are the workloads of which a pod did not run where rebalancing put it.
+func (c comparison) moves(sets []workload) (all []admin.Problem) {
+	state, err := rebalance.ReadState(c.Rebalancing)
+	if err != nil {
+		return []admin.Problem{{ID: "cluster/rebalance", What: "pods are not rebalanced: " + err.Error(), Do: "delete that ConfigMap"}}
+	}
+	for _, failure := range state.Failures {
+		for _, w := range sets {
+			if w.meta.GetNamespace() == failure.Namespace && strings.ToLower(w.kind)+"/"+w.meta.GetName() == failure.Workload {
+				all = append(all, c.about(w.kind, w.meta, admin.Problem{
+					ID: "rebalance", What: reasoned("could not be moved to "+failure.To, failure.Why),
+					Do: "mend that, and run `rookery rebalance`; else it is tried again in an hour",
+				}))
+			}
 		}
 	}
 	return all
