@@ -181,6 +181,10 @@
 #image-min-age: 2m         # it stays at least so long after it was pulled or used
 #image-max-age: 720h       # it goes after so long without use, however empty the disk. Default: never
 #pinned-images: [registry.example.com/base:1, "quay.io/team/*"]
+# The images of pods that run elsewhere and could come to this peer are copied to it ahead, one at
+# a time, while the disk has room. They are not removed as unused.
+#copy-images: true
+#image-copy-rate: 5Mi      # bytes a second
 
 # OCI runtimes for RuntimeClasses: its handler, and the socket of a Podman service that was
 # started with that runtime on the same storage. Default: none beside Podman's own.

@@ -42,6 +42,7 @@ type Agent struct {
 	contents
 	reporting
 	images   *images.Manager
+	copies   imageCopies
 	prober   *probe.Prober
 	node     *registrar
 	usage    *usage.Sampler
@@ -147,7 +148,7 @@ func New(cfg Config) (*Agent, error) {
 	if a.images, err = a.newImages(); err != nil {
 		return nil, err
 	}
-	a.node.images = a.images.List
+	a.node.images, a.copies = a.images.List, a.newImageCopies()
 	a.api.classes = cfg.Informers.Node().V1().RuntimeClasses().Lister()
 	a.api.synced = append(a.api.synced, cfg.Informers.Node().V1().RuntimeClasses().Informer().HasSynced)
 	a.node.devices, a.node.thresholds, a.node.pressure = table, thresholds, a.pressure.Conditions
@@ -210,7 +211,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	a.spawn(func() { a.pressure.run(ctx) })
 	a.spawn(func() { a.holdToLimits(ctx) })
 	a.spawn(func() { a.machine.watch(ctx) })
-	a.spawn(func() { a.images.Run(ctx) }) // not before the pods are known, whose images it must keep
+	a.spawn(func() { a.keepImages(ctx) }) // not before the pods are known, whose images it must keep
 	a.watchRuntime(ctx)
 	return nil
 }

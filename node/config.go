@@ -13,6 +13,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
@@ -49,10 +50,12 @@ type Config struct {
 	Logs podlogs.Dir
 	// Client writes Node, pods' status and events, reads ConfigMaps and Secrets, and asks for tokens.
 	Client kubernetes.Interface
+	// PullSecrets reads the imagePullSecrets of other peers' pods, whose images are copied here; nil: Client does.
+	PullSecrets typedcore.SecretsGetter
 	// Secrets encrypts what is kept of Secrets in Dir. nil: it is in clear text.
 	Secrets value.Transformer
 	// Informers is the process's shared factory, fed by the local peer. New asks it for Pods,
-	// Services and Nodes; the caller starts it after New and before or after Run.
+	// Services, Nodes, claims, volumes and CronJobs; the caller starts it after New and before or after Run.
 	Informers informers.SharedInformerFactory
 	// Runtime runs the containers.
 	Runtime runtime.Runtime
@@ -152,6 +155,9 @@ func (c Config) withDefaults() (Config, error) {
 	need(c.Informers != nil, "Informers")
 	need(c.Runtime != nil, "Runtime")
 	need(c.Network != nil, "Network")
+	if c.PullSecrets == nil && c.Client != nil {
+		c.PullSecrets = c.Client.CoreV1()
+	}
 	if c.NodeAddresses == nil {
 		c.NodeAddresses = func() []v1.NodeAddress { return nil }
 	}

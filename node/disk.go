@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -15,8 +17,9 @@ import (
 // newImages is the manager of this peer's images. Its memory is beside the pods' files.
 func (a *Agent) newImages() (*images.Manager, error) {
 	return images.New(images.Config{
-		Engine: a.cfg.Runtime, Sources: a.cfg.Sources, File: filepath.Join(a.cfg.Dir, "images.json"), Disk: a.imageDisk,
-		Named: a.namedImages, Changed: func() { a.node.kick() },
+		Engine: a.cfg.Runtime, Sources: a.cfg.Sources, File: ImagesFile(a.cfg.Dir), Disk: a.imageDisk,
+		Named: a.namedImages, Changed: func() { a.node.kick(); a.copies.Changed() },
+		Ahead: func() map[images.Use]bool { return a.copies.Kept() }, Mounted: a.mountedImage, EvictAt: a.evictAt,
 		Short: func(message string) {
 			a.log.Warn(message)
 			a.events.Event(a.nodeRef(), v1.EventTypeWarning, "FreeDiskSpaceFailed", message)
@@ -24,6 +27,9 @@ func (a *Agent) newImages() (*images.Manager, error) {
 		Policy: a.cfg.Images, Logger: a.log,
 	})
 }
+
+// ImagesFile is where the agent with that [Config.Dir] remembers what it knows of images.
+func ImagesFile(dir string) string { return filepath.Join(dir, "images.json") }
 
 func (a *Agent) nodeRef() *v1.ObjectReference {
 	return &v1.ObjectReference{Kind: "Node", Name: a.cfg.Name, UID: types.UID(a.cfg.Name)} // the UID as kubelet's
@@ -45,13 +51,13 @@ func (a *Agent) imageDisk() (images.Disk, error) {
 func (a *Agent) namedImages() []string {
 	var out []string
 	for _, w := range a.allWorkers() {
-		out = append(out, imageRefs(w.spec())...)
+		out = slices.AppendSeq(append(out, imageRefs(w.spec())...), maps.Values(w.ranImages()))
 	}
 	return out
 }
 
 // Reclaim removes images that nothing here needs, the least recently used first, and returns
-// how many bytes they had: for a disk under pressure. What was loaded by hand stays.
+// how many bytes they had: for a disk under pressure. What was loaded by hand stays, and so do copies for pods that may come.
 func (a *Agent) Reclaim(ctx context.Context) (freed int64, err error) { return a.images.Reclaim(ctx) }
 
 // OfferImage is what this peer has of an image that another one wants.

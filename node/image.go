@@ -13,7 +13,6 @@ import (
 	"k8s.io/kubernetes/pkg/credentialprovider/secrets"
 	"k8s.io/kubernetes/pkg/util/parsers"
 
-	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -27,8 +26,18 @@ const (
 )
 
 // ensureImage makes an image local that a container needs, as its own or in a
-// volume, as the pull policy says.
+// volume, as the pull policy says, and notes which one it was.
 func (w *worker) ensureImage(ctx context.Context, pod *v1.Pod, container, ref string, policy v1.PullPolicy) (runtime.Image, *waiting) {
+	image, fault := w.findImage(ctx, pod, container, ref, policy)
+	if fault == nil {
+		w.mu.Lock()
+		w.ran[ref] = image.ID
+		w.mu.Unlock()
+	}
+	return image, fault
+}
+
+func (w *worker) findImage(ctx context.Context, pod *v1.Pod, container, ref string, policy v1.PullPolicy) (runtime.Image, *waiting) {
 	if _, _, _, err := parsers.ParseImageName(ref); err != nil {
 		w.containerEvent(container, v1.EventTypeWarning, "InspectFailed", "Failed to apply default image tag %q: %v", ref, err)
 		return runtime.Image{}, &waiting{"InvalidImageName", fmt.Sprintf("Failed to apply default image tag %q: %v", ref, err), retryConfig}
@@ -43,23 +52,15 @@ func (w *worker) ensureImage(ctx context.Context, pod *v1.Pod, container, ref st
 		return runtime.Image{}, &waiting{"ImageInspectError", message, retryConfig}
 	}
 	if onlyLocal(ref) {
-		if present {
-			w.containerEvent(container, v1.EventTypeNormal, "Pulled", "Container image %q already present on machine", ref)
-			return image, nil
-		}
-		taken, err := w.a.images.Take(ctx, ref)
-		if err == nil {
-			w.containerEvent(container, v1.EventTypeNormal, "Pulled", "Container image %q was taken from another peer in %v", ref, taken.Took.Truncate(time.Millisecond))
-			return taken.Image, nil
-		}
-		if ctx.Err() != nil {
-			return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0}
-		}
-		message := fmt.Sprintf("image %q is not on this peer%s: load it with `rookery image load FILE`", ref, w.a.lostImage(ref))
-		return runtime.Image{}, w.pullFailed(container, ref, message, retryConfig)
+		return w.localImage(ctx, w.newRequest(pod, container, ref, image, nil))
 	}
 	logins, missing := w.logins(ctx, pod, ref)
-	if present && policy != v1.PullAlways && w.a.images.Allowed(ref, image.ID, logins) {
+	r := w.newRequest(pod, container, ref, image, logins)
+	usable := present && w.a.images.Allowed(ref, image.ID, logins)
+	if !present && policy != v1.PullAlways { // a copy may lack the name
+		image, usable = w.lastImage(ctx, r)
+	}
+	if usable && policy != v1.PullAlways {
 		w.containerEvent(container, v1.EventTypeNormal, "Pulled", "Container image %q already present on machine and can be accessed by the pod", ref)
 		return image, nil
 	}
@@ -68,19 +69,33 @@ func (w *worker) ensureImage(ctx context.Context, pod *v1.Pod, container, ref st
 		w.containerEvent(container, v1.EventTypeWarning, "ErrImageNeverPull", "%s", message)
 		return runtime.Image{}, &waiting{"ErrImageNeverPull", message, retryConfig}
 	}
-	var loaded runtime.Image
-	if present && !w.a.images.Pulled(image.ID) {
-		loaded = image
-	}
-	fetch := w.a.images.Pull
-	if !present && policy != v1.PullAlways {
-		fetch = w.a.images.Get
-	}
-	image, fault := w.pull(ctx, container, ref, logins, fetch, loaded)
+	image, fault := w.pull(ctx, r, !present && policy != v1.PullAlways)
 	if fault != nil && len(missing) > 0 && ctx.Err() == nil {
 		w.event(v1.EventTypeWarning, "FailedToRetrieveImagePullSecret", "Unable to retrieve some image pull secrets (%s); attempting to pull the image may not succeed.", strings.Join(missing, ", "))
 	}
 	return image, fault
+}
+
+// localImage is one that no registry has: it is here, or on another peer.
+func (w *worker) localImage(ctx context.Context, r request) (runtime.Image, *waiting) {
+	image, here := r.present, r.present.ID != ""
+	if !here {
+		image, here = w.lastImage(ctx, r)
+	}
+	if here {
+		w.containerEvent(r.container, v1.EventTypeNormal, "Pulled", "Container image %q already present on machine", r.Ref)
+		return image, nil
+	}
+	taken, err := w.a.images.Take(ctx, r.Ref)
+	if err == nil {
+		w.containerEvent(r.container, v1.EventTypeNormal, "Pulled", "Container image %q was taken from another peer in %v", r.Ref, taken.Took.Truncate(time.Millisecond))
+		return taken.Image, nil
+	}
+	if ctx.Err() != nil {
+		return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0}
+	}
+	message := fmt.Sprintf("image %q is not on this peer%s: load it with `rookery image load FILE`", r.Ref, w.a.lostImage(r.Ref))
+	return runtime.Image{}, w.pullFailed(r.container, r.Ref, message, retryConfig)
 }
 
 // onlyLocal: nothing is ever fetched from a registry called localhost.
@@ -89,30 +104,26 @@ func onlyLocal(ref string) bool {
 	return len(names) > 0 && strings.HasPrefix(names[len(names)-1], "localhost/")
 }
 
-// fetch is how an image is got: [images.Manager.Pull] or Get.
-type fetch func(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig) (images.Pulled, error)
-
-// pull fetches an image. loaded is the one of that name that somebody has brought by hand, without an ID if
-// there is none: where there is no registry it does. (With the tag latest, pods are to pull always unless they say otherwise.)
-func (w *worker) pull(ctx context.Context, container, ref string, logins []credentialprovider.TrackedAuthConfig, fetch fetch, loaded runtime.Image) (runtime.Image, *waiting) {
-	w.containerEvent(container, v1.EventTypeNormal, "Pulling", "Pulling image %q", ref)
+// pull fetches an image, or falls back on one that is here. anyPeer: one of that name that another peer has will do.
+func (w *worker) pull(ctx context.Context, r request, anyPeer bool) (runtime.Image, *waiting) {
+	w.containerEvent(r.container, v1.EventTypeNormal, "Pulling", "Pulling image %q", r.Ref)
 	began := time.Now()
-	pulled, err := fetch(ctx, ref, logins)
+	pulled, err := w.fetch(ctx, r, anyPeer)
+	if err == nil {
+		w.containerEvent(r.container, v1.EventTypeNormal, "Pulled", "Successfully pulled image %q in %v (%v including waiting). Image size: %v bytes.",
+			r.Ref, pulled.Took.Truncate(time.Millisecond), time.Since(began).Truncate(time.Millisecond), pulled.Size)
+	} else if ctx.Err() == nil {
+		pulled.Image, err = w.withoutRegistry(ctx, r, err)
+	}
 	if ctx.Err() != nil {
 		return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0}
 	}
-	if err != nil && loaded.ID != "" {
-		w.containerEvent(container, v1.EventTypeNormal, "Pulled", "Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", ref, err)
-		return loaded, nil
-	}
 	if err != nil {
 		w.mu.Lock()
-		tries := w.memory[container].Tries
+		tries := w.memory[r.container].Tries
 		w.mu.Unlock()
-		return runtime.Image{}, w.pullFailed(container, ref, err.Error(), min(firstPullRetry<<min(tries, 10), lastPullRetry))
+		return runtime.Image{}, w.pullFailed(r.container, r.Ref, err.Error(), min(firstPullRetry<<min(tries, 10), lastPullRetry))
 	}
-	w.containerEvent(container, v1.EventTypeNormal, "Pulled", "Successfully pulled image %q in %v (%v including waiting). Image size: %v bytes.",
-		ref, pulled.Took.Truncate(time.Millisecond), time.Since(began).Truncate(time.Millisecond), pulled.Size)
 	return pulled.Image, nil
 }
 
@@ -159,13 +170,21 @@ func (w *worker) logins(ctx context.Context, pod *v1.Pod, ref string) (logins []
 		}
 		pullSecrets = append(pullSecrets, *secret)
 	}
-	keyring, err := secrets.MakeDockerKeyring(pullSecrets, &credentialprovider.BasicDockerKeyring{})
+	logins, err := loginsFor(ref, pullSecrets)
 	if err != nil {
 		w.event(v1.EventTypeWarning, "FailedToRetrieveImagePullSecret", "An image pull secret cannot be read: %v", err)
-		return nil, missing
 	}
-	logins, _ = keyring.Lookup(repository(ref)) // not found: none
 	return logins, missing
+}
+
+// loginsFor are those in Secrets for the registry of an image.
+func loginsFor(ref string, pullSecrets []v1.Secret) ([]credentialprovider.TrackedAuthConfig, error) {
+	keyring, err := secrets.MakeDockerKeyring(pullSecrets, &credentialprovider.BasicDockerKeyring{})
+	if err != nil {
+		return nil, err
+	}
+	logins, _ := keyring.Lookup(repository(ref)) // not found: none
+	return logins, nil
 }
 
 func repository(image string) string {

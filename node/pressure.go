@@ -135,11 +135,14 @@ func (p *pressure) relieve(ctx context.Context) *worker {
 		p.a.events.Eventf(p.a.nodeRef(), v1.EventTypeWarning, "EvictionThresholdMet", "Attempting to reclaim %s", short)
 	}
 	if first.OnDisk() {
-		if _, err := p.a.reclaim(ctx); err != nil && ctx.Err() == nil {
-			p.a.log.Warn("reclaim disk", "err", err)
-		}
-		if seen = p.observe(); len(eviction.Met(p.thresholds, seen, true)) == 0 {
-			return nil
+		// Copies of other peers' images go only if the unused ones were not enough.
+		for _, reclaim := range []func(context.Context) (int64, error){p.a.reclaim, p.a.images.ReclaimCopies} {
+			if _, err := reclaim(ctx); err != nil && ctx.Err() == nil {
+				p.a.log.Warn("reclaim disk", "err", err)
+			}
+			if seen = p.observe(); len(eviction.Met(p.thresholds, seen, true)) == 0 {
+				return nil
+			}
 		}
 	}
 	return p.evict(ctx, first, verdict.Starved, seen)

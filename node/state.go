@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -25,6 +26,7 @@ type state struct {
 	Admitted   bool                    `json:"admitted,omitempty"`
 	Devices    map[string][]string     `json:"devices,omitempty"` // by container
 	Active     *active                 `json:"active,omitempty"`
+	Images     map[string]string       `json:"images,omitempty"` // ids by reference
 }
 
 func (w *worker) statePath() string {
@@ -43,6 +45,7 @@ func (w *worker) load() {
 	}
 	w.setup.attempt, w.setup.bounds, w.reports.saved = s.Sandbox, s.Bounds, data
 	w.admission.admitted, w.admission.devices, w.activity.noted = s.Admitted, s.Devices, s.Active
+	maps.Copy(w.ran, s.Images)
 	for name, m := range s.Containers {
 		if m != nil {
 			w.memory[name] = m
@@ -70,7 +73,10 @@ func readState(path string) (state, []byte, error) {
 // False: it is not on disk, which is logged.
 func (w *worker) save() bool {
 	w.mu.Lock()
-	data, err := json.Marshal(state{Sandbox: w.setup.attempt, Bounds: w.setup.bounds, Containers: w.memory, Admitted: w.admission.admitted, Devices: w.admission.devices, Active: w.activity.noted})
+	data, err := json.Marshal(state{
+		Sandbox: w.setup.attempt, Bounds: w.setup.bounds, Containers: w.memory, Admitted: w.admission.admitted,
+		Devices: w.admission.devices, Active: w.activity.noted, Images: w.ran,
+	})
 	skip := bytes.Equal(data, w.reports.saved) || w.ending.halt.Remove || w.ending.halt.Discard // its directory is about to go
 	skip = skip || w.beginning()
 	w.mu.Unlock()

@@ -41,6 +41,7 @@ type worker struct {
 	memory     map[string]*plan.Memory // by container
 	probes     map[string]*watched     // by container
 	images     map[string]*runtime.Image
+	ran        map[string]string     // the ids of the images that it last had, by reference
 	containers map[string]*container // by id
 }
 
@@ -122,6 +123,7 @@ func newWorker(a *Agent, ctx context.Context, pod *v1.Pod) *worker {
 		memory:     map[string]*plan.Memory{},
 		probes:     map[string]*watched{},
 		images:     map[string]*runtime.Image{},
+		ran:        map[string]string{},
 		containers: map[string]*container{},
 	}
 	w.load()

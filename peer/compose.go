@@ -57,13 +57,17 @@ func (p *Peer) compose(self cluster.Peer) error {
 	if p.volumes, err = p.newVolumes(); err != nil {
 		return err
 	}
+	pullSecrets, err := p.pullSecrets()
+	if err != nil {
+		return err
+	}
 	p.exchange = p.newExchange()
 	p.agent, err = node.New(node.Config{
 		Name: self.Name, Dir: filepath.Join(p.cfg.DataDir, "pods"), Logs: podlogs.Dir(pods.LogsDir), Client: client, Informers: p.api.Informers(), Secrets: p.keys,
 		Runtime: p.cfg.Engine, Sources: p.exchange, Storage: p.cfg.Storage, Volumes: p.volumes, ClaimsChanged: p.volumes.copier.Changed,
 		Once: p.once, Network: p.network, ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,
 		NodeAddresses: func() []corev1.NodeAddress { return nodeAddresses(p.whereabouts(), settings) }, PodCIDRs: settings.PeerCIDRs(self.PodCIDR), Labels: pods.Labels, Version: p.cfg.KubernetesVersion, Port: p.kubeletPort(), Images: pods.Images,
-		MaxPods: pods.Max, Resources: pods.Resources, Crashed: p.past.crashed,
+		MaxPods: pods.Max, Resources: pods.Resources, Crashed: p.past.crashed, PullSecrets: pullSecrets,
 		Host:   spec.ThisHost(pods.UnsafeSysctls),
 		Logger: p.log.With("component", "node"),
 	})

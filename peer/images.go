@@ -1,11 +1,16 @@
 package peer
 
 import (
+	"context"
 	"math/rand/v2"
 	"net/http"
 	"slices"
 
+	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
+
+	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -53,4 +58,30 @@ func (p *Peer) withImages(ref string) (names []string) {
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return rank[a] - rank[b] })
 	return names
+}
+
+// pullSecrets reads the logins of pods that run elsewhere, which the API does not tell a node.
+func (p *Peer) pullSecrets() (typedcore.SecretsGetter, error) {
+	return typedcore.NewForConfig(p.api.ClientConfig("system:rookery-images", "system:masters"))
+}
+
+// imageList is [admin.Images.List].
+func imageList(self string, agent *node.Agent) func(context.Context) []admin.Image {
+	return func(ctx context.Context) (out []admin.Image) {
+		all, uses := agent.Images(ctx)
+		byID := map[string][]admin.ImageUse{}
+		for _, use := range uses {
+			if use.ID != "" {
+				byID[use.ID] = append(byID[use.ID], admin.ImageUse(use.Use))
+			} else {
+				out = append(out, admin.Image{Uses: []admin.ImageUse{admin.ImageUse(use.Use)}, Missing: map[string]string{self: use.Why}})
+			}
+		}
+		for _, image := range all {
+			out = append(out, admin.Image{
+				ID: image.ID, Names: image.Names, Digests: image.Digests, Size: image.Size, Peers: []string{self}, Uses: byID[image.ID],
+			})
+		}
+		return out
+	}
 }

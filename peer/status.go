@@ -45,7 +45,7 @@ func (p *Peer) admin() *admin.Server {
 			List: p.survey().Volumes, Kept: p.survey().Kept, Discard: p.survey().Discard, Costs: p.survey().Costs,
 			Home: p.homeOf, Read: p.readVolume, Fill: p.fillVolume,
 		},
-		Images: admin.Images{Load: p.agent.LoadImage, Spool: p.cfg.DataDir},
+		Images: admin.Images{Load: p.agent.LoadImage, List: imageList(p.id.Name(), p.agent), Spool: p.cfg.DataDir},
 		Remote: func(name string) (*url.URL, http.RoundTripper, error) { return p.agentOf(context.Background(), name) },
 	}
 }

@@ -29,6 +29,9 @@ var (
 	// ErrUnavailable says that the container engine does not answer. Nothing is
 	// known about the state of the call that failed.
 	ErrUnavailable = errors.New("container engine is not available")
+	// ErrUnreachable says that a registry gave no answer, or one that says nothing of the image (429, 5xx). A refusal
+	// (401, 403) and an image that it does not have are not this.
+	ErrUnreachable = errors.New("the registry cannot be reached")
 )
 
 // Runtime runs sandboxes (pods) and the containers in them. All methods may be

@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	goruntime "runtime"
-	"strings"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -17,7 +16,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/machines"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/runtime"
+	"github.com/rundigitalplatform/rookery/node"
+	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
@@ -80,8 +80,10 @@ func (s site) pack(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer file.Cleanup()
+	info := bundle.Info{Made: time.Now(), Version: version, Arch: goruntime.GOARCH}
 	if len(s.images) > 0 {
-		archive, err := s.saveImages(ctx, out)
+		var archive string
+		archive, info.Digests, err = s.saveImages(ctx, out)
 		if archive != "" {
 			defer os.Remove(archive)
 		}
@@ -90,7 +92,7 @@ func (s site) pack(ctx context.Context, out io.Writer) error {
 		}
 		parts = append(parts, bundle.Part{Name: bundle.Images + "/images.tar", Path: archive})
 	}
-	if err := bundle.Write(file, bundle.Info{Made: time.Now(), Version: version, Arch: goruntime.GOARCH}, parts); err != nil {
+	if err := bundle.Write(file, info, parts); err != nil {
 		return err
 	}
 	if err := file.CloseAtomicallyReplace(); err != nil {
@@ -123,40 +125,6 @@ func manifestFiles(named []string) (files []string, err error) {
 		}
 	}
 	return files, nil
-}
-
-// saveImages pulls what is missing, and writes all into one archive beside the bundle: common layers are in it once.
-func (s site) saveImages(ctx context.Context, out io.Writer) (path string, err error) {
-	engine, err := podman.New(podman.Config{Socket: s.socket, Owner: "rookery"})
-	if err != nil {
-		return "", err
-	}
-	names := []string{}
-	for _, ref := range s.images {
-		image, err := engine.Image(ctx, ref)
-		if errors.Is(err, runtime.ErrNotFound) {
-			fmt.Fprintf(out, "pulling %s\n", ref)
-			image, err = engine.PullImage(ctx, ref, nil)
-		}
-		if err != nil {
-			return "", err
-		}
-		name := ref
-		for _, full := range runtime.Names(ref) { // a short name stands for one of them
-			for _, have := range image.Names {
-				if have == full {
-					name = full
-				}
-			}
-		}
-		names = append(names, name)
-	}
-	f, err := os.CreateTemp(filepath.Dir(s.to), ".rookery-images-*.tar")
-	if err != nil {
-		return "", err
-	}
-	fmt.Fprintf(out, "packing %s\n", strings.Join(names, ", "))
-	return f.Name(), errors.Join(engine.SaveImages(ctx, names, f), f.Close())
 }
 
 // upFrom starts a peer from a bundle.
@@ -257,6 +225,11 @@ func unpackSite(ctx context.Context, path, dir string, cfg config, out io.Writer
 	if err != nil {
 		return err
 	}
-	_, err = engine.LoadImage(ctx, archive)
-	return err
+	if _, err = engine.LoadImage(ctx, archive); err != nil || len(info.Digests) == 0 {
+		return err
+	}
+	if err := images.NoteLoaded(node.ImagesFile(filepath.Join(cfg.DataDir, "pods")), info.Digests); err != nil {
+		return fmt.Errorf("note the digests of the bundle's images: %w", err)
+	}
+	return nil
 }

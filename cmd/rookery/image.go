@@ -47,7 +47,7 @@ func imageCommand() *cobra.Command {
 			return nil
 		}}
 	load.Flags().StringVar(&peer, "peer", "all", "load on this peer only")
-	root.AddCommand(load)
+	root.AddCommand(load, imageListCommand())
 	return root
 }
 

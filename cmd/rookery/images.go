@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/pflag"
+	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/node/images"
 )
@@ -14,6 +15,8 @@ import (
 type imageConfig struct {
 	images.Policy
 	Handlers map[string]string
+	copies   bool
+	copyRate string
 }
 
 func (c *imageConfig) flags(f *pflag.FlagSet) {
@@ -23,10 +26,27 @@ func (c *imageConfig) flags(f *pflag.FlagSet) {
 	f.DurationVar(&c.MinAge, "image-min-age", 2*time.Minute, "how long an image stays at least after it was pulled or used")
 	f.DurationVar(&c.MaxAge, "image-max-age", 0, "how long an image stays that nothing uses, however empty the disk (default: for ever)")
 	f.StringSliceVar(&c.Pinned, "pinned-images", nil, "images that are never removed, as they are named in pods or with * for any characters")
+	f.BoolVar(&c.copies, "copy-images", true, "copy the images of pods that run elsewhere and could come to this peer")
+	f.StringVar(&c.copyRate, "image-copy-rate", "5Mi", "bytes a second at which they are copied")
 	f.StringToStringVar(&c.Handlers, "runtime-handlers", nil, "handlers of RuntimeClasses, HANDLER=SOCKET of a Podman service that was started with that OCI runtime")
 }
 
-func (c *imageConfig) validate() error {
+// policy is what the settings say.
+func (c *imageConfig) policy() (images.Policy, error) {
+	rate, err := resource.ParseQuantity(c.copyRate)
+	if err != nil || rate.CmpInt64(1000) < 0 {
+		return c.Policy, fmt.Errorf("--image-copy-rate %q: it has to be bytes a second, 1k at least, such as 5Mi; --copy-images=false turns copies off", c.copyRate)
+	}
+	out := c.Policy
+	out.NoCopies, out.CopyRate = !c.copies, rate.Value()
+	return out, nil
+}
+
+// validate completes Policy.
+func (c *imageConfig) validate() (err error) {
+	if c.Policy, err = c.policy(); err != nil {
+		return err
+	}
 	if _, err := c.WithDefaults(); err != nil {
 		return err
 	}

@@ -40,6 +40,8 @@ type Info struct {
 	Version string    `json:"version"` // of the program in it
 	Arch    string    `json:"arch"`    // that it is for, by Go's name
 	Parts   []Part    `json:"parts"`
+	// Digests are the names by digest of its images, by id, which their archive does not have. Earlier bundles have none.
+	Digests map[string][]string `json:"digests,omitempty"`
 }
 
 // Part is a file of the bundle.

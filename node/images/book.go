@@ -23,8 +23,10 @@ type book struct {
 	// Pulling counts the pulls under way by reference: what they had brought when the
 	// power went counts as pulled, by nobody knows whom.
 	Pulling map[string]int `json:"pulling,omitempty"`
-	// Known are the names by digest, at registries, of images that came from other peers, by id.
+	// Known are the names by digest, at registries, of images that came from other peers or from archives, by id.
 	Known map[string][]string `json:"known,omitempty"`
+	// Runs are the images that workloads last ran, by [Use.key].
+	Runs map[string]*record `json:"runs,omitempty"`
 }
 
 // entry is one image.
@@ -33,6 +35,8 @@ type entry struct {
 	Access map[string]*access `json:"access,omitempty"`
 	Pulled time.Time          `json:"pulled"`
 	Used   time.Time          `json:"used"`
+	// Loaded says that it is a copy of one that was loaded by hand: it is everybody's, but may be removed until a pod has used it.
+	Loaded bool `json:"loaded,omitempty"`
 }
 
 // access says who may use an image without asking its registry, by repository.
@@ -51,7 +55,7 @@ type Login struct {
 const maxSecrets = 100
 
 func readBook(path string) (book, error) {
-	b := book{Images: map[string]*entry{}, Pulling: map[string]int{}, Known: map[string][]string{}}
+	b := book{Images: map[string]*entry{}, Pulling: map[string]int{}, Known: map[string][]string{}, Runs: map[string]*record{}}
 	data, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return b, nil
@@ -68,6 +72,10 @@ func readBook(path string) (book, error) {
 	if b.Known == nil {
 		b.Known = map[string][]string{}
 	}
+	if b.Runs == nil {
+		b.Runs = map[string]*record{}
+	}
+	maps.DeleteFunc(b.Runs, func(_ string, r *record) bool { return r == nil })
 	if err != nil {
 		return b, fmt.Errorf("read %s: %w", path, err)
 	}
@@ -82,15 +90,22 @@ func (m *Manager) save() {
 	data, err := json.Marshal(m.book)
 	m.mu.Unlock()
 	if err == nil {
-		err = os.MkdirAll(filepath.Dir(m.cfg.File), 0o700)
-	}
-	if err == nil {
-		err = renameio.WriteFile(m.cfg.File, data, 0o600, renameio.WithTempDir(filepath.Dir(m.cfg.File)))
+		err = writeBook(m.cfg.File, data)
 	}
 	if err != nil {
 		m.cfg.Logger.Warn("remember what was pulled", "err", err)
 	}
 }
+
+func writeBook(file string, data []byte) error {
+	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+		return err
+	}
+	return renameio.WriteFile(file, data, 0o600, renameio.WithTempDir(filepath.Dir(file)))
+}
+
+// loaded says whether an image was loaded by hand, here or on the peer that it was copied from.
+func (b *book) loaded(id string) bool { return b.Images[id] == nil || b.Images[id].Loaded }
 
 // begin and end bracket a pull.
 func (b *book) begin(ref string) { b.Pulling[ref]++ }
@@ -156,6 +171,9 @@ func (b *book) allowed(ref, id string, logins []credentialprovider.TrackedAuthCo
 	if e == nil {
 		return b.Pulling[ref] == 0
 	}
+	if e.Loaded {
+		return true
+	}
 	a := e.Access[repository(ref)]
 	if a == nil {
 		return false
@@ -208,7 +226,7 @@ func (b *book) withDigest(ref string) string {
 			}
 		}
 	}
-	return ""
+	return b.loadedAs(digest)
 }
 
 // complete adds the digests that are known here, before the engine's own.
@@ -242,6 +260,20 @@ func (b *book) use(id string, at time.Time) {
 	}
 }
 
+// inUse notes which images are in use. A copy of a loaded one that is stays from then on; true if there was one.
+func (b *book) inUse(all []runtime.Image, named []string, now time.Time) (dropped bool) {
+	b.believe(now)
+	for i := range all {
+		if all[i].Containers > 0 || names(named, &all[i]) {
+			b.use(all[i].ID, now)
+		}
+		if all[i].Containers > 0 && b.loaded(all[i].ID) {
+			dropped = b.drop(all[i].ID) || dropped
+		}
+	}
+	return dropped
+}
+
 // drop makes an image one that was loaded by hand.
 func (b *book) drop(id string) bool {
 	_, ok := b.Images[id]
@@ -249,11 +281,11 @@ func (b *book) drop(id string) bool {
 	return ok
 }
 
-// keep forgets images that are not here any more, and says whether there were any.
-func (b *book) keep(all []runtime.Image) bool {
+// keep forgets images that are not here any more, nor arriving, and says whether there were any.
+func (b *book) keep(all []runtime.Image, arriving []string) bool {
 	n := len(b.Images) + len(b.Known)
 	gone := func(id string) bool {
-		return !slices.ContainsFunc(all, func(image runtime.Image) bool { return image.ID == id })
+		return !slices.Contains(arriving, id) && !slices.ContainsFunc(all, func(image runtime.Image) bool { return image.ID == id })
 	}
 	maps.DeleteFunc(b.Images, func(id string, _ *entry) bool { return gone(id) })
 	maps.DeleteFunc(b.Known, func(id string, _ []string) bool { return gone(id) })

@@ -123,13 +123,17 @@ func (m *Manager) Reclaim(ctx context.Context) (freed int64, err error) {
 	return m.remove(ctx, math.MaxInt64, func(candidate) bool { return true })
 }
 
-// remove removes images until so many bytes are free.
+// remove removes images until so many bytes are free. It spares those that are kept for pods that may come.
 func (m *Manager) remove(ctx context.Context, need int64, want func(candidate) bool) (freed int64, err error) {
+	return m.removeBut(ctx, m.spared(), need, want)
+}
+
+func (m *Manager) removeBut(ctx context.Context, spared []string, need int64, want func(candidate) bool) (freed int64, err error) {
 	all, err := m.look(ctx)
 	if err != nil {
 		return 0, err
 	}
-	named := m.cfg.Named()
+	named := slices.Concat(m.cfg.Named(), spared)
 	m.mu.Lock()
 	order := m.candidates(all, named, time.Now())
 	m.mu.Unlock()

@@ -1,12 +1,14 @@
 // Package images looks after the images of a peer: it pulls them, at most so many at
 // a time and each once for all who wait for it, remembers who may use what was
-// pulled with a login, and frees their space when the disk fills up.
+// pulled with a login and which image each workload last ran, copies that from
+// other peers, and frees their space when the disk fills up.
 //
 // What was loaded by hand is not its business: it is everybody's and is never taken.
 // Pull policies, backoff and what the user is told are package node's, which calls it.
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +47,13 @@ type Config struct {
 	Disk func() (Disk, error)
 	// Named are the images that pods bound here name; they are not removed.
 	Named func() []string
+	// Ahead are the uses whose images this peer keeps for pods that may come, true for those that pull always. Only
+	// [Manager.ReclaimCopies] removes them. nil: none.
+	Ahead func() map[Use]bool
+	// Mounted is the id of the image that a pod of this peer has for ref; empty if there is none. It may be nil.
+	Mounted func(podUID, ref string) string
+	// EvictAt is at how few free bytes of a disk of that size pods are evicted. nil: never.
+	EvictAt func(total int64) int64
 	// Changed is called when List may have changed. nil: nobody wants to know.
 	Changed func()
 	// Short is called when the disk stays too full because no more can be removed. nil: only the log tells.
@@ -67,6 +76,10 @@ type Policy struct {
 	MaxAge time.Duration
 	// Pinned are names of images that are never removed; a * stands for any characters.
 	Pinned []string
+	// NoCopies: this peer copies no images ahead for the pods of other peers.
+	NoCopies bool
+	// CopyRate is at how many bytes a second it copies them; 0: 5 MiB, under half of a link of 100 Mbit/s.
+	CopyRate int64
 }
 
 // WithDefaults is the policy with its zero fields filled in, or why it makes no sense.
@@ -83,7 +96,12 @@ func (p Policy) WithDefaults() (Policy, error) {
 	if p.MinAge == 0 {
 		p.MinAge = 2 * time.Minute
 	}
+	if p.CopyRate == 0 {
+		p.CopyRate = 5 << 20
+	}
 	switch {
+	case p.CopyRate < 0:
+		return p, errors.New("the rate at which images are copied is negative")
 	case p.MaxPulls < 0:
 		return p, fmt.Errorf("%d pulls at once: it has to be at least 1", p.MaxPulls)
 	case p.High < 0 || p.High > 100 || p.Low < 0 || p.Low > p.High:
@@ -110,6 +128,16 @@ type Manager struct {
 	list    []runtime.Image
 	since   time.Time // when Run began
 	short   bool      // the last collection did not free enough
+	copying
+}
+
+// copying is what a manager knows for copies, under its mu.
+type copying struct {
+	listed   bool                 // the engine has told once what is here
+	silent   map[string]time.Time // registries, and when they did not answer
+	arriving []string             // ids of images that are being copied
+	arrivals int                  // how many of those have ended
+	held     time.Time            // no copy is made before
 }
 
 type seen struct {
@@ -127,6 +155,7 @@ func New(cfg Config) (*Manager, error) {
 		cfg.Logger = slog.Default()
 	}
 	m := &Manager{cfg: cfg, slots: make(chan struct{}, cfg.Policy.MaxPulls), seen: map[string]seen{}, flights: map[string]*flight{}}
+	m.silent = map[string]time.Time{}
 	if m.book, err = readBook(cfg.File); err != nil {
 		// Images that were pulled count as loaded by hand then: that takes space, but no image away.
 		cfg.Logger.Warn("what was pulled is forgotten", "err", err)
@@ -181,7 +210,7 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 		return nil, fmt.Errorf("decompress the archive: %w", err)
 	}
 	defer plain.Close()
-	names, err := m.cfg.Engine.LoadImage(ctx, plain)
+	names, digests, err := m.load(ctx, plain)
 	if err != nil {
 		return nil, err
 	}
@@ -194,9 +223,11 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 			return names, fmt.Errorf("look at what was loaded: %w", err)
 		}
 		m.mu.Lock()
-		changed := m.book.drop(image.ID)
+		known := digests.namesOf(image)
+		m.book.know(image.ID, known)
+		dropped, newer := m.book.drop(image.ID), m.book.supersede(name)
 		m.mu.Unlock()
-		if changed {
+		if dropped || newer || len(known) > 0 {
 			m.save()
 		}
 	}
@@ -208,7 +239,7 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 func (m *Manager) Pulled(id string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.book.Images[id] != nil
+	return !m.book.loaded(id)
 }
 
 // List returns the images that are here, as last seen, the largest first.
@@ -216,6 +247,13 @@ func (m *Manager) List() []runtime.Image {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.list
+}
+
+// Listed says whether the engine has told yet what is here.
+func (m *Manager) Listed() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.listed
 }
 
 // Reread is called when images have gone or come behind the manager's back.
@@ -235,36 +273,27 @@ func (m *Manager) refresh(ctx context.Context) {
 
 // look lists what is here, notes what is in use, and forgets what is gone.
 func (m *Manager) look(ctx context.Context) ([]runtime.Image, error) {
+	m.mu.Lock()
+	arrivals := m.arrivals
+	m.mu.Unlock()
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	all, err := m.cfg.Engine.Images(call)
 	cancel()
 	if err != nil {
 		return nil, err
 	}
-	slices.SortStableFunc(all, func(a, b runtime.Image) int {
-		switch {
-		case a.Size > b.Size:
-			return -1
-		case a.Size < b.Size:
-			return 1
-		}
-		return 0
-	})
+	slices.SortStableFunc(all, func(a, b runtime.Image) int { return cmp.Compare(b.Size, a.Size) })
 	named := m.cfg.Named()
 	m.mu.Lock()
 	for i := range all {
 		all[i] = m.book.complete(all[i])
 	}
-	changed := !slices.EqualFunc(m.list, all, sameImage)
-	m.list = all
-	now := time.Now()
-	m.book.believe(now)
-	for i := range all {
-		if all[i].Containers > 0 || names(named, &all[i]) {
-			m.book.use(all[i].ID, now)
-		}
+	changed := !m.listed || !slices.EqualFunc(m.list, all, sameImage)
+	m.list, m.listed = all, true
+	gone := m.book.inUse(all, named, time.Now())
+	if arrivals == m.arrivals { // else the list may be older than a copy, whose record says who may use it
+		gone = m.book.keep(all, m.arriving) || gone
 	}
-	gone := m.book.keep(all)
 	m.mu.Unlock()
 	if gone {
 		m.save()
@@ -277,9 +306,4 @@ func (m *Manager) look(ctx context.Context) ([]runtime.Image, error) {
 
 func sameImage(a, b runtime.Image) bool {
 	return a.ID == b.ID && a.Size == b.Size && slices.Equal(a.Names, b.Names) && slices.Equal(a.Digests, b.Digests)
-}
-
-// Has says whether an image of that name was here when the engine was last asked.
-func (m *Manager) Has(ref string) bool {
-	return slices.ContainsFunc(m.List(), func(image runtime.Image) bool { return names([]string{ref}, &image) })
 }

@@ -161,6 +161,9 @@ func (m *Manager) try(ctx context.Context, ref string, logins []credentialprovid
 			return image, login, nil
 		}
 		last = err
+		if i == 0 && errors.Is(err, runtime.ErrUnreachable) { // no other login would fare better
+			return runtime.Image{}, nil, err
+		}
 		if ctx.Err() != nil || errors.Is(err, runtime.ErrUnavailable) {
 			return runtime.Image{}, nil, err
 		}

@@ -32,6 +32,8 @@ type Wanted struct {
 	Logins []Login `json:"logins,omitempty"`
 	// Loaded says that only an image will do that was loaded by hand.
 	Loaded bool `json:"loaded,omitempty"`
+	// Ran says that only the image will do that a workload ran, by its [Run.Image], if one of Logins may use it.
+	Ran string `json:"ran,omitempty"`
 }
 
 // Offer is an image that a peer has for another.
@@ -41,6 +43,7 @@ type Offer struct {
 	Digests []string `json:"digests,omitempty"` // at registries
 	Loaded  bool     `json:"loaded,omitempty"`  // by hand: it is everybody's and stays
 	Login   int      `json:"login"`             // which of Wanted.Logins may use it; -1: everybody may
+	Ran     string   `json:"ran,omitempty"`     // Wanted.Ran, which it stands for
 }
 
 // Offer is what this peer has of what another one wants. [runtime.ErrNotFound] if it has nothing, or nothing for it.
@@ -49,13 +52,19 @@ func (m *Manager) Offer(ctx context.Context, w Wanted) (Offer, error) {
 	if w.Digest != "" {
 		ref = w.Digest
 	}
-	image, err := m.Lookup(ctx, ref)
+	var image runtime.Image
+	var err error
+	if w.Ran != "" {
+		image, err = m.ran(ctx, w.Ref, w.Ran)
+	} else {
+		image, err = m.Lookup(ctx, ref)
+	}
 	if err != nil {
 		return Offer{}, err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := Offer{ID: image.ID, Digests: image.Digests, Login: -1, Loaded: m.book.Images[image.ID] == nil && m.book.Pulling[ref] == 0}
+	out := Offer{ID: image.ID, Digests: image.Digests, Login: -1, Loaded: m.book.loaded(image.ID) && m.book.Pulling[ref] == 0, Ran: w.Ran}
 	if known := m.book.Known[image.ID]; len(known) > 0 {
 		out.Digests = known
 	}
@@ -86,6 +95,7 @@ const (
 	newest want = iota // the one that its registry has now
 	either             // or one of that name that another peer has
 	shared             // only another peer's will do
+	direct             // only its registry's will do
 )
 
 // got is an image that was fetched.
@@ -105,7 +115,7 @@ func (m *Manager) fetch(ctx context.Context, ref string, logins []credentialprov
 		image, login, err := m.try(ctx, ref, logins)
 		return got{Image: image, login: login}, err
 	}
-	if m.cfg.Sources == nil {
+	if m.cfg.Sources == nil || how == direct {
 		if how == shared {
 			return got{}, runtime.ErrNotFound
 		}
@@ -162,14 +172,12 @@ func (m *Manager) fetch(ctx context.Context, ref string, logins []credentialprov
 func (m *Manager) resolve(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig) (string, *credentialprovider.TrackedAuthConfig, error) {
 	ctx, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
-	for i := range logins {
-		auth := &runtime.RegistryAuth{Username: logins[i].Username, Password: logins[i].Password}
-		if digest, err := m.cfg.Sources.Resolve(ctx, ref, auth); err == nil {
-			return digest, &logins[i], nil
-		}
-	}
-	digest, err := m.cfg.Sources.Resolve(ctx, ref, nil)
-	return digest, nil, err
+	var digest string
+	login, err := eachLogin(logins, func(auth *runtime.RegistryAuth) (err error) {
+		digest, err = m.cfg.Sources.Resolve(ctx, ref, auth)
+		return err
+	})
+	return digest, login, err
 }
 
 // take gets an image from another peer.
@@ -216,11 +224,11 @@ func (m *Manager) image(ctx context.Context, ref string) (runtime.Image, error) 
 	return m.book.complete(image), err
 }
 
-// Named is what the engine knows a local image by: ref, or its id if it has never heard of that.
+// Named is what the engine knows a local image by: ref, or its id if that is not its name.
 func (m *Manager) Named(ref string, image runtime.Image) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.book.withDigest(ref) == image.ID {
+	if m.book.withDigest(ref) == image.ID || !names([]string{ref}, &image) {
 		return image.ID
 	}
 	return ref

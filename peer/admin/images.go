@@ -11,10 +11,12 @@ import (
 	"sync"
 )
 
-// Images is what image loading needs of this peer.
+// Images is what loading and listing images need of this peer.
 type Images struct {
 	// Load reads an archive into this peer's engine.
 	Load func(context.Context, io.Reader) ([]string, error)
+	// List has this peer's images, and a row without an id for each use whose image it should have and has not.
+	List func(context.Context) []Image
 	// Spool is a directory with room for an archive.
 	Spool string
 }

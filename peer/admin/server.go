@@ -82,6 +82,7 @@ func (s *Server) Handler() http.Handler {
 	mux.HandleFunc("POST "+Prefix+"rotations/ca", s.rotateCA)
 	mux.HandleFunc("GET "+Prefix+"answers", func(w http.ResponseWriter, _ *http.Request) { s.reply(w, s.Answers(), nil) })
 	mux.HandleFunc("POST "+Prefix+"images", s.loadImage)
+	mux.HandleFunc("GET "+Prefix+"images", s.listImages)
 	mux.HandleFunc("GET "+Prefix+"volumes", func(w http.ResponseWriter, r *http.Request) {
 		all, err := s.Volumes.List(r.Context())
 		s.reply(w, all, err)

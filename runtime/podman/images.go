@@ -97,7 +97,7 @@ func (r *Runtime) PullImage(ctx context.Context, ref string, auth *runtime.Regis
 			return runtime.Image{}, fmt.Errorf("pull image %s: %w", ref, err)
 		}
 	}
-	var errs []error
+	var failed failures
 	for _, name := range r.names(ref) {
 		if strings.HasPrefix(name, "localhost/") && name != ref {
 			continue // of a short name: nothing is ever pulled from there
@@ -106,12 +106,12 @@ func (r *Runtime) PullImage(ctx context.Context, ref string, auth *runtime.Regis
 		if err == nil {
 			return img, nil
 		}
-		errs = append(errs, err)
+		failed.add(name, err)
 		if ctx.Err() != nil || errors.Is(err, runtime.ErrUnavailable) {
 			break
 		}
 	}
-	return runtime.Image{}, errors.Join(errs...)
+	return runtime.Image{}, failed.join()
 }
 
 // learn asks once where short names are looked for.

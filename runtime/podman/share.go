@@ -49,7 +49,7 @@ func (r *Runtime) Resolve(ctx context.Context, ref string, auth *runtime.Registr
 			return "", fmt.Errorf("ask for image %s: %w", ref, err)
 		}
 	}
-	errs := []error{}
+	var failed failures
 	for _, name := range r.names(ref) {
 		if strings.HasPrefix(name, "localhost/") {
 			continue
@@ -58,12 +58,12 @@ func (r *Runtime) Resolve(ctx context.Context, ref string, auth *runtime.Registr
 		if err == nil {
 			return found, nil
 		}
-		errs = append(errs, err)
+		failed.add(name, err)
 	}
-	if len(errs) == 0 {
+	if len(failed.errs) == 0 {
 		return "", fmt.Errorf("ask for image %s: %w", ref, runtime.ErrNotFound)
 	}
-	return "", errors.Join(errs...)
+	return "", failed.join()
 }
 
 // resolve asks the mirrors of a name's registry, and then the registry itself.
@@ -72,7 +72,12 @@ func resolve(ctx context.Context, registries, name string, auth *runtime.Registr
 	if err != nil {
 		return "", err
 	}
-	sys := &types.SystemContext{SystemRegistriesConfPath: registries}
+	if digested, ok := named.(reference.Digested); ok { // with a tag beside it, containers/image takes neither
+		if named, err = reference.WithDigest(reference.TrimNamed(named), digested.Digest()); err != nil {
+			return "", err
+		}
+	}
+	sys := &types.SystemContext{SystemRegistriesConfPath: registries, DockerDisableV1Ping: true}
 	if auth != nil {
 		sys.DockerAuthConfig = &types.DockerAuthConfig{Username: auth.Username, Password: auth.Password}
 	}

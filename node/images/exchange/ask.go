@@ -35,12 +35,13 @@ type answer struct {
 }
 
 type offered struct {
-	peer string
+	peer    string
+	foreign string // its architecture, if that is not this machine's
 	answer
 }
 
-// ask returns the offers of other peers, the quickest first.
-func (x *Exchange) ask(ctx context.Context, w images.Wanted) (out []offered) {
+// ask returns the offers of other peers, the quickest first; those for another architecture apart.
+func (x *Exchange) ask(ctx context.Context, w images.Wanted) (out, foreign []offered) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	peers := x.cfg.Peers(w.Ref)
@@ -54,27 +55,29 @@ func (x *Exchange) ask(ctx context.Context, w images.Wanted) (out []offered) {
 				answers <- nil
 				return
 			}
-			answers <- &offered{peer, a}
+			answers <- &a
 		}()
 	}
 	var enough <-chan time.Time
 	for range peers {
 		select {
 		case a := <-answers:
-			if a != nil {
+			if a != nil && a.foreign != "" {
+				foreign = append(foreign, *a)
+			} else if a != nil {
 				out = append(out, *a)
 				if enough == nil {
 					enough = time.After(laterOffers)
 				}
 			}
 		case <-enough:
-			return out
+			return out, foreign
 		}
 	}
-	return out
+	return out, foreign
 }
 
-func (x *Exchange) askOne(ctx context.Context, peer string, w images.Wanted) (a answer, err error) {
+func (x *Exchange) askOne(ctx context.Context, peer string, w images.Wanted) (a offered, err error) {
 	body, err := json.Marshal(w)
 	if err != nil {
 		return a, err
@@ -84,22 +87,27 @@ func (x *Exchange) askOne(ctx context.Context, peer string, w images.Wanted) (a 
 		return a, err
 	}
 	defer resp.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&a); err != nil {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&a.answer); err != nil {
 		return a, fmt.Errorf("read the answer of %s: %w", peer, err)
 	}
-	return a, runsHere(a.Config)
+	if !isWanted(a.Offer, w) {
+		return a, fmt.Errorf("%s has another image of that name", peer)
+	}
+	a.peer = peer
+	a.foreign, err = foreignOf(a.Config)
+	return a, err
 }
 
-// runsHere is nil for an image of this machine's architecture, or of none.
-func runsHere(config []byte) error {
+// foreignOf is an image's architecture; empty if that is this machine's, or none.
+func foreignOf(config []byte) (string, error) {
 	var image struct{ Architecture string }
 	if err := json.Unmarshal(config, &image); err != nil {
-		return fmt.Errorf("read the image's configuration: %w", err)
+		return "", fmt.Errorf("read the image's configuration: %w", err)
 	}
-	if image.Architecture != "" && image.Architecture != goruntime.GOARCH {
-		return fmt.Errorf("the image is for %s", image.Architecture)
+	if image.Architecture == goruntime.GOARCH {
+		return "", nil
 	}
-	return nil
+	return image.Architecture, nil
 }
 
 // request asks a peer. An answer other than 200 is an error.

@@ -12,6 +12,8 @@ import (
 	"log/slog"
 	"net/http"
 
+	"golang.org/x/time/rate"
+
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -58,7 +60,7 @@ func (x *Exchange) Resolve(ctx context.Context, ref string, auth *runtime.Regist
 
 // Take implements [images.Sources].
 func (x *Exchange) Take(ctx context.Context, w images.Wanted, load func(io.Reader) error) (images.Offer, error) {
-	offers := x.ask(ctx, w)
+	offers, _ := x.ask(ctx, w)
 	if len(offers) == 0 {
 		return images.Offer{}, runtime.ErrNotFound
 	}
@@ -67,10 +69,22 @@ func (x *Exchange) Take(ctx context.Context, w images.Wanted, load func(io.Reade
 	if w.Digest != "" {
 		name = images.Tagged(w)
 	}
-	from := []source{x.here}
+	if err := x.read(ctx, w, offers, name, 0, load); err != nil {
+		return images.Offer{}, err
+	}
+	return chosen.Offer, nil
+}
+
+// read has load read an archive of the first offer, at so many bytes a second; 0: at any rate.
+func (x *Exchange) read(ctx context.Context, w images.Wanted, offers []offered, name string, perSecond int64, load func(io.Reader) error) error {
+	var limiter *rate.Limiter
+	if perSecond > 0 {
+		limiter = rate.NewLimiter(rate.Limit(perSecond), burst)
+	}
+	chosen, from := offers[0], []source{x.here}
 	for _, o := range offers {
 		if o.ID == chosen.ID {
-			from = append(from, x.at(o.peer))
+			from = append(from, slow(x.at(o.peer), limiter))
 		}
 	}
 	r, written := io.Pipe()
@@ -83,8 +97,8 @@ func (x *Exchange) Take(ctx context.Context, w images.Wanted, load func(io.Reade
 	r.CloseWithError(errors.New("the engine reads no more")) // who still writes ends
 	<-done
 	if err != nil {
-		return images.Offer{}, err
+		return err
 	}
 	x.cfg.Logger.Info("took an image from another peer", "image", w.Ref, "peer", chosen.peer)
-	return chosen.Offer, nil
+	return nil
 }

@@ -1,0 +1,75 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+func imageListCommand() *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{
+		Use: "list", Aliases: []string{"ls"}, Args: cobra.NoArgs,
+		Short: "Show which images are on which peers, where they are missing, and who uses them",
+		RunE: func(c *cobra.Command, _ []string) error {
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			list, err := client.Images(c.Context())
+			if err != nil {
+				return fmt.Errorf("list images: %w", err)
+			}
+			if !asJSON {
+				return printImages(c.OutOrStdout(), list)
+			}
+			out := json.NewEncoder(c.OutOrStdout())
+			out.SetIndent("", "  ")
+			return out.Encode(list)
+		},
+	}
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, with digests")
+	return c
+}
+
+// printImages prints a table, and below it why images are missing.
+func printImages(out io.Writer, list admin.ImageList) error {
+	cell := func(items []string) string { return cmp.Or(printable(strings.Join(items, ",")), "-") }
+	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(w, "IMAGE\tID\tSIZE\tON\tMISSING ON\tUSED BY")
+	var notes []string
+	for _, image := range list.Images {
+		title, id, size := cell(image.Titles()), "-", "-"
+		if image.ID != "" {
+			id, size = fmt.Sprintf("%.12s", strings.TrimPrefix(image.ID, "sha256:")), fmt.Sprintf("%.1fMi", float64(image.Size)/(1<<20))
+		}
+		var users []string
+		for _, use := range image.Uses {
+			users = append(users, use.Workload)
+		}
+		missing := slices.Sorted(maps.Keys(image.Missing))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", title, printable(id), size, cell(image.Peers), cell(missing), cell(slices.Compact(users)))
+		for _, peer := range missing {
+			notes = append(notes, fmt.Sprintf("%s is not on %s: %s", title, peer, image.Missing[peer]))
+		}
+	}
+	for _, peer := range slices.Sorted(maps.Keys(list.Silent)) {
+		notes = append(notes, fmt.Sprintf("The images of %s are not shown: %s", peer, list.Silent[peer]))
+	}
+	if len(notes) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, note := range slices.Compact(notes) {
+		fmt.Fprintln(w, printable(note))
+	}
+	return w.Flush()
+}

@@ -1,0 +1,52 @@
+package images
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+)
+
+const (
+	// copyMargin is the percent of the disk that copies leave free beyond where images are collected or pods evicted.
+	copyMargin = 2
+	// holdCopies is for how long none is made after some had to go: what was short may not be bytes, but inodes.
+	holdCopies = time.Hour
+)
+
+// fits says whether a copy leaves the disk clear of collection and of eviction. While it is loaded it is there twice.
+func (p Policy) fits(d Disk, evictAt, size int64) bool {
+	floor := max(d.Total*int64(100-p.High)/100, evictAt) + d.Total*copyMargin/100
+	return d.Free-2*size >= floor
+}
+
+// room is nil if a copy of so many bytes may be made.
+func (m *Manager) room(size int64) error {
+	disk, err := m.cfg.Disk()
+	if err != nil {
+		return fmt.Errorf("measure the disk: %w", err)
+	}
+	evictAt := int64(0)
+	if m.cfg.EvictAt != nil {
+		evictAt = m.cfg.EvictAt(disk.Total)
+	}
+	m.mu.Lock()
+	held := time.Now().Before(m.held)
+	m.mu.Unlock()
+	if held || !m.cfg.Policy.fits(disk, evictAt, size) {
+		return ErrNoRoom
+	}
+	return nil
+}
+
+// ReclaimCopies is [Manager.Reclaim] that does not spare what is kept for the pods of other peers. It is the last
+// thing to try before a pod is evicted.
+func (m *Manager) ReclaimCopies(ctx context.Context) (freed int64, err error) {
+	freed, err = m.removeBut(ctx, nil, math.MaxInt64, func(candidate) bool { return true })
+	if freed > 0 {
+		m.mu.Lock()
+		m.held = time.Now().Add(holdCopies)
+		m.mu.Unlock()
+	}
+	return freed, err
+}

@@ -1,0 +1,110 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/credentialprovider"
+
+	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/node/images/ahead"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// request is a container's for an image that is not simply here.
+type request struct {
+	images.Use
+	container string
+	logins    []credentialprovider.TrackedAuthConfig
+	// present is the local image of that name, without an ID if there is none.
+	present runtime.Image
+	// own is the id of the image that the pod itself last had under that name; empty if it has not run.
+	own string
+	// known: the workload has run it. hurry: in this revision, so that the pod replaces one that failed, or restarts.
+	known, hurry bool
+}
+
+func (w *worker) newRequest(pod *v1.Pod, container, ref string, present runtime.Image, logins []credentialprovider.TrackedAuthConfig) request {
+	r := request{Use: w.a.useOf(pod, ref), container: container, logins: logins, present: present, own: w.ranImages()[ref]}
+	last, ok := w.a.images.LastRun(r.Use)
+	r.known = ok || r.own != ""
+	r.hurry = r.own != "" || ok && last.Revision == ahead.Revision(pod)
+	return r
+}
+
+// loaded says whether the local image of that name was brought by hand.
+func (w *worker) loaded(r request) bool {
+	return r.present.ID != "" && !w.a.images.Pulled(r.present.ID)
+}
+
+// lastImage is the local image that the pod, or else its workload, last ran, if the pod may use it. One that is named by
+// its digest can be no other.
+func (w *worker) lastImage(ctx context.Context, r request) (runtime.Image, bool) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if strings.Contains(r.Ref, "@") && r.present.ID != "" {
+		return r.present, w.a.images.Allowed(r.Ref, r.present.ID, r.logins)
+	}
+	if r.own != "" {
+		if image, err := w.a.images.Lookup(ctx, r.own); err == nil && w.a.images.Allowed(r.Ref, image.ID, r.logins) {
+			return image, true
+		}
+	}
+	image, err := w.a.images.Last(ctx, r.Use, r.logins)
+	return image, err == nil
+}
+
+// fetch gets an image from its registry or another peer. If there is something to fall back on, it first asks whether
+// the registry can be reached, which Podman would try for minutes.
+func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pulled, error) {
+	if anyPeer {
+		return w.a.images.Get(ctx, r.Ref, r.logins)
+	}
+	_, here := w.lastImage(ctx, r)
+	if !here && !r.known && !w.loaded(r) {
+		return w.a.images.Pull(ctx, r.Ref, r.logins)
+	}
+	w.mu.Lock()
+	first := w.memory[r.container].Tries == 0 // if the short wait has led nowhere, the registry gets its time
+	w.mu.Unlock()
+	current, err := w.a.images.Current(ctx, r.Ref, r.logins, r.hurry && (here || first))
+	if err == nil || errors.Is(err, runtime.ErrUnreachable) {
+		return current, err
+	}
+	return w.a.images.Pull(ctx, r.Ref, r.logins)
+}
+
+// withoutRegistry is the image that a container gets after its pull failed with cause, or why there is none.
+func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (runtime.Image, error) {
+	unreachable := errors.Is(cause, runtime.ErrUnreachable)
+	if w.loaded(r) && (!unreachable || w.a.images.Supersedes(r.Use, r.present.ID)) {
+		return w.useLoaded(r, cause), nil
+	}
+	if !unreachable {
+		return runtime.Image{}, cause
+	}
+	image, ok := w.lastImage(ctx, r)
+	if !ok && !r.known {
+		return runtime.Image{}, cause
+	}
+	if !ok {
+		var err error
+		if image, err = w.a.images.TakeLast(ctx, r.Use, r.logins); err != nil {
+			return runtime.Image{}, fmt.Errorf("%w; %w. `rookery image load FILE` brings one", cause, err)
+		}
+	}
+	if w.loaded(r) && image.ID == r.present.ID {
+		return w.useLoaded(r, cause), nil
+	}
+	w.containerEvent(r.container, v1.EventTypeWarning, "RegistryUnreachable",
+		"The registry of %q cannot be reached, so the image that this workload last ran is used (%.19s): %v", r.Ref, image.ID, cause)
+	return image, nil
+}
+
+func (w *worker) useLoaded(r request, cause error) runtime.Image {
+	w.containerEvent(r.container, v1.EventTypeNormal, "Pulled", "Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", r.Ref, cause)
+	return r.present
+}
