@@ -20,25 +20,21 @@ import (
 	"github.com/rundigitalplatform/rookery/test/registry"
 )
 
-// TestImagesMoveBetweenPeers has two peers with a Podman each, and one registry that counts what it sends.
-func TestImagesMoveBetweenPeers(t *testing.T) {
-	const size = 1 << 20
-	reg := &registry.Registry{}
-	for _, name := range []string{"team/a:1", "team/b:1", "secret/a:1"} {
-		if _, err := reg.Push(name, randomImage(t, name, size, nil)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	reg.Set("secret/", registry.Rule{User: "u", Password: "p"})
+// copyRate is that of twoPeers, in bytes a second.
+const copyRate = 1 << 20
+
+// twoPeers are a and b with a Podman each; at is the address of the registry.
+func twoPeers(t *testing.T, reg http.Handler, disk func() (images.Disk, error)) (at string, peers map[string]*images.Manager) {
 	server := httptest.NewServer(reg)
-	defer server.Close()
-	at := server.Listener.Addr().String()
+	t.Cleanup(server.Close)
+	at = server.Listener.Addr().String()
 	conf := fmt.Sprintf("[[registry]]\nlocation = %q\ninsecure = true\n", at)
 	file := t.TempDir() + "/registries.conf"
 	if err := os.WriteFile(file, []byte(conf), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	peers, ports := map[string]*images.Manager{}, map[string]string{}
+	peers = map[string]*images.Manager{}
+	ports := map[string]string{}
 	for name, other := range map[string]string{"a": "b", "b": "a"} {
 		rt, err := podman.New(podman.Config{Socket: startPodmanWith(t, conf, 0), Owner: name, Registries: file})
 		if err != nil {
@@ -54,16 +50,30 @@ func TestImagesMoveBetweenPeers(t *testing.T) {
 				return (&http.Transport{DisableKeepAlives: true}).RoundTrip(req)
 			}})
 		m, err := images.New(images.Config{
-			Engine: rt, Sources: x, File: t.TempDir() + "/images.json", Disk: func() (images.Disk, error) { return images.Disk{}, nil },
-			Named: func() []string { return nil },
+			Engine: rt, Sources: x, File: t.TempDir() + "/images.json", Disk: disk,
+			Named: func() []string { return nil }, Policy: images.Policy{CopyRate: copyRate},
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 		web := httptest.NewServer(x.Handler(m.Offer))
-		defer web.Close()
+		t.Cleanup(web.Close)
 		peers[name], ports[name] = m, web.Listener.Addr().String()
 	}
+	return at, peers
+}
+
+// TestImagesMoveBetweenPeers has two peers with a Podman each, and one registry that counts what it sends.
+func TestImagesMoveBetweenPeers(t *testing.T) {
+	const size = 1 << 20
+	reg := &registry.Registry{}
+	for _, name := range []string{"team/a:1", "team/b:1", "secret/a:1"} {
+		if _, err := reg.Push(name, randomImage(t, name, size, nil)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	reg.Set("secret/", registry.Rule{User: "u", Password: "p"})
+	at, peers := twoPeers(t, reg, func() (images.Disk, error) { return images.Disk{}, nil })
 	ctx := t.Context()
 	a, b := peers["a"], peers["b"]
 	type get = func(context.Context, string, []credentialprovider.TrackedAuthConfig) (images.Pulled, error)

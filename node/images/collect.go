@@ -125,18 +125,18 @@ func (m *Manager) Reclaim(ctx context.Context) (freed int64, err error) {
 
 // remove removes images until so many bytes are free. It spares those that are kept for pods that may come.
 func (m *Manager) remove(ctx context.Context, need int64, want func(candidate) bool) (freed int64, err error) {
-	return m.removeBut(ctx, m.spared(), need, want)
-}
-
-func (m *Manager) removeBut(ctx context.Context, spared []string, need int64, want func(candidate) bool) (freed int64, err error) {
 	all, err := m.look(ctx)
 	if err != nil {
 		return 0, err
 	}
-	named := slices.Concat(m.cfg.Named(), spared)
+	named := slices.Concat(m.cfg.Named(), m.spared())
 	m.mu.Lock()
 	order := m.candidates(all, named, time.Now())
 	m.mu.Unlock()
+	return m.removeOf(ctx, order, need, want)
+}
+
+func (m *Manager) removeOf(ctx context.Context, order []candidate, need int64, want func(candidate) bool) (freed int64, err error) {
 	var errs []error
 	removed := false
 	for _, c := range order {

@@ -283,7 +283,7 @@ func (m *Manager) look(ctx context.Context) ([]runtime.Image, error) {
 		return nil, err
 	}
 	slices.SortStableFunc(all, func(a, b runtime.Image) int { return cmp.Compare(b.Size, a.Size) })
-	named := m.cfg.Named()
+	named := slices.Concat(m.cfg.Named(), m.spared())
 	m.mu.Lock()
 	for i := range all {
 		all[i] = m.book.complete(all[i])

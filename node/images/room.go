@@ -39,10 +39,18 @@ func (m *Manager) room(size int64) error {
 	return nil
 }
 
-// ReclaimCopies is [Manager.Reclaim] that does not spare what is kept for the pods of other peers. It is the last
-// thing to try before a pod is evicted.
+// ReclaimCopies removes what [Manager.Reclaim] has just spared for the pods of other peers. It is the last thing to
+// try before a pod is evicted.
 func (m *Manager) ReclaimCopies(ctx context.Context) (freed int64, err error) {
-	freed, err = m.removeBut(ctx, nil, math.MaxInt64, func(candidate) bool { return true })
+	spared := m.spared()
+	if len(spared) == 0 {
+		return 0, nil
+	}
+	named, all := m.cfg.Named(), m.List()
+	m.mu.Lock()
+	order := m.candidates(all, named, time.Now().Add(m.cfg.Policy.MinAge)) // none is too young for this
+	m.mu.Unlock()
+	freed, err = m.removeOf(ctx, order, math.MaxInt64, func(c candidate) bool { return names(spared, &c.Image) })
 	if freed > 0 {
 		m.mu.Lock()
 		m.held = time.Now().Add(holdCopies)

@@ -14,7 +14,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -55,6 +57,7 @@ type Rule struct {
 
 const (
 	manifestType = "application/vnd.oci.image.manifest.v1+json"
+	indexType    = "application/vnd.oci.image.index.v1+json"
 	configType   = "application/vnd.oci.image.config.v1+json"
 	layerType    = "application/vnd.oci.image.layer.v1.tar"
 )
@@ -127,6 +130,29 @@ func (r *Registry) Push(name string, archive io.Reader) (digest string, err erro
 	digest = digestOf(manifest)
 	r.manifests[name] = content{manifestType, manifest}
 	r.manifests[repository+"@"+digest] = content{manifestType, manifest}
+	return digest, nil
+}
+
+// PushIndex adds an index of images that were pushed to its repository, their digests by architecture, under
+// repository:tag, and returns its digest.
+func (r *Registry) PushIndex(name string, images map[string]string) (digest string, err error) {
+	repository, _, _ := strings.Cut(name, ":")
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var entries []map[string]any
+	for _, arch := range slices.Sorted(maps.Keys(images)) {
+		entries = append(entries, map[string]any{
+			"mediaType": manifestType, "digest": images[arch], "size": len(r.manifests[repository+"@"+images[arch]].data),
+			"platform": map[string]string{"os": "linux", "architecture": arch},
+		})
+	}
+	index, err := json.Marshal(map[string]any{"schemaVersion": 2, "mediaType": indexType, "manifests": entries})
+	if err != nil {
+		return "", fmt.Errorf("push %s: %w", name, err)
+	}
+	digest = digestOf(index)
+	r.manifests[name] = content{indexType, index}
+	r.manifests[repository+"@"+digest] = content{indexType, index}
 	return digest, nil
 }
 

@@ -52,7 +52,10 @@ func FuzzAnswer(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, text, layer []byte) {
 		var a answer
-		if json.Unmarshal(text, &a) != nil || runsHere(a.Config) != nil {
+		if json.Unmarshal(text, &a) != nil {
+			return
+		}
+		if foreign, err := foreignOf(a.Config); err != nil || foreign != "" {
 			return
 		}
 		from := func(_ context.Context, _ string, offset int64) (io.ReadCloser, error) {
