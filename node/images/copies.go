@@ -64,7 +64,13 @@ func (m *Manager) Copy(ctx context.Context, use Use, logins []credentialprovider
 func (m *Manager) TakeLast(ctx context.Context, use Use, logins []credentialprovider.TrackedAuthConfig) (runtime.Image, error) {
 	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
 	defer cancel()
-	return m.obtain(ctx, order{Use: use, logins: logins})
+	image, err := m.obtain(ctx, order{Use: use, logins: logins})
+	if r, _ := m.record(use); errors.Is(err, ErrNoPeer) && r.Prior != "" {
+		if prior, none := m.image(ctx, r.Prior); none == nil && m.Allowed(use.Ref, prior.ID, logins) {
+			return prior, nil
+		}
+	}
+	return image, err
 }
 
 // Last is TakeLast without other peers; [runtime.ErrNotFound] if the image is not here, or not for these logins.
@@ -95,7 +101,7 @@ func (m *Manager) obtain(ctx context.Context, o order) (runtime.Image, error) {
 	}
 	m.mu.Lock()
 	if r := m.book.Runs[o.key()]; r != nil && r.Image == o.ran {
-		r.ID = image.ID
+		r.ID, r.Prior = image.ID, ""
 	}
 	for i := range o.logins { // one that is let in by its content is known by its name from now on
 		if m.book.lets(o.Ref, image.ID, loginOf(&o.logins[i])) {
@@ -122,6 +128,11 @@ func (m *Manager) bring(ctx context.Context, o order) (runtime.Image, error) {
 	if err != nil {
 		return runtime.Image{}, ErrNoPeer
 	}
+	m.mu.Lock()
+	if r := m.book.Runs[o.key()]; r != nil && r.Image == o.ran && r.Prior != found.ID {
+		r.Prior = "" // it is known to be older
+	}
+	m.mu.Unlock()
 	if found.Foreign == "" {
 		return m.receive(ctx, o, found)
 	}

@@ -102,6 +102,22 @@ func TestLoadedAfterARun(t *testing.T) {
 	})
 }
 
+// A pod with an image volume has moved, and its new peer dies before anybody has asked it which image it mounted.
+func TestImageVolumeOfAPeerThatIsGone(t *testing.T) {
+	bubble(t, func(t *testing.T, file string) {
+		d := newDesk(t, file, Policy{})
+		d.get("a")
+		d.cfg.Mounted = func(uid, _ string) string { return map[string]string{"here": "sha256:a"}[uid] }
+		use := Use{"n/deployment/app", "reg.test/a:1"}
+		for _, uid := range []string{"here", "gone", "gone too"} {
+			d.NoteRuns(map[Use]Run{use: {Image: MountedBy(uid)}}, false, nil)
+			if got, err := d.TakeLast(t.Context(), use, nil); err != nil || got.ID != "sha256:a" {
+				t.Errorf("pod %s: %q %v", uid, got.ID, err)
+			}
+		}
+	})
+}
+
 // blackHole is a registry that drops all packets, and no peers.
 type blackHole struct{}
 

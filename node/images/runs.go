@@ -42,6 +42,9 @@ type record struct {
 	Ref string `json:"ref"`
 	// ID is the local image that Image stands for, once that is known.
 	ID string `json:"id,omitempty"`
+	// Prior is the ID of the run before, of an image volume. Each pod's has another Image, although it is mostly the same
+	// one: Prior stands in if the pod's peer is gone before it could be asked.
+	Prior string `json:"prior,omitempty"`
 	// Tagged is the local image that had the name at the time. A loaded one that has it now and is another is newer.
 	Tagged string `json:"tagged,omitempty"`
 	Serial int    `json:"serial"` // higher: noted later
@@ -75,6 +78,9 @@ func (m *Manager) NoteRuns(runs map[Use]Run, all bool, live []Use) {
 			r := &record{Run: run, Ref: use.Ref, Tagged: tagged.ID, Serial: serial}
 			if i := slices.IndexFunc(m.list, r.is); i >= 0 { // the engine forgets the digest when the tag moves on
 				r.ID = m.list[i].ID
+			}
+			if old != nil && strings.HasPrefix(run.Image, mountedPrefix) {
+				r.Prior = cmp.Or(old.ID, old.Prior)
 			}
 			m.book.Runs[use.key()] = r
 			durable = durable || run.Durable
@@ -224,7 +230,7 @@ func (m *Manager) spared() (out []string) {
 	for use, always := range uses {
 		r := m.book.Runs[use.key()]
 		if r != nil {
-			out = append(out, r.ID, r.Image)
+			out = append(out, r.ID, r.Image, r.Prior)
 		}
 		if r == nil || !always {
 			out = append(out, use.Ref)

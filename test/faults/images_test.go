@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rundigitalplatform/rookery/test/image"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
@@ -78,7 +79,7 @@ func serveApp(t *testing.T) *registry.Registry {
 // says on which. via is asked.
 func appRuns(t *testing.T, via, not string) (peer string) {
 	t.Helper()
-	took := eventually(t, patience, func() error {
+	took := eventually(t, 80*time.Second, func() error {
 		out, err := shared.Run(t.Context(), via, "rookery", "-n", "uplink", "get", "pods", "-l", "app=app", "--field-selector", "spec.nodeName!="+not,
 			"-o", "jsonpath={.items[0].metadata.name} {.items[0].spec.nodeName} ")
 		if err != nil {
@@ -153,7 +154,6 @@ func TestImagesWithoutTheRegistry(t *testing.T) {
 		shared.Sh(t, "h1", "rookery -n uplink delete pods -l app=app")
 		second := appRuns(t, "h1", first)
 		labtest.Shows(t, shared.Lab, patience, "h1", "rookery -n uplink events", "RegistryUnreachable", "last ran is used")
-		t.Log(shared.Sh(t, "h1", "rookery -n uplink events"))
 		t.Run("machines die", func(t *testing.T) { machinesDie(t, first, second) })
 	}()
 
