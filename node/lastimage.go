@@ -63,7 +63,7 @@ func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pul
 	if anyPeer {
 		return w.a.images.Get(ctx, r.Ref, r.logins)
 	}
-	_, here := w.lastImage(ctx, r)
+	last, here := w.lastImage(ctx, r)
 	if !here && !r.known && !w.loaded(r) {
 		return w.a.images.Pull(ctx, r.Ref, r.logins)
 	}
@@ -74,23 +74,24 @@ func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pul
 	if err == nil || errors.Is(err, runtime.ErrUnreachable) {
 		return current, err
 	}
+	if here && w.a.images.Pulled(last.ID) {
+		return w.a.images.Update(ctx, r.Ref, r.logins)
+	}
 	return w.a.images.Pull(ctx, r.Ref, r.logins)
 }
 
 // withoutRegistry is the image that a container gets after its pull failed with cause, or why there is none.
 func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (runtime.Image, error) {
 	unreachable := errors.Is(cause, runtime.ErrUnreachable)
-	if w.loaded(r) && (!unreachable || w.a.images.Supersedes(r.Use, r.present.ID)) {
+	image, here := w.lastImage(ctx, r)
+	// A registry refuses the names of many loaded images, since it has never had them.
+	if w.loaded(r) && (w.a.images.Supersedes(r.Use, r.present.ID) || here && image.ID == r.present.ID || !here && !unreachable) {
 		return w.useLoaded(r, cause), nil
 	}
-	if !unreachable {
+	if !unreachable || !here && !r.known {
 		return runtime.Image{}, cause
 	}
-	image, ok := w.lastImage(ctx, r)
-	if !ok && !r.known {
-		return runtime.Image{}, cause
-	}
-	if !ok {
+	if !here {
 		var err error
 		if image, err = w.a.images.TakeLast(ctx, r.Use, r.logins); err != nil {
 			return runtime.Image{}, fmt.Errorf("%w; %w. `rookery image load FILE` brings one", cause, err)

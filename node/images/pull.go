@@ -40,6 +40,11 @@ func (m *Manager) Pull(ctx context.Context, ref string, logins []credentialprovi
 	return m.join(ctx, ref, logins, newest)
 }
 
+// Update is Pull for who has run an image from the registry: if that fails, none is taken that was loaded on another peer.
+func (m *Manager) Update(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig) (Pulled, error) {
+	return m.join(ctx, ref, logins, registered)
+}
+
 // Get fetches an image that is not here: from a peer that has one of that name, or else from its registry. Apart from
 // that it is as Pull.
 func (m *Manager) Get(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig) (Pulled, error) {

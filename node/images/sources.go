@@ -92,10 +92,11 @@ func (m *Manager) Offer(ctx context.Context, w Wanted) (Offer, error) {
 type want int
 
 const (
-	newest want = iota // the one that its registry has now
-	either             // or one of that name that another peer has
-	shared             // only another peer's will do
-	direct             // only its registry's will do
+	newest     want = iota // the one that its registry has now
+	either                 // or one of that name that another peer has
+	shared                 // only another peer's will do
+	registered             // as newest, and never one that was loaded on another peer in its place
+	direct                 // only its registry's will do
 )
 
 // got is an image that was fetched.
@@ -126,12 +127,12 @@ func (m *Manager) fetch(ctx context.Context, ref string, logins []credentialprov
 		w.Logins = append(w.Logins, loginOf(&logins[i]))
 	}
 	var by *credentialprovider.TrackedAuthConfig
-	if how == newest {
+	if how == newest || how == registered {
 		var err error
 		if w.Digest, by, err = m.resolve(ctx, ref, logins); err != nil {
 			m.cfg.Logger.Debug("ask a registry which image it has", "ref", ref, "err", err)
 			out, err := pull()
-			if err == nil || ctx.Err() != nil {
+			if err == nil || ctx.Err() != nil || how == registered {
 				return out, err
 			}
 			w.Loaded = true // where there is no registry, an image that was loaded does

@@ -208,7 +208,7 @@ func (c *Copier) next(now time.Time) (*task, <-chan time.Time) {
 	return &out, nil
 }
 
-// ended notes what became of a task. One that succeeded is held back as well, until the next plan finds the image here.
+// ended notes what became of a task. One that succeeded is not done again: the next plan finds the image here.
 func (c *Copier) ended(done *task, err error) {
 	if err == nil {
 		c.Changed()
@@ -230,7 +230,7 @@ func (c *Copier) ended(done *task, err error) {
 	if err != nil {
 		t.why = err.Error()
 	}
-	if errors.Is(err, images.ErrArchitecture) {
+	if err == nil || errors.Is(err, images.ErrArchitecture) {
 		t.due = time.Time{}
 	}
 }

@@ -104,7 +104,7 @@ func (p *planner) add(workload string, pod *v1.Pod, tied bool) {
 		need := p.needs[use]
 		need.Always, need.Registry = need.Always || image.Always(), need.Registry || image.hasRegistry()
 		need.Secrets = append(need.Secrets, Secrets(pod)...)
-		need.First, need.Peers = append(need.First, first...), slices.Concat(need.Peers, first, others)
+		need.First, need.Peers = append(need.First, first...), append(append(need.Peers, first...), others...)
 		if on := pod.Spec.NodeName; on != "" && pod.UID != "" {
 			need.Running = append(need.Running, on)
 		} else if on != "" { // a CronJob's template: the image is kept between its runs
