@@ -1,0 +1,197 @@
+package plan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+)
+
+const (
+	gather = 2 * time.Second // problems with one cause come within this time, and make one message
+	pace   = 5 * time.Second // between two messages to a receiver
+	// A storm is stormMessages within stormWindow. Further messages are Rules.Batch apart.
+	stormMessages = 5
+	stormWindow   = 5 * time.Minute
+	maxEvents     = 100 // in a message
+	// tolerated is how long deliveries fail before that is a problem, and the longest pause between them.
+	tolerated = time.Minute
+)
+
+// States of an [Event].
+const (
+	Began    = "began"
+	Worsened = "worsened"
+	Ended    = "ended"
+	Passed   = "passed" // it began and ended before the receiver could be told
+)
+
+// Event is one line of a message.
+type Event struct {
+	ID       string    `json:"id"`       // the same if the event is sent again
+	Incident string    `json:"incident"` // the same for a beginning and its end
+	State    string    `json:"state"`
+	Problem  Problem   `json:"problem"`
+	Ended    time.Time `json:"ended,omitzero"`
+	Peer     string    `json:"peer"` // that saw it begin
+	Flapping bool      `json:"flapping,omitempty"`
+
+	stage stage
+}
+
+// Delivery is a message to a receiver, or a heartbeat if Receiver is empty.
+type Delivery struct {
+	Receiver string
+	Events   []Event
+}
+
+// outlet is how deliveries to one receiver go. Only the sender has them.
+type outlet struct {
+	busy     bool
+	waiting  time.Time   // since when there is something to tell
+	sent     []time.Time // the last few successes
+	failures int
+	failing  time.Time // since
+	retry    time.Time
+	err      string
+}
+
+func (m *Machine) followRules() {
+	maps.DeleteFunc(m.outlets, func(name string, o *outlet) bool {
+		wanted := slices.ContainsFunc(m.view.Rules.Receivers, func(r Receiver) bool { return r.Name == name })
+		return !o.busy && !wanted && (name != "" || m.view.Rules.Heartbeat == 0)
+	})
+}
+
+// Retry ends every backoff, because the settings have changed.
+func (m *Machine) Retry() {
+	for _, o := range m.outlets {
+		o.retry = time.Time{}
+	}
+}
+
+func (m *Machine) outlet(name string) *outlet {
+	if m.outlets[name] == nil {
+		m.outlets[name] = &outlet{}
+	}
+	return m.outlets[name]
+}
+
+func (m *Machine) delivering() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(m.outlets)), func(o *outlet) bool { return o.busy })
+}
+
+// queue is what a receiver has not been told, in order.
+func (m *Machine) queue(receiver string) (events []Event) {
+	seen := m.problems()
+	for _, key := range m.ledger.inOrder() {
+		in := m.ledger.Incidents[key]
+		if !in.owes(receiver) {
+			continue
+		}
+		e := Event{
+			ID: fmt.Sprintf("%s-%d", key, in.Stage), Incident: key, State: Began,
+			Problem: in.Problem, Ended: in.Ended, Peer: in.Peer, Flapping: in.Flapping, stage: in.Stage,
+		}
+		switch knows := in.Told[receiver] != untold; {
+		case in.Stage == ended && knows:
+			e.State = Ended
+		case in.Stage == ended:
+			e.State = Passed
+		case knows:
+			e.State = Worsened
+		}
+		if p, lasts := seen[in.Problem.ID]; lasts && in.Stage != ended {
+			e.Problem.What, e.Problem.Do = p.What, p.Do // it may have waited for long
+		}
+		events = append(events, e)
+	}
+	return events
+}
+
+func (m *Machine) deliveries() (all []Delivery) {
+	for _, r := range m.view.Rules.Receivers {
+		o, events := m.outlet(r.Name), m.queue(r.Name)
+		if len(events) == 0 && !o.busy {
+			*o = outlet{sent: o.sent}
+		}
+		events = slices.DeleteFunc(events, func(e Event) bool { return !m.trusted(e.Problem.ID) })
+		if len(events) > 0 && !o.busy && m.due(o, events) {
+			o.busy = true
+			all = append(all, Delivery{Receiver: r.Name, Events: events[:min(len(events), maxEvents)]})
+		}
+	}
+	if every := m.view.Rules.Heartbeat; every > 0 && m.steady() {
+		if o := m.outlet(""); !o.busy && m.reached(o.retry) && (len(o.sent) == 0 || m.reached(o.last().Add(every))) {
+			o.busy = true
+			all = append(all, Delivery{})
+		}
+	}
+	return all
+}
+
+func (o *outlet) last() time.Time {
+	if len(o.sent) == 0 {
+		return time.Time{}
+	}
+	return o.sent[len(o.sent)-1]
+}
+
+// due tells whether it is time for a message. The main alarm does not wait for the next batch.
+func (m *Machine) due(o *outlet, events []Event) bool {
+	if o.waiting.IsZero() {
+		o.waiting = m.view.Now
+	}
+	pause := min(pace, m.view.Rules.Batch)
+	storm := len(o.sent) == stormMessages && o.last().Sub(o.sent[0]) < stormWindow
+	if storm && !slices.ContainsFunc(events, func(e Event) bool { return e.Problem.ID == QuorumID }) {
+		pause = m.view.Rules.Batch
+	}
+	return m.reached(o.waiting.Add(gather)) && m.reached(o.retry) && m.reached(o.last().Add(pause))
+}
+
+// Delivered ends a delivery of [Actions]. The text of err is shown to the user.
+func (m *Machine) Delivered(now time.Time, d Delivery, err error) {
+	o := m.outlet(d.Receiver)
+	if err != nil {
+		if o.failures++; o.failures == 1 {
+			o.failing = now
+		}
+		o.busy, o.err, o.retry = false, err.Error(), now.Add(backoff(o.failures, 2*time.Second, tolerated))
+		return
+	}
+	sent := append(o.sent, now)
+	*o = outlet{sent: sent[max(0, len(sent)-stormMessages):]}
+	for _, e := range d.Events {
+		if in, has := m.ledger.Incidents[e.Incident]; has && in.Told[d.Receiver] < e.stage {
+			in.Told[d.Receiver] = e.stage
+			m.write(e.Incident, in)
+		}
+	}
+}
+
+// Progress is how deliveries to a receiver go. All but Waiting is known to the sender only.
+type Progress struct {
+	Waiting  int       `json:"waiting"`           // events
+	LastSent time.Time `json:"lastSent,omitzero"` // by this sender
+	Failing  time.Time `json:"failingSince,omitzero"`
+	Error    string    `json:"error,omitempty"`   // of the last attempt
+	Problem  bool      `json:"problem,omitempty"` // it has failed for too long
+}
+
+// Progress tells of a receiver, or of the heartbeat for "". problem is the ID under which its failure is told: a new
+// sender continues an incident of that problem instead of waiting a minute again.
+func (m *Machine) Progress(now time.Time, receiver, problem string) (p Progress) {
+	open := false
+	for _, in := range m.ledger.Incidents {
+		open = open || in.Problem.ID == problem && in.Stage != ended && !in.Flapping
+		if in.owes(receiver) {
+			p.Waiting++
+		}
+	}
+	if o := m.outlets[receiver]; o != nil {
+		p.LastSent, p.Failing, p.Error = o.last(), o.failing, o.err
+		p.Problem = o.failures > 0 && (open || now.Sub(o.failing) >= tolerated)
+	}
+	return p
+}
