@@ -5,9 +5,9 @@ SHELL      := /bin/bash -o pipefail
 GO_VERSION := 1.26.8
 export PATH := $(PATH):/usr/local/go/bin
 export CGO_ENABLED := 0
-# grpcnotrace: its trace page pulls in text/template, which turns off dead-code
+# grpcnotrace, gomailnotpl: a trace page and mail templates pull in text/template, which turns off dead-code
 # elimination (12 MB of binary). The others keep C libraries out of the Podman bindings.
-TAGS       := containers_image_openpgp,exclude_graphdriver_btrfs,exclude_graphdriver_devicemapper,remote,grpcnotrace
+TAGS       := containers_image_openpgp,exclude_graphdriver_btrfs,exclude_graphdriver_devicemapper,remote,grpcnotrace,gomailnotpl
 # No program keeps what is for debuggers, so the compiler need not write it.
 export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -tags=$(TAGS)
 # Compilers and linkers end before their memory matters. The daemon must not inherit it.
@@ -20,7 +20,7 @@ STAMP      := -s -w -X main.version=$(VERSION) \
 BENCH      ?= .
 PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without.
-RACE       := ./cluster/... ./copies ./dnsserver ./fence ./follow ./ingress ./network/announce ./network/overlay/userwg ./network/refused ./node/... ./raftstore/... ./runtime/...
+RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence ./follow ./ingress ./network/announce ./network/overlay/userwg ./network/refused ./node/... ./raftstore/... ./runtime/...
 # The two that take longest come first.
 UNIT        = ./network ./apiserver a/shortcut $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.

@@ -37,13 +37,14 @@ var rooms = map[string][]string{
 	"controller": {"volume", "fence", "rollout", "placement", "rebalance"},
 	"backup":     {},          // the file that a cluster is saved in
 	"placement":  {},          // where a pod could run
+	"alert":      {},          // tells of problems, whatever they are
 	"balance":    {},          // shares of connections
 	"blobstore":  {},          // files outside of the cluster
 	"console":    {},          // files for a browser, which talks to the API as any client
 	"configs":    {},          // the sample is a user's program
 	"machines":   {"configs"}, // other machines, over SSH
-	"peer":       {"raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance"},
-	"cmd":        {"peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
+	"peer":       {"alert", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance"},
+	"cmd":        {"alert", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 

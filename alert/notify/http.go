@@ -1,0 +1,151 @@
+package notify
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"golang.org/x/net/http/httpguts"
+)
+
+// endpoint is an address that is called over HTTP.
+type endpoint struct {
+	URL     value             `json:"url"`
+	Token   value             `json:"token"` // a bearer token
+	Headers map[string]*value `json:"headers"`
+	CA      value             `json:"ca"`
+}
+
+// request is what differs between the kinds of endpoints.
+type request struct {
+	method string
+	query  url.Values
+	header http.Header
+	body   []byte
+}
+
+func (e *endpoint) values() []*value {
+	if e == nil {
+		return nil
+	}
+	all := []*value{&e.URL, &e.Token, &e.CA}
+	for _, name := range slices.Sorted(maps.Keys(e.Headers)) {
+		all = append(all, e.Headers[name])
+	}
+	return all
+}
+
+func (e *endpoint) validate() error {
+	if e.URL.SecretKey == "" {
+		if _, err := parseURL(e.URL.text); err != nil {
+			return err
+		}
+	}
+	for name, v := range e.Headers {
+		if !httpguts.ValidHeaderFieldName(name) || !httpguts.ValidHeaderFieldValue(v.text) {
+			return fmt.Errorf("headers: %q or its value is not valid in HTTP", name)
+		}
+	}
+	return cmp.Or(e.Token.credential("token"), validCA(&e.CA))
+}
+
+func validCA(ca *value) error {
+	var r resolver
+	if ca.SecretKey == "" {
+		r.tls(ca)
+	}
+	return r.err
+}
+
+func parseURL(text string) (*url.URL, error) {
+	u, err := url.Parse(text)
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		return nil, errors.New("url has to be an address such as https://example.com/hook")
+	}
+	return u, nil
+}
+
+// Host is that of the URL if that is written in place.
+func (e *endpoint) Host() string {
+	if u, err := parseURL(e.URL.text); err == nil && e.URL.inPlace() {
+		return u.Host
+	}
+	return "(hidden)"
+}
+
+func (e *endpoint) call(ctx context.Context, secret Secret, r request) *Failure {
+	lookup := &resolver{secret: secret}
+	req, err := e.request(ctx, lookup, r)
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: lookup.tls(&e.CA), DisableKeepAlives: true}
+	if err := cmp.Or(lookup.err, err); err != nil {
+		return lookup.failure(err, false)
+	}
+	// A redirect would take the credentials elsewhere, or turn the POST into a GET that succeeds without the message.
+	client := http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	resp, err := client.Do(req)
+	if err != nil {
+		var withURL *url.Error
+		if errors.As(err, &withURL) {
+			err = withURL.Err
+		}
+		if errors.Is(err, context.DeadlineExceeded) {
+			err = fmt.Errorf("no answer within %s", Timeout)
+		}
+		return lookup.failure(err, false)
+	}
+	defer resp.Body.Close() // unread: it may repeat the request
+	if resp.StatusCode/100 == 2 {
+		return nil
+	}
+	return &Failure{Text: refusal(resp.StatusCode), Answered: true}
+}
+
+func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*http.Request, error) {
+	u, err := parseURL(lookup.get(&e.URL))
+	if err != nil {
+		return nil, err
+	}
+	if e.URL.refer {
+		lookup.hidden = append(lookup.hidden, u.Hostname())
+	}
+	if len(u.RequestURI()) > 1 {
+		lookup.hidden = append(lookup.hidden, u.RequestURI())
+	}
+	if len(r.query) > 0 && u.RawQuery != "" {
+		u.RawQuery += "&"
+	}
+	u.RawQuery += r.query.Encode()
+	req, err := http.NewRequestWithContext(ctx, r.method, u.String(), bytes.NewReader(r.body))
+	if err != nil {
+		return nil, errors.New("url is not valid")
+	}
+	maps.Copy(req.Header, r.header)
+	req.Header.Set("User-Agent", "rookery")
+	if e.Token.set() {
+		req.Header.Set("Authorization", "Bearer "+lookup.get(&e.Token))
+	}
+	for name, v := range e.Headers {
+		req.Header.Set(name, lookup.get(v))
+	}
+	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
+	return req, nil
+}
+
+func refusal(code int) string {
+	text := fmt.Sprintf("it answers %d %s", code, http.StatusText(code))
+	switch {
+	case code/100 == 3:
+		return text + "; redirects are not followed, so set url to the final address"
+	case code == http.StatusUnauthorized || code == http.StatusForbidden:
+		return text + "; check the token"
+	case code == http.StatusNotFound || code == http.StatusGone:
+		return text + "; check the url"
+	}
+	return text
+}

@@ -1,0 +1,138 @@
+package notify
+
+import (
+	"fmt"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/rundigitalplatform/rookery/alert/plan"
+)
+
+// Kinds of a [Message].
+const (
+	KindAlert     = "alert"
+	KindTest      = "test"
+	KindHeartbeat = "heartbeat"
+)
+
+// Message is what a receiver is told. With a field "text" it is the body of a webhook's request.
+type Message struct {
+	ID       string       `json:"id"` // the same if the same events are sent again
+	Kind     string       `json:"kind"`
+	Site     string       `json:"site"`
+	Sender   string       `json:"sender"`
+	Critical int          `json:"critical"` // problems that the sender sees now
+	Warning  int          `json:"warning"`
+	Events   []plan.Event `json:"events"`
+}
+
+// Line makes text one line of about so many bytes at most, without characters that control a terminal or reorder text.
+func Line(text string, most int) string {
+	text = strings.Map(func(r rune) rune {
+		if unicode.IsControl(r) || unicode.IsSpace(r) || unicode.Is(unicode.Bidi_Control, r) {
+			return ' '
+		}
+		return r
+	}, text)
+	if len(text) > most {
+		return strings.ToValidUTF8(text[:most], "") + "…"
+	}
+	return text
+}
+
+func lasts(e plan.Event) bool { return e.State == plan.Began || e.State == plan.Worsened }
+
+// worst is the highest severity of the message's problems that last; "" if there is none.
+func (m Message) worst() (severity string) {
+	for _, e := range m.Events {
+		if lasts(e) && severity != plan.Critical {
+			severity = e.Problem.Severity
+		}
+	}
+	return severity
+}
+
+func (m Message) title() string {
+	var what string
+	switch {
+	case m.Kind == KindTest:
+		what = "Test of alerts"
+	case m.Kind == KindHeartbeat:
+		what = fmt.Sprintf("Alive. Problems: %d critical, %d warning", m.Critical, m.Warning)
+	case len(m.Events) == 1:
+		what = label(m.Events[0]) + ": " + Line(m.Events[0].Problem.What, 120)
+	default:
+		what = m.summary()
+	}
+	return "[" + Line(m.Site, 80) + "] " + what
+}
+
+// summary counts events by their labels: "2 CRITICAL, 1 ENDED".
+func (m Message) summary() string {
+	counts, parts := map[string]int{}, []string{}
+	for _, e := range m.Events {
+		counts[label(e)]++
+	}
+	for _, name := range []string{"CRITICAL", "NOW CRITICAL", "WARNING", "ENDED", "BEGAN AND ENDED"} {
+		if counts[name] > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", counts[name], name))
+		}
+	}
+	return "Problems: " + strings.Join(parts, ", ")
+}
+
+func label(e plan.Event) string {
+	switch e.State {
+	case plan.Ended:
+		return "ENDED"
+	case plan.Passed:
+		return "BEGAN AND ENDED"
+	case plan.Worsened:
+		return "NOW CRITICAL"
+	}
+	return strings.ToUpper(e.Problem.Severity)
+}
+
+// body has a paragraph for each event, as far as about so many bytes go.
+func (m Message) body(most int) string {
+	if m.Kind == KindTest {
+		return "Alerts reach you. `rookery alerts test` has sent this from " + m.Sender + "."
+	}
+	var b strings.Builder
+	for i, e := range m.Events {
+		text := paragraph(e)
+		if i > 0 && b.Len()+len(text) > most {
+			fmt.Fprintf(&b, "… and %d more; see `rookery status`.\n", len(m.Events)-i)
+			break
+		}
+		b.WriteString(text)
+	}
+	fmt.Fprintf(&b, "Problems of %s now: %d critical, %d warning. Sent by %s.", Line(m.Site, 80), m.Critical, m.Warning, m.Sender)
+	return b.String()
+}
+
+func paragraph(e plan.Event) string {
+	text := label(e) + ": " + Line(e.Problem.What, 1000)
+	if e.Problem.ID == plan.QuorumID {
+		text += " (as seen from " + e.Peer + ")"
+	}
+	if !lasts(e) {
+		return fmt.Sprintf("%s (from %s to %s)\n", text, moment(e.Problem.Since), moment(e.Ended))
+	}
+	text += " (since " + moment(e.Problem.Since) + ")\n"
+	if e.Problem.Do != "" {
+		text += "  What to do: " + Line(e.Problem.Do, 1000) + "\n"
+	}
+	if e.Flapping {
+		text += "  It comes and goes. Its end is told when it has stayed away.\n"
+	}
+	return text
+}
+
+func moment(t time.Time) string {
+	if t.IsZero() {
+		return "an unknown time"
+	}
+	return t.UTC().Format("2006-01-02 15:04:05 UTC")
+}
