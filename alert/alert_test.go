@@ -134,7 +134,8 @@ func TestWrongSettingsLeaveTheLastOnesInForce(t *testing.T) {
 		{Objects{ConfigMap: good.ConfigMap}, 1, "there is no Secret kube-system/rookery-alerts"},
 		{good, 1, ""},
 		{Objects{ConfigMap: map[string]string{settingsKey: "sight: a"}}, 1, `did you mean "site"?`},
-		{Objects{}, 0, ""},
+		{Objects{ConfigMapUnread: true}, 0, "h1 cannot read"},
+		{Objects{SecretUnread: true}, 0, ""},
 	} {
 		a.Configure(c.objects)
 		s := a.Status()

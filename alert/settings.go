@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +20,8 @@ const (
 type Objects struct {
 	ConfigMap map[string]string // nil: there is none
 	Secret    notify.Secret
+	// ConfigMapUnread and SecretUnread say that it is not known whether there is one.
+	ConfigMapUnread, SecretUnread bool
 }
 
 // settings are those in force.
@@ -43,7 +46,7 @@ func (a *Alerter) Configure(o Objects) {
 	parsed, err := parseConfigMap(o.ConfigMap)
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	next := settings{secret: o.Secret, err: err}
+	next := settings{secret: o.Secret}
 	switch {
 	case parsed != nil:
 		next.current, next.source = parsed, fromConfigMap
@@ -52,9 +55,14 @@ func (a *Alerter) Configure(o Objects) {
 	case a.cfg.Own != nil:
 		next.current, next.source = a.cfg.Own, fromFile
 	}
-	if next.err == nil && next.current != nil {
-		next.err = next.current.Check(o.Secret)
+	var lacks error
+	if next.current != nil {
+		lacks = next.current.Check(o.Secret)
 	}
+	if o.ConfigMapUnread && o.ConfigMap == nil || o.SecretUnread && o.Secret == nil && lacks != nil {
+		lacks = fmt.Errorf("%s cannot read the ConfigMap or the Secret %s/%s; its log says why", a.cfg.Self, notify.Namespace, notify.Name)
+	}
+	next.err = cmp.Or(err, lacks)
 	a.settings = next
 	a.machine.Retry()
 }

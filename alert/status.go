@@ -65,14 +65,14 @@ func (a *Alerter) Troubles() []plan.Problem { return a.Status().Problems }
 func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 	if s.err != nil {
 		all = append(all, plan.Problem{
-			ID: "alerts/settings", Severity: plan.Warning, What: "The settings of alerts are wrong: " + s.err.Error(),
+			ID: "alerts/settings", Severity: plan.Warning, What: "the settings of alerts cannot be used: " + s.err.Error(),
 			Do: "correct them, then try them: rookery alerts test",
 		})
 	}
 	if a.cfg.Own != nil && s.source == fromConfigMap {
 		all = append(all, plan.Problem{
 			ID: "alerts/unused/" + a.cfg.Self, Severity: "remark", Do: "remove one of the two",
-			What: fmt.Sprintf("The alerts-file of %s is not used, because there is %s", a.cfg.Self, fromConfigMap),
+			What: fmt.Sprintf("the alerts-file of %s is not used, because there is %s", a.cfg.Self, fromConfigMap),
 		})
 	}
 	if a.unsaved != nil {
@@ -90,13 +90,13 @@ func (s Status) failing() (all []plan.Problem) {
 		if o.Problem {
 			all = append(all, plan.Problem{
 				ID: plan.ReceiverPrefix + o.Name, Severity: plan.Warning, Since: o.Failing, Do: cure,
-				What: fmt.Sprintf("Alerts do not reach the receiver %s (%d waiting): %s", o.Name, o.Waiting, o.Error),
+				What: fmt.Sprintf("alerts do not reach the receiver %s (%d waiting): %s", o.Name, o.Waiting, o.Error),
 			})
 		}
 	}
 	if o := s.Heartbeat; o != nil && o.Problem {
 		all = append(all, plan.Problem{
-			ID: heartbeatID, Severity: plan.Warning, Since: o.Failing, What: "The heartbeat does not reach its address: " + o.Error, Do: cure,
+			ID: heartbeatID, Severity: plan.Warning, Since: o.Failing, What: "the heartbeat does not reach its address: " + o.Error, Do: cure,
 		})
 	}
 	return all

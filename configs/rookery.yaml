@@ -146,6 +146,10 @@
 
 #log-level: info           # debug, info, warn, error
 
+# Who is told when a problem begins and ends (docs/alerts.md), the same on every peer.
+# The ConfigMap kube-system/rookery-alerts wins over it. Default: only that ConfigMap.
+#alerts-file: /etc/rookery/alerts.yaml
+
 # Write down who changed what through this peer's API, one JSON object a line. The
 # default policy has what people and their programs change, without contents; another
 # is a Policy of audit.k8s.io/v1. Default: no audit log.

@@ -62,6 +62,7 @@ func (p *Peer) compose(self cluster.Peer) error {
 		return err
 	}
 	p.exchange = p.newExchange()
+	p.alerts = p.newAlerts()
 	p.agent, err = node.New(node.Config{
 		Name: self.Name, Dir: filepath.Join(p.cfg.DataDir, "pods"), Logs: podlogs.Dir(pods.LogsDir), Client: client, Informers: p.api.Informers(), Secrets: p.keys,
 		Runtime: p.cfg.Engine, Sources: p.exchange, Storage: p.cfg.Storage, Volumes: p.volumes, ClaimsChanged: p.volumes.copier.Changed,

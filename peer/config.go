@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/alert/notify"
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
@@ -47,6 +48,7 @@ type Config struct {
 	LANNames     bool             // the LAN is answered names
 	Ingress      ingress.Config
 	Backups      Backups
+	Alerts       *notify.Settings     // nil: only those of the cluster
 	OIDC         *authentication.OIDC // nil: no issuer
 	Audit        *apiserver.Audit     // nil: no audit log
 

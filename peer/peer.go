@@ -67,6 +67,7 @@ type Peer struct {
 	faults   ingress.Faults
 	unopened atomic.Pointer[admin.Problem] // of the kubelet's port; nil: it is open
 	grants   atomic.Pointer[fence.Grants]  // of this peer's term; nil: it does not lead
+	alerts   *alerts
 }
 
 // New composes the ground floor and the API; it opens the peer port. What needs this

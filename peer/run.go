@@ -127,6 +127,7 @@ func (p *Peer) runUpper(ctx context.Context, g *errgroup.Group, ready func(took 
 	}
 	p.serving.Store(true)
 	start(g, ctx, map[string]func(context.Context) error{"problems": p.monitor.Run})
+	start(g, ctx, map[string]func(context.Context) error{"alerts": p.alerts.Run, "settings of alerts": p.alerts.feed})
 	ready(time.Since(p.started).Round(time.Millisecond))
 	<-ctx.Done()
 	return nil

@@ -39,7 +39,7 @@ func (p *Peer) admin() *admin.Server {
 		Net:     admin.Net{Service: p.netService, Check: p.netCheck},
 		Backup:  p.backup,
 		History: p.past.admin(),
-		Secrets: p.keys, CA: p.rotator,
+		Secrets: p.keys, CA: p.rotator, Alerts: p.alerts.Alerter,
 		Answers: func() map[string]rollout.Answers { return p.rollouts.counted() },
 		Volumes: admin.Volumes{
 			List: p.survey().Volumes, Kept: p.survey().Kept, Discard: p.survey().Discard, Costs: p.survey().Costs,

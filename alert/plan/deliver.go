@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -189,9 +190,11 @@ func (m *Machine) Progress(now time.Time, receiver, problem string) (p Progress)
 			p.Waiting++
 		}
 	}
-	if o := m.outlets[receiver]; o != nil {
-		p.LastSent, p.Failing, p.Error = o.last(), o.failing, o.err
-		p.Problem = o.failures > 0 && (open || now.Sub(o.failing) >= tolerated)
+	o := cmp.Or(m.outlets[receiver], &outlet{})
+	p.LastSent, p.Failing, p.Error = o.last(), o.failing, o.err
+	p.Problem = o.failures > 0 && (open || now.Sub(o.failing) >= tolerated)
+	if open && m.role.Sending && o.failures == 0 && len(o.sent) == 0 && (p.Waiting > 0 || receiver == "") {
+		p.Problem, p.Error = true, "the new sender has had no answer yet"
 	}
 	return p
 }

@@ -64,7 +64,8 @@ func (m *Machine) caughtUp() bool { return m.reached(m.role.claimed.Add(agree)) 
 
 func (m *Machine) begins(p Problem) bool {
 	if p.ID == QuorumID {
-		return !m.view.Leader // else it is the remains of one that is over
+		// With a leader it is the remains of one that is over, unless it stays: that leader does not work.
+		return !m.view.Leader || m.reached(m.role.alarmSince.Add(3*agree))
 	}
 	return m.steady() && (m.endsWithin(p.ID, 2*agree) == 0 || m.caughtUp())
 }
@@ -155,7 +156,7 @@ func (m *Machine) drop(key string) {
 	lost, noticeKey := m.ledger.Incidents[key], ""
 	notice := incident{Peer: m.self, Stage: ended, Told: map[string]stage{}, Problem: Problem{
 		ID: droppedID, Severity: Warning, Since: lost.Problem.Since,
-		What: "The queue of alerts was full: the oldest problems that have ended are left out", Do: "see what is wrong now: rookery status",
+		What: "the queue of alerts was full: the oldest problems that have ended are left out", Do: "see what is wrong now: rookery status",
 	}}
 	for _, k := range m.ledger.inOrder() {
 		if in := m.ledger.Incidents[k]; in.Problem.ID == droppedID {

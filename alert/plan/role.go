@@ -32,6 +32,7 @@ type role struct {
 	configured  bool      // it has had settings since it started
 	leaderLost  time.Time // zero: there is one
 	quorumSince time.Time
+	alarmSince  time.Time // since when the problems say that there is no quorum, although a leader is known
 	claimed     time.Time
 	doubt       time.Time // since when it waits for another sender to act; zero: it does not
 }
@@ -56,6 +57,11 @@ func (m *Machine) followQuorum() {
 		m.reached(v.Now.Add(time.Second)) // nothing announces the end of an election
 	}
 	alarm := slices.ContainsFunc(v.Problems, func(p Problem) bool { return p.ID == QuorumID })
+	if !alarm || !v.Leader {
+		r.alarmSince = time.Time{}
+	} else if r.alarmSince.IsZero() {
+		r.alarmSince = v.Now
+	}
 	s.Able = set && v.Known
 	s.Quorum = !alarm && (v.Leader || s.Quorum && v.Now.Sub(r.leaderLost) < blip)
 	if s.Quorum && !r.Quorum {

@@ -55,6 +55,7 @@ type config struct {
 	Rebalance     rebalanceAfter
 	CopyLimit     uint32 // MB/s; 0: none
 	LogLevel      string
+	AlertsFile    string
 	Audit         auditConfig
 	OIDC          oidcConfig
 	Ingress       ingressConfig
@@ -126,6 +127,7 @@ func (c *config) flags(f *pflag.FlagSet) {
 	f.Var(&c.Rebalance, "rebalance-after", "how long a peer that returns or joins is steady before pods move to it, or off; the same on every peer")
 	f.Uint32Var(&c.CopyLimit, "volume-copy-limit", 0, "MB a second that this peer sends at most to copy its replicated volumes, unless a pod waits for one; 0 is no limit")
 	f.StringVar(&c.LogLevel, "log-level", "info", "debug, info, warn or error")
+	f.StringVar(&c.AlertsFile, "alerts-file", "", "file that says who is told of problems, unless there is the ConfigMap kube-system/rookery-alerts")
 	c.Audit.flags(f)
 	c.OIDC.flags(f)
 	c.Ingress.flags(f)
@@ -305,6 +307,9 @@ func (c *config) validate() error {
 		return err
 	}
 	if _, err := c.Resources.load(); err != nil {
+		return err
+	}
+	if _, err := c.alertSettings(); err != nil {
 		return err
 	}
 	_, err = c.OIDC.load()

@@ -52,6 +52,9 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	if cfg.Backups, err = c.Backup.backups(); err != nil {
 		return cfg, err
 	}
+	if cfg.Alerts, err = c.alertSettings(); err != nil {
+		return cfg, err
+	}
 	cfg.Audit, err = c.Audit.open()
 	return cfg, err
 }

@@ -29,6 +29,7 @@ func rootCommand() *cobra.Command {
 	root.AddCommand(upCommand(), downCommand(), checkCommand(), tokenCommand(), peersCommand(), statusCommand(), problemsCommand(), netCommand(),
 		volumesCommand(), rolloutCommand(), backupCommand(), recoverCommand(), resetCommand(), rotateCommand(), upgradeCommand(), imageCommand(), bundleCommand(), kubeconfigCommand(), consoleCommand(), versionCommand(), completionCommand(), manCommand(),
 		rebalanceCommand(),
+		alertsCommand(),
 		&cobra.Command{
 			Use: kubectlVerb, Short: "kubectl, as carried by this binary", DisableFlagParsing: true,
 			RunE: func(_ *cobra.Command, args []string) error { return asKubectl(args) },

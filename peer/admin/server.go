@@ -12,6 +12,7 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rundigitalplatform/rookery/alert"
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
@@ -36,6 +37,7 @@ type Server struct {
 	Remote  func(peer string) (*url.URL, http.RoundTripper, error)
 	Net     Net
 	Volumes Volumes
+	Alerts  *alert.Alerter
 	History History
 	// Backup is the cluster's state and identity, and the keys of its Secrets if keys is set.
 	Backup func(ctx context.Context, keys bool) (*backup.Backup, error)
@@ -87,6 +89,7 @@ func (s *Server) Handler() http.Handler {
 		all, err := s.Volumes.List(r.Context())
 		s.reply(w, all, err)
 	})
+	s.handleAlerts(mux)
 	s.handleKept(mux)
 	if s.Problems != nil {
 		mux.Handle(Prefix+"problems/", s.Problems)

@@ -1,0 +1,131 @@
+package main
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/alert"
+	"github.com/rundigitalplatform/rookery/alert/notify"
+)
+
+const noAlerts = "no receiver is set. Write the settings as docs/alerts.md shows, then: " +
+	"rookery -n " + notify.Namespace + " create configmap " + notify.Name + " --from-file=alerts.yaml"
+
+// alertSettings reads the file that alerts-file names; nil: there is none.
+func (c *config) alertSettings() (*notify.Settings, error) {
+	if c.AlertsFile == "" {
+		return nil, nil
+	}
+	text, err := os.ReadFile(c.AlertsFile)
+	if err != nil {
+		return nil, fmt.Errorf("alerts-file: %w", err)
+	}
+	settings, err := notify.Parse(text, os.ReadFile)
+	if err != nil {
+		return nil, fmt.Errorf("alerts-file %s: %w", c.AlertsFile, err)
+	}
+	return settings, nil
+}
+
+func alertsCommand() *cobra.Command {
+	var asJSON bool
+	c := &cobra.Command{Use: "alerts", Short: "Who is told of problems, and whether that works", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			s, err := client.Alerts(c.Context())
+			if err != nil {
+				return fmt.Errorf("ask for the alerts: %w", err)
+			}
+			if asJSON {
+				return json.NewEncoder(c.OutOrStdout()).Encode(s)
+			}
+			return printAlerts(c.OutOrStdout(), s)
+		}}
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	c.AddCommand(&cobra.Command{Use: "test", Short: "Send a message to every receiver now; fails if one does not take it", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			results, err := client.TestAlerts(c.Context())
+			if err != nil {
+				return fmt.Errorf("test the alerts: %w", err)
+			}
+			return printAlertResults(c.OutOrStdout(), results)
+		}})
+	return c
+}
+
+func printAlerts(out io.Writer, s alert.Status) error {
+	if s.Source == "" {
+		fmt.Fprintln(out, "Nobody is told of problems: "+noAlerts)
+	} else {
+		sender := cmp.Or(s.Sender, "none yet: the peers have just started")
+		if s.Sender != "" && s.Sender != s.Peer {
+			sender += ", which does not answer; this is what " + s.Peer + " knows"
+		}
+		fmt.Fprintf(out, "Site      %s\nSettings  %s\nSender    %s\n\n", printable(s.Site), printable(s.Source), printable(sender))
+		w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
+		fmt.Fprintln(w, "RECEIVER\tKIND\tHOST\tTOLD\tWAITING\tLAST SENT\tLAST ERROR")
+		for _, o := range s.Receivers {
+			printOutlet(w, o, "from "+o.Severity)
+		}
+		if o := s.Heartbeat; o != nil {
+			printOutlet(w, *o, "every "+o.Interval.String())
+		}
+		if err := w.Flush(); err != nil {
+			return err
+		}
+	}
+	for _, p := range s.Problems {
+		fmt.Fprintf(out, "\n  ! %s\n    %s\n", printable(p.What), printable(p.Do))
+	}
+	return nil
+}
+
+func printOutlet(w io.Writer, o alert.Outlet, told string) {
+	sent := "-"
+	if !o.LastSent.IsZero() {
+		sent = o.LastSent.Local().Format(time.DateTime)
+		if o.Via != "" {
+			sent += " via " + o.Via
+		}
+	}
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", printable(cmp.Or(o.Name, "-")), printable(o.Kind), printable(o.Host),
+		printable(told), o.Waiting, printable(sent), printable(cmp.Or(o.Error, "-")))
+}
+
+// printAlertResults returns an error unless there are results and all are good.
+func printAlertResults(out io.Writer, results []alert.Result) error {
+	if len(results) == 0 {
+		return errors.New(noAlerts)
+	}
+	failed := 0
+	for _, r := range results {
+		name, result := r.Kind, "sent from "+r.Via
+		if r.Name != "" {
+			name = r.Name + " (" + r.Kind + ")"
+		}
+		if r.Error != "" {
+			result = "FAILED: " + r.Error
+			failed++
+		}
+		fmt.Fprintln(out, printable(name+": "+result))
+	}
+	if failed > 0 {
+		return fmt.Errorf("%d of %d failed", failed, len(results))
+	}
+	return nil
+}
