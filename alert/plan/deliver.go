@@ -118,8 +118,9 @@ func (m *Machine) deliveries() (all []Delivery) {
 		}
 		events = slices.DeleteFunc(events, func(e Event) bool { return !m.trusted(e.Problem.ID) })
 		if len(events) > 0 && !o.busy && m.due(o, events) {
-			o.busy = true
-			all = append(all, Delivery{Receiver: r.Name, Events: events[:min(len(events), maxEvents)]})
+			d := Delivery{Receiver: r.Name, Events: events[:min(len(events), maxEvents)]}
+			o.busy, all = true, append(all, d)
+			m.countUnsure(d, +1)
 		}
 	}
 	if every := m.view.Rules.Heartbeat; every > 0 && m.steady() {
@@ -129,6 +130,17 @@ func (m *Machine) deliveries() (all []Delivery) {
 		}
 	}
 	return all
+}
+
+// countUnsure notes the beginning of a lost quorum before it is sent. Were this peer to die before it notes the
+// success, the others might take the incident for one that nobody has heard of, and never tell its end.
+func (m *Machine) countUnsure(d Delivery, by int) {
+	for _, e := range d.Events {
+		if in, has := m.ledger.Incidents[e.Incident]; has && e.Problem.ID == QuorumID && e.State == Began {
+			in.Unsure[d.Receiver] += by
+			m.write(e.Incident, in)
+		}
+	}
 }
 
 func (o *outlet) last() time.Time {
@@ -158,6 +170,7 @@ func (m *Machine) Delivered(now time.Time, d Delivery, err error) {
 		if o.failures++; o.failures == 1 {
 			o.failing = now
 		}
+		m.countUnsure(d, -1)
 		o.busy, o.err, o.retry = false, err.Error(), now.Add(backoff(o.failures, 2*time.Second, tolerated))
 		return
 	}

@@ -74,12 +74,14 @@ type incident struct {
 	Flapping bool             `json:"flapping,omitempty"` // its end is held back
 	// CutOff: some peers had no quorum, but the site had. Who has not heard of that yet is not told.
 	CutOff bool `json:"cutOff,omitempty"`
+	// Unsure counts, by receiver, the deliveries of a lost quorum that have begun and not failed: it may have heard.
+	Unsure map[string]int `json:"unsure,omitempty"`
 }
 
 // owes tells whether a receiver has something to learn of the incident.
 func (in incident) owes(receiver string) bool {
 	told, meant := in.Told[receiver]
-	return meant && told < in.Stage && (told != untold || !in.CutOff)
+	return meant && told < in.Stage && (told != untold || !in.CutOff || in.Unsure[receiver] > 0)
 }
 
 // join is what two copies of an incident know together.
@@ -88,7 +90,7 @@ func (in incident) join(o incident) incident {
 		in, o = o, in
 	}
 	if o.Written.compare(in.Written) > 0 {
-		in.Written = o.Written
+		in.Written, in.Unsure = o.Written, o.Unsure
 	}
 	in = in.clone()
 	in.CutOff = in.CutOff || o.CutOff
@@ -99,9 +101,10 @@ func (in incident) join(o incident) incident {
 }
 
 func (in incident) clone() incident {
-	told := map[string]stage{}
+	told, unsure := map[string]stage{}, map[string]int{}
 	maps.Copy(told, in.Told)
-	in.Told = told
+	maps.Copy(unsure, in.Unsure)
+	in.Told, in.Unsure = told, unsure
 	return in
 }
 

@@ -122,7 +122,7 @@ func (m *Machine) write(key string, in incident) {
 	if in.Stage != m.ledger.Incidents[key].Stage {
 		in.Order = in.Written.Count
 	}
-	m.ledger.Incidents[key] = in
+	m.ledger.Incidents[key] = in.clone()
 	m.changed()
 }
 

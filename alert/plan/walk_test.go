@@ -20,7 +20,11 @@ type life struct {
 // TestWalk breaks peers, the network and receivers at random. With an odd seed, faults come at any moment. With an
 // even one they come only while no message is on its way, and then nothing may be told twice.
 func TestWalk(t *testing.T) {
+	all := []uint64{175} // a peer that was cut off dies between telling that and noting it
 	for seed := range *seeds {
+		all = append(all, seed)
+	}
+	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := newSite(t, seed, 3+2*int(seed/2%2))
 			s.play("add b")
