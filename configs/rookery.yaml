@@ -4,7 +4,7 @@
 # shows the default. A key that does not exist is refused.
 
 # This peer's name, unique in the cluster: lower case letters, digits and dashes.
-# Default: the hostname.
+# Default: the hostname at the first start. The peer keeps that name when the hostname changes.
 #name: kitchen
 
 # Where this peer keeps its state: keys, the replicated state, pods' volumes.

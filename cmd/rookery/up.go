@@ -51,6 +51,7 @@ It runs until it is told to stop; pods live on without it.`,
 			if err := load(c.Flags(), path, explicit, os.Environ()); err != nil {
 				return err
 			}
+			cfg.keepName(c.Flags())
 			if err := cfg.validate(); err != nil {
 				return err
 			}
@@ -175,7 +176,8 @@ func become(ctx context.Context, cfg config, addr netip.Addr, log *slog.Logger) 
 			return nil, false, err
 		}
 		if id.Name() != cfg.Name {
-			return nil, false, fmt.Errorf("%s belongs to the peer %q, not %q: start it with --name %s, or choose another --data-dir", cfg.DataDir, id.Name(), cfg.Name, id.Name())
+			return nil, false, fmt.Errorf("%s belongs to the peer %q, not %q: remove the setting `name` or start it with --name %s, "+
+				"or choose another --data-dir", cfg.DataDir, id.Name(), cfg.Name, id.Name())
 		}
 		if cfg.Token != "" {
 			token, err := cluster.ParseToken(cfg.Token)
