@@ -67,10 +67,38 @@ func (m *machine) Snapshots(ctx context.Context, peer, _ string) ([]volume.Snaps
 // Room implements [Copies].
 func (m *machine) Room(context.Context, string) (int64, error) { return 1 << 40, nil }
 
+// clock is the machine's steady one.
+func (m *machine) clock() time.Time { return m.began.Add(m.uptime()) }
+
+// inquire asks the others when earlier leaders may last have renewed a lease.
+func (m *machine) inquire(ctx context.Context, grants *fence.Grants, term int) {
+	var voters []string
+	for _, voter := range m.machines {
+		voters = append(voters, voter.name)
+	}
+	grants.Inquire(ctx, voters, func(ctx context.Context, name string) (time.Duration, error) {
+		voter, answer := m.machines[slices.Index(voters, name)], make(chan time.Duration, 1)
+		err := m.call(ctx, voter, "for its last contact", func(context.Context) error {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			if voter.promised < term {
+				return errors.New("it is in an earlier term")
+			}
+			answer <- voter.contacts.Quiet(uint64(term))
+			return nil
+		})
+		if err != nil {
+			return 0, err
+		}
+		return <-answer, nil
+	})
+}
+
 // lead is a term of a leader.
 func (m *machine) lead(ctx context.Context, term int) {
 	m.daemon.step("begin the term")
-	grants := fence.NewGrants(func(ctx context.Context) error { return m.sync(ctx, term) }, func() time.Time { return m.began.Add(m.uptime()) })
+	grants := fence.NewGrants(func(ctx context.Context) error { return m.sync(ctx, term) }, m.clock)
+	go m.inquire(ctx, grants, term)
 	m.mu.Lock()
 	m.grants = grants
 	m.mu.Unlock()

@@ -34,6 +34,7 @@ type peer struct {
 	majority  time.Time // when it has last heard from one
 	endTerm   func()
 	grants    *fence.Grants
+	contacts  *fence.Contacts
 	met       map[*machine]time.Time // when gossip has last heard of them
 	dead      map[string]bool        // as it says
 	leaving   map[string]bool        // volumes that are being moved
@@ -58,6 +59,9 @@ func (m *machine) asks(term int, agrees func(*machine) bool) (yes []*machine, ma
 	for _, other := range m.machines {
 		if m.reaches(other) && other.daemon.runs() && other.promised <= term && agrees(other) {
 			yes = append(yes, other)
+			if m.leads == term { // no election
+				other.contacts.Note(uint64(term))
+			}
 		}
 	}
 	if 2*len(yes) > len(m.machines) {
@@ -159,6 +163,7 @@ func (m *machine) boot() {
 	m.peer = peer{
 		promised: m.promised, logged: m.logged, seen: m.peer.seen, heard: time.Now(), met: map[*machine]time.Time{}, dead: map[string]bool{}, leaving: map[string]bool{},
 		busy: map[string]bool{}, sandboxes: map[string]string{}, turns: map[string]int{}, broken: map[*machine]bool{},
+		contacts: fence.NewContacts(m.clock),
 	}
 	maps.Copy(m.sandboxes, sandboxes)
 	began := time.Now()

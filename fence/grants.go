@@ -14,7 +14,7 @@ type Grants struct {
 	clock   func() time.Time
 
 	mu      sync.Mutex
-	began   time.Time // of the term
+	began   time.Time // no earlier leader has renewed a lease since
 	renewed map[string]time.Time
 	taken   map[string]bool // peers whose pods are being replaced
 }

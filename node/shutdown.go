@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/plan"
@@ -19,9 +21,7 @@ import (
 // those that run again are on disk and those that failed in the API, or ctx ends. Resume takes it back; the
 // next daemon knows nothing of it.
 func (a *Agent) Shutdown(ctx context.Context, ordinary, critical time.Duration) {
-	if !a.node.setStopping(true) {
-		return
-	}
+	a.Announce()
 	a.log.Info("the machine is about to stop: its pods are ended", "grace", ordinary, "critical", critical)
 	for _, group := range []struct {
 		critical bool
@@ -44,6 +44,25 @@ func (a *Agent) Shutdown(ctx context.Context, ordinary, critical time.Duration) 
 	}
 }
 
+// Announce makes the Node not ready, and has pods that come wait. Those that run go on. Resume takes it back.
+func (a *Agent) Announce() { a.node.setStopping(true) }
+
+// Hold keeps pods running until release is called, though they are deleted or Shutdown wants them to end: they serve
+// until their successors do. A deletion by force ends them all the same.
+func (a *Agent) Hold(pods []types.UID) (release func()) {
+	held := slices.DeleteFunc(a.allWorkers(), func(w *worker) bool { return !slices.Contains(pods, w.spec().UID) })
+	set := func(is bool) {
+		for _, w := range held {
+			w.mu.Lock()
+			w.ending.held = is
+			w.mu.Unlock()
+			w.kick()
+		}
+	}
+	set(true)
+	return func() { set(false) }
+}
+
 // Resume is called when the machine stays up after all, when Shutdown has returned: the
 // Node is ready again, pods are taken, and those run again that would have after the boot.
 func (a *Agent) Resume() {
@@ -59,14 +78,28 @@ func (a *Agent) Resume() {
 const (
 	terminated      = "Terminated"
 	shutdownMessage = "Pod was terminated in response to imminent node shutdown."
+	// leastGrace keeps a pod that ends late from being taken for one that is deleted by force.
+	leastGrace = time.Second
 )
 
-// shutdown begins the end of the pod, unless it ends already.
+// shutdown has the pod end within that time.
 func (w *worker) shutdown(grace time.Duration) {
 	w.mu.Lock()
-	if w.ending.halt.Since.IsZero() {
-		w.ending.halt = plan.Halt{Since: time.Now(), Grace: min(plan.PodGrace(w.pod), grace), Resumes: plan.Resumes(w.pod) || !w.begun()}
-		if !w.ending.halt.Resumes {
+	w.ending.by = time.Now().Add(grace)
+	w.haltWithMachine(time.Now())
+	w.mu.Unlock()
+	w.kick()
+}
+
+// haltWithMachine begins the end of the pod if the machine stops, or shortens one that has begun. Called with mu.
+func (w *worker) haltWithMachine(now time.Time) {
+	switch halt := &w.ending.halt; {
+	case w.ending.by.IsZero():
+	case !halt.Since.IsZero():
+		halt.Grace = min(halt.Grace, max(w.ending.by.Sub(halt.Since), leastGrace))
+	case !w.ending.held:
+		*halt = plan.Halt{Since: now, Grace: min(plan.PodGrace(w.pod), max(w.ending.by.Sub(now), leastGrace)), Resumes: plan.Resumes(w.pod) || !w.begun()}
+		if !halt.Resumes {
 			w.ending.reason, w.ending.message = terminated, shutdownMessage
 			w.ending.disruption = &v1.PodCondition{
 				Type: v1.DisruptionTarget, Status: v1.ConditionTrue, LastTransitionTime: metav1.Now(),
@@ -74,13 +107,12 @@ func (w *worker) shutdown(grace time.Duration) {
 			}
 		}
 	}
-	w.mu.Unlock()
-	w.kick()
 }
 
 // resume lets a pod run again that was ended with the machine.
 func (w *worker) resume() {
 	w.mu.Lock()
+	w.ending.by = time.Time{}
 	if w.ending.halt.Resumes {
 		// Its volumes are set up once more, for nothing has followed their sources.
 		w.ending.halt, w.ending.torn, w.ending.over, w.files.ready = plan.Halt{}, 0, false, false

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/runtime/memory"
@@ -111,5 +112,34 @@ func TestShutdownOfWhatHasEnded(t *testing.T) {
 		w.start()
 		w.sleep(2 * time.Second)
 		w.expect("a", "Running ready=False done:Completed(0) runs:running*1")
+	})
+}
+
+// A pod that is held runs on, though it is deleted and the machine stops. One that was deleted with a long grace
+// has no more time than the machine has.
+func TestShutdownOfWhatIsHandedOver(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.script["slow"] = func(ctx context.Context, _ memory.Process) int { <-ctx.Done(); return 137 }
+		for _, name := range []string{"web", "slow"} {
+			w.create("metadata: {name: " + name + "}\nspec:\n  containers:\n  - {name: " + name + ", image: \"localhost/hello:1\"}\n")
+		}
+		w.sleep(time.Second)
+		w.agent.Announce()
+		release := w.agent.Hold([]types.UID{w.pod("web").UID})
+		w.delete("web", 600)
+		w.delete("slow", 600)
+		w.settle()
+		go w.agent.Shutdown(context.Background(), 20*time.Second, 0)
+		w.sleep(10 * time.Second)
+		w.expect("web", "Running ready=True web:running")
+		release()
+		w.sleep(2 * time.Second)
+		if !w.gone("web") || w.gone("slow") {
+			t.Errorf("web is gone: %t; slow, before its time: %t", w.gone("web"), w.gone("slow"))
+		}
+		w.sleep(10 * time.Second)
+		if !w.gone("slow") {
+			t.Error("slow outlasts the machine")
+		}
 	})
 }

@@ -124,8 +124,10 @@ func (w *worker) input(now time.Time) plan.Input {
 // decideHalt notes that the pod has to end. What was decided once is not taken
 // back; only a delete may follow, and make it harder. Called with mu.
 func (w *worker) decideHalt(now time.Time) {
+	defer w.haltWithMachine(now)
 	pod := w.pod
 	switch {
+	case w.ending.held && !w.gone && w.ending.halt.Since.IsZero():
 	case w.gone || pod.DeletionTimestamp != nil:
 		grace := plan.PodGrace(pod)
 		if g := pod.DeletionGracePeriodSeconds; g != nil {

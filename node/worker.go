@@ -66,6 +66,8 @@ type setup struct {
 // ending is why and how far the pod has come to its end.
 type ending struct {
 	halt            plan.Halt
+	by              time.Time        // when it has to be over, for the machine stops; zero: it does not
+	held            bool             // it serves until its successor does: see [Agent.Hold]
 	torn            int              // 1: stopped, 2: removed
 	over            bool             // it has ended, and what the next daemon has to know is on disk
 	reason, message string           // why the pod as a whole was given up; empty: it was not

@@ -72,6 +72,7 @@ func (p *Peer) compose(self cluster.Peer) error {
 		Host:   spec.ThisHost(pods.UnsafeSysctls),
 		Logger: p.log.With("component", "node"),
 	})
+	p.leaving = p.newDeparture()
 	return err
 }
 

@@ -60,6 +60,8 @@ type Config struct {
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.
 	Guard []string
+	// MachineStops is asked when the peer is stopped: whether the machine stops with it. nil: it does not.
+	MachineStops func() bool
 	// EndPods is asked when the peer is stopped: whether its pods end first, and how long they may take. Stopped is then
 	// told what becomes of its volumes, in the user's words. Both may be nil.
 	EndPods func() (grace time.Duration, wanted bool)

@@ -28,11 +28,13 @@ const again = time.Second
 // and begun again, because giving up would leave the cluster without it while
 // this peer goes on leading.
 func (p *Peer) lead(ctx context.Context) error {
-	log := p.log.With("term", p.store.Status().Term)
+	began := p.store.Status() // before the voters may change
+	log := p.log.With("term", began.Term)
 	grants := fence.NewGrants(func(asked context.Context) error { return p.store.Sync(raftstore.InTermOf(ctx, asked)) }, time.Now)
 	p.grants.Store(grants)
 	defer p.grants.CompareAndSwap(grants, nil)
 	var g errgroup.Group
+	g.Go(func() error { p.inquire(ctx, grants, began); return nil })
 	tend := func(name string, run func(context.Context) error) {
 		g.Go(func() error {
 			for ctx.Err() == nil {

@@ -151,6 +151,10 @@ func (p *Peer) leases(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "only peers of this cluster have leases: "+err.Error(), http.StatusForbidden)
 		return
 	}
+	if r.Method == http.MethodGet && r.URL.Query().Has("term") {
+		p.answerQuiet(w, r)
+		return
+	}
 	if r.Method != http.MethodPost {
 		http.Error(w, "use POST", http.StatusMethodNotAllowed)
 		return

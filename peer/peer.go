@@ -29,6 +29,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/declared"
+	"github.com/rundigitalplatform/rookery/peer/departure"
 	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/rollout"
@@ -58,8 +59,10 @@ type Peer struct {
 	routed   atomic.Pointer[map[string]bool] // whether packets have a route to the other peers; nil: not known yet
 	unrouted atomic.Pointer[string]          // why packets to other peers do not go as wanted; nil: they do
 	once     *once
+	contacts *fence.Contacts
 	volumes  *volumes
 	serving  atomic.Bool // all of it is made, and runs
+	leaving  *departure.Departure
 	rollouts *rollouts
 	past     *past
 	monitor  *monitor.Monitor
@@ -74,7 +77,7 @@ type Peer struct {
 // peer's share of the pod network is made by [Peer.Run], which waits for it.
 func New(cfg Config) (*Peer, error) {
 	id, log, settings := cfg.Identity, cfg.Log, cfg.Identity.Settings()
-	p := &Peer{cfg: cfg, id: id, log: log, started: time.Now()}
+	p := &Peer{cfg: cfg, id: id, log: log, started: time.Now(), contacts: fence.NewContacts(time.Now)}
 	var err error
 	// The store reaches peers through the port, the port finds them through
 	// gossip, gossip knows them from the store's records: functions, called once all are there.
@@ -95,6 +98,8 @@ func New(cfg Config) (*Peer, error) {
 		Subscribe: func() <-chan struct{} { return p.live.subscribe() },
 		Witness:   func(name string) bool { m, _ := p.members.Member(name); return m.Witness },
 		Full:      func(name string) bool { m, _ := p.members.Member(name); return m.Full },
+
+		Confirming: p.contacts.Note,
 	})
 	if err != nil {
 		return nil, err

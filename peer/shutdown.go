@@ -9,25 +9,30 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"github.com/rundigitalplatform/rookery/peer/departure"
 	"github.com/rundigitalplatform/rookery/peer/logind"
 )
 
-// watchShutdown ends the pods in order when systemd-logind says that the machine is
-// about to stop. Without logind, and while the bus is broken, pods end with the machine.
+func (p *Peer) newDeparture() *departure.Departure {
+	return departure.New(departure.Config{
+		Name: p.id.Name(), Client: p.volumes.client, Informers: p.api.Informers(), Agent: p.agent, Alive: p.live.alive,
+		Resign: p.store.Resign, Stopping: p.volumes.copier.SetStopping, Log: p.log.With("component", "departure"),
+	})
+}
+
+// watchShutdown hands the pods over or ends them in order when systemd-logind says that the machine is
+// about to stop. Without logind, and while the bus is broken, that is left to [Peer.stop].
 func (p *Peer) watchShutdown(ctx context.Context) error {
 	err := logind.Run(ctx, logind.Config{
 		Connect: func(ctx context.Context) (*dbus.Conn, error) { return dbus.ConnectSystemBus(dbus.WithContext(ctx)) },
 		Stopping: func(ctx context.Context, within time.Duration) {
 			critical := within / 3 // as kubelet's documentation divides its example
-			p.volumes.copier.SetStopping(true)
-			p.agent.Shutdown(ctx, within-critical, critical)
+			p.leaving.Begin(ctx, within-critical, critical)
 			p.volumes.copier.Flush(ctx) // what is left is done and told when the daemon is stopped
+			p.leaving.Finish(ctx)
 		},
-		CalledOff: func() {
-			p.volumes.copier.SetStopping(false)
-			p.agent.Resume()
-		},
-		Log: p.log,
+		CalledOff: p.leaving.CallOff,
+		Log:       p.log,
 	})
 	switch {
 	case errors.Is(err, logind.ErrNone):
@@ -39,22 +44,37 @@ func (p *Peer) watchShutdown(ctx context.Context) error {
 	return nil
 }
 
-// flushTime is how long the last copies of volumes may take when the daemon is stopped. systemd gives it 20 s in all.
-const flushTime = 12 * time.Second
+// systemd gives a daemon that is stopped 20 s in all.
+const (
+	// flushTime is how long the last copies of volumes may take then.
+	flushTime = 12 * time.Second
+	// If the machine stops too, pods have these times to end, and all is over after stopTime.
+	ordinaryTime, criticalTime, stopTime = 8 * time.Second, 3 * time.Second, 17 * time.Second
+)
+
+// endPods hands the pods over or ends them, if they are to end with the daemon. It returns the time that is left for volumes.
+func (p *Peer) endPods(ctx context.Context) time.Duration {
+	if p.cfg.EndPods != nil {
+		if grace, wanted := p.cfg.EndPods(); wanted {
+			p.leaving.Begin(ctx, grace, grace)
+			return max(flushTime, grace)
+		}
+	}
+	began := time.Now()
+	if p.cfg.MachineStops == nil || !p.cfg.MachineStops() {
+		return flushTime
+	}
+	p.leaving.Begin(ctx, ordinaryTime, criticalTime)
+	return stopTime - time.Since(began)
+}
 
 // stop is the first thing that a peer does when it is told to end: it makes sure that no failover loses what its pods write.
 func (p *Peer) stop(ctx context.Context) {
-	p.volumes.copier.SetStopping(true)
-	limit := flushTime
-	if p.cfg.EndPods != nil {
-		if grace, wanted := p.cfg.EndPods(); wanted {
-			p.agent.Shutdown(ctx, grace, grace)
-			limit = max(limit, grace)
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, p.endPods(ctx))
 	defer cancel()
-	waiting, unsafe := p.volumes.copier.Flush(ctx)
+	p.volumes.copier.SetStopping(true)
+	waiting, unsafe := p.volumes.copier.Flush(ctx) // a volume that can leave has a copy with everything: it is in neither list
+	p.leaving.Finish(ctx)
 	var notice []string
 	if len(waiting) > 0 {
 		p.log.Info("volumes wait for this peer", "claims", waiting)

@@ -108,6 +108,10 @@ type Config struct {
 	// SnapshotInterval is how often that is looked at. Default: 2 min.
 	SnapshotInterval time.Duration
 
+	// Confirming is called before this peer may confirm the leader of a term to a read-index, be that another peer or
+	// itself. It must not block. nil: nobody is told.
+	Confirming func(term uint64)
+
 	// TrailingLogs is how many entries stay in the log after a snapshot, for
 	// followers that are a little behind. Default 2048. Further behind, they get the snapshot.
 	TrailingLogs uint64
@@ -124,6 +128,9 @@ const requestTimeout = 5 * time.Second
 
 // withDefaults returns a copy of c in which zeros are replaced, or says what is wrong.
 func (c Config) withDefaults() (Config, error) {
+	if c.Confirming == nil {
+		c.Confirming = func(uint64) {}
+	}
 	switch {
 	case c.Name == "":
 		return c, errors.New("raftstore config: Name is empty")

@@ -14,12 +14,13 @@ type inOrder struct {
 	out     chan raft.RPC
 	raft    func() *raft.Raft       // nil: it has not begun
 	refusal func(request any) error // why one must not get to Raft
+	came    func(request any)       // is told of each before Raft is
 	close   func()
 	closed  chan struct{}
 }
 
-func newInOrder(in <-chan raft.RPC, rf func() *raft.Raft, refusal func(any) error) *inOrder {
-	o := &inOrder{out: make(chan raft.RPC), raft: rf, refusal: refusal, closed: make(chan struct{})}
+func newInOrder(in <-chan raft.RPC, rf func() *raft.Raft, refusal func(any) error, came func(any)) *inOrder {
+	o := &inOrder{out: make(chan raft.RPC), raft: rf, refusal: refusal, came: came, closed: make(chan struct{})}
 	o.close = sync.OnceFunc(func() { close(o.closed) })
 	go o.run(in)
 	return o
@@ -33,6 +34,7 @@ func (o *inOrder) run(in <-chan raft.RPC) {
 				rpc.Respond(nil, err) // the sender of a snapshot closes its connection in any case
 				continue
 			}
+			o.came(rpc.Command)
 			if answer, known := o.known(rpc); known {
 				rpc.Respond(answer, nil)
 				continue

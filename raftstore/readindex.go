@@ -17,6 +17,8 @@ type reads struct {
 	// follows asks a server whether it is led by this peer in that term.
 	follows func(to raft.Server, term uint64) bool
 	wg      sync.WaitGroup
+	// confirming is [Config.Confirming].
+	confirming func(term uint64)
 
 	mu      sync.Mutex
 	next    *readRound
@@ -75,6 +77,7 @@ func (r *reads) verify() (uint64, error) {
 	if lead == nil || rf.CurrentTerm() != lead.term {
 		return 0, errNotProposed
 	}
+	r.confirming(lead.term) // this peer counts, too
 	index := rf.CommitIndex()
 	confirmed := majority(rf.GetConfiguration().Configuration(), r.self, lead.ctx.Done(), func(to raft.Server, answers chan<- bool) {
 		r.wg.Go(func() { answers <- r.follows(to, lead.term) })

@@ -68,7 +68,7 @@ func New(cfg Config) (*Replicated, error) {
 		cfg: cfg, st: st, pending: p, fsm: newFSM(st, p), batcher: newBatcher(),
 		started: make(chan struct{}), closing: make(chan struct{}), down: make(chan struct{}), leaderless: time.Now(),
 	}
-	r.reads = &reads{self: raft.ServerID(r.cfg.Name), lead: r.lead.Load, raft: r.raft.Load, follows: r.follows}
+	r.reads = &reads{self: raft.ServerID(r.cfg.Name), lead: r.lead.Load, raft: r.raft.Load, follows: r.follows, confirming: r.cfg.Confirming}
 	r.nudger = nudger{at: map[raft.ServerID]*nudgeState{}}
 	return r, nil
 }
@@ -212,6 +212,10 @@ func (r *Replicated) await(f raft.Future) error {
 
 // handOverTimeout: a daemon that stops must stop, also when nobody takes over.
 const handOverTimeout = time.Second
+
+// Resign gives leadership to another voter, if this peer has it and there is one. It returns within a second, whether
+// that has worked or not. It must not be called before Started.
+func (r *Replicated) Resign() { r.handOverLeadership(r.raft.Load()) }
 
 // handOverLeadership gives leadership to another voter, if this peer has it and there is one.
 func (r *Replicated) handOverLeadership(rf *raft.Raft) {

@@ -32,7 +32,7 @@ func newRaftTransport(cfg *Config, rf func() *raft.Raft, refusal func(any) error
 		Timeout:         rpcTimeout,
 		Logger:          &raftLogger{log: cfg.Logger},
 	})
-	return raftTransport{t, newInOrder(t.Consumer(), rf, refusal)}
+	return raftTransport{t, newInOrder(t.Consumer(), rf, refusal, cfg.confirming)}
 }
 
 // Dial implements [raft.StreamLayer].

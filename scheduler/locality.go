@@ -120,8 +120,8 @@ func (l *locality) locate(namespace, name string) (location, bool) {
 	}
 	r := volume.RecordOf(pv, nil)
 	at := location{home: r.Primary(), target: r.Target, copies: r.InSync, refusing: r.Refusing}
-	if !r.Made {
-		at.copies = r.Copies // they may have what it begins with
+	if !r.Made || len(r.InSync) == 0 {
+		at.copies = r.Copies // they may have what it begins with, or get the last changes of a primary that is being stopped
 	}
 	if _, err := l.snapshot.NodeInfos().Get(at.target); err != nil {
 		at.target = "" // no pod waits for a move to a peer that was removed

@@ -24,8 +24,8 @@ func downCommand() *cobra.Command {
 	c := &cobra.Command{Use: "down", Short: "Stop this machine's peer; its state is kept and its pods live on", Args: cobra.NoArgs,
 		Long: `Stops this machine's peer. Nothing that was written to a replicated volume is lost:
 a volume whose pod still runs waits for this peer, and the pod is stopped after
-10 s without it. With --pods, the pods end first and the last changes are copied,
-so that they go on elsewhere.`,
+10 s without it. With --pods, the pods that another peer can take are handed over
+with their volumes, as at a shutdown of the machine, and the others are ended.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			request, limit := "", time.Duration(0)
 			if pods {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
 	"github.com/rundigitalplatform/rookery/peer"
@@ -23,6 +24,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }
 	cfg.Diagnosis = c.diagnose
+	cfg.MachineStops = daemon.MachineStops
 	if c.AdvertiseAddress != "" {
 		cfg.Advertised = addr
 	}
