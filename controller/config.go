@@ -84,7 +84,8 @@ type Config struct {
 	Tokens      serviceaccount.TokenGenerator
 	TokenSigned func(token string) bool
 	// Settle is how long after the start of a term a peer of which nothing is known
-	// is not yet taken for dead. Zero means 10 s: gossip has met everybody by then.
+	// is not yet taken for dead. Zero means 8 s: gossip has met everybody by then, and machines that got
+	// their power together have booted.
 	Settle time.Duration
 	// Autoscale is how often each HorizontalPodAutoscaler is looked at. Zero means 15 s, as upstream.
 	Autoscale time.Duration
@@ -109,7 +110,7 @@ type Config struct {
 
 func (c Config) withDefaults() Config {
 	if c.Settle == 0 {
-		c.Settle = 10 * time.Second
+		c.Settle = 8 * time.Second
 	}
 	if c.Autoscale == 0 {
 		c.Autoscale = 15 * time.Second

@@ -35,6 +35,12 @@ type verdict struct {
 	silence bool
 }
 
+// tenure is the time of this leader.
+type tenure struct {
+	began  time.Time
+	settle time.Duration // see [Config.Settle]
+}
+
 // decide is the whole of node health: a pure function of what is seen.
 //
 // A node's peer that is dead makes all its conditions Unknown; the taints follow
@@ -42,7 +48,7 @@ type verdict struct {
 // node that returns is used again as soon as its agent says Ready. While fewer
 // than a majority of the voters live, nothing is held against a node: it is this
 // peer that is cut off, and its term is about to end.
-func decide(nodes []*corev1.Node, members map[string]Member, settled bool, now time.Time) map[string]verdict {
+func decide(nodes []*corev1.Node, members map[string]Member, t tenure, now time.Time) map[string]verdict {
 	verdicts := map[string]verdict{}
 	if len(members) == 0 {
 		return verdicts
@@ -58,8 +64,10 @@ func decide(nodes []*corev1.Node, members map[string]Member, settled bool, now t
 			verdicts[node.Name] = verdict{remove: majority}
 		case member.Liveness == Alive:
 			verdicts[node.Name] = retaint(node, node.Status.Conditions, now)
-		case member.Liveness == Unknown && !settled, !majority:
+		case member.Liveness == Unknown && now.Sub(t.began) < t.settle, !majority:
 			// Wait and see.
+		case member.Liveness == Unknown: // it has been unreachable all the while, and that counts against tolerations
+			verdicts[node.Name] = lost(node, t.began)
 		default:
 			verdicts[node.Name] = lost(node, now)
 		}
@@ -87,8 +95,8 @@ func mostVotersLive(members map[string]Member) bool {
 	return 2*alive > voters
 }
 
-// lost is the verdict on a node whose peer is dead.
-func lost(node *corev1.Node, now time.Time) verdict {
+// lost is the verdict on a node whose peer has been dead since that time.
+func lost(node *corev1.Node, since time.Time) verdict {
 	conditions := slices.Clone(node.Status.Conditions)
 	changed := false
 	for _, kind := range agentConditions() {
@@ -101,10 +109,10 @@ func lost(node *corev1.Node, now time.Time) verdict {
 		if c.Status == corev1.ConditionUnknown {
 			continue
 		}
-		c.Status, c.Reason, c.Message, c.LastTransitionTime = corev1.ConditionUnknown, reasonUnknown, messageUnknown, metav1.NewTime(now)
+		c.Status, c.Reason, c.Message, c.LastTransitionTime = corev1.ConditionUnknown, reasonUnknown, messageUnknown, metav1.NewTime(since)
 		changed = true
 	}
-	v := retaint(node, conditions, now)
+	v := retaint(node, conditions, since)
 	v.silence = true
 	if changed {
 		v.conditions = conditions

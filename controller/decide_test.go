@@ -110,7 +110,11 @@ func TestDecide(t *testing.T) {
 			node := testNode(t, tt.node)
 			before := fmt.Sprint(node)
 			now := time.Unix(1000, 0)
-			v := decide([]*corev1.Node{node}, members, settled, now)[node.Name]
+			led := tenure{began: now, settle: time.Second}
+			if settled {
+				led.settle = 0
+			}
+			v := decide([]*corev1.Node{node}, members, led, now)[node.Name]
 			if got := show(v); got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}
@@ -124,7 +128,7 @@ func TestDecide(t *testing.T) {
 			if v.retaint {
 				node.Spec.Taints = v.taints
 			}
-			if again := decide([]*corev1.Node{node}, members, settled, now)[node.Name]; again.retaint || again.conditions != nil {
+			if again := decide([]*corev1.Node{node}, members, led, now)[node.Name]; again.retaint || again.conditions != nil {
 				t.Errorf("a second look says: %s", show(again))
 			}
 		})

@@ -38,6 +38,7 @@ func runHealth(ctx context.Context, e *env) error {
 		return err
 	}
 	h := &health{env: e, nodes: nodes.Lister(), pods: pods.Informer().GetIndexer(), wake: w}
+	defer time.AfterFunc(time.Until(e.began.Add(e.cfg.Settle)), w.wake).Stop()
 	e.loop(ctx, w, members, tick, h.reconcile)
 	return nil
 }
@@ -48,7 +49,7 @@ func (h *health) reconcile(ctx context.Context) error {
 		return fmt.Errorf("list nodes: %w", err)
 	}
 	now := time.Now()
-	verdicts := decide(nodes, h.cfg.Members.Snapshot(), now.Sub(h.began) >= h.cfg.Settle, now)
+	verdicts := decide(nodes, h.cfg.Members.Snapshot(), tenure{began: h.began, settle: h.cfg.Settle}, now)
 	var errs []error
 	for _, node := range nodes {
 		if err := h.carryOut(ctx, node, verdicts[node.Name]); err != nil && !stale(err) {

@@ -48,6 +48,10 @@ func command() *cobra.Command {
 		peerVerb(&dir, "unwall", "Take that firewall away again", (*lab.Lab).Unwall),
 		peerVerb(&dir, "kill", "End a peer's daemon with signal 9; its containers live on", (*lab.Lab).Kill),
 		peerVerb(&dir, "crash", "End a peer's daemon and containers at once, as power loss would", (*lab.Lab).Crash),
+		peerVerb(&dir, "freeze", "Have all processes of a host stand still, as under a hung kernel", (*lab.Lab).Freeze),
+		peerVerb(&dir, "thaw", "Let the processes of a frozen host go on", (*lab.Lab).Thaw),
+		peerVerb(&dir, "poweroff", "Stop a host in order, as systemd would", (*lab.Lab).Poweroff),
+		peerVerb(&dir, "reboot", "Stop a host in order, and start it again", (*lab.Lab).Reboot),
 		peerVerb(&dir, "start", "Start a peer's daemon again", func(l *lab.Lab, ctx context.Context, host string) error { return l.Start(ctx, host) }),
 		&cobra.Command{Use: "supervise", Hidden: true, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 			return lab.Supervise(c.Context(), dir, slog.New(slog.NewTextHandler(os.Stderr, nil)))

@@ -60,7 +60,7 @@ type group struct {
 }
 
 func groups() []group {
-	return []group{
+	return append([]group{
 		{"start", measureStart, false},
 		{"images", measureImages, false},
 		{"scale-objects", measureObjects, false},
@@ -79,7 +79,7 @@ func groups() []group {
 		{"updates", measureUpdates, true},
 		{"api", measureAPI, true},
 		{"failover", measureFailover, true},
-	}
+	}, lossGroups()...)
 }
 
 // bench is one run: a lab of three peers that the groups share.
@@ -111,7 +111,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
-	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, single, many, memory, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover")
+	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, single, many, memory, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
 	if err := f.Parse(args); err != nil {
 		return err
 	}

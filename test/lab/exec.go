@@ -18,7 +18,7 @@ func (l *Lab) env(host string) []string {
 		kubeconfig = filepath.Join(d, "admin.kubeconfig")
 	}
 	env := []string{
-		"PATH=" + l.own(host) + ":" + l.Bin + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+		"PATH=" + l.systemd(host) + ":" + l.own(host) + ":" + l.Bin + ":/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
 		"HOME=" + d, "LANG=C.UTF-8", "TERM=" + os.Getenv("TERM"),
 		"CONTAINERS_CONF=" + d + "/containers.conf",
 		"CONTAINERS_REGISTRIES_CONF=" + d + "/registries.conf",

@@ -203,6 +203,9 @@ func (s *supervisor) handle(req request) (int, error) {
 	if req.Verb == "pid" {
 		return h.cmd.Process.Pid, nil
 	}
+	if frozen(h.cmd.Process.Pid) {
+		return 0, errors.New("the host is frozen; thaw or crash it first")
+	}
 	return h.cmd.Process.Pid, h.order(req)
 }
 

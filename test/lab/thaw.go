@@ -12,25 +12,9 @@ import (
 // thawBelow thaws the descendants of a process. With control groups v1 a frozen process does not end by signal 9, so a
 // host that crashes while one of its pods is frozen for a copy would never be gone.
 func thawBelow(ancestor int) error {
-	all, err := procfs.AllProcs()
-	if err != nil {
-		return err
-	}
-	parents := map[int]int{}
+	all, err := descendants(ancestor)
+	errs := []error{err}
 	for _, p := range all {
-		if stat, err := p.Stat(); err == nil { // else it has ended
-			parents[p.PID] = stat.PPID
-		}
-	}
-	var errs []error
-	for _, p := range all {
-		above := parents[p.PID]
-		for above != 0 && above != ancestor {
-			above = parents[above]
-		}
-		if above == 0 {
-			continue
-		}
 		groups, _ := p.Cgroups() // none if it has ended
 		for _, g := range groups {
 			if slices.Contains(g.Controllers, "freezer") {
@@ -39,6 +23,27 @@ func thawBelow(ancestor int) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// descendants are the processes below one.
+func descendants(ancestor int) (procfs.Procs, error) {
+	all, err := procfs.AllProcs()
+	if err != nil {
+		return nil, err
+	}
+	parents := map[int]int{}
+	for _, p := range all {
+		if stat, err := p.Stat(); err == nil { // else it has ended
+			parents[p.PID] = stat.PPID
+		}
+	}
+	return slices.DeleteFunc(all, func(p procfs.Proc) bool {
+		above := parents[p.PID]
+		for above != 0 && above != ancestor {
+			above = parents[above]
+		}
+		return above == 0
+	}), nil
 }
 
 // thaw thaws a control group and those above it, any of which may be the frozen one.
