@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -194,14 +195,19 @@ func (s *Site) copied(ctx context.Context, host string) error {
 	if r := volume.RecordOf(pv, nil); len(r.InSync) == 0 || r.Pinned {
 		return errors.New("the volume has no copy in sync")
 	}
-	var all []struct{ Copies []struct{ At *time.Time } } // earlier versions record nothing of it
-	if err := s.lab.JSON(ctx, &all, host, "rookery", "volumes", "-n", Namespace, "--json"); err != nil {
+	var all []struct { // earlier versions record nothing of it
+		Claim  string
+		Copies []struct{ At *time.Time }
+	}
+	if err := s.lab.JSON(ctx, &all, host, "rookery", "volumes", "--json"); err != nil {
 		return err
 	}
-	if len(all) == 0 || len(all[0].Copies) == 0 || all[0].Copies[0].At == nil {
-		return errors.New("the volume is not copied yet")
+	for _, v := range all {
+		if strings.HasPrefix(v.Claim, Namespace+"/") && len(v.Copies) > 0 && v.Copies[0].At != nil {
+			return nil
+		}
 	}
-	return nil
+	return errors.New("the volume is not copied yet")
 }
 
 func (s *Site) volume(ctx context.Context, host string) (*v1.PersistentVolume, error) {

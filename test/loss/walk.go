@@ -43,10 +43,10 @@ func (s *Site) Lose(ctx context.Context, w Way) (o Outcome, err error) {
 	for back := time.Now(); w.Back > 0 && time.Since(back) < afterwards && ctx.Err() == nil; time.Sleep(150 * time.Millisecond) {
 		_ = s.look(ctx, other, &o, back) // there may be no leader yet; what stays wrong is found below
 	}
-	if err := until(ctx, func() error { o.After, err = s.steady(ctx, o.Victim); return err }); err != nil {
+	if err := until(ctx, func() error { o.After, err = s.steady(ctx, other); return err }); err != nil {
 		return o, fmt.Errorf("with the machine back: %w", err)
 	}
-	after, err := s.volume(ctx, o.Victim)
+	after, err := s.volume(ctx, other)
 	if err == nil {
 		o.VolumeMoves = moves(before, after)
 	}
