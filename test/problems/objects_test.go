@@ -114,7 +114,8 @@ func objectFaults(t *testing.T) []fault {
 		{id: "deployment/default/probe", says: "Readiness probe failed", within: 2 * time.Minute,
 			manifest: deployment("probe", sleeps+", readinessProbe: {periodSeconds: 5, failureThreshold: 1, tcpSocket: {port: 1}}", "")},
 		{id: "deployment/quota/web", says: "exceeded quota", manifest: object("v1", "Namespace", "quota", "") +
-			object("v1", "ResourceQuota", "quota/pods", `spec: {hard: {pods: "0"}}`) + deployment("quota/web", sleeps, "")},
+			object("v1", "ResourceQuota", "quota/pods", `spec: {hard: {pods: "0"}}`),
+			then: runs("rookery -n quota wait --for=jsonpath={.status.used.pods}=0 quota/pods", "rookery -n quota create deployment web --image=localhost/hello:1")},
 		{id: "deployment/strict/web", says: "violates PodSecurity",
 			manifest: object("v1", "Namespace", "default/strict labels: {pod-security.kubernetes.io/enforce: restricted}", "") + deployment("strict/web", sleeps, "")},
 		{id: "deployment/default/update", says: "has 1 of 1 pods ready: pod update-", manifest: deployment("update", sleeps, ""),

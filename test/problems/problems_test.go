@@ -84,18 +84,10 @@ func TestManyFaultsAtOnce(t *testing.T) {
 	s := newSite(t, "problems")
 	faults := slices.DeleteFunc(objectFaults(t), func(f fault) bool { return f.within > 0 })
 	s.try(t, faults...)
-	var history []struct {
-		ID    string
-		Ended time.Time
-	}
+	var history []problem
 	must(t, s.JSON(t.Context(), &history, "h2", "rookery", "problems", "--json"))
 	for _, f := range faults {
-		if !slices.ContainsFunc(history, func(p struct {
-			ID    string
-			Ended time.Time
-		}) bool {
-			return p.ID == f.id && !p.Ended.IsZero()
-		}) {
+		if !slices.ContainsFunc(history, func(p problem) bool { return p.ID == f.id && !p.Ended.IsZero() }) {
 			t.Errorf("the history lacks %s", f.id)
 		}
 	}
@@ -116,7 +108,7 @@ func TestOneFaultAfterAnother(t *testing.T) {
 			for i := n; i < len(faults); i += labs {
 				name := strings.ReplaceAll(faults[i].id, "/", "_")
 				if !t.Run(name, func(t *testing.T) { s.try(t, faults[i]) }) {
-					return // the site is not healthy
+					s = newSite(t, fmt.Sprint("problems-", n, "-", i)) // that one is not healthy
 				}
 			}
 		})

@@ -60,7 +60,7 @@ func must(t *testing.T, err error) {
 
 type problem struct {
 	ID, What, Do, Severity string
-	Since                  time.Time
+	Since, Ended           time.Time
 }
 
 func (s *site) problems(t *testing.T, host string) ([]problem, error) {
