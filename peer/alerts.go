@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"path/filepath"
 	"slices"
@@ -147,8 +148,11 @@ func (a *alerts) watch(ctx context.Context, edited func(any)) (objects func() al
 func alertObjects(configMaps, secrets cache.SharedIndexInformer) (o alert.Objects) {
 	o.ConfigMapUnread, o.SecretUnread = !configMaps.HasSynced(), !secrets.HasSynced()
 	for _, obj := range configMaps.GetStore().List() {
-		if o.ConfigMap = obj.(*corev1.ConfigMap).Data; o.ConfigMap == nil {
-			o.ConfigMap = map[string]string{}
+		settings := obj.(*corev1.ConfigMap)
+		o.ConfigMap = map[string]string{}
+		maps.Copy(o.ConfigMap, settings.Data)
+		for key, data := range settings.BinaryData { // where kubectl puts a file in UTF-16, which YAML may be
+			o.ConfigMap[key] = string(data)
 		}
 	}
 	for _, obj := range secrets.GetStore().List() {

@@ -37,7 +37,7 @@ func (d destination) Score(_ context.Context, _ fwk.CycleState, pod *corev1.Pod,
 	stored, _ := d.states.Get(rebalance.StateName) // nil: nothing has moved yet
 	state, _ := rebalance.ReadState(stored)        // the controller tells of a damaged one
 	if move := state.Active; move != nil && move.To == node.Node().Name && move.Steers(pod) {
-		return fwk.MaxNodeScore, nil
+		return fwk.MaxScore, nil
 	}
 	return 0, nil
 }

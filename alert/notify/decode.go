@@ -16,6 +16,9 @@ import (
 
 // decode reads YAML strictly. Its errors name places and keys, never values, which may be credentials.
 func decode(text []byte, into *Settings) error {
+	if regexp.MustCompile(`(?ms)^[ \t]*\w[^\n]*\n.*^---[^\n]*\n.*^[ \t]*\w`).Match(text) { // the library reads the first document only
+		return errors.New("it has several YAML documents: remove the line ---")
+	}
 	data, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
 		if line := regexp.MustCompile(`line \d+: [a-z][^\n]*`).FindString(err.Error()); line != "" {
@@ -44,6 +47,8 @@ func checkShape(node any, t reflect.Type, path string) error {
 		return fmt.Errorf("%s has no value; remove the line to get the default", path)
 	case t.Kind() == reflect.Pointer:
 		return checkShape(node, t.Elem(), path)
+	case strings.HasSuffix(path, ".tls") && !isText:
+		return fmt.Errorf("%s: there are starttls, tls and none", path)
 	case t.Kind() == reflect.String && !isText, t == reflect.TypeFor[value]() && !isMap:
 		return fmt.Errorf("%s has to be text; put it in quotes", path)
 	case t.Kind() == reflect.Slice && !isList:

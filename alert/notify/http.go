@@ -146,6 +146,8 @@ func refusal(code int) string {
 		return text + "; check the token"
 	case code == http.StatusNotFound || code == http.StatusGone:
 		return text + "; check the url"
+	case code == http.StatusBadRequest:
+		return text + "; see whether it takes the JSON of docs/alerts.md, and that the url of ntfy ends with the topic"
 	}
 	return text
 }

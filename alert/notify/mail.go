@@ -77,6 +77,8 @@ func (b *mailbox) send(ctx context.Context, secret Secret, m Message) *Failure {
 	answered := errors.As(err, &reply) || errors.As(err, &refused) && refused.ErrorCode() != 0
 	if !answered && ctx.Err() != nil {
 		err = fmt.Errorf("no answer within %s; check server and tls", Timeout)
+	} else if !answered && b.TLS != noTLS && !errors.As(err, new(*net.OpError)) {
+		err = fmt.Errorf("%w; a server without encryption needs tls: none", err)
 	}
 	return lookup.failure(err, answered)
 }

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/alert/plan"
@@ -110,6 +111,9 @@ func (r Receiver) validate() error {
 	case r.Webhook != nil && r.Ntfy == nil && r.Mail == nil:
 		return r.Webhook.validate()
 	case r.Webhook == nil && r.Ntfy != nil && r.Mail == nil:
+		if u, err := parseURL(r.Ntfy.URL.text); err == nil && strings.Trim(u.Path, "/") == "" {
+			return errors.New("the url of ntfy has to end with the topic, as https://ntfy.sh/TOPIC")
+		}
 		return r.Ntfy.validate()
 	case r.Webhook == nil && r.Ntfy == nil && r.Mail != nil:
 		return r.Mail.validate()

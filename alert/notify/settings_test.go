@@ -14,12 +14,16 @@ func TestMistakesAreNamedWithoutValues(t *testing.T) {
 	}
 	const url = "url: 'https://example.com/hunter2'"
 	for text, want := range map[string]string{
-		"":                                      "neither receivers nor a heartbeat",
-		"recievers: []":                         `unknown key "recievers"; did you mean "receivers"?`,
-		"Site: a":                               `did you mean "site"?`,
-		"site: a\nsite: b":                      `line 2: key "site" already set`,
-		"site: 'hunter2":                        "not valid YAML",
-		"site: *hunter2":                        "not valid YAML",
+		"":                                    "neither receivers nor a heartbeat",
+		"recievers: []":                       `unknown key "recievers"; did you mean "receivers"?`,
+		"Site: a":                             `did you mean "site"?`,
+		"site: a\nsite: b":                    `line 2: key "site" already set`,
+		"site: 'hunter2":                      "not valid YAML",
+		"site: *hunter2":                      "not valid YAML",
+		"site: a\r\n---\r\nheartbeat: {}\r\n": "several YAML documents",
+		"# a\n---\nsite: a\n---\n":            "neither receivers nor a heartbeat",
+		"receivers: [{name: a, ntfy: {url: 'https://ntfy.sh/'}}]": "end with the topic",
+		mail("server: 'example.com:25', tls: false"):              "there are starttls, tls and none",
 		"site:":                                 "site has no value",
 		"hunter2":                               "has to be keys with values",
 		"receivers: {name: a}":                  "receivers has to be a list",

@@ -52,10 +52,19 @@ func (v *value) load(readFile func(string) ([]byte, error)) error {
 		return fmt.Errorf("only a peer's alerts-file may name files: put %s into the Secret, and write {secretKey: KEY}", v.File)
 	}
 	data, err := readFile(v.File)
-	if v.text = strings.TrimSpace(string(data)); err == nil && v.text == "" {
+	if v.text = cleaned(data); err == nil && v.text == "" {
 		return fmt.Errorf("%s is empty", v.File)
 	}
 	return err
+}
+
+// cleaned is a value without what editors and env files put around it: a byte order mark, white space, and quotes around a URL.
+func cleaned(data []byte) string {
+	text := strings.TrimSpace(strings.TrimPrefix(string(data), "\ufeff"))
+	if bare := strings.Trim(text, `"'`); strings.HasPrefix(bare, "http://") || strings.HasPrefix(bare, "https://") {
+		return bare
+	}
+	return text
 }
 
 // credential refuses one that is written in place, where more people can read it.
@@ -76,7 +85,7 @@ type resolver struct {
 func (r *resolver) get(v *value) string {
 	text := v.text
 	if v.SecretKey != "" {
-		text = strings.TrimSpace(string(r.secret[v.SecretKey]))
+		text = cleaned(r.secret[v.SecretKey])
 		if r.secret == nil {
 			r.err = cmp.Or(r.err, fmt.Errorf("there is no Secret %s/%s, which should have the key %q", Namespace, Name, v.SecretKey))
 		} else if text == "" {
@@ -121,6 +130,8 @@ func (r *resolver) failure(err error, answered bool) *Failure {
 	var unknown x509.UnknownAuthorityError
 	if errors.As(err, &unknown) {
 		text += "; set ca to the certificate of its CA"
+	} else if errors.As(err, new(tls.RecordHeaderError)) {
+		text += "; that port does not speak TLS: check it, and https:// or tls"
 	}
 	return &Failure{Text: Line(text, 400), Answered: answered}
 }

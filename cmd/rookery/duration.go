@@ -19,7 +19,7 @@ func (l *lifetime) Set(text string) error {
 		d = time.Duration(n) * 24 * time.Hour
 	}
 	if err != nil || d <= 0 {
-		return fmt.Errorf("%q is not a time to live such as 30d, 12h or 1h30m", text)
+		return fmt.Errorf("%q is not a duration such as 30d, 12h or 1h30m", text)
 	}
 	*l = lifetime(d)
 	return nil

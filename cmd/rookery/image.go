@@ -13,7 +13,8 @@ import (
 )
 
 func imageCommand() *cobra.Command {
-	root := &cobra.Command{Use: "image", Short: "Container images on the peers"}
+	root := &cobra.Command{Use: "image", Short: "Container images on the peers", Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	var peer string
 	load := &cobra.Command{Use: "load FILE", Short: "Load an image archive (docker save, podman save) on every peer", Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {

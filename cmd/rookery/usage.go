@@ -51,7 +51,8 @@ memory: a daemon that restarts begins anew.`,
 			return printUsage(c.OutOrStdout(), u, q)
 		}}
 	c.Flags().StringVarP(&q.Namespace, "namespace", "n", "", "only the workloads and claims of this namespace (default: all)")
-	c.Flags().DurationVar(&q.Since, "since", admin.UsageKept, "how far back, such as 6h")
+	q.Since = admin.UsageKept
+	c.Flags().Var((*lifetime)(&q.Since), "since", "how far back, such as 6h")
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	return c
 }

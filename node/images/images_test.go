@@ -346,6 +346,33 @@ func TestLoadedByHand(t *testing.T) {
 	})
 }
 
+func TestLoadedImageIsPulledUnderAnotherName(t *testing.T) {
+	bubble(t, func(t *testing.T, file string) {
+		d := newDesk(t, file, Policy{})
+		if _, err := d.rt.PullImage(t.Context(), "reg.test/a:1", nil); err != nil { // not by the manager, so by hand
+			t.Fatal(err)
+		}
+		d.Reread(t.Context())
+		d.cfg.Engine = sameImageAs{d.rt, "reg.test/a:1"}
+		d.get("b")
+		if d.Pulled("sha256:a") || !d.Allowed("reg.test/a:1", "sha256:a", nil) {
+			t.Error("it counts as pulled, so that it may be collected, and its first name is nobody's")
+		}
+	})
+}
+
+// sameImageAs has one image under every name in its registry.
+type sameImageAs struct {
+	Engine
+	ref string
+}
+
+func (e sameImageAs) PullImage(ctx context.Context, ref string, _ *runtime.RegistryAuth) (runtime.Image, error) {
+	image, err := e.Image(ctx, e.ref)
+	image.Names = append(slices.Clone(image.Names), ref)
+	return image, err
+}
+
 // As `docker save … | gzip` makes it.
 func TestCompressedArchive(t *testing.T) {
 	var archive bytes.Buffer

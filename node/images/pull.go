@@ -115,6 +115,7 @@ func (m *Manager) pull(ctx context.Context, ref string, logins []credentialprovi
 	}
 	m.mu.Lock()
 	byHand := err == nil && m.book.Images[before.ID] == nil && m.book.Pulling[ref] == 0
+	unrecorded := slices.DeleteFunc(slices.Clone(m.list), func(image runtime.Image) bool { return m.book.Images[image.ID] != nil })
 	m.mu.Unlock()
 	begun := false
 	begin := func() {
@@ -135,7 +136,7 @@ func (m *Manager) pull(ctx context.Context, ref string, logins []credentialprovi
 		m.book.end(ref)
 	}
 	delete(m.seen, ref)
-	if err == nil && !image.loaded && !(byHand && image.ID == before.ID) {
+	if err == nil && !image.loaded && !(byHand && image.ID == before.ID) && !renamed(unrecorded, ref, image.Image) {
 		m.book.pulled(ref, image.Image, image.login, time.Now())
 	}
 	m.mu.Unlock()
@@ -147,6 +148,13 @@ func (m *Manager) pull(ctx context.Context, ref string, logins []credentialprovi
 	}
 	m.refresh(ctx)
 	return Pulled{image.Image, took}, nil
+}
+
+// renamed tells whether a pull has only given a further name to one of these images. One that was loaded stays so.
+func renamed(before []runtime.Image, ref string, pulled runtime.Image) bool {
+	return slices.ContainsFunc(before, func(was runtime.Image) bool {
+		return was.ID == pulled.ID && slices.ContainsFunc(was.Names, func(name string) bool { return !is(ref, name) && slices.Contains(pulled.Names, name) })
+	})
 }
 
 // try pulls with each login and without one, and says which it was. Failures that

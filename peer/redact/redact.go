@@ -56,6 +56,7 @@ func New() *Redactor {
 		{[]string{"rk1."}, regexp.MustCompile(`\brk1\.\w{8}\.\w+\.\w+`), Hidden}, // a join token
 		{[]string{"bearer", "basic"}, regexp.MustCompile(`(?i)\b(bearer |authorization\W{1,6}basic )[\w.~+/=-]{8,}`), "${1}" + Hidden},
 		{[]string{"pass", "token", "secret"}, regexp.MustCompile(`(?i)((?:^|\s)--?[\w-]*(?:password|token|secret|requirepass) +)[^\s-]\S*`), "${1}" + Hidden},
+		{[]string{"-u"}, regexp.MustCompile(`((?:^|\s)(?:-u|--user)[ =]["']?[^\s:]*[^\s:\d][^\s:]*:)[^\s"']+`), "${1}" + Hidden}, // curl's
 		{[]string{"pass", "pwd", "secret", "token", "credential", "key"}, r.pair, "${1}" + Hidden},
 	}
 	return r
@@ -67,6 +68,11 @@ func (r *Redactor) Learn(value string) {
 	for line := range strings.Lines(value) {
 		if line = strings.TrimSpace(line); len(line) >= shortestLine {
 			r.learn(line)
+		}
+		if i := strings.IndexAny(line, "=:"); i > 0 { // of an env file, or of YAML
+			if part := strings.Trim(line[i+1:], ` "',`); len(part) >= shortestLine {
+				r.learn(part)
+			}
 		}
 	}
 	r.learnParts(value)

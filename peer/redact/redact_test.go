@@ -9,7 +9,7 @@ import (
 
 func TestText(t *testing.T) {
 	r := New()
-	for _, v := range []string{"s3 cr\"et/+\n", "1", "long-one", "long-one-and-more", "first line of it\nDB_PASSWORD=from-a-file\n",
+	for _, v := range []string{"s3 cr\"et/+\n", "1", "A=of-an-env-file\r\nB=2", "long-one", "long-one-and-more", "first line of it\nDB_PASSWORD=from-a-file\n",
 		`{"auths":{"reg":{"auth":"dXNlcjpyZWdpc3RyeS1wdw=="}}}`, "postgres://app:p%40ss-word@db/shop"} {
 		r.Learn(v)
 	}
@@ -21,6 +21,7 @@ func TestText(t *testing.T) {
 		"Authorization: Bearer abcdefgh1": "Authorization: Bearer #", "up --token abc --join h": "up --token # --join h",
 		"a eyJhbGciOiJSUzI1.eyJhdWQiOlsi.c2ln b": "a # b", "rk1.abcdefgh.secret2.pin3": "#",
 		"a\n-----BEGIN EC PRIVATE KEY-----\nMHc\n-----END EC PRIVATE KEY-----\nb": "a\n#\nb",
+		"of-an-env-file": "#", "curl -u admin:pw http://h": "curl -u admin:# http://h", "run -u 1000:1000": "",
 		// These are no secrets.
 		`secret "db" not found`: "", "Get http://10.42.0.3:8080/healthz: refused": "", "docker://reg.test:5000/app@sha256:12": "", "key=a monkey=b": "",
 	} {

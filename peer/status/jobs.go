@@ -42,7 +42,7 @@ func ended(job *batchv1.Job) *batchv1.JobCondition {
 func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
 		return admin.Problem{
-			What: reasoned("has failed", end.Message),
+			What: reasoned("has failed", end.Message, c.lastFailure(job)),
 			Do:   fmt.Sprintf("rookery -n %s logs job/%s; this is shown until that Job is deleted or a later run succeeds", job.Namespace, job.Name),
 		}, end.Type == batchv1.JobFailed
 	}
@@ -60,6 +60,22 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	p, stuck := c.stuck(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Status.Phase != corev1.PodPending }))
 	p.What = reasoned("does not start", p.What)
 	return p, stuck
+}
+
+// lastFailure says how the container of a Job has ended that failed last; empty if its pods are gone.
+func (c comparison) lastFailure(job *batchv1.Job) (why string) {
+	var at time.Time
+	for _, pod := range c.Pods {
+		if pod.Status.Phase != corev1.PodFailed || ownerOf(pod) != (owner{"Job", job.Namespace, job.Name}) {
+			continue
+		}
+		for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+			if end := s.State.Terminated; end != nil && end.ExitCode != 0 && end.FinishedAt.After(at) {
+				at, why = end.FinishedAt.Time, s.Name+" ended with "+ending(end)
+			}
+		}
+	}
+	return why
 }
 
 func (c comparison) cronJobs() (all []admin.Problem) {

@@ -95,6 +95,11 @@ func TestObjects(t *testing.T) {
 			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{}
 			s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, StartedAt: ago(2 * time.Minute), FinishedAt: ago(time.Minute)}
 		}, "deployment/shop/web warning : web has been restarted 5 times"},
+		"out of memory": {func(o *Objects) {
+			s := &unready(o, time.Second).Status.ContainerStatuses[0]
+			s.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
+			s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}
+		}, "deployment/shop/web critical : web: CrashLoopBackOff after exit code 137 (OOMKilled)"},
 		"restarted by many reboots": {func(o *Objects) {
 			s := &o.Pods[0].Status.ContainerStatuses[0]
 			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{}

@@ -121,10 +121,21 @@ func waitingReason(pod *corev1.Pod) string {
 	}
 	for _, c := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
 		if w := c.State.Waiting; w != nil && w.Reason != "ContainerCreating" && w.Reason != "PodInitializing" {
+			if last := c.LastTerminationState.Terminated; last != nil && w.Reason == "CrashLoopBackOff" {
+				return fmt.Sprintf("%s: %s after %s", c.Name, w.Reason, ending(last))
+			}
 			return fmt.Sprintf("%s: %s %s", c.Name, w.Reason, w.Message)
 		}
 	}
 	return ""
+}
+
+// ending says how a container has ended.
+func ending(end *corev1.ContainerStateTerminated) string {
+	if end.ExitCode == 0 {
+		return "exit code 0: its command ends, and is expected to run on"
+	}
+	return reasoned(fmt.Sprintf("exit code %d (%s)", end.ExitCode, end.Reason), strings.TrimSpace(end.Message))
 }
 
 // unreadyReason is what is left to say of a pod whose status and events have no reason.
@@ -144,7 +155,7 @@ func podCure(namespace, name, reason string) string {
 	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
 		do += "; where its registry cannot be reached: rookery image load FILE"
 	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
-		do += fmt.Sprintf("; rookery -n %s logs --previous --all-containers %s", namespace, name)
+		do += fmt.Sprintf("; its last lines: rookery crashes -n %s %s", namespace, name)
 	}
 	return do
 }

@@ -172,7 +172,7 @@ func restarting(pod *corev1.Pod, now time.Time) string {
 		last := s.LastTerminationState.Terminated
 		if s.RestartCount >= 3 && s.State.Running != nil && last != nil && last.ExitCode != 0 &&
 			now.Sub(last.FinishedAt.Time).Abs() < longTime && last.FinishedAt.Sub(last.StartedAt.Time) < longTime {
-			return fmt.Sprintf("%s %s %d times, last after exit code %d (%s)", s.Name, restarted, s.RestartCount, last.ExitCode, last.Reason)
+			return fmt.Sprintf("%s %s %d times, last after %s", s.Name, restarted, s.RestartCount, ending(last))
 		}
 	}
 	return ""

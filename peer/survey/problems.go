@@ -1,7 +1,6 @@
 package survey
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -187,8 +186,8 @@ func diverged(kept []admin.Kept) (all []admin.Problem) {
 	for _, k := range first {
 		all = append(all, admin.Problem{
 			ID: "kept/" + k.ID,
-			What: fmt.Sprintf("%s went on without changes up to %s, which are kept on %s", strings.Join(claims[k.ID], " and "),
-				cmp.Or(k.At, &k.Since).Local().Format(time.DateTime), strings.Join(k.Peers, " and ")),
+			What: fmt.Sprintf("%s went on from a copy; the last changes before that are kept on %s", strings.Join(claims[k.ID], " and "),
+				strings.Join(k.Peers, " and ")),
 			Do: fmt.Sprintf("to look at them: rookery volumes restore %[1]s --as NAME; to go back to them: rookery volumes restore %[1]s; "+
 				"if they are not needed: rookery volumes discard %[1]s", k.ID),
 		})

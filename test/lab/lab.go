@@ -32,6 +32,7 @@ type Lab struct {
 	Hosts []Host // the peers in order, then the client
 	Bin   string // directory of rookery and lab
 	Env   []string
+	Flags []string // as in [Options]
 	// SmallDisks and StockSeccomp as in [Options].
 	SmallDisks, StockSeccomp bool
 }
@@ -121,7 +122,7 @@ func plan(o Options) (*Lab, error) {
 	}
 	h := fnv.New32a()
 	h.Write([]byte(dir))
-	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, SmallDisks: o.SmallDisks, StockSeccomp: o.StockSeccomp, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
+	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, Flags: o.Flags, SmallDisks: o.SmallDisks, StockSeccomp: o.StockSeccomp, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
 	_, err = os.Stat("/proc/sys/net/ipv6")
 	if err != nil && o.IPv6Only {
 		return nil, errors.New("a lab of IPv6 only needs a kernel that has IPv6")

@@ -57,8 +57,10 @@ func (s *site) try(t *testing.T, faults ...fault) {
 	}
 	began := time.Now()
 	for _, f := range faults {
-		s.told(t, max(cmp.Or(f.within, 90*time.Second)+slack-time.Since(began), 0), f.id, "began")
-		s.mailed(t, f)
+		t.Run("begins", func(t *testing.T) {
+			s.told(t, max(cmp.Or(f.within, 90*time.Second)+slack-time.Since(began), 0), f.id, "began")
+			s.mailed(t, f)
+		})
 	}
 	t.Logf("told after %.0f s", time.Since(began).Seconds())
 	s.named(t, faults...)

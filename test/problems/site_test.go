@@ -115,7 +115,8 @@ func (s *site) mailed(t *testing.T, f fault) {
 	t.Helper()
 	labtest.Eventually(t, time.Minute, func() error {
 		if !slices.ContainsFunc(s.mail.Mails(), func(m receiver.Mail) bool { return strings.Contains(m.Body, f.says) }) {
-			return fmt.Errorf("no mail says %q of %s", f.says, f.id)
+			told := slices.DeleteFunc(s.hook.Events(), func(e receiver.Event) bool { return e.Problem.ID != f.id })
+			return fmt.Errorf("no mail says %q of %+v", f.says, told)
 		}
 		return nil
 	})
