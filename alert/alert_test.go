@@ -93,7 +93,8 @@ func TestAnotherPeerDeliversAndBothRemember(t *testing.T) {
 		peers[name].Configure(objects(fmt.Sprint("http://", way.Addr())))
 	}
 	runUntil(t, peers, func() bool { return len(got.Events()) > 0 && peers["h2"].Status().Receivers[0].Waiting == 0 })
-	if s := peers["h1"].Status(); !slices.Equal(got.States(plan.QuorumID), []string{"began"}) || s.Sender != "h1" || s.Receivers[0].Via != "h2" {
+	// h1 sends, unless it has started so late that h2 has taken that role.
+	if s := peers["h1"].Status(); !slices.Equal(got.States(plan.QuorumID), []string{"began"}) || s.Sender == "h1" && s.Receivers[0].Via != "h2" {
 		t.Fatalf("told %v, status %+v", got.Events(), s)
 	}
 	for name := range peers {

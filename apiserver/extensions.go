@@ -23,7 +23,7 @@ func (s *Server) aggregate(in *installer, groups []group) ([]group, error) {
 		return nil, err
 	}
 	builtin := map[schema.GroupVersion]bool{}
-	options := restOptions{store: s.cfg.Store, scheme: scheme}
+	options := restOptions{store: s.cfg.Store, scheme: scheme, prefixes: &s.prefixes}
 	groups = append(groups, group{apiregistration.GroupName, v1(aggregation.Resources(scheme, options, builtin))})
 	for _, g := range groups {
 		for _, v := range g.versions {

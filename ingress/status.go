@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -198,14 +199,27 @@ func (s *status) certificates(ctx context.Context, all []*networkingv1.Ingress) 
 	}
 	s.secrets.follow(ctx, s.cfg.Client, func() { s.kick(nil) })
 	for ref, held := range s.secrets.read(refs) {
-		if held.err == nil {
-			continue
-		}
 		for _, ing := range named[ref] {
-			problems = append(problems, problem{ing, held.err.Error() + "; clients are shown a certificate of the cluster's CA"})
+			if held.err != nil {
+				problems = append(problems, problem{ing, held.err.Error() + "; clients are shown a certificate of the cluster's CA"})
+			} else if host := uncovered(ing, ref.name, held.cert.Leaf); host != "" {
+				problems = append(problems, problem{ing, fmt.Sprintf("the certificate of Secret %s is not for %s, so clients refuse it", ref.name, host)})
+			}
 		}
 	}
 	return problems
+}
+
+// uncovered is a host for which an Ingress names a Secret whose certificate lacks it; empty if there is none.
+func uncovered(ing *networkingv1.Ingress, secret string, leaf *x509.Certificate) string {
+	for _, t := range ing.Spec.TLS {
+		for _, host := range t.Hosts {
+			if t.SecretName == secret && leaf != nil && leaf.VerifyHostname(strings.Replace(host, "*", "any", 1)) != nil {
+				return host
+			}
+		}
+	}
+	return ""
 }
 
 // nobodyServes says that no peer has had a port open for a while.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -86,7 +87,11 @@ func (p *parts) shared(ctx context.Context, heard func() monitor.Heard) ([]admin
 	f.Status.Quorum = quorum
 	objects.Alive, objects.Faults = p.live.alive, p.routeFaults(objects)
 	objects.Lacks = func(peer string, pod *corev1.Pod) string { return h.Lacks[peer][pod.Namespace+"/"+pod.Name] }
-	found := slices.Concat(f.Shared(), objects.Problems(), status.Certificates(p.proxy.Served(), f.Now))
+	objects.IngressPorts = func(node *corev1.Node) []string { return strings.Split(node.Annotations[ingress.PortsAnnotation], ",") }
+	found := append(f.Shared(), status.Certificates(p.proxy.Served(), f.Now)...)
+	if quorum { // else the objects say how it was
+		found = append(found, objects.Problems()...)
+	}
 	if err != nil {
 		found = append(found, admin.Problem{
 			ID: "cluster/objects", Early: admin.Hidden, What: fmt.Sprintf("not all objects can be read on %s: %v", p.id.Name(), err),

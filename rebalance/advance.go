@@ -36,6 +36,8 @@ func (l *Leader) advance(c *cluster, s State) Step {
 		return l.end(c, s, Skipped, a.Workload+" was deleted")
 	case w.object.GetGeneration() != a.Generation:
 		return l.end(c, s, Skipped, a.Workload+" was changed")
+	case !open(c.nodes[a.To]) && a.Stops != "" && !active(old):
+		return l.end(c, s, Skipped, a.To+" is cordoned or not ready; the pod had been stopped already, and starts where it can")
 	case !open(c.nodes[a.To]):
 		return l.end(c, s, Skipped, a.To+" is cordoned or not ready")
 	case a.Undo:

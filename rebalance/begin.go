@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/rand"
@@ -22,7 +23,7 @@ func (l *Leader) beginOwn(c *cluster, s State) Step {
 		return Step{}
 	}
 	p, present := newPlanner(c, s), newPlanner(c, s)
-	p.refuses = func(m Move) error { return l.refuses(m, s) }
+	p.refuses = func(m Move) error { return l.refuses(m, c.pod(m.UID), s) }
 	for m, ok := p.next(); ok; m, ok = p.next() {
 		if due[m.To] {
 			if checked, err := present.recheck(m); err == nil && checked.Manual == "" {
@@ -39,7 +40,7 @@ func (l *Leader) beginOwn(c *cluster, s State) Step {
 }
 
 // refuses says why the leader does not make a possible move by itself.
-func (l *Leader) refuses(m Move, s State) error {
+func (l *Leader) refuses(m Move, pod *corev1.Pod, s State) error {
 	switch {
 	case m.Manual != "":
 		return errors.New(m.Manual)
@@ -47,8 +48,21 @@ func (l *Leader) refuses(m Move, s State) error {
 		return errors.New("the node has its share")
 	case slices.ContainsFunc(s.Failures, func(r Result) bool { return r.Owner == m.Owner && r.To == m.To }):
 		return passing("it has failed")
+	case restarts(pod) > 0 && !l.lasted(fmt.Sprint("restarts ", m.UID, restarts(pod)), calm):
+		return passing("it has been restarted lately")
 	}
 	return nil
+}
+
+// calm is how long a pod that was restarted has to run before it is moved: without a probe, one that crashes again and
+// again is Ready at each start.
+const calm = 2 * time.Minute
+
+func restarts(pod *corev1.Pod) (n int32) {
+	for _, s := range pod.Status.ContainerStatuses {
+		n += s.RestartCount
+	}
+	return n
 }
 
 // errNeedless is for a move that the cluster has changed under.

@@ -51,6 +51,20 @@ func TestItWaitsForABudget(t *testing.T) {
 	w.expect("1,1,1+0")
 }
 
+func TestAPodThatCrashesStays(t *testing.T) {
+	w := newWorld(t)
+	singles("bbc")(w)
+	for crashes := range int32(15) {
+		for _, pod := range w.Pods {
+			pod.Status.ContainerStatuses = []corev1.ContainerStatus{{RestartCount: crashes + 1}}
+		}
+		w.pass(time.Minute)
+	}
+	w.expect("0,2,1+0")
+	w.pass(calm + time.Minute)
+	w.expect("1,1,1+0")
+}
+
 func TestAPodThatIsNotReadyIsTakenBack(t *testing.T) {
 	for _, strategy := range []string{"", recreate} {
 		w := newWorld(t)

@@ -22,6 +22,8 @@ func TestFits(t *testing.T) {
 		{369, 150, 100, 85, false},
 		{370, 200, 100, 85, false}, // pods are evicted before images are collected
 		{370, 0, 100, 80, false},
+		{145, 20, 1, 85, true}, // collection runs anyway, and spares it
+		{145, 20, 2, 85, false},
 		{220, 0, 100, 100, true},
 	} {
 		if got := (Policy{High: tt.high}).fits(Disk{1000, tt.free}, tt.evictAt, tt.size); got != tt.want {

@@ -120,6 +120,8 @@ type Manager struct {
 	slots  chan struct{}  // a token for each pull that may run
 	saving sync.Mutex     // held while File is written
 	left   map[string]int // pulls that the last daemon ended in, by reference; of recover alone
+	// remembered are the images that workloads had last run when the last daemon ended.
+	remembered []string
 
 	mu      sync.Mutex
 	book    book
@@ -161,6 +163,9 @@ func New(cfg Config) (*Manager, error) {
 		cfg.Logger.Warn("what was pulled is forgotten", "err", err)
 	}
 	m.left = maps.Clone(m.book.Pulling)
+	for _, r := range m.book.Runs {
+		m.remembered = append(m.remembered, r.ID, r.Image)
+	}
 	return m, nil
 }
 

@@ -14,10 +14,11 @@ const (
 	holdCopies = time.Hour
 )
 
-// fits says whether a copy leaves the disk clear of collection and of eviction. While it is loaded it is there twice.
+// fits says whether a copy leaves the disk clear of eviction, and of collection unless it takes a hundredth of the room
+// at most: a large disk that is mostly full has much left. While it is loaded it is there twice.
 func (p Policy) fits(d Disk, evictAt, size int64) bool {
-	floor := max(d.Total*int64(100-p.High)/100, evictAt) + d.Total*copyMargin/100
-	return d.Free-2*size >= floor
+	left := d.Free - 2*size - d.Total*copyMargin/100
+	return left >= evictAt && (left >= d.Total*int64(100-p.High)/100 || size <= (left-evictAt)/100)
 }
 
 // room is nil if a copy of so many bytes may be made.

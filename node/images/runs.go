@@ -227,6 +227,9 @@ func (m *Manager) spared() (out []string) {
 	uses := m.cfg.Ahead()
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if time.Since(m.since) < checkImages { // the daemon may not have caught up with the cluster
+		out = slices.Clone(m.remembered)
+	}
 	for use, always := range uses {
 		r := m.book.Runs[use.key()]
 		if r != nil {

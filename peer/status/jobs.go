@@ -43,7 +43,7 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
 		return admin.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
-			Do:   fmt.Sprintf("rookery -n %s logs job/%s; this is shown until that Job is deleted or a later run succeeds", job.Namespace, job.Name),
+			Do:   fmt.Sprintf("its last lines: rookery crashes -n %s %s; this is shown until that Job is deleted or a later run succeeds", job.Namespace, workloadOf(job)),
 		}, end.Type == batchv1.JobFailed
 	}
 	if ptr.Deref(job.Spec.Suspend, false) {
@@ -60,6 +60,14 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	p, stuck := c.stuck(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Status.Phase != corev1.PodPending }))
 	p.What = reasoned("does not start", p.What)
 	return p, stuck
+}
+
+// workloadOf is the name under which crashes of a Job are kept.
+func workloadOf(job *batchv1.Job) string {
+	if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" {
+		return ref.Name
+	}
+	return job.Name
 }
 
 // lastFailure says how the container of a Job has ended that failed last; empty if its pods are gone.
@@ -83,10 +91,16 @@ func (c comparison) cronJobs() (all []admin.Problem) {
 		if ptr.Deref(cron.Spec.Suspend, false) || cron.DeletionTimestamp != nil {
 			continue
 		}
-		if p, is := c.lastRun(cron); is {
+		p, is := c.lastRun(cron)
+		if !is || p.Early == admin.Hidden {
+			if other, fruitless := unsuccessful(cron); fruitless {
+				p, is = other, true
+			}
+		}
+		if is {
 			all = append(all, c.about("CronJob", cron, p))
 		}
-		if due := due(cron); !due.IsZero() && due.Before(c.Now) {
+		if due := next(cron, ptr.Deref(cron.Status.LastScheduleTime, cron.CreationTimestamp).Time); !due.IsZero() && due.Before(c.Now) {
 			p := admin.Problem{ID: "schedule", Early: admin.Hidden, Patience: settleTime}
 			why := c.warning(cron)
 			if len(cron.Status.Active) > 0 && cron.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent {
@@ -127,8 +141,28 @@ func (c comparison) lastRun(cron *batchv1.CronJob) (admin.Problem, bool) {
 	return ptr.Deref(passing, admin.Problem{}), passing != nil
 }
 
-// due is when the next run of a CronJob was or is to begin; zero: never.
-func due(cron *batchv1.CronJob) time.Time {
+// unsuccessful says by its status alone that the runs of a CronJob do not succeed: failed Jobs may be deleted at once, and
+// those that hang be replaced.
+func unsuccessful(cron *batchv1.CronJob) (p admin.Problem, is bool) {
+	last, success := cron.Status.LastScheduleTime, ptr.Deref(cron.Status.LastSuccessfulTime, cron.CreationTimestamp)
+	if last == nil || !success.Before(last) {
+		return p, false
+	}
+	p = admin.Problem{
+		What: "has had no successful run since " + success.Local().Format(time.DateTime), Early: admin.Hidden,
+		Do: fmt.Sprintf("rookery crashes -n %[1]s %[2]s; rookery -n %[1]s describe cronjob %[2]s", cron.Namespace, cron.Name),
+	}
+	if len(cron.Status.Active) == 0 {
+		return p, true
+	}
+	// One is under way, and one before it was due in vain. That is also so after a pause: it has two periods to succeed.
+	first := next(cron, success.Time)
+	p.Patience = max(longTime, 2*next(cron, first).Sub(first))
+	return p, first.Before(last.Time)
+}
+
+// next is when a run of a CronJob is due after a time; zero: never.
+func next(cron *batchv1.CronJob, after time.Time) time.Time {
 	text := cron.Spec.Schedule
 	if zone := cron.Spec.TimeZone; zone != nil {
 		text = "TZ=" + *zone + " " + text
@@ -137,5 +171,5 @@ func due(cron *batchv1.CronJob) time.Time {
 	if err != nil {
 		return time.Time{} // the API takes none such
 	}
-	return schedule.Next(ptr.Deref(cron.Status.LastScheduleTime, cron.CreationTimestamp).Local())
+	return schedule.Next(after.Local())
 }

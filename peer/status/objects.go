@@ -31,6 +31,8 @@ type Objects struct {
 	Events func(metav1.Object) []corev1.Event
 	// Lacks is why a peer could not start a pod of [Exposed] without a registry; empty: it could, or has not said.
 	Lacks func(peer string, pod *corev1.Pod) string
+	// IngressPorts are those on which the peer of a Node serves Ingresses.
+	IngressPorts func(*corev1.Node) []string
 
 	Namespaces   []*corev1.Namespace
 	Nodes        []*corev1.Node
@@ -64,21 +66,21 @@ type Fault struct {
 func (o Objects) Problems() []admin.Problem {
 	all := o.Pods // a pod that is tried beside the one that it is to replace is no replica yet
 	o.Pods = slices.DeleteFunc(slices.Clone(all), func(pod *corev1.Pod) bool { return rebalance.Surplus(pod, all) })
-	c := comparison{Objects: o, podsOf: podsByOwner(o.Pods), accepting: map[string]bool{}, asked: new(int)}
+	c := comparison{Objects: o, podsOf: podsByOwner(o.Pods), failedOf: failedByOwner(o.Pods, o.Now), accepting: map[string]bool{}, asked: new(int)}
 	for _, ns := range o.Namespaces {
 		c.accepting[ns.Name] = accepted(ns)
 	}
 	sets := c.replicated()
-	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(),
+	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(),
 		c.conditions(), c.storage(), c.undeleted(), c.survival(sets), c.moves(sets))
 }
 
 // comparison is one look at the objects.
 type comparison struct {
 	Objects
-	podsOf    map[owner][]*corev1.Pod
-	accepting map[string]bool // namespaces
-	asked     *int            // how often Events was
+	podsOf, failedOf map[owner][]*corev1.Pod
+	accepting        map[string]bool // namespaces
+	asked            *int            // how often Events was
 }
 
 // maxAsked bounds the objects whose events are read in one look: each read walks through all events of a namespace.

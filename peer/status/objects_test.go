@@ -65,7 +65,10 @@ func warns(o *Objects, message string) {
 // nightly adds a CronJob that ran last so long ago, and its runs, the oldest first.
 func nightly(o *Objects, last time.Duration, runs ...string) *batchv1.CronJob {
 	cron := parse[batchv1.CronJob](`{metadata: {namespace: shop, name: dump, uid: u}, spec: {schedule: "0 3 * * *", timeZone: UTC}}`)
-	cron.Status.LastScheduleTime = new(ago(last))
+	cron.Status.LastScheduleTime, cron.Status.LastSuccessfulTime = new(ago(last)), new(ago(last-time.Minute))
+	if len(runs) > 0 && runs[len(runs)-1] != "Complete" {
+		cron.Status.LastSuccessfulTime = nil
+	}
 	for i, end := range runs {
 		o.Jobs = append(o.Jobs, parse[batchv1.Job](`
 metadata: {namespace: shop, name: dump-%d, ownerReferences: [{kind: CronJob, uid: u, controller: true}]}
@@ -114,11 +117,33 @@ func TestObjects(t *testing.T) {
 		"in a rolling update": {func(o *Objects) { o.Deployments[0].Spec.Replicas, o.Deployments[0].Status.Replicas = new(int32(2)), 1 }, ""},
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{Type: "Progressing", Status: "False", Message: "taken back"}}
-		}, "deployment/shop/web warning : is not updated: taken back"},
+		}, "deployment/shop/web warning : and is not updated: taken back"},
 		"a move has failed": {func(o *Objects) {
 			move := rebalance.Move{Namespace: "shop", Workload: "deployment/web", To: "b"}
 			o.Rebalancing = rebalance.State{Failures: []rebalance.Result{{Move: move, Why: "it crashed"}}}.In(nil)
 		}, "deployment/shop/web/rebalance warning : could not be moved to b: it crashed"},
+		"its pods are evicted": {func(o *Objects) {
+			for range 3 {
+				pod := o.Pods[0].DeepCopy()
+				pod.CreationTimestamp, pod.Status = ago(time.Minute), corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}
+				o.Pods = append(o.Pods, pod)
+			}
+		}, "deployment/shop/web warning : loses pod after pod: pod web-1-x: Evicted"},
+		"no such Node": {func(o *Objects) { o.Pods, o.Deployments[0].Spec.Template.Spec.NodeName = nil, "pi4" },
+			"deployment/shop/web critical : its nodeName is pi4"},
+		"an init container waits": {func(o *Objects) {
+			pod := unready(o, time.Hour)
+			pod.Spec.InitContainers = []corev1.Container{{}}
+			pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "db", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
+		}, "deployment/shop/web critical remark: waits for its init container db"},
+		"a port that is not declared": {func(o *Objects) {
+			o.Pods[0].Spec.Containers[0].Ports = []corev1.ContainerPort{{ContainerPort: 8080}}
+			o.Services[0].Spec.Ports[0].TargetPort.IntVal = 80
+		}, "service/shop/web remark : its targetPort is 80, and its pods have the ports [8080]"},
+		"the port of Ingresses": {func(o *Objects) {
+			o.Pods[0].Spec.Containers[0].Ports = []corev1.ContainerPort{{HostPort: 80, Protocol: "TCP"}}
+			o.IngressPorts = func(*corev1.Node) []string { return []string{"80", "443"} }
+		}, "peer/a/port/80 warning : so a serves no Ingress there"},
 		"no controller":  {func(o *Objects) { o.Deployments[0].Generation = 2 }, "deployment/shop/web warning hidden: nothing follows"},
 		"scaled to zero": {func(o *Objects) { o.Pods, o.Slices, o.Deployments[0].Spec.Replicas = nil, nil, new(int32(0)) }, ""},
 		"accepted": {func(o *Objects) {
@@ -140,8 +165,18 @@ func TestObjects(t *testing.T) {
 		"its last run failed":    {func(o *Objects) { nightly(o, 9*time.Hour, "Complete", "Failed") }, "cronjob/shop/dump warning : dump-1, that has failed: too many"},
 		"also during the next":   {func(o *Objects) { nightly(o, 9*time.Hour, "Failed", "Other") }, "cronjob/shop/dump warning : dump-0, that has failed"},
 		"a success is forgotten": {func(o *Objects) { nightly(o, 9*time.Hour, "Failed").Status.LastSuccessfulTime = new(ago(time.Hour)) }, ""},
-		"it has not run":         {func(o *Objects) { nightly(o, 33*time.Hour) }, "cronjob/shop/dump/schedule warning hidden: has not run"},
-		"it is suspended":        {func(o *Objects) { nightly(o, 33*time.Hour, "Failed").Spec.Suspend = new(true) }, ""},
+		"its failed runs are deleted": {func(o *Objects) { nightly(o, 9*time.Hour).Status.LastSuccessfulTime = new(ago(32 * time.Hour)) },
+			"cronjob/shop/dump warning hidden: no successful run since"},
+		"a run is under way": {func(o *Objects) {
+			s := &nightly(o, 9*time.Hour).Status
+			s.LastSuccessfulTime, s.Active = new(ago(32*time.Hour)), []corev1.ObjectReference{{}}
+		}, ""},
+		"each run replaces one that hangs": {func(o *Objects) {
+			s := &nightly(o, 9*time.Hour).Status
+			s.LastSuccessfulTime, s.Active = new(ago(56*time.Hour)), []corev1.ObjectReference{{}}
+		}, "cronjob/shop/dump warning hidden: no successful run since"},
+		"it has not run":  {func(o *Objects) { nightly(o, 33*time.Hour) }, "cronjob/shop/dump/schedule warning hidden: has not run"},
+		"it is suspended": {func(o *Objects) { nightly(o, 33*time.Hour, "Failed").Spec.Suspend = new(true) }, ""},
 		"an autoscaler is blind": {func(o *Objects) {
 			o.Autoscalers = append(o.Autoscalers, parse[autoscalingv2.HorizontalPodAutoscaler](
 				`{metadata: {namespace: shop, name: web}, status: {conditions: [{type: ScalingActive, status: "False", message: no request}]}}`))

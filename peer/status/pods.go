@@ -133,7 +133,7 @@ func waitingReason(pod *corev1.Pod) string {
 // ending says how a container has ended.
 func ending(end *corev1.ContainerStateTerminated) string {
 	if end.ExitCode == 0 {
-		return "exit code 0: its command ends, and is expected to run on"
+		return "exit code 0: its command ends, or a probe has it stopped"
 	}
 	return reasoned(fmt.Sprintf("exit code %d (%s)", end.ExitCode, end.Reason), strings.TrimSpace(end.Message))
 }

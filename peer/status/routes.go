@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+	schedulerutil "k8s.io/kubernetes/pkg/scheduler/util"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
@@ -44,6 +45,8 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 		}
 		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {
 			all = append(all, c.about("Service", s, admin.Problem{Early: admin.Hidden, Patience: settleTime, What: "leads nowhere: " + why}))
+		} else if why := c.undeclaredPort(s); why != "" {
+			all = append(all, c.about("Service", s, admin.Problem{Severity: admin.Remark, What: "may lead nowhere: " + why}))
 		}
 	}
 	return all
@@ -68,6 +71,49 @@ func (c comparison) leadsNowhere(s *corev1.Service, served map[string]bool, sets
 		return ""
 	}
 	return "no pod and no workload has the labels " + selector.String()
+}
+
+// undeclaredPort says that the pods of a Service name their ports, and not its target port. They may listen there all the same.
+func (c comparison) undeclaredPort(s *corev1.Service) string {
+	selector := labels.SelectorFromValidatedSet(s.Spec.Selector)
+	pod := find(c.Pods, func(pod *corev1.Pod) bool {
+		return len(s.Spec.Selector) > 0 && pod.Namespace == s.Namespace && podutil.IsPodReady(pod) && selector.Matches(labels.Set(pod.Labels))
+	})
+	if pod == nil {
+		return ""
+	}
+	var declared []int32
+	for _, container := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		for _, port := range container.Ports {
+			declared = append(declared, port.ContainerPort)
+		}
+	}
+	for _, port := range s.Spec.Ports {
+		if target := port.TargetPort.IntVal; target != 0 && len(declared) > 0 && !slices.Contains(declared, target) {
+			return fmt.Sprintf("its targetPort is %d, and its pods have the ports %v", target, declared)
+		}
+	}
+	return ""
+}
+
+// takenPorts are the pods whose host port gets the requests that are meant for Ingresses.
+func (c comparison) takenPorts() (all []admin.Problem) {
+	for _, pods := range c.podsOf {
+		for _, pod := range pods {
+			for _, port := range schedulerutil.GetHostPorts(pod) {
+				node := find(c.Nodes, func(n *corev1.Node) bool { return n.Name == pod.Spec.NodeName })
+				if node != nil && !pod.Spec.HostNetwork && port.Protocol == corev1.ProtocolTCP && slices.Contains(c.IngressPorts(node), fmt.Sprint(port.HostPort)) {
+					p := c.about("pod", pod, admin.Problem{
+						What: fmt.Sprintf("has the hostPort %d, so %s serves no Ingress there", port.HostPort, node.Name),
+						Do:   "give it an Ingress or another port; or change ingress-http and ingress-https",
+					})
+					p.ID = admin.PeerID(node.Name, fmt.Sprint("port/", port.HostPort))
+					all = append(all, p)
+				}
+			}
+		}
+	}
+	return all
 }
 
 // ingresses makes one problem of the faults of each object.

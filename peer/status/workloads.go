@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -104,19 +103,29 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	ready := int32(len(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podutil.IsPodReady(pod) })))
 	count := fmt.Sprintf("has %d of %d pods ready", min(ready, w.want), w.want)
 	p, stuck := c.stuck(pods)
-	switch {
+	switch node, ended := w.template.Spec.NodeName, c.endedLately(w.owner()); {
+	case stuck && w.updating:
+		p.What = reasoned(count+", and its update does not get on", p.What)
 	case stuck:
 		p.What = reasoned(count, p.What)
+	case node != "" && w.want > 0 && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == node }):
+		p = admin.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
+	case ended != "":
+		p = admin.Problem{What: reasoned("loses pod after pod", ended)}
+	case w.kind == "DaemonSet" && w.want == 0 && w.observed > 0:
+		return admin.Problem{Severity: admin.Remark, What: "runs on no machine"}, true
 	case w.refused != "":
 		p = admin.Problem{What: reasoned(count, w.refused), Patience: settleTime}
 	case w.failed != "":
-		p = admin.Problem{What: reasoned("is not updated", w.failed)}
+		p = admin.Problem{What: reasoned(count+", and is not updated", w.failed, initialising(pods))}
 	case w.observed < w.meta.GetGeneration():
 		p = admin.Problem{What: reasoned("was changed, and nothing follows", c.warning(w.meta)), Early: admin.Hidden, Patience: settleTime}
 	case ready >= w.want || w.updating && ready > 0:
 		return p, false
-	case int(ready) == len(pods) && !c.ending(w.owner()):
+	case int(ready) == len(pods) && !c.terminating(w.owner()):
 		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.meta), "no more are created")), Early: admin.Hidden, Patience: settleTime}
+	case initialising(pods) != "":
+		p = admin.Problem{What: reasoned(count, initialising(pods)), Early: admin.Remark, Patience: longTime}
 	default:
 		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.meta), "they take long to start or to end")), Early: admin.Hidden, Patience: longTime}
 	}
@@ -124,58 +133,6 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 		p.Severity = admin.Critical
 	}
 	return p, true
-}
-
-// ending tells whether a pod of the owner is within its grace period: its successor may wait for it.
-func (c comparison) ending(of owner) bool {
-	return slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool {
-		return pod.DeletionTimestamp != nil && pod.DeletionTimestamp.After(c.Now) && ownerOf(pod) == of
-	})
-}
-
-// stuck is the problem of the first of the pods that does not get on.
-func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
-	for _, pod := range pods {
-		if why, patience := c.trouble(pod); why != "" {
-			return admin.Problem{What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience}, true
-		}
-	}
-	return admin.Problem{}, false
-}
-
-// trouble is why a pod does not get on, and how long that may pass by itself; empty: it runs, or takes its time.
-func (c comparison) trouble(pod *corev1.Pod) (why string, patience time.Duration) {
-	switch ready := podutil.IsPodReady(pod); {
-	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
-		return "its peer " + pod.Spec.NodeName + " does not answer", settleTime
-	case !ready && waitingReason(pod) != "":
-		return waitingReason(pod), settleTime
-	case restarting(pod, c.Now) != "":
-		return restarting(pod, c.Now), settleTime
-	case ready || !overdue(pod, c.Now):
-		return "", 0
-	}
-	if why := c.warning(pod); why != "" {
-		return why, settleTime
-	}
-	if pod.Status.Phase == corev1.PodPending {
-		return unreadyReason(pod), rebootTime // its image may be large
-	}
-	return unreadyReason(pod), settleTime
-}
-
-const restarted = "has been restarted"
-
-// restarting names a container that is between two crashes: it has failed several times, lately, and after a short run.
-func restarting(pod *corev1.Pod, now time.Time) string {
-	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		last := s.LastTerminationState.Terminated
-		if s.RestartCount >= 3 && s.State.Running != nil && last != nil && last.ExitCode != 0 &&
-			now.Sub(last.FinishedAt.Time).Abs() < longTime && last.FinishedAt.Sub(last.StartedAt.Time) < longTime {
-			return fmt.Sprintf("%s %s %d times, last after %s", s.Name, restarted, s.RestartCount, ending(last))
-		}
-	}
-	return ""
 }
 
 // lonePods are the problems of pods that no workload known here stands for.

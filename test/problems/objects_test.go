@@ -118,7 +118,7 @@ func objectFaults(t *testing.T) []fault {
 			then: runs("rookery -n quota wait --for=jsonpath={.status.used.pods}=0 quota/pods", "rookery -n quota create deployment web --image=localhost/hello:1")},
 		{id: "deployment/strict/web", says: "violates PodSecurity",
 			manifest: object("v1", "Namespace", "default/strict labels: {pod-security.kubernetes.io/enforce: restricted}", "") + deployment("strict/web", sleeps, "")},
-		{id: "deployment/default/update", says: "has 1 of 1 pods ready: pod update-", manifest: deployment("update", sleeps, ""),
+		{id: "deployment/default/update", says: "has 1 of 1 pods ready, and its update does not get on", manifest: deployment("update", sleeps, ""),
 			then: runs("rookery rollout status deployment/update", "rookery set image deployment/update c=localhost/none:2"), mend: runs("rookery rollout undo deployment/update")},
 		{id: "statefulset/default/db", says: "StatefulSet default/db has 0 of 1", manifest: workload("StatefulSet", "db", "", sleeps, "priorityClassName: none")},
 		{id: "daemonset/default/agent", says: "DaemonSet default/agent has 0 of 3", manifest: workload("DaemonSet", "agent", "", `image: "localhost/none:3"`, "")},
@@ -131,6 +131,8 @@ func objectFaults(t *testing.T) []fault {
 		{id: "cronjob/default/dump", says: "that has failed", within: 2 * time.Minute,
 			manifest: object("batch/v1", "CronJob", "dump", `spec: {schedule: "* * * * *", jobTemplate: {`+jobSpec(busybox+", command: [\"false\"]", "")+"}}"),
 			cure:     object("batch/v1", "CronJob", "dump", `spec: {schedule: "* * * * *", jobTemplate: {`+jobSpec(busybox+", command: [\"true\"]", "")+"}}")},
+		{id: "cronjob/default/forgets", says: "no successful run", within: 2 * time.Minute, manifest: object("batch/v1", "CronJob", "forgets",
+			`spec: {schedule: "* * * * *", failedJobsHistoryLimit: 0, jobTemplate: {`+jobSpec(busybox+", command: [\"false\"]", "")+"}}")},
 		{id: "cronjob/jobless/dump/schedule", says: "and has not run", within: 2 * time.Minute,
 			manifest: object("v1", "Namespace", "jobless", "") + object("v1", "ResourceQuota", "jobless/jobs", `spec: {hard: {count/jobs.batch: "0"}}`) +
 				object("batch/v1", "CronJob", "jobless/dump", `spec: {schedule: "* * * * *", jobTemplate: {`+jobSpec(sleeps, "")+"}}")},
@@ -157,6 +159,8 @@ func objectFaults(t *testing.T) []fault {
 		{id: "certificate/default/expired", says: "has expired",
 			manifest: certificate(t, "expired", -day) + ingress("expired", "kubernetes", tls("expired")), cure: certificate(t, "expired", 80*day)},
 		{id: "certificate/default/expires", says: "expires on", manifest: certificate(t, "expires", 3*day) + ingress("expires", "kubernetes", tls("expires"))},
+		{id: "ingress/default/name/served", says: "is not for name.test", manifest: certificate(t, "other", 80*day) +
+			ingress("name", "kubernetes", "tls: [{hosts: [name.test], secretName: other}]")},
 		{id: "gateway/default/foreign", says: "Gateway default/foreign",
 			manifest: object(gateways, "Gateway", "foreign", "spec: {gatewayClassName: none, listeners: [{name: http, port: 80, protocol: HTTP}]}")},
 		{id: "httproute/default/orphan", says: "no Gateway has taken it", manifest: object(gateways, "HTTPRoute", "orphan", "spec: {parentRefs: [{name: none}]}")},

@@ -1,0 +1,98 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// initialising names an init container of the pods that runs and is no sidecar; empty if there is none.
+func initialising(pods []*corev1.Pod) string {
+	for _, pod := range pods {
+		for i, s := range pod.Status.InitContainerStatuses {
+			if s.State.Running != nil && i < len(pod.Spec.InitContainers) && pod.Spec.InitContainers[i].RestartPolicy == nil {
+				return fmt.Sprintf("pod %s waits for its init container %s", pod.Name, s.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// endedLately says why the newest pod of an owner has failed, if three have that were created in the last minutes.
+func (c comparison) endedLately(of owner) string {
+	failed := c.failedOf[of]
+	if len(failed) < 3 {
+		return ""
+	}
+	last := slices.MaxFunc(failed, func(a, b *corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })
+	return reasoned("pod "+last.Name, last.Status.Reason, last.Status.Message)
+}
+
+// failedByOwner has the pods that were created lately and have failed, other than with their machine.
+func failedByOwner(pods []*corev1.Pod, now time.Time) map[owner][]*corev1.Pod {
+	all := map[owner][]*corev1.Pod{}
+	for _, pod := range pods {
+		if pod.Status.Phase == corev1.PodFailed && pod.DeletionTimestamp == nil && now.Sub(pod.CreationTimestamp.Time).Abs() < longTime &&
+			pod.Status.Reason != "Terminated" && pod.Status.Reason != "NodeShutdown" {
+			all[ownerOf(pod)] = append(all[ownerOf(pod)], pod)
+		}
+	}
+	return all
+}
+
+// terminating tells whether a pod of the owner is within its grace period: its successor may wait for it.
+func (c comparison) terminating(of owner) bool {
+	return slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool {
+		return pod.DeletionTimestamp != nil && pod.DeletionTimestamp.After(c.Now) && ownerOf(pod) == of
+	})
+}
+
+// stuck is the problem of the first of the pods that does not get on.
+func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
+	for _, pod := range pods {
+		if why, patience := c.trouble(pod); why != "" {
+			return admin.Problem{What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience}, true
+		}
+	}
+	return admin.Problem{}, false
+}
+
+// trouble is why a pod does not get on, and how long that may pass by itself; empty: it runs, or takes its time.
+func (c comparison) trouble(pod *corev1.Pod) (why string, patience time.Duration) {
+	switch ready := podutil.IsPodReady(pod); {
+	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
+		return "its peer " + pod.Spec.NodeName + " does not answer", settleTime
+	case !ready && waitingReason(pod) != "":
+		return waitingReason(pod), settleTime
+	case restarting(pod, c.Now) != "":
+		return restarting(pod, c.Now), settleTime
+	case ready || !overdue(pod, c.Now):
+		return "", 0
+	}
+	if why := c.warning(pod); why != "" {
+		return why, settleTime
+	}
+	if pod.Status.Phase == corev1.PodPending {
+		return unreadyReason(pod), rebootTime // its image may be large
+	}
+	return unreadyReason(pod), settleTime
+}
+
+const restarted = "has been restarted"
+
+// restarting names a container that is between two crashes: it has ended several times, lately, and after a short run.
+func restarting(pod *corev1.Pod, now time.Time) string {
+	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		last := s.LastTerminationState.Terminated
+		if s.RestartCount >= 3 && s.State.Running != nil && last != nil &&
+			now.Sub(last.FinishedAt.Time).Abs() < longTime && last.FinishedAt.Sub(last.StartedAt.Time) < longTime {
+			return fmt.Sprintf("%s %s %d times, last after %s", s.Name, restarted, s.RestartCount, ending(last))
+		}
+	}
+	return ""
+}
