@@ -28,6 +28,8 @@ type Config struct {
 	Problems func() (all []plan.Problem, known bool)
 	// Leader tells whether a living leader is known.
 	Leader func() bool
+	// QuorumElsewhere asks all other peers, also those that seem dead, whether they have a quorum. It takes a second or two.
+	QuorumElsewhere func(context.Context) bool
 	// Peers are the others that are alive, without witnesses.
 	Peers  func() []string
 	Remote func(peer string) (Remote, error)

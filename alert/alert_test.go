@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -38,7 +39,7 @@ func island(dir, name string, others map[string]*Alerter) *Alerter {
 		Problems: func() ([]plan.Problem, bool) {
 			return []plan.Problem{{ID: plan.QuorumID, Severity: plan.Critical}}, true
 		},
-		Leader: func() bool { return false },
+		Leader: func() bool { return false }, QuorumElsewhere: func(context.Context) bool { return false },
 		Remote: func(peer string) (Remote, error) { return direct{others[peer]}, nil },
 		Peers: func() (names []string) {
 			for other := range others {
@@ -82,6 +83,20 @@ func runUntil(t *testing.T, peers map[string]*Alerter, done func() bool) {
 	}
 	cancel()
 	running.Wait()
+}
+
+func TestAPeerWhoseCableIsBackDoesNotTellOfItsIsland(t *testing.T) {
+	hook, post := listen(t), listen(t)
+	got, mail := receiver.ServeHTTP(t, hook), receiver.ServeSMTP(t, post, receiver.SMTPOptions{})
+	a := island(t.TempDir(), "h1", nil)
+	var asked atomic.Int32
+	a.cfg.QuorumElsewhere = func(context.Context) bool { asked.Add(1); return true }
+	a.Configure(Objects{ConfigMap: map[string]string{settingsKey: fmt.Sprintf(`receivers: [{name: a, webhook: {url: "http://%s"}},
+  {name: b, mail: {server: "%s", tls: none, from: a@example.com, to: [b@example.com]}}]`, hook.Addr(), post.Addr())}})
+	runUntil(t, map[string]*Alerter{"h1": a}, func() bool { return asked.Load() >= 4 })
+	if asked.Load() < 4 || len(got.Requests()) > 0 || len(mail.Mails()) > 0 {
+		t.Errorf("after %d attempts it has told %v and %v", asked.Load(), got.Events(), mail.Mails())
+	}
 }
 
 func TestAnotherPeerDeliversAndBothRemember(t *testing.T) {

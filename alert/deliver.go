@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
+	"net/http/httptrace"
 	"slices"
 	"strings"
 	"time"
@@ -43,7 +44,9 @@ func (a *Alerter) deliver(ctx context.Context, d plan.Delivery) {
 	if d.Receiver == "" {
 		kind = notify.KindHeartbeat
 	}
-	via, err := a.send(ctx, Relay{Receiver: d.Receiver, Message: a.message(kind, d)})
+	sending, done := a.unlessRejoining(ctx, d)
+	via, err := a.send(sending, Relay{Receiver: d.Receiver, Message: a.message(kind, d)})
+	done()
 	a.mu.Lock()
 	before := a.machine.Progress(time.Now(), d.Receiver, "")
 	a.machine.Delivered(time.Now(), d, err)
@@ -55,6 +58,21 @@ func (a *Alerter) deliver(ctx context.Context, d plan.Delivery) {
 	case err != nil && before.Error == "" && ctx.Err() == nil:
 		a.cfg.Log.Warn("alert was not sent, and is tried again", "receiver", cmp.Or(d.Receiver, kind), "err", err)
 	}
+}
+
+// unlessRejoining is the context of a delivery. One that says "there is no quorum" ends if another peer has one. They
+// are asked each time a connection is made and before it is used: when the cable of a peer is plugged in again, an
+// attempt that has been waiting reaches the receiver seconds before gossip finds the others.
+func (a *Alerter) unlessRejoining(ctx context.Context, d plan.Delivery) (context.Context, context.CancelFunc) {
+	sending, cancel := context.WithCancel(ctx)
+	if !slices.ContainsFunc(d.Events, func(e plan.Event) bool { return e.Problem.ID == plan.QuorumID && e.State == plan.Began }) {
+		return sending, cancel
+	}
+	return httptrace.WithClientTrace(sending, &httptrace.ClientTrace{ConnectDone: func(_, _ string, err error) { // of any net.Dialer
+		if err == nil && a.cfg.QuorumElsewhere(ctx) {
+			cancel()
+		}
+	}}), cancel
 }
 
 func (a *Alerter) message(kind string, d plan.Delivery) notify.Message {

@@ -67,6 +67,15 @@ func (a *Alerter) Configure(o Objects) {
 	a.machine.Retry()
 }
 
+// Check says why the data of a ConfigMap are no valid settings; nil also for every ConfigMap but that of alerts.
+func Check(namespace, name string, data map[string]string) error {
+	if namespace != notify.Namespace || name != notify.Name {
+		return nil
+	}
+	_, err := parseConfigMap(data)
+	return err
+}
+
 func parseConfigMap(data map[string]string) (*notify.Settings, error) {
 	if data == nil {
 		return nil, nil

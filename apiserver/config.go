@@ -84,6 +84,8 @@ type Config struct {
 	// UpdateProblem says why a Deployment with these annotations cannot be updated as they say; it is refused. nil:
 	// whatever they are, it can.
 	UpdateProblem func(annotations map[string]string) error
+	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
+	SettingsProblem func(namespace, name string, data map[string]string) error
 	// Audit writes down who asked for what. nil: nothing is.
 	Audit *Audit
 	// Components are what /healthz asks beside the API itself.

@@ -113,7 +113,7 @@ func (s *Server) build() error {
 			return dynamic.NewForConfig(s.ClientConfig("system:apiserver", "system:masters"))
 		},
 		Services: serviceResolver{s.client}, UnreachableSeconds: s.cfg.TolerationSeconds, KubernetesVersion: s.cfg.KubernetesVersion, Life: s.life,
-		IngressProblems: s.cfg.IngressProblems, UpdateProblem: s.cfg.UpdateProblem,
+		IngressProblems: s.cfg.IngressProblems, UpdateProblem: s.cfg.UpdateProblem, SettingsProblem: s.cfg.SettingsProblem,
 	})
 	if err != nil {
 		return err

@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -43,7 +45,8 @@ func (p *Peer) newAlerts() *alerts {
 			}
 			return all, known
 		},
-		Leader: func() bool { leader := p.store.Leader(); return leader != "" && p.live.alive(leader) },
+		Leader:          func() bool { leader := p.store.Leader(); return leader != "" && p.live.alive(leader) },
+		QuorumElsewhere: p.quorumElsewhere,
 		Peers: func() (names []string) {
 			for _, m := range p.members.Snapshot() {
 				if !m.Self && !m.Witness && m.State.Up() {
@@ -60,6 +63,28 @@ func (p *Peer) newAlerts() *alerts {
 			return &admin.Client{Base: base.String(), HTTP: &http.Client{Transport: transport}}, nil
 		},
 	})}
+}
+
+// quorumElsewhere implements alert.Config.
+func (p *Peer) quorumElsewhere(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, 1500*time.Millisecond) // a peer without one takes a second to say so
+	defer cancel()
+	var found atomic.Bool
+	var asking sync.WaitGroup
+	for _, m := range p.members.Snapshot() {
+		base, transport, err := p.agentOf(ctx, m.Name)
+		if m.Self || m.Witness || err != nil {
+			continue
+		}
+		asking.Go(func() {
+			if (&admin.Client{Base: base.String(), HTTP: &http.Client{Transport: transport}}).Quorum(ctx) == nil {
+				found.Store(true)
+				cancel()
+			}
+		})
+	}
+	asking.Wait()
+	return found.Load()
 }
 
 // oldestPeer names a site that the user has not named.

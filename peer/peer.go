@@ -15,6 +15,7 @@ import (
 
 	"k8s.io/component-base/metrics/legacyregistry"
 
+	"github.com/rundigitalplatform/rookery/alert"
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/apiserver/aggregation"
 	"github.com/rundigitalplatform/rookery/cluster"
@@ -138,7 +139,7 @@ func New(cfg Config) (*Peer, error) {
 		Store: p.store, Logger: log.With("component", "apiserver"), ClientCAs: id.Pool, Revoked: p.revoked, TokenKeys: id.ServiceAccountKeys, Secrets: p.keys,
 		ServiceCIDRs: serviceCIDRs(settings), NodePorts: cfg.Ports.Node, APIPort: int(cfg.Ports.API), TolerationSeconds: int64(cfg.EvictAfter.Seconds()),
 		Kubelet: p.agentOf, KubeletPort: int(cfg.Ports.Kubelet), Alive: p.live.alive, Components: p.components(), Audit: cfg.Audit, OIDC: cfg.OIDC, ConsolePath: console.Path,
-		FrontProxy: p.frontProxy, IngressProblems: ingress.Problems,
+		FrontProxy: p.frontProxy, IngressProblems: ingress.Problems, SettingsProblem: alert.Check,
 		UpdateProblem: func(annotations map[string]string) error { _, err := rollout.ParseWay(annotations); return err },
 	})
 	if err != nil {

@@ -108,6 +108,9 @@ func (b *mailbox) client(ctx context.Context, lookup *resolver) (*mail.Client, e
 		if err != nil {
 			return nil, err
 		}
+		if ctx.Err() != nil {
+			return nil, errors.Join(ctx.Err(), conn.Close())
+		}
 		context.AfterFunc(ctx, func() { conn.Close() })
 		if mode == implicitTLS {
 			return tls.Client(conn, secure), nil

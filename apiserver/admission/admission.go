@@ -1,6 +1,6 @@
 // Package admission is what a write passes between authorization and the registry: the
 // plugins of kube-apiserver in its order, the four kinds of hooks that users register, and
-// five plugins of our own. docs/design/admission.md says which are on and why.
+// six plugins of our own. docs/design/admission.md says which are on and why.
 package admission
 
 import (
@@ -79,6 +79,8 @@ type Config struct {
 	IngressProblems func(namespace string, annotations map[string]string) []string
 	// UpdateProblem says why a Deployment with these annotations cannot be updated as they say. It may be nil.
 	UpdateProblem func(annotations map[string]string) error
+	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
+	SettingsProblem func(namespace, name string, data map[string]string) error
 	// Life ends goroutines and informers.
 	Life context.Context
 }
@@ -112,6 +114,7 @@ func New(cfg Config) (admission.Interface, error) {
 	defaultingressclass.Register(plugins)
 	registerIngressWarnings(plugins, cfg.IngressProblems)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
+	registerSettings(plugins, cfg.SettingsProblem)
 	podtopologylabels.Register(plugins)
 	podresize.Register(plugins)
 	resourcequota.Register(plugins)
@@ -139,6 +142,7 @@ func New(cfg Config) (admission.Interface, error) {
 		defaultingressclass.PluginName,
 		ingressWarningsName,
 		updateWayName,
+		settingsName,
 		podtopologylabels.PluginName,
 		podresize.PluginName,
 		mutatingpolicy.PluginName,

@@ -90,7 +90,9 @@ func (h *history) record(v verdict) error {
 		}
 	}
 	for _, p := range news {
-		p.Ended = time.Time{}
+		if p.Ended = (time.Time{}); !v.Quorum {
+			p.What += " (as seen from " + v.Judge + ")"
+		}
 		h.file.Problems, h.dirty = append(h.file.Problems, p), true
 	}
 	if !h.dirty {

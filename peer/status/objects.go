@@ -98,7 +98,9 @@ func (c comparison) warning(obj metav1.Object) string {
 	return LastWarning(slices.DeleteFunc(slices.Clone(c.events(obj)), func(e corev1.Event) bool { return e.Type != corev1.EventTypeWarning }))
 }
 
-func accepted(obj metav1.Object) bool { return obj.GetAnnotations()[acceptAnnotation] == "true" }
+func accepted(obj metav1.Object) bool {
+	return slices.Contains([]string{"true", "yes", "on", "1"}, strings.ToLower(obj.GetAnnotations()[acceptAnnotation]))
+}
 
 // about completes a problem of an object. p.What goes on from the object's name, p.ID from the object's ID; without a
 // cure, describing the object is one.

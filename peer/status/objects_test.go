@@ -217,6 +217,16 @@ func TestObjects(t *testing.T) {
 			"deployment/shop/web/survival warning remark: has its image (b lacks web:1)"},
 		"it is meant to be there": {func(o *Objects) { o.Pods[0].Spec.NodeSelector = map[string]string{"host": "a"} },
 			"deployment/shop/web/survival remark remark: it selects no other machine"},
+		"it writes to its machine": {func(o *Objects) {
+			o.Pods[0].Spec.Volumes = []corev1.Volume{*parse[corev1.Volume](`{name: v, hostPath: {path: /srv}}`)}
+			o.Pods[0].Spec.Containers[0].VolumeMounts = []corev1.VolumeMount{{Name: "v"}}
+		}, "deployment/shop/web/survival remark remark: the hostPath /srv"},
+		"nothing makes it again": {func(o *Objects) {
+			o.Deployments, o.Pods[0].OwnerReferences, o.Pods[0].Spec.RestartPolicy = nil, nil, "Always"
+		},
+			"pod/shop/web-1-x/survival remark : nothing would create it again"},
+		"endpoints by hand are missing": {func(o *Objects) { o.Slices, o.Services[0].Spec.Selector = nil, nil },
+			"service/shop/web remark : no selector"},
 		"one machine": {func(o *Objects) { o.Nodes = o.Nodes[:1] }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -140,6 +140,9 @@ func ending(end *corev1.ContainerStateTerminated) string {
 
 // unreadyReason is what is left to say of a pod whose status and events have no reason.
 func unreadyReason(pod *corev1.Pod) string {
+	if name := pod.Spec.SchedulerName; pod.Spec.NodeName == "" && name != "" && name != corev1.DefaultSchedulerName {
+		return "its scheduler " + name + " has given it no machine"
+	}
 	for _, c := range pod.Status.Conditions {
 		if (c.Type == corev1.ContainersReady || c.Type == corev1.PodReady) && c.Status == corev1.ConditionFalse && c.Message != "" {
 			return "it is not ready: " + c.Message

@@ -45,6 +45,8 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 		}
 		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {
 			all = append(all, c.about("Service", s, admin.Problem{Early: admin.Hidden, Patience: settleTime, What: "leads nowhere: " + why}))
+		} else if len(s.Spec.Selector) == 0 && served[s.Namespace+"/"+s.Name] == nil && s.Spec.Type != corev1.ServiceTypeExternalName {
+			all = append(all, c.about("Service", s, admin.Problem{Severity: admin.Remark, What: "leads nowhere: it has no selector and no EndpointSlice"}))
 		} else if why := c.undeclaredPort(s); why != "" {
 			all = append(all, c.about("Service", s, admin.Problem{Severity: admin.Remark, What: "may lead nowhere: " + why}))
 		}
@@ -65,7 +67,7 @@ func (c comparison) leadsNowhere(s *corev1.Service, served map[string]bool, sets
 	}
 	switch {
 	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) && podutil.IsPodReady(pod) }):
-		return fmt.Sprintf("none of its pods has the target port %s", s.Spec.Ports[i].TargetPort.String())
+		return fmt.Sprintf("none of its pods has the target port %s by %s", s.Spec.Ports[i].TargetPort.String(), s.Spec.Ports[i].Protocol)
 	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) }),
 		slices.ContainsFunc(sets, func(w workload) bool { return selects(w.meta.GetNamespace(), w.template.Labels) }):
 		return ""

@@ -38,6 +38,14 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 	if len(c.Nodes) < 2 {
 		return nil // one remark says it of everything
 	}
+	for of, pods := range c.podsOf {
+		if pod := pods[0]; of.kind == "pod" && pod.Status.Phase == corev1.PodRunning && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways {
+			all = append(all, c.about("pod", pod, admin.Problem{
+				ID: "survival", Severity: admin.Remark, What: "would not survive the loss of " + pod.Spec.NodeName + ": nothing would create it again",
+				Do: "nothing, if that is meant; else make a Deployment of it",
+			}))
+		}
+	}
 	exposed := Exposed(c.Pods)
 	slices.SortFunc(exposed, firstPlaced)
 	site, without := placement.NewSite(c.Nodes, c.Pods), map[string]*placement.Site{}
@@ -86,6 +94,9 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		return "it says " + volume.FailoverAnnotation + ": wait"
 	}
 	for i := range pod.Spec.Volumes {
+		if path := pod.Spec.Volumes[i].HostPath; path != nil && writes(pod, pod.Spec.Volumes[i].Name) {
+			return "no other machine has what it writes to the hostPath " + path.Path
+		}
 		name := volume.ClaimName(pod, &pod.Spec.Volumes[i])
 		claim := find(c.Claims, func(claim *corev1.PersistentVolumeClaim) bool {
 			return claim.Namespace == pod.Namespace && claim.Name == name
@@ -102,6 +113,12 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		}
 	}
 	return ""
+}
+
+func writes(pod *corev1.Pod, name string) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == name && !m.ReadOnly })
+	})
 }
 
 func find[T any](all []*T, is func(*T) bool) *T {
