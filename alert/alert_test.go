@@ -107,17 +107,18 @@ func TestAnotherPeerDeliversAndBothRemember(t *testing.T) {
 		peers[name] = island(dir, name, peers)
 		peers[name].Configure(objects(fmt.Sprint("http://", way.Addr())))
 	}
-	runUntil(t, peers, func() bool { return len(got.Events()) > 0 && peers["h2"].Status().Receivers[0].Waiting == 0 })
+	remembers := func(name string) bool {
+		again := island(dir, name, nil)
+		again.Configure(objects(fmt.Sprint("http://", open.Addr())))
+		return len(again.machine.Ledger().Incidents) == 1 && again.Status().Receivers[0].Waiting == 0
+	}
+	runUntil(t, peers, func() bool { return len(got.Events()) > 0 && remembers("h1") && remembers("h2") })
 	// h1 sends, unless it has started so late that h2 has taken that role.
 	if s := peers["h1"].Status(); !slices.Equal(got.States(plan.QuorumID), []string{"began"}) || s.Sender == "h1" && s.Receivers[0].Via != "h2" {
 		t.Fatalf("told %v, status %+v", got.Events(), s)
 	}
-	for name := range peers {
-		again := island(dir, name, nil)
-		again.Configure(objects(fmt.Sprint("http://", open.Addr())))
-		if n, s := len(again.machine.Ledger().Incidents), again.Status(); n != 1 || s.Receivers[0].Waiting != 0 {
-			t.Errorf("%s has %d incidents after a restart, and %+v", name, n, s)
-		}
+	if !remembers("h1") || !remembers("h2") {
+		t.Error("after a restart one of them would tell it again")
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
@@ -57,6 +58,7 @@ Ctrl-C calls the rest off; a pod that has stopped already completes its move.`,
 			if err != nil {
 				return err
 			}
+			cfg.WarningHandler = rest.NewWarningWriter(c.ErrOrStderr(), rest.WarningWriterOptions{Deduplicate: true})
 			cfg.QPS = -1 // the default of 5 a second would spread the facts over a second
 			client, err := kubernetes.NewForConfig(cfg)
 			if err != nil {

@@ -64,7 +64,7 @@ func Collect(ctx context.Context, cfg Config) (*Report, error) {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
 	if r.status, err = r.own.Status(ctx); err != nil {
-		return nil, fmt.Errorf("ask for the status: %w", err)
+		return nil, fmt.Errorf("ask for the status: %w\nA report needs a peer that runs. Without one, take `journalctl -u rookery` along", err)
 	}
 	if !r.status.Quorum {
 		r.lacks("recent changes", fmt.Errorf("there is no quorum, so the objects are what %s last knew", r.status.Peer))

@@ -43,7 +43,8 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
 		return admin.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
-			Do:   fmt.Sprintf("its last lines: rookery crashes -n %s %s; this is shown until that Job is deleted or a later run succeeds", job.Namespace, workloadOf(job)),
+			Do: fmt.Sprintf("its last lines: rookery crashes -n %s %s; this is shown until that Job is deleted or a later run succeeds",
+				job.Namespace, workloadOf(job)),
 		}, end.Type == batchv1.JobFailed
 	}
 	if ptr.Deref(job.Spec.Suspend, false) {

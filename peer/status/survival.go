@@ -149,7 +149,8 @@ func (c comparison) refuge(site *placement.Site, pod *corev1.Pod) (why, do strin
 	}
 	some := func(all []string) string { return strings.Join(all[:min(len(all), 3)], "; ") }
 	if len(lacking) > 0 {
-		return "no other machine with room has its image (" + some(lacking) + ")", "`rookery image list` shows what is where; `rookery image load FILE` gives it to all"
+		return "no other machine with room has its image (" + some(lacking) + ")",
+			"`rookery image list` shows what is where; `rookery image load FILE` gives it to all"
 	}
 	return "no other machine has room for it (" + some(full) + ")", "lower what it or others request, uncordon or add a machine"
 }

@@ -56,11 +56,15 @@ type workload struct {
 	updating bool   // within a deadline of its own
 }
 
+func newWorkload(kind string, meta metav1.Object, template *corev1.PodTemplateSpec, replicas *int32, observed int64) workload {
+	return workload{kind: kind, meta: meta, template: template, want: ptr.Deref(replicas, 1), observed: observed}
+}
+
 func (w workload) owner() owner { return owner{w.kind, w.meta.GetNamespace(), w.meta.GetName()} }
 
 func (c comparison) replicated() (all []workload) {
 	for _, d := range c.Deployments {
-		w := workload{kind: "Deployment", meta: d, template: &d.Spec.Template, want: ptr.Deref(d.Spec.Replicas, 1), observed: d.Status.ObservedGeneration}
+		w := newWorkload("Deployment", d, &d.Spec.Template, d.Spec.Replicas, d.Status.ObservedGeneration)
 		w.updating = d.Status.Replicas > d.Status.UpdatedReplicas
 		for _, cond := range d.Status.Conditions {
 			switch {
@@ -73,13 +77,13 @@ func (c comparison) replicated() (all []workload) {
 		all = append(all, w)
 	}
 	for _, s := range c.ReplicaSets {
-		all = append(all, workload{kind: "ReplicaSet", meta: s, template: &s.Spec.Template, want: ptr.Deref(s.Spec.Replicas, 1), observed: s.Status.ObservedGeneration})
+		all = append(all, newWorkload("ReplicaSet", s, &s.Spec.Template, s.Spec.Replicas, s.Status.ObservedGeneration))
 	}
 	for _, s := range c.StatefulSets {
-		all = append(all, workload{kind: "StatefulSet", meta: s, template: &s.Spec.Template, want: ptr.Deref(s.Spec.Replicas, 1), observed: s.Status.ObservedGeneration})
+		all = append(all, newWorkload("StatefulSet", s, &s.Spec.Template, s.Spec.Replicas, s.Status.ObservedGeneration))
 	}
 	for _, s := range c.DaemonSets {
-		all = append(all, workload{kind: "DaemonSet", meta: s, template: &s.Spec.Template, want: s.Status.DesiredNumberScheduled, observed: s.Status.ObservedGeneration})
+		all = append(all, newWorkload("DaemonSet", s, &s.Spec.Template, &s.Status.DesiredNumberScheduled, s.Status.ObservedGeneration))
 	}
 	return slices.DeleteFunc(all, func(w workload) bool { return w.meta.GetDeletionTimestamp() != nil })
 }

@@ -122,7 +122,8 @@ func plan(o Options) (*Lab, error) {
 	}
 	h := fnv.New32a()
 	h.Write([]byte(dir))
-	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, Flags: o.Flags, SmallDisks: o.SmallDisks, StockSeccomp: o.StockSeccomp, ID: fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)}
+	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, Flags: o.Flags, SmallDisks: o.SmallDisks, StockSeccomp: o.StockSeccomp}
+	l.ID = fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)
 	_, err = os.Stat("/proc/sys/net/ipv6")
 	if err != nil && o.IPv6Only {
 		return nil, errors.New("a lab of IPv6 only needs a kernel that has IPv6")

@@ -84,6 +84,10 @@ func (s *site) try(t *testing.T, faults ...fault) {
 func TestManyFaultsAtOnce(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "problems")
+	mistyped := strings.Replace(settings, "receivers", "recievers", 1)
+	if out := s.Refused(t, "h1", "sh", "-c", `printf %s "$0" | rookery apply -f - 2>&1`, mistyped); !strings.Contains(out, `did you mean "receivers"?`) {
+		t.Errorf("mistyped settings are refused with %q", out)
+	}
 	faults := slices.DeleteFunc(objectFaults(t), func(f fault) bool { return f.within > 0 })
 	s.try(t, faults...)
 	var history []problem
