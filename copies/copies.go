@@ -57,6 +57,8 @@ type Config struct {
 	// Users are the pods of this peer that have claims and have not ended; known is false while there may be others. It
 	// must not block. [Copier.Changed] is to be called when the answer changes.
 	Users func() (all []User, known bool)
+	// Unleased is [lifecycle.View.Unleased]. It must not block, and Changed is to be called when the answer changes. nil: false.
+	Unleased func() bool
 	// Peers are the members of the cluster, and Changed is to be called when they change. nil: all that volumes name live.
 	Peers func() map[string]lifecycle.Peer
 	// Claims say how their volumes are to be treated. nil: as by default.

@@ -103,6 +103,9 @@ func (c *Copier) view() *lifecycle.View {
 	}
 	users, known := c.users()
 	v.PodsUnknown = !known
+	if c.cfg.Unleased != nil && slices.ContainsFunc(v.Records, func(r lifecycle.Record) bool { return r.Pinned }) {
+		v.Unleased = c.cfg.Unleased()
+	}
 	for _, u := range users {
 		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running}
 		for _, claim := range u.Claims {

@@ -113,9 +113,7 @@ func (l *Lease) Run(ctx context.Context) error {
 			if err := l.cfg.Machine.Dismiss(); err != nil {
 				l.cfg.Log.Warn("the guard of leases goes on with nothing to guard", "err", err)
 			}
-			if !pods.Known {
-				timer.Reset(every)
-			}
+			timer.Reset(every) // pods that run come to need it when a peer joins, or their claim changes
 			continue
 		}
 		// They run since before an update, or since this peer was alone: the first answer may take a moment.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync"
 
 	v1 "k8s.io/api/core/v1"
@@ -37,7 +38,11 @@ func (p *Peer) newOnce() *once {
 			}
 			return p.renewLease(ctx)
 		},
-		Sync: func(ctx context.Context) error { return p.store.Sync(ctx) }, Pods: o.pods, Changed: func() { p.agent.OnceChanged() },
+		Sync: func(ctx context.Context) error { return p.store.Sync(ctx) }, Pods: o.pods,
+		Changed: func() {
+			p.agent.OnceChanged()
+			p.volumes.copier.Changed()
+		},
 		Machine: fence.System{Guard: p.cfg.Guard, Dir: fence.Dir(p.cfg.DataDir)}, Log: p.log.With("component", "fence"),
 	})
 	return o
@@ -69,6 +74,13 @@ func (o *once) lost() bool {
 	_, held := o.Held()
 	_, any, _ := o.peer.agent.RunningOnce()
 	return any && !held
+}
+
+// unleased implements copies.Config.
+func (o *once) unleased() bool {
+	sandboxes, _, known := o.peer.agent.RunningOnce()
+	_, held := o.Held()
+	return !known || slices.ContainsFunc(sandboxes, func(s *runtime.Sandbox) bool { return s.Running && (!held || !o.Covers(s)) })
 }
 
 func (o *once) pods() fence.Pods {

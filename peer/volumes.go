@@ -68,7 +68,7 @@ func (p *Peer) newVolumes() (*volumes, error) {
 		Store: func() (volume.Snapshotter, error) { return p.openReplicated(replicated, log) },
 		Room:  func() (int64, error) { return p.roomOf(replicated) },
 		Used:  func() bool { _, err := os.Stat(replicated); return err == nil },
-		Users: p.claimUsers, Peers: p.volumePeers, Claims: core.PersistentVolumeClaims(), Ledger: filepath.Join(dir, "ledger.json"),
+		Users: p.claimUsers, Unleased: p.once.unleased, Peers: p.volumePeers, Claims: core.PersistentVolumeClaims(), Ledger: filepath.Join(dir, "ledger.json"),
 		Local: v.local, LocalRoom: func() (int64, error) { return p.roomOf(filepath.Join(dir, "local")) },
 		Do: func(peer string, req *http.Request) (*http.Response, error) {
 			base, _, err := p.agentOf(req.Context(), peer)

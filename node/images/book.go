@@ -37,6 +37,8 @@ type entry struct {
 	Used   time.Time          `json:"used"`
 	// Loaded says that it is a copy of one that was loaded by hand: it is everybody's, but may be removed until a pod has used it.
 	Loaded bool `json:"loaded,omitempty"`
+	// Named are the names under which it was loaded by hand before it was pulled under another. These stay everybody's.
+	Named []string `json:"named,omitempty"`
 }
 
 // access says who may use an image without asking its registry, by repository.
@@ -171,7 +173,7 @@ func (b *book) allowed(ref, id string, logins []credentialprovider.TrackedAuthCo
 	if e == nil {
 		return b.Pulling[ref] == 0
 	}
-	if e.Loaded {
+	if e.Loaded || slices.ContainsFunc(e.Named, func(name string) bool { return is(ref, name) }) {
 		return true
 	}
 	a := e.Access[repository(ref)]

@@ -355,8 +355,8 @@ func TestLoadedImageIsPulledUnderAnotherName(t *testing.T) {
 		d.Reread(t.Context())
 		d.cfg.Engine = sameImageAs{d.rt, "reg.test/a:1"}
 		d.get("b")
-		if d.Pulled("sha256:a") || !d.Allowed("reg.test/a:1", "sha256:a", nil) {
-			t.Error("it counts as pulled, so that it may be collected, and its first name is nobody's")
+		if !d.Allowed("reg.test/a:1", "sha256:a", nil) || d.Allowed("reg.test/c:1", "sha256:a", nil) {
+			t.Error("it is to be everybody's under the name that it was loaded with, and under no other")
 		}
 	})
 }

@@ -136,8 +136,10 @@ func (m *Manager) pull(ctx context.Context, ref string, logins []credentialprovi
 		m.book.end(ref)
 	}
 	delete(m.seen, ref)
-	if err == nil && !image.loaded && !(byHand && image.ID == before.ID) && !renamed(unrecorded, ref, image.Image) {
+	if err == nil && !image.loaded && !(byHand && image.ID == before.ID) {
 		m.book.pulled(ref, image.Image, image.login, time.Now())
+		e := m.book.Images[image.ID]
+		e.Named = append(e.Named, earlierNames(unrecorded, ref, image.Image)...)
 	}
 	m.mu.Unlock()
 	if begun || err == nil {
@@ -150,11 +152,13 @@ func (m *Manager) pull(ctx context.Context, ref string, logins []credentialprovi
 	return Pulled{image.Image, took}, nil
 }
 
-// renamed tells whether a pull has only given a further name to one of these images. One that was loaded stays so.
-func renamed(before []runtime.Image, ref string, pulled runtime.Image) bool {
-	return slices.ContainsFunc(before, func(was runtime.Image) bool {
-		return was.ID == pulled.ID && slices.ContainsFunc(was.Names, func(name string) bool { return !is(ref, name) && slices.Contains(pulled.Names, name) })
-	})
+// earlierNames are those that a pulled image had as one of these already, but for ref.
+func earlierNames(before []runtime.Image, ref string, pulled runtime.Image) []string {
+	i := slices.IndexFunc(before, func(was runtime.Image) bool { return was.ID == pulled.ID })
+	if i < 0 {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(before[i].Names), func(name string) bool { return is(ref, name) || !slices.Contains(pulled.Names, name) })
 }
 
 // try pulls with each login and without one, and says which it was. Failures that

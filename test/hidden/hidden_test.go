@@ -165,10 +165,10 @@ func (w world) said() {
 	w.sh("h1", "rookery net use wireguard")
 	for _, h := range open() {
 		w.until(h, func(s status) error {
-			if len(s.Problems) > 0 {
+			if len(s.Problems) != 1 { // every peer says it of the two hidden ones
 				return fmt.Errorf("%v", s.Problems)
 			}
-			return nil
+			return problem("peers h3 and h4 cannot dial each other")(s)
 		})
 	}
 	w.whole()

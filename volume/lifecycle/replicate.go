@@ -182,7 +182,8 @@ func (p *planner) tend(g group) {
 	for _, part := range p.regroup(g) {
 		for _, r := range part {
 			next := *r
-			next.InSync, next.Stopped, next.Pinned = inSync, with(r.Stopped, p.Self, p.Stopping), r.Wait || p.pinned(g)
+			next.InSync, next.Stopped = inSync, with(r.Stopped, p.Self, p.Stopping)
+			next.Pinned = r.Wait || p.pinned(g) || r.Pinned && p.Unleased
 			next.Refusing = p.refusing(r)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
 			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {

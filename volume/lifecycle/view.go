@@ -21,6 +21,7 @@ type View struct {
 
 	// For [Plan]:
 	PodsUnknown bool             // other pods than Pods may run here
+	Unleased    bool             // pods run here that need a lease now, and would not be stopped yet if this peer was cut off
 	Stopping    bool             // this peer is being stopped in order
 	Local       map[string]Local // what this peer has, by name
 	Broken      bool             // its store cannot be opened, so Local says nothing of replicated volumes
