@@ -72,7 +72,7 @@ func Certificates(ctx context.Context, cfg Config) error {
 	changed := func(any) { loop.Changed(0) }
 	cfg.Informers.Start(ctx.Done())
 	unwatch, err := follow.Watch(ctx, cfg.Logger, follow.Handlers{
-		cfg.Informers.Networking().V1().Ingresses().Informer(): cache.ResourceEventHandlerFuncs{AddFunc: changed, UpdateFunc: func(_, obj any) { changed(obj) }},
+		cfg.Informers.Networking().V1().Ingresses().Informer(): follow.Each(changed),
 	})
 	defer unwatch()
 	if err != nil || !cache.WaitForCacheSync(ctx.Done(), cfg.Informers.Networking().V1().IngressClasses().Informer().HasSynced) {

@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/redact"
 )
 
 // troublePatience lets a ConfigMap and its Secret be written one after the other. A receiver has had its minute before.
@@ -35,13 +36,14 @@ type alerts struct {
 }
 
 func (p *Peer) newAlerts() *alerts {
+	redactor := sync.OnceValue(redact.New) // pods write a part of what problems say, and it leaves the site
 	return &alerts{peer: p, Alerter: alert.New(alert.Config{
 		Self: p.id.Name(), File: filepath.Join(p.cfg.DataDir, "alerts.json"), Own: p.cfg.Alerts, Log: p.log.With("component", "alerts"),
 		Site: func() string { return oldestPeer(p.registry, p.id.Name()) },
 		Problems: func() (all []plan.Problem, known bool) {
 			seen, known := p.monitor.Problems()
 			for _, s := range seen {
-				all = append(all, plan.Problem{ID: s.ID, Severity: s.Severity, What: s.What, Do: s.Do, Since: s.Since})
+				all = append(all, plan.Problem{ID: s.ID, Severity: s.Severity, What: redactor().Text(s.What), Do: s.Do, Since: s.Since})
 			}
 			return all, known
 		},

@@ -95,9 +95,14 @@ func TestObjects(t *testing.T) {
 			"deployment/shop/web critical : has 0 of 1 pods ready: pod web-1-x: Failed: probe"},
 		"between two crashes": {func(o *Objects) {
 			s := &o.Pods[0].Status.ContainerStatuses[0]
-			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{}
+			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{StartedAt: ago(time.Minute)}
 			s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, StartedAt: ago(2 * time.Minute), FinishedAt: ago(time.Minute)}
 		}, "deployment/shop/web warning : web has been restarted 5 times"},
+		"well after a few crashes": {func(o *Objects) {
+			s := &o.Pods[0].Status.ContainerStatuses[0]
+			s.RestartCount, s.State.Running = 3, &corev1.ContainerStateRunning{StartedAt: ago(time.Minute)}
+			s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1, StartedAt: ago(91 * time.Second), FinishedAt: ago(90 * time.Second)}
+		}, ""},
 		"out of memory": {func(o *Objects) {
 			s := &unready(o, time.Second).Status.ContainerStatuses[0]
 			s.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
@@ -105,7 +110,7 @@ func TestObjects(t *testing.T) {
 		}, "deployment/shop/web critical : web: CrashLoopBackOff after exit code 137 (OOMKilled)"},
 		"restarted by many reboots": {func(o *Objects) {
 			s := &o.Pods[0].Status.ContainerStatuses[0]
-			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{}
+			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{StartedAt: ago(time.Minute)}
 			s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, StartedAt: ago(time.Hour), FinishedAt: ago(time.Minute)}
 		}, ""},
 		"its pods are refused": {func(o *Objects) {

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -74,23 +75,32 @@ func (c comparison) trouble(pod *corev1.Pod) (why string, patience time.Duration
 	case ready || !overdue(pod, c.Now):
 		return "", 0
 	}
-	if why := c.warning(pod); why != "" {
-		return why, settleTime
+	why, patience = c.warning(pod), settleTime
+	if why == "" && pod.Status.Phase == corev1.PodPending || warmingUp(pod) { // its image may be large, or its program slow
+		patience = rebootTime
 	}
-	if pod.Status.Phase == corev1.PodPending {
-		return unreadyReason(pod), rebootTime // its image may be large
-	}
-	return unreadyReason(pod), settleTime
+	return cmp.Or(why, unreadyReason(pod)), patience
+}
+
+// warmingUp tells whether the containers of a pod run for the first time, and it has not been Ready yet.
+func warmingUp(pod *corev1.Pod) bool {
+	ready := podutil.GetPodReadyCondition(pod.Status)
+	return ready != nil && len(pod.Status.ContainerStatuses) > 0 && !slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool {
+		return s.RestartCount > 0 || s.State.Running == nil || ready.LastTransitionTime.After(s.State.Running.StartedAt.Add(startTime))
+	})
 }
 
 const restarted = "has been restarted"
 
-// restarting names a container that is between two crashes: it has ended several times, lately, and after a short run.
+// restarting names a container that is between two crashes: it has ended several times, last after a short run, and
+// has not run much longer since.
 func restarting(pod *corev1.Pod, now time.Time) string {
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		last := s.LastTerminationState.Terminated
-		if s.RestartCount >= 3 && s.State.Running != nil && last != nil &&
-			now.Sub(last.FinishedAt.Time).Abs() < longTime && last.FinishedAt.Sub(last.StartedAt.Time) < longTime {
+		if s.RestartCount < 3 || s.State.Running == nil || last == nil {
+			continue
+		}
+		if ran := last.FinishedAt.Sub(last.StartedAt.Time); ran < longTime && now.Sub(s.State.Running.StartedAt.Time).Abs() < 2*ran+startTime {
 			return fmt.Sprintf("%s %s %d times, last after %s", s.Name, restarted, s.RestartCount, ending(last))
 		}
 	}

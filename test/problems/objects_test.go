@@ -111,7 +111,7 @@ func objectFaults(t *testing.T) []fault {
 		{id: "deployment/default/password", says: `secret "password" not found`,
 			manifest: deployment("password", sleeps+", volumeMounts: [{name: v, mountPath: /v}]", "volumes: [{name: v, secret: {secretName: password}}]")},
 		{id: "deployment/default/huge", says: "Insufficient memory", manifest: deployment("huge", sleeps+", resources: {requests: {memory: 9Ti}}", "")},
-		{id: "deployment/default/probe", says: "Readiness probe failed", within: 2 * time.Minute,
+		{id: "deployment/default/probe", says: "Readiness probe failed", within: 5 * time.Minute,
 			manifest: deployment("probe", sleeps+", readinessProbe: {periodSeconds: 5, failureThreshold: 1, tcpSocket: {port: 1}}", "")},
 		{id: "deployment/quota/web", says: "exceeded quota", manifest: object("v1", "Namespace", "quota", "") +
 			object("v1", "ResourceQuota", "quota/pods", `spec: {hard: {pods: "0"}}`),
