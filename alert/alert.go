@@ -28,7 +28,7 @@ type Config struct {
 	Problems func() (all []plan.Problem, known bool)
 	// Leader tells whether a living leader is known.
 	Leader func() bool
-	// QuorumElsewhere asks all other peers, also those that seem dead, whether they have a quorum. It takes a second or two.
+	// QuorumElsewhere asks all other peers, also those that seem dead, whether they have a quorum. It takes some seconds.
 	QuorumElsewhere func(context.Context) bool
 	// Peers are the others that are alive, without witnesses.
 	Peers  func() []string

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/fields"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
@@ -67,9 +68,12 @@ func (p *Peer) newAlerts() *alerts {
 	})}
 }
 
+// rejoinTime is how long the other peers may stay out of reach after a cable is back: ARP and TCP try once a second.
+const rejoinTime = 5 * time.Second
+
 // quorumElsewhere implements alert.Config.
 func (p *Peer) quorumElsewhere(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, 1500*time.Millisecond) // a peer without one takes a second to say so
+	ctx, cancel := context.WithTimeout(ctx, rejoinTime)
 	defer cancel()
 	var found atomic.Bool
 	var asking sync.WaitGroup
@@ -79,7 +83,12 @@ func (p *Peer) quorumElsewhere(ctx context.Context) bool {
 			continue
 		}
 		asking.Go(func() {
-			if (&admin.Client{Base: base.String(), HTTP: &http.Client{Transport: transport}}).Quorum(ctx) == nil {
+			client := &admin.Client{Base: base.String(), HTTP: &http.Client{Transport: transport}}
+			led := func(ctx context.Context) (bool, error) {
+				peers, err := client.Peers(ctx)
+				return err == nil && slices.ContainsFunc(peers, func(p admin.PeerInfo) bool { return p.Role == admin.Leader && p.State == admin.Alive }), nil
+			}
+			if wait.PollUntilContextCancel(ctx, rejoinTime/10, true, led) == nil {
 				found.Store(true)
 				cancel()
 			}

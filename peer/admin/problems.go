@@ -49,16 +49,3 @@ func (c *Client) ProblemHistory(ctx context.Context) (all []Problem, err error) 
 	err = c.call(ctx, http.MethodGet, "problems/history", &all)
 	return all, err
 }
-
-// Quorum is nil if the peer says that it has one.
-func (c *Client) Quorum(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Base+"/healthz/quorum", nil)
-	if err != nil {
-		return err
-	}
-	resp, err := c.do(req)
-	if err != nil {
-		return err
-	}
-	return resp.Body.Close()
-}
