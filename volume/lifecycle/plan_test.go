@@ -87,3 +87,19 @@ func TestStoppedCopyIsNotInSync(t *testing.T) {
 		t.Errorf("the primary does %+v", actions)
 	}
 }
+
+// Without its pin a volume fails over, and a pod that has no lease yet would write on beside its successor.
+func TestThePinStaysUntilThePodsAreLeased(t *testing.T) {
+	v := pair("h1")
+	v.Peers["h3"], v.Unleased = Peer{Alive: true, Witness: true}, true
+	for i := range v.Records {
+		v.Records[i].Pinned = true
+	}
+	if actions := Plan(v); len(actions) > 0 {
+		t.Errorf("without a lease it does %+v", actions)
+	}
+	v.Unleased = false
+	if r := only(t, Plan(v), Write).Records[0]; r.Pinned {
+		t.Errorf("with a lease it writes %+v", r)
+	}
+}
