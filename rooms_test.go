@@ -39,6 +39,7 @@ var rooms = map[string][]string{
 	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
 	"scheduler":  {"volume", "rebalance"},                               // talks to the API as any client
 	"controller": {"volume", "fence", "rollout", "placement", "rebalance", "sharing"},
+	"compose":    {"rollout", "volume"},  // a client of the API, never in the daemon
 	"backup":     {},                     // the file that a cluster is saved in
 	"placement":  {},                     // where a pod could run
 	"alert":      {},                     // tells of problems, whatever they are
@@ -49,7 +50,7 @@ var rooms = map[string][]string{
 	"configs":    {},                     // the sample is a user's program
 	"machines":   {"configs", "runtime"}, // other machines, over SSH
 	"peer":       {"alert", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance"},
-	"cmd":        {"alert", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
+	"cmd":        {"alert", "compose", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 
@@ -73,10 +74,11 @@ var annexes = map[string][]string{
 
 // leaves are rooms that import no other, and that every room may import.
 var leaves = []string{
-	"backoff",   // delays between retries
-	"duration",  // lengths of time as users write them
-	"durable",   // files that survive a power loss
-	"workloads", // which workload a pod belongs to
+	"backoff",    // delays between retries
+	"duration",   // lengths of time as users write them
+	"durable",    // files that survive a power loss
+	"podoptions", // what Docker can say of a container, and a PodSpec cannot
+	"workloads",  // which workload a pod belongs to
 }
 
 // mayImport tells whether the package in dir may import the package target. Both are paths in this module.

@@ -1,0 +1,54 @@
+package compose
+
+import (
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/runtime"
+)
+
+// Plan is a project as objects of the API.
+type Plan struct {
+	Project   string // as Compose names it
+	Namespace string
+	// Objects have their kind, namespace and labels, and are in the order in which they are applied: the Namespace
+	// first, workloads last, each after those that it depends on.
+	Objects []runtime.Object
+	// Services are in the order of their workloads.
+	Services []Service
+	// Fills are the claims that begin with the files of a directory.
+	Fills    []Fill
+	Findings []Finding
+}
+
+// Service says where a service of the file runs. Services that share a network namespace share a workload.
+type Service struct {
+	Name      string // as in the file
+	Kind      string // Deployment, DaemonSet or Job
+	Workload  string
+	Container string
+}
+
+// Fill is a claim that is filled once from Source, a directory or file of this machine, before any pod uses it.
+type Fill struct {
+	Claim  string
+	Source string // absolute
+}
+
+// Severity says what a finding means for `up`.
+type Severity int
+
+// The severities, from the lowest.
+const (
+	Note    Severity = iota // kept, in a way that the user should know of
+	Warning                 // not kept, and harmless
+	Refusal                 // cannot be kept: nothing is applied
+)
+
+// Finding is what a translation has to say about one key.
+type Finding struct {
+	Severity Severity
+	Path     string // of the key, such as services.web.ports
+	Message  string // what happens, and what to do
+}
+
+func (f Finding) String() string { return fmt.Sprintf("%s: %s", f.Path, f.Message) }

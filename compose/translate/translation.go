@@ -1,0 +1,95 @@
+package translate
+
+import (
+	"fmt"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+// translation is a project on its way to a plan. Each step adds to its pods, its objects and its findings.
+type translation struct {
+	project *types.Project
+	site    compose.Site
+	plan    *compose.Plan
+	// pods are in the order of their dependencies.
+	pods []*pod
+	// namespace is the project's. Steps may add labels and annotations.
+	namespace *v1.Namespace
+}
+
+// pod becomes one workload. It has one service, and those that share its network namespace.
+type pod struct {
+	name     string     // of the workload; a DNS label
+	kind     string     // Deployment, DaemonSet or Job
+	replicas int32      // of a Deployment or Job
+	services []*service // the one that owns the network first
+	// annotations are those of the workload itself.
+	annotations map[string]string
+	// template gets its containers, and options become its annotation, after the last step.
+	template v1.PodTemplateSpec
+	options  podoptions.Options
+	// peers are the only ones on which it can run; nil: all. See restrict.
+	peers []string
+}
+
+// service becomes one container.
+type service struct {
+	types.ServiceConfig
+	pod       *pod
+	container v1.Container
+	options   podoptions.Container
+}
+
+// services returns all services, in the order of their pods.
+func (t *translation) services() (all []*service) {
+	for _, p := range t.pods {
+		all = append(all, p.services...)
+	}
+	return all
+}
+
+// key is the path of one of the service's keys, for a finding.
+func (s *service) key(name string) string { return "services." + s.Name + "." + name }
+
+// meta is the metadata of an object of the project.
+func (t *translation) meta(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{
+		Name: name, Namespace: t.plan.Namespace, Labels: map[string]string{compose.ProjectLabel: t.plan.Namespace},
+	}
+}
+
+// metaFor is the metadata of an object that only this pod's workload needs, and that is removed with it.
+func (t *translation) metaFor(p *pod, name string) metav1.ObjectMeta {
+	meta := t.meta(name)
+	meta.Labels[compose.ServiceLabel] = p.name
+	return meta
+}
+
+// selector selects the pods of the workload.
+func (p *pod) selector() map[string]string { return map[string]string{compose.ServiceLabel: p.name} }
+
+// add puts an object into the plan, before all workloads.
+func (t *translation) add(object runtime.Object) { t.plan.Objects = append(t.plan.Objects, object) }
+
+func (t *translation) note(path, format string, args ...any) {
+	t.find(compose.Note, path, format, args)
+}
+
+func (t *translation) warn(path, format string, args ...any) {
+	t.find(compose.Warning, path, format, args)
+}
+
+func (t *translation) refuse(path, format string, args ...any) {
+	t.find(compose.Refusal, path, format, args)
+}
+
+func (t *translation) find(severity compose.Severity, path, format string, args []any) {
+	finding := compose.Finding{Severity: severity, Path: path, Message: fmt.Sprintf(format, args...)}
+	t.plan.Findings = append(t.plan.Findings, finding)
+}

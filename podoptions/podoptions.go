@@ -1,0 +1,60 @@
+// Package podoptions is the annotation [Annotation] of a pod: what Docker can say of a container, and a PodSpec cannot.
+// compose/translate writes it and any manifest may, admission validates it, and the node agent acts on it.
+package podoptions
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+)
+
+// Annotation holds [Options] as JSON.
+const Annotation = "rookery.io/options"
+
+// Options are those of one pod. The zero value changes nothing.
+type Options struct {
+	// Containers are by the name of a container or an init container.
+	Containers map[string]*Container `json:"containers,omitempty"`
+	// Volumes are by the name of a volume of the pod.
+	Volumes map[string]*Volume `json:"volumes,omitempty"`
+
+	Sandbox
+	Resolver
+}
+
+// Container are the options of one container.
+type Container struct {
+	Process
+	Lifecycle
+}
+
+// Of reads the options among a pod's annotations. Unknown fields are an error.
+func Of(annotations map[string]string) (Options, error) {
+	var o Options
+	text, found := annotations[Annotation]
+	if !found {
+		return o, nil
+	}
+	decoder := json.NewDecoder(strings.NewReader(text))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(&o); err != nil {
+		return Options{}, fmt.Errorf("annotation %s: %w", Annotation, err)
+	}
+	return o, nil
+}
+
+// Container returns the options of a container: the zero value if it has none.
+func (o Options) Container(name string) Container {
+	if c := o.Containers[name]; c != nil {
+		return *c
+	}
+	return Container{}
+}
+
+// Volume returns the options of a volume: the zero value if it has none.
+func (o Options) Volume(name string) Volume {
+	if v := o.Volumes[name]; v != nil {
+		return *v
+	}
+	return Volume{}
+}
