@@ -25,7 +25,7 @@ RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
+LABS        = ./test/e2e ./test/faults ./test/compose ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour

@@ -32,6 +32,16 @@ type Spec struct {
 	StopSignal string
 	Labels     map[string]string
 	Arch       string // GOARCH; empty: this machine's
+	// Volumes and Healthcheck are those of a Dockerfile's VOLUME and HEALTHCHECK.
+	Volumes     []string
+	Healthcheck *Healthcheck
+}
+
+// Healthcheck is as in the configuration of a Docker image.
+type Healthcheck struct {
+	Test     []string
+	Interval time.Duration `json:",omitempty"`
+	Retries  int           `json:",omitempty"`
 }
 
 // File is one file of the layer.
@@ -41,6 +51,8 @@ type File struct {
 	Data []byte
 	Link string // makes it a symbolic link
 	Dir  bool   // makes it a directory
+	// Owner is the number of its user and of its group.
+	Owner int
 }
 
 // epoch is the time of everything in an image: a fixed one, so that the same spec gives the same id.
@@ -84,21 +96,32 @@ func configOf(spec Spec, layer []byte) any {
 	if arch == "" {
 		arch = runtime.GOARCH
 	}
+	config := map[string]any{
+		"Entrypoint": spec.Entrypoint,
+		"Cmd":        spec.Cmd,
+		"Env":        spec.Env,
+		"WorkingDir": spec.WorkDir,
+		"User":       spec.User,
+		"StopSignal": spec.StopSignal,
+		"Labels":     spec.Labels,
+	}
+	if len(spec.Volumes) > 0 {
+		volumes := map[string]struct{}{}
+		for _, dir := range spec.Volumes {
+			volumes[dir] = struct{}{}
+		}
+		config["Volumes"] = volumes
+	}
+	if spec.Healthcheck != nil {
+		config["Healthcheck"] = spec.Healthcheck
+	}
 	return map[string]any{
 		"architecture": arch,
 		"os":           "linux",
 		"created":      epoch().Format(time.RFC3339),
-		"config": map[string]any{
-			"Entrypoint": spec.Entrypoint,
-			"Cmd":        spec.Cmd,
-			"Env":        spec.Env,
-			"WorkingDir": spec.WorkDir,
-			"User":       spec.User,
-			"StopSignal": spec.StopSignal,
-			"Labels":     spec.Labels,
-		},
-		"rootfs":  map[string]any{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer))}},
-		"history": []map[string]any{{"created": epoch().Format(time.RFC3339), "created_by": "rookery"}},
+		"config":       config,
+		"rootfs":       map[string]any{"type": "layers", "diff_ids": []string{fmt.Sprintf("sha256:%x", sha256.Sum256(layer))}},
+		"history":      []map[string]any{{"created": epoch().Format(time.RFC3339), "created_by": "rookery"}},
 	}
 }
 
@@ -135,6 +158,7 @@ func layer(files []File) ([]byte, error) {
 
 func add(tw *tar.Writer, f File) error {
 	h := &tar.Header{Name: strings.TrimPrefix(f.Path, "/"), Mode: f.Mode, ModTime: epoch(), Typeflag: tar.TypeReg, Size: int64(len(f.Data))}
+	h.Uid, h.Gid = f.Owner, f.Owner
 	switch {
 	case f.Dir:
 		h.Typeflag, h.Name, h.Size = tar.TypeDir, h.Name+"/", 0
