@@ -36,6 +36,7 @@ type pod struct {
 	options  podoptions.Options
 	// peers are the only ones on which it can run; nil: all. See restrict.
 	peers []string
+	pins  []pin
 }
 
 // service becomes one container.
@@ -44,6 +45,7 @@ type service struct {
 	pod       *pod
 	container v1.Container
 	options   podoptions.Container
+	extension serviceExtension
 }
 
 // services returns all services, in the order of their pods.

@@ -1,0 +1,40 @@
+package translate
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+// Needs returns what the peers have to be asked about before the project is translated, sorted.
+func Needs(project *types.Project) compose.Needs {
+	var needs compose.Needs
+	for _, s := range project.Services {
+		for _, mount := range s.Volumes {
+			if _, relative := relativeSource(mount); mount.Type == types.VolumeTypeBind && !relative {
+				needs.Paths = append(needs.Paths, mount.Source)
+			}
+		}
+
+		for _, device := range s.Devices {
+			if strings.HasPrefix(device.Source, "/") {
+				needs.Paths = append(needs.Paths, device.Source)
+			} else {
+				needs.Devices = append(needs.Devices, device.Source)
+			}
+		}
+	}
+	slices.Sort(needs.Paths)
+	slices.Sort(needs.Devices)
+	needs.Paths, needs.Devices = slices.Compact(needs.Paths), slices.Compact(needs.Devices)
+	return needs
+}
+
+// relativeSource returns the source of a bind mount relative to the project's directory, if it was written relative.
+func relativeSource(mount types.ServiceVolumeConfig) (path string, relative bool) {
+	path, relative = mount.Extensions[compose.RelativeSource].(string)
+	return path, relative
+}

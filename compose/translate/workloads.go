@@ -1,0 +1,63 @@
+package translate
+
+import (
+	"encoding/json"
+	"maps"
+	"reflect"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+// workloads completes each pod's template and adds its workload to the plan.
+func (t *translation) workloads() {
+	for _, p := range t.pods {
+		for _, s := range p.services {
+			p.template.Spec.Containers = append(p.template.Spec.Containers, s.container)
+			t.plan.Services = append(t.plan.Services,
+				compose.Service{Name: s.Name, Kind: p.kind, Workload: p.name, Container: s.container.Name})
+		}
+		t.annotateOptions(p)
+		meta := t.metaFor(p, p.name)
+		meta.Annotations = p.annotations
+		selector := &metav1.LabelSelector{MatchLabels: p.selector()}
+		switch p.kind {
+		case kindJob:
+			p.template.Spec.RestartPolicy = v1.RestartPolicyNever
+			t.add(&batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{Template: p.template}})
+		case kindDaemonSet:
+			t.add(&appsv1.DaemonSet{ObjectMeta: meta, Spec: appsv1.DaemonSetSpec{Selector: selector, Template: p.template}})
+		default:
+			t.add(&appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
+				Replicas: &p.replicas, Selector: selector, Template: p.template,
+				Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
+			}})
+		}
+	}
+}
+
+// annotateOptions writes the options of the pod and its containers into its template, unless there are none.
+func (t *translation) annotateOptions(p *pod) {
+	if p.options.Containers == nil {
+		p.options.Containers = map[string]*podoptions.Container{}
+	}
+	for _, s := range p.services {
+		if !reflect.ValueOf(s.options).IsZero() {
+			p.options.Containers[s.container.Name] = &s.options
+		}
+	}
+	maps.DeleteFunc(p.options.Volumes, func(_ string, v *podoptions.Volume) bool {
+		return v == nil || reflect.ValueOf(*v).IsZero()
+	})
+	text, err := json.Marshal(p.options)
+	if err != nil {
+		t.refuse("services."+p.services[0].Name, "its options cannot be written: %v", err)
+	} else if string(text) != "{}" {
+		p.template.Annotations[podoptions.Annotation] = string(text)
+	}
+}
