@@ -78,6 +78,7 @@ var leaves = []string{
 	"duration",   // lengths of time as users write them
 	"durable",    // files that survive a power loss
 	"podoptions", // what Docker can say of a container, and a PodSpec cannot
+	"published",  // ports that answer on every peer
 	"workloads",  // which workload a pod belongs to
 }
 

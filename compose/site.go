@@ -1,11 +1,17 @@
 package compose
 
-import "io/fs"
+import (
+	"io/fs"
+
+	"github.com/rundigitalplatform/rookery/published"
+)
 
 // Needs is what a project names outside its files, and so what has to be asked before it is translated.
 type Needs struct {
 	Paths   []string // absolute paths of bind mounts and devices
 	Devices []string // CDI names
+	// Ports are those that it publishes, or may.
+	Ports []published.Port
 }
 
 // Site is all that a translation knows beside the project. Without a cluster it has only Files.
@@ -18,6 +24,8 @@ type Site struct {
 	// Paths says for each of Needs.Paths which peers have it. Devices does so for Needs.Devices.
 	Paths   map[string]HostPath
 	Devices map[string][]string
+	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
+	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.
 	Images map[string]Image
 }
