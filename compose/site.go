@@ -28,6 +28,8 @@ type Site struct {
 	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.
 	Images map[string]Image
+	// PodSecurity is the label pod-security.kubernetes.io/enforce of the project's namespace, if that exists.
+	PodSecurity string
 }
 
 // HostPath is what the peers have under one path, by the name of the peer. A peer that has nothing there is left out.

@@ -3,9 +3,9 @@
 package podoptions
 
 import (
-	"encoding/json"
 	"fmt"
-	"strings"
+
+	"sigs.k8s.io/json"
 )
 
 // Annotation holds [Options] as JSON.
@@ -35,12 +35,19 @@ func Of(annotations map[string]string) (Options, error) {
 	if !found {
 		return o, nil
 	}
-	decoder := json.NewDecoder(strings.NewReader(text))
-	decoder.DisallowUnknownFields()
-	if err := decoder.Decode(&o); err != nil {
+	if err := decode(text, &o); err != nil {
 		return Options{}, fmt.Errorf("annotation %s: %w", Annotation, err)
 	}
 	return o, nil
+}
+
+// decode reads one JSON value as strictly as the API does: keys are case-sensitive, known, and there once.
+func decode(text string, into any) error {
+	strict, err := json.UnmarshalStrict([]byte(text), into)
+	if err == nil && len(strict) > 0 {
+		return strict[0]
+	}
+	return err
 }
 
 // Container returns the options of a container: the zero value if it has none.

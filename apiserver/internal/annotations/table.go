@@ -70,6 +70,7 @@ func userKeys() []key {
 		annotation("rookery.io/undo", "Deployment"),
 		label("rookery.io/version", "Service").oneOf("new", "stable").copied("Endpoints", "EndpointSlice"),
 		annotation(rebalance, "Deployment", "StatefulSet", "Pod").oneOf("on", "off"),
+		annotation("rookery.io/options", "Pod"),
 		annotation("rookery.io/failover", claim, "Pod"),
 		annotation("rookery.io/max-lag", claim),
 		annotation("rookery.io/keep-deleted", claim),

@@ -1,0 +1,62 @@
+package podoptions
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+)
+
+// execPrefix begins the first word of a command that carries an [Exec]. pods/exec passes on nothing but the command.
+const execPrefix = "--rookery-exec="
+
+// Exec are the options of `docker exec` that pods/exec lacks. Only a container with [Process.Docker] takes them, and one
+// with runAsNonRoot never runs a command as root.
+type Exec struct {
+	User    string   `json:"user,omitempty"`    // as [Process.User]; empty: the container's
+	WorkDir string   `json:"workdir,omitempty"` // absolute; empty: the container's
+	Env     []string `json:"env,omitempty"`     // NAME=VALUE, on top of the container's
+}
+
+// Command is what to send to pods/exec so that command runs with these options. Without any it is command itself.
+func (e Exec) Command(command []string) []string {
+	if e.User == "" && e.WorkDir == "" && len(e.Env) == 0 {
+		return command
+	}
+	text, _ := json.Marshal(e) // strings always encode
+	return append([]string{execPrefix + string(text)}, command...)
+}
+
+// Validate says what is wrong with the options, in the user's words.
+func (e Exec) Validate() error {
+	if e.User != "" {
+		if err := checkUser(e.User); err != nil {
+			return fmt.Errorf("user %q: %w", e.User, err)
+		}
+	}
+	if e.WorkDir != "" && !path.IsAbs(e.WorkDir) {
+		return fmt.Errorf("the working directory %q must be an absolute path", e.WorkDir)
+	}
+	for _, variable := range e.Env {
+		if name, _, found := strings.Cut(variable, "="); !found || name == "" || strings.Contains(variable, "\x00") {
+			return fmt.Errorf("the variable %q must be written as NAME=VALUE", name)
+		}
+	}
+	return nil
+}
+
+// CutExec undoes [Exec.Command]. The options are nil if the command carries none.
+func CutExec(command []string) (*Exec, []string, error) {
+	if len(command) == 0 || !strings.HasPrefix(command[0], execPrefix) {
+		return nil, command, nil
+	}
+	var e Exec
+	if err := decode(strings.TrimPrefix(command[0], execPrefix), &e); err != nil {
+		return nil, nil, fmt.Errorf("read the options of the command: %w", err)
+	}
+	if len(command) == 1 {
+		return nil, nil, errors.New("you must specify a command")
+	}
+	return &e, command[1:], e.Validate()
+}

@@ -1,0 +1,47 @@
+package podoptions
+
+import (
+	"maps"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
+
+// Validate says what is wrong with the options of a pod with this spec. path is that of the annotation, and may be nil.
+func (o Options) Validate(path *field.Path, pod *v1.PodSpec) field.ErrorList {
+	errs := o.Sandbox.validate(path, pod)
+	containers := slices.Concat(pod.InitContainers, pod.Containers)
+	for _, name := range sorted(o.Containers) {
+		at := path.Child("containers").Key(name)
+		i := slices.IndexFunc(containers, func(c v1.Container) bool { return c.Name == name })
+		if i < 0 {
+			errs = append(errs, field.Invalid(at, name, "the pod has no such container"))
+			continue
+		}
+		errs = append(errs, o.Container(name).Process.validate(at, pod, &containers[i])...)
+	}
+	for _, name := range sorted(o.Volumes) {
+		at := path.Child("volumes").Key(name)
+		i := slices.IndexFunc(pod.Volumes, func(v v1.Volume) bool { return v.Name == name })
+		if i < 0 {
+			errs = append(errs, field.Invalid(at, name, "the pod has no such volume"))
+			continue
+		}
+	}
+	return errs
+}
+
+// BeyondBaseline names the options that give a pod more than the Pod Security Standard "baseline" allows, such as
+// containers[web].devices. A namespace that enforces "baseline" or "restricted" refuses them.
+func (o Options) BeyondBaseline() []string {
+	names := o.Sandbox.beyondBaseline()
+	for _, container := range sorted(o.Containers) {
+		for _, name := range o.Container(container).Process.beyondBaseline() {
+			names = append(names, "containers["+container+"]."+name)
+		}
+	}
+	return names
+}
+
+func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
