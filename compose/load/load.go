@@ -4,11 +4,17 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/paths"
 	"github.com/compose-spec/compose-go/v2/types"
@@ -37,30 +43,116 @@ type Options struct {
 }
 
 // Project reads the project. The warnings are for the user, and are also returned with an error.
+// Calls take turns, because the library logs its warnings through a global logger.
 func Project(ctx context.Context, o Options) (project *types.Project, warnings []string, err error) {
-	po, err := cli.NewProjectOptions(o.Files, cli.WithWorkingDirectory(o.Directory), cli.WithEnv(o.Environment),
-		cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv, cli.WithConfigFileEnv, cli.WithDefaultConfigPath,
-		cli.WithEnvFiles(o.EnvFiles...), cli.WithDotEnv, cli.WithName(o.Name), cli.WithResolvedPaths(false))
+	warnings = collectWarnings(func() {
+		defer func() {
+			// The library asserts the types of some values before it has validated them.
+			if cause := recover(); cause != nil {
+				project, err = nil, fmt.Errorf("a value in the Compose files has the wrong type: %v", cause)
+			}
+		}()
+		project, err = read(ctx, o)
+	})
+	return project, warnings, err
+}
+
+func read(ctx context.Context, o Options) (*types.Project, error) {
+	found, err := discover(o)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if len(po.ConfigPaths) == 0 {
-		return nil, nil, ErrNoFile
+	details := types.ConfigDetails{Environment: found.Environment}
+	if details.WorkingDir, err = found.GetWorkingDir(); err != nil {
+		return nil, err
 	}
-	model, err := po.LoadModel(ctx)
+	if details.ConfigFiles, err = readFiles(found.ConfigPaths, o.Stdin); err != nil {
+		return nil, err
+	}
+	model, options, err := merge(ctx, o, details)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	dir, err := po.GetWorkingDir()
+	if options.Profiles, err = profiles(o, model, details.Environment); err != nil {
+		return nil, err
+	}
+	project, err := loader.ModelToProject(model, options, details)
 	if err != nil {
+		return nil, err
+	}
+	for _, file := range details.ConfigFiles {
+		project.ComposeFiles = append(project.ComposeFiles, file.Filename)
+	}
+	if err := project.CheckContainerNameUnicity(); err != nil {
+		return nil, err
+	}
+	if o.NoEnvFiles {
+		return project, nil
+	}
+	return withEnvFiles(project)
+}
+
+// discover finds the Compose files and the variables. A .env here may name the files, and the one beside them is read
+// after it, as by Docker Compose.
+func discover(o Options) (*cli.ProjectOptions, error) {
+	envFiles := func(found *cli.ProjectOptions) error {
+		if named := found.Environment["COMPOSE_ENV_FILES"]; len(o.EnvFiles) == 0 && named != "" {
+			return cli.WithEnvFiles(strings.Split(named, ",")...)(found)
+		}
+		return cli.WithEnvFiles(o.EnvFiles...)(found)
+	}
+	found, err := cli.NewProjectOptions(o.Files,
+		cli.WithWorkingDirectory(o.Directory), cli.WithName(o.Name), cli.WithEnv(o.Environment), withPWD,
+		envFiles, withDotEnv, cli.WithConfigFileEnv, cli.WithDefaultConfigPath, envFiles, withDotEnv)
+	if err == nil && len(found.ConfigPaths) == 0 {
+		return nil, ErrNoFile
+	}
+	return found, err
+}
+
+// merge makes one model of the files and of those that they include and extend, with absolute paths. It also returns
+// the library's options, which by then have the project's name.
+func merge(ctx context.Context, o Options, details types.ConfigDetails) (map[string]any, *loader.Options, error) {
+	var options *loader.Options
+	model, err := loader.LoadModelWithContext(ctx, details, func(set *loader.Options) {
+		options = set
+		set.ResolvePaths, set.SkipResolveEnvironment, set.SkipInterpolation = false, true, o.NoInterpolation
+		set.ResourceLoaders = []loader.ResourceLoader{noRemotes{}}
+		if name := cmp.Or(o.Name, details.Environment[consts.ComposeProjectName]); name != "" {
+			set.SetProjectName(name, true)
+		} else { // a name in the files replaces this one
+			set.SetProjectName(loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), false)
+		}
+	})
+	if name, _ := options.GetProjectName(); err != nil && name == "" {
+		return nil, nil, fmt.Errorf("%w (the directory's name gives no project name: set one with -p)", err)
+	} else if err != nil {
 		return nil, nil, err
 	}
 	markRelative(model)
-	if err := paths.ResolveRelativePaths(model, dir, nil); err != nil {
-		return nil, nil, err
+	return model, options, paths.ResolveRelativePaths(model, details.WorkingDir, nil)
+}
+
+// profiles returns the active profiles: those of the flag or else of the variable, and those that the named services
+// need.
+func profiles(o Options, model map[string]any, environment types.Mapping) ([]string, error) {
+	active := slices.Clone(o.Profiles)
+	if len(active) == 0 {
+		active = strings.Fields(strings.ReplaceAll(environment[consts.ComposeProfiles], ",", " "))
 	}
-	options := &loader.Options{Profiles: o.Profiles}
-	options.SetProjectName(model["name"].(string), true)
-	project, err = loader.ModelToProject(model, options, types.ConfigDetails{WorkingDir: dir, Environment: po.Environment})
-	return project, nil, err
+	services, _ := model["services"].(map[string]any)
+	for _, name := range o.Services {
+		service, exists := services[name].(map[string]any)
+		if !exists {
+			return nil, fmt.Errorf("no such service: %s", name)
+		}
+		var its types.ServiceConfig
+		if err := loader.Transform(service["profiles"], &its.Profiles); err != nil {
+			return nil, fmt.Errorf("services.%s.profiles: %w", name, err)
+		}
+		if !its.HasProfile(active) {
+			active = append(active, its.Profiles...)
+		}
+	}
+	return active, nil
 }

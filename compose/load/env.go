@@ -1,0 +1,122 @@
+package load
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/dotenv"
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// The formats of an env_file that this package adds to the library's.
+const (
+	// rawFormat is that of `docker run --env-file`: no quotes, no escapes, no variables.
+	rawFormat = "raw"
+	// textFormat stands in for the default format, and reads it in any encoding.
+	textFormat = "text"
+)
+
+// withPWD sets PWD, which files use and sudo removes.
+func withPWD(o *cli.ProjectOptions) (err error) {
+	if _, set := o.Environment["PWD"]; !set {
+		o.Environment["PWD"], err = os.Getwd()
+	}
+	return err
+}
+
+// withDotEnv is cli.WithDotEnv for files in any encoding. A variable that is set already keeps its value.
+func withDotEnv(o *cli.ProjectOptions) error {
+	variables := types.Mapping{}
+	lookup := func(name string) (string, bool) {
+		if value, set := o.Environment[name]; set {
+			return value, true
+		}
+		return variables.Resolve(name)
+	}
+	for _, path := range o.EnvFiles {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("read the env file: %w", err)
+		}
+		if err := parseText(bytes.NewReader(content), path, variables, lookup); err != nil {
+			return err
+		}
+	}
+	o.Environment.Merge(variables)
+	return nil
+}
+
+// withEnvFiles adds the variables of each service's env_file to its environment.
+func withEnvFiles(project *types.Project) (*types.Project, error) {
+	dotenv.RegisterFormat(rawFormat, parseRaw)
+	dotenv.RegisterFormat(textFormat, parseText)
+	replaceFormat(project, "", textFormat)
+	project, err := project.WithServicesEnvironmentResolved(false)
+	if err != nil {
+		return nil, err
+	}
+	replaceFormat(project, textFormat, "")
+	return project, nil
+}
+
+func replaceFormat(project *types.Project, from, to string) {
+	replace := func(files []types.EnvFile) {
+		for i := range files {
+			if files[i].Format == from {
+				files[i].Format = to
+			}
+		}
+	}
+	for _, service := range project.Services {
+		replace(service.EnvFiles)
+		for _, hook := range service.PreStart {
+			replace(hook.EnvFiles)
+		}
+	}
+}
+
+func parseText(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
+	text, err := readText(r, path)
+	if err != nil {
+		return err
+	}
+	// Without the line feed, the library misreads a last line that is only a name.
+	return dotenv.ParseWithFormat(strings.NewReader(text+"\n"), path, variables, lookup, dotenv.DotEnv)
+}
+
+func parseRaw(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
+	text, err := readText(r, path)
+	if err != nil {
+		return err
+	}
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimLeft(line, " \t")
+		if line == "" || line[0] == '#' {
+			continue
+		}
+		name, value, set := strings.Cut(line, "=")
+		if name == "" || strings.ContainsAny(name, " \t") {
+			return fmt.Errorf("%s: line %d: %q is not the name of a variable: write NAME=value", path, i+1, name)
+		}
+		if !set {
+			value, set = lookup(name)
+		}
+		if set {
+			variables[name] = value
+		}
+	}
+	return nil
+}
+
+func readText(r io.Reader, path string) (string, error) {
+	content, err := io.ReadAll(r)
+	if err != nil {
+		return "", fmt.Errorf("read the env file: %w", err)
+	}
+	content, err = plainText(path, content)
+	return string(content), err
+}

@@ -1,0 +1,85 @@
+package load
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/sirupsen/logrus"
+	"golang.org/x/text/encoding"
+	"golang.org/x/text/encoding/charmap"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+)
+
+// readFiles reads the Compose files that were named or found, and names them by their absolute paths.
+func readFiles(paths []string, stdin io.Reader) ([]types.ConfigFile, error) {
+	files := make([]types.ConfigFile, len(paths))
+	for i, path := range paths {
+		var content []byte
+		var err error
+		switch {
+		case (noRemotes{}).Accept(path):
+			return nil, remoteError(path)
+		case path == "-" && stdin == nil:
+			err = errors.New("this command does not read standard input")
+		case path == "-":
+			content, err = io.ReadAll(stdin)
+		default:
+			if path, err = filepath.Abs(path); err == nil {
+				content, err = os.ReadFile(path)
+			}
+		}
+		if err == nil {
+			content, err = plainText(path, content)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the Compose file: %w", err)
+		}
+		files[i] = types.ConfigFile{Filename: path, Content: quoteScalars(content)}
+	}
+	return files, nil
+}
+
+// plainText returns a file's text as UTF-8 without a byte order mark, with line feeds between its lines.
+func plainText(path string, content []byte) ([]byte, error) {
+	fallback := encoding.Nop
+	if len(content) > 1 && content[0] != 0 && content[1] == 0 { // UTF-16 without a mark
+		fallback = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)
+	}
+	text, _, err := transform.Bytes(unicode.BOMOverride(fallback.NewDecoder()), content)
+	if err == nil && !utf8.Valid(text) {
+		logrus.Warnf("%s is not UTF-8, and is read as Windows-1252: save it as UTF-8", path)
+		text, err = charmap.Windows1252.NewDecoder().Bytes(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w: save it as UTF-8", path, err)
+	}
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	if !bytes.Contains(text, []byte("\n")) {
+		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
+	}
+	return text, nil
+}
+
+// noRemotes is a loader.ResourceLoader that refuses the references which Docker Compose would download.
+type noRemotes struct{}
+
+func (noRemotes) Accept(path string) bool {
+	return strings.Contains(path, "://") || strings.HasPrefix(path, "git@")
+}
+
+func (noRemotes) Load(_ context.Context, path string) (string, error) { return "", remoteError(path) }
+
+func (noRemotes) Dir(path string) string { return path }
+
+func remoteError(path string) error {
+	return fmt.Errorf("%q is a remote Compose file, and only local ones are read: download it, and name the copy", path)
+}
