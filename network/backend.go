@@ -128,7 +128,7 @@ func (n *Network) open(kind string) (*overlay.Overlay, int, error) {
 		return nil, 0, err
 	}
 	o, err := overlay.Open(kind, overlay.Config{
-		Own: n.own(), Address: n.address, Key: n.cfg.Key, Port: n.cfg.Port, MTU: mtu, Log: n.log,
+		Own: n.Own(), Address: n.address, Key: n.cfg.Key, Port: n.cfg.Port, MTU: mtu, Log: n.log,
 		Command: n.cfg.WireGuard, Dir: n.cfg.Dir, Began: n.cfg.Began,
 	})
 	return o, mtu, err

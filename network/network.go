@@ -217,8 +217,8 @@ func (n *Network) ProxyAddress(pod netip.Addr) netip.Addr {
 // Ready is closed when pods can be attached. It stays open if Run fails.
 func (n *Network) Ready() <-chan struct{} { return n.ready }
 
-// own are this peer's own addresses on the pod network, one of each family.
-func (n *Network) own() (out []netip.Addr) {
+// Own are this peer's own addresses on the pod network, one of each family.
+func (n *Network) Own() (out []netip.Addr) {
 	for _, f := range n.cfg.Families {
 		out = append(out, f.Own())
 	}
@@ -233,7 +233,7 @@ func (n *Network) Run(ctx context.Context) error {
 		return fmt.Errorf("set up pod network: %w", errors.Join(err, n.close()))
 	}
 	close(n.ready)
-	n.log.Info("pod network is up", "backend", n.cfg.Backend, "addresses", n.own(), "mtu", n.mtu.Load())
+	n.log.Info("pod network is up", "backend", n.cfg.Backend, "addresses", n.Own(), "mtu", n.mtu.Load())
 	var wait sync.WaitGroup
 	wait.Go(func() { n.followPaths(ctx) })
 	wait.Go(func() { n.guard.Run(ctx) })

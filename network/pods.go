@@ -42,7 +42,7 @@ func (n *Network) Attach(ctx context.Context, uid string, pid int, ports []corev
 			return nil, fmt.Errorf("attach pod %s: %w", uid, err)
 		}
 	}
-	c := veth{device: deviceName(uid), addrs: addrs, own: n.own(), mtu: int(n.mtu.Load()), loopback: len(published) > 0}
+	c := veth{device: deviceName(uid), addrs: addrs, own: n.Own(), mtu: int(n.mtu.Load()), loopback: len(published) > 0}
 	if err := c.connect(fmt.Sprintf("/proc/%d/ns/net", pid)); err != nil {
 		return nil, fmt.Errorf("attach pod %s: %w", uid, err)
 	}

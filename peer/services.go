@@ -75,6 +75,7 @@ func (p *Peer) composeServices() error {
 		Services: inf.Core().V1().Services(), Slices: inf.Discovery().V1().EndpointSlices(),
 		Alive: p.routes.Reached, Changed: p.live.Subscribe(), Zone: zone, Split: p.rollouts.Split,
 		Rules: p.network, Section: network.ServicesSection, Families: selves(), Log: log,
+		Publishing: services.Publishing{Own: p.network.Own(), Yielded: []uint16{proxy.HTTP, proxy.HTTPS}},
 	})
 	p.netcheck = netcheck.New(netcheck.Config{
 		Self: p.id.Name(), Settings: settings, Network: p.network, Informers: inf, Records: p.registry.Peers,

@@ -57,6 +57,26 @@ func (p Port) Overlap(o Port) (Port, bool) {
 	return both, sameAddress && p.Protocol == o.Protocol && both.First <= both.Last
 }
 
+// OverlapAny is Overlap with the first of the others that has one.
+func (p Port) OverlapAny(others []Port) (Port, bool) {
+	for _, o := range others {
+		if both, ok := p.Overlap(o); ok {
+			return both, true
+		}
+	}
+	return Port{}, false
+}
+
+// firstEphemeral is where the ports begin that Linux gives to clients (net.ipv4.ip_local_port_range).
+const firstEphemeral = 32768
+
+// Passing tells whether a socket that has the part held of p is most likely a client's, which got its port by chance:
+// UDP has no listening state, and any large range has a few such sockets in it. They are no clash.
+func (p Port) Passing(held Port) bool {
+	const large = 16 // ports; a range that is smaller has few chances, and needs each port
+	return p.Protocol == corev1.ProtocolUDP && p.Last-p.First >= large && held.First >= firstEphemeral
+}
+
 // Machine is what one peer says of some ports before they are published.
 type Machine struct {
 	// Addresses are those of the machine at which a port can answer: of the cluster's IP families, loopback included.

@@ -4,6 +4,7 @@
 package published
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -28,6 +29,12 @@ const (
 func Is(svc *corev1.Service) bool {
 	class := svc.Spec.LoadBalancerClass
 	return svc.Spec.Type == corev1.ServiceTypeLoadBalancer && class != nil && *class == Class
+}
+
+// Precedence orders Services that publish the same port: the older one has it.
+func Precedence(a, b *corev1.Service) int {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time),
+		cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }
 
 // Of returns what a Service publishes: one for each of spec.ports, in their order; nil if it is not of the class.

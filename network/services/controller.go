@@ -55,13 +55,17 @@ type Config struct {
 	Section string // of Rules
 	// Families are the cluster's IP families, one or two; their Zones are not looked at.
 	Families []Self
-	Log      *slog.Logger
+	// Publishing may be zero.
+	Publishing Publishing
+	Log        *slog.Logger
 }
 
 // Controller keeps the rules equal to the Services.
 type Controller struct {
 	cfg  Config
 	loop *follow.Loop
+
+	publisher *publisher
 
 	mu      sync.Mutex
 	changed map[string]struct{} // Services that did, or whose endpoints did, by key
@@ -85,6 +89,7 @@ func New(cfg Config) *Controller {
 			cfg.Log.Error("service rules could not be written, trying again", "err", err, "pause", pause)
 		},
 	})
+	c.publisher = newPublisher(cfg, func() { c.loop.Within(0) })
 	for _, self := range cfg.Families {
 		c.families = append(c.families, &family{self: self, udp: map[frontend]endpoints{}, health: map[uint16]health{}})
 	}
@@ -122,6 +127,9 @@ func (c *Controller) Run(ctx context.Context) error {
 		return err
 	}
 	defer c.health.close()
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { c.publisher.watch(ctx) })
 	c.loop.Within(0)
 	c.loop.Run(ctx)
 	return nil
@@ -200,11 +208,12 @@ func (c *Controller) sync(ctx context.Context, all bool) error {
 	if c.cfg.Zone != nil {
 		zone = c.cfg.Zone()
 	}
+	var selves []Self
 	for _, f := range c.families {
 		if f.self.Zone != zone {
 			f.self.Zone, f.current = zone, false
 		}
-		all = all || !f.current
+		all, selves = all || !f.current, append(selves, f.self)
 	}
 	if all {
 		for _, key := range c.cfg.Services.Informer().GetIndexer().ListKeys() {
@@ -212,7 +221,7 @@ func (c *Controller) sync(ctx context.Context, all bool) error {
 		}
 	}
 	now := objects{service: c.service, slices: c.slices, split: c.cfg.Split, alive: c.cfg.Alive}
-	var errs []error
+	errs := []error{c.publisher.write(ctx, maps.Keys(noted), selves, now)}
 	for _, f := range c.families {
 		flows, err := f.write(ctx, c.cfg.Rules, c.cfg.Section, maps.Keys(noted), now)
 		if err != nil {

@@ -1,0 +1,67 @@
+package listening
+
+import (
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"unicode"
+)
+
+// Owner is who has a socket.
+type Owner struct {
+	// Program is the name of a process, printable and never empty.
+	Program string
+	// Self: it is this process.
+	Self bool
+}
+
+// Owners returns the owner of each socket by its inode. It reads the open files of all processes until it has found
+// them, which takes milliseconds. A socket of no process that can be seen is the kernel's, as those of WireGuard and NFS.
+func Owners(sockets []Socket) map[uint64]Owner {
+	owners, missing := map[uint64]Owner{}, map[string]uint64{}
+	for _, s := range sockets {
+		owners[s.Inode] = Owner{Program: "the kernel"}
+		missing[fmt.Sprintf("socket:[%d]", s.Inode)] = s.Inode
+	}
+	if len(missing) == 0 {
+		return owners
+	}
+	for _, pid := range append([]string{"self"}, namesIn("/proc")...) {
+		if _, err := strconv.Atoi(pid); len(missing) == 0 || err != nil && pid != "self" {
+			continue
+		}
+		for _, fd := range namesIn("/proc/" + pid + "/fd") {
+			target, _ := os.Readlink("/proc/" + pid + "/fd/" + fd) // it may have been closed meanwhile
+			if inode, ok := missing[target]; ok {
+				owners[inode] = Owner{Program: programOf(pid), Self: pid == "self"}
+				delete(missing, target)
+			}
+		}
+	}
+	return owners
+}
+
+// namesIn lists a directory of /proc; nothing if its process has ended.
+func namesIn(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir)
+	for _, entry := range entries {
+		names = append(names, entry.Name())
+	}
+	return names
+}
+
+// programOf is the name of a process. It chooses that itself, and the name ends up on terminals.
+func programOf(pid string) string {
+	raw, _ := os.ReadFile("/proc/" + pid + "/comm") // it may have ended meanwhile
+	name := strings.Map(func(r rune) rune {
+		if unicode.IsPrint(r) {
+			return r
+		}
+		return -1
+	}, string(raw))
+	if name == "" {
+		return "process " + pid
+	}
+	return name
+}
