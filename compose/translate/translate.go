@@ -39,6 +39,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	t.placement()
 	t.workloads()
+	t.reportUnkept()
 
 	t.setKinds()
 	t.sortFindings()

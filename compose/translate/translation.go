@@ -36,7 +36,9 @@ type pod struct {
 	options  podoptions.Options
 	// peers are the only ones on which it can run; nil: all. See restrict.
 	peers []string
+	// pins are the reasons for peers, and rules what else its Node has to meet.
 	pins  []pin
+	rules []nodeRule
 }
 
 // service becomes one container.

@@ -7,8 +7,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
-	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -23,21 +23,28 @@ func (t *translation) workloads() {
 				compose.Service{Name: s.Name, Kind: p.kind, Workload: p.name, Container: s.container.Name})
 		}
 		t.annotateOptions(p)
-		meta := t.metaFor(p, p.name)
-		meta.Annotations = p.annotations
-		selector := &metav1.LabelSelector{MatchLabels: p.selector()}
-		switch p.kind {
-		case kindJob:
-			p.template.Spec.RestartPolicy = v1.RestartPolicyNever
-			t.add(&batchv1.Job{ObjectMeta: meta, Spec: batchv1.JobSpec{Template: p.template}})
-		case kindDaemonSet:
-			t.add(&appsv1.DaemonSet{ObjectMeta: meta, Spec: appsv1.DaemonSetSpec{Selector: selector, Template: p.template}})
-		default:
-			t.add(&appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
-				Replicas: &p.replicas, Selector: selector, Template: p.template,
-				Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
-			}})
-		}
+		t.annotateLabels(p)
+		t.add(t.workload(p))
+	}
+}
+
+func (t *translation) workload(p *pod) runtime.Object {
+	meta := t.metaFor(p, p.name)
+	meta.Annotations = p.annotations
+	selector := &metav1.LabelSelector{MatchLabels: p.selector()}
+	switch p.kind {
+	case kindJob:
+		return &batchv1.Job{ObjectMeta: meta, Spec: t.jobSpec(p)}
+	case kindDaemonSet:
+		d := &appsv1.DaemonSet{ObjectMeta: meta, Spec: appsv1.DaemonSetSpec{Selector: selector, Template: p.template}}
+		t.setDaemonStrategy(p, d)
+		return d
+	default:
+		d := &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{
+			Replicas: new(p.replicas), Selector: selector, Template: p.template,
+		}}
+		t.setStrategy(p, d)
+		return d
 	}
 }
 

@@ -1,0 +1,56 @@
+package translate
+
+import (
+	"math"
+	"strconv"
+	"strings"
+
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+)
+
+// endlessRetries is a backoffLimit that is never reached.
+const endlessRetries = math.MaxInt32
+
+// jobSpec runs each replica to its successful end. The loss of a machine does not count as an attempt.
+func (t *translation) jobSpec(p *pod) batchv1.JobSpec {
+	t.updateOf(p)
+	var retries int64
+	for _, s := range p.services {
+		retries = max(retries, min(s.retries()*int64(max(p.replicas, 1)), endlessRetries))
+	}
+	spec := batchv1.JobSpec{
+		Template: p.template, Parallelism: new(p.replicas), Completions: new(p.replicas), BackoffLimit: new(int32(retries)),
+	}
+	if retries == endlessRetries { // in place, or failed pods would pile up
+		spec.Template.Spec.RestartPolicy = v1.RestartPolicyOnFailure
+		return spec
+	}
+	spec.Template.Spec.RestartPolicy = v1.RestartPolicyNever
+	spec.PodFailurePolicy = &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
+		Action:          batchv1.PodFailurePolicyActionIgnore,
+		OnPodConditions: []batchv1.PodFailurePolicyOnPodConditionsPattern{{Type: v1.DisruptionTarget, Status: v1.ConditionTrue}},
+	}}}
+	return spec
+}
+
+// retries returns how often the service is started again after a failure. deploy.restart_policy goes before restart.
+func (s *service) retries() int64 {
+	if policy := s.deployment().RestartPolicy; policy != nil {
+		switch {
+		case policy.Condition == "none" || policy.Condition == "no":
+			return 0
+		case policy.MaxAttempts != nil && *policy.MaxAttempts > 0:
+			return int64(min(*policy.MaxAttempts, endlessRetries))
+		}
+		return endlessRetries
+	}
+	policy, count, _ := strings.Cut(s.Restart, ":")
+	if policy != "always" && policy != "unless-stopped" && policy != "on-failure" {
+		return 0
+	}
+	if n, err := strconv.ParseInt(count, 10, 32); err == nil && n > 0 {
+		return n
+	}
+	return endlessRetries
+}
