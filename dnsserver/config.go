@@ -25,6 +25,8 @@ type Config struct {
 	Networks []netip.Prefix
 	// Source is what the cluster domain is answered from. Required.
 	Source Source
+	// Pods lets pods with Docker's resolver find the names on their networks.
+	Pods Pods
 	// Alive says whether gossip believes that a node lives; endpoints on others
 	// are left out. nil means all live. It is called for each endpoint of each
 	// answer, concurrently, and must not block.
@@ -86,6 +88,9 @@ func (c Config) Validate() error {
 	}
 	if c.Source == nil || c.Logger == nil {
 		return errors.New("dns: Source and Logger are required")
+	}
+	if c.Pods.Kube != nil && (c.Pods.At == nil || c.Pods.Dial == nil) {
+		return errors.New("dns: Pods.At and Pods.Dial are required with Pods.Kube")
 	}
 	if c.LAN.Zone != "" && c.LAN.Peers == nil {
 		return errors.New("dns: LAN.Peers is required with LAN.Zone")

@@ -4,7 +4,8 @@
 // address, peers) and the reverse zones of the cluster's networks as the
 // Kubernetes DNS specification 1.1.0 says, from local memory only, so that a
 // peer that is cut off goes on answering. Every other name is forwarded to the
-// machine's own resolvers through a small cache.
+// machine's own resolvers through a small cache. A pod that asks for Docker's
+// resolver also gets the names on its networks, see [Pods].
 //
 // It knows nothing of gossip, of networks or of how the informers are fed:
 // those come in as functions and as a [Source]. package peer makes one [Server]

@@ -3,12 +3,15 @@ package dnsserver
 import (
 	"fmt"
 	"net/netip"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/tools/cache"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Names of the indexes, ours by prefix because the informers are shared.
@@ -16,12 +19,14 @@ const (
 	byService = "rookery-dns/service"
 	byIP      = "rookery-dns/ip"
 	byHost    = "rookery-dns/host"
+	byName    = "rookery-dns/name" // NETWORK/NAME
+	byUID     = "rookery-dns/uid"  // of pods with options only
 )
 
 // Kube is the [Source] over a process's shared informers.
 type Kube struct {
-	namespaces, services, slices, ingresses cache.Indexer
-	synced                                  []cache.InformerSynced
+	namespaces, services, slices, ingresses, pods cache.Indexer
+	synced                                        []cache.InformerSynced
 }
 
 // NewKube asks the factory for the informers it needs and gives them the
@@ -32,6 +37,10 @@ func NewKube(factory informers.SharedInformerFactory) (*Kube, error) {
 	services := factory.Core().V1().Services().Informer()
 	slices := factory.Discovery().V1().EndpointSlices().Informer()
 	ingresses := factory.Networking().V1().Ingresses().Informer()
+	pods := factory.Core().V1().Pods().Informer()
+	if err := pods.AddIndexers(podIndexers()); err != nil {
+		return nil, fmt.Errorf("index pods: %w", err)
+	}
 	if err := services.AddIndexers(serviceIndexers()); err != nil {
 		return nil, fmt.Errorf("index services: %w", err)
 	}
@@ -43,7 +52,10 @@ func NewKube(factory informers.SharedInformerFactory) (*Kube, error) {
 	}
 	return &Kube{
 		namespaces: namespaces.GetIndexer(), services: services.GetIndexer(), slices: slices.GetIndexer(), ingresses: ingresses.GetIndexer(),
-		synced: []cache.InformerSynced{namespaces.HasSynced, services.HasSynced, slices.HasSynced, ingresses.HasSynced},
+		pods: pods.GetIndexer(),
+		synced: []cache.InformerSynced{
+			namespaces.HasSynced, services.HasSynced, slices.HasSynced, ingresses.HasSynced, pods.HasSynced,
+		},
 	}, nil
 }
 
@@ -55,6 +67,28 @@ func serviceIndexers() cache.Indexers {
 			return nil, nil
 		}
 		return canonicalIPs(svc.Spec.ClusterIPs), nil
+	}, byName: func(obj any) (keys []string, _ error) {
+		svc, ok := obj.(*corev1.Service)
+		if !ok {
+			return nil, nil
+		}
+		// Who wrote names that cannot be read was warned by the API. An error here would be a panic of the informer.
+		names, _ := podoptions.NamesOf(svc.Annotations)
+		for network, all := range names.Networks {
+			for _, name := range all {
+				keys = append(keys, network+"/"+strings.ToLower(name))
+			}
+		}
+		return keys, nil
+	}}
+}
+
+func podIndexers() cache.Indexers {
+	return cache.Indexers{byUID: func(obj any) ([]string, error) {
+		if pod, ok := obj.(*corev1.Pod); ok && pod.Annotations[podoptions.Annotation] != "" {
+			return []string{string(pod.UID)}, nil
+		}
+		return nil, nil
 	}}
 }
 
@@ -150,6 +184,32 @@ func (k *Kube) Ingresses(host string) []*networkingv1.Ingress {
 }
 
 func (k *Kube) IngressBelow(name string) bool { return len(k.Ingresses("."+name)) > 0 }
+
+// named are the Services of all namespaces that have a lower-case name on a network of that name.
+func (k *Kube) named(network, name string) []*corev1.Service {
+	return lookup[*corev1.Service](k.services, byName, network+"/"+name)
+}
+
+// shares tells whether a namespace shares a network with others.
+func (k *Kube) shares(namespace, network string) bool {
+	obj, _, err := k.namespaces.GetByKey(namespace)
+	ns, found := obj.(*corev1.Namespace)
+	if err != nil || !found {
+		return false
+	}
+	_, labelled := ns.Labels[podoptions.NetworkLabel+network]
+	return labelled
+}
+
+// pod is nil if there is none of that name.
+func (k *Kube) pod(namespace, name string) *corev1.Pod {
+	obj, _, err := k.pods.GetByKey(namespace + "/" + name)
+	if err != nil {
+		return nil
+	}
+	pod, _ := obj.(*corev1.Pod)
+	return pod
+}
 
 // lookup returns nothing on an error: the only one that ByIndex has is an
 // index that does not exist, and NewKube has made all of them.

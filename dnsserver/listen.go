@@ -72,6 +72,8 @@ func (s *Server) serve(ctx context.Context, network string, addr netip.AddrPort,
 // respond makes the answer to send, nil for none.
 func (s *Server) respond(ctx context.Context, client netip.Addr, network string, req *dns.Msg) *dns.Msg {
 	who := s.clients.of(client)
+	pod, known := s.forPods.pods.asker(client)
+	who.pod, who.unsure = pod, !known
 	if network == "udp" && who.limited {
 		switch s.limit.take(client) {
 		case drop:

@@ -27,8 +27,10 @@ type Server struct {
 	addrs     []netip.AddrPort
 	zone      zone
 	lan       lanZone
+	networks  networkZone
 	clients   clients
 	forward   *forwarder
+	forPods   *podForwarder
 	limit     *limiter
 	lookAgain time.Duration // how often the LAN's addresses are asked for
 	metrics   *Metrics
@@ -53,6 +55,8 @@ func New(cfg Config) (*Server, error) {
 	return &Server{
 		addrs: cfg.sockets(), zone: z, lan: lanZone{LAN: cfg.LAN, source: cfg.Source}, clients: clients{networks: cfg.Networks, lan: cfg.LAN},
 		forward: forward, lookAgain: ownEvery, limit: newLimiter(cfg.LAN.Rate), metrics: cfg.Metrics, logger: cfg.Logger,
+		networks: networkZone{kube: cfg.Pods.Kube, domain: cfg.Domain, alive: cfg.Alive},
+		forPods:  &podForwarder{pods: cfg.Pods, machine: forward, self: z.self, busy: map[string]int{}},
 	}, nil
 }
 
@@ -173,6 +177,14 @@ func (s *Server) answer(ctx context.Context, who view, req *dns.Msg) *dns.Msg {
 
 // local answers from the zones; ours is false when q is in none of them.
 func (s *Server) local(who view, q dns.Question) (r reply, ours bool) {
+	if who.unsure && dns.CountLabel(q.Name) == 1 { // upstream's "no such name" might be a lie
+		return reply{rcode: dns.RcodeServerFailure}, true
+	}
+	if who.pod != nil {
+		if r, ours := s.networks.lookup(who.pod, q); ours {
+			return r, true
+		}
+	}
 	zones := []struct {
 		allowed bool
 		lookup  func(dns.Question) (reply, bool)
@@ -218,7 +230,7 @@ func (s *Server) relay(ctx context.Context, who view, req *dns.Msg) *dns.Msg {
 	if !req.RecursionDesired || !who.forward {
 		return failure(req, dns.RcodeRefused)
 	}
-	got, err := s.forward.ask(ctx, req)
+	got, err := s.upstream(ctx, who, req)
 	if err != nil {
 		s.logger.Debug("forwarding failed", "name", req.Question[0].Name, "err", err)
 		return failure(req, dns.RcodeServerFailure)
@@ -239,6 +251,13 @@ func (s *Server) relay(ctx context.Context, who view, req *dns.Msg) *dns.Msg {
 		}
 	}
 	return resp
+}
+
+func (s *Server) upstream(ctx context.Context, who view, req *dns.Msg) (*dns.Msg, error) {
+	if who.pod != nil {
+		return s.forPods.ask(ctx, who.pod, req)
+	}
+	return s.forward.ask(ctx, req)
 }
 
 func failure(req *dns.Msg, rcode int) *dns.Msg {

@@ -14,6 +14,9 @@ type view struct {
 	forward bool // all other names
 	lan     bool // the zone for the LAN
 	limited bool // answers by udp are counted
+	// pod is the client if it has Docker's resolver. unsure: it is a pod, and that is not known yet.
+	pod    *asker
+	unsure bool
 }
 
 // inside is the view of pods and of this machine.

@@ -166,6 +166,7 @@ type Network struct {
 
 	tunnels
 	podSection
+	resolvers
 
 	attaching keyedMutex
 	inside    sync.Map // uids that Inside has attached, by uid

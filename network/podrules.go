@@ -33,6 +33,7 @@ func (n *Network) syncPods(ctx context.Context) error {
 	}
 	generation := n.podsWanted.Load()
 	pods, ports := n.pool.All(), n.ports.All()
+	n.setOwners(pods)
 	for i, f := range n.cfg.Families {
 		addrs := map[string]netip.Addr{}
 		for uid, all := range pods {
@@ -40,6 +41,7 @@ func (n *Network) syncPods(ctx context.Context) error {
 		}
 		rules := podRules(f, addrs, ports, n.segments())
 		dnsRules(rules, f.DNS, n.cfg.DNSPort)
+		resolverRules(rules, f.DNS)
 		if err := n.tables[f.Table()].Set(ctx, podsSection, rules); err != nil {
 			return err
 		}
@@ -135,6 +137,7 @@ func podSources(ip knftables.Family) []string {
 	}
 	return []string{
 		forged,
+		toDockerDNS + " accept",
 		// What the machine serves on its loopback is not for pods, whatever route_localnet allows.
 		// (In IPv6 the kernel itself drops ::1 from outside.)
 		from + " ip daddr 127.0.0.0/8 drop",

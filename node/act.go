@@ -177,7 +177,12 @@ func (w *worker) attach(ctx context.Context) error {
 			ips = append(ips, a.String())
 		}
 	}
-	err := w.a.mounts.WriteEtc(pod, mounts.Etc{
+	resolver, err := w.a.cfg.resolver(pod, sandbox.PID)
+	if err != nil {
+		return err
+	}
+	err = w.a.mounts.WriteEtc(pod, mounts.Etc{
+		Resolver: resolver, Gateways: w.a.cfg.gateways(),
 		PodIPs: ips, ClusterDNS: w.a.cfg.ClusterDNS, ClusterDomain: w.a.cfg.ClusterDomain,
 		HostHosts: hostFile("/etc/hosts"),
 		// systemd-resolved's own file names the real servers; the other one names a

@@ -83,6 +83,9 @@ type Config struct {
 	// most, are the pods' host addresses. It is asked often, for they may change, and must
 	// not block. nil: none.
 	NodeAddresses func() []v1.NodeAddress
+	// RouteResolver gives an attached pod an address of the cluster DNS as Docker's containers have it; an invalid one
+	// if it cannot have one. nil: no pod can.
+	RouteResolver func(uid string, pid int) (netip.Addr, error)
 	// PodCIDRs are this peer's parts of the pod network, one of each IP family.
 	PodCIDRs []netip.Prefix
 	// Labels are put on the Node beside the standard ones.

@@ -79,7 +79,7 @@ func (w *writer) submit(pod *v1.Pod, status v1.PodStatus, remove bool) {
 	if written := w.written[pod.UID]; written != nil {
 		old = written.Status
 	}
-	if !remove && comingUp(old, status) {
+	if !remove && !addressAwaited(pod, old, status) && comingUp(old, status) {
 		r.held = time.Now()
 		if unwritten := w.wanted[pod.UID]; unwritten != nil && (unwritten.held.IsZero() || progress(status) <= progress(unwritten.status)) {
 			r.held = unwritten.held

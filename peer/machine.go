@@ -188,7 +188,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		Client: p.client, Informers: p.api.Informers(), Secrets: p.keys, PullSecrets: pullSecrets,
 		Runtime: cfg.Engine, Sources: p.images, Storage: cfg.Storage, Images: pods.Images, Crashed: p.history.Crashed,
 		Volumes: p.volumes.Files, ClaimsChanged: p.volumes.Copier.Changed, Once: p.holder,
-		Network: p.network, ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,
+		Network: p.network, RouteResolver: p.network.RouteResolver, ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,
 		PodCIDRs: settings.PeerCIDRs(self.PodCIDR), Port: cfg.Ports.ofNode(), Version: cfg.KubernetesVersion,
 		Labels: pods.Labels, MaxPods: pods.Max, Resources: pods.Resources, Host: spec.ThisHost(pods.UnsafeSysctls),
 		NodeAddresses: func() []corev1.NodeAddress { return addresses.OfNode(p.addresses.Self(), settings) },

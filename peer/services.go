@@ -90,7 +90,7 @@ func (p *Peer) composeServices() error {
 	return nil
 }
 
-func (p *Peer) newDNS(source dnsserver.Source) (*dnsserver.Server, error) {
+func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 	cfg := p.cfg.DNS
 	cfg.Port = p.network.DNSPort()
 	for _, r := range p.id.Settings().Ranges() {
@@ -98,6 +98,7 @@ func (p *Peer) newDNS(source dnsserver.Source) (*dnsserver.Server, error) {
 		cfg.Networks = append(cfg.Networks, r.PodCIDR, r.ServiceCIDR)
 	}
 	cfg.Source, cfg.Alive, cfg.Peers, cfg.LAN.Peers = source, p.live.Alive, p.addresses.Of, p.roster.Balancers
+	cfg.Pods = dnsserver.Pods{Kube: source, At: p.network.PodAt, Dial: p.network.DialFrom}
 	cfg.Logger = p.log.With("component", "dnsserver")
 	if cfg.LAN.Listen == nil && p.cfg.LANNames {
 		cfg.LAN.Listen = func() []netip.AddrPort { return p.addresses.Listening(53) }

@@ -20,7 +20,8 @@ func (m model) allows(f flow) bool {
 	if f.from == f.to || f.to == m.dns && f.port == 53 && (f.proto == "udp" || f.proto == "tcp") {
 		return true
 	}
-	return allowed(m.isolated[egress], f.from, f.to, f) && allowed(m.isolated[ingress], f.to, f.from, f)
+	return allowed(m.isolated[egress], f.from, f.to, f) &&
+		(m.proxies.has(f.from) || allowed(m.isolated[ingress], f.to, f.from, f))
 }
 
 // allowed asks the policies of one end whether the other one may be talked to.
@@ -40,7 +41,7 @@ func allowed(isolated map[netip.Addr][]*side, end, other netip.Addr, f flow) boo
 }
 
 func (a allow) peer(addr netip.Addr) bool {
-	if _, ok := a.pods[addr]; ok || a.everyone {
+	if _, ok := a.pods[addr]; ok || a.everyone || a.machines.has(addr) {
 		return true
 	}
 	for _, b := range a.blocks {

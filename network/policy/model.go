@@ -27,6 +27,7 @@ import (
 	"sigs.k8s.io/knftables"
 
 	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Self is what the rules of one IP family need to know of the peer they are for. The
@@ -75,7 +76,9 @@ type model struct {
 	// each with the policies that do. What none of them allows is refused.
 	isolated map[direction]map[netip.Addr][]*side
 	dns      netip.Addr
-	proxies  string // matches what comes from the peers' ingress proxies
+	proxies  place
+	// onNetwork are those of the isolated pods that are on a network, see [podoptions.NetworkLabel].
+	onNetwork map[netip.Addr]bool
 }
 
 // side is one direction of one policy.
@@ -88,7 +91,8 @@ type side struct {
 // allow is one rule of a side: peers and ports that are let through.
 type allow struct {
 	everyone bool
-	selected bool // peers are selected by labels: pods counts, even if it is empty
+	machines place // if not zero, the only peers
+	selected bool  // peers are selected by labels: pods counts, even if it is empty
 	pods     map[netip.Addr]struct{}
 	blocks   []block
 
@@ -128,7 +132,8 @@ type member struct {
 func compile(o objects, self Self) (model, error) {
 	var errs []error
 	m := model{family: self.family(), dns: self.DNS, proxies: self.proxies(), isolated: map[direction]map[netip.Addr][]*side{ingress: {}, egress: {}}}
-	c := compiler{family: self.family(), members: members(o, self), namespaces: map[string]labels.Set{}}
+	m.onNetwork = map[netip.Addr]bool{}
+	c := compiler{family: self.family(), machines: self.machines(), members: members(o, self), namespaces: map[string]labels.Set{}}
 	for _, ns := range o.namespaces {
 		c.namespaces[ns.Name] = ns.Labels
 	}
@@ -157,6 +162,7 @@ func compile(o objects, self Self) (model, error) {
 			}
 			for _, pod := range selected {
 				m.isolated[dir][pod.addr] = append(m.isolated[dir][pod.addr], s)
+				m.onNetwork[pod.addr] = len(podoptions.Networks(pod.Labels)) > 0
 			}
 		}
 	}
@@ -210,6 +216,7 @@ func applies(p *networkingv1.NetworkPolicy, dir direction) bool {
 // compiler has what the rules of all policies refer to.
 type compiler struct {
 	family     knftables.Family
+	machines   place
 	members    []member
 	namespaces map[string]labels.Set
 }
@@ -221,6 +228,9 @@ func (c compiler) side(p *networkingv1.NetworkPolicy, dir direction, selected []
 		if err != nil {
 			errs = append(errs, err)
 			return
+		}
+		if a.everyone && dir == ingress && p.Annotations[podoptions.PeersOnlyAnnotation] == "true" {
+			a.everyone, a.machines = false, c.machines
 		}
 		s.allows = append(s.allows, a)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"sigs.k8s.io/knftables"
 
-	"github.com/rundigitalplatform/rookery/network/ipam"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/refused"
 )
@@ -32,7 +31,7 @@ func (m model) rules() nft.State {
 	s.Chains["policy-egress-input"] = hook(knftables.InputHook, "1", append(m.exempt(), known,
 		m.ip(fmt.Sprintf("daddr %s meta l4proto { tcp, udp } th dport 53 accept", m.dns)), m.ip("saddr vmap @policy-egress"))...)
 	s.Chains["policy-output"] = hook(knftables.OutputHook, "1", known, "jump policy-strays") // of the machine to its pods
-	s.Chains["policy-ingress-forward"] = hook(knftables.ForwardHook, "2", known, m.proxies+" accept", m.ip("daddr vmap @policy-ingress"))
+	s.Chains["policy-ingress-forward"] = hook(knftables.ForwardHook, "2", known, m.proxies.match()+" accept", m.ip("daddr vmap @policy-ingress"))
 
 	// A connection that was ended because it is not allowed any more must not come back
 	// by a packet from its middle, least of all by one of the end that may talk.
@@ -74,22 +73,6 @@ func (d direction) reason() refused.Reason {
 // ip begins a match of the network header.
 func (m model) ip(match string) string { return string(m.family) + " " + match }
 
-// proxies matches what comes from the peers' ingress proxies, which have the same place in each peer's range. An Ingress
-// lets in whom it serves, on each peer alike: a pod's own machine reaches it anyway.
-func (s Self) proxies() string {
-	proxy, peer, cluster := ipam.Proxy(s.Pods).AsSlice(), s.Pods.Bits(), s.Cluster.Bits()
-	mask, value := make([]byte, len(proxy)), make([]byte, len(proxy))
-	for i := range 8 * len(proxy) {
-		if bit := byte(0x80) >> (i % 8); i < cluster || i >= peer {
-			mask[i/8] |= bit
-			value[i/8] |= proxy[i/8] & bit
-		}
-	}
-	m, _ := netip.AddrFromSlice(mask)
-	v, _ := netip.AddrFromSlice(value)
-	return fmt.Sprintf("%s saddr & %s == %s", s.family(), m, v)
-}
-
 // exempt is what a pod and its machine cannot do without, whatever the policies: IPv6 finds
 // out by ICMP whether a neighbour is still there (RFC 4861).
 func (m model) exempt() []string {
@@ -103,6 +86,11 @@ func (m model) podRules(addr netip.Addr, dir direction, sides []*side) []string 
 	rules := []string{fmt.Sprintf("%s %s accept", otherEnd(m.family, dir), addr)} // a pod reaches itself
 	for _, s := range sides {
 		rules = append(rules, "jump policy-"+s.name)
+	}
+	if dir == ingress && m.onNetwork[addr] {
+		// A pod that has just started may connect before this peer knows its address. A reset would be final, while
+		// what is dropped is sent again. Docker drops what crosses its networks, too.
+		return slices.Concat(rules, dir.reason().Rules(m.family), []string{"drop"})
 	}
 	return append(rules, "goto policy-refuse-"+string(dir))
 }
@@ -135,6 +123,9 @@ func (s *side) write(family knftables.Family, to nft.State) {
 func (s *side) peers(family knftables.Family, to nft.State, i int, a allow) (out []string) {
 	if a.everyone {
 		return []string{""}
+	}
+	if a.machines != (place{}) {
+		return []string{a.machines.match()}
 	}
 	other := otherEnd(family, s.dir)
 	if a.selected {

@@ -57,6 +57,7 @@ func base(self Self) nft.State {
 		// Every address of the machine, but not loopback: a packet with a loopback
 		// address must not leave the machine.
 		fmt.Sprintf("fib daddr type local %s daddr != %s meta l4proto . th dport vmap @%s", ip, loopback, serviceNodePorts),
+		allPortsBase(s, self),
 	}}
 	hook := func(kind knftables.BaseChainType, at knftables.BaseChainHook, priority knftables.BaseChainPriority) *nft.Hook {
 		return &nft.Hook{Type: kind, Hook: at, Priority: priority}

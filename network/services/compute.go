@@ -40,7 +40,7 @@ func (s Self) family() knftables.Family { return nft.FamilyOf(s.ServiceCIDR.Addr
 // has tells whether an address is of the family.
 func (s Self) has(a netip.Addr) bool { return a.IsValid() && nft.FamilyOf(a) == s.family() }
 
-// frontend is where clients connect to; the address is zero for a NodePort.
+// frontend is where clients connect to; the address is zero for a NodePort, and all else for all ports.
 type frontend struct {
 	proto corev1.Protocol
 	addr  netip.Addr
@@ -72,9 +72,16 @@ func compute(svc *corev1.Service, of []*discoveryv1.EndpointSlice, groups *balan
 	if svc.Spec.Type == corev1.ServiceTypeExternalName || len(self.clusterIPs(svc)) == 0 || notOurs(svc.Labels) {
 		return t
 	}
+	if hasAllPorts(svc) {
+		w := svcPort{t: &t, self: self, svc: svc, split: groups, name: svc.Namespace + "/" + svc.Name + "/all"}
+		w.writeAllPorts(portEndpoints(of, anyPort(), groups, alive, self, t.dead))
+	}
 	here := map[netip.Addr]struct{}{}
 	for _, port := range svc.Spec.Ports {
 		w := svcPort{t: &t, self: self, svc: svc, port: port, split: groups, proto: strings.ToLower(string(protocol(port)))}
+		if hasAllPorts(svc) && !w.hasExternal() {
+			continue
+		}
 		w.name = fmt.Sprintf("%s/%s/%s/%s", svc.Namespace, svc.Name, w.proto, portName(port))
 		all := portEndpoints(of, port, groups, alive, self, t.dead)
 		for _, e := range all {
@@ -126,7 +133,7 @@ func (p *svcPort) write(all []endpoint) {
 	cluster = near(cluster, p.self.Node, p.self.Zone)
 	internal, external := cluster, cluster
 	internalChain, externalChain := "cluster-"+p.name, "cluster-"+p.name
-	if it := p.svc.Spec.InternalTrafficPolicy; it != nil && *it == corev1.ServiceInternalTrafficPolicyLocal {
+	if internalLocal(p.svc) {
 		internal, internalChain = local, "local-"+p.name
 	}
 	outside := p.svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal && p.hasExternal()
@@ -206,6 +213,9 @@ func (s Self) addrs(texts []string) (out []netip.Addr) {
 }
 
 func (p *svcPort) clusterAddrs() []netip.Addr {
+	if hasAllPorts(p.svc) {
+		return nil
+	}
 	return slices.DeleteFunc(p.self.clusterIPs(p.svc), func(a netip.Addr) bool { return a == p.self.DNS })
 }
 
@@ -356,7 +366,9 @@ func (p *svcPort) even(to []endpoint) []string {
 	case p.sticky():
 		return p.stickyRules(to)
 	case len(to) == 1:
-		return []string{fmt.Sprintf("meta l4proto %s dnat to %s", p.proto, to[0].at)}
+		return []string{p.dnat(to[0].at)}
+	case to[0].at.Port() == 0:
+		return []string{dnatAddresses(to)}
 	}
 	var b strings.Builder
 	fmt.Fprintf(&b, "meta l4proto %s dnat %s addr . port to numgen random mod %d map {", p.proto, p.ip(), len(to))
@@ -392,7 +404,7 @@ func (p *svcPort) clients(to []endpoint) (chains, rules []string) {
 		p.t.sets[set] = nft.Set{Type: nft.AddressType(p.self.family()), Timeout: time.Duration(timeout) * time.Second}
 		p.t.chains["endpoint-"+id] = nft.Chain{Rules: []string{
 			fmt.Sprintf("update @%s { %s saddr }", set, p.ip()),
-			fmt.Sprintf("meta l4proto %s dnat to %s", p.proto, e.at),
+			p.dnat(e.at),
 		}}
 		chains = append(chains, "endpoint-"+id)
 		rules = append(rules, fmt.Sprintf("%s saddr @%s goto endpoint-%s", p.ip(), set, id))

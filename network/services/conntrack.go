@@ -61,6 +61,14 @@ func (s *staleFlows) MatchConntrackFlow(flow *netlink.ConntrackFlow) bool {
 	if _, dead := s.newDead[from]; dead && to != from { // translated, so by a Service
 		return true
 	}
+	if proto := flow.Forward.Protocol; proto != unix.IPPROTO_TCP && proto != unix.IPPROTO_SCTP {
+		// Of a Service with all ports: a ping that goes on has no end either.
+		endpoints, now := s.udp[frontend{addr: to}]
+		if _, before := s.oldUDP[frontend{addr: to}]; now || before {
+			_, good := endpoints[netip.AddrPortFrom(from, 0)]
+			return !good
+		}
+	}
 	if flow.Forward.Protocol != unix.IPPROTO_UDP {
 		return false
 	}

@@ -152,7 +152,7 @@ func (c *Controller) note(pace time.Duration, obj any) {
 
 func (c *Controller) sliceChanged(old, now any) {
 	pace := pace
-	if onlyGrew(old.(*discoveryv1.EndpointSlice), now.(*discoveryv1.EndpointSlice)) {
+	if is := now.(*discoveryv1.EndpointSlice); onlyGrew(old.(*discoveryv1.EndpointSlice), is) && !c.awaited(is) {
 		pace = paceMore
 	}
 	c.note(pace, old) // it may have been another Service's

@@ -16,7 +16,7 @@ import (
 type endpoint struct {
 	at                          netip.AddrPort
 	ready, terminatingButServes bool
-	local                       bool
+	terminating, local          bool
 	group                       string                     // by the Service's Split
 	hints                       *discoveryv1.EndpointHints // who should be its clients; nil: everybody
 }
@@ -66,13 +66,14 @@ func portEndpoints(of []*discoveryv1.EndpointSlice, port corev1.ServicePort, spl
 			c := e.Conditions
 			ready := c.Ready == nil || *c.Ready
 			serving := c.Serving == nil && ready || c.Serving != nil && *c.Serving
+			terminating := c.Terminating != nil && *c.Terminating
 			group := ""
 			if split != nil {
 				group = split.Group(e)
 			}
 			out = append(out, endpoint{
 				at: netip.AddrPortFrom(addr, number), ready: ready, local: local, group: group, hints: e.Hints,
-				terminatingButServes: serving && c.Terminating != nil && *c.Terminating,
+				terminating: terminating, terminatingButServes: serving && terminating,
 			})
 		}
 	}
@@ -105,6 +106,9 @@ func slicePort(slice *discoveryv1.EndpointSlice, port corev1.ServicePort, self S
 	}
 	if slice.AddressType != family {
 		return 0, false
+	}
+	if port == anyPort() {
+		return 0, true
 	}
 	for _, p := range slice.Ports {
 		name, proto := "", corev1.ProtocolTCP

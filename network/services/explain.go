@@ -30,11 +30,14 @@ func Explain(svc *corev1.Service, of []*discoveryv1.EndpointSlice, split func(*c
 	if split != nil {
 		groups = split(svc)
 	}
-	local := svc.Spec.InternalTrafficPolicy != nil && *svc.Spec.InternalTrafficPolicy == corev1.ServiceInternalTrafficPolicyLocal
+	local := internalLocal(svc)
 	for _, port := range svc.Spec.Ports {
-		could := usable(portEndpoints(of, port, groups, alive, self, map[netip.Addr]struct{}{}), local)
+		all := portEndpoints(of, port, groups, alive, self, map[netip.Addr]struct{}{})
+		could := usable(all, local)
 		chosen := could
-		if !local {
+		if hasAllPorts(svc) {
+			chosen = reachable(all, local, self)
+		} else if !local {
 			chosen = near(could, self.Node, self.Zone)
 		}
 		for _, slice := range of {

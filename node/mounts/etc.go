@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Etc is what the files in a pod's /etc are made from.
@@ -22,6 +23,12 @@ type Etc struct {
 	ClusterDomain string
 	HostHosts     []byte // the host's /etc/hosts, for pods in its network
 	HostResolv    []byte // the host's resolv.conf
+	// Resolver stands for ClusterDNS in a pod with Docker's resolver; invalid: nothing does.
+	Resolver netip.Addr
+	// Gateways are the machine's addresses for [podoptions.HostGateway].
+	Gateways []netip.Addr
+
+	options podoptions.Resolver // the pod's
 }
 
 func (m *Manager) etcFile(uid types.UID, name string) string {
@@ -34,6 +41,11 @@ func (m *Manager) WriteEtc(pod *v1.Pod, e Etc) error {
 	if err := os.MkdirAll(filepath.Join(m.PodDir(pod.UID), "etc"), 0o755); err != nil {
 		return fmt.Errorf("create etc: %w", err)
 	}
+	options, err := podoptions.Of(pod.Annotations)
+	if err != nil {
+		return err
+	}
+	e.options = options.Resolver
 	files := map[string]string{"hosts": hosts(pod, e), "resolv.conf": resolvConf(pod, e)}
 	if !pod.Spec.HostNetwork {
 		name, err := spec.Nodename(pod, e.ClusterDomain)
@@ -68,9 +80,15 @@ func hosts(pod *v1.Pod, e Etc) string {
 		if fqdn := spec.FQDN(pod, e.ClusterDomain); fqdn != "" {
 			names = fqdn + "\t" + names
 		}
+		if e.options.Domain != "" {
+			names = spec.Hostname(pod) + "." + e.options.Domain + "\t" + names
+		}
 		for _, ip := range e.PodIPs {
 			fmt.Fprintf(&b, "%s\t%s\n", ip, names)
 		}
+	}
+	if len(e.options.Hosts) > 0 {
+		b.WriteString("\n" + extraHosts(e.options.Hosts, e.Gateways))
 	}
 	if len(pod.Spec.HostAliases) > 0 {
 		b.WriteString("\n# Entries added by HostAliases.\n")
@@ -94,10 +112,12 @@ func resolvConf(pod *v1.Pod, e Etc) string {
 	if policy == v1.DNSClusterFirst && pod.Spec.HostNetwork || !e.ClusterDNS.IsValid() && policy != v1.DNSNone {
 		policy = v1.DNSDefault
 	}
-	switch policy {
-	case v1.DNSNone:
+	switch {
+	case e.options.DNS != nil:
+		servers, searches, options = dockerResolver(pod, *e.options.DNS, e)
+	case policy == v1.DNSNone:
 		servers, searches, options = nil, nil, nil
-	case v1.DNSDefault:
+	case policy == v1.DNSDefault:
 	default: // ClusterFirst, ClusterFirstWithHostNet
 		servers = []string{e.ClusterDNS.String()}
 		svc := "svc." + e.ClusterDomain

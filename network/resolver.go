@@ -1,0 +1,125 @@
+package network
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/vishvananda/netlink"
+	"github.com/vishvananda/netns"
+	"golang.org/x/sys/unix"
+	"sigs.k8s.io/knftables"
+
+	"github.com/rundigitalplatform/rookery/network/nft"
+	"github.com/rundigitalplatform/rookery/network/sysctl"
+)
+
+// dockerDNS is where Docker's containers find their resolver. Many configurations of nginx name it.
+const dockerDNS = "127.0.0.11"
+
+// toDockerDNS matches the questions that pods send there.
+const toDockerDNS = `iifname "` + devicePrefix + `*" ip daddr ` + dockerDNS + ` meta l4proto { tcp, udp } th dport 53`
+
+// resolvers is what the DNS server has to know of this peer's pods.
+type resolvers struct {
+	owners    atomic.Pointer[map[netip.Addr]string] // UIDs by address; never changed, only replaced
+	sandboxes sync.Map                              // of [sandbox], by UID: those that RouteResolver was called for
+}
+
+// sandbox finds a pod's network namespace. The ID tells it from that of a later process with the same pid.
+type sandbox struct {
+	pid int
+	id  string
+}
+
+// resolverRules lead the questions for dockerDNS to the cluster's, before the rules of Services and host ports.
+func resolverRules(s nft.State, at netip.Addr) {
+	if at.Is4() {
+		s.Chains["dns-prerouting"] = nft.Chain{
+			Hook:  &nft.Hook{Type: knftables.NATType, Hook: knftables.PreroutingHook, Priority: "-101"},
+			Rules: []string{fmt.Sprintf("%s dnat to %s", toDockerDNS, at)},
+		}
+	}
+}
+
+// RouteResolver lets an attached pod reach the cluster DNS at Docker's address, 127.0.0.11, and enables
+// [Network.DialFrom] for it. It returns that address, or none where the pod has no IPv4 or the kernel's settings are
+// read-only. It is idempotent.
+//
+// The address is routed out of the pod, and translated here. So the pod has neither a socket nor a rule of ours: its
+// own DNS server can listen on 0.0.0.0:53, and it may flush its firewall.
+func (n *Network) RouteResolver(uid string, pid int) (netip.Addr, error) {
+	ns, err := netns.GetFromPid(pid)
+	if err != nil {
+		return netip.Addr{}, fmt.Errorf("open the network namespace of pod %s: %w", uid, err)
+	}
+	defer ns.Close()
+	n.sandboxes.Store(uid, sandbox{pid: pid, id: ns.UniqueId()})
+	if !slices.ContainsFunc(n.cfg.Families, func(f Family) bool { return f.DNS.Is4() }) {
+		return netip.Addr{}, nil
+	}
+	at := netip.MustParseAddr(dockerDNS)
+	switch err := inNamespace(ns, func() error { return routeOut(at) }); {
+	case errors.Is(err, unix.EROFS):
+		return netip.Addr{}, nil
+	case err != nil:
+		return netip.Addr{}, fmt.Errorf("route %s out of pod %s: %w", at, uid, err)
+	}
+	return at, nil
+}
+
+// routeOut sends what is for one loopback address to the gateway. In the pod's namespace.
+func routeOut(at netip.Addr) error {
+	if err := sysctl.Set("net/ipv4/conf/"+podDevice+"/route_localnet", "1"); err != nil {
+		return err
+	}
+	eth, err := netlink.LinkByName(podDevice)
+	if err != nil {
+		return err
+	}
+	// The table of local addresses has 127.0.0.0/8, and comes before those of a VPN in the pod.
+	return netlink.RouteReplace(&netlink.Route{
+		LinkIndex: eth.Attrs().Index, Dst: host(at), Gw: gateway(at).AsSlice(), Table: unix.RT_TABLE_LOCAL,
+		Flags: int(netlink.FLAG_ONLINK),
+	})
+}
+
+// PodAt returns the UID of this peer's pod that has the address, "" if none has. It does not block.
+func (n *Network) PodAt(addr netip.Addr) string {
+	if owners := n.owners.Load(); owners != nil {
+		return (*owners)[addr]
+	}
+	return ""
+}
+
+func (r *resolvers) setOwners(pods map[string][]netip.Addr) {
+	owners := map[netip.Addr]string{}
+	for uid, addrs := range pods {
+		for _, addr := range addrs {
+			owners[addr] = uid
+		}
+	}
+	r.owners.Store(&owners)
+}
+
+// DialFrom connects as the pod itself would, under its routes and policies. See [Network.RouteResolver].
+func (n *Network) DialFrom(ctx context.Context, uid, network string, to netip.AddrPort) (net.Conn, error) {
+	known, ok := n.sandboxes.Load(uid)
+	if !ok {
+		return nil, fmt.Errorf("pod %s is not attached", uid)
+	}
+	ns, err := netns.GetFromPid(known.(sandbox).pid)
+	if err != nil {
+		return nil, fmt.Errorf("open the network namespace of pod %s: %w", uid, err)
+	}
+	defer ns.Close()
+	if ns.UniqueId() != known.(sandbox).id {
+		return nil, fmt.Errorf("the sandbox of pod %s has ended", uid)
+	}
+	return dialIn(ns)(ctx, network, to.String())
+}

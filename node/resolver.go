@@ -1,0 +1,33 @@
+package node
+
+import (
+	"net/netip"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+// resolver routes Docker's address of the cluster DNS in an attached pod that asks for Docker's resolver, and returns
+// it. For other pods it returns none.
+func (c Config) resolver(pod *v1.Pod, pid int) (netip.Addr, error) {
+	options, err := podoptions.Of(pod.Annotations)
+	if err != nil || options.DNS == nil || pod.Spec.HostNetwork || c.RouteResolver == nil {
+		return netip.Addr{}, err
+	}
+	return c.RouteResolver(string(pod.UID), pid)
+}
+
+// gateways are the machine's own addresses in the pod network: the first of each of its ranges.
+func (c Config) gateways() (all []netip.Addr) {
+	for _, prefix := range c.PodCIDRs {
+		all = append(all, prefix.Masked().Addr().Next())
+	}
+	return all
+}
+
+// addressAwaited tells whether a status is the first with the addresses of a pod that is on a network. Until the other
+// peers have them, their NetworkPolicies keep the pod out, and its names lead nowhere.
+func addressAwaited(pod *v1.Pod, old, now v1.PodStatus) bool {
+	return len(old.PodIPs) == 0 && len(now.PodIPs) > 0 && len(podoptions.Networks(pod.Labels)) > 0
+}
