@@ -3,6 +3,7 @@ package compose
 import (
 	"io/fs"
 
+	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -18,10 +19,12 @@ type Needs struct {
 type Site struct {
 	// Files is the file system of the machine that has the Compose files, from its root.
 	Files fs.FS
-	// Peers are those that run pods, sorted. Local is the one on this machine, if there is one.
+	// Peers are those that run pods, sorted, also those that are away. It is empty if the peers could not be asked:
+	// then nothing is known of paths, devices and ports. Local is the one on this machine, if there is one.
 	Peers []string
 	Local string
-	// Paths says for each of Needs.Paths which peers have it. Devices does so for Needs.Devices.
+	// Paths says for each of Needs.Paths which peers have it. Devices does so for Needs.Devices. A peer that is away
+	// has what it had at the last `up`.
 	Paths   map[string]HostPath
 	Devices map[string][]string
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
@@ -30,21 +33,23 @@ type Site struct {
 	Images map[string]Image
 	// PodSecurity is the label pod-security.kubernetes.io/enforce of the project's namespace, if that exists.
 	PodSecurity string
+	// Logins are the contents of imagePullSecrets, by the name of the Secret.
+	Logins map[string][]byte
 }
 
 // HostPath is what the peers have under one path, by the name of the peer. A peer that has nothing there is left out.
 type HostPath map[string]HostFile
 
 // HostFile is what one peer has under a path.
-type HostFile struct {
-	Type    fs.FileMode `json:"type"`              // the type bits, with links followed
-	Empty   bool        `json:"empty,omitempty"`   // a directory without entries
-	Network bool        `json:"network,omitempty"` // on NFS, SMB or another file system that machines share
-}
+type HostFile = facts.File
 
 // Image is the image that a service runs.
 type Image struct {
-	Reference string   // what its container names
-	ID        string   // changes with the image's content
-	Volumes   []string // the paths that it declares with VOLUME
+	Reference string   `json:"reference"`         // what its container names
+	ID        string   `json:"id"`                // changes with the image's content
+	Volumes   []string `json:"volumes,omitempty"` // the paths that it declares with VOLUME
+	// Architectures are those on which it runs, as in the label kubernetes.io/arch. Empty: not known.
+	Architectures []string `json:"architectures,omitempty"`
+	// Login is the key of [Site.Logins] that its pods need; empty: none.
+	Login string `json:"login,omitempty"`
 }

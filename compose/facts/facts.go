@@ -1,0 +1,84 @@
+// Package facts is what `rookery compose` asks the peers about their machines and images, and the client that asks it.
+// Package peer/site answers. Both the daemon and the command link it, so it must not import compose-go.
+package facts
+
+import (
+	"io/fs"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/published"
+)
+
+// Question is asked of all peers at once.
+type Question struct {
+	Paths   []string         `json:"paths,omitempty"`   // absolute
+	Devices []string         `json:"devices,omitempty"` // CDI names
+	Ports   []published.Port `json:"ports,omitempty"`
+	Images  []string         `json:"images,omitempty"` // fully qualified references
+}
+
+// Peer is the answer of one peer that runs pods. The keys of its maps are those of the question.
+type Peer struct {
+	Name    string `json:"name"`
+	Version string `json:"version,omitempty"`
+	// Away is why it has not answered. Outdated: it has answered that it does not know the question.
+	Away     string `json:"away,omitempty"`
+	Outdated bool   `json:"outdated,omitempty"`
+	// Self marks the peer that has asked the others.
+	Self bool `json:"self,omitempty"`
+
+	Architecture string            `json:"architecture,omitempty"` // as GOARCH
+	Paths        map[string]File   `json:"paths,omitempty"`        // without those that do not exist
+	Devices      []string          `json:"devices,omitempty"`
+	Ports        published.Machine `json:"ports,omitzero"`
+	Images       map[string]Image  `json:"images,omitempty"` // without those that it lacks
+	// Unknown has the paths, devices and images that it could not look up, with the reason. [Ports] is a key too.
+	Unknown map[string]string `json:"unknown,omitempty"`
+}
+
+// Ports is the key of [Peer.Unknown] for all ports.
+const Ports = "ports"
+
+// Answered tells whether the peer has said anything about its machine.
+func (p Peer) Answered() bool { return p.Away == "" && !p.Outdated }
+
+// File is what one peer has under a path.
+type File struct {
+	Type    fs.FileMode `json:"type"`              // the type bits, with links followed
+	Empty   bool        `json:"empty,omitempty"`   // a directory without entries
+	Network bool        `json:"network,omitempty"` // on NFS, SMB or another file system that machines share
+}
+
+// Image is an image on one peer.
+type Image struct {
+	ID string `json:"id"`
+	// Digest finds this image on every peer. It is its registry's, of the index if that is known; or else the ID.
+	Digest string `json:"digest"`
+	// Architectures are those for which Digest stands, sorted. Architecture is that of this very image.
+	Architectures []string  `json:"architectures,omitempty"`
+	Architecture  string    `json:"architecture,omitempty"`
+	Created       time.Time `json:"created,omitzero"`
+	Volumes       []string  `json:"volumes,omitempty"` // sorted
+	// Private: it was pulled with a login, which pods need too.
+	Private bool `json:"private,omitempty"`
+}
+
+// Pull asks one peer to get an image.
+type Pull struct {
+	Ref  string `json:"ref"`
+	From Source `json:"from"`
+	// Login is the content of an imagePullSecret. It is tried if the registry gives nothing without one.
+	Login []byte `json:"login,omitempty"`
+	// Namespace and Secret name the imagePullSecret that will have Login.
+	Namespace string `json:"namespace,omitempty"`
+	Secret    string `json:"secret,omitempty"`
+}
+
+// Source says where a pull may get its image.
+type Source string
+
+// The sources of a pull.
+const (
+	Registry Source = "registry" // the image that the registry has now
+	Peers    Source = "peers"    // an image of that name on another peer
+)
