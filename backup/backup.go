@@ -114,7 +114,7 @@ func (b *Backup) Open(key *Key) (file io.ReadCloser, atMost int64) {
 	r, w := io.Pipe()
 	atMost = int64(len(b.State)+len(b.Identity)+len(b.Keys)) + 1<<20
 	for _, v := range b.Volumes {
-		atMost += 2 * v.Size // files may not be compressible, and a local volume may have more than its claim says
+		atMost += 2 * max(v.Size, v.Used) // files may not be compressible, and a local volume may have more than its claim says
 	}
 	go func() { w.CloseWithError(b.Write(w, key)) }()
 	return r, atMost

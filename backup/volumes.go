@@ -15,7 +15,8 @@ import (
 type Volume struct {
 	Name  string `json:"name"`  // of the PersistentVolume
 	Claim string `json:"claim"` // NAMESPACE/NAME
-	Size  int64  `json:"size"`  // that it has room for
+	Size  int64  `json:"size"`  // that it has room for; 0: it has no size limit
+	Used  int64  `json:"-"`     // that it takes when the backup begins; 0: that is not known
 	// Bytes are in the archive of its files, and Sum is that archive's checksum.
 	Bytes int64  `json:"bytes"`
 	Sum   string `json:"crc64,omitempty"`

@@ -32,6 +32,7 @@ type Service struct {
 type Fill struct {
 	Claim  string
 	Source string // absolute
+	Path   string // of the first key that mounts it, for a finding
 }
 
 // Severity says what a finding means for `up`.

@@ -4,6 +4,8 @@ import (
 	"io/fs"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	v1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -31,6 +33,9 @@ type Site struct {
 	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.
 	Images map[string]Image
+	// Claims are those that the project's namespace has, by name; nil: that is not known. Data stays in the claim that
+	// has it, however the files have been edited since.
+	Claims map[string]*v1.PersistentVolumeClaim
 	// PodSecurity is the label pod-security.kubernetes.io/enforce of the project's namespace, if that exists.
 	PodSecurity string
 	// Logins are the contents of imagePullSecrets, by the name of the Secret.

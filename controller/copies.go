@@ -159,8 +159,42 @@ func (s *steward) inquire(ctx context.Context, actions []lifecycle.Action) bool 
 			})
 		}
 	}
+	if rooms {
+		s.view.Used = s.used(ctx)
+	}
 	asking.Wait()
 	return rooms || len(names) > 0
+}
+
+// meter is a [Copies] that knows how many bytes a peer's volumes take, by name.
+type meter interface {
+	Used(ctx context.Context, peer string) (map[string]int64, error)
+}
+
+// used asks the primaries of the volumes without a size limit what these take. One that is silent has small ones.
+func (s *steward) used(ctx context.Context) map[string]int64 {
+	copies, measures := s.cfg.Copies.(meter)
+	names, all := map[string][]string{}, map[string]int64{}
+	for _, r := range s.view.Records {
+		if measures && r.Size == 0 && r.Made && !r.Local && s.view.Peers[r.Primary()].Alive {
+			names[r.Primary()] = append(names[r.Primary()], r.Name)
+		}
+	}
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for peer, volumes := range names {
+		asking.Go(func() {
+			if used, err := copies.Used(ctx, peer); err == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				for _, name := range volumes {
+					all[name] = used[name]
+				}
+			}
+		})
+	}
+	asking.Wait()
+	return all
 }
 
 func (e *env) heads(ctx context.Context, peer string, names []string) (report lifecycle.Report) {

@@ -132,6 +132,9 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 		p.refuse(claim, err)
 		return nil
 	}
+	if origin == nil && claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
+		volume.AwaitImport(pv)
+	}
 	_, err = p.client.CoreV1().PersistentVolumes().Create(ctx, pv, metav1.CreateOptions{})
 	switch {
 	case apierrors.IsAlreadyExists(err):

@@ -58,6 +58,16 @@ func (c *Copier) Room(ctx context.Context, peer string) (bytes int64, err error)
 	return bytes, err
 }
 
+// Used is how many bytes each volume takes on a peer, by name; 0: that is not known.
+func (c *Copier) Used(ctx context.Context, peer string) (map[string]int64, error) {
+	inventory, err := c.Inventory(ctx, peer, true)
+	used := map[string]int64{}
+	for name, data := range inventory.Data {
+		used[name] = data.Bytes
+	}
+	return used, err
+}
+
 // times are those at which other peers' copies of a volume were up to date last.
 func (c *Copier) times(name string) map[string]time.Time {
 	c.mu.Lock()
@@ -220,7 +230,8 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		if d.About.Local {
 			store = c.cfg.Local
 		}
-		if meter, is := store.(volume.Meter); is && (cheap && !d.About.Local && d.Files || sizes && d.Kept != nil) {
+		if meter, is := store.(volume.Meter); is && (cheap && !d.About.Local && d.Files ||
+			sizes && (d.Kept != nil || d.Files && d.About.Size == 0)) {
 			var unread error
 			if d.Bytes, unread = meter.Used(name); unread != nil {
 				c.cfg.Log.Warn("it is not known how full a volume is", "volume", name, "err", unread)

@@ -41,6 +41,9 @@ func (w *worker) start(ctx context.Context, action plan.Action) bool {
 	if fault == nil {
 		mounted, fault = w.mountImages(ctx, pod, sandbox, c)
 	}
+	if fault == nil {
+		fault = w.seedVolumes(ctx, pod, sandbox, c, image)
+	}
 	known := true
 	if fault == nil {
 		known, fault = w.createAndStart(ctx, pod, sandbox, c, image, mounted, action.Attempt)

@@ -28,6 +28,7 @@ func (o Options) Validate(path *field.Path, pod *v1.PodSpec) field.ErrorList {
 			errs = append(errs, field.Invalid(at, name, "the pod has no such volume"))
 			continue
 		}
+		errs = append(errs, o.Volume(name).validate(at, &pod.Volumes[i], containers)...)
 	}
 	return errs
 }

@@ -46,5 +46,24 @@ func Filled(pv *v1.PersistentVolume) {
 		delete(pv.Annotations, HomeAnnotation)
 	}
 	delete(pv.Annotations, AwaitsAnnotation)
+	delete(pv.Annotations, ImportAnnotation)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, MadeAnnotation, "true")
+}
+
+// ImportAnnotation of a claim, with the value ImportFirst, has its new volume begin with an import: see [AwaitImport].
+// The PersistentVolume has it for as long as it has never had any files.
+const (
+	ImportAnnotation = "rookery.io/import"
+	ImportFirst      = "first"
+)
+
+// AwaitImport has a new volume [Await] its first files. Unlike one that awaits a backup, it has lost nothing.
+func AwaitImport(pv *v1.PersistentVolume) {
+	Await(pv, Home(pv))
+	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, ImportAnnotation, ImportFirst)
+}
+
+// AwaitsImport tells whether a volume has never had any files, and waits for an import.
+func AwaitsImport(pv *v1.PersistentVolume) bool {
+	return pv.Annotations[AwaitsAnnotation] != "" && pv.Annotations[ImportAnnotation] == ImportFirst
 }

@@ -51,7 +51,8 @@ func readClaim(r *lifecycle.Record, claim *v1.PersistentVolumeClaim) {
 // CheckClaim says which of a claim's annotations are not understood, and so have no effect.
 func CheckClaim(claim *v1.PersistentVolumeClaim) error {
 	var all []error
-	for _, key := range []string{MaxLagAnnotation, KeepDeletedAnnotation, FailoverAnnotation} {
+	keys := []string{MaxLagAnnotation, KeepDeletedAnnotation, FailoverAnnotation, SizeLimitAnnotation, ImportAnnotation}
+	for _, key := range keys {
 		if value, given := claim.Annotations[key]; given {
 			if err := CheckAnnotation(key, value); err != nil {
 				all = append(all, fmt.Errorf("the annotation %s is %.40q: %w", key, value, err))
@@ -70,6 +71,10 @@ func CheckAnnotation(key, value string) (err error) {
 		_, err = atLeast(value, 0)
 	case key == FailoverAnnotation && value != "" && value != FailoverWait:
 		err = fmt.Errorf("say %s, or leave it out", FailoverWait)
+	case key == SizeLimitAnnotation && value != NoSizeLimit:
+		err = fmt.Errorf("say %s, or leave it out: the limit is the claim's request", NoSizeLimit)
+	case key == ImportAnnotation && value != ImportFirst:
+		err = fmt.Errorf("say %s, or leave it out", ImportFirst)
 	}
 	return err
 }

@@ -135,8 +135,11 @@ func Doomed(pv *v1.PersistentVolume) bool {
 	return deletes && pv.Status.Phase == v1.VolumeReleased
 }
 
-// Size is how many bytes the PersistentVolume has room for.
+// Size is how many bytes the PersistentVolume has room for; 0: it is [Unlimited].
 func Size(pv *v1.PersistentVolume) int64 {
+	if Unlimited(pv) {
+		return 0
+	}
 	size := pv.Spec.Capacity[v1.ResourceStorage]
 	return size.Value()
 }

@@ -64,7 +64,7 @@ func Provision(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 }
 
 func newVolume(name string, claim *v1.PersistentVolumeClaim, class string, reclaim v1.PersistentVolumeReclaimPolicy) *v1.PersistentVolume {
-	return &v1.PersistentVolume{
+	pv := &v1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{provisionedBy: Driver}, Finalizers: []string{FilesFinalizer}},
 		Spec: v1.PersistentVolumeSpec{
 			AccessModes: claim.Spec.AccessModes, VolumeMode: new(v1.PersistentVolumeFilesystem), StorageClassName: class, PersistentVolumeReclaimPolicy: reclaim,
@@ -73,6 +73,8 @@ func newVolume(name string, claim *v1.PersistentVolumeClaim, class string, recla
 			ClaimRef:               &v1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: claim.Namespace, Name: claim.Name, UID: claim.UID},
 		},
 	}
+	SetUnlimited(&pv.ObjectMeta, Unlimited(claim))
+	return pv
 }
 
 // only keeps the pods of a volume on a node.
@@ -132,7 +134,7 @@ func (o *Origin) fits(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	switch {
 	case class.Parameters[kindParameter] != KindReplicated:
 		return fmt.Errorf("StorageClass %s has volumes of the kind local, which begin empty: use the class replicated for a volume that begins with %s", class.Name, o.What)
-	case wanted.Cmp(has) < 0:
+	case wanted.Cmp(has) < 0 && !Unlimited(claim):
 		return fmt.Errorf("%s is of a volume of %s, and the claim asks for %s: ask for as much or more", o.What, has.String(), wanted.String())
 	}
 	return nil

@@ -93,7 +93,7 @@ func describeProof(c *restore.Contents, out io.Writer) {
 		}
 		data := resource.NewQuantity((files.Bytes+unit-1)/unit*unit, resource.BinarySI)
 		fmt.Fprintf(out, "Verified: claim %s (files: %d, data: %s).\n", v.Claim, files.Files, data)
-		if files.Bytes > v.Size {
+		if v.Size > 0 && files.Bytes > v.Size {
 			fmt.Fprintf(out, "Not verified: that it fits the claim's %s. "+
 				"It does where sizes are not enforced, or on btrfs if files share their data.\n",
 				resource.NewQuantity(v.Size, resource.BinarySI))

@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -94,7 +95,7 @@ func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
 			}
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", orDash(v.Claim), v.Name, v.Kind,
-			resource.NewQuantity(v.Bytes, resource.BinarySI), orDash(v.Peer), orDash(strings.Join(copies, ", ")))
+			volumeSize(v), orDash(v.Peer), orDash(strings.Join(copies, ", ")))
 	}
 	for _, v := range all {
 		if v.Waits != "" {
@@ -102,4 +103,15 @@ func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
 		}
 	}
 	return w.Flush()
+}
+
+// volumeSize is a volume's size limit, or what it uses if it has none.
+func volumeSize(v admin.Volume) string {
+	switch {
+	case v.Bytes > 0:
+		return resource.NewQuantity(v.Bytes, resource.BinarySI).String()
+	case v.Used > 0:
+		return units.BytesSize(float64(v.Used)) + " used"
+	}
+	return "unlimited"
 }

@@ -6,7 +6,18 @@ import (
 	"os"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
+
+// absent tells whether a volume is an optional hostPath that this machine lacks.
+func absent(v *v1.Volume, options podoptions.Volume) bool {
+	if v == nil || v.HostPath == nil || !options.Optional {
+		return false
+	}
+	_, err := os.Stat(v.HostPath.Path)
+	return errors.Is(err, os.ErrNotExist)
+}
 
 // hostPath checks, and where its type says so creates, the path. A path without a
 // type is created as a directory when it is missing, as container engines do.

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -38,11 +39,19 @@ func (m *Manager) Mounts(pod *v1.Pod, c *v1.Container, in For) ([]runtime.Mount,
 		}
 		defer users.Close()
 	}
+	options, err := podoptions.Of(pod.Annotations)
+	if err != nil {
+		return nil, err
+	}
 	var out []runtime.Mount
 	taken := map[string]bool{}
 	for i := range c.VolumeMounts {
 		vm := &c.VolumeMounts[i]
-		mount, err := m.mount(pod, vm, in, users, filepath.Join(m.stageDir(pod.UID, c.Name), strconv.Itoa(i)))
+		if absent(Find(pod, vm.Name), options.Volume(vm.Name)) {
+			continue
+		}
+		target := filepath.Join(m.stageDir(pod.UID, c.Name), strconv.Itoa(len(out)))
+		mount, err := m.mount(pod, vm, options.Volume(vm.Name), in, users, target)
 		if err != nil {
 			if vm.SubPath != "" || vm.SubPathExpr != "" {
 				return nil, fmt.Errorf("failed to prepare subPath for volumeMount %q of container %q: %w", vm.Name, c.Name, err)
@@ -82,13 +91,16 @@ func (m *Manager) Mounts(pod *v1.Pod, c *v1.Container, in For) ([]runtime.Mount,
 }
 
 // mount resolves one mount; where it has to be mounted beforehand, that is at target.
-func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, in For, users *os.File, target string) (runtime.Mount, error) {
+func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volume, in For, users *os.File,
+	target string) (runtime.Mount, error) {
 	v := Find(pod, vm.Name)
 	if v == nil {
 		return runtime.Mount{}, fmt.Errorf("the pod has no such volume")
 	}
 	out := runtime.Mount{Source: m.source(pod, v), Target: vm.MountPath, ReadOnly: vm.ReadOnly}
 	switch {
+	case copied(v, options):
+		out.Source = filepath.Join(out.Source, copyDir)
 	case v.HostPath != nil:
 		out.Source = v.HostPath.Path
 	case v.Image != nil:

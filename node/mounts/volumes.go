@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -35,6 +36,8 @@ type Manager struct {
 	tokens Tokens
 	store  Store
 	label  string // see UseLabel
+
+	seeding sync.Map // of the directories that are being filled from an image; see hold
 
 	mu     sync.Mutex
 	issued map[tokenKey]issuedToken
@@ -59,10 +62,14 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 	if err := os.MkdirAll(filepath.Join(m.PodDir(pod.UID), "volumes"), 0o700); err != nil {
 		return time.Time{}, fmt.Errorf("create pod directory: %w", err)
 	}
+	options, err := podoptions.Of(pod.Annotations)
+	if err != nil {
+		return time.Time{}, err
+	}
 	var errs []error
 	for i := range pod.Spec.Volumes {
 		v := &pod.Spec.Volumes[i]
-		due, err := m.setup(ctx, pod, v, info, src)
+		due, err := m.setup(ctx, pod, v, options.Volume(v.Name), info, src)
 		if err == nil && (v.EmptyDir != nil || projected(v)) {
 			err = m.labelNew(ctx, m.volumeDir(pod.UID, v.Name))
 		}
@@ -79,8 +86,13 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 	return next, errors.Join(errs...)
 }
 
-func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, info spec.PodInfo, src spec.Sources) (time.Time, error) {
+func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options podoptions.Volume, info spec.PodInfo,
+	src spec.Sources) (time.Time, error) {
 	switch {
+	case absent(v, options):
+		return time.Time{}, nil
+	case copied(v, options):
+		return time.Time{}, m.copy(ctx, pod, v, options.Copy, src)
 	case v.EmptyDir != nil:
 		return time.Time{}, m.emptyDir(pod, v, info.Allocatable.Memory().Value())
 	case v.Image != nil:
@@ -92,7 +104,7 @@ func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, info spe
 	case volume.ClaimName(pod, v) != "":
 		return time.Time{}, m.claimed(ctx, pod, v, src)
 	case v.NFS != nil:
-		return time.Time{}, m.nfs(ctx, m.volumeDir(pod.UID, v.Name), v.NFS, nil)
+		return time.Time{}, m.nfs(ctx, m.volumeDir(pod.UID, v.Name), v.NFS, options.MountOptions)
 	}
 	return time.Time{}, fmt.Errorf("this kind of volume is not supported; use persistentVolumeClaim, ephemeral, emptyDir, hostPath, nfs, configMap, secret, downwardAPI, projected or image")
 }

@@ -159,7 +159,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 		r := volume.RecordOf(pv, nil)
 		primary := t.inventories[r.Primary()]
 		v := admin.Volume{
-			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim,
+			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
 		}
 		if risk := risks[r.Name]; risk.Waits {

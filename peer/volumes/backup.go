@@ -15,10 +15,12 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// ForBackup are listed volumes as a backup names them.
+// ForBackup are listed volumes as a backup names them. One that has never had files is left out.
 func ForBackup(listed []admin.Volume) (all []backup.Volume) {
 	for _, v := range listed {
-		all = append(all, backup.Volume{Name: v.Name, Claim: v.Claim, Size: v.Bytes})
+		if !v.Importing {
+			all = append(all, backup.Volume{Name: v.Name, Claim: v.Claim, Size: v.Bytes, Used: v.Used})
+		}
 	}
 	return all
 }
@@ -41,7 +43,7 @@ func (v *Volumes) Restoring(ctx context.Context) (bool, error) {
 		return false, fmt.Errorf("look whether a volume awaits its files: %w", err)
 	}
 	return slices.ContainsFunc(all.Items, func(pv v1.PersistentVolume) bool {
-		return pv.Annotations[volume.AwaitsAnnotation] != "" && pv.DeletionTimestamp == nil
+		return pv.Annotations[volume.AwaitsAnnotation] != "" && !volume.AwaitsImport(&pv) && pv.DeletionTimestamp == nil
 	}), nil
 }
 

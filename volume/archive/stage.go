@@ -42,7 +42,7 @@ func Stage(ctx context.Context, r io.Reader, dir string) error {
 	case err == nil:
 		return nil
 	case again:
-		return errors.Join(err, emptyStaging(top))
+		return errors.Join(err, emptyDirectory(top, unpacking))
 	default:
 		return errors.Join(err, top.RemoveAll(unpacking))
 	}
@@ -57,7 +57,7 @@ func beginStaging(top *os.Root) (again bool, err error) {
 	defer dir.Close()
 	switch name, err := occupant(dir); {
 	case errors.Is(err, ErrUnfinished):
-		return true, errors.Join(removeDefaultACL(dir), emptyStaging(top))
+		return true, errors.Join(removeDefaultACL(dir), emptyDirectory(top, unpacking))
 	case err != nil:
 		return false, err
 	case name != "":
@@ -90,10 +90,10 @@ func occupant(dir *os.File) (string, error) {
 	return "", nil
 }
 
-func emptyStaging(top *os.Root) error {
-	there, err := fs.ReadDir(top.FS(), unpacking)
+func emptyDirectory(top *os.Root, name string) error {
+	there, err := fs.ReadDir(top.FS(), name)
 	for _, e := range there {
-		err = errors.Join(err, top.RemoveAll(filepath.Join(unpacking, e.Name())))
+		err = errors.Join(err, top.RemoveAll(filepath.Join(name, e.Name())))
 	}
 	return err
 }
@@ -123,8 +123,9 @@ func readAndCommit(ctx context.Context, r io.Reader, top *os.Root) error {
 	return top.Rename(unpacking, unpacked)
 }
 
-// Settle moves the files that [Stage] has committed into the directory, if there are any. The error is [ErrUnfinished]
-// if Stage was interrupted. Settle never deletes or replaces a file, and may be called concurrently and after a crash.
+// Settle moves the files that [Stage] or [Seed] has committed into the directory, if there are any. The error is
+// [ErrUnfinished] if Stage was interrupted. Settle never deletes or replaces a file of the directory, and may be called
+// concurrently and after a crash.
 func Settle(dir string) error {
 	top, err := os.Open(dir)
 	if err != nil {
@@ -134,17 +135,22 @@ func Settle(dir string) error {
 	if _, err := occupant(top); err != nil {
 		return err
 	}
-	fd, err := unix.Openat(int(top.Fd()), unpacked, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	return errors.Join(settle(top, unpacked), settle(top, seeded))
+}
+
+// settle moves the files of a staging directory up, if there is one of that name.
+func settle(top *os.File, staging string) error {
+	fd, err := unix.Openat(int(top.Fd()), staging, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.ENOENT) || errors.Is(err, unix.ENOTDIR) || errors.Is(err, unix.ELOOP) {
 		return nil
 	}
 	if err == nil {
-		staged := os.NewFile(uintptr(fd), unpacked)
+		staged := os.NewFile(uintptr(fd), staging)
 		defer staged.Close()
 		err = moveUp(staged, top)
 	}
 	if err != nil {
-		return fmt.Errorf("move the files of an archive out of %s: %w", filepath.Join(dir, unpacked), err)
+		return fmt.Errorf("move the files of an archive out of %s: %w", filepath.Join(top.Name(), staging), err)
 	}
 	return nil
 }
@@ -155,7 +161,7 @@ func moveUp(staged, top *os.File) error {
 	if err := unix.Flock(from, unix.LOCK_EX); err != nil {
 		return err
 	}
-	if err := unix.Faccessat(to, unpacked, unix.F_OK, 0); errors.Is(err, unix.ENOENT) {
+	if err := unix.Faccessat(to, staged.Name(), unix.F_OK, 0); errors.Is(err, unix.ENOENT) {
 		return nil // whoever had the lock has done it
 	}
 	accessed, modified, err := beneath.Times(from)
@@ -167,11 +173,15 @@ func moveUp(staged, top *os.File) error {
 		return err
 	}
 	for _, name := range names {
-		if err := renameNew(from, to, name); err != nil {
+		err := renameNew(from, to, name)
+		if errors.Is(err, unix.EEXIST) && staged.Name() == seeded { // a pod has written its own, which counts
+			err = os.RemoveAll(filepath.Join(beneath.Self(from), name))
+		}
+		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
-	if err := unix.Unlinkat(to, unpacked, unix.AT_REMOVEDIR); err != nil {
+	if err := unix.Unlinkat(to, staged.Name(), unix.AT_REMOVEDIR); err != nil {
 		return err
 	}
 	return errors.Join(beneath.SetTimes(to, accessed, modified), unix.Syncfs(to))

@@ -151,6 +151,9 @@ func walk(path string, fd int, each func(string, int, *unix.Stat_t) error) error
 // list does not count as an access, which would be written to the disk.
 func list(fd int) ([]string, error) {
 	dir, err := unix.Openat(fd, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOATIME|unix.O_CLOEXEC, 0)
+	if errors.Is(err, unix.EPERM) { // only root and the owner may ask for that
+		dir, err = unix.Openat(fd, ".", unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	}
 	if err != nil {
 		return nil, err
 	}

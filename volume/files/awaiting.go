@@ -104,6 +104,9 @@ func (v *Volumes) roomToFill(ctx context.Context, pv *v1.PersistentVolume) (int6
 	if err != nil {
 		return 0, fmt.Errorf("read claim %s: %w", claimOf(pv), err)
 	}
+	if volume.Unlimited(claim) {
+		return 0, nil
+	}
 	return max(volume.Size(pv), claim.Spec.Resources.Requests.Storage().Value()), nil
 }
 

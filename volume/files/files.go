@@ -61,6 +61,15 @@ var (
 		"or delete the claim")
 )
 
+// awaited says what a volume waits for that has no files yet.
+func awaited(pv *v1.PersistentVolume) error {
+	if volume.AwaitsImport(pv) {
+		return fmt.Errorf("it waits for its first files: run `rookery compose up` again, "+
+			"or `tar c -C DIRECTORY . | rookery volumes import - %s`", claimOf(pv))
+	}
+	return errAwaits
+}
+
 func claimOf(pv *v1.PersistentVolume) string {
 	if ref := pv.Spec.ClaimRef; ref != nil {
 		return ref.Namespace + "/" + ref.Name
@@ -82,7 +91,7 @@ func (v *Volumes) Open(ctx context.Context, pv *v1.PersistentVolume) (string, er
 		return "", errFilling
 	}
 	if pv.Annotations[volume.AwaitsAnnotation] != "" { // before it is moved: a copy of nothing is worse than none
-		return "", errAwaits
+		return "", awaited(pv)
 	}
 	path, err := v.open(ctx, pv)
 	if err != nil {
@@ -126,7 +135,7 @@ func (v *Volumes) Read(ctx context.Context, name string, w io.Writer) (err error
 		return errFilling
 	}
 	if pv.Annotations[volume.AwaitsAnnotation] != "" {
-		return errAwaits
+		return awaited(pv)
 	}
 	if volume.Kind(pv) != volume.KindReplicated {
 		path, err := v.cfg.Local.Path(volume.Name(pv))

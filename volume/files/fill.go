@@ -87,14 +87,20 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 	if err := archive.Stage(ctx, r, path); err != nil {
 		return explainQuota(err)
 	}
-	v.fills.movesBegun.Add(1)
+	moved := v.Moving()
 	err = settle(path)
-	if v.fills.movesEnded.Add(1); err != nil {
+	if moved(); err != nil {
 		return err
 	}
 	done()
 	v.cfg.Agent.VolumeChanged(pv)
 	return nil
+}
+
+// Moving is called before staged files are moved into their place in a volume, and done after that: see [Volumes.Guard].
+func (v *Volumes) Moving() (done func()) {
+	v.fills.movesBegun.Add(1)
+	return func() { v.fills.movesEnded.Add(1) }
 }
 
 // Guard extends the Freeze of a store that copies a snapshot file by file: thaw fails if an import has moved its files

@@ -13,7 +13,7 @@ type Volume struct {
 	Name  string `json:"name"`
 	Claim string `json:"claim,omitempty"` // NAMESPACE/NAME
 	Kind  string `json:"kind"`            // "local" or "replicated"
-	Bytes int64  `json:"bytes"`           // that it has room for
+	Bytes int64  `json:"bytes"`           // that it has room for; 0: it has no size limit
 	Peer  string `json:"peer"`            // that has its files
 	// Copies are on other peers.
 	Copies []Copy `json:"copies,omitempty"`
@@ -25,6 +25,8 @@ type Volume struct {
 	Waits string `json:"waits,omitempty"`
 	// Unfenced: its pods hold no lease, and run on when its peer is cut off.
 	Unfenced bool `json:"unfenced,omitempty"`
+	// Importing: it has no files yet, and waits for an import.
+	Importing bool `json:"importing,omitempty"`
 	// Transfers are the snapshots of it that are on their way to other peers now.
 	Transfers []Transfer `json:"transfers,omitempty"`
 }

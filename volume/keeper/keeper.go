@@ -151,7 +151,10 @@ func (k *Keeper) do(ctx context.Context, s step, pv *v1.PersistentVolume, claim 
 
 // grow gives a volume the size that its claim asks for. It never makes files: those that are not here are elsewhere, or lost.
 func (k *Keeper) grow(ctx context.Context, pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) error {
-	pv.Spec.Capacity[v1.ResourceStorage] = claim.Spec.Resources.Requests[v1.ResourceStorage]
+	if wanted := claim.Spec.Resources.Requests.Storage(); wanted.Cmp(*pv.Spec.Capacity.Storage()) > 0 {
+		pv.Spec.Capacity[v1.ResourceStorage] = *wanted
+	}
+	volume.SetUnlimited(&pv.ObjectMeta, volume.Unlimited(claim))
 	if k.cfg.Begin != nil || volume.Kind(pv) == volume.KindLocal {
 		if err := k.resize(ctx, pv); err != nil {
 			return err

@@ -16,7 +16,7 @@ const (
 	create       // its files were never made
 	release      // it is being deleted, and the files stay
 	remove       // it is being deleted, and the files go
-	grow         // its claim asks for more room
+	grow         // its claim asks for more room, or has gained or lost its size limit
 	tell         // its claim does not say how much room there is
 )
 
@@ -38,7 +38,7 @@ func next(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) step {
 	}
 	wanted, has, told := claim.Spec.Resources.Requests[v1.ResourceStorage], pv.Spec.Capacity[v1.ResourceStorage], claim.Status.Capacity[v1.ResourceStorage]
 	switch {
-	case wanted.Cmp(has) > 0:
+	case wanted.Cmp(has) > 0, volume.Unlimited(claim) != volume.Unlimited(pv):
 		return grow
 	case told.Cmp(has) != 0:
 		return tell

@@ -127,7 +127,7 @@ func (r *Restore) addInPlace(ctx context.Context, t target) error {
 	case volume.Kind(pv) != volume.KindReplicated || t.Kind != volume.KindReplicated:
 		return fmt.Errorf("there is a claim %s, and only replicated volumes are restored in place: "+
 			"scale its pods to 0 and delete it first, or use --as", name)
-	case t.Bytes > volume.Size(pv):
+	case t.Bytes > volume.Size(pv) && !volume.Unlimited(pv):
 		return fmt.Errorf("the data takes %s, which is more than claim %s has room for: raise its size first",
 			units.BytesSize(float64(t.Bytes)), name)
 	case t.Snapshot == "":

@@ -25,7 +25,7 @@ const (
 	Write   Kind = "write"    // write Records in their order, until one fails
 	Release Kind = "release"  // let the deletion of the record go on
 	Ask     Kind = "ask"      // get Peer's Report
-	AskRoom Kind = "ask room" // fill View.Room
+	AskRoom Kind = "ask room" // fill View.Room and View.Used
 	Fence   Kind = "fence"    // put Peer into View.Fenced, as soon as its lease has ended
 	Tell    Kind = "tell"     // only Event, once
 )

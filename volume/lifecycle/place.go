@@ -59,7 +59,7 @@ func among(some, all []string) []string {
 func (p *planner) placed(g group, load map[string]int) (peers []string, chosen bool) {
 	wanted, size := slices.Max(each(g, func(r *Record) int { return r.Wanted })), int64(0)
 	for _, r := range g {
-		size += r.Size
+		size += p.needs(r)
 	}
 	rank := func(is bool) int {
 		if is {
@@ -93,3 +93,9 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 	})
 	return append(peers, others[:more]...), true
 }
+
+// leastRoom is the room that a volume without a size limit is thought to need while it is small.
+const leastRoom = 1 << 30
+
+// needs is how many bytes a volume may take: its size, or twice what it uses if it has no limit.
+func (p *planner) needs(r *Record) int64 { return cmp.Or(r.Size, max(2*p.Used[r.Name], leastRoom)) }

@@ -72,7 +72,7 @@ type About struct {
 	Claim       string        `json:"claim,omitempty"`    // NAMESPACE/NAME
 	Manifest    string        `json:"manifest,omitempty"` // of the claim; "": that is gone
 	Together    string        `json:"together,omitempty"` // [State.Group], apart by commas
-	Size        int64         `json:"size,omitempty"`     // in bytes
+	Size        int64         `json:"size,omitempty"`     // in bytes; 0: no limit
 	Local       bool          `json:"local,omitempty"`    // it is a directory of one machine
 	Frozen      bool          `json:"frozen,omitempty"`   // it is a snapshot that a user keeps, and never changes
 	Retain      bool          `json:"retain,omitempty"`   // its data stays when it is deleted
@@ -88,11 +88,12 @@ type Record struct {
 	Copies []string // peers that have a copy, or are to get one
 	Wanted int      // how many
 
-	Made     bool   // it has had data: an empty volume must not take its place
-	Source   Source // what it begins with, until it is made
-	Awaiting bool   // its files are still to come from a backup
-	Ending   bool   // it is being deleted
-	Unsaved  bool   // it was derived from what is stored, and has to be written
+	Made      bool   // it has had data: an empty volume must not take its place
+	Source    Source // what it begins with, until it is made
+	Awaiting  bool   // its files are still to come from a backup
+	Importing bool   // it is Awaiting, but for an import, and has never had files
+	Ending    bool   // it is being deleted
+	Unsaved   bool   // it was derived from what is stored, and has to be written
 
 	Every  time.Duration // how often it is copied; 0: as the primary's store likes
 	MaxLag time.Duration // how much a failover may lose; 0: the default

@@ -29,7 +29,10 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 	p := newPlanner(v)
 	for _, g := range p.groups() {
 		for _, r := range g {
-			if r.Awaiting && !r.Ending {
+			if r.Importing && !r.Ending {
+				all = append(all, Risk{Volume: r.Name, What: "has no files yet: it waits for an import",
+					Do: "unless one is at work: run `rookery compose up` again, or `rookery volumes import ARCHIVE " + r.Claim + "`"})
+			} else if r.Awaiting && !r.Ending {
 				all = append(all, Risk{Volume: r.Name, What: "has no files yet: they are still in a backup",
 					Do: "unless a restore is at work: `rookery backup restore FILE --volumes`; or delete the claim"})
 			}

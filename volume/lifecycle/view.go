@@ -32,6 +32,7 @@ type View struct {
 	// For [Lead] and [Place]:
 	Fenced map[string]bool  // peers on which no pod that needs a lease runs, and none starts before the actions are done
 	Room   map[string]int64 // the answers to [AskRoom] in bytes, by peer; nil: nobody was asked
+	Used   map[string]int64 // the bytes that volumes without a size limit take, by name, as far as known; comes with Room
 }
 
 // Shortage says which of a peer's stores are about to be full.

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/internal/claims"
 )
 
@@ -41,7 +40,8 @@ func (t Transfer) Export(ctx context.Context, namespace, claim string) (*Export,
 		return nil, err
 	}
 	// What is in a volume may not be compressible, and a local one may have more than its claim says.
-	return &Export{Files: files, Volume: pv.Name, namespace: namespace, claim: claim, atMost: 2 * volume.Size(pv)}, nil
+	atMost := 2 * pv.Spec.Capacity.Storage().Value() // without a size limit it is a guess, and the parts of an upload grow
+	return &Export{Files: files, Volume: pv.Name, namespace: namespace, claim: claim, atMost: atMost}, nil
 }
 
 // Store compresses the files into a target, and returns the address of the store and the file's name in it. The target

@@ -74,7 +74,7 @@ func (t Transfer) provisioned(ctx context.Context, namespace, name, peer string)
 	}
 	ctx, cancel := context.WithTimeout(ctx, provisionTime)
 	defer cancel()
-	for {
+	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, claims.Poll) { // it usually takes some tens of ms
 		pv, err := claims.Volume(ctx, t.API, namespace, name)
 		if err == nil && volume.Kind(pv) == "" {
 			return "", fmt.Errorf("the volume of claim %s is not one of this cluster's own: put the files where it is", name)
@@ -82,7 +82,7 @@ func (t Transfer) provisioned(ctx context.Context, namespace, name, peer string)
 		if err == nil && (pv.Annotations[volume.MadeAnnotation] != "" || pv.Annotations[volume.AwaitsAnnotation] != "") {
 			return pv.Name, nil
 		}
-		if claims.Pause(ctx, claims.Poll) != nil {
+		if claims.Pause(ctx, pause) != nil {
 			if err == nil {
 				err = fmt.Errorf("%s has not made the files of volume %s: `rookery status` says what is wrong there",
 					volume.Home(pv), pv.Name)

@@ -74,6 +74,8 @@ func userKeys() []key {
 		annotation("rookery.io/failover", claim, "Pod"),
 		annotation("rookery.io/max-lag", claim),
 		annotation("rookery.io/keep-deleted", claim),
+		annotation("rookery.io/size-limit", claim, volume),
+		annotation("rookery.io/import", claim, volume),
 		annotation("rookery.io/snapshots", claim, "StorageClass"),
 		annotation(shareWith, "Namespace"),
 		annotation(acceptProblems).oneOf("true", "false"),

@@ -1,0 +1,34 @@
+package compose
+
+import v1 "k8s.io/api/core/v1"
+
+// The label and the annotations of a project's claims.
+const (
+	// ClaimLabel says what a claim stands for: one of the kinds below.
+	ClaimLabel = "compose.rookery.io/claim"
+	// SourceAnnotation has what the files call it: the name that Docker gives a named volume, SERVICE:PATH of an
+	// anonymous one, or the path of a directory or file, relative to the project's directory.
+	SourceAnnotation = "compose.rookery.io/source"
+	// FilledAnnotation has the fingerprint that the source had when the claim was filled from it.
+	FilledAnnotation = "compose.rookery.io/filled"
+)
+
+// The values of [ClaimLabel].
+const (
+	NamedClaim     = "named"
+	AnonymousClaim = "anonymous" // also for a VOLUME of the image
+	DirectoryClaim = "directory" // for a bind mount such as ./data
+	FileClaim      = "file"      // for a bind mount such as ./app.db
+)
+
+// AnonymousPrefix begins the name of each volume of a pod that is an anonymous volume of one of its own containers.
+const AnonymousPrefix = "anonymous-"
+
+// ClaimedFile is the name of the only file in a claim of the kind [FileClaim].
+const ClaimedFile = "file"
+
+// Disposable tells whether `down --volumes` deletes a claim. As in Docker, it spares bind mounts and external volumes.
+func Disposable(claim *v1.PersistentVolumeClaim) bool {
+	kind := claim.Labels[ClaimLabel]
+	return kind == NamedClaim || kind == AnonymousClaim
+}

@@ -1,0 +1,151 @@
+// Package fill gives the claims of a project's relative bind mounts, such as ./data, their first files. It only reads
+// their sources. compose/deploy calls [Claims] before a translation, [Filler.Prepare] before it changes anything, and
+// [Filler.Run] when the claims exist.
+//
+// The state is in the cluster: a volume that has never had files says so (volume.AwaitsImport), and no pod gets it.
+// Only such a volume is filled, so Run can be interrupted and repeated, and never touches data.
+package fill
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/docker/go-units"
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume/transfer"
+)
+
+// Filler fills the claims of a plan. All fields but Tell are required.
+type Filler struct {
+	API   kubernetes.Interface
+	Peers transfer.Peers // a client of /rookery/v1
+	// Tell gets a line for a person when a directory with files is being copied. It is called concurrently.
+	Tell func(line string)
+}
+
+// Claims returns the claims of a namespace, for [compose.Site].
+func Claims(ctx context.Context, api kubernetes.Interface, namespace string) (
+	map[string]*v1.PersistentVolumeClaim, error) {
+	list, err := api.CoreV1().PersistentVolumeClaims(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list the claims of namespace %s: %w", namespace, err)
+	}
+	claims := map[string]*v1.PersistentVolumeClaim{}
+	for i := range list.Items {
+		claims[list.Items[i].Name] = &list.Items[i]
+	}
+	return claims, nil
+}
+
+// atOnce is how many claims are looked at or filled at a time: most of the time of a small one is waiting.
+const atOnce = 4
+
+// Run fills the claims of plan.Fills that have never had files, and returns when they have. The claims must exist.
+func (f Filler) Run(ctx context.Context, plan *compose.Plan) error {
+	var group errgroup.Group
+	group.SetLimit(atOnce)
+	errs := make([]error, len(plan.Fills))
+	for i, fill := range plan.Fills {
+		group.Go(func() error {
+			if err := f.fill(ctx, plan, fill); err != nil {
+				errs[i] = fmt.Errorf("copy %s into claim %s: %w", fill.Source, fill.Claim, err)
+			}
+			return errs[i]
+		})
+	}
+	if group.Wait() == nil {
+		return nil
+	}
+	return fmt.Errorf("%w\nNo service has got a part of these files, and the next `up` copies them again. "+
+		"To leave a directory on this machine's disk instead, write its absolute path", errors.Join(errs...))
+}
+
+func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill) error {
+	claim, err := f.API.CoreV1().PersistentVolumeClaims(plan.Namespace).Get(ctx, fill.Claim, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if claim.DeletionTimestamp != nil {
+		return errors.New("the claim is being deleted: stop the pods that use it with `rookery compose down`")
+	}
+	if awaits, err := f.awaits(ctx, claim); err != nil || !awaits {
+		return err
+	}
+	before, err := look(fill.Source)
+	if err != nil {
+		return err
+	}
+	peer, err := f.peerFor(ctx, plan, fill.Claim)
+	if err != nil {
+		return err
+	}
+	// Before the files: a fingerprint without them is written again, and files without one would never be compared.
+	if err := f.record(ctx, claim, before.fingerprint); err != nil {
+		return err
+	}
+	if before.entries > 0 {
+		f.tell("Copying %s (%s) into the volume %s on %s", fill.Source, before.size(), fill.Claim, peer)
+	}
+	if err := f.send(ctx, claim, fill.Source, peer); err != nil {
+		return err
+	}
+	if after, err := look(fill.Source); err != nil || after.fingerprint != before.fingerprint {
+		f.tell("%s has changed during the copy. If a database was running on it, stop that and copy it again: %s",
+			fill.Source, again(claim))
+	}
+	return nil
+}
+
+// send imports the source into the claim's volume on a peer.
+func (f Filler) send(ctx context.Context, claim *v1.PersistentVolumeClaim, source, peer string) error {
+	files, in := io.Pipe()
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		in.CloseWithError(pack(ctx, in, source))
+	}()
+	_, err := transfer.Transfer{API: f.API, Peers: f.Peers}.Import(ctx, files, claim.Namespace, claim.Name, peer)
+	files.Close()
+	<-written
+	return err
+}
+
+// record writes the fingerprint of its source into a claim.
+func (f Filler) record(ctx context.Context, claim *v1.PersistentVolumeClaim, fingerprint string) error {
+	annotations := map[string]string{compose.FilledAnnotation: fingerprint}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
+	if err != nil {
+		return err
+	}
+	claims := f.API.CoreV1().PersistentVolumeClaims(claim.Namespace)
+	_, err = claims.Patch(ctx, claim.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	return err
+}
+
+func (f Filler) tell(format string, args ...any) {
+	if f.Tell != nil {
+		f.Tell(fmt.Sprintf(format, args...))
+	}
+}
+
+// again says how a claim is filled anew.
+func again(claim *v1.PersistentVolumeClaim) string {
+	return fmt.Sprintf("`rookery compose down`, `rookery -n %s delete pvc %s` (its data is kept for a day), and `up`",
+		claim.Namespace, claim.Name)
+}
+
+func (s summary) size() string {
+	if s.partial {
+		return "more than " + units.BytesSize(float64(s.bytes))
+	}
+	return units.BytesSize(float64(s.bytes))
+}

@@ -1,0 +1,88 @@
+package fill
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+// peerFor chooses the peer on which a claim is filled, and where its pods will therefore start.
+func (f Filler) peerFor(ctx context.Context, plan *compose.Plan, claim string) (string, error) {
+	self, err := f.Peers.Self(ctx)
+	if err != nil {
+		return "", err
+	}
+	nodes, err := f.API.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return "", fmt.Errorf("list nodes: %w", err)
+	}
+	return choose(nodes.Items, usersOf(plan, claim), self)
+}
+
+// choose returns the Ready node that suits the pods best: one that they may run on, then one that takes new pods, then
+// the peer that answers, to which the files have the shortest way.
+func choose(nodes []v1.Node, pods []*v1.Pod, self string) (string, error) {
+	best, most := "", -1
+	for i := range nodes {
+		node := &nodes[i]
+		if !slices.ContainsFunc(node.Status.Conditions, isReady) {
+			continue
+		}
+		score := 0
+		for _, good := range []bool{allows(node, pods), takesPods(node), node.Name == self} {
+			if score *= 2; good {
+				score++
+			}
+		}
+		if score > most {
+			best, most = node.Name, score
+		}
+	}
+	if best == "" {
+		return "", errors.New("no peer is Ready: `rookery status` says why")
+	}
+	return best, nil
+}
+
+func isReady(c v1.NodeCondition) bool { return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue }
+
+func takesPods(node *v1.Node) bool {
+	repels := func(t v1.Taint) bool { return t.Effect != v1.TaintEffectPreferNoSchedule }
+	return !node.Spec.Unschedulable && !slices.ContainsFunc(node.Spec.Taints, repels)
+}
+
+func allows(node *v1.Node, pods []*v1.Pod) bool {
+	return !slices.ContainsFunc(pods, func(pod *v1.Pod) bool {
+		matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node)
+		return err != nil || !matches
+	})
+}
+
+// usersOf returns a pod of each workload that names the claim.
+func usersOf(plan *compose.Plan, claim string) (pods []*v1.Pod) {
+	isClaim := func(v v1.Volume) bool {
+		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim
+	}
+	for _, object := range plan.Objects {
+		var spec v1.PodSpec
+		switch workload := object.(type) {
+		case *appsv1.Deployment:
+			spec = workload.Spec.Template.Spec
+		case *batchv1.Job:
+			spec = workload.Spec.Template.Spec
+		}
+		if slices.ContainsFunc(spec.Volumes, isClaim) {
+			pods = append(pods, &v1.Pod{Spec: spec})
+		}
+	}
+	return pods
+}

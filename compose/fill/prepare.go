@@ -1,0 +1,116 @@
+package fill
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// Prepare adds to the plan's findings: a refusal for each source that is still to be copied and cannot be, and a warning
+// for each that has changed since its copy. claims are those of the site. It changes nothing in the cluster.
+//
+// Only administrators can import files. For other users, a claim whose source is empty begins as any claim does.
+func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[string]*v1.PersistentVolumeClaim) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	findings := make([]compose.Finding, len(plan.Fills))
+	for i, fill := range plan.Fills {
+		group.Go(func() (err error) {
+			findings[i], err = f.prepare(ctx, plan, fill, claims[fill.Claim])
+			return err
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for i, finding := range findings {
+		if finding.Path = plan.Fills[i].Path; finding.Message != "" {
+			plan.Findings = append(plan.Findings, finding)
+		}
+	}
+	return nil
+}
+
+// prepare returns the finding about one fill, without a message if there is none. claim is nil if it does not exist yet.
+func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fill, claim *v1.PersistentVolumeClaim) (
+	none compose.Finding, err error) {
+	if claim != nil && claim.Spec.VolumeName != "" {
+		if awaits, err := f.awaits(ctx, claim); err != nil || !awaits {
+			return changed(fill, claim), err
+		}
+	}
+	entries, err := readable(ctx, fill.Source)
+	if err != nil {
+		return refusal("%s cannot be copied into its volume: %v. Run `up` as root", fill.Source, err), ctx.Err()
+	}
+	_, err = f.Peers.Self(ctx)
+	switch {
+	case err == nil:
+	case !f.forbidden(ctx):
+		return none, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
+	case entries > 0:
+		return refusal("only an administrator of the cluster can copy %s into a volume: ask one to run the first `up`, "+
+			"or use a named volume", fill.Source), nil
+	default:
+		beginEmpty(plan, fill.Claim)
+	}
+	return none, nil
+}
+
+// forbidden tells whether the user is kept from the cluster's volumes.
+func (f Filler) forbidden(ctx context.Context) bool {
+	_, err := f.API.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{Limit: 1})
+	return apierrors.IsForbidden(err)
+}
+
+// beginEmpty has a claim of the plan wait for no import.
+func beginEmpty(plan *compose.Plan, name string) {
+	for _, object := range plan.Objects {
+		if claim, is := object.(*v1.PersistentVolumeClaim); is && claim.Name == name {
+			delete(claim.Annotations, volume.ImportAnnotation)
+		}
+	}
+}
+
+// awaits tells whether a claim has never had files, and waits for them.
+func (f Filler) awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bool, error) {
+	if claim.Spec.VolumeName == "" {
+		return claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst, nil
+	}
+	pv, err := f.API.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	switch {
+	case apierrors.IsForbidden(err), apierrors.IsNotFound(err): // its pods say what it lacks
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("read the volume of claim %s: %w", claim.Name, err)
+	}
+	return volume.AwaitsImport(pv), nil
+}
+
+// changed warns of a source that is not what its claim was filled from. One that was emptied or removed is left in peace.
+func changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding {
+	now, err := look(fill.Source)
+	if err != nil {
+		return compose.Finding{Severity: compose.Note,
+			Message: fmt.Sprintf("the data is in the claim %s, and was not compared with its source: %v", claim.Name, err)}
+	}
+	if now.entries == 0 || now.fingerprint == claim.Annotations[compose.FilledAnnotation] {
+		return compose.Finding{}
+	}
+	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
+		"%s has changed since it was copied into the claim %s, which does not follow it. To bring in single files, use "+
+			"`rookery compose cp`. To replace the volume's data: %s. To end this warning: "+
+			"`rookery -n %s annotate --overwrite pvc %s %s=%s`",
+		fill.Source, claim.Name, again(claim), claim.Namespace, claim.Name, compose.FilledAnnotation, now.fingerprint)}
+}
+
+func refusal(format string, args ...any) compose.Finding {
+	return compose.Finding{Severity: compose.Refusal, Message: fmt.Sprintf(format, args...)}
+}

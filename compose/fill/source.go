@@ -1,0 +1,140 @@
+package fill
+
+import (
+	"archive/tar"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume/archive"
+)
+
+// walk calls each for a source and all below it, by name, with the path from the source. A link to the source is
+// followed, and no other. A source that is missing has nothing.
+func walk(source string, each func(path, relative string, entry fs.DirEntry) error) error {
+	root, err := filepath.EvalSymlinks(source)
+	if errors.Is(err, fs.ErrNotExist) {
+		return missing(source)
+	}
+	if err != nil {
+		return err
+	}
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		return each(path, strings.TrimPrefix(path, root), entry)
+	})
+}
+
+// missing is an error if a source that does not exist is a link: it may lead to a disk that is not mounted.
+func missing(source string) error {
+	if target, err := os.Readlink(source); err == nil {
+		return fmt.Errorf("it is a link to %s, which does not exist", target)
+	}
+	return nil
+}
+
+// lookedAt is how many entries a fingerprint has at most, so that a photo library does not slow each `up`.
+const lookedAt = 20_000
+
+// summary is what a look at a source has found.
+type summary struct {
+	fingerprint string // of names, sizes and times
+	entries     int    // 0: the source is missing, or an empty directory
+	bytes       int64
+	partial     bool // there are more entries
+}
+
+func look(source string) (s summary, err error) {
+	hash := sha256.New()
+	err = walk(source, func(_, relative string, entry fs.DirEntry) error {
+		if s.partial = s.entries == lookedAt; s.partial {
+			return fs.SkipAll
+		}
+		if relative == "" && entry.IsDir() {
+			return nil
+		}
+		s.entries++
+		fmt.Fprintf(hash, "%q %d", relative, entry.Type())
+		if entry.IsDir() { // its time changes with an editor's temporary files
+			return nil
+		}
+		info, err := entry.Info()
+		if err == nil {
+			s.bytes += info.Size()
+			fmt.Fprintln(hash, "", info.Size(), info.ModTime().Unix())
+		}
+		return err
+	})
+	s.fingerprint = fmt.Sprintf("%x", hash.Sum(nil)[:8])
+	return s, err
+}
+
+// readable is an error if this user cannot read all of a source. entries is as in a summary.
+func readable(ctx context.Context, source string) (entries int, err error) {
+	err = walk(source, func(path, relative string, entry fs.DirEntry) error {
+		if relative != "" || !entry.IsDir() {
+			entries++
+		}
+		if entry.Type().IsRegular() {
+			if err := unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS); err != nil {
+				return &fs.PathError{Op: "read", Path: path, Err: err}
+			}
+		}
+		return ctx.Err()
+	})
+	return entries, err
+}
+
+// pack writes what a volume begins with as a tar archive. After an error the archive lacks its end.
+func pack(ctx context.Context, w io.Writer, source string) error {
+	info, err := os.Stat(source)
+	if err == nil && info.IsDir() {
+		return archive.Write(ctx, w, source)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = missing(source)
+	}
+	if err != nil {
+		return err
+	}
+	out := tar.NewWriter(w)
+	// As Docker makes a missing directory.
+	err = out.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "./", Mode: 0o755, ModTime: time.Now()})
+	if err == nil && info != nil {
+		err = packFile(out, source, info)
+	}
+	if err != nil {
+		return err
+	}
+	return out.Close()
+}
+
+func packFile(out *tar.Writer, source string, info fs.FileInfo) error {
+	header, err := tar.FileInfoHeader(info, "")
+	if err != nil {
+		return err
+	}
+	header.Name, header.Format = compose.ClaimedFile, tar.FormatPAX
+	file, err := os.Open(source)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	if err := out.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err = io.Copy(out, file)
+	return err
+}
