@@ -1,18 +1,18 @@
 package podoptions
 
 import (
-	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
 // HostGateway stands for the address of the pod's machine in [Resolver.Hosts].
 const HostGateway = "host-gateway"
 
-// maxUpstreams bounds the servers that one question of a pod is sent to.
-const maxUpstreams = 8
+// MaxUpstreams bounds the servers that one question of a pod is sent to.
+const MaxUpstreams = 8
 
 // Resolver are options for how a pod resolves names.
 type Resolver struct {
@@ -39,37 +39,32 @@ type DNS struct {
 	Internal bool `json:"internal,omitempty"`
 }
 
-// check says what is wrong with the options. What passes is safe to write into /etc/hosts and resolv.conf.
-func (r Resolver) check() error {
-	var errs []error
-	name := func(field, name string) {
-		if !IsHostName(name) {
-			errs = append(errs, fmt.Errorf("%s: %q is not a host name", field, name))
-		}
-	}
-	if r.Domain != "" {
-		name("domain", r.Domain)
-	}
-	for _, host := range slices.Sorted(maps.Keys(r.Hosts)) {
-		name("hosts", host)
+// validate says what is wrong with the options. What passes is safe to write into /etc/hosts and resolv.conf.
+func (r Resolver) validate(path *field.Path) field.ErrorList {
+	const hostName = "must be at most 253 letters, digits, hyphens, underscores and dots"
+	f := faults{path: path}
+	f.require(r.Domain == "" || IsHostName(r.Domain), "domain", r.Domain, hostName)
+	for _, host := range sorted(r.Hosts) {
+		f.require(IsHostName(host), "hosts", host, hostName)
 		for _, text := range r.Hosts[host] {
-			if a, err := netip.ParseAddr(text); text != HostGateway && (err != nil || a.Zone() != "") {
-				errs = append(errs, fmt.Errorf("hosts: %q is neither an IP address nor %s", text, HostGateway))
-			}
+			a, err := netip.ParseAddr(text)
+			f.require(text == HostGateway || err == nil && a.Zone() == "", "hosts", text,
+				"must be an IP address or "+HostGateway)
 		}
 	}
 	if r.DNS == nil {
-		return errors.Join(errs...)
+		return f.list
 	}
-	for _, alias := range slices.Sorted(maps.Keys(r.DNS.Links)) {
-		name("dns.links", alias)
-		name("dns.links", r.DNS.Links[alias])
+	for _, alias := range sorted(r.DNS.Links) {
+		f.require(IsHostName(alias) && alias == strings.ToLower(alias), "dns.links", alias, hostName+", in lower case")
+		f.require(IsHostName(r.DNS.Links[alias]), "dns.links", r.DNS.Links[alias], hostName)
 	}
-	unfit := func(a netip.Addr) bool { return !a.IsValid() || a.Zone() != "" }
-	if len(r.DNS.Upstreams) > maxUpstreams || slices.ContainsFunc(r.DNS.Upstreams, unfit) {
-		errs = append(errs, fmt.Errorf("dns.upstreams: must be at most %d IP addresses, without a zone", maxUpstreams))
+	f.require(len(r.DNS.Upstreams) <= MaxUpstreams, "dns.upstreams", len(r.DNS.Upstreams),
+		fmt.Sprintf("must be at most %d", MaxUpstreams))
+	for _, a := range r.DNS.Upstreams {
+		f.require(a.IsValid() && a.Zone() == "", "dns.upstreams", a.String(), "must be an IP address without a zone")
 	}
-	return errors.Join(errs...)
+	return f.list
 }
 
 // IsHostName tells whether name is one that Docker's resolver could answer: at most 253 letters, digits, hyphens,

@@ -11,6 +11,7 @@ import (
 // Validate says what is wrong with the options of a pod with this spec. path is that of the annotation, and may be nil.
 func (o Options) Validate(path *field.Path, pod *v1.PodSpec) field.ErrorList {
 	errs := o.Sandbox.validate(path, pod)
+	errs = append(errs, o.Resolver.validate(path)...)
 	containers := slices.Concat(pod.InitContainers, pod.Containers)
 	for _, name := range sorted(o.Containers) {
 		at := path.Child("containers").Key(name)

@@ -33,7 +33,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	// storage
 
-	// networks
+	t.networks()
 
 	// ports, ingresses
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Service is what this peer makes of a Service.
@@ -32,6 +33,9 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 			text += fmt.Sprintf(", on every peer %d", port.NodePort)
 		}
 		out.Ports = append(out.Ports, text)
+	}
+	if svc.Annotations[podoptions.AllPortsAnnotation] == "true" {
+		out.Ports = append(out.Ports, "every port and protocol at its cluster IPs")
 	}
 	used := false
 	for _, self := range c.cfg.Selves() {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 func (c comparison) services(sets []workload) (all []admin.Problem) {
@@ -95,7 +96,7 @@ func (c comparison) undeclaredPort(s *corev1.Service) string {
 	pod := find(c.Pods, func(pod *corev1.Pod) bool {
 		return len(s.Spec.Selector) > 0 && pod.Namespace == s.Namespace && podutil.IsPodReady(pod) && selector.Matches(labels.Set(pod.Labels))
 	})
-	if pod == nil {
+	if pod == nil || s.Annotations[podoptions.AllPortsAnnotation] == "true" {
 		return ""
 	}
 	var declared []int32

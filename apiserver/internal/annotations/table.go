@@ -3,7 +3,11 @@
 // compares those, this table and docs/reference/annotations.md.
 package annotations
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
 
 // Field is the map of an object's metadata that holds a key.
 type Field string
@@ -77,6 +81,9 @@ func userKeys() []key {
 		annotation("rookery.io/size-limit", claim, volume),
 		annotation("rookery.io/import", claim, volume),
 		annotation("rookery.io/snapshots", claim, "StorageClass"),
+		annotation(podoptions.AllPortsAnnotation, "Service").oneOf("true", "false"),
+		annotation(podoptions.NamesAnnotation, "Service"),
+		annotation(podoptions.PeersOnlyAnnotation, "NetworkPolicy").oneOf("true", "false"),
 		annotation(shareWith, "Namespace"),
 		annotation(acceptProblems).oneOf("true", "false"),
 		annotation("ingress.rookery.io/ssl-redirect", "Ingress"),

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Check says what to write instead of a value that the room which reads the key cannot parse. It returns nil for a
@@ -30,6 +32,9 @@ func (m Metadata) invalid(name, value string, check Check) error {
 		return fmt.Errorf(`write "%s"`, strings.Join(k.values, `" or "`))
 	case name == shareWith:
 		return namespaces(value)
+	case name == podoptions.NamesAnnotation:
+		_, err := podoptions.NamesOf(m.Annotations)
+		return err
 	case check != nil:
 		return check(name, value)
 	}

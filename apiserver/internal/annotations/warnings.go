@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/agext/levenshtein"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Metadata is that of an object, or of a template in it.
@@ -30,6 +32,9 @@ func Warnings(m, before Metadata, check Check) []string {
 func (m Metadata) warnings(field Field, keys, before map[string]string, check Check) (all []string) {
 	for _, name := range slices.Sorted(maps.Keys(keys)) {
 		if was, had := before[name]; had && was == keys[name] || !meantForUs(name) || m.ignores(name) {
+			continue
+		}
+		if field == Label && strings.HasPrefix(name, podoptions.NetworkLabel) { // users choose these names
 			continue
 		}
 		if why := m.problem(field, name); why != "" {

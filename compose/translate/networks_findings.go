@@ -1,0 +1,123 @@
+package translate
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+const noMACAddress = "a pod has a MAC address of its own, which no other machine sees"
+
+// reportNetworks tells what is not kept of the networks that enabled services are on.
+func (t *translation) reportNetworks() {
+	for key, config := range t.project.Networks {
+		used := slices.ContainsFunc(t.services(), func(s *service) bool {
+			_, on := s.Networks[key]
+			return on
+		})
+		if used {
+			t.reportNetwork("networks."+key+".", config)
+		}
+	}
+}
+
+func (t *translation) reportNetwork(path string, config types.NetworkConfig) {
+	switch config.Driver {
+	case "", "default", bridgeNetwork, "overlay", hostNetwork:
+	case "macvlan", "ipvlan":
+		t.refuse(path+"driver", "a pod cannot have an address on the LAN: publish its ports, "+
+			"or use network_mode: host if it needs broadcasts")
+		return
+	default:
+		t.warn(path+"driver", "the driver %q is not used: this is an ordinary network of the cluster", config.Driver)
+	}
+	if len(config.DriverOpts) > 0 {
+		t.warn(path+"driver_opts", "these options are not applied: the network is no bridge, but part of the pod network")
+	}
+	if len(config.Ipam.Config)+len(config.Ipam.Options) > 0 || config.Ipam.Driver != "" && config.Ipam.Driver != "default" {
+		t.warn(path+"ipam", "pods get their addresses from the cluster's pod network (pod-cidr, by default 10.42.0.0/16): "+
+			"name that where a service trusts this subnet")
+	}
+	if config.EnableIPv4 != nil && !*config.EnableIPv4 {
+		t.warn(path+"enable_ipv4", "pods have an address of each IP family of the cluster")
+	}
+}
+
+// reportAttachments tells what is not kept of the way in which a service is on its networks.
+func (t *translation) reportAttachments(s *service) {
+	if strings.HasPrefix(s.NetworkMode, "ns:") {
+		t.refuse(s.key("network_mode"), "a pod cannot join a network namespace by its path: use host, or service:NAME")
+	}
+	if s.MacAddress != "" {
+		t.warn(s.key("mac_address"), noMACAddress)
+	}
+	for key, settings := range s.Networks {
+		if settings == nil {
+			continue
+		}
+		path := s.key("networks." + key + ".")
+		t.reportStaticAddress(s, path+"ipv4_address", settings.Ipv4Address)
+		t.reportStaticAddress(s, path+"ipv6_address", settings.Ipv6Address)
+		if settings.MacAddress != "" {
+			t.warn(path+"mac_address", noMACAddress)
+		}
+		for name, set := range map[string]bool{
+			"interface_name": settings.InterfaceName != "" && settings.InterfaceName != "eth0",
+			"link_local_ips": len(settings.LinkLocalIPs) > 0,
+			"driver_opts":    len(settings.DriverOpts) > 0,
+		} {
+			if set {
+				t.warn(path+name, "this is not applied: a pod has one interface, eth0, for all its networks")
+			}
+		}
+	}
+}
+
+// reportStaticAddress warns that a service does not get its address, or refuses it if the project relies on that.
+func (t *translation) reportStaticAddress(s *service, path, address string) {
+	if address == "" {
+		return
+	}
+	if where := t.mentionOf(address); where != "" {
+		t.refuse(path, "a pod cannot have a fixed address, and %s names %s: write the name %s there, which always "+
+			"has the same address", where, address, s.Name)
+		return
+	}
+	t.warn(path, "a pod cannot have a fixed address: where a configuration file names %s, write the name %s",
+		address, s.Name)
+}
+
+// mentionOf returns the path of the first key whose value has the IP address in it, "" if there is none.
+func (t *translation) mentionOf(address string) string {
+	before, after := `[^0-9.]`, `[^0-9]`
+	if strings.Contains(address, ":") {
+		before, after = `[^0-9a-f]`, `[^0-9a-f]`
+	}
+	whole := regexp.MustCompile(`(?i)(^|` + before + `)` + regexp.QuoteMeta(address) + `($|` + after + `)`)
+	texts := map[string][]string{}
+	for _, s := range t.services() {
+		texts[s.key("command")], texts[s.key("entrypoint")], texts[s.key("dns")] = s.Command, s.Entrypoint, s.DNS
+		texts[s.key("extra_hosts")] = s.ExtraHosts.AsList("=")
+		texts[s.key("labels")] = slices.Collect(maps.Values(s.Labels))
+		if s.HealthCheck != nil {
+			texts[s.key("healthcheck")] = s.HealthCheck.Test
+		}
+		for name, value := range s.Environment {
+			if value != nil {
+				texts[s.key("environment."+name)] = []string{*value}
+			}
+		}
+	}
+	for name, config := range t.project.Configs {
+		texts["configs."+name] = []string{config.Content}
+	}
+	for _, path := range slices.Sorted(maps.Keys(texts)) {
+		if slices.ContainsFunc(texts[path], whole.MatchString) {
+			return path
+		}
+	}
+	return ""
+}
