@@ -4,6 +4,7 @@ package conformance
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -11,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
 	apivalidation "k8s.io/apimachinery/pkg/api/validation"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -125,7 +127,7 @@ func validate(t *testing.T, object runtime.Object) field.ErrorList {
 		o.Spec.ManualSelector = new(true) // in place of the one that the server generates
 		o.Spec.Selector = &metav1.LabelSelector{MatchLabels: o.Spec.Template.Labels}
 		options := batchvalidation.JobValidationOptions{PodValidationOptions: podOptions(&o.Spec.Template)}
-		return append(batchvalidation.ValidateJob(o, options), validatePod(o.Spec.Template)...)
+		return append(batchvalidation.ValidateJobCreate(o, options), validatePod(o.Spec.Template)...)
 	case *core.Namespace:
 		return corevalidation.ValidateNamespace(o)
 	case *core.Secret:
@@ -151,9 +153,12 @@ func podOptions(template *core.PodTemplateSpec) corevalidation.PodValidationOpti
 
 // validatePod checks what Kubernetes does not check in a template.
 func validatePod(template core.PodTemplateSpec) (errs field.ErrorList) {
-	if _, err := podoptions.Of(template.Annotations); err != nil {
-		errs = append(errs, field.InternalError(field.NewPath("options"), err))
+	var spec v1.PodSpec
+	options, err := podoptions.Of(template.Annotations)
+	if err = errors.Join(err, legacyscheme.Scheme.Convert(&template.Spec, &spec, nil)); err != nil {
+		return field.ErrorList{field.InternalError(field.NewPath("options"), err)}
 	}
+	errs = options.Validate(field.NewPath("options"), &spec)
 	for _, c := range template.Spec.Containers {
 		for name := range c.Resources.Limits {
 			if _, set := c.Resources.Requests[name]; !set {
