@@ -23,6 +23,7 @@ func ours() []controller {
 		{name: "snapshot-schedules", user: "persistent-volume-binder", run: runSchedules, rare: rare(claimsOf, classesOf), counts: hasSchedule},
 		{name: "volume-provisioner", user: "persistent-volume-binder", run: runProvisioner, rare: rare(claimsOf, volumesOf)},
 		{name: "rollout", user: "deployment-controller", run: runUpdates, rare: rare(deploymentsOf, replicaSetsOf), counts: hasUpdate},
+		{name: "dependencies", user: "replicaset-controller", run: runGates, rare: rare(allPodsOf), counts: isGated},
 		{name: "rebalance", user: "replicaset-controller", run: runRebalance},
 		{name: "api-endpoints", user: "endpointslice-controller", run: runAPIEndpoints},
 		{name: "load-balancer", user: "service-controller", run: runLoadBalancer},

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"sync"
 	"time"
 
@@ -24,7 +25,13 @@ const progressEvery = time.Second
 func runReplicaSet(ctx context.Context, e *env) error {
 	sets := e.Apps().V1().ReplicaSets()
 	p := &pacer{sets: sets.Lister(), recent: map[types.UID]bool{}}
-	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus{e.Core().V1().Pods()}, pacedClient{e.client, p}, replicaset.BurstReplicas)
+	pods := allPodsOf(e)
+	s := &succession{pods: pods.GetIndexer(), members: e.cfg.Members, left: map[types.UID]*predecessor{}}
+	if _, err := pods.AddEventHandler(s.handler()); err != nil {
+		return fmt.Errorf("watch pods: %w", err)
+	}
+	client := pacedClient{resumingClient{e.client, s}, p}
+	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus{e.Core().V1().Pods()}, client, replicaset.BurstReplicas)
 	e.Start(ctx.Done())
 	c.Run(ctx, workers)
 	return nil

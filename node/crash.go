@@ -55,6 +55,9 @@ func (e exit) crashed() bool {
 
 // noteStop remembers that a container is stopped by this agent, and why. Called with mu.
 func (w *worker) noteStop(action plan.Action) {
+	if w.ending.halt.Since.IsZero() {
+		w.memory[action.Container].Interrupt()
+	}
 	c := w.container(action.ID)
 	if c.stopped = true; action.Why == w.health()[action.Container].Unhealthy {
 		c.failed = action.Why

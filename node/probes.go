@@ -10,6 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/probe"
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -56,6 +57,7 @@ func (w *worker) newProbes(c *v1.Container, actual *runtime.Container) *probe.Se
 	return probe.New(w.ctx, probe.Config{
 		Container: c,
 		StartedAt: actual.Started,
+		Checked:   w.checked(c.Name, actual, exec),
 		// A daemon that was restarted must not take traffic away from pods that never stopped.
 		AlreadyReady: !w.container(id).ours && old != nil && old.Ready && old.ContainerID == "podman://"+id,
 		Once: func(ctx context.Context, p *v1.Probe) (bool, string, error) {
@@ -80,6 +82,8 @@ func (w *worker) health() map[string]plan.Health {
 	for name, p := range w.probes {
 		v := p.set.Verdict()
 		h := plan.Health{Started: v.Started, Unhealthy: w.container(p.id).unhealthy}
+		h.CheckFailed = v.Health.State == podoptions.Unhealthy || w.container(p.id).hookFailed != ""
+		h.Ready = v.Started && v.Ready && !h.CheckFailed
 		if c := spec.Find(w.pod, name); c != nil && v.Failed != "" {
 			failed := c.LivenessProbe
 			if v.Failed == probe.Startup {

@@ -9,6 +9,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/status"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -75,13 +76,14 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 	if task != nil && task.Kind == plan.Start {
 		k.Started = false // postStart still runs
 	}
-	restarts := k.Ended != nil && w.ending.halt.Since.IsZero() && plan.Restarts(w.pod, c, k.Ended)
+	restarts := k.Ended != nil && w.ending.halt.Since.IsZero() && m.Restarts(w.pod, c, k.Ended)
 	if at := m.Due(k.Ended, now); restarts && task == nil && now.Before(at) && m.Backoff > 0 {
 		k.Waiting = w.crashLoop(c, m)
 	}
 	if !w.ending.halt.Since.IsZero() && k.Ended != nil {
 		k.Waiting = nil
 	}
+	w.reportLifecycle(c.Name, &k, now)
 	return k
 }
 
@@ -131,6 +133,10 @@ func (w *worker) base() *v1.Pod {
 		switch c.Type {
 		case v1.PodReady, v1.ContainersReady, v1.PodInitialized, v1.PodReadyToStartContainers:
 			setCondition(&pod.Status, c)
+		default:
+			if podoptions.IsStateCondition(c) {
+				setCondition(&pod.Status, c)
+			}
 		}
 	}
 	return pod

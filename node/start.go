@@ -69,6 +69,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
 		return false, &waiting{"CreateContainerConfigError", err.Error(), retryConfig}
 	}
+	w.labelHealthcheck(c.Name, &created, image)
 	created.Image = w.a.images.Named(c.Image, image)
 	if created.LogPath, err = w.a.cfg.Logs.Path(pod, c.Name, attempt); err != nil {
 		w.a.log.Warn("log shippers will not find what a container prints", "pod", w.name(), "container", c.Name, "err", err)
@@ -129,6 +130,9 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 		m.Ended = &v1.ContainerStateTerminated{
 			ExitCode: 128, Reason: "StartError", Message: err.Error(), StartedAt: now, FinishedAt: now, ContainerID: "podman://" + id,
 		}
+		if errors.Is(err, runtime.ErrUnavailable) {
+			m.Interrupt()
+		}
 		w.mu.Unlock()
 		return false, &waiting{plan.StartFailed, err.Error(), 0}
 	}
@@ -140,6 +144,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 	if c.Lifecycle != nil && c.Lifecycle.PostStart != nil {
 		w.postStart(ctx, pod, c, id)
 	}
+	w.postStartHooks(ctx, c.Name, id)
 	return true, nil
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -44,11 +45,15 @@ func (w *worker) stop(ctx context.Context, action plan.Action) {
 	}
 }
 
-// preStop runs the hook of a container, once.
+// preStop runs the hooks of a container, once.
 func (w *worker) preStop(ctx context.Context, action plan.Action, deadline time.Time) {
 	pod := w.spec()
 	c := spec.Find(pod, action.Container)
-	if c == nil || c.Lifecycle == nil || c.Lifecycle.PreStop == nil || action.Grace <= 0 {
+	if c == nil || action.Grace <= 0 {
+		return
+	}
+	own, more := c.Lifecycle != nil && c.Lifecycle.PreStop != nil, w.lifecycle(c.Name).PreStop
+	if !own && len(more) == 0 {
 		return
 	}
 	w.mu.Lock()
@@ -61,7 +66,11 @@ func (w *worker) preStop(ctx context.Context, action plan.Action, deadline time.
 	}
 	hook, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	if err := w.hook(hook, pod, c, action.ID, c.Lifecycle.PreStop); err != nil && ctx.Err() == nil {
+	var err error
+	if own {
+		err = w.hook(hook, pod, c, action.ID, c.Lifecycle.PreStop)
+	}
+	if err = errors.Join(err, w.runHooks(hook, action.ID, more)); err != nil && ctx.Err() == nil {
 		w.containerEvent(c.Name, v1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed: %v", err)
 	}
 }

@@ -86,13 +86,14 @@ type reports struct {
 
 // container is what is known of one attempt beside what the engine says.
 type container struct {
-	ours      bool              // this daemon has started it
-	unhealthy string            // why it must be restarted; empty: it need not
-	stopped   bool              // this daemon has stopped it
-	failed    string            // the probe or hook for which it did; empty: it was an ordinary stop
-	message   *string           // of its termination; nil: not read yet
-	asked     bool              // as whom it was started
-	user      *v1.ContainerUser // the answer; nil: it cannot be told
+	ours       bool              // this daemon has started it
+	unhealthy  string            // why it must be restarted; empty: it need not
+	stopped    bool              // this daemon has stopped it
+	failed     string            // the probe or hook for which it did; empty: it was an ordinary stop
+	hookFailed string            // how a postStart hook of its options has failed; empty: none has
+	message    *string           // of its termination; nil: not read yet
+	asked      bool              // as whom it was started
+	user       *v1.ContainerUser // the answer; nil: it cannot be told
 }
 
 // container returns what is kept of a container, from now on if nothing is yet. Called with mu.
@@ -139,6 +140,7 @@ func newWorker(a *Agent, ctx context.Context, pod *v1.Pod) *worker {
 			m.Resources = new(spec.Resources(pod, c))
 		}
 	}
+	w.takeLifecycle()
 	for _, ip := range pod.Status.PodIPs {
 		w.setup.podIPs = append(w.setup.podIPs, ip.IP)
 	}

@@ -19,6 +19,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/util/workqueue"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // writer brings the pods' status to the API: only the newest of each pod, only what
@@ -104,6 +106,9 @@ func comingUp(old, now v1.PodStatus) bool {
 		if podReady(s) || s.Phase == v1.PodSucceeded || s.Phase == v1.PodFailed {
 			return false
 		}
+	}
+	if slices.ContainsFunc(now.Conditions, podoptions.IsStateCondition) { // others may wait for it to have started
+		return false
 	}
 	for _, list := range [][]v1.ContainerStatus{now.InitContainerStatuses, now.ContainerStatuses} {
 		for _, c := range list {

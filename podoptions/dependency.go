@@ -2,6 +2,7 @@ package podoptions
 
 import (
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 )
@@ -39,4 +40,42 @@ const LiftGate = `{"spec":{"schedulingGates":[{"$patch":"delete","name":"` + Gat
 // Gated tells whether a pod with this spec waits behind [Gate].
 func Gated(spec *v1.PodSpec) bool {
 	return slices.Contains(spec.SchedulingGates, v1.PodSchedulingGate{Name: Gate})
+}
+
+// Waiting says that a pod or container waits for the dependency.
+func (d Dependency) Waiting() string {
+	what := "container " + d.Container
+	if d.Kind != "" {
+		what = d.Kind + " " + d.Name
+		if d.Container != d.Name {
+			what = "container " + d.Container + " of " + what
+		}
+	}
+	switch d.Condition {
+	case WhenHealthy:
+		return waitsFor + what + " to be healthy"
+	case WhenCompleted:
+		return waitsFor + what + " to complete"
+	}
+	return waitsFor + what + " to start"
+}
+
+const waitsFor = "waits for "
+
+// Waits says for which dependency a pod or one of its containers waits, as its status has it; empty: for none.
+func Waits(pod *v1.Pod) string {
+	if Gated(&pod.Spec) {
+		for _, c := range pod.Status.Conditions {
+			if c.Type == v1.PodScheduled && strings.HasPrefix(c.Message, waitsFor) {
+				return c.Message
+			}
+		}
+		return waitsFor + "its dependencies"
+	}
+	for _, s := range pod.Status.ContainerStatuses {
+		if w := s.State.Waiting; w != nil && strings.HasPrefix(w.Message, waitsFor) {
+			return w.Message
+		}
+	}
+	return ""
 }

@@ -1,10 +1,6 @@
 package podoptions
 
-import (
-	"time"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-)
+import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // Lifecycle are options for when a container starts and starts again, and for its health. They are for the containers
 // of a pod, not for its init containers.
@@ -60,11 +56,6 @@ const (
 
 // Hook is a command that runs in a container. What it leaves out is the container's.
 type Hook struct {
-	Command    []string `json:"command"`
-	User       string   `json:"user,omitempty"`
-	WorkingDir string   `json:"workingDir,omitempty"`
-	Env        []string `json:"env,omitempty"` // NAME=value
+	Command []string `json:"command"`
+	Exec
 }
-
-// leastInterval keeps a health check from occupying the engine. It is Docker's bound for all its durations.
-const leastInterval = time.Millisecond

@@ -41,6 +41,8 @@ type State struct {
 	Since time.Time
 	// Final says that it has exited and will not start again in this pod.
 	Final bool
+	// Stays says that this is by its option [Restart], in a pod that goes on running.
+	Stays bool
 }
 
 // StateOf is the state of a pod's container, as its peer has last reported it.
@@ -64,7 +66,8 @@ func StateOf(pod *v1.Pod, container string) State {
 		return state
 	case s.State.Terminated != nil:
 		state := ended("exited", s.State.Terminated)
-		state.Final = told.Reason == Exited || pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
+		state.Stays = told.Reason == Exited
+		state.Final = state.Stays || pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
 		return state
 	case s.LastTerminationState.Terminated != nil:
 		return ended("restarting", s.LastTerminationState.Terminated)
@@ -80,6 +83,6 @@ func ended(status string, end *v1.ContainerStateTerminated) State {
 func Done(pod *v1.Pod) bool {
 	return len(pod.Spec.Containers) > 0 && !slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool {
 		state := StateOf(pod, c.Name)
-		return !state.Final || state.ExitCode != 0
+		return !state.Stays || state.ExitCode != 0
 	})
 }

@@ -21,6 +21,7 @@ func (o Options) Validate(path *field.Path, pod *v1.PodSpec) field.ErrorList {
 			continue
 		}
 		errs = append(errs, o.Container(name).Process.validate(at, pod, &containers[i])...)
+		errs = append(errs, o.validateLifecycle(at, pod, &containers[i])...)
 	}
 	for _, name := range sorted(o.Volumes) {
 		at := path.Child("volumes").Key(name)

@@ -8,6 +8,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // replacesAnnotation of a successor has the UID of the pod that it was started for. It has no effect once that ends.
@@ -55,6 +57,14 @@ func newSuccessor(set *appsv1.ReplicaSet, a *Active) *corev1.Pod {
 		OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet"))},
 	}}
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, replacesAnnotation, string(a.UID))
-	pod.Spec.NodeName = a.To
+	podoptions.Resume(pod, nil)
+	pod.Spec.NodeName, pod.Spec.SchedulingGates = a.To, foreignGates(&pod.Spec)
 	return pod
+}
+
+// foreignGates are the scheduling gates but [podoptions.Gate]. A pod that moves has run, so it need not wait again.
+func foreignGates(spec *corev1.PodSpec) []corev1.PodSchedulingGate {
+	return slices.DeleteFunc(slices.Clone(spec.SchedulingGates), func(g corev1.PodSchedulingGate) bool {
+		return g.Name == podoptions.Gate
+	})
 }

@@ -15,6 +15,7 @@ import (
 	deploymentutil "k8s.io/kubernetes/pkg/controller/deployment/util"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -148,13 +149,15 @@ func fixed(pod *corev1.Pod, w *workload) string {
 		return err.Error()
 	case off:
 		return fmt.Sprintf(`the annotation %s is "off"`, Annotation)
+	case slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return podoptions.StateOf(pod, c.Name).Stays }):
+		return "it has a container that has ended, and is not to run again"
 	case pod.Annotations[safeToEvict] == "false":
 		return fmt.Sprintf(`the annotation %s is "false"`, safeToEvict)
 	}
 	switch spec := &w.template.Spec; {
 	case spec.NodeName != "":
 		return "its template names the node"
-	case len(spec.SchedulingGates) > 0, spec.SchedulerName != "" && spec.SchedulerName != corev1.DefaultSchedulerName:
+	case len(foreignGates(spec)) > 0, spec.SchedulerName != "" && spec.SchedulerName != corev1.DefaultSchedulerName:
 		return "it has scheduling gates or a scheduler of its own"
 	}
 	return ""

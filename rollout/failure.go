@@ -8,6 +8,8 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	util "k8s.io/kubectl/pkg/util/deployment"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // crashes are how often a container of a new version may end in a crash loop.
@@ -35,7 +37,9 @@ func (u *update) failure() string {
 		}
 		u.again(u.Now.Add(look))
 	}
-	if !u.overdue(pods) {
+	// Pods that have done their work are never ready.
+	done := len(pods) > 0 && !slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return !podoptions.Done(pod) })
+	if done || !u.overdue(pods) {
 		return ""
 	}
 	why := fmt.Sprintf("its pods were not ready within %v", deadline(u.Deployment))
@@ -89,6 +93,9 @@ func containers(pod *corev1.Pod) []corev1.ContainerStatus {
 // broken says what is wrong with a pod that no waiting will mend; "": nothing.
 func broken(pod *corev1.Pod) string {
 	for _, c := range containers(pod) {
+		if state := podoptions.StateOf(pod, c.Name); state.Stays && state.ExitCode != 0 {
+			return fmt.Sprintf("container %s has exited with %d", c.Name, state.ExitCode)
+		}
 		switch waits := c.State.Waiting; {
 		case waits == nil:
 		case waits.Reason == "InvalidImageName":

@@ -391,10 +391,20 @@ type Image struct {
 	Size       int64
 	User       string // of its config
 	StopSignal string
+	// Healthcheck and Shell are its HEALTHCHECK and SHELL, if it has them. Images does not tell them.
+	Healthcheck *Healthcheck
+	Shell       []string
 	// Labels and Containers are told by Images only. Containers is how many are made from
 	// it, running or not, of all owners.
 	Labels     map[string]string
 	Containers int
+}
+
+// Healthcheck is an image's HEALTHCHECK, with the names of Docker's image configuration. 0 means Docker's default.
+type Healthcheck struct {
+	Test                                          []string // NONE, CMD and a command, or CMD-SHELL and a line for the shell
+	Interval, Timeout, StartPeriod, StartInterval time.Duration
+	Retries                                       int
 }
 
 // RegistryAuth is a login at an image registry.

@@ -29,7 +29,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	// process
 
-	// lifecycle
+	t.lifecycle()
 
 	// storage
 
@@ -38,6 +38,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	// ports, ingresses
 
 	t.placement()
+	t.followUpdates()
 	t.workloads()
 	t.reportUnkept()
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -32,6 +33,10 @@ type Memory struct {
 	Waiting   *v1.ContainerStateWaiting `json:"-"` // why the last try did not get it running
 	Retry     time.Time                 `json:"-"` // not before
 	Tries     int                       `json:"-"` // in a row that did not get it running
+
+	// Options are those of the pod's annotation; Restart is nil where it has no effect.
+	Options podoptions.Lifecycle `json:"-"`
+	Restarting
 }
 
 // NewMemory is of a container that was never started.
@@ -57,6 +62,8 @@ func (m *Memory) Due(end *v1.ContainerStateTerminated, now time.Time) time.Time 
 		return time.Time{}
 	case end.FinishedAt.After(now.Add(clockSlack)):
 		return now
+	case m.Options.Restart != nil:
+		return m.dockerDue(end)
 	case m.Backoff == 0 || ran(end) > resetBackoff:
 		return end.FinishedAt.Time
 	}
@@ -66,12 +73,12 @@ func (m *Memory) Due(end *v1.ContainerStateTerminated, now time.Time) time.Time 
 // Restarted notes that attempt is created in place of one that ended so; nil: the first.
 func (m *Memory) Restarted(attempt int, before *v1.ContainerStateTerminated) {
 	if before != nil {
-		if !m.Fresh {
+		if !m.Fresh && m.Options.Restart == nil {
 			m.raise(before)
 		}
 		m.Last = before
 	}
-	m.Attempt, m.Fresh, m.Ended, m.Interrupted = attempt, false, nil, false
+	m.Attempt, m.Fresh, m.Ended, m.Interrupted, m.Fate = attempt, false, nil, false, ""
 	m.Waiting, m.Retry, m.Tries, m.Resizing, m.Wanted = nil, time.Time{}, 0, "", nil
 }
 
@@ -138,11 +145,12 @@ func Observe(in Input, terminated func(name string, c *runtime.Container) *v1.Co
 			if !m.Fresh && m.Ended == nil {
 				m.Ended = gone(in.Now)
 			}
+			m.judge(in, name, terminated)
 			continue
 		}
 		_, attempt, _ := spec.ContainerIdentity(*c)
 		if attempt > m.Attempt || m.Fresh && attempt == m.Attempt {
-			m.Attempt, m.Fresh, m.Ended, m.Interrupted = attempt, false, nil, false
+			m.Attempt, m.Fresh, m.Ended, m.Interrupted, m.Fate = attempt, false, nil, false, ""
 			if p := Previous(in.Sandbox, name); p != nil && p.State == runtime.Exited {
 				m.Last = terminated(name, p)
 			}
@@ -153,6 +161,7 @@ func Observe(in Input, terminated func(name string, c *runtime.Container) *v1.Co
 		case c.State == runtime.Exited && m.Ended == nil && m.Waiting != nil && m.Waiting.Reason == StartFailed:
 			m.Waiting, m.Retry = nil, time.Time{} // it was started late after all
 		}
+		m.judge(in, name, terminated)
 	}
 }
 
@@ -168,11 +177,14 @@ func (m *Memory) Outcome(end *v1.ContainerStateTerminated) *v1.ContainerStateTer
 	return end
 }
 
+// statusUnknown is the reason of an end that nobody has seen.
+const statusUnknown = "ContainerStatusUnknown"
+
 // gone is how kubelet reports a container that was removed by someone else.
 func gone(now time.Time) *v1.ContainerStateTerminated {
 	return &v1.ContainerStateTerminated{
 		ExitCode:   killed,
-		Reason:     "ContainerStatusUnknown",
+		Reason:     statusUnknown,
 		Message:    "The container could not be located when the pod was looked at",
 		StartedAt:  metav1.NewTime(now),
 		FinishedAt: metav1.NewTime(now),

@@ -59,6 +59,8 @@ type Health struct {
 	Started   bool   // startup probe passed, or there is none
 	Unhealthy string // why it must be restarted; empty if it must not
 	Grace     *int64 // the failed probe's own terminationGracePeriodSeconds
+	// Ready is by its readiness probe and its health check. CheckFailed: that one says unhealthy.
+	Ready, CheckFailed bool
 }
 
 // Task is what is under way for a container, or for the whole pod under the name "".

@@ -101,7 +101,7 @@ func (s *step) keep(c *v1.Container) {
 		return
 	}
 	end := s.ended(c.Name)
-	if end != nil && !s.restarts(c, end) {
+	if end != nil && !m.Restarts(s.Pod, c, end) || Awaited(s.Input, c.Name) != nil {
 		return
 	}
 	if at := m.Due(end, s.Now); s.Now.Before(at) {
@@ -214,7 +214,8 @@ func isInit(pod *v1.Pod, c *v1.Container) bool {
 	return false
 }
 
-// finished: every container has ended for good, or initialization has failed for good.
+// finished: every container has ended for good, or initialization has failed for good. One that [Stays] does not count:
+// its pod would be replaced, and it would run again.
 func (s *step) finished() bool {
 	for i := range s.Pod.Spec.InitContainers {
 		c := &s.Pod.Spec.InitContainers[i]

@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // Kind names a probe as events do.
@@ -26,6 +27,8 @@ type Verdict struct {
 	Ready   bool // and the readiness probe passes, or there is none
 	// Failed is the probe that asks for a restart, empty if none does; it does not go away.
 	Failed Kind
+	// Health is by the health check. A container that has one is ready only while it is healthy.
+	Health Health
 }
 
 // Config is one container to probe.
@@ -33,6 +36,7 @@ type Config struct {
 	Container    *v1.Container
 	StartedAt    time.Time // initial delays count from here
 	AlreadyReady bool      // it was before this daemon began to look, so it is until a probe says no
+	Checked      *Checked  // its health check; nil: none
 	// Once does one probe and says whether it passed, and why not or with what remark. One that could not be carried out is an error,
 	// and as if it had not been.
 	Once func(ctx context.Context, p *v1.Probe) (ok bool, message string, err error)
@@ -68,6 +72,9 @@ func New(ctx context.Context, cfg Config) *Set {
 	c := cfg.Container
 	s.verdict.Ready = c.ReadinessProbe == nil || cfg.AlreadyReady
 	s.verdict.Started = c.StartupProbe == nil || cfg.AlreadyReady
+	if cfg.Checked != nil {
+		s.verdict.Health = cfg.Checked.Before
+	}
 	if !s.verdict.Started {
 		s.verdict.Ready = false
 		s.wg.Go(func() { s.startup(ctx) })
@@ -81,7 +88,9 @@ func New(ctx context.Context, cfg Config) *Set {
 func (s *Set) Verdict() Verdict {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.verdict
+	v := s.verdict
+	v.Ready = v.Ready && (v.Health.State == "" || v.Health.State == podoptions.Healthy)
+	return v
 }
 
 // Counts are those of each probe that ran.
@@ -144,6 +153,9 @@ func (s *Set) startup(ctx context.Context) {
 
 func (s *Set) others(ctx context.Context) {
 	c := s.cfg.Container
+	if s.cfg.Checked != nil {
+		s.wg.Go(func() { s.check(ctx, s.cfg.Checked) })
+	}
 	if c.LivenessProbe != nil {
 		s.wg.Go(func() {
 			s.loop(s.judge, Liveness, c.LivenessProbe, true, func(ok bool) bool {

@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -9,6 +10,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 func conditions(in Input, out *v1.PodStatus) {
@@ -25,6 +27,19 @@ func conditions(in Input, out *v1.PodStatus) {
 		set(in, out, c)
 	}
 	set(in, out, truth(v1.PodScheduled, true, "", ""))
+	states(in, out)
+}
+
+// states keeps a condition for each container that is checked, or stays ended.
+func states(in Input, out *v1.PodStatus) {
+	for _, c := range in.Pod.Spec.Containers {
+		kind := podoptions.StateCondition(c.Name)
+		if k := in.Containers[c.Name]; k.State != "" {
+			set(in, out, truth(kind, k.State == podoptions.Healthy, k.State, k.StateMessage))
+		} else {
+			out.Conditions = slices.DeleteFunc(out.Conditions, func(c v1.PodCondition) bool { return c.Type == kind })
+		}
+	}
 }
 
 func initialized(in Input, out *v1.PodStatus) v1.PodCondition {
@@ -61,8 +76,11 @@ func containersReady(in Input, out *v1.PodStatus) v1.PodCondition {
 			open = append(open, s.Name)
 		}
 	}
+	// One that has done its work does not keep the others from serving.
+	serving := slices.ContainsFunc(out.ContainerStatuses, func(s v1.ContainerStatus) bool { return s.Ready })
 	for _, s := range out.ContainerStatuses {
-		if !s.Ready {
+		k := in.Containers[s.Name]
+		if done := k.State == podoptions.Exited && k.Ended != nil && k.Ended.ExitCode == 0; !s.Ready && !(done && serving) {
 			open = append(open, s.Name)
 		}
 	}

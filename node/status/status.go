@@ -29,6 +29,8 @@ type Container struct {
 	Image    *runtime.Image               // nil: not known
 	User     *v1.ContainerUser            // of the newest attempt; nil: not known
 	Sized    bool                         // it runs with the resources that the pod names now
+	// State and StateMessage are the reason and the message of its [podoptions.StateCondition]; empty: it has none.
+	State, StateMessage string
 }
 
 // Input is what a pod's status is made from.

@@ -12,6 +12,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 const (
@@ -31,7 +32,7 @@ func Pods(pods []*corev1.Pod, now time.Time, warning func(*corev1.Pod) string) a
 	})
 	out := admin.Pods{ByPeer: map[string]int{}}
 	for _, pod := range pods {
-		if pod.Status.Phase == corev1.PodSucceeded {
+		if pod.Status.Phase == corev1.PodSucceeded || podoptions.Done(pod) {
 			continue
 		}
 		out.Total++
@@ -83,9 +84,9 @@ func lastSeen(e corev1.Event) time.Time {
 }
 
 // overdue says that a pod which is not Ready has had the time that its start should take. One
-// that has ended, ends, or prepares itself in an init container has all the time it wants.
+// that has ended, ends, prepares itself in an init container, or is [awaiting] has all the time it wants.
 func overdue(pod *corev1.Pod, now time.Time) bool {
-	if pod.Status.Phase == corev1.PodFailed || pod.DeletionTimestamp != nil {
+	if pod.Status.Phase == corev1.PodFailed || pod.DeletionTimestamp != nil || podoptions.Done(pod) || awaiting(pod) != "" {
 		return false
 	}
 	for _, c := range pod.Status.InitContainerStatuses {
@@ -115,7 +116,7 @@ func overdue(pod *corev1.Pod, now time.Time) bool {
 // waitingReason is why a pod does not get on, as far as its status has a reason.
 func waitingReason(pod *corev1.Pod) string {
 	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
+		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && !gatedByUs(pod, c) {
 			return c.Reason + ": " + c.Message
 		}
 	}
@@ -130,7 +131,7 @@ func waitingReason(pod *corev1.Pod) string {
 			return fmt.Sprintf("%s: %s %s", c.Name, w.Reason, w.Message)
 		}
 	}
-	return ""
+	return lifecycleReason(pod)
 }
 
 // ending says how a container has ended.
@@ -160,6 +161,9 @@ func podCure(namespace, name, reason string) string {
 	switch {
 	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
 		do += "; where its registry cannot be reached: rookery image load FILE"
+	case strings.HasSuffix(reason, notRestarted):
+		do = fmt.Sprintf("read its last lines: rookery crashes -n %s %s; then start it again by `rookery compose up`, "+
+			"or by deleting the pod. With `restart: unless-stopped` it restarts by itself", namespace, name)
 	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
 		do += fmt.Sprintf("; its last lines: rookery crashes -n %s %s", namespace, name)
 	}

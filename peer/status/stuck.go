@@ -10,6 +10,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // initialising names an init container of the pods that runs and is no sidecar; empty if there is none.
@@ -66,6 +67,8 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 // trouble is why a pod does not get on, and how long that may pass by itself; empty: it runs, or takes its time.
 func (c comparison) trouble(pod *corev1.Pod) (why string, patience time.Duration) {
 	switch ready := podutil.IsPodReady(pod); {
+	case podoptions.Done(pod):
+		return "", 0
 	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
 		return "its peer " + pod.Spec.NodeName + " does not answer", settleTime
 	case !ready && waitingReason(pod) != "":

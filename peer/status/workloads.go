@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rebalance"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
@@ -102,7 +103,12 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 		living := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName) })
 		w.want, pods = w.want-int32(len(pods)-len(living)), living
 	}
-	ready := int32(len(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return !podutil.IsPodReady(pod) })))
+	ready := int32(len(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
+		return !podutil.IsPodReady(pod) && !podoptions.Done(pod)
+	})))
+	if !w.updating && ready >= w.want && slices.ContainsFunc(pods, podoptions.Done) {
+		w.failed = "" // its progress deadline passes, because they are never available
+	}
 	count := fmt.Sprintf("has %d of %d pods ready", min(ready, w.want), w.want)
 	p, stuck := c.stuck(pods)
 	switch node, ended := w.template.Spec.NodeName, c.endedLately(w.owner()); {
@@ -119,13 +125,15 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	case w.refused != "":
 		p = admin.Problem{What: reasoned(count, w.refused), Patience: settleTime}
 	case w.failed != "":
-		p = admin.Problem{What: reasoned(count+", and is not updated", w.failed, initialising(pods)), Do: retryCure(w.meta)}
+		p = admin.Problem{What: reasoned(count+", and is not updated", w.failed, initialising(pods), awaiting(pods...)), Do: retryCure(w.meta)}
 	case w.observed < w.meta.GetGeneration():
 		p = admin.Problem{What: reasoned("was changed, and nothing follows", c.warning(w.meta)), Early: admin.Hidden, Patience: settleTime}
 	case ready >= w.want || w.updating && ready > 0:
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
 		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.meta), "no more are created")), Early: admin.Hidden, Patience: settleTime}
+	case awaiting(pods...) != "":
+		p = admin.Problem{What: reasoned(count, awaiting(pods...)), Early: admin.Remark, Patience: longTime}
 	case initialising(pods) != "":
 		p = admin.Problem{What: reasoned(count, initialising(pods)), Early: admin.Remark, Patience: longTime}
 	default:

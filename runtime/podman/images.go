@@ -33,6 +33,7 @@ func (r *Runtime) Image(ctx context.Context, ref string) (runtime.Image, error) 
 			if report.Config != nil {
 				out.StopSignal = report.Config.StopSignal
 			}
+			r.addHealthcheck(ctx, &out, report.HealthCheck)
 			return out, nil
 		})
 		if err == nil {

@@ -100,6 +100,7 @@ func managedKeys() []key {
 		annotation("rookery.io/rollout", "ReplicaSet").copied("Deployment"), // by kubectl rollout undo
 		label("rookery.io/traffic", "ReplicaSet"),
 		annotation("rookery.io/replaces", "Pod"),
+		annotation("rookery.io/resumes", "Pod"),
 		annotation("rookery.io/fenced", "Node"),
 		annotation("rookery.io/lans", "Node"),
 		annotation("rookery.io/resources", "Node"),

@@ -21,10 +21,7 @@ import (
 // that is in another store.
 func ReadContent(dir, id string) (runtime.ImageContent, error) {
 	id = strings.TrimPrefix(id, "sha256:")
-	config, err := os.ReadFile(filepath.Join(dir, "overlay-images", id, fileOf("sha256:"+id)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return runtime.ImageContent{}, fmt.Errorf("read the configuration of image %s: %w", id, runtime.ErrNotFound)
-	}
+	config, err := ReadConfig(dir, id)
 	if err != nil {
 		return runtime.ImageContent{}, err
 	}
@@ -49,6 +46,16 @@ func ReadContent(dir, id string) (runtime.ImageContent, error) {
 		out.Layers = append(out.Layers, runtime.ImageLayer{Digest: digest, Size: at.Size})
 	}
 	return out, nil
+}
+
+// ReadConfig reads the configuration of an image. [runtime.ErrNotFound] if the storage does not have it.
+func ReadConfig(dir, id string) ([]byte, error) {
+	id = strings.TrimPrefix(id, "sha256:")
+	config, err := os.ReadFile(filepath.Join(dir, "overlay-images", id, fileOf("sha256:"+id)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("read the configuration of image %s: %w", id, runtime.ErrNotFound)
+	}
+	return config, err
 }
 
 // OpenLayer makes the tar file of a layer again, from its byte offset on. Whoever reads it checks its digest.

@@ -1,0 +1,222 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/kubernetes/pkg/controller/deployment/util"
+	jobutil "k8s.io/kubernetes/pkg/controller/job/util"
+	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/workloads"
+)
+
+// appliedTogether is how much later than its dependent a workload may be created, by tools that apply in any order.
+const appliedTogether = 30 * time.Second
+
+// dependencies are the objects of one namespace by which it is decided whether a gated pod may start.
+type dependencies struct {
+	pods        []*corev1.Pod
+	deployments []*appsv1.Deployment
+	sets        []*appsv1.ReplicaSet
+	daemonSets  []*appsv1.DaemonSet
+	jobs        []*batchv1.Job
+	members     map[string]Member
+	now         time.Time
+}
+
+// standing is how far a dependency is.
+type standing uint8
+
+const (
+	pending standing = iota
+	reached
+	faulted   // it will not get there by itself
+	dismissed // it is stopped or removed. As after a reboot under Docker, nobody waits for it
+)
+
+// decision is what becomes of a gated pod.
+type decision struct {
+	waits   string   // for what; empty: the gate is lifted
+	without []string // the dependencies without which it starts, each with the reason
+	jobs    []*batchv1.Job
+}
+
+// decide looks at what the containers of a gated pod depend on in other workloads.
+func (s dependencies) decide(pod *corev1.Pod) (out decision) {
+	options, err := podoptions.Of(pod.Annotations)
+	if err != nil {
+		return decision{without: []string{err.Error()}} // the pod's peer refuses it, and says so in its status
+	}
+	for _, c := range pod.Spec.Containers {
+		for _, d := range options.Container(c.Name).DependsOn {
+			if d.Kind == "" {
+				continue
+			}
+			switch is, why := s.standingOf(d, pod); {
+			case is == dismissed, is == faulted && d.Optional:
+				out.without = append(out.without, fmt.Sprintf("%s %s: %s", d.Kind, d.Name, why))
+			case is != reached && why != "":
+				return decision{waits: d.Waiting() + ": " + why}
+			case is != reached:
+				return decision{waits: d.Waiting()}
+			}
+			if job := named(s.jobs, d.Name); d.Kind == "Job" && job != nil {
+				out.jobs = append(out.jobs, job)
+			}
+		}
+	}
+	return out
+}
+
+// standingOf says how far a dependency of a pod is, and why it is not further if there is more to say.
+func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (standing, string) {
+	const stopped = "it is stopped"
+	deployment, daemonSet, job := named(s.deployments, d.Name), named(s.daemonSets, d.Name), named(s.jobs, d.Name)
+	switch {
+	case d.Kind == "Deployment" && deployment != nil:
+		if ptr.Deref(deployment.Spec.Replicas, 1) == 0 {
+			return dismissed, stopped
+		}
+		return s.ofPods(d, s.currentOf(deployment))
+	case d.Kind == "DaemonSet" && daemonSet != nil:
+		if daemonSet.Status.ObservedGeneration == daemonSet.Generation && daemonSet.Status.DesiredNumberScheduled == 0 {
+			return dismissed, "it runs on no machine"
+		}
+		return s.ofPods(d, func(pod *corev1.Pod) bool {
+			const generation = "pod-template-generation"
+			return metav1.IsControlledBy(pod, daemonSet) &&
+				pod.Labels[generation] == daemonSet.Annotations[appsv1.DeprecatedTemplateGeneration]
+		})
+	case d.Kind == "Job" && job != nil:
+		return s.ofJob(d, job)
+	case !d.Optional && s.now.Sub(s.declared(of)).Abs() < appliedTogether:
+		return pending, "it does not exist yet"
+	}
+	return dismissed, "it does not exist"
+}
+
+// named returns the object of that name unless it is being deleted, or nil.
+func named[T metav1.Object](objects []T, name string) (none T) {
+	for _, o := range objects {
+		if o.GetName() == name && o.GetDeletionTimestamp() == nil {
+			return o
+		}
+	}
+	return none
+}
+
+// declared is when the pod's controller was created. A pod that replaces another in a failover has an old one.
+func (s dependencies) declared(pod *corev1.Pod) time.Time {
+	if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "ReplicaSet" {
+		if set := named(s.sets, owner.Name); set != nil {
+			return set.CreationTimestamp.Time
+		}
+	}
+	return pod.CreationTimestamp.Time
+}
+
+// currentOf tells the pods of a Deployment's current template. While its update does not get on, as when it is paused
+// or was taken back, those of any version count: they are what serves.
+func (s dependencies) currentOf(d *appsv1.Deployment) func(*corev1.Pod) bool {
+	sets := slices.DeleteFunc(slices.Clone(s.sets), func(set *appsv1.ReplicaSet) bool { return !metav1.IsControlledBy(set, d) })
+	current := util.FindNewReplicaSet(d, sets)
+	progress := util.GetDeploymentCondition(d.Status, appsv1.DeploymentProgressing)
+	stalled := progress != nil && progress.Status == corev1.ConditionFalse && d.Status.ObservedGeneration == d.Generation
+	if current != nil {
+		mark := rollout.MarkOf(current)
+		stalled = stalled || mark != nil && mark.Undone != ""
+	}
+	return func(pod *corev1.Pod) bool {
+		if d.Spec.Paused || stalled {
+			kind, name := workloads.Of(pod)
+			return kind == "Deployment" && name == d.Name
+		}
+		return current != nil && metav1.IsControlledBy(pod, current)
+	}
+}
+
+func (s dependencies) ofJob(d podoptions.Dependency, job *batchv1.Job) (standing, string) {
+	own := func(pod *corev1.Pod) bool { return metav1.IsControlledBy(pod, job) }
+	succeeded := int32(0)
+	for _, pod := range s.pods {
+		if own(pod) && pod.Status.Phase == corev1.PodSucceeded {
+			succeeded++
+		}
+	}
+	switch finished, how := jobutil.FinishedCondition(job); {
+	case how == batchv1.JobComplete, succeeded >= ptr.Deref(job.Spec.Completions, 1): // a second before the Job says so
+		return reached, ""
+	case finished && d.Condition == podoptions.WhenStarted:
+		return reached, ""
+	case finished:
+		return faulted, "it has failed"
+	case ptr.Deref(job.Spec.Suspend, false):
+		return dismissed, "it is suspended"
+	case d.Condition == podoptions.WhenCompleted:
+		return pending, ""
+	}
+	return s.ofPods(d, own)
+}
+
+// ofPods has a dependency reached when one of its pods has. The status of a pod on a dead peer is out of date.
+func (s dependencies) ofPods(d podoptions.Dependency, current func(*corev1.Pod) bool) (is standing, why string) {
+	hope := false
+	for _, pod := range s.pods {
+		if !current(pod) || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed {
+			continue
+		}
+		if s.members[pod.Spec.NodeName].Liveness != Alive || disrupted(pod) {
+			hope = true
+			continue
+		}
+		switch this, reason := ofContainer(d, pod); this {
+		case reached:
+			return reached, ""
+		case faulted:
+			is, why = faulted, reason
+		default:
+			hope = true
+		}
+	}
+	if hope {
+		return pending, ""
+	}
+	return is, why
+}
+
+func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
+	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == d.Container })
+	if i < 0 {
+		if len(pod.Status.ContainerStatuses) > 0 {
+			return faulted, "it has no such container"
+		}
+		return pending, ""
+	}
+	status, state := pod.Status.ContainerStatuses[i], podoptions.StateOf(pod, d.Container)
+	switch {
+	case d.Condition == podoptions.WhenStarted && (ptr.Deref(status.Started, false) || state.Final || state.Status == "restarting"),
+		d.Condition == podoptions.WhenHealthy && status.Ready,
+		d.Condition == podoptions.WhenCompleted && state.Final && state.ExitCode == 0:
+		return reached, ""
+	case state.Final:
+		return faulted, fmt.Sprintf("it has exited with %d", state.ExitCode)
+	case d.Condition == podoptions.WhenHealthy && state.Health == "unhealthy":
+		return faulted, "it is unhealthy"
+	}
+	return pending, ""
+}
+
+// disrupted tells whether a pod is about to be ended for a reason that is not its own.
+func disrupted(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.DisruptionTarget && c.Status == corev1.ConditionTrue
+	})
+}

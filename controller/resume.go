@@ -1,0 +1,161 @@
+package controller
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+const (
+	// successionTime is how long after a pod was taken away the next one of its ReplicaSet counts as its successor.
+	successionTime = time.Minute
+	// settledFailure is how long before that a container must have failed to stay so. A later failure may be the doing
+	// of the same drain or outage.
+	settledFailure = time.Minute
+)
+
+// succession tells the new pods of ReplicaSets which of them take over from a pod that was evicted or lost its machine:
+// see [podoptions.ResumesAnnotation]. A pod that a user deletes has no successor, and so starts anew. It may be used
+// concurrently.
+type succession struct {
+	pods    cache.Indexer
+	members Members
+
+	mu sync.Mutex
+	// left are the pods that were taken away lately, by their UIDs. They may be gone before their successors come.
+	left map[types.UID]*predecessor
+}
+
+type predecessor struct {
+	owner     types.UID
+	at        time.Time
+	exited    map[string]int32
+	succeeded bool
+}
+
+func (s *succession) handler() cache.ResourceEventHandler {
+	return cache.ResourceEventHandlerFuncs{UpdateFunc: func(_, obj any) { s.note(obj) }, DeleteFunc: s.note}
+}
+
+// note remembers a pod with options if it has just been taken away.
+func (s *succession) note(obj any) {
+	pod, is := obj.(*corev1.Pod)
+	if !is || pod.Annotations[podoptions.Annotation] == "" {
+		return
+	}
+	owner, at := metav1.GetControllerOfNoCopy(pod), takenAway(pod)
+	if owner == nil || time.Since(at) > successionTime {
+		return
+	}
+	if !disrupted(pod) && (pod.Spec.NodeName == "" || s.members.Snapshot()[pod.Spec.NodeName].Liveness == Alive) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.left, func(_ types.UID, p *predecessor) bool { return time.Since(p.at) > 2*successionTime })
+	if s.left[pod.UID] == nil {
+		s.left[pod.UID] = &predecessor{owner: owner.UID, at: at, exited: exitedIn(pod, at)}
+	}
+}
+
+// takenAway is when a pod was deleted, or evicted by its peer; zero: it was not.
+func takenAway(pod *corev1.Pod) time.Time {
+	if at := pod.DeletionTimestamp; at != nil {
+		return at.Add(-time.Duration(ptr.Deref(pod.DeletionGracePeriodSeconds, 0)) * time.Second)
+	}
+	for _, c := range pod.Status.Conditions {
+		if c.Type == corev1.DisruptionTarget && pod.Status.Phase == corev1.PodFailed {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return time.Time{}
+}
+
+// exitedIn has the exit codes of the containers that stay ended in the successor of a pod.
+func exitedIn(pod *corev1.Pod, at time.Time) map[string]int32 {
+	exited := map[string]int32{}
+	// One that has only just taken over may not have a status yet. What cannot be read is told by its peer.
+	inherited, _, _ := podoptions.Resumes(pod)
+	maps.Copy(exited, inherited)
+	for _, c := range pod.Spec.Containers {
+		state := podoptions.StateOf(pod, c.Name)
+		if state.Stays && (state.ExitCode == 0 || at.Sub(state.Since) > settledFailure) {
+			exited[c.Name] = int32(state.ExitCode)
+		}
+	}
+	return exited
+}
+
+// take returns a predecessor of a new pod that has no successor yet, or nil.
+func (s *succession) take(pod *corev1.Pod, namespace string) *predecessor {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	if owner == nil || pod.Annotations[podoptions.Annotation] == "" {
+		return nil
+	}
+	for _, obj := range s.pods.List() { // the handler may be later than the controller
+		if obj.(*corev1.Pod).Namespace == namespace {
+			s.note(obj)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, p := range s.left {
+		if p.owner == owner.UID && !p.succeeded && time.Since(p.at) <= successionTime {
+			p.succeeded = true
+			return p
+		}
+	}
+	return nil
+}
+
+// resumingClient marks the pods that it creates as the succession says.
+type resumingClient struct {
+	kubernetes.Interface
+	*succession
+}
+
+func (c resumingClient) CoreV1() typedcorev1.CoreV1Interface {
+	return resumingCore{c.Interface.CoreV1(), c.succession}
+}
+
+type resumingCore struct {
+	typedcorev1.CoreV1Interface
+	*succession
+}
+
+func (c resumingCore) Pods(namespace string) typedcorev1.PodInterface {
+	return resumingPods{c.CoreV1Interface.Pods(namespace), c.succession, namespace}
+}
+
+type resumingPods struct {
+	typedcorev1.PodInterface
+	*succession
+	namespace string
+}
+
+func (c resumingPods) Create(ctx context.Context, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
+	before := c.take(pod, c.namespace)
+	if before == nil {
+		return c.PodInterface.Create(ctx, pod, o)
+	}
+	pod = pod.DeepCopy()
+	podoptions.Resume(pod, before.exited)
+	created, err := c.PodInterface.Create(ctx, pod, o)
+	if err != nil {
+		c.mu.Lock()
+		before.succeeded = false
+		c.mu.Unlock()
+	}
+	return created, err
+}

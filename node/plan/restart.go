@@ -1,0 +1,133 @@
+package plan
+
+import (
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// Fate is what follows the end of a container's newest attempt under a restart policy of Docker's. It is decided once,
+// when the end is first seen: only then can it be told whether the sandbox has outlived the container.
+type Fate string
+
+// The fates. The zero value: the attempt has not ended, or that has not been seen yet.
+const (
+	Again Fate = "again"
+	Stays Fate = "stays"
+)
+
+// Restarting is what is remembered of a container for the option [podoptions.Restart].
+type Restarting struct {
+	Fate     Fate `json:"fate,omitempty"`
+	Attempts int  `json:"attempts,omitempty"` // restarts that count against MaxAttempts
+	// Resuming says that the next start follows an interruption, here or on another machine. Resumed is when it was.
+	Resuming bool      `json:"resuming,omitempty"`
+	Resumed  time.Time `json:"resumed,omitzero"`
+
+	judged time.Time // when this daemon decided the fate
+}
+
+// Docker's backoff: 100 ms doubling to a minute, forgotten after a run of 10 s.
+const (
+	firstDockerBackoff = 100 * time.Millisecond
+	maxDockerBackoff   = time.Minute
+	resetDockerBackoff = 10 * time.Second
+)
+
+const (
+	// After an interruption, what a container needs may come later than it does. So whatever its policy, it is tried
+	// again for recoveryTime if it fails within earlyFailure.
+	recoveryTime = 3 * time.Minute
+	earlyFailure = time.Minute
+	// For hurryTime its backoff is hurryBackoff at most: that is added to the time of a failover.
+	hurryTime    = time.Minute
+	hurryBackoff = 2 * time.Second
+	// withSandbox is how much later than a container its sandbox may be seen dead when both were stopped together.
+	withSandbox = 10 * time.Second
+)
+
+// Restarts says whether the container runs again now that its newest attempt has ended so.
+func (m *Memory) Restarts(pod *v1.Pod, c *v1.Container, end *v1.ContainerStateTerminated) bool {
+	return m.Fate != Stays && Restarts(pod, c, end)
+}
+
+// judge decides the fate of a container that has ended under a restart policy of Docker's.
+func (m *Memory) judge(in Input, name string, terminated func(string, *runtime.Container) *v1.ContainerStateTerminated) {
+	if m.Options.Restart == nil || !in.Halt.Since.IsZero() || m.Fresh {
+		return
+	}
+	if m.Resuming && m.Fate == "" {
+		m.Resuming, m.Resumed = false, in.Now
+	}
+	end, alive := Ended(in.Sandbox, name, m), in.Sandbox != nil && in.Sandbox.Running
+	switch {
+	case end == nil:
+		if m.Fate == Stays { // its start only seemed to have failed
+			m.Fate = ""
+		}
+	case m.Fate == Stays:
+		if !alive && (in.Now.Sub(m.judged) < withSandbox || end.ExitCode == killed && end.Reason != "OOMKilled") {
+			m.resume()
+		}
+	case !alive || m.Interrupted || end.Reason == statusUnknown:
+		m.resume()
+	case m.Fate == Again:
+	case m.retries(end, in.Now):
+		m.Fate, m.judged, m.Backoff = Again, in.Now, m.nextBackoff(end, in.Now)
+	default:
+		if m.Ended == nil { // it outlasts the engine's container
+			m.Ended = terminated(name, Newest(in.Sandbox, name))
+		}
+		m.Fate, m.judged, m.Waiting = Stays, in.Now, nil
+	}
+}
+
+// Interrupt notes that the end of the newest attempt is not its own doing, so that it starts again whatever its policy.
+func (m *Memory) Interrupt() {
+	if m.Options.Restart != nil {
+		m.Fate, m.Backoff = Again, backoff.Next(m.Backoff, firstDockerBackoff, maxDockerBackoff)
+	}
+}
+
+// resume has a container start at once that did not end by itself.
+func (m *Memory) resume() { m.Fate, m.Resuming, m.Attempts, m.Backoff = Again, true, 0, 0 }
+
+// retries tells whether a container that has ended by itself starts again, and counts that.
+func (m *Memory) retries(end *v1.ContainerStateTerminated, now time.Time) bool {
+	if end.ExitCode != 0 && ran(end) < earlyFailure && now.Sub(m.Resumed).Abs() < recoveryTime {
+		return true
+	}
+	r := m.Options.Restart
+	if r.Window.Duration > 0 && ran(end) >= r.Window.Duration {
+		m.Attempts = 0
+	}
+	if r.Policy == podoptions.RestartNo || r.Policy == podoptions.RestartOnFailure && end.ExitCode == 0 ||
+		r.MaxAttempts > 0 && m.Attempts >= r.MaxAttempts {
+		return false
+	}
+	m.Attempts++
+	return true
+}
+
+func (m *Memory) nextBackoff(end *v1.ContainerStateTerminated, now time.Time) time.Duration {
+	last, limit := m.Backoff, maxDockerBackoff
+	if ran(end) >= resetDockerBackoff {
+		last = 0
+	}
+	if now.Sub(m.Resumed).Abs() < hurryTime {
+		limit = hurryBackoff
+	}
+	return max(backoff.Next(last, firstDockerBackoff, limit), m.Options.Restart.Delay.Duration)
+}
+
+// dockerDue counts the backoff from when the end was seen, if this daemon saw it: the engine tells only the second.
+func (m *Memory) dockerDue(end *v1.ContainerStateTerminated) time.Time {
+	if m.judged.After(end.FinishedAt.Time) {
+		return m.judged.Add(m.Backoff)
+	}
+	return end.FinishedAt.Add(m.Backoff)
+}

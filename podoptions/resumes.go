@@ -1,0 +1,38 @@
+package podoptions
+
+import (
+	"encoding/json"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// ResumesAnnotation is on a pod with options that takes over from one that lost its machine or was evicted. It has the
+// exit codes of the containers that stay ended, by their names, as JSON.
+const ResumesAnnotation = "rookery.io/resumes"
+
+// Resume marks a new pod as one that takes over, in which these containers do not run again. A pod without options is
+// left as it is.
+func Resume(pod *v1.Pod, exited map[string]int32) {
+	if _, has := pod.Annotations[Annotation]; !has {
+		return
+	}
+	text := []byte("{}")
+	if len(exited) > 0 {
+		text, _ = json.Marshal(exited) // names and numbers always encode
+	}
+	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, ResumesAnnotation, string(text))
+}
+
+// Resumes reads what [Resume] wrote.
+func Resumes(pod *v1.Pod) (exited map[string]int32, resumes bool, err error) {
+	text, resumes := pod.Annotations[ResumesAnnotation]
+	if !resumes {
+		return nil, false, nil
+	}
+	if err := json.Unmarshal([]byte(text), &exited); err != nil {
+		return nil, true, fmt.Errorf("annotation %s: %w", ResumesAnnotation, err)
+	}
+	return exited, true, nil
+}
