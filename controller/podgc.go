@@ -104,6 +104,12 @@ func (e *env) stopped(node string, wake func()) bool {
 func (e *env) deletePods(ctx context.Context, pods []*corev1.Pod, why string) error {
 	var errs []error
 	for _, pod := range pods {
+		if awaitedByJob(pod) {
+			if err := e.failJobPod(ctx, pod, why); err != nil {
+				errs = append(errs, err)
+				continue
+			}
+		}
 		options := metav1.NewDeleteOptions(0)
 		options.Preconditions = &metav1.Preconditions{UID: &pod.UID}
 		err := e.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, *options)

@@ -122,7 +122,7 @@ func (r *replacer) reconcile(ctx context.Context, pods []*corev1.Pod, volumes []
 		fenced[node], r.owed[node] = true, true
 		errs = append(errs, r.deletePods(ctx, evicted[node], "its peer is cut off, and has stopped it"))
 	}
-	errs = append(errs, r.redirect(ctx, pods, s.view.Records))
+	errs = append(errs, r.redirect(ctx, pods, s.view.Records), r.failLostJobPods(ctx, pods, peers))
 	if len(s.view.Records) > 0 && (work || len(fenced) > 0) {
 		errs = append(errs, r.failOver(ctx, pods, peers, fenced))
 	}

@@ -11,12 +11,20 @@ import (
 // Annotation holds [Options] as JSON.
 const Annotation = "rookery.io/options"
 
+// MaxHostname is the most bytes of [Options.Hostname].
+const MaxHostname = 63
+
 // Options are those of one pod. The zero value changes nothing.
 type Options struct {
 	// Containers are by the name of a container or an init container.
 	Containers map[string]*Container `json:"containers,omitempty"`
 	// Volumes are by the name of a volume of the pod.
 	Volumes map[string]*Volume `json:"volumes,omitempty"`
+	// FailWhenLost has the pod of a Job count as failed, with the condition DisruptionTarget, once it is evicted from a
+	// dead peer. Without it, a Job with a podFailurePolicy waits until that peer is back or removed.
+	FailWhenLost bool `json:"failWhenLost,omitempty"`
+	// Hostname replaces that of the pod's spec, which can have neither capitals nor underscores.
+	Hostname string `json:"hostname,omitempty"`
 
 	Sandbox
 	Resolver

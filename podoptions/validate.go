@@ -12,6 +12,10 @@ import (
 func (o Options) Validate(path *field.Path, pod *v1.PodSpec) field.ErrorList {
 	errs := o.Sandbox.validate(path, pod)
 	errs = append(errs, o.Resolver.validate(path)...)
+	if o.Hostname != "" && (!IsHostName(o.Hostname) || len(o.Hostname) > MaxHostname) {
+		errs = append(errs, field.Invalid(path.Child("hostname"), o.Hostname,
+			"must be at most 63 letters, digits, hyphens, underscores and dots"))
+	}
 	containers := slices.Concat(pod.InitContainers, pod.Containers)
 	for _, name := range sorted(o.Containers) {
 		at := path.Child("containers").Key(name)

@@ -52,7 +52,7 @@ func (t *translation) constrainPlatform(s *service) {
 	case parts[0] == "linux":
 		t.require(s.pod, nodeRule{path: path, label: v1.LabelArchStable, value: parts[1]})
 	default:
-		t.refuse(path, "%q is not for Linux, which all peers run: use an image for Linux", s.Platform)
+		t.refuse(path, "%q is not Linux, and peers run only Linux containers: use an image for Linux", s.Platform)
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // fillContainer sets what a service's container runs, and with which environment and resources.
@@ -87,10 +88,12 @@ func (t *translation) setHostname(p *pod) {
 		spec.Hostname = name
 	case len(validation.IsDNS1123Subdomain(name)) == 0 && len(name) <= validation.DNS1123LabelMaxLength:
 		spec.HostnameOverride = &name
+	case podoptions.IsHostName(name) && len(name) <= podoptions.MaxHostname:
+		p.options.Hostname = name
 	case strings.Contains(name, "{{"):
 		t.warn(owner.key("hostname"), "Swarm's templates are not filled in: the host name is the name of the pod")
 	default:
 		spec.Hostname = dnsLabel(name)
-		t.warn(owner.key("hostname"), "a pod's host name has only a-z, 0-9, hyphens and dots: it is %s", spec.Hostname)
+		t.warn(owner.key("hostname"), "a host name has at most 63 letters, digits, hyphens, underscores and dots: it is %s", spec.Hostname)
 	}
 }

@@ -14,7 +14,7 @@ const endlessRetries = math.MaxInt32
 
 // jobSpec runs each replica to its successful end. The loss of a machine does not count as an attempt.
 func (t *translation) jobSpec(p *pod) batchv1.JobSpec {
-	t.updateOf(p)
+	t.updateOf(p) // warns of the keys that a Job has no use for
 	var retries int64
 	for _, s := range p.services {
 		retries = max(retries, min(s.retries()*int64(max(p.replicas, 1)), endlessRetries))

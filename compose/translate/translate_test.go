@@ -177,6 +177,9 @@ func TestHostnames(t *testing.T) {
 		spec := translated(t, serviceWith(keys)).template("web").Spec
 		wantYAML(t, keys, []any{spec.Hostname, spec.HostnameOverride}, want)
 	}
+	if name := translated(t, serviceWith("hostname: My_NAS")).options("web").Hostname; name != "My_NAS" {
+		t.Errorf("the option hostname is %q", name)
+	}
 }
 
 func TestANewImageChangesTheTemplate(t *testing.T) {

@@ -22,6 +22,7 @@ func (t *translation) workloads() {
 			t.plan.Services = append(t.plan.Services,
 				compose.Service{Name: s.Name, Kind: p.kind, Workload: p.name, Container: s.container.Name})
 		}
+		p.options.FailWhenLost = p.kind == kindJob
 		t.annotateOptions(p)
 		t.annotateLabels(p)
 		t.add(t.workload(p))

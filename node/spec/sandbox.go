@@ -6,6 +6,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -63,7 +64,9 @@ const maxHostname = 63
 // Hostname is the name that the pod's containers see.
 func Hostname(pod *v1.Pod) string {
 	name := pod.Name
-	if pod.Spec.HostnameOverride != nil {
+	if options, err := podoptions.Of(pod.Annotations); err == nil && podoptions.IsHostName(options.Hostname) {
+		name = options.Hostname
+	} else if pod.Spec.HostnameOverride != nil {
 		name = *pod.Spec.HostnameOverride
 	} else if pod.Spec.Hostname != "" {
 		name = pod.Spec.Hostname
