@@ -87,7 +87,11 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
 			Message: fmt.Sprintf("container %q in pod %q is waiting to start: %s", name, pod, w.waitingReason(name))}
 	}
-	return stream.Container{ID: actual.ID, Running: actual.State == runtime.Running, TTY: c.TTY, Stdin: c.Stdin}, nil
+	of := w.pod
+	return stream.Container{
+		ID: actual.ID, Running: actual.State == runtime.Running, TTY: c.TTY, Stdin: c.Stdin,
+		Exec: func(command []string) (runtime.ExecOptions, error) { return spec.Exec(of, c, command) },
+	}, nil
 }
 
 // waitingReason is what the status says. Called with mu.

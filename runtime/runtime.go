@@ -180,6 +180,7 @@ type SandboxSpec struct {
 	HostNetwork bool
 	HostPID     bool
 	HostIPC     bool
+	HostUTS     bool // the machine's host name, which HostNetwork implies
 	// ShareProcesses makes the sandbox's containers see each other's processes.
 	ShareProcesses bool
 	Sysctls        map[string]string
@@ -288,6 +289,7 @@ type ContainerSpec struct {
 	Resources
 	OOMScoreAdj *int
 	Security
+	Options
 
 	StopSignal  string // empty: the image's, or TERM
 	LogMaxBytes int64  // rotation size; 0: the engine's default
@@ -365,6 +367,9 @@ type Size struct{ Width, Height uint16 }
 // ExecOptions is a command with its streams.
 type ExecOptions struct {
 	Command []string
+	User    *ExecUser // nil: the container's
+	WorkDir string    // empty: the container's
+	Env     []string  // NAME=VALUE, on top of the container's
 	Streams
 	// Timeout is how long the command may run, from when it does: how long the engine takes to start it
 	// does not count. Then it is killed, and the error is context.DeadlineExceeded. 0: as long as it likes.
@@ -389,7 +394,8 @@ type Image struct {
 	Names      []string // fully qualified, e.g. localhost/hello:1
 	Digests    []string // repo digests
 	Size       int64
-	User       string // of its config
+	User       string   // of its config
+	Cmd, Env   []string // of its config; not told by Images
 	StopSignal string
 	// Healthcheck and Shell are its HEALTHCHECK and SHELL, if it has them. Images does not tell them.
 	Healthcheck *Healthcheck

@@ -105,6 +105,7 @@ func New(cfg Config) (admission.Interface, error) {
 	noderestriction.Register(plugins)
 	nodetaint.Register(plugins)
 	podsecurity.Register(plugins)
+	registerPodOptions(plugins, cfg)
 	priority.Register(plugins)
 	plugins.Register(defaulttolerationseconds.PluginName, func(io.Reader) (admission.Interface, error) {
 		return newTolerations(cfg.UnreachableSeconds)
@@ -137,6 +138,7 @@ func New(cfg Config) (admission.Interface, error) {
 		noderestriction.PluginName,
 		nodetaint.PluginName,
 		podsecurity.PluginName,
+		podOptionsName,
 		priority.PluginName,
 		defaulttolerationseconds.PluginName,
 		podtolerationrestriction.PluginName,

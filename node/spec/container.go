@@ -58,7 +58,14 @@ func Container(pod *v1.Pod, c *v1.Container, in Input, src Sources) (runtime.Con
 		out.StopSignal = string(*c.Lifecycle.StopSignal)
 	}
 	applyResources(&out, pod, c, in.MemoryCapacity)
-	if err := applySecurity(&out, pod, c, in); err != nil {
+	options, err := processOptions(pod, c)
+	if err == nil {
+		err = applySecurity(&out, pod, c, in, options.User)
+	}
+	if err == nil {
+		err = applyOptions(&out, pod, options, in.Image)
+	}
+	if err != nil {
 		return runtime.ContainerSpec{}, err
 	}
 	return out, nil

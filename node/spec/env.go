@@ -42,6 +42,13 @@ type PodInfo struct {
 // envFrom, then env, a later one winning, with $(VAR) expanded from those before.
 func Env(pod *v1.Pod, c *v1.Container, info PodInfo, src Sources) ([]runtime.EnvVar, error) {
 	values := map[string]string{}
+	options, err := processOptions(pod, c)
+	if err != nil {
+		return nil, err
+	}
+	if options.Docker {
+		info.Services = nil
+	}
 	service := serviceEnv(pod, info.Services)
 
 	for _, from := range c.EnvFrom {

@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	utilsysctl "k8s.io/component-helpers/node/util/sysctl"
 
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -48,17 +49,6 @@ func ValidSysctls(names []string) error {
 	return nil
 }
 
-// safeSysctls are those that have no effect on any other pod, as in kubelet; the kernels
-// that Podman runs on have a namespace for each.
-func safeSysctls() []string {
-	return []string{
-		"kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.tcp_syncookies", "net.ipv4.ping_group_range",
-		"net.ipv4.ip_unprivileged_port_start", "net.ipv4.ip_local_reserved_ports", "net.ipv4.tcp_keepalive_time",
-		"net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes", "net.ipv4.tcp_rmem",
-		"net.ipv4.tcp_wmem", "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat",
-	}
-}
-
 // Rejected says why this machine does not admit the pod, in kubelet's words; the reason
 // is empty if it does. Such a pod has failed, and its controller may try another peer.
 func Rejected(pod *v1.Pod, host Host) (reason, message string) {
@@ -78,7 +68,7 @@ func Rejected(pod *v1.Pod, host Host) (reason, message string) {
 }
 
 func sysctlAllowed(pod *v1.Pod, name string, more []string) error {
-	for _, allowed := range append(safeSysctls(), more...) {
+	for _, allowed := range append(podoptions.SafeSysctls(), more...) {
 		ns, pattern, prefixed := utilsysctl.GetNamespace(allowed)
 		if name != pattern && !(prefixed && strings.HasPrefix(name, pattern)) {
 			continue

@@ -38,6 +38,9 @@ func Sandbox(pod *v1.Pod, attempt int, clusterDomain string) (runtime.SandboxSpe
 			s.Sysctls[strings.ReplaceAll(sysctl.Name, "/", ".")] = sysctl.Value
 		}
 	}
+	if err := applySandboxOptions(&s, pod); err != nil {
+		return runtime.SandboxSpec{}, err
+	}
 	return s, nil
 }
 

@@ -13,24 +13,21 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-func applySecurity(out *runtime.ContainerSpec, pod *v1.Pod, c *v1.Container, in Input) error {
+// applySecurity applies the security context. named is the user of the pod's options, who counts as the image's.
+func applySecurity(out *runtime.ContainerSpec, pod *v1.Pod, c *v1.Container, in Input, named string) error {
+	in.Image.User = cmp.Or(named, in.Image.User)
 	sc := securitycontext.DetermineEffectiveSecurityContext(pod, c)
 	if err := verifyNonRoot(sc, in.Image); err != nil {
 		return fmt.Errorf("%w (pod: %q, container: %s)", err, fmt.Sprintf("%s_%s(%s)", pod.Name, pod.Namespace, pod.UID), c.Name)
 	}
-	out.User, out.ImageGroups = user(sc, in.Image), true
+	out.User, out.ImageGroups = cmp.Or(user(sc, in.Image), named), true
 	if strictGroups(pod) {
 		out.ImageGroups = false
 		if out.User == "" {
 			out.User = cmp.Or(in.Image.User, "0")
 		}
 	}
-	if psc := pod.Spec.SecurityContext; psc != nil {
-		out.Groups = append(out.Groups, psc.SupplementalGroups...)
-		if psc.FSGroup != nil {
-			out.Groups = append(out.Groups, *psc.FSGroup)
-		}
-	}
+	out.Groups = podGroups(pod)
 	out.Privileged = isTrue(sc.Privileged)
 	out.ProcUnmasked = sc.ProcMount != nil && *sc.ProcMount == v1.UnmaskedProcMount
 	out.ReadOnlyRootfs = isTrue(sc.ReadOnlyRootFilesystem)
@@ -44,6 +41,17 @@ func applySecurity(out *runtime.ContainerSpec, pod *v1.Pod, c *v1.Container, in 
 		out.SELinux = seLinux(sc.SELinuxOptions)
 	}
 	return applySeccomp(out, pod, c, in.SeccompDir)
+}
+
+// podGroups are the supplementary groups of all containers of the pod.
+func podGroups(pod *v1.Pod) (groups []int64) {
+	if sc := pod.Spec.SecurityContext; sc != nil {
+		groups = append(groups, sc.SupplementalGroups...)
+		if sc.FSGroup != nil {
+			groups = append(groups, *sc.FSGroup)
+		}
+	}
+	return groups
 }
 
 func strictGroups(pod *v1.Pod) bool {

@@ -13,7 +13,7 @@ import (
 // give and without which the pod would not be what was asked for. Such a pod is
 // not started.
 func Refused(pod *v1.Pod) []string {
-	var out []string
+	out := optionProblems(pod)
 	refuse := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	s := pod.Spec
 	if s.OS != nil && s.OS.Name != "" && s.OS.Name != v1.Linux {

@@ -29,6 +29,8 @@ type Container struct {
 	Running bool
 	TTY     bool // it was started with a terminal
 	Stdin   bool
+	// Exec translates the command of a request, or refuses it in the user's words. nil: it runs as it is.
+	Exec func(command []string) (runtime.ExecOptions, error)
 }
 
 // Pods finds what runs here. Errors are *Error or mean that something failed inside.
@@ -111,6 +113,10 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) {
 	if err == nil && len(command) == 0 {
 		err = errors.New("you must specify a command")
 	}
+	run := runtime.ExecOptions{Command: command}
+	if err == nil && c.Exec != nil {
+		run, err = c.Exec(command)
+	}
 	if err != nil {
 		s.fail(w, &Error{http.StatusBadRequest, err.Error()})
 		return
@@ -118,7 +124,7 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) {
 	if s.translate(w, r, opts) {
 		return
 	}
-	remotecommand.ServeExec(w, r, commands{s.runtime}, "", "", c.ID, command, opts,
+	remotecommand.ServeExec(w, r, commands{s.runtime, run}, "", "", c.ID, command, opts,
 		idleTimeout, remotecommand.DefaultStreamCreationTimeout, remotecommand.SupportedStreamingProtocols)
 }
 
@@ -140,17 +146,21 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request) {
 	if s.translate(w, r, opts) {
 		return
 	}
-	remotecommand.ServeAttach(w, r, commands{s.runtime}, "", "", c.ID, opts,
+	remotecommand.ServeAttach(w, r, commands{runtime: s.runtime}, "", "", c.ID, opts,
 		idleTimeout, remotecommand.DefaultStreamCreationTimeout, remotecommand.SupportedStreamingProtocols)
 }
 
 // commands adapts runtime.Runtime to the streaming library.
-type commands struct{ runtime runtime.Runtime }
+type commands struct {
+	runtime runtime.Runtime
+	exec    runtime.ExecOptions // without its streams
+}
 
-func (c commands) ExecInContainer(ctx context.Context, _, _, id string, command []string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize, _ time.Duration) error {
+func (c commands) ExecInContainer(ctx context.Context, _, _, id string, _ []string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize, _ time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	code, err := c.runtime.Exec(ctx, id, runtime.ExecOptions{Command: command, Streams: streams(ctx, in, out, errOut, tty, resize)})
+	c.exec.Streams = streams(ctx, in, out, errOut, tty, resize)
+	code, err := c.runtime.Exec(ctx, id, c.exec)
 	if err != nil {
 		return err
 	}

@@ -158,6 +158,10 @@ func (r *Runtime) User(ctx context.Context, id string) (runtime.User, error) {
 			*to = n
 		}
 	}
+	for _, name := range c.spec.GroupNames {
+		gid, _ := strconv.ParseInt(name, 10, 64) // a name is root's
+		out.Groups = append(out.Groups, gid)
+	}
 	return out, nil
 }
 
@@ -234,6 +238,13 @@ func (r *Runtime) Exec(ctx context.Context, id string, opts runtime.ExecOptions)
 	}
 	if len(opts.Command) == 0 {
 		return 0, errors.New("exec: the command is empty")
+	}
+	if opts.User != nil {
+		name, _, _ := strings.Cut(opts.User.Name, ":")
+		uid, _ := strconv.ParseInt(name, 10, 64) // a name is root here
+		if err := opts.User.Check(uid); err != nil {
+			return 0, fmt.Errorf("exec in container %s: %w", c.spec.Name, err)
+		}
 	}
 	if opts.Stdin == nil {
 		opts.Stdin = strings.NewReader("")

@@ -36,6 +36,14 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 	if err := r.shareMemory(ctx, in, &c); err != nil {
 		return "", err
 	}
+	if err := errors.Join(resolveDevices(&c), r.this.fitUlimits(&c)); err != nil {
+		return "", err
+	}
+	remove, err := writeSeccomp(&c)
+	if err != nil {
+		return "", err
+	}
+	defer remove()
 	r.appArmor.confine(ctx, &c.Security)
 	release, err := r.slot(ctx)
 	if err != nil {
@@ -48,7 +56,7 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 		if specErr != nil {
 			return "", specErr
 		}
-		r.limitPids(generator)
+		r.limitPids(generator, c.PidsLimit)
 		var id string
 		id, err = r.create(ctx, r.engineOf(in.handler), generator.Name, func(ctx context.Context) (string, error) {
 			report, err := containers.CreateWithSpec(ctx, generator, nil)

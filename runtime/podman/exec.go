@@ -46,6 +46,11 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 	if err != nil {
 		return 0, err
 	}
+	if opts.User != nil {
+		if first, err = r.asUser(ctx, id, first, *opts.User); err != nil {
+			return 0, err
+		}
+	}
 	if err := r.adopt(); err != nil {
 		return 0, fmt.Errorf("become the parent of commands: %w", err)
 	}
@@ -88,6 +93,7 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 func processOf(first *spec.Process, opts runtime.ExecOptions) *spec.Process {
 	p := *first
 	p.Args, p.Terminal, p.ConsoleSize = opts.Command, opts.TTY, nil
+	p.Cwd, p.Env = cmp.Or(opts.WorkDir, p.Cwd), withEnv(p.Env, opts.Env)
 	if opts.TTY && !slices.ContainsFunc(p.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {
 		p.Env = append(slices.Clone(p.Env), "TERM=xterm")
 	}

@@ -32,6 +32,7 @@ func (r *Runtime) Image(ctx context.Context, ref string) (runtime.Image, error) 
 			}
 			if report.Config != nil {
 				out.StopSignal = report.Config.StopSignal
+				out.Cmd, out.Env = report.Config.Cmd, report.Config.Env
 			}
 			r.addHealthcheck(ctx, &out, report.HealthCheck)
 			return out, nil

@@ -19,6 +19,9 @@ func (r *Runtime) shareMemory(ctx context.Context, in home, c *runtime.Container
 	if !c.ReadOnlyRootfs || slices.ContainsFunc(c.Mounts, func(m runtime.Mount) bool { return filepath.Clean(m.Target) == sharedMemory }) {
 		return nil
 	}
+	if slices.ContainsFunc(c.Tmpfs, func(t runtime.Tmpfs) bool { return t.Target == sharedMemory }) {
+		return nil
+	}
 	source := sharedMemory
 	if !in.hostIPC {
 		dirs, err := r.bundleDirs(ctx)

@@ -99,7 +99,9 @@ func podSpec(owner string, s runtime.SandboxSpec) *entities.PodSpec {
 	}
 	if s.HostNetwork {
 		pod.NetNS = specgen.Namespace{NSMode: specgen.Host}
-		pod.UtsNs = specgen.Namespace{NSMode: specgen.Host} // the host's network goes with the host's name
+	}
+	if s.HostNetwork || s.HostUTS { // the host's network goes with the host's name
+		pod.UtsNs = specgen.Namespace{NSMode: specgen.Host}
 		pod.Hostname = ""
 	}
 	if s.HostIPC {
@@ -186,6 +188,7 @@ func containerSpec(owner string, in home, image string, c runtime.ContainerSpec,
 	}
 	resources(g, c, m)
 	security(g, c)
+	options(g, c)
 	return g, nil
 }
 
@@ -243,6 +246,7 @@ func resources(g *specgen.SpecGenerator, c runtime.ContainerSpec, m machine) {
 		res.Unified = map[string]string{"memory.oom.group": "1"} // no program is left without those that it works with
 	}
 	m.dropUnenforced(res)
+	moreLimits(res, c)
 	if res.CPU != nil || res.Memory != nil || res.Unified != nil || res.Pids != nil {
 		g.ResourceLimits = res
 	}

@@ -1,0 +1,147 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apiequality "k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/kubernetes/pkg/apis/apps"
+	"k8s.io/kubernetes/pkg/apis/batch"
+	"k8s.io/kubernetes/pkg/apis/core"
+	corev1conversion "k8s.io/kubernetes/pkg/apis/core/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+// podOptionsName treats the annotation [podoptions.Annotation] as a part of the pod's spec: it is validated, in
+// templates too, it cannot change on a pod, and the Pod Security Standards hold for it.
+const podOptionsName = "PodOptions"
+
+// The labels of a namespace that Kubernetes' PodSecurity reads.
+const (
+	enforceLabel = "pod-security.kubernetes.io/enforce"
+	warnLabel    = "pod-security.kubernetes.io/warn"
+)
+
+type podOptions struct {
+	*admission.Handler
+	namespace func(ctx context.Context, name string) (*corev1.Namespace, error)
+}
+
+func registerPodOptions(plugins *admission.Plugins, cfg Config) {
+	plugins.Register(podOptionsName, func(io.Reader) (admission.Interface, error) {
+		cached := cfg.Informers.Core().V1().Namespaces().Lister()
+		namespace := func(ctx context.Context, name string) (*corev1.Namespace, error) {
+			if ns, err := cached.Get(name); err == nil {
+				return ns, nil
+			}
+			return cfg.Client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{}) // it may be new
+		}
+		return podOptions{admission.NewHandler(admission.Create, admission.Update), namespace}, nil
+	})
+}
+
+// Validate implements admission.ValidationInterface. A template that is stored already may be written again.
+func (p podOptions) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	template, path := podTemplateIn(a.GetObject())
+	if template == nil {
+		return nil
+	}
+	path = path.Child("metadata", "annotations").Key(podoptions.Annotation)
+	invalid := func(errs ...*field.Error) error {
+		return apierrors.NewInvalid(a.GetKind().GroupKind(), a.GetName(), errs)
+	}
+	text, found := template.Annotations[podoptions.Annotation]
+	old, _ := podTemplateIn(a.GetOldObject())
+	_, isPod := a.GetObject().(*core.Pod)
+	_, isBinding := a.GetObject().(*core.Binding)
+	switch {
+	case isBinding && found: // its annotations are copied to the pod
+		return invalid(field.Forbidden(path, "a binding cannot change the options of a pod"))
+	case isPod && old != nil: // through any subresource: a write of the status sets annotations too
+		if was, had := old.Annotations[podoptions.Annotation]; was != text || had != found {
+			return invalid(field.Forbidden(path, "cannot be changed on a pod: change the template, or create a new pod"))
+		}
+		return nil
+	case !found || a.GetSubresource() != "" || apiequality.Semantic.DeepEqual(template, old):
+		return nil
+	}
+	options, err := podoptions.Of(template.Annotations)
+	if err != nil {
+		return invalid(field.Invalid(path, field.OmitValueType{}, err.Error()))
+	}
+	var spec corev1.PodSpec
+	if err := corev1conversion.Convert_core_PodSpec_To_v1_PodSpec(&template.Spec, &spec, nil); err != nil {
+		return fmt.Errorf("convert the pod's spec: %w", err)
+	}
+	if errs := options.Validate(path, &spec); len(errs) > 0 {
+		return invalid(errs...)
+	}
+	return p.checkSecurity(ctx, a, options.BeyondBaseline(), isPod)
+}
+
+// checkSecurity does as Kubernetes' PodSecurity: it refuses pods, and warns of templates.
+func (p podOptions) checkSecurity(ctx context.Context, a admission.Attributes, beyond []string, isPod bool) error {
+	if len(beyond) == 0 {
+		return nil
+	}
+	ns, err := p.namespace(ctx, a.GetNamespace())
+	if err != nil {
+		return fmt.Errorf("read the Pod Security level of namespace %s: %w", a.GetNamespace(), err)
+	}
+	for _, label := range []string{enforceLabel, warnLabel} {
+		level, set := ns.Labels[label]
+		if !set || level == "privileged" {
+			continue
+		}
+		what := fmt.Sprintf("PodSecurity %q: the annotation %s must not set %s",
+			level, podoptions.Annotation, strings.Join(beyond, ", "))
+		if isPod && label == enforceLabel {
+			return admission.NewForbidden(a, fmt.Errorf("violates %s", what))
+		}
+		if !isController(a.GetUserInfo()) {
+			warning.AddWarning(ctx, "", "would violate "+what)
+		}
+		break
+	}
+	return nil
+}
+
+// podTemplateIn returns what an object says of a pod, and the path of that; nil if it says nothing.
+func podTemplateIn(obj runtime.Object) (*core.PodTemplateSpec, *field.Path) {
+	var template *core.PodTemplateSpec
+	switch o := obj.(type) {
+	case *core.Pod:
+		return &core.PodTemplateSpec{ObjectMeta: o.ObjectMeta, Spec: o.Spec}, nil
+	case *core.Binding:
+		return &core.PodTemplateSpec{ObjectMeta: o.ObjectMeta}, nil
+	case *core.PodTemplate:
+		return &o.Template, field.NewPath("template")
+	case *batch.CronJob:
+		return &o.Spec.JobTemplate.Spec.Template, field.NewPath("spec", "jobTemplate", "spec", "template")
+	case *core.ReplicationController:
+		template = o.Spec.Template
+	case *apps.Deployment:
+		template = &o.Spec.Template
+	case *apps.ReplicaSet:
+		template = &o.Spec.Template
+	case *apps.DaemonSet:
+		template = &o.Spec.Template
+	case *apps.StatefulSet:
+		template = &o.Spec.Template
+	case *batch.Job:
+		template = &o.Spec.Template
+	default:
+		return nil, nil
+	}
+	return template, field.NewPath("spec", "template")
+}
