@@ -153,7 +153,7 @@ func (l Limits) validate(f *faults) {
 }
 
 func isCPUSet(text string) bool {
-	if !matches(`([0-9]{1,4}([,-][0-9]{1,4}){0,255})?`, text) { // Parse would make a set of any size
+	if len(text) > 1024 || !matches(`([0-9]{1,4}([,-][0-9]{1,4})*)?`, text) { // Parse would make a set of any size
 		return false
 	}
 	_, err := cpuset.Parse(text)

@@ -2,7 +2,6 @@ package translate
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
@@ -19,11 +18,11 @@ func Needs(project *types.Project) compose.Needs {
 			}
 		}
 
-		for _, device := range s.Devices {
-			if strings.HasPrefix(device.Source, "/") {
-				needs.Paths = append(needs.Paths, device.Source)
-			} else {
-				needs.Devices = append(needs.Devices, device.Source)
+		for _, device := range wantedDevices(s) {
+			if device.file.Path != "" {
+				needs.Paths = append(needs.Paths, device.file.Path)
+			} else if device.cdi != "" {
+				needs.Devices = append(needs.Devices, device.cdi)
 			}
 		}
 	}

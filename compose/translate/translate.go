@@ -27,7 +27,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	t.makePods()
 
-	// process
+	t.process()
 
 	t.lifecycle()
 
