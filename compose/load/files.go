@@ -8,11 +8,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
+	"go.yaml.in/yaml/v3"
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/charmap"
 	"golang.org/x/text/encoding/unicode"
@@ -39,6 +41,9 @@ func readFiles(paths []string, stdin io.Reader) ([]types.ConfigFile, error) {
 		}
 		if err == nil {
 			content, err = plainText(path, content)
+		}
+		if err == nil {
+			err = checkSpaces(path, content)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the Compose file: %w", err)
@@ -67,6 +72,22 @@ func plainText(path string, content []byte) ([]byte, error) {
 		text = bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))
 	}
 	return text, nil
+}
+
+// wrongSpace finds what editors and web pages put where YAML needs a space.
+var wrongSpace = regexp.MustCompile(`(?m)^ *[\t\x{A0}]+ *[^\s#]|[:-]\x{A0}`)
+
+// checkSpaces names an invisible character in a text that is not YAML, because the parser's message would not.
+func checkSpaces(path string, text []byte) error {
+	at := wrongSpace.FindIndex(text)
+	if at == nil {
+		return nil
+	}
+	if err := yaml.Unmarshal(text, &yaml.Node{}); err != nil {
+		line := 1 + bytes.Count(text[:at[0]], []byte("\n"))
+		return fmt.Errorf("%s: %w; line %d has a tab or a no-break space: replace it with spaces", path, err, line)
+	}
+	return nil
 }
 
 // noRemotes is a loader.ResourceLoader that refuses the references which Docker Compose would download.

@@ -233,6 +233,8 @@ func TestErrorsSayWhere(t *testing.T) {
 		{text: "services: &a {web: *a}", want: []string{"compose.yaml"}},
 		{text: web + "include: [oci://registry.invalid/app]", want: []string{"oci://registry.invalid/app", "download it"}},
 		{text: "services: {web: {extends: {file: 'git@git.invalid:a.git', service: y}}}", want: []string{"download it"}},
+		{text: "services:\n\tweb: {image: w}", want: []string{"compose.yaml", "line 2 has a tab"}},
+		{text: "services:\n  web:\n    image:\u00a0w\n    tty: true", want: []string{"line 3 has a tab or a no-break space"}},
 		{text: "", want: []string{"empty"}},
 		{text: web, o: Options{Files: []string{"https://git.invalid/a.git"}}, want: []string{"download it"}},
 		{text: web, o: Options{Files: []string{"gone.yaml"}}, want: []string{"gone.yaml"}},
