@@ -91,6 +91,7 @@ func emptyKube(t testing.TB) *Kube {
 		services:   cache.NewIndexer(key, serviceIndexers()),
 		slices:     cache.NewIndexer(key, sliceIndexers()),
 		ingresses:  cache.NewIndexer(key, ingressIndexers()),
+		pods:       cache.NewIndexer(key, podIndexers()),
 	}
 	must(t, k.services.AddIndexers(cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc}))
 	return k
@@ -109,6 +110,8 @@ func load(t testing.TB, k *Kube, manifests string) {
 			addTo(t, k.services, doc, &corev1.Service{})
 		case "EndpointSlice":
 			addTo(t, k.slices, doc, &discoveryv1.EndpointSlice{})
+		case "Pod":
+			addTo(t, k.pods, doc, &corev1.Pod{})
 		case "Ingress":
 			addTo(t, k.ingresses, doc, &networkingv1.Ingress{})
 		default:

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
@@ -23,6 +24,9 @@ const (
 // be added later.
 func (t *translation) addNames(p *pod, on []network) {
 	var common []string
+	if hostname := p.template.Spec.Hostname; hostname != "" && hostname != p.services[0].Name {
+		common = append(common, hostname) // such as my-db of the service my_db, which a program may tell others
+	}
 	names := podoptions.Names{Networks: map[string][]string{}}
 	for _, s := range p.services {
 		common = append(common, t.containerNames(s)...)
@@ -30,7 +34,7 @@ func (t *translation) addNames(p *pod, on []network) {
 	}
 	for _, n := range on {
 		if n.name != noNetwork {
-			all := slices.Concat(names.Networks[n.name], common, t.aliasesOn(p, n))
+			all := slices.Concat(common, t.aliasesOn(p, n.name))
 			slices.Sort(all)
 			names.Networks[n.name] = slices.Compact(all)
 		}
@@ -69,14 +73,18 @@ func (t *translation) containerNames(s *service) (names []string) {
 }
 
 // aliasesOn are the names of the pod's services on one network, and their aliases there.
-func (t *translation) aliasesOn(p *pod, n network) (names []string) {
-	for i, s := range p.services {
-		if i > 0 || n.settings.ServiceNameAliasEnabled() {
+func (t *translation) aliasesOn(p *pod, name string) (names []string) {
+	for _, s := range p.services {
+		var settings types.ServiceNetworkConfig
+		for _, n := range t.networksOf(s.ServiceConfig) {
+			if n.name == name && n.settings != nil {
+				settings = *n.settings
+			}
+		}
+		if settings.ServiceNameAliasEnabled() {
 			names = append(names, t.hostNames("services."+s.Name, s.Name)...)
 		}
-	}
-	if n.settings != nil {
-		names = append(names, t.hostNames(p.services[0].key("networks"), n.settings.Aliases...)...)
+		names = append(names, t.hostNames(s.key("networks"), settings.Aliases...)...)
 	}
 	return names
 }
