@@ -31,6 +31,7 @@ SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
 HELMS       = bin/helm4 $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
+DOCKER      = $(if $(SHORT),,bin/docker-compose bin/systems/debian13)
 GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
@@ -146,6 +147,12 @@ bin/gateway-echo.tar: bin/lab test/conformance/go.mod test/conformance/go.sum
 	cd test/conformance && $(GO) build -ldflags '-s -w' -o ../../bin/gateway-echo sigs.k8s.io/gateway-api/conformance/echo-basic
 	bin/lab image $(GATEWAY_IMAGES:%=--name registry.k8s.io/%) --entrypoint /gateway-echo --file /gateway-echo=bin/gateway-echo $@
 
+# The yardstick of `rookery compose`: conda-forge's build, or the one on PATH.
+bin/docker-compose:
+	if command -v micromamba >/dev/null; then \
+	  micromamba create -q -y -p '$(CURDIR)/$@.env' -c conda-forge docker-compose=5.5.1 && cp $@.env/bin/docker-compose $@ && rm -rf $@.env; \
+	else cp "$$(command -v docker-compose)" $@ || { echo 'put micromamba or docker-compose on PATH' >&2; exit 1; }; fi
+
 # A fresh Debian with the package and what that needs, downloaded.
 bin/debian: bin/rookery test/packages/debian.sh
 	$(MAKE) packages ARCHS=$(shell go env GOARCH)
@@ -158,7 +165,7 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum bin/browser $(HELMS) $(GATEWAY) $(DEBIAN) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum bin/browser $(HELMS) $(GATEWAY) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
@@ -222,6 +229,7 @@ fuzz: deps-go
 
 bench: build
 	if grep -qE '$(BENCH)' <<<proxy; then test/bench/tools.sh; fi
+	if grep -qE '$(BENCH)' <<<compose; then $(MAKE) bin/docker-compose bin/systems/debian13; fi
 	go run ./test/bench -bin bin -run '$(BENCH)'
 
 # Packages for Debian and its kin, for RPM systems, and plain archives, in bin/packages. ARCHS=amd64 makes those of one only.

@@ -1,12 +1,7 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"os"
-	"os/exec"
-	"path"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -27,18 +22,14 @@ func imageCommand() *cobra.Command {
 			spec.Files = append(spec.Files, image.File{Path: target, Mode: 0o755, Data: data})
 		}
 		if applets != "" {
-			links, err := appletLinks(applets)
+			links, err := image.Applets(applets)
 			if err != nil {
 				return err
 			}
 			spec.Files = append(spec.Files, links...)
 		}
 		spec.Files = append(spec.Files, image.File{Path: "/tmp", Dir: true, Mode: 0o1777})
-		f, err := os.Create(args[0])
-		if err != nil {
-			return err
-		}
-		return errors.Join(image.Write(f, spec), f.Close())
+		return image.WriteFile(args[0], spec)
 	}}
 	c.Flags().StringArrayVar(&spec.Names, "name", nil, "a name of the image (repeatable)")
 	c.Flags().StringArrayVar(&spec.Entrypoint, "entrypoint", nil, "a word of the entrypoint (repeatable)")
@@ -46,19 +37,4 @@ func imageCommand() *cobra.Command {
 	c.Flags().StringVar(&spec.Arch, "arch", "", "the programs' architecture, as Go names it (default: this machine's)")
 	c.Flags().StringVar(&applets, "applets", "", "a busybox, here and in the image, whose applets become links")
 	return c
-}
-
-// appletLinks asks busybox itself what it can do.
-func appletLinks(busybox string) ([]image.File, error) {
-	out, err := exec.Command(busybox, "--list").Output()
-	if err != nil {
-		return nil, fmt.Errorf("list applets of %s: %w", busybox, err)
-	}
-	var links []image.File
-	for _, name := range strings.Fields(string(out)) {
-		if name != path.Base(busybox) {
-			links = append(links, image.File{Path: path.Join(path.Dir(busybox), name), Link: busybox})
-		}
-	}
-	return links, nil
 }

@@ -68,6 +68,7 @@ func groups() []group {
 		{"pods", measurePods, false},
 		{"proxy", measureProxy, false},
 		{"memory", measureMemory, false},
+		{"compose", measureCompose, false},
 		{"single", measureSingle, true},
 		{"many", measureMany, true},
 		{"idle", measureIdle, true},
@@ -112,7 +113,7 @@ func run(ctx context.Context, args []string) error {
 	}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
-	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, proxy, single, many, memory, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
+	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, proxy, single, many, memory, compose, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
 	if err := f.Parse(args); err != nil {
 		return err
 	}

@@ -65,39 +65,11 @@ spec:
 // postgres makes an image of this machine's package.
 func postgres(t *testing.T, file string) {
 	t.Helper()
-	found, err := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
-	if err != nil || len(found) == 0 {
-		t.Fatalf("there is no Postgres on this machine: run `make deps-test` as root (%v)", err)
+	spec, err := image.Postgres("localhost/postgres:1")
+	if err == nil {
+		err = image.WriteFile(file, spec)
 	}
-	programs := filepath.Dir(found[len(found)-1])
-	top := filepath.Dir(programs)
-	at := func(names ...string) (paths []string) {
-		for _, name := range names {
-			paths = append(paths, filepath.Join(top, name))
-		}
-		return paths
-	}
-	binaries, err := image.Programs(at("bin/postgres", "bin/initdb", "lib/plpgsql.so", "lib/dict_snowball.so", "lib/amcheck.so")...)
 	if err != nil {
-		t.Fatal(err)
-	}
-	share := "/usr/share/postgresql/" + filepath.Base(top)
-	rest, err := image.Installed(share, "/bin/busybox")
-	if err != nil {
-		t.Fatal(err)
-	}
-	f, err := os.Create(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	err = image.Write(f, image.Spec{
-		Names: []string{"localhost/postgres:1"}, Env: []string{"PATH=" + programs + ":/bin"},
-		StopSignal: "SIGINT", // else it waits for its clients to leave
-		Files: append(append(binaries, rest...), image.File{Path: "/etc/passwd", Data: []byte("postgres:x:999:999::/:/bin/sh\n")},
-			image.File{Path: "/bin/sh", Link: "busybox"}, image.File{Path: "/bin/rm", Link: "busybox"}, image.File{Path: "/bin/mv", Link: "busybox"},
-			image.File{Path: "/tmp", Dir: true, Mode: 0o1777}, image.File{Path: "/var/run/postgresql", Dir: true, Mode: 0o1777}),
-	})
-	if err := errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"runtime"
 	"slices"
@@ -88,6 +89,15 @@ func Write(w io.Writer, spec Spec) error {
 		return fmt.Errorf("write image %s: %w", spec.Names[0], err)
 	}
 	return nil
+}
+
+// WriteFile is [Write] into a new file.
+func WriteFile(name string, spec Spec) error {
+	f, err := os.Create(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(Write(f, spec), f.Close())
 }
 
 // configOf is the image configuration (OCI image spec, config.md).

@@ -1,0 +1,3 @@
+services:
+  app:
+    build: {context: app, target: chosen, args: {GREETING: hello}}

@@ -1,0 +1,4 @@
+services:
+  included:
+    image: localhost/probe:1
+    command: [wait, included]

@@ -1,0 +1,3 @@
+services:
+  dressed:
+    environment: [OVERRIDDEN=by the override]
