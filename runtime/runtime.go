@@ -134,6 +134,12 @@ type ImageContent struct {
 	Layers []ImageLayer `json:"layers"` // the lowest first; one may be there twice
 }
 
+// ImageIndex is a registry's list of one image's variants for several architectures.
+type ImageIndex struct {
+	Digest        string
+	Architectures []string // for Linux, as GOARCH, sorted
+}
+
 // ImageLayer is the tar file that a layer was unpacked from.
 type ImageLayer struct {
 	Digest string `json:"digest"` // sha256:…, of the file without compression
@@ -400,6 +406,10 @@ type Image struct {
 	// Healthcheck and Shell are its HEALTHCHECK and SHELL, if it has them. Images does not tell them.
 	Healthcheck *Healthcheck
 	Shell       []string
+	Created     time.Time
+	// Architecture, as GOARCH, and Volumes, the sorted paths of its VOLUME instructions, are told by Image only.
+	Architecture string
+	Volumes      []string
 	// Labels and Containers are told by Images only. Containers is how many are made from
 	// it, running or not, of all owners.
 	Labels     map[string]string

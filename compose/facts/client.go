@@ -14,9 +14,10 @@ import (
 
 // The routes. With ?peer=NAME, the peer of that name answers, and only for itself.
 const (
-	SurveyPath = "/rookery/v1/site/survey"
-	PullPath   = "/rookery/v1/site/pulls"
-	loadPath   = "/rookery/v1/images"
+	SurveyPath = prefix + "site/survey"
+	PullPath   = prefix + "site/pulls"
+	loadPath   = prefix + "images"
+	prefix     = "/rookery/v1/"
 )
 
 var (

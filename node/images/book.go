@@ -322,7 +322,7 @@ func is(ref, name string) bool {
 // names says whether one of the references stands for the image.
 func names(refs []string, image *runtime.Image) bool {
 	for _, ref := range refs {
-		if ref == image.ID || slices.Contains(image.Digests, ref) {
+		if ref == image.ID || strings.HasSuffix(ref, "@"+image.ID) || slices.Contains(image.Digests, ref) {
 			return true
 		}
 		for _, name := range image.Names {

@@ -40,6 +40,9 @@ func (m *Manager) Run(ctx context.Context) {
 			if err := m.collect(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, runtime.ErrUnavailable) {
 				m.cfg.Logger.Warn("free space of images", "err", err)
 			}
+			if err := m.removeOldBuilds(ctx); err != nil && ctx.Err() == nil && !errors.Is(err, runtime.ErrUnavailable) {
+				m.cfg.Logger.Warn("remove old builds", "err", err)
+			}
 			due = now.Add(checkImages)
 		}
 		select {

@@ -224,6 +224,8 @@ func (m *Manager) image(ctx context.Context, ref string) (runtime.Image, error) 
 		m.mu.Unlock()
 		if id != "" {
 			image, err = m.cfg.Engine.Image(ctx, id)
+		} else if strings.Contains(ref, "@sha256:") {
+			image, err = m.byID(ctx, ref)
 		}
 	}
 	m.mu.Lock()

@@ -54,6 +54,7 @@ func commandRoutes() []route {
 		{"POST " + v1 + "trial", admins, audited},
 		{v1 + "debug/pprof/{name}", admins, audited},
 		{"POST " + v1 + "images", both, audited},
+		{"POST " + v1 + "site/pulls", both, audited},
 		{"GET " + v1 + "archives/{volume}", both, audited},
 		{"PUT " + v1 + "archives/{volume}", both, audited},
 		{"GET " + v1 + "crashes", both, audited}, // the last lines of logs
@@ -96,6 +97,7 @@ func peerRoutes() []route {
 		{"POST " + v1 + "problems/look", both, quiet},
 		{"PUT " + v1 + "problems/verdict", both, quiet},
 		{"POST " + v1 + "problems/farewell", both, quiet},
+		{"POST " + v1 + "site/survey", both, quiet},
 		{"POST " + v1 + "exchange/offers", peers, quiet},
 		{"GET " + v1 + "exchange/turns", peers, quiet},
 		{"GET " + v1 + "exchange/layers/{digest}", peers, audited},

@@ -34,6 +34,7 @@ type Server struct {
 	Tokens   *cluster.Tokens
 	Registry *cluster.Registry
 	Images   Images
+	Site     Site
 	// Remote tells how to reach a peer: the base of its URLs, and a client that presents
 	// this peer's certificate and checks the other's.
 	Remote  func(peer string) (*url.URL, http.RoundTripper, error)
@@ -99,6 +100,7 @@ func (s *Server) Handler() http.Handler {
 	s.handleGossipKey(mux)
 	s.handleAlerts(mux)
 	s.handleKept(mux)
+	s.handleSite(mux)
 	if s.Problems != nil {
 		mux.Handle(Prefix+"problems/", s.Problems)
 	}

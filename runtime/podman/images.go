@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/containers/podman/v4/pkg/bindings/images"
 	"github.com/containers/podman/v4/pkg/domain/entities"
@@ -30,7 +33,11 @@ func (r *Runtime) Image(ctx context.Context, ref string) (runtime.Image, error) 
 				Size:    report.Size,
 				User:    report.User,
 			}
+			if out.Architecture = report.Architecture; report.Created != nil {
+				out.Created = *report.Created
+			}
 			if report.Config != nil {
+				out.Volumes = slices.Sorted(maps.Keys(report.Config.Volumes))
 				out.StopSignal = report.Config.StopSignal
 				out.Cmd, out.Env = report.Config.Cmd, report.Config.Env
 			}
@@ -59,7 +66,7 @@ func (r *Runtime) Images(ctx context.Context) ([]runtime.Image, error) {
 	for _, img := range list {
 		out = append(out, runtime.Image{
 			ID: imageID(img.ID), Names: img.RepoTags, Digests: img.RepoDigests, Size: img.Size,
-			Labels: img.Labels, Containers: img.Containers,
+			Labels: img.Labels, Containers: img.Containers, Created: time.Unix(img.Created, 0),
 		})
 	}
 	r.forgetAccounts(out)

@@ -27,6 +27,15 @@ func (r *Runtime) Content(ctx context.Context, id string) (runtime.ImageContent,
 	return store.ReadContent(dir, id)
 }
 
+// Index is the one through which a local image, by its id, was pulled. [runtime.ErrNotFound] if there is none.
+func (r *Runtime) Index(ctx context.Context, id string) (runtime.ImageIndex, error) {
+	dir, err := r.storeDir(ctx)
+	if err != nil {
+		return runtime.ImageIndex{}, err
+	}
+	return store.ReadIndex(dir, id)
+}
+
 // OpenLayer makes the tar file of a local image's layer, from its byte offset on.
 func (r *Runtime) OpenLayer(ctx context.Context, digest string, offset int64) (io.ReadCloser, error) {
 	dir, err := r.storeDir(ctx)

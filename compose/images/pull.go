@@ -1,0 +1,155 @@
+package images
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
+)
+
+// PullOptions are the flags of `pull`.
+type PullOptions struct {
+	// Policy is "missing" to leave the images that a peer has; otherwise all are pulled.
+	Policy                          string
+	IgnoreBuildable, IgnoreFailures bool
+}
+
+// Pull gets the images that the registries have now for the named services, or for all. The next `up` runs them.
+func (c *Catalog) Pull(ctx context.Context, services []string, o PullOptions) error {
+	var pulls []group
+	for _, g := range c.groups(services) {
+		policy, _, err := Policy{}.of(g)
+		_, present := c.Choices[g.key()]
+		switch {
+		case err != nil:
+			return fmt.Errorf("service %s: %w", g, err)
+		case g.source != nil && (o.IgnoreBuildable || !g.hasRegistry() || policy == types.PullPolicyBuild):
+			c.say("Image %s Skipped: it is built", g.name())
+		case !g.hasRegistry():
+			c.say("Image %s Skipped: it has no registry", g.name())
+		case policy == types.PullPolicyNever && o.Policy == "":
+			c.say("Image %s Skipped: its pull_policy is never", g.name())
+		case present && o.Policy == types.PullPolicyMissing:
+			c.say("Image %s Skipped: it is already present", g.name())
+		default:
+			pulls = append(pulls, g)
+		}
+	}
+	var failures []error
+	for i, err := range c.pullAll(ctx, pulls) {
+		switch g := pulls[i]; {
+		case err == nil:
+		case ctx.Err() == nil && (o.IgnoreFailures || g.source != nil):
+			c.say("Image %s Skipped: %v", g.name(), err)
+		default:
+			failures = append(failures, fmt.Errorf("service %s: %w", g, err))
+		}
+	}
+	return errors.Join(failures...)
+}
+
+// pullAll pulls side by side, which the peers limit, and returns an error for each.
+func (c *Catalog) pullAll(ctx context.Context, groups []group) []error {
+	failures := make([]error, len(groups))
+	var all sync.WaitGroup
+	for i, g := range groups {
+		all.Go(func() {
+			c.say("Image %s Pulling", g.name())
+			stop := c.keepSaying(g.name())
+			failures[i] = c.pull(ctx, g)
+			if stop(); failures[i] == nil {
+				c.say("Image %s Pulled", g.name())
+			}
+		})
+	}
+	all.Wait()
+	return failures
+}
+
+// heartbeat is how often a long pull shows that it goes on. Podman's API tells no byte counts.
+const heartbeat = 15 * time.Second
+
+func (c *Catalog) keepSaying(name string) (stop func()) {
+	began, done := time.Now(), make(chan struct{})
+	ticks := time.Tick(heartbeat)
+	go func() {
+		for {
+			select {
+			case <-ticks:
+				c.say("Image %s Pulling (%s)", name, time.Since(began).Round(time.Second))
+			case <-done:
+				return
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
+}
+
+// pull has one peer pull. The others take the image from it when they need it, or their own of the same index.
+func (c *Catalog) pull(ctx context.Context, g group) error {
+	login, unread := c.Login(repository(g.name()))
+	request := facts.Pull{
+		Ref: g.name(), From: facts.Registry, Login: login, Namespace: c.Namespace, Secret: secretName(g.name()),
+	}
+	peers := c.pullers(g)
+	if len(peers) == 0 {
+		return fmt.Errorf("pull %s: no peer that answers can run it; `rookery get nodes -L kubernetes.io/arch` lists them", g.name())
+	}
+	var failures []error
+	for _, peer := range peers {
+		image, err := c.Peers.Pull(ctx, peer, request)
+		if err == nil {
+			c.pulled(g, candidate{image, peer, g.name()})
+			return nil
+		}
+		failures = append(failures, fmt.Errorf("pull %s on %s: %w", g.name(), peer, err))
+	}
+	if unread != nil {
+		failures = append(failures, unread)
+	} else if login == nil {
+		failures = append(failures, errors.New("if the image is private, run `docker login` or `podman login` as this user; "+
+			"without a registry, load it with `rookery image load FILE`"))
+	}
+	return errors.Join(failures...)
+}
+
+func (c *Catalog) pulled(g group, got candidate) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.learn(got.peer, got.name, got.Image)
+	choice := g.settle(c.Answers, c.Choices[g.key()], got)
+	if policy, _, _ := (Policy{}).of(g); policy == types.PullPolicyRefresh {
+		choice.Pulled = time.Now().UTC().Truncate(time.Second)
+	}
+	c.Choices[g.key()] = choice
+}
+
+// pullers are one peer of each architecture, since an image may exist for only one. Those come first that have the tag,
+// and so most of the layers; then the one that answers.
+func (c *Catalog) pullers(g group) (names []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	rank := func(p facts.Peer) (n int) {
+		if _, tagged := p.Images[g.name()]; tagged {
+			n += 2
+		}
+		if p.Self {
+			n++
+		}
+		return n
+	}
+	peers := slices.SortedStableFunc(slices.Values(c.Answers), func(a, b facts.Peer) int { return rank(b) - rank(a) })
+	seen := map[string]bool{}
+	for _, p := range peers {
+		if knows(p, g.names) && !seen[p.Architecture] && (g.architecture == "" || g.architecture == p.Architecture) {
+			names, seen[p.Architecture] = append(names, p.Name), true
+		}
+	}
+	return names
+}

@@ -1,0 +1,112 @@
+package survey
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/compose/images"
+)
+
+// RecordName is the ConfigMap, in a project's namespace, that has the last survey. It outlasts `down`, as the data does.
+const RecordName = "compose-site"
+
+const recordKey = "site.json"
+
+// record is the content of [RecordName].
+type record struct {
+	// Machines are by the name of each peer that has answered at some time.
+	Machines map[string]machine       `json:"machines,omitempty"`
+	Images   map[string]images.Choice `json:"images,omitempty"`
+
+	stored *v1.ConfigMap // nil: there is none
+}
+
+// machine is what a peer has said. What it was never asked is no key.
+type machine struct {
+	Paths   map[string]*facts.File `json:"paths,omitempty"` // nil: it does not exist
+	Devices map[string]bool        `json:"devices,omitempty"`
+}
+
+func (s *Survey) readRecord(ctx context.Context) error {
+	stored, err := s.api.ConfigMaps(s.options.Namespace).Get(ctx, RecordName, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // who may not read it cannot apply the project either
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the ConfigMap %s/%s: %w", s.options.Namespace, RecordName, err)
+	}
+	s.record.stored = stored
+	if err := json.Unmarshal([]byte(stored.Data[recordKey]), &s.record); err != nil {
+		return fmt.Errorf("read the ConfigMap %s/%s: %w; delete it, and the project's images and pins are chosen anew",
+			s.options.Namespace, RecordName, err)
+	}
+	return nil
+}
+
+func (s *Survey) readPodSecurity(ctx context.Context) error {
+	namespace, err := s.api.Namespaces().Get(ctx, s.options.Namespace, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("read the namespace %s: %w", s.options.Namespace, err)
+	}
+	s.Site.PodSecurity = namespace.Labels["pod-security.kubernetes.io/enforce"]
+	return nil
+}
+
+// Save records the survey in the project's namespace, which has to exist. It writes only if something has changed.
+func (s *Survey) Save(ctx context.Context) error {
+	if s.unasked != nil {
+		return nil
+	}
+	s.record.Images = s.catalog.Choices
+	text, err := json.Marshal(s.record)
+	if err != nil {
+		return err
+	}
+	if s.record.stored != nil && s.record.stored.Data[recordKey] == string(text) {
+		return nil
+	}
+	all := s.api.ConfigMaps(s.options.Namespace)
+	next := &v1.ConfigMap{Data: map[string]string{recordKey: string(text)}}
+	if s.record.stored == nil {
+		next.Name = RecordName
+		next, err = all.Create(ctx, next, metav1.CreateOptions{})
+	} else {
+		next.ObjectMeta = s.record.stored.ObjectMeta
+		next, err = all.Update(ctx, next, metav1.UpdateOptions{})
+	}
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		return fmt.Errorf("another command has changed the project %s meanwhile: run this again", s.catalog.Project.Name)
+	}
+	if err != nil {
+		return fmt.Errorf("write the ConfigMap %s/%s: %w", s.options.Namespace, RecordName, err)
+	}
+	s.record.stored = next
+	return nil
+}
+
+// login returns the content of an image's imagePullSecret: this machine's login, or else what the Secret has already.
+// It is nil if there is neither.
+func (s *Survey) login(ctx context.Context, image compose.Image) ([]byte, error) {
+	login, unread := s.catalog.LoginOf(image)
+	if login != nil {
+		return login, nil
+	}
+	secret, err := s.api.Secrets(s.options.Namespace).Get(ctx, image.Login, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return nil, unread
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the Secret %s/%s: %w", s.options.Namespace, image.Login, err)
+	}
+	return secret.Data[v1.DockerConfigJsonKey], nil
+}

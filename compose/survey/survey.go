@@ -1,0 +1,131 @@
+// Package survey finds out what a translation has to know of the site: it asks all peers at once for the paths, devices,
+// ports and images that a project names. What absent peers had, and which images were chosen, is kept in a ConfigMap
+// of the project. Package translate judges the facts, and package images pulls and builds.
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/compose/images"
+)
+
+// Options say where and what to ask.
+type Options struct {
+	Config    *rest.Config // nil: there is no cluster
+	Namespace string
+	Needs     compose.Needs
+	// Local is the peer on this machine, and Podman is the socket of its Podman. Either may be empty.
+	Local, Podman string
+	// Progress gets the output of pulls and builds; nil: nobody.
+	Progress io.Writer
+}
+
+// Survey is what is known of the site. Its methods must not be called concurrently.
+type Survey struct {
+	Site compose.Site
+	// Findings are about the site and what could not be checked. They count as the plan's do.
+	Findings []compose.Finding
+
+	options Options
+	api     corev1.CoreV1Interface // nil without a cluster
+	catalog *images.Catalog
+	record  record
+	// unasked is why the peers were not asked; nil: they were.
+	unasked error
+}
+
+// errNoCluster is [Survey.unasked] without a cluster.
+var errNoCluster = errors.New("no cluster is known here")
+
+// Take asks the peers, in one round trip as a rule. It changes nothing in the cluster. A user who may not ask them gets
+// what the last `up` has recorded, and a finding.
+func Take(ctx context.Context, project *types.Project, o Options) (*Survey, error) {
+	if o.Config == nil {
+		return take(ctx, project, o, nil, nil)
+	}
+	client, err := rest.HTTPClientFor(o.Config)
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	api, err := corev1.NewForConfigAndClient(o.Config, client)
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	base, _, err := rest.DefaultServerUrlFor(o.Config)
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	if o.Config.Impersonate.UserName != "" { // /rookery/v1 would act with the caller's own rights
+		return take(ctx, project, o, api, nil)
+	}
+	return take(ctx, project, o, api, &facts.Client{Base: base.String(), HTTP: client})
+}
+
+// take is [Take] with its clients, each of which may be nil.
+func take(ctx context.Context, project *types.Project, o Options, api corev1.CoreV1Interface, peers images.Peers) (*Survey, error) {
+	if o.Progress == nil {
+		o.Progress = io.Discard
+	}
+	s := &Survey{Site: compose.Site{Files: os.DirFS("/")}, options: o, api: api, catalog: &images.Catalog{
+		Project: project, Namespace: o.Namespace, Peers: peers, Login: images.MachineLogin, Progress: o.Progress,
+		Builder: images.Builder{Peer: o.Local, Socket: o.Podman}, Choices: map[string]images.Choice{},
+	}}
+	s.Findings = s.catalog.Findings()
+	if api == nil {
+		s.unasked = errNoCluster
+		s.tellUnasked()
+		return s, nil
+	}
+	all, asking := errgroup.WithContext(ctx)
+	all.Go(func() error { return s.ask(asking) })
+	all.Go(func() error { return s.readRecord(asking) })
+	all.Go(func() error { return s.readPodSecurity(asking) })
+	if err := all.Wait(); err != nil {
+		return nil, err
+	}
+	if s.record.Images != nil {
+		s.catalog.Choices = s.record.Images
+	}
+	if s.unasked != nil {
+		s.recall()
+		s.tellUnasked()
+	} else {
+		s.merge(s.catalog.Answers)
+		if err := s.catalog.Choose(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return s, s.setImages(ctx)
+}
+
+func (s *Survey) ask(ctx context.Context) (err error) {
+	if s.catalog.Peers == nil {
+		s.unasked = facts.ErrForbidden
+		return nil
+	}
+	needs := s.options.Needs
+	s.catalog.Answers, err = s.catalog.Peers.Survey(ctx, "", facts.Question{
+		Paths: needs.Paths, Devices: needs.Devices, Ports: needs.Ports, Images: images.Names(s.catalog.Project),
+	})
+	if errors.Is(err, facts.ErrForbidden) || errors.Is(err, facts.ErrOutdated) {
+		s.unasked = err
+	} else if err != nil {
+		return fmt.Errorf("ask the peers about their machines: %w", err)
+	}
+	return nil
+}
+
+func (s *Survey) find(severity compose.Severity, path, format string, args ...any) {
+	s.Findings = append(s.Findings, compose.Finding{Severity: severity, Path: path, Message: fmt.Sprintf(format, args...)})
+}

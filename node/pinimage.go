@@ -1,0 +1,38 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// PinImage is [images.Manager.Pin].
+func (a *Agent) PinImage(ctx context.Context, ref string) (images.Pinned, error) {
+	return a.images.Pin(ctx, ref)
+}
+
+// PullImage gets the image that a registry has now, ahead of any pod. The imagePullSecret, which may be nil, is used
+// only if the registry gives nothing without it, so that a public image stays everybody's.
+func (a *Agent) PullImage(ctx context.Context, ref string, pullSecret *v1.Secret) error {
+	_, err := a.images.Update(ctx, ref, nil)
+	if err == nil || pullSecret == nil || ctx.Err() != nil || errors.Is(err, runtime.ErrUnavailable) {
+		return err
+	}
+	logins, err := loginsFor(ref, []v1.Secret{*pullSecret})
+	if err != nil {
+		return fmt.Errorf("read the login: %w", err)
+	}
+	_, err = a.images.Update(ctx, ref, logins)
+	return err
+}
+
+// TakeImage gets an image of that name from another peer. [runtime.ErrNotFound] if none has one.
+func (a *Agent) TakeImage(ctx context.Context, ref string) error {
+	_, err := a.images.Take(ctx, ref)
+	return err
+}

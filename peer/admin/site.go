@@ -1,0 +1,43 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
+)
+
+// Site answers `rookery compose`. peer names the one that is meant. [facts.Client] is the other end.
+type Site interface {
+	Survey(ctx context.Context, peer string, q facts.Question) []facts.Peer
+	Pull(ctx context.Context, peer string, p facts.Pull) (facts.Image, error)
+}
+
+// maxQuestion is in bytes; a large project's has a few thousand.
+const maxQuestion = 1 << 20
+
+func (s *Server) handleSite(mux *http.ServeMux) {
+	mux.HandleFunc("POST "+facts.SurveyPath, func(w http.ResponseWriter, r *http.Request) {
+		var q facts.Question
+		if s.decodeQuestion(w, r, &q) {
+			s.reply(w, s.Site.Survey(r.Context(), r.URL.Query().Get("peer"), q), nil)
+		}
+	})
+	mux.HandleFunc("POST "+facts.PullPath, func(w http.ResponseWriter, r *http.Request) {
+		var p facts.Pull
+		if s.decodeQuestion(w, r, &p) {
+			image, err := s.Site.Pull(r.Context(), r.URL.Query().Get("peer"), p)
+			s.reply(w, image, err)
+		}
+	})
+}
+
+// decodeQuestion reads a request's body. If that fails, it has replied.
+func (s *Server) decodeQuestion(w http.ResponseWriter, r *http.Request, into any) bool {
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxQuestion)).Decode(into)
+	if err != nil {
+		s.reply(w, nil, requestError("read the request: "+err.Error()))
+	}
+	return err == nil
+}

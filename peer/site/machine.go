@@ -1,0 +1,99 @@
+package site
+
+import (
+	"context"
+	"errors"
+	goruntime "runtime"
+	"slices"
+	"sync"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// maxLookups of images run at once: each is a request to Podman.
+const maxLookups = 4
+
+// answer is a [facts.Peer] while several goroutines fill it.
+type answer struct {
+	mu sync.Mutex
+	facts.Peer
+}
+
+// note records the outcome for one key of the question: the failure, or else what found adds.
+func (a *answer) note(key string, err error, found func()) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	switch {
+	case err == nil:
+		found()
+	case !errors.Is(err, runtime.ErrNotFound) && !errors.Is(err, errAbsent):
+		a.Unknown[key] = err.Error()
+	}
+}
+
+// errAbsent is that the machine has no such path or device.
+var errAbsent = errors.New("it does not exist")
+
+// look answers for this machine.
+func (s *Server) look(ctx context.Context, q facts.Question) facts.Peer {
+	ctx, cancel := context.WithTimeout(ctx, ownTimeout)
+	defer cancel()
+	a := &answer{Peer: facts.Peer{
+		Architecture: goruntime.GOARCH,
+		Paths:        map[string]facts.File{}, Images: map[string]facts.Image{}, Unknown: map[string]string{},
+	}}
+	var all sync.WaitGroup
+	all.Go(func() { s.lookAtImages(ctx, q.Images, a) })
+	for _, path := range q.Paths {
+		all.Go(func() {
+			file, err := s.paths.read(ctx, path)
+			a.note(path, err, func() { a.Paths[path] = file })
+		})
+	}
+	if len(q.Ports) > 0 {
+		machine, err := s.Ports(q.Ports)
+		a.note(facts.Ports, err, func() { a.Ports = machine })
+	}
+	if len(q.Devices) > 0 {
+		lookAtDevices(q.Devices, cdiDirs(), a)
+	}
+	all.Wait()
+	return a.Peer
+}
+
+func lookAtDevices(names, dirs []string, a *answer) {
+	have, unread := cdiDevices(dirs)
+	for _, name := range names {
+		var err error
+		if !slices.Contains(have, name) {
+			if err = unread; err == nil {
+				err = errAbsent
+			}
+		}
+		a.note(name, err, func() { a.Devices = append(a.Devices, name) })
+	}
+}
+
+func (s *Server) lookAtImages(ctx context.Context, refs []string, a *answer) {
+	var all errgroup.Group
+	all.SetLimit(maxLookups)
+	defer all.Wait()
+	for _, ref := range refs {
+		all.Go(func() error {
+			image, err := s.image(ctx, ref)
+			a.note(ref, err, func() { a.Images[ref] = image })
+			return nil
+		})
+	}
+}
+
+func (s *Server) image(ctx context.Context, ref string) (facts.Image, error) {
+	pinned, err := s.Images.PinImage(ctx, ref)
+	return facts.Image{
+		ID: pinned.ID, Digest: pinned.Digest, Architectures: pinned.Architectures, Architecture: pinned.Architecture,
+		Created: pinned.Created, Volumes: pinned.Volumes, Private: pinned.Private,
+	}, err
+}

@@ -1,0 +1,128 @@
+// Package site answers what `rookery compose` asks before it changes anything: which paths, devices, ports and images
+// each peer has. It also pulls images ahead of their pods. The questions and answers are those of compose/facts;
+// peer/admin has the routes.
+package site
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/published"
+)
+
+// Images are those of this machine. [node.Agent] has them.
+type Images interface {
+	PinImage(ctx context.Context, ref string) (images.Pinned, error)
+	PullImage(ctx context.Context, ref string, pullSecret *v1.Secret) error
+	TakeImage(ctx context.Context, ref string) error
+}
+
+// Server is an [admin.Site]. All exported fields are required; its methods may be called concurrently.
+type Server struct {
+	Self   string
+	Peers  func() []admin.PeerInfo
+	Remote func(peer string) (*admin.Client, error)
+	Images Images
+	Ports  func([]published.Port) (published.Machine, error)
+
+	paths pathReader
+}
+
+// A peer has ownTimeout for its own machine, and tells what it has not found out by then. peerTimeout is longer, so
+// that this answer arrives.
+const (
+	ownTimeout  = 15 * time.Second
+	peerTimeout = 20 * time.Second
+)
+
+// Survey asks the peer of that name, or with an empty name all that run pods.
+func (s *Server) Survey(ctx context.Context, name string, q facts.Question) []facts.Peer {
+	peers := slices.DeleteFunc(s.Peers(), func(p admin.PeerInfo) bool { return p.Witness || name != "" && p.Name != name })
+	slices.SortFunc(peers, func(a, b admin.PeerInfo) int { return cmp.Compare(a.Name, b.Name) })
+	answers := make([]facts.Peer, len(peers))
+	var all sync.WaitGroup
+	for i, p := range peers {
+		all.Go(func() {
+			answers[i] = s.ask(ctx, p, q)
+			answers[i].Name, answers[i].Version, answers[i].Self = p.Name, p.Version, p.Name == s.Self
+		})
+	}
+	all.Wait()
+	return answers
+}
+
+func (s *Server) ask(ctx context.Context, p admin.PeerInfo, q facts.Question) facts.Peer {
+	if p.Name == s.Self {
+		return s.look(ctx, q)
+	}
+	if p.State != admin.Alive && p.State != admin.Joining {
+		return facts.Peer{Away: "it is " + p.State}
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
+	defer cancel()
+	var answers []facts.Peer
+	client, err := s.client(p.Name)
+	if err == nil {
+		answers, err = client.Survey(ctx, p.Name, q)
+	}
+	switch {
+	case errors.Is(err, facts.ErrOutdated):
+		return facts.Peer{Outdated: true}
+	case err != nil:
+		return facts.Peer{Away: err.Error()}
+	case len(answers) != 1:
+		return facts.Peer{Away: "it does not know its own record yet"}
+	}
+	return answers[0]
+}
+
+func (s *Server) client(peer string) (*facts.Client, error) {
+	remote, err := s.Remote(peer)
+	if err != nil {
+		return nil, err
+	}
+	return &facts.Client{Base: remote.Base, HTTP: remote.HTTP}, nil
+}
+
+// Pull has the peer of that name get an image; with an empty name, this one.
+func (s *Server) Pull(ctx context.Context, name string, p facts.Pull) (facts.Image, error) {
+	if name != "" && name != s.Self {
+		client, err := s.client(name)
+		if err != nil {
+			return facts.Image{}, err
+		}
+		return client.Pull(ctx, name, p)
+	}
+	var err error
+	switch p.From {
+	case facts.Registry:
+		err = s.Images.PullImage(ctx, p.Ref, pullSecret(p))
+	case facts.Peers:
+		err = s.Images.TakeImage(ctx, p.Ref)
+	default:
+		err = fmt.Errorf("%q is no source of images: it is %s or %s", p.From, facts.Registry, facts.Peers)
+	}
+	if err != nil {
+		return facts.Image{}, err
+	}
+	return s.image(ctx, p.Ref)
+}
+
+func pullSecret(p facts.Pull) *v1.Secret {
+	if len(p.Login) == 0 {
+		return nil
+	}
+	secret := &v1.Secret{Type: v1.SecretTypeDockerConfigJson, Data: map[string][]byte{v1.DockerConfigJsonKey: p.Login}}
+	secret.Namespace, secret.Name = p.Namespace, p.Secret
+	return secret
+}
