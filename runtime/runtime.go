@@ -407,9 +407,10 @@ type Image struct {
 	Healthcheck *Healthcheck
 	Shell       []string
 	Created     time.Time
-	// Architecture, as GOARCH, and Volumes, the sorted paths of its VOLUME instructions, are told by Image only.
-	Architecture string
-	Volumes      []string
+	// Architecture is as GOARCH. Volumes and Exposed ("80/tcp") are of its VOLUME and EXPOSE instructions, sorted.
+	// Images does not tell these three.
+	Architecture     string
+	Volumes, Exposed []string
 	// Labels and Containers are told by Images only. Containers is how many are made from
 	// it, running or not, of all owners.
 	Labels     map[string]string

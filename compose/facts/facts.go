@@ -59,6 +59,7 @@ type Image struct {
 	Architecture  string    `json:"architecture,omitempty"`
 	Created       time.Time `json:"created,omitzero"`
 	Volumes       []string  `json:"volumes,omitempty"` // sorted
+	Ports         []int32   `json:"ports,omitempty"`   // the TCP ports of EXPOSE, sorted
 	// Private: it was pulled with a login, which pods need too.
 	Private bool `json:"private,omitempty"`
 }

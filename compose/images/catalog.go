@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/distribution/reference"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
@@ -151,17 +152,19 @@ func (c *Catalog) Images() map[string]compose.Image {
 	return all
 }
 
-// Findings refuses the names of images and the pull policies that are not valid.
+// Findings refuses images that have no usable name, and pull policies that are not valid.
 func (c *Catalog) Findings() (all []compose.Finding) {
 	for _, name := range c.Project.ServiceNames() {
 		refuse := func(key string, err error) {
 			path := "services." + name + "." + key
 			all = append(all, compose.Finding{Severity: compose.Refusal, Path: path, Message: err.Error()})
 		}
-		if _, err := wantedBy(c.Project, c.Project.Services[name]); err != nil {
+		s := c.Project.Services[name]
+		_, malformed := reference.ParseAnyReference(s.Image) // the translation refuses that
+		if _, err := wantedBy(c.Project, s); err != nil && (s.Image == "" || malformed == nil) {
 			refuse("image", err)
 		}
-		if _, _, err := c.Project.Services[name].GetPullPolicy(); err != nil {
+		if _, _, err := s.GetPullPolicy(); err != nil {
 			refuse("pull_policy", err)
 		}
 	}

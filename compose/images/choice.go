@@ -98,7 +98,7 @@ func (w wanted) settle(peers []facts.Peer, old Choice, best candidate) Choice {
 		return old
 	}
 	choice := Choice{Tags: old.Tags, Pulled: old.Pulled, Image: compose.Image{
-		Reference: best.name, ID: best.ID, Volumes: best.Volumes, Architectures: best.Architectures,
+		Reference: best.name, ID: best.ID, Volumes: best.Volumes, Ports: best.Ports, Architectures: best.Architectures,
 	}}
 	variants := w.variants(peers, best)
 	for _, v := range variants {

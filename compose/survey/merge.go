@@ -14,7 +14,7 @@ import (
 // cluster is the path of findings that are about no key.
 const cluster = "cluster"
 
-const upgrade = "which would start containers without the project's settings: upgrade every peer first (`rookery peers upgrade`)"
+const upgrade = "which would start containers without the project's settings: upgrade every peer first (`rookery upgrade`)"
 
 // merge fills the site, and updates the record. What a peer has not told is taken from the record, so that its absence
 // changes no pin.

@@ -37,6 +37,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	// ports, ingresses
 
+	t.images()
 	t.placement()
 	t.followUpdates()
 	t.workloads()

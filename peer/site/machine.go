@@ -5,6 +5,8 @@ import (
 	"errors"
 	goruntime "runtime"
 	"slices"
+	"strconv"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -94,6 +96,19 @@ func (s *Server) image(ctx context.Context, ref string) (facts.Image, error) {
 	pinned, err := s.Images.PinImage(ctx, ref)
 	return facts.Image{
 		ID: pinned.ID, Digest: pinned.Digest, Architectures: pinned.Architectures, Architecture: pinned.Architecture,
-		Created: pinned.Created, Volumes: pinned.Volumes, Private: pinned.Private,
+		Created: pinned.Created, Volumes: pinned.Volumes, Ports: tcpPorts(pinned.Exposed), Private: pinned.Private,
 	}, err
+}
+
+// tcpPorts are the numbers of the TCP ports among an image's exposed ones, sorted. Of a range it is the first.
+func tcpPorts(exposed []string) (ports []int32) {
+	for _, text := range exposed {
+		numbers, protocol, _ := strings.Cut(text, "/")
+		first, _, _ := strings.Cut(numbers, "-")
+		if port, err := strconv.ParseUint(first, 10, 16); err == nil && (protocol == "" || protocol == "tcp") {
+			ports = append(ports, int32(port))
+		}
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
 }

@@ -37,6 +37,7 @@ func (r *Runtime) Image(ctx context.Context, ref string) (runtime.Image, error) 
 				out.Created = *report.Created
 			}
 			if report.Config != nil {
+				out.Exposed = slices.Sorted(maps.Keys(report.Config.ExposedPorts))
 				out.Volumes = slices.Sorted(maps.Keys(report.Config.Volumes))
 				out.StopSignal = report.Config.StopSignal
 				out.Cmd, out.Env = report.Config.Cmd, report.Config.Env
