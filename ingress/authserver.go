@@ -26,6 +26,7 @@ type authServer struct {
 	name      string   // that is looked up: Host, or what an ExternalName Service has for it
 	backend   *backend // of the Service that Host names; nil: it names none
 	err       error    // why it is never asked
+	relay     bool     // clients get its answers that do not let them in, as with Traefik's forwardAuth
 }
 
 // surroundings are what the cluster's objects say about who may be asked.

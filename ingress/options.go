@@ -21,6 +21,7 @@ const (
 	annotationTimeout  = "ingress.rookery.io/timeout"          // a duration such as 5m; 0 is none
 	annotationMaxBody  = "ingress.rookery.io/max-body-size"    // a quantity such as 10Mi; 0 is no bound
 	annotationProtocol = "ingress.rookery.io/backend-protocol" // http, https (any certificate) or h2c
+	annotationRelay    = "ingress.rookery.io/auth-relay"       // "true": clients get the answers of auth-url but 2xx
 )
 
 // protocol is how an endpoint is spoken to.
@@ -89,6 +90,15 @@ func parseOptions(ing *networkingv1.Ingress, o options) (options, []error) {
 			return fmt.Errorf("%q is not true or false", s)
 		}
 		o.redirect, o.force = on, on && o.force
+		return nil
+	})
+	read(annotationRelay, func(s string) error {
+		if s != "true" && s != "false" {
+			return fmt.Errorf("%q is not true or false", s)
+		}
+		if o.guard.auth != nil {
+			o.guard.auth.relay = s == "true"
+		}
 		return nil
 	})
 	read(annotationACME, func(s string) error {

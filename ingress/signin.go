@@ -1,6 +1,7 @@
 package ingress
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -14,6 +15,9 @@ import (
 
 // authTimeout is how long an auth server may take, finding it included.
 const authTimeout = 30 * time.Second
+
+// maxAuthBody is how much of an auth server's answer is read.
+const maxAuthBody = 64 << 10
 
 // errAuthPath is of a request whose values would lead to another path of the auth server than auth-url means.
 var errAuthPath = errors.New("the path for the auth server is not valid")
@@ -36,6 +40,11 @@ func (h *handler) signIn(w http.ResponseWriter, v variables, x *exchange, t *tab
 		return nil, false
 	}
 	status := resp.StatusCode
+	if server.relay && status/100 > 2 && status/100 < 5 {
+		h.auth.note(server, nil)
+		relayAnswer(w, resp)
+		return nil, false
+	}
 	if status/100 != 2 && status != http.StatusUnauthorized && status != http.StatusForbidden {
 		h.auth.note(server, answerError(status))
 		http.Error(w, "the server for signing in has answered neither yes nor no", http.StatusInternalServerError)
@@ -59,6 +68,18 @@ func (h *handler) signIn(w http.ResponseWriter, v variables, x *exchange, t *tab
 	return nil, false
 }
 
+// relayAnswer gives the client an auth server's refusal, or its redirect to the sign-in.
+func relayAnswer(w http.ResponseWriter, resp *http.Response) {
+	for _, name := range []string{"Location", "Set-Cookie", "Www-Authenticate", "Content-Type", "Content-Encoding", "Retry-After"} {
+		if values := resp.Header[name]; values != nil {
+			w.Header()[name] = values
+		}
+	}
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(resp.StatusCode)
+	_, _ = io.Copy(w, resp.Body) // from memory, to a client that may be gone
+}
+
 // answerError is the status of an auth server's answer that is neither 2xx, 401 nor 403.
 type answerError int
 
@@ -66,7 +87,7 @@ func (e answerError) Error() string {
 	return fmt.Sprintf("it answers %d %s, where 2xx, 401 or 403 is expected", int(e), http.StatusText(int(e)))
 }
 
-// askAuth returns the auth server's answer without its body, which no client gets. Redirects are not followed.
+// askAuth returns the auth server's answer; with its body, in memory, only if that is relayed. Redirects are not followed.
 func (h *handler) askAuth(v variables, protected *route, t *table) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(v.r.Context(), authTimeout)
 	defer cancel()
@@ -93,8 +114,13 @@ func (h *handler) askAuth(v variables, protected *route, t *table) (*http.Respon
 		return nil, err
 	}
 	defer resp.Body.Close()
+	if server.relay && resp.StatusCode/100 > 2 {
+		body, err := io.ReadAll(io.LimitReader(resp.Body, maxAuthBody))
+		resp.Body = io.NopCloser(bytes.NewReader(body))
+		return resp, err
+	}
 	if resp.StatusCode != http.StatusSwitchingProtocols {
-		_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // only so that the connection can be used again
+		_, _ = io.CopyN(io.Discard, resp.Body, maxAuthBody) // only so that the connection can be used again
 	}
 	return resp, nil
 }

@@ -29,7 +29,7 @@ func foreign(key string) (domain, name string, ok bool) {
 	case !cut: // Traefik 1 had traefik.frontend.…
 		return "", domain, strings.HasPrefix(domain, "traefik.")
 	case domain == ownDomain:
-		own := []string{"ssl-redirect", "timeout", "max-body-size", "backend-protocol", "ignore-annotations"}
+		own := []string{"ssl-redirect", "timeout", "max-body-size", "backend-protocol", "auth-relay", "ignore-annotations"}
 		return domain, name, !slices.Contains(own, name) && !strings.HasPrefix(name, "acme")
 	}
 	return domain, name, controllers.MatchString(domain) ||
