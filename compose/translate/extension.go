@@ -19,6 +19,10 @@ const extensionKey = "x-rookery"
 type serviceExtension struct {
 	// Update is a value of the annotation rookery.io/update.
 	Update string `json:"update"`
+	// Hosts get an Ingress to Port, with certificates of the LAN's CA, or else by ACME.
+	Hosts []string `json:"hosts"`
+	Port  uint16   `json:"port"`
+	ACME  bool     `json:"acme"`
 }
 
 // extension reads x-rookery of the thing at path into a pointer to a struct with JSON tags. It refuses unknown keys and

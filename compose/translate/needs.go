@@ -10,7 +10,7 @@ import (
 
 // Needs returns what the peers have to be asked about before the project is translated, sorted.
 func Needs(project *types.Project) compose.Needs {
-	var needs compose.Needs
+	needs := compose.Needs{Ports: neededPorts(project)}
 	for _, s := range project.Services {
 		for _, mount := range s.Volumes {
 			if _, relative := relativeSource(mount); mount.Type == types.VolumeTypeBind && !relative {

@@ -35,7 +35,8 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	t.networks()
 
-	// ports, ingresses
+	t.ports()
+	t.ingresses()
 
 	t.images()
 	t.placement()

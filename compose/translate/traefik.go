@@ -1,0 +1,265 @@
+package translate
+
+import (
+	"cmp"
+	"maps"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+)
+
+// section is the labels of one of Traefik's routers, services or middlewares, such as traefik.http.routers.web.*.
+type section struct {
+	service *service
+	name    string
+	key     string            // for findings
+	values  map[string]string // by the rest of the label, in lower case
+}
+
+// traefik is the labels of a project. As in Traefik, a section can be named from any of its services.
+type traefik struct {
+	*translation
+	routers, backends, middlewares []*section
+}
+
+// traefikRouters reads the traefik.* labels of all services.
+func (t *translation) traefikRouters() (all []*router) {
+	labels := &traefik{translation: t}
+	for _, s := range t.services() {
+		labels.read(s)
+	}
+	for _, given := range labels.routers {
+		if r := labels.router(given); r != nil {
+			all = append(all, r)
+		}
+	}
+	for _, s := range t.services() {
+		socket := func(v types.ServiceVolumeConfig) bool { return strings.HasSuffix(v.Source, ".sock") }
+		if isTraefik(s) && slices.ContainsFunc(s.Volumes, socket) {
+			t.warn(s.key("image"), "Traefik finds no containers here, and is not needed: Rookery's Ingress serves the "+
+				"traefik.* labels of every project, with certificates; remove the service %s", s.Name)
+		}
+	}
+	return all
+}
+
+func isTraefik(s *service) bool {
+	name, _, _ := strings.Cut(s.Image, "@")
+	name, _, _ = strings.Cut(path.Base(name), ":")
+	return name == "traefik"
+}
+
+// read sorts the labels of a service into sections.
+func (t *traefik) read(s *service) {
+	values, places := map[string]string{}, map[string]string{}
+	take := func(place string, labels types.Labels) {
+		for _, label := range slices.Sorted(maps.Keys(labels)) {
+			if rest, ok := strings.CutPrefix(strings.ToLower(strings.TrimSpace(label)), "traefik."); ok {
+				values[rest], places[rest] = strings.TrimSpace(labels[label]), s.key(place)
+			}
+		}
+	}
+	if take("labels", s.Labels); s.Deploy != nil {
+		take("deploy.labels", s.Deploy.Labels)
+	}
+	if enable, given := values["enable"]; given && !isTrue(enable) {
+		return
+	}
+	kinds := map[string]*[]*section{"routers": &t.routers, "services": &t.backends, "middlewares": &t.middlewares}
+	for _, label := range slices.Sorted(maps.Keys(values)) {
+		switch parts := strings.SplitN(label, ".", 4); {
+		case slices.Contains([]string{"enable", "docker", "swarm", "constraint-label", "tags"}, parts[0]):
+		case parts[0] == "tcp" || parts[0] == "udp":
+			t.warn(places[label], "Traefik's TCP and UDP routers are not served: publish the port with `ports`")
+		case parts[0] == "http" && len(parts) == 4 && kinds[parts[1]] != nil:
+			list := kinds[parts[1]]
+			i := slices.IndexFunc(*list, func(c *section) bool { return c.service == s && c.name == parts[2] })
+			if i < 0 {
+				key := places[label] + ".traefik." + strings.Join(parts[:3], ".")
+				i, *list = len(*list), append(*list, &section{s, parts[2], key, map[string]string{}})
+			}
+			(*list)[i].values[parts[3]] = values[label]
+		case parts[0] == "http":
+			t.refuse(places[label]+".traefik."+label, "Traefik has no such label, and it may be meant to protect: "+
+				"write traefik.http.routers.NAME.…, .services.NAME.… or .middlewares.NAME.…")
+		default:
+			t.warn(places[label]+".traefik."+label, "has no effect: the labels traefik.http.* of Traefik 2 and 3 are "+
+				"served; or use x-rookery: {hosts: [NAME]}")
+		}
+	}
+}
+
+func isTrue(text string) bool {
+	on, err := strconv.ParseBool(text)
+	return err == nil && on
+}
+
+// commaList splits the value of a label.
+func commaList(text string) (all []string) {
+	for item := range strings.SplitSeq(text, ",") {
+		if item = strings.TrimSpace(item); item != "" {
+			all = append(all, item)
+		}
+	}
+	return all
+}
+
+// named finds the section that a label of the service names, its own first; nil: the project has none.
+func named(all []*section, name string, s *service) (found *section) {
+	name, provider, _ := strings.Cut(strings.ToLower(name), "@")
+	if provider != "" && provider != "docker" && provider != "swarm" {
+		return nil
+	}
+	for _, c := range all {
+		if c.name == name && (found == nil || c.service == s) {
+			found = c
+		}
+	}
+	return found
+}
+
+// router reads one; nil: it gives no Ingress.
+func (t *traefik) router(given *section) *router {
+	r := &router{service: given.service, name: given.name, key: given.key, annotations: map[string]string{
+		ownAnnotation + "timeout": "1h", // Traefik waits for a response without end, and long polls rely on it
+	}}
+	rule, target := given.values["rule"], strings.ToLower(given.values["service"])
+	if strings.HasSuffix(target, "@internal") {
+		t.warn(r.key, "is not served: %s is a part of Traefik; remove the router", target)
+		return nil
+	}
+	matches, err := parseRule(rule)
+	r.matches, r.priority = matches, len(rule)
+	t.routerOptions(r, given.values)
+	t.applyMiddlewares(r, commaList(given.values["middlewares"]), nil)
+	redirects, points := r.toHTTPS && !r.secure, commaList(given.values["entrypoints"])
+	r.secure = r.secure || r.toHTTPS
+	switch {
+	case rule == "":
+		t.refuse(r.key, "has no rule: add one, such as traefik.http.routers.%s.rule=Host(`app.home.arpa`)", r.name)
+	case redirects && t.hasSecureRouter(matches): // its Ingress redirects
+	case redirects && (err != nil || len(points) > 0 && !slices.ContainsFunc(points, secureEntryPoint)):
+		t.note(r.key, "only redirects, and is left out: the Ingress redirects to HTTPS each host whose router has TLS")
+	case err != nil:
+		t.refuse(r.key+".rule", "%v", err)
+	case len(matches) == 0:
+		t.warn(r.key+".rule", "no request matches it: join hosts with ||, not with &&")
+	case t.routerBackend(r, target):
+		return r
+	}
+	return nil
+}
+
+// hasSecureRouter tells whether a router with TLS has one of these hosts, so that their redirect needs no Ingress.
+func (t *traefik) hasSecureRouter(matches []match) bool {
+	return slices.ContainsFunc(t.routers, func(other *section) bool {
+		theirs, _ := parseRule(other.values["rule"]) // that router's own turn tells of it
+		return isSecure(other.values) && slices.ContainsFunc(theirs, func(o match) bool {
+			return slices.ContainsFunc(matches, func(m match) bool { return m.host == o.host })
+		})
+	})
+}
+
+// secureEntryPoint tells whether an entry point has one of the customary names of that for HTTPS.
+func secureEntryPoint(name string) bool {
+	return slices.Contains([]string{"websecure", "web-secure", "web-secured", "https", "secure"}, plainLabel(name))
+}
+
+// knownEntryPoint tells whether it has one of those, or one of that for HTTP.
+func knownEntryPoint(name string) bool {
+	return secureEntryPoint(name) || slices.Contains([]string{"web", "http", "web-insecure", "insecure"}, plainLabel(name))
+}
+
+// isSecure tells whether a router is for HTTPS only.
+func isSecure(values map[string]string) bool {
+	for key, value := range values {
+		if strings.HasPrefix(key, "tls.") || key == "tls" && (value == "" || isTrue(value)) {
+			return true
+		}
+	}
+	points := commaList(values["entrypoints"])
+	return len(points) > 0 && !slices.ContainsFunc(points, func(name string) bool { return !secureEntryPoint(name) })
+}
+
+func (t *traefik) routerOptions(r *router, values map[string]string) {
+	r.secure = isSecure(values)
+	for option, value := range values {
+		switch key := r.key + "." + option; {
+		case slices.Contains([]string{"rule", "rulesyntax", "service", "middlewares", "tls"}, option),
+			strings.HasPrefix(option, "observability."), option == "tls.options" && value == "default":
+		case option == "tls.certresolver":
+			r.acme = value != ""
+		case strings.HasPrefix(option, "tls.domains"):
+			t.warn(r.key+".tls.domains", "has no effect: each host of the rule gets a certificate of its own")
+		case option == "priority":
+			priority, err := strconv.Atoi(value)
+			if r.priority = cmp.Or(priority, r.priority); err != nil {
+				t.refuse(key, "%q is not a number", value)
+			}
+		case option == "entrypoints":
+			points := commaList(value)
+			if len(points) > 0 && !slices.ContainsFunc(points, knownEntryPoint) {
+				t.refuse(key, "the entry point %q may be one that only some clients reach, and the Ingress has ports "+
+					"for all: write web or websecure, with the middleware ipallowlist if need be", points[0])
+			}
+		default:
+			t.refuse(key, "is not served, and may protect the service: remove the label if it does not")
+		}
+	}
+}
+
+// routerBackend finds where the router's requests go: to Traefik's service of that name, or else to the only one that
+// is defined beside the router.
+func (t *traefik) routerBackend(r *router, name string) bool {
+	own := slices.DeleteFunc(slices.Clone(t.backends), func(c *section) bool { return c.service != r.service })
+	to := named(t.backends, name, r.service)
+	switch {
+	case to != nil:
+	case name == "" && len(own) == 1:
+		to = own[0]
+	case name == "" && len(own) > 1:
+		t.refuse(r.key, "there are several traefik.http.services beside it: name one with the label .service")
+		return false
+	case len(own) == 0 && !strings.HasSuffix(name, "@file"): // the one that Traefik makes for a container
+		to = &section{service: r.service, name: r.name, key: r.key}
+	default:
+		t.refuse(r.key+".service", "no label of this project defines the service %q: add "+
+			"traefik.http.services.NAME.loadbalancer.server.port, and name that one", name)
+		return false
+	}
+	r.backend = backend{pod: to.service.pod}
+	for option, value := range to.values {
+		t.backendOption(r, to.key+"."+option, strings.TrimPrefix(option, "loadbalancer."), value)
+	}
+	if r.backend.port == 0 {
+		cure := "add the label traefik.http.services." + to.name + ".loadbalancer.server.port"
+		r.backend.port = t.defaultPort(to.service, r.key, cure)
+	}
+	return true
+}
+
+func (t *traefik) backendOption(r *router, key, option, value string) {
+	switch group, _, _ := strings.Cut(option, "."); {
+	case option == "server.port":
+		port, err := strconv.ParseUint(value, 10, 16)
+		if r.backend.port = max(int32(port), 1); err != nil || port == 0 {
+			t.refuse(key, "%q is not a port from 1 to 65535", value)
+		}
+	case option == "server.scheme" && slices.Contains([]string{"http", "https", "h2c"}, value):
+		r.annotations[ownAnnotation+"backend-protocol"] = value
+	case option == "passhostheader" && isTrue(value), option == "sticky.cookie" && value == "false":
+	case option == "sticky.cookie.name":
+		r.annotations[nginxAnnotation+"session-cookie-name"] = value
+		fallthrough
+	case group == "sticky":
+		r.annotations[nginxAnnotation+"affinity"] = "cookie"
+	case slices.Contains([]string{"passhostheader", "healthcheck", "responseforwarding", "serverstransport", "strategy"}, group):
+		t.warn(key, "has no effect: the Ingress passes each request on, with its Host, to a healthy pod")
+	default:
+		t.refuse(key, "%q cannot be served: name the container's port with loadbalancer.server.port, and http, https "+
+			"or h2c with loadbalancer.server.scheme", value)
+	}
+}
