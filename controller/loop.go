@@ -27,6 +27,7 @@ func ours() []controller {
 		{name: "rebalance", user: "replicaset-controller", run: runRebalance},
 		{name: "api-endpoints", user: "endpointslice-controller", run: runAPIEndpoints},
 		{name: "load-balancer", user: "service-controller", run: runLoadBalancer},
+		{name: "published-ports", user: "service-controller", run: runPublished},
 	}
 }
 

@@ -5,7 +5,12 @@ import (
 	"fmt"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/apiserver/admission"
 	"github.com/rundigitalplatform/rookery/dnsserver"
+	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // ForClients are the ports at which others than peers reach this machine itself, as "80/tcp". ingress are those of
@@ -41,6 +46,26 @@ func (c Config) openPorts(backend string) []string {
 		lan = &c.DNS.LAN
 	}
 	return append(c.Ports.Between(backend), c.Ports.ForClients(lan, c.Ingress.HTTP, c.Ingress.HTTPS)...)
+}
+
+// withPorts tells admission which ports no Service may publish. They are the same on all peers as a rule; where they
+// are not, a peer keeps its own all the same.
+func (c Config) withPorts(site admission.Site) admission.Site {
+	ports := func(protocol corev1.Protocol, numbers ...uint16) (all []published.Port) {
+		for _, number := range numbers {
+			if number != 0 {
+				all = append(all, published.One(protocol, int32(number)))
+			}
+		}
+		return all
+	}
+	const tcp, udp = corev1.ProtocolTCP, corev1.ProtocolUDP
+	site.Own = map[string][]published.Port{
+		"port": ports(tcp, c.Ports.API), "gossip-port": append(ports(tcp, c.Ports.Gossip), ports(udp, c.Ports.Gossip)...),
+		"wireguard-port": ports(udp, c.Ports.WireGuard), "kubelet-port": ports(tcp, c.Ports.Kubelet),
+	}
+	site.Ingress, site.IngressController = ports(tcp, c.Ingress.HTTP, c.Ingress.HTTPS), ingress.ControllerName
+	return site
 }
 
 // ofNode is the port that the Node names: that of a kubelet, or else the peer port, which peers ask.

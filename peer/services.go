@@ -79,7 +79,7 @@ func (p *Peer) composeServices() error {
 	})
 	p.netcheck = netcheck.New(netcheck.Config{
 		Self: p.id.Name(), Settings: settings, Network: p.network, Informers: inf, Records: p.registry.Peers,
-		Alive: p.live.Alive, Selves: selves, Split: p.rollouts.Split, Log: p.log,
+		Alive: p.live.Alive, Selves: selves, Split: p.rollouts.Split, Unserved: p.balancer.Unserved, Log: p.log,
 	})
 	p.refusals = newRefusals(settings, inf.Core().V1().Pods().Lister(), log)
 	legacyregistry.Registerer().MustRegister(proxy.Metrics, p.policies, p.refusals)

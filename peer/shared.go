@@ -50,7 +50,7 @@ func (p *Peer) composeAPI() (err error) {
 		serviceCIDRs = append(serviceCIDRs, r.ServiceCIDR)
 	}
 	p.api, err = apiserver.New(apiserver.Config{
-		Store: p.store, Secrets: p.keys, Site: p.roster.Site(cfg.DNS.LAN.Zone), Alive: p.live.Alive,
+		Store: p.store, Secrets: p.keys, Site: cfg.withPorts(p.roster.Site(cfg.DNS.LAN.Zone)), Alive: p.live.Alive,
 		ClientCAs: id.Pool, Revoked: p.remote.Revoked, TokenKeys: id.ServiceAccountKeys, OIDC: cfg.OIDC, Audit: cfg.Audit,
 		ServiceCIDRs: serviceCIDRs, NodePorts: cfg.Ports.Node, APIPort: int(cfg.Ports.API),
 		Kubelet: p.remote.Endpoint, KubeletPort: int(cfg.Ports.Kubelet), ConsolePath: console.Path,

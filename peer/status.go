@@ -77,7 +77,9 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Member: p.members.Member, Loops: loops, Agent: p.agent.Agent, Keys: p.keys, Backups: p.backups.Problems,
 		Pods: p.api.Informers().Core().V1().Pods().Lister(), AuthFailures: p.proxy.AuthFailures, Paths: p.network.Paths,
 		Strays: p.members.Strays, Conflicts: conflicts,
-		Ports:      selfcheck.Ports{DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem},
+		Ports: selfcheck.Ports{
+			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
+		},
 		More:       []func() []admin.Problem{p.alerts.Problems, p.certs.Problems},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

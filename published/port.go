@@ -81,6 +81,8 @@ func (p Port) Passing(held Port) bool {
 type Machine struct {
 	// Addresses are those of the machine at which a port can answer: of the cluster's IP families, loopback included.
 	Addresses []netip.Addr `json:"addresses,omitempty"`
+	// Ingress are the ports at which it serves Ingresses while there are any.
+	Ingress []Port `json:"ingress,omitempty"`
 	// Holders have some of the ports already.
 	Holders []Holder `json:"holders,omitempty"`
 }

@@ -61,12 +61,18 @@ func Of(svc *corev1.Service) ([]Port, error) {
 	return ports, nil
 }
 
+// Possible tells whether a port can be published at such an address. What comes to a link-local one of IPv6 is not routed.
+func Possible(addr netip.Addr) bool {
+	addr = addr.Unmap()
+	return addr.Zone() == "" && !addr.IsMulticast() && (addr.Is4() || !addr.IsLinkLocalUnicast())
+}
+
 func parseAddress(text string) (netip.Addr, error) {
 	if text == "" {
 		return netip.Addr{}, nil
 	}
 	addr, err := netip.ParseAddr(text)
-	if err != nil || addr.Zone() != "" || addr.IsMulticast() || addr.Is6() && addr.IsLinkLocalUnicast() {
+	if err != nil || !Possible(addr) {
 		return netip.Addr{}, fmt.Errorf("%q is not an address such as 127.0.0.1 or 192.168.1.10", text)
 	}
 	return addr.Unmap(), nil

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
@@ -47,6 +48,9 @@ func assigned(svc *corev1.Service) []netip.Addr {
 }
 
 func balanced(svc *corev1.Service) (all []netip.Addr) {
+	if published.Is(svc) {
+		return nil // its status has the peers' addresses, which it does not hold
+	}
 	for _, at := range svc.Status.LoadBalancer.Ingress {
 		all = append(all, parseAddrs(at.IP)...)
 	}

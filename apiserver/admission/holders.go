@@ -18,6 +18,7 @@ import (
 	corev1conversion "k8s.io/kubernetes/pkg/apis/core/v1"
 	"k8s.io/kubernetes/pkg/apis/networking"
 
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
@@ -31,6 +32,11 @@ type Site struct {
 	Networks []netip.Prefix
 	// Peers are the ports of Rookery at each address of each peer. It is called concurrently. nil: there are none.
 	Peers func() ([]netip.AddrPort, error)
+	// Own are the ports that the daemon has on every peer, by the setting that moves them.
+	Own map[string][]published.Port
+	// Ingress are the ports that it has while IngressController serves an Ingress.
+	Ingress           []published.Port
+	IngressController string
 	// LANZone is the DNS zone in which the LAN finds Services and Ingresses; "": there is none.
 	LANZone string
 }
@@ -72,9 +78,15 @@ func (p *holders) Validate(ctx context.Context, a admission.Attributes, _ admiss
 		if err := p.validateAddresses(ctx, a, &svc, &old); err != nil {
 			return err
 		}
+		if err := p.validatePorts(ctx, a, &svc, &old); err != nil {
+			return err
+		}
 		return p.warnOfName(ctx, &svc, &old)
 	case *networking.Ingress:
 		old, _ := a.GetOldObject().(*networking.Ingress)
+		if err := p.warnOfPorts(ctx, old == nil); err != nil {
+			return err
+		}
 		return p.validateHosts(ctx, a, slices.DeleteFunc(hostsOf(obj), func(host string) bool {
 			return p.zone == "" || !strings.HasSuffix(host, p.zone) || slices.Contains(hostsOf(old), host)
 		}))
@@ -124,16 +136,20 @@ func (p *holders) validateAddresses(ctx context.Context, a admission.Attributes,
 	if err != nil {
 		return err
 	}
-	if !h.shared[metav1.NamespaceSystem] { // who could write the annotation need not; an error is a no
-		decision, _, _ := p.cfg.Authorizer.Authorize(ctx, authorizer.AttributesRecord{
-			User: a.GetUserInfo(), Verb: "update", APIVersion: "v1", Resource: "namespaces", Name: metav1.NamespaceSystem, ResourceRequest: true,
-		})
-		h.administrator = decision == authorizer.DecisionAllow
-	}
+	h.administrator = !h.shared[metav1.NamespaceSystem] && p.isAdministrator(ctx, a)
 	if err := h.refuseFrontends(added, old); err != nil {
 		return admission.NewForbidden(a, err)
 	}
 	return nil
+}
+
+// isAdministrator tells whether who writes could have kube-system share with the namespace, and so need not.
+// An error is a no.
+func (p *holders) isAdministrator(ctx context.Context, a admission.Attributes) bool {
+	decision, _, _ := p.cfg.Authorizer.Authorize(ctx, authorizer.AttributesRecord{
+		User: a.GetUserInfo(), Verb: "update", APIVersion: "v1", Resource: "namespaces", Name: metav1.NamespaceSystem, ResourceRequest: true,
+	})
+	return decision == authorizer.DecisionAllow
 }
 
 func (p *holders) validateHosts(ctx context.Context, a admission.Attributes, added []string) error {

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
@@ -109,7 +110,9 @@ func (p *planner) whyTaken(ctx context.Context, addr netip.Addr, saved, holder *
 func outerAddresses(s *v1.Service) []netip.Addr {
 	texts := slices.Clone(s.Spec.ExternalIPs)
 	for _, in := range s.Status.LoadBalancer.Ingress {
-		texts = append(texts, in.IP)
+		if !published.Is(s) { // else it is a peer's own
+			texts = append(texts, in.IP)
+		}
 	}
 	addrs := parseAddresses(texts)
 	slices.SortFunc(addrs, netip.Addr.Compare)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // elect returns the addresses that are this peer's to answer for; own are its other LANs.
@@ -131,7 +132,7 @@ func those(peers []Peer, on func(Peer) bool) []string {
 
 // addresses are the Service's that the cluster has given out.
 func (a *Announcer) addresses(svc *corev1.Service) (out []netip.Addr) {
-	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer {
+	if svc.Spec.Type != corev1.ServiceTypeLoadBalancer || published.Is(svc) { // that has the peers' own addresses
 		return nil
 	}
 	for _, in := range svc.Status.LoadBalancer.Ingress {

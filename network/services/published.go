@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/network/conntrack"
 	"github.com/rundigitalplatform/rookery/network/listening"
 	"github.com/rundigitalplatform/rookery/network/overlay"
@@ -183,6 +185,11 @@ func (c *Controller) Survey(ports []published.Port) (published.Machine, error) {
 	for _, a := range slices.SortedFunc(maps.Keys(addrs), netip.Addr.Compare) {
 		if slices.ContainsFunc(c.cfg.Families, func(s Self) bool { return s.has(a) && !s.ServiceCIDR.Contains(a) }) {
 			m.Addresses = append(m.Addresses, a)
+		}
+	}
+	for _, port := range c.cfg.Publishing.Yielded {
+		if port != 0 {
+			m.Ingress = append(m.Ingress, published.One(corev1.ProtocolTCP, int32(port)))
 		}
 	}
 	if m.Holders, err = c.publisher.holders.programs(ports); err != nil {

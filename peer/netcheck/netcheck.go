@@ -50,7 +50,9 @@ type Config struct {
 	// Selves and Split are what the rules of Services are written with.
 	Selves func() []services.Self
 	Split  func(*corev1.Service) *balance.Split
-	Log    *slog.Logger
+	// Unserved are the published ports that programs of this machine keep; nil: none.
+	Unserved func() []services.Unserved
+	Log      *slog.Logger
 }
 
 // Checker looks at the network from one peer. Its methods may be called concurrently.

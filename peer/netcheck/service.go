@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // Service is what this peer makes of a Service.
@@ -27,10 +28,14 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 		return admin.Service{}, err
 	}
 	out := admin.Service{Peer: c.cfg.Self, Addresses: addressesOf(svc)}
-	for _, port := range svc.Spec.Ports {
+	ports, invalid := published.Of(svc)
+	for i, port := range svc.Spec.Ports {
 		text := fmt.Sprintf("%s %d/%s", port.Name, port.Port, port.Protocol)
 		if port.NodePort != 0 {
 			text += fmt.Sprintf(", on every peer %d", port.NodePort)
+		}
+		if ports != nil {
+			text += fmt.Sprintf(", published on every peer as %s", ports[i])
 		}
 		out.Ports = append(out.Ports, text)
 	}
@@ -55,13 +60,33 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 	case len(out.Endpoints) == 0 && len(svc.Spec.Selector) > 0:
 		out.Notes = append(out.Notes,
 			"No pod matches its selector "+labels.FormatLabels(svc.Spec.Selector)+" and has its ports: connections are refused.")
+	case !used && ports != nil && len(out.Endpoints) > 0:
+		out.Notes = append(out.Notes, "No endpoint is ready: its published ports lead to those on living peers all the same.")
 	case !used:
 		out.Notes = append(out.Notes, unanswered(svc, of, c.cfg.Alive, c.cfg.Selves()))
 	}
-	if svc.Spec.Type == corev1.ServiceTypeLoadBalancer && len(svc.Status.LoadBalancer.Ingress) == 0 {
+	if published.Is(svc) {
+		out.Notes = append(out.Notes, c.unpublished(svc, invalid)...)
+	} else if svc.Spec.Type == corev1.ServiceTypeLoadBalancer && len(svc.Status.LoadBalancer.Ingress) == 0 {
 		out.Notes = append(out.Notes, "It has no address on the LAN; `rookery describe service` may say why.")
 	}
 	return out, nil
+}
+
+// unpublished says which published ports do not lead to the Service on this peer.
+func (c *Checker) unpublished(svc *corev1.Service, invalid error) (notes []string) {
+	if invalid != nil {
+		return []string{fmt.Sprintf("Nothing is published: %v.", invalid)}
+	}
+	if c.cfg.Unserved == nil {
+		return nil
+	}
+	for _, u := range c.cfg.Unserved() {
+		if u.Namespace == svc.Namespace && u.Service == svc.Name {
+			notes = append(notes, fmt.Sprintf("On this peer %s stays with %s, which listens there.", u.Port, u.Program))
+		}
+	}
+	return notes
 }
 
 // unanswered says what clients on this peer see of a Service none of whose endpoints are for them.
@@ -90,8 +115,12 @@ func addressesOf(svc *corev1.Service) (out []string) {
 	for _, ip := range svc.Spec.ExternalIPs {
 		out = append(out, ip+" (external)")
 	}
+	whose := " (load balancer)"
+	if published.Is(svc) {
+		whose = " (a peer)"
+	}
 	for _, in := range svc.Status.LoadBalancer.Ingress {
-		out = append(out, cmp.Or(in.IP, in.Hostname)+" (load balancer)")
+		out = append(out, cmp.Or(in.IP, in.Hostname)+whose)
 	}
 	return out
 }

@@ -72,7 +72,7 @@ func (o Objects) Problems() []admin.Problem {
 		c.accepting[ns.Name] = accepted(ns)
 	}
 	sets := c.replicated()
-	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(),
+	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.storage(), c.undeleted(), c.survival(sets), c.moves(sets), c.strategies())
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 func (c comparison) services(sets []workload) (all []admin.Problem) {
@@ -39,7 +40,7 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 		if s.DeletionTimestamp != nil {
 			continue
 		}
-		if s.Spec.Type == corev1.ServiceTypeLoadBalancer && len(s.Status.LoadBalancer.Ingress) == 0 {
+		if s.Spec.Type == corev1.ServiceTypeLoadBalancer && len(s.Status.LoadBalancer.Ingress) == 0 && !published.Is(s) {
 			all = append(all, c.about("Service", s, c.noAddress(s)))
 		}
 		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {

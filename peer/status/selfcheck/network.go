@@ -42,6 +42,24 @@ func (c *Checker) ports() (all []admin.Problem) {
 	return all
 }
 
+// published are the ports of Services that programs of this machine keep.
+func (c *Checker) published() (all []admin.Problem) {
+	if c.cfg.Ports.Published == nil {
+		return nil
+	}
+	for _, u := range c.cfg.Ports.Published() {
+		part := fmt.Sprintf("published/%s/%s/%s", u.Namespace, u.Service, u.Port)
+		known := func(p admin.Problem) bool { return p.ID == admin.PeerID(c.cfg.Self, part) }
+		if u.Passing || u.Aside() || slices.ContainsFunc(all, known) {
+			continue
+		}
+		all = append(all, c.problem(part, admin.Warning,
+			fmt.Sprintf("Service %s/%s does not answer at %s: %s listens there", u.Namespace, u.Service, u.Port, u.Program),
+			"stop that program, or publish another port; the other peers answer"))
+	}
+	return all
+}
+
 // conflicts are this peer's load balancer addresses that another machine has, too.
 func (c *Checker) conflicts() (all []admin.Problem) {
 	if c.cfg.Conflicts == nil {

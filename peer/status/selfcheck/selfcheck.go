@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
+	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/node/trial"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/check"
@@ -49,6 +50,8 @@ type Ports struct {
 	DNS     func() []dnsserver.Unserved
 	Ingress func() []ingress.Fault
 	Kubelet func() *admin.Problem
+	// Published may be nil.
+	Published func() []services.Unserved
 }
 
 // Config is the parts that are asked; all of it is required.
@@ -88,7 +91,7 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
-	all := slices.Concat(c.loops(), c.ports(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
+	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
 		c.conflicts(), c.firewall(ctx, thorough), c.strays(), c.keys(), c.backups())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)

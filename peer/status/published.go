@@ -1,0 +1,84 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/published"
+)
+
+// publishedPorts are the clashes of published ports with other objects, which admission has only warned of or could
+// not see. Each peer tells of those with its programs itself.
+func (c comparison) publishedPorts() (all []admin.Problem) {
+	for _, s := range c.Services {
+		if !published.Is(s) || s.DeletionTimestamp != nil {
+			continue
+		}
+		ports, err := published.Of(s)
+		if err != nil {
+			all = append(all, c.about("Service", s, admin.Problem{
+				ID: "published", What: "publishes nothing: " + err.Error(), Do: "correct the annotation",
+			}))
+			continue
+		}
+		if lost := c.lostPorts(s, ports); len(lost) > 0 {
+			all = append(all, c.about("Service", s, admin.Problem{
+				ID: "published", Early: admin.Hidden, Patience: settleTime,
+				What: "does not answer at " + strings.Join(lost, "; "), Do: "give one of the two another port",
+			}))
+		}
+		if port, ok := c.ingressPort(ports); ok {
+			all = append(all, c.about("Service", s, admin.Problem{
+				ID: "ingress", Early: admin.Hidden, Patience: settleTime,
+				What: fmt.Sprintf("publishes %s, so no Ingress or Gateway is served there", port),
+				Do:   "give it an Ingress or another port; or change ingress-http and ingress-https",
+			}))
+		}
+	}
+	return all
+}
+
+// lostPorts says which of the Service's ports something else gets.
+func (c comparison) lostPorts(s *corev1.Service, ports []published.Port) (lost []string) {
+	check := func(theirs []published.Port, format string, args ...any) {
+		for _, port := range theirs {
+			if both, clash := port.OverlapAny(ports); clash {
+				lost = append(lost, both.String()+fmt.Sprintf(format, args...))
+				return
+			}
+		}
+	}
+	for _, other := range c.Services {
+		check(published.NodePorts(other), ", a node port of Service %s/%s", other.Namespace, other.Name)
+		if published.Precedence(other, s) < 0 {
+			theirs, _ := published.Of(other) // with an error it has none
+			check(theirs, ", which Service %s/%s has published before", other.Namespace, other.Name)
+		}
+	}
+	for _, pod := range c.Pods {
+		if pod.Spec.NodeName != "" && !pod.Spec.HostNetwork { // else it is a program of its machine
+			check(published.HostPorts(pod), " of %s, a hostPort of pod %s/%s", pod.Spec.NodeName, pod.Namespace, pod.Name)
+		}
+	}
+	slices.Sort(lost)
+	return lost
+}
+
+// ingressPort is one of the ports at which a peer would serve Ingresses.
+func (c comparison) ingressPort(ports []published.Port) (published.Port, bool) {
+	for _, node := range c.Nodes {
+		for _, text := range c.IngressPorts(node) {
+			if number, err := strconv.ParseUint(text, 10, 16); err == nil {
+				if both, clash := published.One(corev1.ProtocolTCP, int32(number)).OverlapAny(ports); clash {
+					return both, true
+				}
+			}
+		}
+	}
+	return published.Port{}, false
+}
