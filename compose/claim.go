@@ -11,6 +11,8 @@ const (
 	SourceAnnotation = "compose.rookery.io/source"
 	// FilledAnnotation has the fingerprint that the source had when the claim was filled from it.
 	FilledAnnotation = "compose.rookery.io/filled"
+	// VolumeLabelsAnnotation has the labels of a named volume, as JSON.
+	VolumeLabelsAnnotation = "compose.rookery.io/volume-labels"
 )
 
 // The values of [ClaimLabel].

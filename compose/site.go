@@ -3,9 +3,9 @@ package compose
 import (
 	"io/fs"
 
-	"github.com/rundigitalplatform/rookery/compose/facts"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/published"
 )
 

@@ -115,6 +115,7 @@ func scheduleWith(
 	if err != nil {
 		return fmt.Errorf("build scheduler: %w", err)
 	}
+	hastenBinding(sched, resources)
 	stopped := loopEnd(sched)
 	defer resources.wait()
 	defer cancel()

@@ -123,6 +123,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerIngressWarnings(plugins, cfg.IngressProblems)
 	registerAnnotationWarnings(plugins, cfg.ValueProblem)
 	registerStorageWarnings(plugins, cfg.ClassProblem)
+	registerSizeLimit(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerSettings(plugins, cfg.SettingsProblem)
 	registerHolders(plugins, cfg)
@@ -162,6 +163,7 @@ func New(cfg Config) (admission.Interface, error) {
 		mutatingpolicy.PluginName,
 		mutatingwebhook.PluginName,
 		holdersName,
+		sizeLimitName,
 		validatingpolicy.PluginName,
 		validatingwebhook.PluginName,
 		resourcequota.PluginName,

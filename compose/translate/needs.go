@@ -12,11 +12,7 @@ import (
 func Needs(project *types.Project) compose.Needs {
 	needs := compose.Needs{Ports: neededPorts(project)}
 	for _, s := range project.Services {
-		for _, mount := range s.Volumes {
-			if _, relative := relativeSource(mount); mount.Type == types.VolumeTypeBind && !relative {
-				needs.Paths = append(needs.Paths, mount.Source)
-			}
-		}
+		needs.Paths = append(needs.Paths, hostPaths(project, s)...)
 
 		for _, device := range wantedDevices(s) {
 			if device.file.Path != "" {

@@ -31,7 +31,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	t.lifecycle()
 
-	// storage
+	t.storage()
 
 	t.networks()
 

@@ -1,0 +1,143 @@
+package translate
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/docker/go-units"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// claimExtension is x-rookery of a volume, or of a mount that becomes a claim.
+type claimExtension struct {
+	// Size is a limit, such as 10Gi or 10g. Without it there is none.
+	Size string `json:"size"`
+	// Class names a StorageClass. Local stands for the class "local".
+	Class string `json:"class"`
+	Local bool   `json:"local"`
+}
+
+const (
+	// nominalSize is the request of a claim without a size limit. Every claim needs one.
+	nominalSize = "1Gi"
+	// leastSize is the smallest limit in bytes. Less is a size that lacks its unit.
+	leastSize = 1 << 20
+)
+
+// claimOf returns the name of the claim that exists for a source; "": there is none.
+func (m *mounting) claimOf(kind, source string) string {
+	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
+		claim := m.site.Claims[name]
+		if claim.Labels[compose.ClaimLabel] == kind && claim.Annotations[compose.SourceAnnotation] == source {
+			return name
+		}
+	}
+	return ""
+}
+
+// addClaim puts a claim into the plan and returns it; nil: the plan has it already.
+func (m *mounting) addClaim(key, name, kind, source string, wishes claimExtension) *v1.PersistentVolumeClaim {
+	if m.made["claim/"+name] {
+		return nil
+	}
+	m.made["claim/"+name] = true
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: m.meta(name)}
+	claim.Labels[compose.ClaimLabel] = kind
+	claim.Annotations = map[string]string{compose.SourceAnnotation: source}
+	volume.SetUnlimited(&claim.ObjectMeta, wishes.Size == "")
+	key += "." + extensionKey
+	if wishes.Local && cmp.Or(wishes.Class, volume.KindLocal) != volume.KindLocal {
+		m.refuse(key, "local: true is the class local, and class is %s: remove one of them", wishes.Class)
+	} else if wishes.Local {
+		wishes.Class = volume.KindLocal
+	}
+	claim.Spec.AccessModes = []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}
+	claim.Spec.StorageClassName = new(cmp.Or(wishes.Class, volume.KindReplicated))
+	claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: m.size(key, cmp.Or(wishes.Size, nominalSize))}
+	if old := m.site.Claims[name]; old != nil {
+		m.keepImmutable(key, claim, old, wishes)
+	}
+	m.add(claim)
+	return claim
+}
+
+// size reads a size as Kubernetes writes it (10Gi) or as Docker does (10g, 10GB). To Kubernetes, 500m is half a byte.
+func (m *mounting) size(key, text string) resource.Quantity {
+	if size, err := resource.ParseQuantity(text); err == nil && size.CmpInt64(leastSize) >= 0 {
+		return size
+	}
+	bytes, err := units.RAMInBytes(text)
+	if err != nil || bytes < leastSize {
+		m.refuse(key+".size", "%q is not a size of 1Mi or more: write a number and a unit, as in 10Gi", text)
+		return resource.MustParse(nominalSize)
+	}
+	return *resource.NewQuantity(bytes, resource.BinarySI)
+}
+
+// keepImmutable gives a claim what the existing one cannot change: its class, and a request that never shrinks.
+func (m *mounting) keepImmutable(key string, claim, old *v1.PersistentVolumeClaim, wishes claimExtension) {
+	if class := old.Spec.StorageClassName; class != nil && *class != *claim.Spec.StorageClassName {
+		severity := compose.Note // it may have been made by hand
+		if wishes.Class != "" {
+			severity = compose.Warning
+		}
+		m.find(severity, key, "the claim %s keeps its class %q, which cannot be changed. To get %s: `rookery volumes export` "+
+			"it, delete it, and import the archive into a new claim", []any{old.Name, *class, *claim.Spec.StorageClassName})
+	}
+	claim.Spec.StorageClassName, claim.Spec.AccessModes = old.Spec.StorageClassName, old.Spec.AccessModes
+	has, wanted := old.Spec.Resources.Requests.Storage(), claim.Spec.Resources.Requests.Storage()
+	if wishes.Size != "" && has.Cmp(*wanted) > 0 {
+		m.warn(key+".size", "the limit is %s, because the claim %s has asked for that and cannot shrink", has, old.Name)
+	}
+	// The request of a claim that waits for its first pod cannot grow either: the next `up` does that.
+	if wishes.Size == "" || has.Cmp(*wanted) > 0 || old.Status.Phase != v1.ClaimBound {
+		if wishes.Size != "" && has.Cmp(*wanted) < 0 {
+			m.warn(key+".size", "the claim %s has no volume yet, and cannot grow: run `up` again when it has one", old.Name)
+		}
+		claim.Spec.Resources.Requests[v1.ResourceStorage] = *has
+	}
+}
+
+// attachClaim mounts a claim, or a part of it. inPod is made the name of the pod's volume.
+func (m *mounting) attachClaim(u user, inPod, claim, subPath string) *v1.VolumeMount {
+	switch {
+	case u.pod.kind == kindDaemonSet:
+		m.refuse(u.mount.key, "a global service runs on every peer, and the volume at %s is on one at a time. "+
+			"Use an absolute path, a named volume that only global services have, or a small directory with :ro", u.mount.Target)
+	case u.pod.replicas > 1 && len(m.site.Peers) != 1:
+		m.note(u.key("deploy.replicas"), "all replicas run on one peer and fail over together, because they share a volume")
+	}
+	return u.attach(stableLabel(inPod), claimSource(claim), subPath)
+}
+
+func claimSource(name string) v1.VolumeSource {
+	return v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: name}}
+}
+
+// joinGroups gives all pods of a chain of shared claims one claim in common, which they need not mount. The scheduler
+// keeps only those pods together that share a claim: the ends of a chain could begin on two peers, and the pod between
+// them would wait for ever.
+func (m *mounting) joinGroups() {
+	for _, group := range m.volumeGroups() {
+		users := map[string]int{}
+		for _, p := range group {
+			for _, claim := range m.exclusiveClaims(p) {
+				users[claim]++
+			}
+		}
+		if len(group) < 3 {
+			continue
+		}
+		common := slices.MaxFunc(slices.Sorted(maps.Keys(users)), func(a, b string) int { return users[a] - users[b] })
+		for _, p := range group {
+			if !slices.Contains(m.exclusiveClaims(p), common) {
+				p.addVolume(stableLabel("claim-"+common), claimSource(common))
+			}
+		}
+	}
+}

@@ -1,0 +1,240 @@
+package translate
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// tree is a directory or a file that bind mounts name by a relative path, with all that they name below it. It becomes
+// one claim, or one archive if it is configuration.
+type tree struct {
+	kind     string // compose.DirectoryClaim or compose.FileClaim
+	relative string // to the project's directory
+	source   string // absolute
+	claim    string
+	exists   bool // the claim does
+	users    []user
+	// archive has the files of a small directory that is only read; nil: it is a claim.
+	archive []byte
+}
+
+// findTrees decides which tree each relative source is in. Claims that exist come first: a source stays in the claim
+// that has its data, also when the file has lost the mount of its parent, or gained one.
+func (m *mounting) findTrees(all []user) {
+	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
+		claim := m.site.Claims[name]
+		kind, relative := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+		if relative != "" && (kind == compose.DirectoryClaim || kind == compose.FileClaim) {
+			m.trees = append(m.trees, &tree{kind: kind, relative: relative, source: m.place(relative), claim: name, exists: true})
+		}
+	}
+	users := slices.DeleteFunc(slices.Clone(all), func(u user) bool { return u.relative() == "" })
+	// Parents come first, and of one file's mounts those that can make it a claim.
+	order := func(u user) string {
+		return fmt.Sprint(m.place(u.relative()), "\x00", u.mount.ReadOnly && u.mount.wishes == claimExtension{})
+	}
+	slices.SortStableFunc(users, func(a, b user) int { return cmp.Compare(order(a), order(b)) })
+	for _, u := range users {
+		tr := cmp.Or(m.treeOf(u), m.newTree(u))
+		if tr == nil {
+			continue
+		}
+		if tr.relative == u.relative() {
+			tr.source = u.mount.Source
+		}
+		if tr.users = append(tr.users, u); !slices.Contains(m.trees, tr) {
+			m.trees = append(m.trees, tr)
+		}
+	}
+	for _, tr := range m.trees {
+		m.settleTree(tr)
+	}
+}
+
+// relative is the source of a bind mount that was written relative; "": it is another mount.
+func (u user) relative() string {
+	relative, _ := relativeSource(u.mount.ServiceVolumeConfig)
+	return relative
+}
+
+// place makes relative paths comparable: ".." contains "data".
+func (m *mounting) place(relative string) string { return path.Join(m.project.WorkingDir, relative) }
+
+// treeOf returns the innermost tree that has a mount's source; nil: none has, or it is a file that is only read.
+func (m *mounting) treeOf(u user) (found *tree) {
+	info, err := m.stat(u.mount.Source)
+	file, directory := err == nil && !info.IsDir(), err == nil && info.IsDir()
+	configuration := file && u.mount.ReadOnly && info.Size() <= maxContent
+	place := m.place(u.relative())
+	for _, tr := range m.trees {
+		top := m.place(tr.relative)
+		switch {
+		case tr.kind == compose.FileClaim:
+			if top == place && !directory {
+				return tr
+			}
+		case configuration, file && top == place, !m.contains(top, place):
+		case found == nil || len(top) > len(m.place(found.relative)):
+			found = tr
+		}
+	}
+	return found
+}
+
+// contains tells whether a path is in a directory, and no link leads to it from there.
+func (m *mounting) contains(dir, name string) bool {
+	if !below(name, dir) {
+		return false
+	}
+	for ; name != dir; name = path.Dir(name) {
+		if m.isLink(name) {
+			return false
+		}
+	}
+	return true
+}
+
+// newTree returns a tree for a mount's source; nil: it is a file that needs no claim, or cannot be in one.
+func (m *mounting) newTree(u user) *tree {
+	kind := compose.DirectoryClaim
+	if info, err := m.stat(u.mount.Source); err == nil && !info.IsDir() {
+		if !info.Mode().IsRegular() || !m.isData(u, info) {
+			return nil
+		}
+		kind = compose.FileClaim
+	}
+	name := suffixed(cmp.Or(plainLabel(u.relative()), kind), hashOf(kind, u.relative()))
+	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: name}
+}
+
+// isData tells whether a file has to be in a claim: it is written to and empty or a database, or it is too large for a
+// Secret, or the mount asks for that.
+func (m *mounting) isData(u user, info fs.FileInfo) bool {
+	if info.Size() > maxContent || u.mount.wishes != (claimExtension{}) {
+		return true
+	}
+	if u.mount.ReadOnly {
+		return false
+	}
+	content, _ := fs.ReadFile(m.site.Files, fsPath(u.mount.Source)) // one that cannot be read is refused as a file
+	return info.Size() == 0 || strings.HasPrefix(string(content), "SQLite format 3\x00")
+}
+
+// settleTree makes the claim of a tree, or its archive.
+func (m *mounting) settleTree(tr *tree) {
+	if len(tr.users) == 0 {
+		return
+	}
+	first := tr.users[0].mount
+	if _, err := m.stat(tr.source); !tr.exists && errors.Is(err, fs.ErrNotExist) && !first.creates() {
+		m.refuse(first.key, "%s does not exist, and create_host_path is false: create it", tr.source)
+	}
+	var wishes claimExtension
+	for _, u := range tr.users {
+		if given := u.mount.wishes; given != (claimExtension{}) {
+			if wishes = cmp.Or(wishes, given); wishes != given {
+				m.refuse(u.mount.key, "the mounts of %s are one volume, and differ in x-rookery: set it once", tr.source)
+			}
+		}
+	}
+	readOnly := !slices.ContainsFunc(tr.users, func(u user) bool { return !u.mount.ReadOnly })
+	if readOnly && !tr.exists && tr.kind == compose.DirectoryClaim && wishes == (claimExtension{}) && m.innerTrees(tr) == nil {
+		if tr.archive = m.pack(tr.source); tr.archive != nil {
+			return
+		}
+	}
+	m.claimTree(tr, first.key, wishes)
+	if !tr.exists {
+		m.note(first.key, "%s is copied once into the volume %s. The service uses that copy, and %[1]s is never changed",
+			shown(tr.relative), tr.claim)
+	}
+}
+
+func (m *mounting) claimTree(tr *tree, key string, wishes claimExtension) {
+	if claim := m.addClaim(key, tr.claim, tr.kind, tr.relative, wishes); claim != nil {
+		claim.Annotations[volume.ImportAnnotation] = volume.ImportFirst
+		m.plan.Fills = append(m.plan.Fills, compose.Fill{Claim: tr.claim, Source: tr.source, Path: key})
+	}
+}
+
+// shown is a relative path as a file has it.
+func shown(relative string) string {
+	if relative == "." || below(relative, "..") {
+		return relative
+	}
+	return "./" + relative
+}
+
+// innerTrees returns the claims that exist for sources in a directory.
+func (m *mounting) innerTrees(outer *tree) (inner []*tree) {
+	for _, tr := range m.trees {
+		if tr.exists && tr.relative != outer.relative && m.contains(m.place(outer.relative), m.place(tr.relative)) {
+			inner = append(inner, tr)
+		}
+	}
+	return inner
+}
+
+func (m *mounting) mountRelative(u user) {
+	tr := m.treeWith(u)
+	if tr == nil {
+		m.mountFile(u)
+		return
+	}
+	if bind := u.mount.Bind; bind != nil && (strings.HasSuffix(bind.Propagation, "shared") || strings.HasSuffix(bind.Propagation, "slave")) {
+		m.warn(u.mount.key, "%s is in a volume, where propagation has no effect: write its absolute path", shown(u.relative()))
+	}
+	m.mountTree(u, tr, within(m.place(tr.relative), m.place(u.relative())))
+}
+
+// treeWith returns the tree of which a mount is a user; nil: there is none.
+func (m *mounting) treeWith(u user) *tree {
+	for _, tr := range m.trees {
+		same := func(other user) bool { return other.service == u.service && other.mount.Target == u.mount.Target }
+		if slices.ContainsFunc(tr.users, same) {
+			return tr
+		}
+	}
+	return nil
+}
+
+func (m *mounting) mountTree(u user, tr *tree, subPath string) {
+	switch {
+	case tr.archive != nil:
+		m.mountArchive(u, path.Base(tr.source), tr.archive, subPath)
+	case tr.kind == compose.FileClaim:
+		m.attachClaim(u, "claim-"+tr.claim, tr.claim, compose.ClaimedFile)
+	default:
+		m.attachClaim(u, "claim-"+tr.claim, tr.claim, subPath)
+	}
+}
+
+// mountNested mounts the older claims of sources within a mounted directory in their place, over its stale copy of them.
+func (m *mounting) mountNested(all []user) {
+	for _, u := range all {
+		outer := m.treeWith(u)
+		if outer == nil || outer.kind != compose.DirectoryClaim {
+			continue
+		}
+		for _, tr := range m.innerTrees(&tree{relative: u.relative()}) {
+			inner := u
+			inner.mount.Target = path.Join(u.mount.Target, within(m.place(u.relative()), m.place(tr.relative)))
+			if !u.mounted(inner.mount.Target) {
+				m.claimTree(tr, u.mount.key, claimExtension{})
+				m.mountTree(inner, tr, "")
+			}
+		}
+	}
+}
+
+// within returns the path from a directory to something in it.
+func within(dir, name string) string { return strings.TrimPrefix(strings.TrimPrefix(name, dir), "/") }
