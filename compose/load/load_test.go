@@ -64,19 +64,23 @@ func TestFlagsVariablesAndDefaultFiles(t *testing.T) {
 			files: files{"compose.yaml": web + "name: shop", ".env": "COMPOSE_PROJECT_NAME=env"}, want: "env web:0"},
 		"-p before the variable": {
 			files: files{"compose.yaml": web, ".env": "COMPOSE_PROJECT_NAME=env"}, o: Options{Name: "p"}, want: "p web:0"},
-		"the name as a variable": {files: files{"compose.yaml": web, "compose.override.yaml": "services: {web: {image: $COMPOSE_PROJECT_NAME}}"},
-			want: "my_app my_app"},
-		"a parent's file and .env": {files: files{"compose.yaml": web, ".env": "TAG=1", "a/b/x": ""}, in: "a/b", want: "my_app web:1"},
+		"the name as a variable": {
+			files: files{"compose.yaml": web, "compose.override.yaml": "services: {web: {image: $COMPOSE_PROJECT_NAME}}"},
+			want:  "my_app my_app"},
+		"a parent's file and .env": {
+			files: files{"compose.yaml": web, ".env": "TAG=1", "a/b/x": ""}, in: "a/b", want: "my_app web:1"},
 		"the process before .env": {
 			files: files{"compose.yaml": web, ".env": "TAG=1"}, o: Options{Environment: []string{"TAG=2"}}, want: "my_app web:2"},
 		"--env-file in place of .env": {files: files{"compose.yaml": web, ".env": "TAG=1", "a": "A=3\nTAG=2", "b": "TAG=$A"},
 			o: Options{EnvFiles: []string{"a", "b"}}, want: "my_app web:3"},
 		"COMPOSE_ENV_FILES": {files: files{"compose.yaml": web, "a": "TAG=2", "b": "TAG=4"},
 			o: Options{Environment: []string{"COMPOSE_ENV_FILES=a,b"}}, want: "my_app web:4"},
-		"-f leaves out the override file": {files: files{"compose.yaml": web, "compose.override.yaml": "services: {web: {image: o}}"},
-			o: Options{Files: []string{"compose.yaml"}}, want: "my_app web:0"},
-		"COMPOSE_FILE in .env": {files: files{"a.yml": web, "b.yml": "services: {db: {image: db}}", ".env": "COMPOSE_FILE=a.yml:b.yml"},
-			want: "my_app db web:0"},
+		"-f leaves out the override file": {
+			files: files{"compose.yaml": web, "compose.override.yaml": "services: {web: {image: o}}"},
+			o:     Options{Files: []string{"compose.yaml"}}, want: "my_app web:0"},
+		"COMPOSE_FILE in .env": {
+			files: files{"a.yml": web, "b.yml": "services: {db: {image: db}}", ".env": "COMPOSE_FILE=a.yml:b.yml"},
+			want:  "my_app db web:0"},
 		"standard input and !reset": {files: files{"a.yml": "services: {web: {image: w}, db: {image: db}}"},
 			o: Options{Files: []string{"a.yml", "-"}, Stdin: strings.NewReader("services: {db: !reset null}")}, want: "my_app w"},
 		"--project-directory": {files: files{"a.yml": web, "d/.env": "TAG=5"},
@@ -84,7 +88,8 @@ func TestFlagsVariablesAndDefaultFiles(t *testing.T) {
 		"no profile":       {files: files{"compose.yaml": profiled}, want: "my_app w"},
 		"COMPOSE_PROFILES": {files: files{"compose.yaml": profiled, ".env": "COMPOSE_PROFILES=x, y"}, want: "my_app a b w"},
 		"--profile before the variable": {
-			files: files{"compose.yaml": profiled, ".env": "COMPOSE_PROFILES=x"}, o: Options{Profiles: []string{"y"}}, want: "my_app b w"},
+			files: files{"compose.yaml": profiled, ".env": "COMPOSE_PROFILES=x"},
+			o:     Options{Profiles: []string{"y"}}, want: "my_app b w"},
 		"a named service":  {files: files{"compose.yaml": profiled}, o: Options{Services: []string{"a"}}, want: "my_app a w"},
 		"no interpolation": {files: files{"compose.yaml": web}, o: Options{NoInterpolation: true}, want: "my_app web:${TAG:-0}"},
 		"no env files": {files: files{"compose.yaml": "services: {web: {image: w, env_file: gone}}"},
@@ -106,7 +111,8 @@ func TestFlagsVariablesAndDefaultFiles(t *testing.T) {
 
 func TestFilesAsPeopleSaveThem(t *testing.T) {
 	plain := files{
-		"compose.yaml": "include: [db/more.yaml]\nservices:\n  web:\n    image: web:${TAG}\n    env_file: [web.env, {path: raw.env, format: raw}]\n" +
+		"compose.yaml": "include: [db/more.yaml]\nservices:\n  web:\n    image: web:${TAG}\n" +
+			"    env_file: [web.env, {path: raw.env, format: raw}]\n" +
 			"    command: |\n      echo grüß\n      $QUOTED\n",
 		"db/more.yaml": "services:\n  db:\n    image: db\n",
 		".env":         "TAG=1\nQUOTED='a\nb'\n",
@@ -155,7 +161,8 @@ func TestNumbersForStrings(t *testing.T) {
 	var results []string
 	for _, text := range []string{`
 services:
-  "1": {image: ü, user: "1000", hostname: "007", command: [sleep, "1.10", "true"], environment: {"2": "3", N: "4"}, cpus: "0.5"}
+  "1": {image: ü, user: "1000", hostname: "007", command: [sleep, "1.10", "true"], environment: {"2": "3", N: "4"},
+    cpus: "0.5"}
   b: {image: b, user: "1000", stop_signal: "9", ports: ["80"], profiles: ["2"]}
 `, `
 version: 3.8

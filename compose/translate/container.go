@@ -94,6 +94,7 @@ func (t *translation) setHostname(p *pod) {
 		t.warn(owner.key("hostname"), "Swarm's templates are not filled in: the host name is the name of the pod")
 	default:
 		spec.Hostname = dnsLabel(name)
-		t.warn(owner.key("hostname"), "a host name has at most 63 letters, digits, hyphens, underscores and dots: it is %s", spec.Hostname)
+		t.warn(owner.key("hostname"), "a host name has at most 63 letters, digits, hyphens, underscores and dots: it is %s",
+			spec.Hostname)
 	}
 }

@@ -81,7 +81,8 @@ func (t *translation) reportUnkept() {
 		for _, s := range rotating {
 			names = append(names, s.Name)
 		}
-		t.warn(rotating[0].key("logging.options"), "the peers rotate the logs of %s by their own settings", strings.Join(names, ", "))
+		t.warn(rotating[0].key("logging.options"), "the peers rotate the logs of %s by their own settings",
+			strings.Join(names, ", "))
 	}
 	t.reportMisplaced("", t.project.Extensions)
 	for name, network := range t.project.Networks {

@@ -64,7 +64,8 @@ func (t *translation) updatePolicyOf(s *service) updatePolicy {
 	case action == "continue", action == "rollback" && s.pod.kind == kindDaemonSet:
 		t.warn(s.key(updateKey+".failure_action"), "an update of this service pauses at a pod that does not get ready")
 	case action != "" && action != "pause" && action != "rollback":
-		t.refuse(s.key(updateKey+".failure_action"), "there is no action %q%s", action, suggestion(action, []string{"pause", "rollback"}))
+		t.refuse(s.key(updateKey+".failure_action"), "there is no action %q%s",
+			action, suggestion(action, []string{"pause", "rollback"}))
 	}
 	if config.MaxFailureRatio != 0 {
 		t.warn(s.key(updateKey+".max_failure_ratio"), "it has no effect: an update tolerates no failed pod")
@@ -121,7 +122,8 @@ func (t *translation) setRollout(s *service, d *appsv1.Deployment) {
 	} else if err := rollout.Possible(d, func(claim string) bool { return !t.onManyMachines(claim) }); err != nil {
 		t.refuse(s.key(strategyKey), "two versions cannot run side by side, because %v: remove this key, or the volume", err)
 	} else if config := s.deployment().UpdateConfig; config != nil && config.Order == "stop-first" {
-		t.refuse(s.key(strategyKey), "it starts the new version first, and %s.order is stop-first: remove one of the two", updateKey)
+		t.refuse(s.key(strategyKey), "it starts the new version first, and %s.order is stop-first: remove one of the two",
+			updateKey)
 	}
 }
 

@@ -26,7 +26,8 @@ func TestUpdateStrategies(t *testing.T) {
 		o := translated(t, serviceWith(c[0]))
 		o.wantQuiet()
 		d := objectOf[*appsv1.Deployment](o, "web")
-		got := []any{d.Spec.Strategy, d.Spec.MinReadySeconds, d.Annotations[rollout.UndoAnnotation], d.Annotations[rollout.UpdateAnnotation]}
+		got := []any{d.Spec.Strategy, d.Spec.MinReadySeconds,
+			d.Annotations[rollout.UndoAnnotation], d.Annotations[rollout.UpdateAnnotation]}
 		wantYAML(t, c[0], got, "["+c[1]+", "+c[2]+"]")
 	}
 	o := translated(t, serviceWith("x-rookery: {update: blue-green}, volumes: [data:/data]")+"volumes: {data: {}}")
@@ -67,14 +68,17 @@ nodeAffinity:
       - {key: site, operator: NotIn, values: [attic]}`)
 	}
 	wantYAML(t, "other", o.template("other").Spec.Affinity, "null")
-	for _, constraint := range []string{"node.hostname == c", "node.hostname != b", "node.labels.disk == hdd", "node.labels.disk != ssd"} {
+	for _, constraint := range []string{
+		"node.hostname == c", "node.hostname != b", "node.labels.disk == hdd", "node.labels.disk != ssd",
+	} {
 		o := translated(t, fmt.Sprintf(file, constraint))
 		o.wantFinding(compose.Refusal, "services.last.deploy.placement.constraints", "first, last, middle share volumes")
 	}
 }
 
 func TestSpreadAndReplicasPerPeer(t *testing.T) {
-	o := translated(t, serviceWith("deploy: {replicas: 4, placement: {max_replicas_per_node: 2, preferences: [{spread: node.labels.room}]}}"))
+	o := translated(t, serviceWith("deploy: {replicas: 4, placement: {max_replicas_per_node: 2, "+
+		"preferences: [{spread: node.labels.room}]}}"))
 	o.wantQuiet()
 	var got []string
 	for _, c := range o.template("web").Spec.TopologySpreadConstraints {

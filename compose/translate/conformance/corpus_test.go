@@ -76,7 +76,8 @@ func loadPublished(t *testing.T, path string) (*types.Project, error) {
 
 func valueFor(variable string) string {
 	for _, guess := range [][2]string{
-		{`PORT`, "8080"}, {`(^|_)P?[UG]ID`, "1000"}, {`DIR|PATH|LOCATION|FOLDER|ROOT|VOLUME|HOME|PWD|DATA|MOUNT`, "/srv/" + variable},
+		{`PORT`, "8080"}, {`(^|_)P?[UG]ID`, "1000"},
+		{`DIR|PATH|LOCATION|FOLDER|ROOT|VOLUME|HOME|PWD|DATA|MOUNT`, "/srv/" + variable},
 		{`(^|_)IP($|_)|BINDING`, "127.0.0.1"}, {`DOMAIN|HOST`, "app.example.com"}, {`RESTART`, "always"},
 	} {
 		if regexp.MustCompile("(?i)" + guess[0]).MatchString(variable) {

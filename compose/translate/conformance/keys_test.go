@@ -201,7 +201,8 @@ var marked = regexp.MustCompile(`«([^¦»]*)¦?([^»]*)»`)
 
 func (e example) file(service, choice string) string {
 	const db = "db: {image: db, healthcheck: {test: [CMD, ok]}, volumes: [/var/lib/db]}"
-	text := "{services: {" + db + ", " + service + ": {image: web}}}\n---\n{services: {" + service + ": {" + e.service + "}}, " + e.top + "}\n"
+	text := "{services: {" + db + ", " + service + ": {image: web}}}\n---\n" +
+		"{services: {" + service + ": {" + e.service + "}}, " + e.top + "}\n"
 	return marked.ReplaceAllString(text, choice)
 }
 
