@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -24,7 +25,15 @@ func newMachine(t *testing.T) *memory.Machine {
 			return guest.Run(ctx, guest.Process{Args: p.Spec.Args, Stdin: p.Stdin, Stdout: p.Stdout, Stderr: p.Stderr, Stop: p.Stop})
 		},
 		Exec: func(ctx context.Context, _ runtime.ContainerSpec, opts runtime.ExecOptions) (int, error) {
-			code := guest.Run(ctx, guest.Process{Args: opts.Command[1:], Stdin: opts.Stdin, Stdout: opts.Stdout, Stderr: opts.Stderr})
+			env := func(name string) (value string) {
+				for _, variable := range opts.Env {
+					if rest, found := strings.CutPrefix(variable, name+"="); found {
+						value = rest
+					}
+				}
+				return value
+			}
+			code := guest.Run(ctx, guest.Process{Args: opts.Command[1:], Env: env, Stdin: opts.Stdin, Stdout: opts.Stdout, Stderr: opts.Stderr})
 			return code, nil
 		},
 	})

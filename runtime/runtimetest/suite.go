@@ -54,6 +54,7 @@ func Run(t *testing.T, s Subject) {
 		"Owners":           testOwners,
 		"Events":           testEvents,
 		"Exec":             testExec,
+		"ExecOptions":      testExecOptions,
 		"ExecCancel":       testExecCancel,
 		"Attach":           testAttach,
 		"AttachAgain":      testAttachAgain,
@@ -79,7 +80,9 @@ func Run(t *testing.T, s Subject) {
 	}
 	if s.Processes {
 		for name, f := range map[string]func(*testing.T, *fixture){"Mounts": testMounts, "OOM": testOOM, "OOMAtOnce": testOOMAtOnce, "SandboxLimit": testSandboxLimit, "Namespaces": testNamespaces, "Joined": testJoined, "UpdateLimit": testUpdateLimit,
-			"Groups": testGroups, "OwnUsers": testOwnUsers, "Security": testSecurity, "ReadOnly": testReadOnly, "LogPath": testLogPath, "Devices": testDevices, "Propagation": testPropagation} {
+			"Groups": testGroups, "OwnUsers": testOwnUsers, "Security": testSecurity, "ReadOnly": testReadOnly, "LogPath": testLogPath, "Devices": testDevices, "Propagation": testPropagation,
+			"ExecUser": testExecUser, "ProcessOptions": testProcessOptions, "HostOptions": testHostOptions, "Tmpfs": testTmpfs,
+			"SharedDevices": testSharedDevices} {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
 				f(t, newFixture(t, s))
