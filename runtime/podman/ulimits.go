@@ -12,10 +12,26 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
+// podmanUlimit is Podman's default for open files and for processes.
+const podmanUlimit = 1 << 20
+
 // fitUlimits refuses a ulimit that this machine cannot grant, of which the OCI runtime would say no more than "operation
 // not permitted". The kernel knows no unlimited number of open files: that becomes the most that there can be.
 func (m machine) fitUlimits(c *runtime.ContainerSpec) error {
 	c.Ulimits = slices.Clone(c.Ulimits)
+	// With any ulimit, Podman 4.3 forgets those of containers.conf. For these two it then asks for more than such a
+	// machine can grant.
+	for _, name := range []string{"nofile", "nproc"} {
+		named := slices.ContainsFunc(c.Ulimits, func(u runtime.Ulimit) bool { return u.Name == name })
+		if m.keepOOMScore && len(c.Ulimits) > 0 && !named {
+			most, _, err := m.ceiling(name)
+			if err != nil {
+				return fmt.Errorf("ulimit %s: %w", name, err)
+			}
+			limit := int64(min(most, podmanUlimit))
+			c.Ulimits = append(c.Ulimits, runtime.Ulimit{Name: name, Soft: limit, Hard: limit})
+		}
+	}
 	for i := range c.Ulimits {
 		u := &c.Ulimits[i]
 		most, cure, err := m.ceiling(u.Name)

@@ -16,6 +16,7 @@ import (
 //	4.8  libpod keeps its containers in SQLite, where there is no database of bbolt    store/database.go
 //	5.0  inspect gives a list of an entrypoint, and the name of a stop signal          inspect.go
 //	5.0  a container that ran when the machine lost its power has exit code 0          state.go
+//	5.2  a privileged container gets the devices that are named for it                 devices.go
 //	5.2  there is `podman system check`                                                mend.go
 //	5.4  an update is refused unless it turns health checks off again                  update.go
 //	5.5  infra containers have no image                                                sandbox.go, handler.go
