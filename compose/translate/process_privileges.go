@@ -52,7 +52,8 @@ func (t *translation) capabilities(s *service, key string, names []string) (all 
 	for _, written := range names {
 		name := strings.TrimPrefix(strings.ToUpper(written), "CAP_")
 		if !slices.Contains(known, name) {
-			t.refuse(s.key(key), "%q is not a capability%s", written, suggestion(name, strings.Fields(strings.ToLower(capabilityNames))))
+			hint := suggestion(name, strings.Fields(strings.ToLower(capabilityNames)))
+			t.refuse(s.key(key), "%q is not a capability%s", written, hint)
 			continue
 		}
 		all = append(all, v1.Capability(name))

@@ -113,11 +113,13 @@ func TestDevicesPin(t *testing.T) {
 	if !strings.Contains(string(affinity), `"values":["b"]`) {
 		t.Errorf("affinity %s, want b alone", affinity)
 	}
-	if affinity := translatedAt(t, siteWithDevices(), withKeys(`devices: [/dev/net/tun]`)).template("a").Spec.Affinity; affinity != nil {
+	tunnel := translatedAt(t, siteWithDevices(), withKeys(`devices: [/dev/net/tun]`))
+	if affinity := tunnel.template("a").Spec.Affinity; affinity != nil {
 		t.Errorf("/dev/net/tun pins: %v", affinity)
 	}
 	needs := Needs(loaded(t, withKeys(file)))
-	if !slices.Equal(needs.Paths, []string{"/dev/dri", "/dev/net/tun"}) || !slices.Equal(needs.Devices, []string{"nvidia.com/gpu=all"}) {
+	if !slices.Equal(needs.Paths, []string{"/dev/dri", "/dev/net/tun"}) ||
+		!slices.Equal(needs.Devices, []string{"nvidia.com/gpu=all"}) {
 		t.Errorf("needs %+v", needs)
 	}
 	unknown := translatedAt(t, compose.Site{Files: threePeers().Files}, withKeys(file))

@@ -46,12 +46,14 @@ func (t *translation) shareMemory(p *pod) {
 	if size == 0 || p.template.Spec.HostIPC {
 		return
 	}
-	p.template.Spec.Volumes = append(p.template.Spec.Volumes, v1.Volume{Name: shmVolume, VolumeSource: v1.VolumeSource{
-		EmptyDir: &v1.EmptyDirVolumeSource{Medium: v1.StorageMediumMemory, SizeLimit: resource.NewQuantity(size, resource.BinarySI)},
-	}})
+	volume := v1.Volume{Name: shmVolume}
+	volume.EmptyDir = &v1.EmptyDirVolumeSource{
+		Medium: v1.StorageMediumMemory, SizeLimit: resource.NewQuantity(size, resource.BinarySI),
+	}
+	p.template.Spec.Volumes = append(p.template.Spec.Volumes, volume)
+	onShm := func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == shmPath }
 	for _, s := range sharing {
-		_, own := s.options.Tmpfs[shmPath]
-		if !own && !slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == shmPath }) {
+		if _, own := s.options.Tmpfs[shmPath]; !own && !slices.ContainsFunc(s.Volumes, onShm) {
 			s.container.VolumeMounts = append(s.container.VolumeMounts, v1.VolumeMount{Name: shmVolume, MountPath: shmPath})
 		}
 	}

@@ -9,7 +9,7 @@ import (
 func TestSharedDevices(t *testing.T) {
 	t.Parallel()
 	// A null device, in a directory that each host has for itself.
-	const mknod = "mkdir -p /dev/shm/dri && rm -f /dev/shm/dri/card0 && mknod -m 660 /dev/shm/dri/card0 c 1 3 && chgrp 993 /dev/shm/dri/card0"
+	const mknod = "mkdir -p /dev/shm/dri && cd /dev/shm/dri && rm -f card0 && mknod -m 660 card0 c 1 3 && chgrp 993 card0"
 	if _, err := cluster.Run(t.Context(), "h2", "sh", "-c", mknod); err != nil {
 		t.Fatal(err)
 	}
