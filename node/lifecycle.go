@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/probe"
+	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/status"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -58,6 +59,23 @@ func endedBefore(pod *v1.Pod, code int32) *v1.ContainerStateTerminated {
 		end.Reason = "Error"
 	}
 	return end
+}
+
+// noteInterruption marks a pod with options as disrupted if it has finished because its machine lost its power: the
+// failure policy of a Job goes by that. Called with mu.
+func (w *worker) noteInterruption() {
+	const killed = 137
+	if w.pod.Annotations[podoptions.Annotation] == "" || w.view.sandbox != nil && w.view.sandbox.Running {
+		return
+	}
+	for _, c := range w.pod.Spec.Containers {
+		if end := plan.Ended(w.view.sandbox, c.Name, w.memory[c.Name]); end != nil && end.ExitCode == killed {
+			w.ending.disruption = &v1.PodCondition{
+				Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonTerminationByKubelet,
+				Message: "The pod has ended with its machine or sandbox.",
+			}
+		}
+	}
 }
 
 // lifecycle are the options of a container.
@@ -135,7 +153,7 @@ func (w *worker) healthOf(name string, actual *runtime.Container) probe.Health {
 // postStartHooks runs those of the container's options. As in Docker Compose, a container whose hook fails runs on; it
 // counts as unhealthy.
 func (w *worker) postStartHooks(ctx context.Context, name, id string) {
-	err := w.runHooks(ctx, id, w.lifecycle(name).PostStart)
+	err := w.runHooks(ctx, name, id, w.lifecycle(name).PostStart)
 	if err == nil || ctx.Err() != nil {
 		return
 	}
@@ -146,13 +164,16 @@ func (w *worker) postStartHooks(ctx context.Context, name, id string) {
 }
 
 // runHooks runs hooks in order, until one fails.
-func (w *worker) runHooks(ctx context.Context, id string, hooks []podoptions.Hook) error {
+func (w *worker) runHooks(ctx context.Context, name, id string, hooks []podoptions.Hook) error {
+	pod := w.spec()
 	for _, h := range hooks {
+		exec, err := spec.Exec(pod, spec.Find(pod, name), h.Exec.Command(h.Command))
+		if err != nil {
+			return err
+		}
 		var out limited
-		code, err := w.a.cfg.Runtime.Exec(ctx, id, runtime.ExecOptions{
-			Command: h.Command,
-			Streams: runtime.Streams{Stdout: &out, Stderr: &out},
-		})
+		exec.Streams = runtime.Streams{Stdout: &out, Stderr: &out}
+		code, err := w.a.cfg.Runtime.Exec(ctx, id, exec)
 		if err != nil {
 			return err
 		}

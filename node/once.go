@@ -83,6 +83,15 @@ func (w *worker) fenced() bool {
 	return true
 }
 
+// leaseLost tells whether the pod needs a lease, and has not had one since it was last confirmed. Called with mu.
+func (w *worker) leaseLost() bool {
+	if w.a.cfg.Once == nil || !w.a.cfg.Once.Applies(w.pod) {
+		return false
+	}
+	turn, held := w.a.cfg.Once.Held()
+	return !held || turn != w.admission.turn
+}
+
 // confirm asks the API, which by now has all that was decided while this peer was cut off.
 func (w *worker) confirm(ctx context.Context, turn int) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)

@@ -59,6 +59,7 @@ func (w *worker) step() {
 	if result.Finished && w.ending.halt.Since.IsZero() {
 		w.ending.halt = plan.Halt{Since: now, Grace: plan.PodGrace(w.pod)}
 		w.steps.again = true
+		w.noteInterruption()
 	}
 	for _, action := range result.Actions {
 		w.act(action)
@@ -114,7 +115,7 @@ func (w *worker) input(now time.Time) plan.Input {
 		VolumesReady: w.files.ready, Attached: w.setup.attached, NotBefore: w.setup.retryAt,
 		Memory: w.memory, Health: w.health(), Busy: map[string]plan.Task{},
 	}
-	in.NoRoom = w.admission.room.reason != ""
+	in.NoRoom, in.Fenced = w.admission.room.reason != "", w.leaseLost()
 	in.TornDown = w.ending.torn == 2 || w.ending.torn == 1 && !w.ending.halt.Remove && !w.ending.halt.Discard
 	for name, t := range w.busy {
 		in.Busy[name] = t.Task

@@ -70,7 +70,7 @@ func (w *worker) preStop(ctx context.Context, action plan.Action, deadline time.
 	if own {
 		err = w.hook(hook, pod, c, action.ID, c.Lifecycle.PreStop)
 	}
-	if err = errors.Join(err, w.runHooks(hook, action.ID, more)); err != nil && ctx.Err() == nil {
+	if err = errors.Join(err, w.runHooks(hook, c.Name, action.ID, more)); err != nil && ctx.Err() == nil {
 		w.containerEvent(c.Name, v1.EventTypeWarning, "FailedPreStopHook", "PreStopHook failed: %v", err)
 	}
 }

@@ -39,6 +39,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t.ingresses()
 
 	t.images()
+	t.initContainers()
 	t.placement()
 	t.followUpdates()
 	t.workloads()

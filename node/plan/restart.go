@@ -63,7 +63,7 @@ func (m *Memory) judge(in Input, name string, terminated func(string, *runtime.C
 	if m.Resuming && m.Fate == "" {
 		m.Resuming, m.Resumed = false, in.Now
 	}
-	end, alive := Ended(in.Sandbox, name, m), in.Sandbox != nil && in.Sandbox.Running
+	end, alive := Ended(in.Sandbox, name, m), in.Sandbox != nil && in.Sandbox.Running && !in.Fenced
 	switch {
 	case end == nil:
 		if m.Fate == Stays { // its start only seemed to have failed

@@ -1,0 +1,48 @@
+package status
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+func TestLifecycleOfDocker(t *testing.T) {
+	const told = `conditions: [{type: state.rookery.io/web, reason: `
+	for _, tt := range []struct{ name, status, what, do string }{
+		{"done", told + `Exited}], containerStatuses: [{name: web, state: {terminated: {exitCode: 0}}}]`, "", ""},
+		{"failed", told + `Exited}], containerStatuses: [{name: web, state: {terminated: {exitCode: 3, reason: Error}}}]`,
+			"web has ended with exit code 3 (Error), and is not restarted", "rookery compose up"},
+		{"unhealthy", told + `Unhealthy, message: "no\nway"}], containerStatuses: [{name: web, state: {running: {}}}]`,
+			"web is unhealthy: no way", "describe pod"},
+		{"starting", told + `Starting}], containerStatuses: [{name: web, state: {running: {}}}]`,
+			"waits for the health check of web to pass", ""},
+		{"gated", `conditions: [{type: PodScheduled, status: "False", reason: SchedulingGated, message: waits for Job seed to complete}]`,
+			"pod web-1-x waits for Job seed to complete", ""},
+	} {
+		o := site()
+		o.Services = nil
+		pod := unready(o, time.Hour)
+		pod.Annotations = map[string]string{podoptions.Annotation: "{}"}
+		pod.Status = *parse[corev1.PodStatus]("{phase: Running, %s}", tt.status)
+		switch tt.name {
+		case "gated":
+			pod.Spec.NodeName, pod.Spec.SchedulingGates = "", []corev1.PodSchedulingGate{{Name: podoptions.Gate}}
+		case "done":
+			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{
+				{Type: appsv1.DeploymentProgressing, Status: corev1.ConditionFalse, Message: "timed out"},
+			}
+		}
+		problems := o.Problems()
+		if tt.what == "" && len(problems) == 0 {
+			continue
+		}
+		if tt.what == "" || len(problems) != 1 || !strings.Contains(problems[0].What, tt.what) || !strings.Contains(problems[0].Do, tt.do) {
+			t.Errorf("%s: %+v", tt.name, problems)
+		}
+	}
+}
