@@ -15,7 +15,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
-	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 // appliedTogether is how much later than its dependent a workload may be created, by tools that apply in any order.
@@ -136,8 +135,7 @@ func (s dependencies) currentOf(d *appsv1.Deployment) func(*corev1.Pod) bool {
 	}
 	return func(pod *corev1.Pod) bool {
 		if d.Spec.Paused || stalled {
-			kind, name := workloads.Of(pod)
-			return kind == "Deployment" && name == d.Name
+			return slices.ContainsFunc(sets, func(set *appsv1.ReplicaSet) bool { return metav1.IsControlledBy(pod, set) })
 		}
 		return current != nil && metav1.IsControlledBy(pod, current)
 	}

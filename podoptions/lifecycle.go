@@ -32,7 +32,7 @@ type Restart struct {
 	// MaxAttempts bounds the restarts; 0: nothing does. A run that lasts for Window resets the count; 0: none does.
 	MaxAttempts int             `json:"maxAttempts,omitempty"`
 	Window      metav1.Duration `json:"window,omitzero"`
-	// Delay is the least time between an end and the next start.
+	// Delay is the time between an end and the next start; 0: a backoff.
 	Delay metav1.Duration `json:"delay,omitzero"`
 }
 

@@ -114,6 +114,9 @@ func (m *Memory) retries(end *v1.ContainerStateTerminated, now time.Time) bool {
 }
 
 func (m *Memory) nextBackoff(end *v1.ContainerStateTerminated, now time.Time) time.Duration {
+	if delay := m.Options.Restart.Delay.Duration; delay > 0 {
+		return max(delay, firstDockerBackoff)
+	}
 	last, limit := m.Backoff, maxDockerBackoff
 	if ran(end) >= resetDockerBackoff {
 		last = 0
@@ -121,7 +124,7 @@ func (m *Memory) nextBackoff(end *v1.ContainerStateTerminated, now time.Time) ti
 	if now.Sub(m.Resumed).Abs() < hurryTime {
 		limit = hurryBackoff
 	}
-	return max(backoff.Next(last, firstDockerBackoff, limit), m.Options.Restart.Delay.Duration)
+	return backoff.Next(last, firstDockerBackoff, limit)
 }
 
 // dockerDue counts the backoff from when the end was seen, if this daemon saw it: the engine tells only the second.
