@@ -5,12 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/duration"
 )
 
 // Policy is what the flags of `up` and `run` say about images.
@@ -18,9 +17,8 @@ type Policy struct {
 	// Pull replaces each service's pull_policy, unless it is empty or "policy".
 	Pull           string
 	Build, NoBuild bool
-	// Adopted has, by service, the full name of an image on the peers that it runs from now on, until its own is pulled
-	// or built again.
-	Adopted map[string]string
+	// Adopted has, by service, the image that it runs from now on, until its own is pulled or built again.
+	Adopted map[string]Original
 }
 
 // step is what is done for one image.
@@ -71,20 +69,29 @@ func (p Policy) of(g group) (policy string, interval time.Duration, _ error) {
 	}
 	for _, service := range g.services {
 		s.PullPolicy = cmp.Or(s.PullPolicy, service.PullPolicy)
+		s.PullRefreshAfter = cmp.Or(s.PullRefreshAfter, service.PullRefreshAfter)
+	}
+	if s.PullPolicy == types.PullPolicyRefresh && s.PullRefreshAfter != "" {
+		interval, err := duration.Parse(s.PullRefreshAfter)
+		if err != nil {
+			return "", 0, fmt.Errorf("pull_refresh_after: %w", err)
+		}
+		return s.PullPolicy, interval, nil
 	}
 	return s.GetPullPolicy()
 }
 
 // Provide pulls and builds what the named services, or all for none, need to start.
 func (c *Catalog) Provide(ctx context.Context, services []string, policy Policy) error {
-	if err := c.adopt(ctx, policy.Adopted); err != nil {
+	adopted, err := c.adopt(ctx, policy.Adopted)
+	if err != nil {
 		return err
 	}
 	var pulls, builds []group
 	var failures []error
 	steps := map[string]step{}
 	for _, g := range c.groups(services) {
-		if slices.ContainsFunc(g.services, func(s types.ServiceConfig) bool { return policy.Adopted[s.Name] != "" }) {
+		if adopted[g.key()] {
 			continue
 		}
 		step, err := policy.plan(g, c.Choices[g.key()], time.Now())
@@ -116,25 +123,4 @@ func (c *Catalog) Provide(ctx context.Context, services []string, policy Policy)
 		return errors.Join(failures...)
 	}
 	return c.buildAll(ctx, builds, BuildOptions{})
-}
-
-// adopt makes the images of [Policy.Adopted] the choices.
-func (c *Catalog) adopt(ctx context.Context, adopted map[string]string) error {
-	for _, g := range c.groups(nil) {
-		i := slices.IndexFunc(g.services, func(s types.ServiceConfig) bool { return adopted[s.Name] != "" })
-		if i < 0 {
-			continue
-		}
-		other := wanted{names: []string{adopted[g.services[i].Name]}}
-		answers, err := c.Peers.Survey(ctx, "", facts.Question{Images: other.names})
-		if err != nil {
-			return fmt.Errorf("ask the peers for the image %s: %w", other.name(), err)
-		}
-		found := other.candidates(answers)
-		if len(found) == 0 {
-			return fmt.Errorf("service %s: no peer has the image %s: run the command again", g, other.name())
-		}
-		c.Choices[g.key()] = g.settle(c.Answers, c.Choices[g.key()], found[0])
-	}
-	return nil
 }

@@ -62,8 +62,10 @@ func (c *Catalog) pullAll(ctx context.Context, groups []group) []error {
 		all.Go(func() {
 			c.say("Image %s Pulling", g.name())
 			stop := c.keepSaying(g.name())
-			failures[i] = c.pull(ctx, g)
-			if stop(); failures[i] == nil {
+			got, err := c.fetch(ctx, g)
+			stop()
+			if failures[i] = err; err == nil {
+				c.pulled(g, got)
 				c.say("Image %s Pulled", g.name())
 			}
 		})
@@ -91,22 +93,22 @@ func (c *Catalog) keepSaying(name string) (stop func()) {
 	return func() { done <- struct{}{} }
 }
 
-// pull has one peer pull. The others take the image from it when they need it, or their own of the same index.
-func (c *Catalog) pull(ctx context.Context, g group) error {
+// fetch has one peer pull. The others take the image from it when they need it, or their own of the same index.
+func (c *Catalog) fetch(ctx context.Context, g group) (candidate, error) {
 	login, unread := c.Login(repository(g.name()))
 	request := facts.Pull{
 		Ref: g.name(), From: facts.Registry, Login: login, Namespace: c.Namespace, Secret: secretName(g.name()),
 	}
 	peers := c.pullers(g)
 	if len(peers) == 0 {
-		return fmt.Errorf("pull %s: no peer that answers can run it; `rookery get nodes -L kubernetes.io/arch` lists them", g.name())
+		return candidate{}, fmt.Errorf("pull %s: no peer that answers can run it; see `rookery status` and "+
+			"`rookery get nodes -L kubernetes.io/arch`", g.name())
 	}
 	var failures []error
 	for _, peer := range peers {
 		image, err := c.Peers.Pull(ctx, peer, request)
 		if err == nil {
-			c.pulled(g, candidate{image, peer, g.name()})
-			return nil
+			return candidate{image, peer, g.name()}, nil
 		}
 		failures = append(failures, fmt.Errorf("pull %s on %s: %w", g.name(), peer, err))
 	}
@@ -116,7 +118,7 @@ func (c *Catalog) pull(ctx context.Context, g group) error {
 		failures = append(failures, errors.New("if the image is private, run `docker login` or `podman login` as this user; "+
 			"without a registry, load it with `rookery image load FILE`"))
 	}
-	return errors.Join(failures...)
+	return candidate{}, errors.Join(failures...)
 }
 
 func (c *Catalog) pulled(g group, got candidate) {

@@ -1,0 +1,186 @@
+package adopt
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/fill"
+	volumes "github.com/rundigitalplatform/rookery/volume"
+)
+
+// Adoption has the hooks by which an `up` takes over an original.
+type Adoption struct {
+	*Original
+	filler    fill.Filler
+	namespace string
+	claims    map[string]*v1.PersistentVolumeClaim // as they were before
+	// streams are the claims that get their files through a container, by name.
+	streams map[string]stream
+}
+
+// Begin prepares the adoption into a namespace. It changes nothing.
+func (o *Original) Begin(ctx context.Context, filler fill.Filler, namespace string) (*Adoption, error) {
+	claims, err := fill.Claims(ctx, filler.API, namespace)
+	return &Adoption{Original: o, filler: filler, namespace: namespace, claims: claims}, err
+}
+
+// Model is the project to bring up. An external volume that the engine has is one of its own, so that it gets a claim.
+func (a *Adoption) Model() *types.Project {
+	model := *a.model
+	model.Volumes = maps.Clone(model.Volumes)
+	for key, v := range model.Volumes {
+		if bool(v.External) && a.volumes[v.Name] != "" {
+			v.External = false
+			model.Volumes[key] = v
+		}
+	}
+	return &model
+}
+
+// Amend has the claims of a plan wait for the files of the original's volumes. It adds findings about what it cannot take.
+func (a *Adoption) Amend(_ context.Context, plan *compose.Plan) error {
+	a.streams = map[string]stream{}
+	find := func(severity compose.Severity, key, format string, args ...any) {
+		plan.Findings = append(plan.Findings, compose.Finding{Severity: severity, Path: key, Message: fmt.Sprintf(format, args...)})
+	}
+	if a.engine == nil {
+		find(compose.Warning, "volumes", "without the engine, it is not checked that the project is stopped, and its images "+
+			"and anonymous volumes are not taken over")
+	}
+	for _, f := range plan.Fills {
+		if s, found := a.streamOf(func(m mount) bool { return m.Source == f.Source }); a.remapped && found && isDir(f.Source) {
+			a.streams[f.Claim] = s
+		} else if a.remapped {
+			find(compose.Warning, f.Path, "%s is copied with the owners that it has on this machine, which are not those that "+
+				"a rootless container saw: correct them if the service cannot write there", f.Source)
+		}
+	}
+	taken := map[string]bool{}
+	for _, claim := range claimsOf(plan) {
+		name, key := a.volumeOf(claim)
+		taken[name] = true
+		s, mounted := a.streamOf(func(m mount) bool { return m.Name == name })
+		switch old := a.claims[claim.Name]; {
+		case a.volumes[name] == "":
+			if old == nil {
+				find(compose.Warning, key, "%s has no volume for %s, so that begins as in a new project",
+					a.from, claim.Annotations[compose.SourceAnnotation])
+			}
+			continue
+		case old != nil && !adopted(old):
+			find(compose.Refusal, key, "the claim %s exists with data of its own, which is never overwritten. To replace it with the "+
+				"volume %s: `rookery compose down`, `rookery -n %s delete pvc %[1]s`, and adopt again", claim.Name, name, a.namespace)
+		case a.remapped && !mounted:
+			find(compose.Refusal, key, "the engine is rootless, so only a container shows the owners of the files in %s, and "+
+				"none has it: run `docker compose create` or `podman-compose up --no-start`, and adopt again", name)
+		case a.remapped:
+			a.streams[claim.Name] = s
+		case !isDir(a.volumes[name]): // a source that is missing would be taken for an empty one
+			find(compose.Refusal, key, "the directory %s of the volume %s cannot be read: run this as root, on the engine's machine",
+				a.volumes[name], name)
+		default:
+			plan.Fills = append(plan.Fills, compose.Fill{Claim: claim.Name, Source: a.volumes[name], Path: key})
+		}
+		a.mark(claim, name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(a.volumes)) {
+		if !taken[name] && hasFiles(a.volumes[name]) {
+			find(compose.Warning, "volumes", "the volume %s is not copied, because no claim stands for it: its service is in "+
+				"another profile, runs once, or has several replicas. Its files stay in %s", name, a.volumes[name])
+		}
+	}
+	return nil
+}
+
+// mark has a claim wait for its files. That of an external volume is left as if made by hand, so that `down -v` spares it.
+func (a *Adoption) mark(claim *v1.PersistentVolumeClaim, name string) {
+	claim.Annotations[volumes.ImportAnnotation] = volumes.ImportFirst
+	for _, v := range a.model.Volumes {
+		if bool(v.External) && v.Name == name {
+			delete(claim.Labels, compose.ClaimLabel)
+			delete(claim.Annotations, compose.SourceAnnotation)
+		}
+	}
+}
+
+// adopted tells whether an adoption has made a claim that is not for a directory.
+func adopted(claim *v1.PersistentVolumeClaim) bool {
+	kind := claim.Labels[compose.ClaimLabel]
+	return claim.Labels[compose.ProjectLabel] != "" && kind != compose.DirectoryClaim && kind != compose.FileClaim &&
+		(claim.Annotations[volumes.ImportAnnotation] == volumes.ImportFirst || claim.Annotations[compose.FilledAnnotation] != "")
+}
+
+// claimsOf are the plan's claims for named and anonymous volumes.
+func claimsOf(plan *compose.Plan) (all []*v1.PersistentVolumeClaim) {
+	for _, object := range plan.Objects {
+		if claim, is := object.(*v1.PersistentVolumeClaim); is && compose.Disposable(claim) {
+			all = append(all, claim)
+		}
+	}
+	return all
+}
+
+// volumeOf returns the engine's name of the volume that a claim stands for, if it has one, and the key for a finding.
+func (o *Original) volumeOf(claim *v1.PersistentVolumeClaim) (name, key string) {
+	source := claim.Annotations[compose.SourceAnnotation]
+	if claim.Labels[compose.ClaimLabel] == compose.NamedClaim {
+		return source, keyOf(o.model, source)
+	}
+	service, target, _ := strings.Cut(source, ":")
+	if c := o.containerOf(service); c != nil {
+		if i := slices.IndexFunc(c.Mounts, func(m mount) bool { return path.Clean(m.Destination) == target }); i >= 0 {
+			name = c.Mounts[i].Name
+		}
+	}
+	return name, "services." + service + ".volumes"
+}
+
+// keyOf is the path of the key that declares a named volume.
+func keyOf(model *types.Project, name string) string {
+	for _, key := range model.VolumeNames() {
+		if model.Volumes[key].Name == name {
+			return "volumes." + key
+		}
+	}
+	return "volumes"
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+// hasFiles is true for a directory with entries, and for one that this user may not look into.
+func hasFiles(path string) bool {
+	dir, err := os.Open(path)
+	if err != nil {
+		return !errors.Is(err, os.ErrNotExist)
+	}
+	defer dir.Close()
+	_, err = dir.Readdirnames(1)
+	return !errors.Is(err, io.EOF)
+}
+
+// awaits tells whether a claim has never had files, and waits for them.
+func awaits(ctx context.Context, filler fill.Filler, claim *v1.PersistentVolumeClaim) (bool, error) {
+	if claim.Spec.VolumeName == "" {
+		return claim.Annotations[volumes.ImportAnnotation] == volumes.ImportFirst, nil
+	}
+	pv, err := filler.API.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	if err != nil {
+		return false, fmt.Errorf("read the volume of claim %s: %w", claim.Name, err)
+	}
+	return volumes.AwaitsImport(pv), nil
+}
