@@ -11,7 +11,7 @@ const (
 	SourceAnnotation = "compose.rookery.io/source"
 	// FilledAnnotation has the fingerprint that the source had when the claim was filled from it.
 	FilledAnnotation = "compose.rookery.io/filled"
-	// VolumeLabelsAnnotation has the labels of a named volume, as JSON.
+	// VolumeLabelsAnnotation has the labels of a volume, as JSON.
 	VolumeLabelsAnnotation = "compose.rookery.io/volume-labels"
 )
 

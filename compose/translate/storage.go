@@ -82,7 +82,10 @@ func (m *mounting) mountsOf(s *service) []mount {
 	})
 	for _, config := range s.Volumes {
 		own := mount{ServiceVolumeConfig: config, owner: s, key: s.key("volumes")}
-		if own.Target = path.Clean(own.Target); !path.IsAbs(own.Target) || own.Target == "/" {
+		if own.Target = path.Clean(own.Target); strings.Index(own.Target, ":") == 1 {
+			m.refuse(own.key, "%q is read as a drive of Windows: give the volume a name of two letters or more", config.Target)
+			continue
+		} else if !path.IsAbs(own.Target) || own.Target == "/" {
 			m.refuse(own.key, "the target %q must be an absolute path other than /", config.Target)
 			continue
 		}

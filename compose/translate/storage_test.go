@@ -278,12 +278,12 @@ volumes:
 func TestStorageRefusals(t *testing.T) {
 	site := threePeers()
 	site.Claims = map[string]*v1.PersistentVolumeClaim{}
-	named := withVolumes("v:/v") + "\nvolumes: {v: %s}"
+	named := withVolumes("vol:/v") + "\nvolumes: {vol: %s}"
 	for _, c := range []struct{ file, path, says string }{
-		{fmt.Sprintf(named, "{external: true}"), "volumes.v.external", "has no claim v"},
-		{fmt.Sprintf(named, "{driver: rclone}"), "volumes.v.driver", "no volume plugins"},
-		{fmt.Sprintf(named, "{driver_opts: {type: cifs, device: //nas/a}}"), "volumes.v.driver_opts", "/etc/fstab"},
-		{fmt.Sprintf(named, "{x-rookery: {size: 10}}"), "volumes.v.x-rookery.size", "a number and a unit"},
+		{fmt.Sprintf(named, "{external: true}"), "volumes.vol.external", "has no claim vol"},
+		{fmt.Sprintf(named, "{driver: rclone}"), "volumes.vol.driver", "no volume plugins"},
+		{fmt.Sprintf(named, "{driver_opts: {type: cifs, device: //nas/a}}"), "volumes.vol.driver_opts", "/etc/fstab"},
+		{fmt.Sprintf(named, "{x-rookery: {size: 10}}"), "volumes.vol.x-rookery.size", "a number and a unit"},
 		{"services: {a: {image: x, deploy: {mode: global}, volumes: [./data:/d]}}", "services.a.volumes", "global service"},
 		{"services: {a: {image: x, volumes_from: ['container:other']}}", "services.a.volumes_from", "not a service"},
 		{"services: {a: {image: x, secrets: [s]}}\nsecrets: {s: {file: ./nowhere}}", "secrets.s.file", "does not exist"},

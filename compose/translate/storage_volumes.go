@@ -81,12 +81,16 @@ func (m *mounting) addNamedClaim(key, name string, config types.VolumeConfig, wi
 	if claim == nil {
 		return
 	}
-	if len(config.Labels) > 0 {
-		labels, _ := json.Marshal(config.Labels) // a map of strings
-		claim.Annotations[compose.VolumeLabelsAnnotation] = string(labels)
-	}
+	keepLabels(claim, config.Labels)
 	if m.site.Claims[name] == nil && !strings.HasPrefix(config.Name, m.project.Name+"_") {
 		m.note(key+".name", "the volume belongs to this project: another one that names %s gets its own", config.Name)
+	}
+}
+
+func keepLabels(claim *v1.PersistentVolumeClaim, labels map[string]string) {
+	if len(labels) > 0 {
+		text, _ := json.Marshal(labels) // a map of strings
+		claim.Annotations[compose.VolumeLabelsAnnotation] = string(text)
 	}
 }
 
@@ -131,7 +135,9 @@ func (m *mounting) mountAnonymous(u user, all []user) {
 		return
 	}
 	if claim := m.addClaim(u.mount.key, name, compose.AnonymousClaim, source, u.mount.wishes); claim != nil {
-		claim.Labels[compose.ServiceLabel] = owner.pod.name
+		if claim.Labels[compose.ServiceLabel] = owner.pod.name; u.mount.Volume != nil {
+			keepLabels(claim, u.mount.Volume.Labels)
+		}
 	}
 	u.fillFromImage(m.attachClaim(u, inPod, name, m.subPath(u)))
 }

@@ -49,11 +49,11 @@ func TestJobsRetryAsRestartSays(t *testing.T) {
 func TestPodsThatShareVolumesHaveTheConstraintsOfAll(t *testing.T) {
 	const file = `
 services:
-  first: {image: a, volumes: [x:/x], deploy: {placement: {constraints: [node.hostname == B, node.labels.disk==ssd]}}}
-  last: {image: a, volumes: [y:/y], platform: linux/x86_64, deploy: {placement: {constraints: [%s]}}}
-  middle: {image: a, volumes: [x:/x, y:/y]}
-  other: {image: a, volumes: [z:/z]}
-volumes: {x: {}, y: {}, z: {}}`
+  first: {image: a, volumes: [xx:/x], deploy: {placement: {constraints: [node.hostname == B, node.labels.disk==ssd]}}}
+  last: {image: a, volumes: [yy:/y], platform: linux/x86_64, deploy: {placement: {constraints: [%s]}}}
+  middle: {image: a, volumes: [xx:/x, yy:/y]}
+  other: {image: a, volumes: [zz:/z]}
+volumes: {xx: {}, yy: {}, zz: {}}`
 	o := translated(t, fmt.Sprintf(file, "node.labels.site != attic"))
 	o.wantQuiet()
 	for _, name := range []string{"first", "middle", "last"} {

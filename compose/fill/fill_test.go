@@ -1,0 +1,174 @@
+package fill
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/archive"
+)
+
+// site is a cluster of the peer h1, with the claim app/data, whose volume is a directory.
+type site struct {
+	t             *testing.T
+	api           *fake.Clientset
+	source, files string
+	broken        error // ends an import
+	imports       int
+}
+
+func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
+	if os.Geteuid() != 0 {
+		t.Skip("it takes root to give files away")
+	}
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
+	pv, err := volume.Provision(claim, volume.Classes()[0], "h1", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	await(pv)
+	claim.Spec.VolumeName = pv.Name
+	node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}}
+	node.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}
+	return &site{t: t, api: fake.NewClientset(claim, pv, node), source: filepath.Join(t.TempDir(), "data"), files: t.TempDir()}
+}
+
+func (s *site) Self(context.Context) (string, error) { return "h1", nil }
+
+func (s *site) ReadVolume(context.Context, string) (io.ReadCloser, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (s *site) FillVolume(ctx context.Context, name string, files io.Reader) error {
+	if s.imports++; s.broken != nil {
+		return s.broken
+	}
+	pv, err := s.api.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
+	if err := errors.Join(err, archive.Read(ctx, files, s.files)); err != nil {
+		return err
+	}
+	volume.Filled(pv)
+	_, err = s.api.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+	return err
+}
+
+func (s *site) write(name, text string) {
+	s.t.Helper()
+	if err := errors.Join(os.MkdirAll(s.source, 0o700), os.WriteFile(filepath.Join(s.source, name), []byte(text), 0o600)); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// up returns the findings, and the error of the fill.
+func (s *site) up() ([]compose.Finding, error) {
+	s.t.Helper()
+	plan := &compose.Plan{Namespace: "app", Fills: []compose.Fill{{Claim: "data", Source: s.source, Path: "services.a.volumes"}}}
+	f := Filler{API: s.api, Peers: s}
+	claims, err := Claims(s.t.Context(), s.api, "app")
+	if err := errors.Join(err, f.Prepare(s.t.Context(), plan, claims)); err != nil {
+		s.t.Fatal(err)
+	}
+	return plan.Findings, f.Run(s.t.Context(), plan)
+}
+
+func TestADirectoryIsCopiedOnce(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	s.write("a", "first")
+	s.broken = errors.New("the peer is gone")
+	if _, err := s.up(); !errors.Is(err, s.broken) {
+		t.Fatalf("an interrupted copy gives %v", err)
+	}
+	s.broken = nil
+	for range 2 {
+		if findings, err := s.up(); err != nil || len(findings) > 0 {
+			t.Fatal(findings, err)
+		}
+	}
+	s.write("a", "changed")
+	findings, err := s.up()
+	if err != nil || len(findings) != 1 || findings[0].Severity != compose.Warning || !strings.Contains(findings[0].Message, "has changed") {
+		t.Errorf("a changed directory gives %v, %v", findings, err)
+	}
+	if err := os.RemoveAll(s.source); err != nil {
+		t.Fatal(err)
+	}
+	if findings, err := s.up(); err != nil || len(findings) > 0 {
+		t.Errorf("a removed directory gives %v, %v", findings, err)
+	}
+	if text, err := os.ReadFile(s.files + "/a"); string(text) != "first" || s.imports != 2 {
+		t.Errorf("after %d imports the volume has %q, %v", s.imports, text, err)
+	}
+}
+
+func TestAVolumeThatAwaitsABackupIsNotFilled(t *testing.T) {
+	s := newSite(t, func(pv *v1.PersistentVolume) { volume.Await(pv, "h1") })
+	s.write("a", "older than the backup")
+	if _, err := s.up(); err != nil || s.imports > 0 {
+		t.Errorf("%d imports, %v", s.imports, err)
+	}
+}
+
+func TestAMissingDirectoryIsEmptyAndStaysMissing(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	if findings, err := s.up(); err != nil || len(findings) > 0 {
+		t.Fatal(findings, err)
+	}
+	if info, err := os.Stat(s.files); err != nil || info.Mode().Perm() != 0o755 || s.imports != 1 {
+		t.Errorf("after %d imports the volume is %v, %v", s.imports, info, err)
+	}
+	if _, err := os.Lstat(s.source); err == nil {
+		t.Error("the directory was created")
+	}
+}
+
+func TestALinkToNowhereIsRefused(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	if err := os.Symlink(filepath.Join(t.TempDir(), "unmounted"), s.source); err != nil {
+		t.Fatal(err)
+	}
+	if findings, err := s.up(); err == nil || len(findings) != 1 || findings[0].Severity != compose.Refusal || s.imports > 0 {
+		t.Errorf("got %v, %v after %d imports", findings, err, s.imports)
+	}
+}
+
+func TestAFileIsTheOnlyOneOfItsVolume(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	s.write("app.db", "rows")
+	s.source += "/app.db"
+	if findings, err := s.up(); err != nil || len(findings) > 0 {
+		t.Fatal(findings, err)
+	}
+	if text, err := os.ReadFile(filepath.Join(s.files, compose.ClaimedFile)); string(text) != "rows" {
+		t.Errorf("the volume has %q, %v", text, err)
+	}
+}
+
+func TestChoose(t *testing.T) {
+	node := func(name string, ready v1.ConditionStatus, cordoned bool) v1.Node {
+		return v1.Node{
+			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{v1.LabelHostname: name}},
+			Spec:       v1.NodeSpec{Unschedulable: cordoned},
+			Status:     v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: ready}}},
+		}
+	}
+	nodes := []v1.Node{node("away", "Unknown", false), node("cordoned", "True", true), node("a", "True", false), node("b", "True", false)}
+	pinned := []*v1.Pod{{Spec: v1.PodSpec{NodeSelector: map[string]string{v1.LabelHostname: "b"}}}}
+	for _, c := range []struct {
+		pods       []*v1.Pod
+		self, want string
+	}{{nil, "b", "b"}, {nil, "away", "a"}, {nil, "cordoned", "a"}, {pinned, "a", "b"}} {
+		if got, err := choose(nodes, c.pods, c.self); got != c.want {
+			t.Errorf("asked on %s with %d pins: got %q, %v, want %s", c.self, len(c.pods), got, err, c.want)
+		}
+	}
+}
