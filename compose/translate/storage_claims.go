@@ -29,15 +29,11 @@ const (
 	leastSize = 1 << 20
 )
 
-// claimOf returns the name of the claim that exists for a source; "": there is none.
-func (m *mounting) claimOf(kind, source string) string {
-	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
-		claim := m.site.Claims[name]
-		if claim.Labels[compose.ClaimLabel] == kind && claim.Annotations[compose.SourceAnnotation] == source {
-			return name
-		}
-	}
-	return ""
+// hasClaim tells whether the claim of that name exists, and stands for the source. The name counts too: a copy that
+// somebody has restored beside it has the same label and annotation.
+func (m *mounting) hasClaim(name, kind, source string) bool {
+	claim := m.site.Claims[name]
+	return claim != nil && claim.Labels[compose.ClaimLabel] == kind && claim.Annotations[compose.SourceAnnotation] == source
 }
 
 // addClaim puts a claim into the plan and returns it; nil: the plan has it already.

@@ -33,7 +33,7 @@ func (m *mounting) findTrees(all []user) {
 	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
 		claim := m.site.Claims[name]
 		kind, relative := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
-		if relative != "" && (kind == compose.DirectoryClaim || kind == compose.FileClaim) {
+		if name == treeClaim(kind, relative) { // not a copy that was restored beside it
 			m.trees = append(m.trees, &tree{kind: kind, relative: relative, source: m.place(relative), claim: name, exists: true})
 		}
 	}
@@ -112,8 +112,12 @@ func (m *mounting) newTree(u user) *tree {
 		}
 		kind = compose.FileClaim
 	}
-	name := suffixed(cmp.Or(plainLabel(u.relative()), kind), hashOf(kind, u.relative()))
-	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: name}
+	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: treeClaim(kind, u.relative())}
+}
+
+// treeClaim is the name of a tree's claim.
+func treeClaim(kind, relative string) string {
+	return suffixed(cmp.Or(plainLabel(relative), kind), hashOf(kind, relative))
 }
 
 // isData tells whether a file has to be in a claim: it is written to and empty or a database, or it is too large for a

@@ -127,7 +127,9 @@ func TestDataStaysInItsClaimWhenTheFileIsEdited(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			files := []string{"data/db/PG_VERSION", "17", "data/app.db", ""}
 			before := translated(t, withVolumes(c.before), files...)
-			o := translatedAt(t, after(before, threePeers()), withVolumes(c.now), files...)
+			site := after(before, threePeers())
+			site.Claims["a-restored-copy"] = objectsOf[*v1.PersistentVolumeClaim](before)[0]
+			o := translatedAt(t, site, withVolumes(c.now), files...)
 			o.wantQuiet()
 			wantMounts(o, "a", c.want)
 			objectOf[*v1.PersistentVolumeClaim](o, objectsOf[*v1.PersistentVolumeClaim](before)[0].Name)

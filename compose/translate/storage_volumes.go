@@ -55,17 +55,18 @@ func (m *mounting) mountNamed(u user, all []user) {
 
 // namedClaim returns the name of a named volume's claim: the one that it has, or else its name without the project's.
 func (m *mounting) namedClaim(config types.VolumeConfig) string {
-	if name := m.claimOf(compose.NamedClaim, config.Name); name != "" {
+	short := func(c types.VolumeConfig) string { return dnsLabel(strings.TrimPrefix(c.Name, m.project.Name+"_")) }
+	name := short(config)
+	switch distinct := suffixed(name, hashOf(config.Name)); {
+	case m.hasClaim(name, compose.NamedClaim, config.Name):
+		return name
+	case m.hasClaim(distinct, compose.NamedClaim, config.Name):
+		return distinct
+	case bool(config.External) && m.site.Claims[config.Name] != nil:
+		return config.Name
+	case bool(config.External):
 		return name
 	}
-	short := func(c types.VolumeConfig) string { return dnsLabel(strings.TrimPrefix(c.Name, m.project.Name+"_")) }
-	if config.External {
-		if m.site.Claims[config.Name] != nil {
-			return config.Name
-		}
-		return short(config)
-	}
-	name := short(config)
 	taken := m.site.Claims[name] != nil && m.site.Claims[name].Annotations[compose.SourceAnnotation] != ""
 	for _, other := range m.project.Volumes {
 		taken = taken || other.Name != config.Name && short(other) == name
@@ -116,7 +117,7 @@ func (m *mounting) mountPerMachine(u user, key, name string) {
 // one replica among several, of a Job, or for temporary files.
 func (m *mounting) mountAnonymous(u user, all []user) {
 	owner, source := u.mount.owner, u.mount.owner.Name+":"+u.mount.Target
-	name := cmp.Or(m.claimOf(compose.AnonymousClaim, source), suffixed(plainLabel(source), hashOf(source)))
+	name := suffixed(plainLabel(source), hashOf(source))
 	shared := slices.ContainsFunc(all, func(other user) bool {
 		return other.mount.owner == owner && other.mount.Target == u.mount.Target && other.pod != owner.pod
 	})
