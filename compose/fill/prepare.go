@@ -106,7 +106,8 @@ func changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding
 	}
 	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
 		"%s has changed since it was copied into the claim %s, which does not follow it. To bring in single files, use "+
-			"`rookery compose cp`. To replace the volume's data: %s. To end this warning: "+
+			"`rookery compose cp`. To replace the volume's data: %s. To use the directory itself, on this machine only, "+
+			"write its absolute path. To end this warning: "+
 			"`rookery -n %s annotate --overwrite pvc %s %s=%s`",
 		fill.Source, claim.Name, again(claim), claim.Namespace, claim.Name, compose.FilledAnnotation, now.fingerprint)}
 }

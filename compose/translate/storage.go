@@ -22,6 +22,8 @@ type mounting struct {
 	made map[string]bool
 	// missing are the users of each absolute path that no peer has.
 	missing map[string][]user
+	// toldOfNames: the note about volumes with a name of their own has been made.
+	toldOfNames bool
 }
 
 // mount is an entry of a service's volumes, or a VOLUME of its image.

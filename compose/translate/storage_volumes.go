@@ -83,8 +83,9 @@ func (m *mounting) addNamedClaim(key, name string, config types.VolumeConfig, wi
 		return
 	}
 	keepLabels(claim, config.Labels)
-	if m.site.Claims[name] == nil && !strings.HasPrefix(config.Name, m.project.Name+"_") {
-		m.note(key+".name", "the volume belongs to this project: another one that names %s gets its own", config.Name)
+	if m.site.Claims[name] == nil && !strings.HasPrefix(config.Name, m.project.Name+"_") && !m.toldOfNames {
+		m.toldOfNames = true
+		m.note(key+".name", "volumes belong to their project: another one that names %s gets its own", config.Name)
 	}
 }
 
