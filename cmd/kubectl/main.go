@@ -1,5 +1,6 @@
 // Command kubectl is Kubernetes' own kubectl, which says a little more about manifests that are not as they were
 // meant, whose drain waits for replicated volumes too, and whose rollout knows canary and blue/green updates.
+// It also has `rookery compose` (package compose).
 // It is compiled apart from rookery, compressed and embedded in it (cmd/rookery/kubectl), so that one
 // file carries both programs and the daemon has none of kubectl's memory.
 package main
@@ -16,12 +17,18 @@ import (
 	"k8s.io/kubectl/pkg/cmd/plugin"
 	"k8s.io/kubectl/pkg/cmd/util"
 
+	"github.com/rundigitalplatform/rookery/cmd/kubectl/compose"
 	_ "github.com/rundigitalplatform/rookery/cmd/kubectl/english"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 )
 
 func main() {
 	if os.Getenv("GOGC") == "400" { // cmd/rookery/kubectl has set it; it is not for editors and plugins
 		os.Unsetenv("GOGC")
+	}
+	streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
+	if len(os.Args) > 1 && os.Args[1] == handover.Compose {
+		os.Exit(compose.Main(os.Args[2:], streams))
 	}
 	// Verbosity has to be known before the command tree, with its plugins, is built.
 	if _, err := logs.GlogSetter(cmd.GetLogVerbosity(os.Args)); err != nil {
@@ -32,7 +39,6 @@ func main() {
 		os.Exit(code)
 	})
 	// As cmd.NewDefaultKubectlCommand, which keeps the flags that name the cluster to itself.
-	streams := genericiooptions.IOStreams{In: os.Stdin, Out: os.Stdout, ErrOut: os.Stderr}
 	config := genericclioptions.NewConfigFlags(true).WithDeprecatedPasswordFlag().
 		WithDiscoveryBurst(300).WithDiscoveryQPS(50).WithWarningPrinter(streams)
 	kubectl := cmd.NewDefaultKubectlCommandWithArgs(cmd.KubectlOptions{

@@ -184,6 +184,9 @@ func (m *manifests) judge(name string, text []byte) error {
 	case separatorAtCR.Match(text) && !readWhole(text):
 		return fmt.Errorf("%s has CR line ends, with which not all of its objects are read: save it with LF line ends, %s",
 			name, piped)
+	case composeKey.Match(text) && !manifestKey.Match(text):
+		return fmt.Errorf("%s is a Compose file, and no manifest: run it with `rookery compose -f FILE up -d`; "+
+			"`rookery compose -f FILE convert` prints it as manifests", name)
 	case !readWhole(text):
 		return fmt.Errorf("%s has YAML documents of which only the first would be read: "+
 			"put a line with nothing but `---` between them", name)
@@ -196,6 +199,8 @@ func (m *manifests) judge(name string, text []byte) error {
 
 var (
 	separatorAtCR = regexp.MustCompile(`\r---|---\r[^\n]`)
+	composeKey    = regexp.MustCompile(`(?m)^["']?(services|include)["']?[ \t]*:`)
+	manifestKey   = regexp.MustCompile(`(?m)^["']?(kind|apiVersion)["']?[ \t]*:`)
 	// marker is what ends a YAML document, after any of YAML's line breaks.
 	marker = regexp.MustCompile(`[\n\r\x{85}\x{2028}\x{2029}](---|\.\.\.)`)
 )

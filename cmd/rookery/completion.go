@@ -46,6 +46,8 @@ func complete(ctx context.Context, root *cobra.Command, args []string) error {
 		root.SetArgs(slices.Concat(call, last))
 	case before[at] == kubectlVerb:
 		return asKubectl(slices.Concat(call, before[at+1:], last))
+	case before[at] == composeVerb:
+		return asCompose(slices.Concat(call, before[at:], last))
 	case !slices.Contains(ourVerbs(root), before[at]):
 		return asKubectl(args)
 	default:

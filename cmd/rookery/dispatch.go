@@ -31,6 +31,8 @@ func dispatch(ctx context.Context, root *cobra.Command, args []string) error {
 	case at < 0:
 	case args[at] == kubectlVerb:
 		return kubectlWithConfig(slices.Concat(args[:at], args[at+1:]))
+	case args[at] == composeVerb:
+		return runCompose(slices.Concat(args[:at], args[at+1:]))
 	case slices.Contains(ourVerbs(root), args[at]):
 		c, rest, err := root.Find(args[at:])
 		if err != nil {

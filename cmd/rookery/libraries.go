@@ -9,6 +9,7 @@ import (
 	kube "k8s.io/component-base/version"
 	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/capabilities"
+	"k8s.io/kubernetes/pkg/features"
 
 	_ "github.com/rundigitalplatform/rookery/cmd/rookery/quietqueues" // no work queue measures itself
 	"github.com/rundigitalplatform/rookery/controller"
@@ -24,7 +25,9 @@ func setUpLibraries(log *slog.Logger) error {
 	// As every distribution of Kubernetes: who may run privileged pods is said by the
 	// labels of namespaces (PodSecurity).
 	capabilities.Setup(true, 0)
-	if err := utilfeature.DefaultMutableFeatureGate.SetFromMap(controller.Features()); err != nil {
+	gates := controller.Features()
+	gates[string(features.PodLogsQuerySplitStreams)] = true // `compose run` keeps a container's two streams apart
+	if err := utilfeature.DefaultMutableFeatureGate.SetFromMap(gates); err != nil {
 		return fmt.Errorf("set feature gates: %w", err)
 	}
 	return nil

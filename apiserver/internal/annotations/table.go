@@ -132,6 +132,8 @@ func managedKeys() []key {
 		annotation("compose.rookery.io/source", claim),
 		annotation("compose.rookery.io/filled", claim),
 		annotation("compose.rookery.io/volume-labels", claim),
+		annotation("compose.rookery.io/services"),
+		label("compose.rookery.io/one-off", "Pod"),
 		annotation("rookery.io/kept", claim),
 		annotation("rookery.io/restored-at", claim),
 		annotation("rookery.io/restored-archive", volume),

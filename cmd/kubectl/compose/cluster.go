@@ -1,0 +1,71 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// noClusterError says that no kubeconfig names a cluster, and what to do.
+type noClusterError string
+
+func (e noClusterError) Error() string { return string(e) }
+
+// client is for the cluster that the flags and the environment name. Without one it is an error, with a client that has
+// no Config.
+func (s *session) client() (deploy.Client, error) {
+	client := deploy.Client{
+		DryRun: s.dryRun, Report: s.report(), LocalPeer: os.Getenv(handover.Peer), Podman: os.Getenv(handover.Podman),
+	}
+	if why := os.Getenv(handover.NoCluster); why != "" && *s.cluster.KubeConfig == "" && *s.cluster.APIServer == "" {
+		return client, noClusterError(why)
+	}
+	config, err := s.cluster.ToRESTConfig()
+	if clientcmd.IsEmptyConfig(err) {
+		return client, noClusterError(cmp.Or(os.Getenv(handover.NoCluster), "the kubeconfig names no cluster"))
+	} else if err != nil {
+		return client, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	if *s.cluster.BearerToken != "" && *s.cluster.CertFile == "" { // a server takes a client certificate before a token
+		config.CertFile, config.CertData, config.KeyFile, config.KeyData = "", nil, "", nil
+	}
+	shared, err := rest.HTTPClientFor(config)
+	if err != nil {
+		return client, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	client.Config = config
+	client.Peers = peers{&admin.Client{Base: config.Host, HTTP: shared}, config.Impersonate.UserName != ""}
+	return client, nil
+}
+
+// peers is a transfer.Peers.
+type peers struct {
+	*admin.Client
+	impersonating bool
+}
+
+// Self is the name of the peer that answers.
+func (p peers) Self(ctx context.Context) (string, error) {
+	if p.impersonating { // /rookery/v1 would act with the caller's own rights
+		return "", errors.New("--as applies to the Kubernetes API only: leave it out, or use that user's --kubeconfig")
+	}
+	all, err := p.Peers(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, peer := range all {
+		if peer.Self {
+			return peer.Name, nil
+		}
+	}
+	return "", errors.New("the peer that answers is not in the cluster")
+}

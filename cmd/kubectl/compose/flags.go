@@ -1,0 +1,129 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// choice is a flag with one of a few values.
+type choice struct {
+	value   *string
+	allowed []string
+}
+
+// choiceFlag adds such a flag. The first value is its default.
+func choiceFlag(f *pflag.FlagSet, value *string, name, usage string, allowed ...string) {
+	*value = allowed[0]
+	f.Var(choice{value, allowed}, name, usage+": "+strings.Join(allowed, ", "))
+}
+
+func (c choice) String() string { return *c.value }
+func (c choice) Type() string   { return "string" }
+
+func (c choice) Set(value string) error {
+	if !slices.Contains(c.allowed, value) {
+		return fmt.Errorf("choose from %s", strings.Join(c.allowed, ", "))
+	}
+	*c.value = value
+	return nil
+}
+
+// seconds is a flag that is nil unless it is given.
+type seconds struct{ value **int64 }
+
+// timeoutFlag adds -t, the time that containers have to stop.
+func timeoutFlag(f *pflag.FlagSet, value **int64) {
+	f.VarP(seconds{value}, "timeout", "t", "kill containers that have not stopped after this time (default: their stop_grace_period)")
+}
+
+func (s seconds) Type() string { return "seconds" }
+
+func (s seconds) String() string {
+	if *s.value == nil {
+		return ""
+	}
+	return fmt.Sprint(**s.value)
+}
+
+func (s seconds) Set(text string) error {
+	n, err := strconv.ParseUint(text, 10, 31)
+	if err != nil {
+		return errors.New("say a whole number of seconds")
+	}
+	*s.value = new(int64(n))
+	return nil
+}
+
+func hide(f *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		f.Lookup(name).Hidden = true
+	}
+}
+
+// missing is a flag of Docker Compose that Rookery lacks. Its value is what to do instead.
+type missing string
+
+func (m missing) String() string { return "" }
+func (m missing) Type() string   { return "missing" }
+
+func (m missing) Set(value string) error {
+	if value == "false" {
+		return nil
+	}
+	return fmt.Errorf("Rookery does not have this flag of Docker Compose: %s", string(m))
+}
+
+// missingFlags adds such flags, each written as "name" or "name,n".
+func missingFlags(f *pflag.FlagSet, instead string, names ...string) {
+	for _, name := range names {
+		long, short, _ := strings.Cut(name, ",")
+		flag := f.VarPF(missing(instead), long, short, "")
+		flag.Hidden, flag.NoOptDefVal = true, "true"
+	}
+}
+
+// addMissingVerbs has the verbs of Docker Compose that Rookery lacks say so, and what to do instead.
+func addMissingVerbs(compose *cobra.Command) {
+	const unpaused = "`rookery compose stop` and `start` stop and start containers"
+	const registry = "`rookery compose build --push` pushes what it builds"
+	for verb, instead := range map[string]string{
+		"attach":  "use `rookery -n PROJECT attach -it deployment/SERVICE`",
+		"bridge":  "`rookery compose convert` prints the project as Kubernetes objects",
+		"commit":  "build an image with `build:`",
+		"create":  "use `rookery compose up --no-start`",
+		"events":  "use `rookery -n PROJECT events --watch`",
+		"export":  "`rookery compose cp` copies files, and `rookery volumes export` a volume",
+		"pause":   unpaused,
+		"unpause": unpaused,
+		"publish": registry,
+		"push":    registry,
+		"scale":   "use `rookery compose up -d --scale SERVICE=N`",
+		"stats":   "use `rookery -n PROJECT top pods`",
+		"top":     "use `rookery compose exec SERVICE ps`",
+		"volumes": "use `rookery volumes -n PROJECT`",
+		"wait":    "use `rookery compose up --exit-code-from SERVICE`, or `rookery -n PROJECT wait`",
+		"watch":   "run `rookery compose up -d --build` after a change",
+	} {
+		compose.AddCommand(&cobra.Command{
+			Use: verb, Hidden: true, DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
+			RunE: func(*cobra.Command, []string) error {
+				return fmt.Errorf("Rookery does not have Docker Compose's `%s`: %s", verb, instead)
+			},
+		})
+	}
+}
+
+// incompatible is an error if the flag is on together with one of the others.
+func incompatible(f *pflag.FlagSet, flag string, others ...string) error {
+	on := func(name string) bool { return f.Changed(name) && f.Lookup(name).Value.String() != "false" }
+	if i := slices.IndexFunc(others, on); i >= 0 && on(flag) {
+		return fmt.Errorf("--%s and --%s are incompatible: leave one out", flag, others[i])
+	}
+	return nil
+}

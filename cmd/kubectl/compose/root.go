@@ -1,0 +1,84 @@
+// Package compose is the command line of `rookery compose`: docker compose's verbs, flags, output and exit codes.
+// It only parses and prints. compose/load reads the files, and compose/deploy does the work.
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+)
+
+// interruptedCode is the exit code after Ctrl-C.
+const interruptedCode = 130
+
+// Main runs a command line that begins with "compose", or with cobra's word for completion, and returns the exit code.
+func Main(args []string, streams genericiooptions.IOStreams) int {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	root := newRoot(streams)
+	root.SetArgs(args)
+	err := root.ExecuteContext(ctx)
+	if ended, ok := err.(*deploy.ExitError); ok { // not errors.As: what wraps or joins it has more to say
+		return ended.Code
+	}
+	switch {
+	case err == nil:
+		return 0
+	case ctx.Err() != nil && errors.Is(err, context.Canceled):
+		fmt.Fprintln(streams.ErrOut, "rookery: interrupted")
+		return interruptedCode
+	}
+	fmt.Fprintln(streams.ErrOut, "rookery:", printable(err.Error()))
+	if ended, ok := errors.AsType[*deploy.ExitError](err); ok {
+		return ended.Code
+	}
+	return 1
+}
+
+// newRoot builds the tree below a command called rookery, so that help and errors name what the user has typed.
+func newRoot(streams genericiooptions.IOStreams) *cobra.Command {
+	cobra.EnableCommandSorting = false
+	s := &session{IOStreams: streams}
+	compose := &cobra.Command{
+		Use: "compose", Short: "Run a Compose file on the cluster, as docker compose does on one machine",
+		Example: `  rookery compose up -d
+  rookery compose -f compose.yaml -f prod.yaml -p shop up -d --wait
+  rookery compose logs -f web`,
+		Long: `A project gets a namespace of its name, and ordinary objects in it, which 'rookery compose convert' prints.
+What cannot be kept of a file is refused or warned of, by service and key, before anything is changed.
+
+Verbs other than up, run, pull, build, config and convert need no file: -p NAME is enough.`,
+	}
+	s.addFlags(compose)
+	compose.AddCommand(
+		upCommand(s), downCommand(s), psCommand(s), logsCommand(s), execCommand(s), runCommand(s),
+		restartCommand(s), stopCommand(s), startCommand(s), killCommand(s), rmCommand(s),
+		pullCommand(s), buildCommand(s), imagesCommand(s), portCommand(s), cpCommand(s),
+		configCommand(s), convertCommand(s), lsCommand(s), versionCommand(s),
+	)
+	addMissingVerbs(compose)
+	// Flags before the verb are parsed by themselves, so that -f and -p can mean something else behind `logs` and `run`.
+	root := &cobra.Command{Use: "rookery", TraverseChildren: true}
+	root.CompletionOptions.DisableDefaultCmd = true
+	root.AddCommand(compose)
+	root.SetIn(streams.In)
+	root.SetOut(streams.Out)
+	root.SetErr(streams.ErrOut)
+	cli.Finish(root)
+	for _, verb := range compose.Commands() {
+		if s.shareFlags(verb); strings.Contains(verb.Use, "COMMAND") {
+			allowEmptyWords(verb)
+		}
+	}
+	return root
+}

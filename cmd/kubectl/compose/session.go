@@ -1,0 +1,155 @@
+package compose
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/loader"
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/cli-runtime/pkg/genericclioptions"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/load"
+)
+
+// session is one command line: the flags that all verbs share, and where they print.
+type session struct {
+	genericiooptions.IOStreams
+	files          load.Options
+	cluster        *genericclioptions.ConfigFlags
+	dryRun         bool
+	ansi, progress string
+	// shared are the flags that may also stand behind the verb.
+	shared  pflag.FlagSet
+	printer *printer
+}
+
+func (s *session) addFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringArrayVarP(&s.files.Files, "file", "f", nil, "a Compose `file`, or - for standard input; later ones override earlier ones")
+	f.StringVarP(&s.files.Name, "project-name", "p", "", "the project's `name` (default: that in the file, or of its directory)")
+	f.StringVar(&s.files.Directory, "project-directory", "", "the `directory` of relative paths (default: that of the first file)")
+	f.StringArrayVar(&s.files.EnvFiles, "env-file", nil, "a `file` with variables, in place of .env")
+	f.StringArrayVar(&s.files.Profiles, "profile", nil, "enable the services of this `profile`")
+	choiceFlag(f, &s.ansi, "ansi", "when to print colours", "auto", "never", "always")
+	choiceFlag(f, &s.progress, "progress", "how to print progress", "auto", "tty", "plain", "json", "quiet")
+	// These change nothing here: deploy is always honoured, and the cluster does the work side by side.
+	f.Bool("compatibility", false, "")
+	f.Int("parallel", -1, "")
+	f.Bool("all-resources", false, "")
+	hide(f, "compatibility", "parallel", "all-resources")
+
+	s.cluster = genericclioptions.NewConfigFlags(true)
+	s.cluster.Namespace, s.cluster.CacheDir = nil, nil
+	s.cluster.AddFlags(&s.shared)
+	var names []string
+	s.shared.VisitAll(func(flag *pflag.Flag) { names, flag.Shorthand = append(names, flag.Name), "" })
+	cli.Group(&s.shared, cli.ClusterGroup, names...)
+	s.shared.BoolVar(&s.dryRun, "dry-run", false, "say what would be done, and change nothing")
+	f.AddFlagSet(&s.shared)
+}
+
+// shareFlags gives a verb the shared flags whose names it does not use for something else.
+func (s *session) shareFlags(verb *cobra.Command) {
+	if cli.IsLocal(verb) {
+		verb.Flags().AddFlag(s.shared.Lookup("dry-run"))
+	} else {
+		verb.Flags().AddFlagSet(&s.shared)
+	}
+	if verb.ValidArgsFunction == nil && strings.Contains(verb.Use, "SERVICE") {
+		verb.ValidArgsFunction = s.completeServices
+	}
+}
+
+func (s *session) completeServices(c *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
+	o := s.files
+	o.Environment, o.NoEnvFiles, o.Stdin = os.Environ(), true, strings.NewReader("")
+	model, _, err := load.Project(c.Context(), o)
+	if err != nil || len(args) > 0 && !strings.Contains(c.Use, "[SERVICE...]") {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	return append(model.ServiceNames(), model.DisabledServiceNames()...), cobra.ShellCompDirectiveNoFileComp
+}
+
+// load reads the project, with the profiles of these services.
+func (s *session) load(ctx context.Context, services []string) (*types.Project, error) {
+	o := s.files
+	o.Services, o.Environment, o.Stdin = services, os.Environ(), s.In
+	model, warnings, err := load.Project(ctx, o)
+	for _, warning := range warnings {
+		s.report().line("Warning: " + warning)
+	}
+	return model, err
+}
+
+// loadAndOpen is for the verbs that need the files.
+func (s *session) loadAndOpen(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
+	model, err := s.load(ctx, services)
+	if err != nil {
+		return nil, nil, err
+	}
+	project, err := s.open(ctx, model.Name)
+	return model, project, err
+}
+
+// find is for the verbs that need only the project's name. As in Docker Compose, -p without -f reads no file, and the
+// model is then nil. It is an error if there is no such service.
+func (s *session) find(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
+	name := s.files.Name
+	if name == "" || len(s.files.Files) > 0 {
+		s.files.NoEnvFiles = true
+		model, project, err := s.loadAndOpen(ctx, services)
+		if name = cmp.Or(name, os.Getenv(consts.ComposeProjectName)); name == "" || !errors.Is(err, load.ErrNoFile) {
+			return model, project, err
+		}
+	}
+	if name != loader.NormalizeProjectName(name) {
+		return nil, nil, loader.InvalidProjectNameErr(name)
+	}
+	project, err := s.open(ctx, name)
+	if err != nil || len(services) == 0 {
+		return nil, project, err
+	}
+	known, err := project.Services(ctx)
+	if i := slices.IndexFunc(services, func(name string) bool { return !slices.Contains(known, name) }); err == nil && i >= 0 {
+		err = fmt.Errorf("no such service: %s; project %s has %s", services[i], name, cmp.Or(strings.Join(known, ", "), "none"))
+	}
+	return nil, project, err
+}
+
+func (s *session) open(ctx context.Context, name string) (*deploy.Project, error) {
+	client, err := s.client()
+	if err != nil {
+		return nil, err
+	}
+	return client.Open(ctx, name)
+}
+
+// enabled are the named services; without any, those of the active profiles, or all if there is no model.
+func enabled(model *types.Project, named []string) []string {
+	if len(named) > 0 || model == nil {
+		return named
+	}
+	return model.ServiceNames()
+}
+
+// isSet tells whether one of Compose's switches is on, in the environment or in .env.
+func isSet(model *types.Project, variable string) bool {
+	value := os.Getenv(variable)
+	if model != nil {
+		value = model.Environment[variable]
+	}
+	on, _ := strconv.ParseBool(value)
+	return on || strings.EqualFold(value, "y")
+}

@@ -1,0 +1,219 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+)
+
+// upFlags are those of `up` that the library does not take as they are.
+type upFlags struct {
+	deploy.UpOptions
+	images      imageFlags
+	logs        logPrinter
+	detach      bool
+	waitSeconds uint
+	scale       []string
+
+	attach, noAttach            []string
+	attachDependencies          bool
+	abortOnExit, abortOnFailure bool
+	exitCodeFrom                string
+}
+
+func upCommand(s *session) *cobra.Command {
+	var u upFlags
+	c := &cobra.Command{
+		Use: "up [SERVICE...]", Short: "Create and start containers", Args: cobra.ArbitraryArgs,
+		Example: "  rookery compose up -d\n  rookery compose up -d --wait --build web\n  rookery compose up --dry-run",
+		Long: `Changes only what differs from the files, and starts what was stopped or has ended. Without -d it follows the
+logs, and Ctrl-C stops the containers.`,
+	}
+	u.addFlags(c.Flags())
+	c.RunE = func(c *cobra.Command, args []string) error {
+		f := c.Flags()
+		attaching := []string{"abort-on-container-exit", "abort-on-container-failure", "exit-code-from", "attach", "attach-dependencies"}
+		if err := errors.Join(
+			incompatible(f, "detach", attaching...), incompatible(f, "wait", append(attaching, "no-start")...),
+			incompatible(f, "abort-on-container-failure", "abort-on-container-exit"), incompatible(f, "attach", "attach-dependencies"),
+			incompatible(f, "no-recreate", "force-recreate", "always-recreate-deps", "renew-anon-volumes"),
+			incompatible(f, "build", "no-build"),
+		); err != nil {
+			return err
+		}
+		model, project, err := s.loadAndOpen(c.Context(), args)
+		if err != nil {
+			return err
+		}
+		if err := scale(model, u.scale); err != nil {
+			return err
+		}
+		u.Services, u.Images, u.Wait.Timeout = args, u.images.options(s), time.Duration(u.waitSeconds)*time.Second
+		u.RemoveOrphans = u.RemoveOrphans || !f.Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
+		u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
+		if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
+			return project.Up(c.Context(), model, u.UpOptions)
+		}
+		return u.attached(c.Context(), s, model, project)
+	}
+	return c
+}
+
+func (u *upFlags) addFlags(f *pflag.FlagSet) {
+	f.BoolVarP(&u.detach, "detach", "d", false, "return when the containers have started")
+	waitFlags(f, &u.Wait.Healthy, &u.waitSeconds)
+	f.BoolVar(&u.RemoveOrphans, "remove-orphans", false, "remove the services that the files no longer have")
+	f.BoolVar(&u.NoDeps, "no-deps", false, "do not start, nor wait for, the services that these depend on")
+	f.BoolVar(&u.ForceRecreate, "force-recreate", false, "replace the containers even if nothing has changed")
+	f.BoolVar(&u.RecreateDeps, "always-recreate-deps", false, "replace the containers of the dependencies too")
+	f.BoolVar(&u.NoRecreate, "no-recreate", false, "leave containers that exist as they are")
+	f.BoolVar(&u.NoStart, "no-start", false, "create the services, and leave them stopped")
+	f.BoolVarP(&u.RenewAnonymous, "renew-anon-volumes", "V", false, "give the services new anonymous volumes")
+	f.StringArrayVar(&u.scale, "scale", nil, "run this many replicas, as `SERVICE=N`")
+	timeoutFlag(f, &u.Wait.Grace)
+	u.images.addFlags(f)
+	f.BoolVar(&u.images.NoBuild, "no-build", false, "build no image, even if one is missing")
+	f.StringArrayVar(&u.attach, "attach", nil, "follow only the logs of this `service`")
+	f.StringArrayVar(&u.noAttach, "no-attach", nil, "do not follow the logs of this `service`")
+	f.BoolVar(&u.attachDependencies, "attach-dependencies", false, "follow the logs of the dependencies too")
+	f.BoolVar(&u.abortOnExit, "abort-on-container-exit", false, "stop all containers when one ends")
+	f.BoolVar(&u.abortOnFailure, "abort-on-container-failure", false, "stop all containers when one fails")
+	f.StringVar(&u.exitCodeFrom, "exit-code-from", "", "as --abort-on-container-exit, with the exit code of this `service`")
+	u.logs.addFlags(f)
+	f.BoolVar(&u.logs.timestamps, "timestamps", false, "print the time of each line")
+	f.BoolP("yes", "y", false, "") // up asks nothing
+	hide(f, "yes")
+	missingFlags(f, "run `up -d --build` after a change", "watch,w")
+	missingFlags(f, "leave it out", "menu")
+}
+
+func waitFlags(f *pflag.FlagSet, healthy *bool, timeout *uint) {
+	f.BoolVar(healthy, "wait", false, "return when the containers run and are healthy")
+	f.UintVar(timeout, "wait-timeout", 0, "fail if that takes more than these `seconds`")
+}
+
+// scale carries out --scale.
+func scale(model *types.Project, values []string) error {
+	for _, value := range values {
+		name, number, _ := strings.Cut(value, "=")
+		n, err := strconv.ParseUint(number, 10, 31)
+		if err != nil {
+			return fmt.Errorf("--scale %s: write it as SERVICE=N", value)
+		}
+		service, err := model.GetService(name)
+		if err != nil {
+			return fmt.Errorf("--scale %s: %w", value, err)
+		}
+		service.SetScale(int(n))
+		model.Services[name] = service
+	}
+	return nil
+}
+
+// followed are the services whose logs an attached `up` prints, of those that it starts.
+func (u *upFlags) followed(model *types.Project, started []string) ([]string, error) {
+	for _, name := range slices.Concat(u.attach, u.noAttach, strings.Fields(u.exitCodeFrom)) {
+		if !slices.Contains(started, name) {
+			return nil, fmt.Errorf("service %q is not among those that this `up` starts: %s", name, strings.Join(started, ", "))
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(started), func(name string) bool {
+		switch attach := model.Services[name].Attach; {
+		case slices.Contains(u.noAttach, name):
+			return true
+		case len(u.attach) > 0:
+			return !slices.Contains(u.attach, name)
+		case attach != nil && !*attach:
+			return true
+		}
+		return len(u.Services) > 0 && !u.attachDependencies && !slices.Contains(u.Services, name)
+	}), nil
+}
+
+// attached is `up` without -d. It stops what it has started after Ctrl-C, or when a flag says so for a container's end.
+func (u *upFlags) attached(ctx context.Context, s *session, model *types.Project, project *deploy.Project) error {
+	started, err := deploy.Selection(model, u.Services, u.NoDeps)
+	if err != nil {
+		return err
+	}
+	followed, err := u.followed(model, started)
+	if err != nil {
+		return err
+	}
+	code, begun, errAbort := 0, false, errors.New("aborted")
+	u.Attach = &deploy.LogOptions{Services: started}
+	u.logs.connect(s, project.Name, u.Attach)
+	begin := u.Attach.Begin
+	u.Attach.Begin = func(all []deploy.Container) {
+		begun = true
+		begin(slices.DeleteFunc(slices.Clone(all), func(c deploy.Container) bool { return !slices.Contains(followed, c.Service) }))
+	}
+	u.Attach.Line = func(c deploy.Container, at time.Time, text string) {
+		if slices.Contains(followed, c.Service) {
+			u.logs.line(c, at, text)
+		}
+	}
+	u.Attach.Exit = func(c deploy.Container) error {
+		if u.logs.exited(c); !u.aborts(model, c) {
+			return nil
+		}
+		if code = c.ExitCode; u.exitCodeFrom != "" && u.exitCodeFrom != c.Service {
+			code = terminatedCode
+		}
+		return errAbort
+	}
+	switch err := project.Up(ctx, model, u.UpOptions); {
+	case errors.Is(err, errAbort):
+		s.report().line("Aborting on container exit...")
+	case ctx.Err() != nil && begun:
+		s.report().line("Gracefully stopping... (press Ctrl+C again to force)")
+		code = interruptedCode
+	default:
+		return err
+	}
+	if err := stopAfterUp(ctx, project, started, u.Wait.Grace); err != nil {
+		return err
+	}
+	return deploy.Exit(code)
+}
+
+// terminatedCode stands for the exit code of a container that was stopped: its pod is gone, and the code with it.
+const terminatedCode = 128 + int(syscall.SIGTERM)
+
+// aborts tells whether a container's end stops the others. One that has done what others wait for does not.
+func (u *upFlags) aborts(model *types.Project, c deploy.Container) bool {
+	if c.ExitCode == 0 && c.Service != u.exitCodeFrom {
+		for _, service := range model.Services {
+			if service.DependsOn[c.Service].Condition == types.ServiceConditionCompletedSuccessfully {
+				return false
+			}
+		}
+	}
+	return u.abortOnExit || u.exitCodeFrom != "" && !u.abortOnFailure || u.abortOnFailure && c.ExitCode != 0
+}
+
+// stopAfterUp stops services although ctx has ended. A further Ctrl-C kills them, and a third ends the program.
+func stopAfterUp(ctx context.Context, project *deploy.Project, services []string, grace *int64) (err error) {
+	for _, grace := range []*int64{grace, new(int64)} {
+		again, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
+		err = project.Stop(again, services, grace)
+		interrupted := again.Err() != nil
+		if stop(); !interrupted {
+			break
+		}
+	}
+	return err
+}

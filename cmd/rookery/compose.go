@@ -1,0 +1,64 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
+)
+
+const composeVerb = "compose"
+
+// composeCommand stands in help for the verbs of cmd/kubectl/compose.
+func composeCommand() *cobra.Command {
+	return cli.Local(&cobra.Command{
+		Use: composeVerb + " [ARGUMENT...]", Short: "Run a Compose file on the cluster, as docker compose does on one machine",
+		Long: `It has the verbs, flags and habits of docker compose. 'rookery compose --help' lists them, and so does the page
+compose-commands.md. The cluster flags and --config work here too; --config stands before the verb.`,
+		Example:            "  rookery compose up -d\n  rookery compose -p shop logs -f web\n  rookery compose down",
+		DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error { return runCompose(args) },
+	})
+}
+
+// runCompose runs `rookery compose` with these arguments.
+func runCompose(args []string) error {
+	// Behind the verb, --config may belong to a command for a container.
+	own := slices.IndexFunc(args, func(word string) bool { return word == "exec" || word == "run" })
+	if own < 0 {
+		own = len(args)
+	}
+	before, path, found := kubectl.CutFlag(args[:own], "--config")
+	if found {
+		var config configFlag
+		if err := config.Set(path); err != nil {
+			return fmt.Errorf("--config: %w", err)
+		}
+		if err := config.check(); err != nil {
+			return err
+		}
+	}
+	return asCompose(slices.Concat([]string{composeVerb}, before, args[own:]))
+}
+
+// asCompose becomes the carried program, and tells it what the configuration says of this machine.
+func asCompose(args []string) error {
+	c := configured()
+	env := append(os.Environ(), handover.Version+"="+version, handover.Podman+"="+c.PodmanSocket)
+	if id, err := identity.Load(c.DataDir); err == nil { // else there is no peer, or this user may not know
+		env = append(env, handover.Peer+"="+id.Name())
+	}
+	if path, ok := localKubeconfig(); ok && os.Getenv("KUBECONFIG") == "" {
+		env = kubectl.WithKubeconfig(env, path)
+	}
+	if _, err := chosenKubeconfig().ClientConfig(); clientcmd.IsEmptyConfig(err) {
+		env = append(env, handover.NoCluster+"="+errNoCluster().Error())
+	}
+	return kubectl.Exec(append([]string{handover.Compose}, args...), env)
+}

@@ -1,0 +1,119 @@
+package deploy
+
+import (
+	"slices"
+
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/resource"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// action is what `up` does with an object.
+type action int
+
+const (
+	keep action = iota
+	create
+	update
+	replace // delete, then create: what differs cannot be changed
+)
+
+// change is one object of the plan, and what the cluster has under its name.
+type change struct {
+	want, live *object // live is nil if there is none
+	action     action
+	// planned and running are the two as workloads, if they are such.
+	planned, running *workload
+	// newPods: the workload gets another template.
+	newPods bool
+}
+
+func (c *change) key() key { return keyOf(c.want) }
+
+// path names the change in a finding, as the user knows it.
+func (c *change) path() string {
+	if c.planned != nil {
+		return servicePath(c.planned.Services[0].Service)
+	}
+	return c.key().String()
+}
+
+func templatePath(fields ...string) []string { return append([]string{"spec", "template"}, fields...) }
+
+func restartedPath() []string { return templatePath("metadata", "annotations", restartedAnnotation) }
+
+// inherit takes over from the live object what the plan must not change.
+func (c *change) inherit() error {
+	var paths [][]string
+	switch kind := c.want.GetKind(); {
+	case c.live == nil:
+	case kind == kindDeployment || kind == kindDaemonSet:
+		paths = append(paths, restartedPath())
+	case kind == kindClaim: // it may have been restored, or have grown
+		paths = [][]string{{"spec", "accessModes"}, {"spec", "storageClassName"}, {"spec", "volumeMode"}}
+		if size, wanted := sizeOf(c.live), sizeOf(c.want); size.Cmp(wanted) > 0 {
+			paths = append(paths, sizePath())
+		}
+	}
+	for _, path := range paths {
+		if value := field(c.live, path...); value != nil {
+			if err := unstructured.SetNestedField(c.want.Object, value, path...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func sizePath() []string { return []string{"spec", "resources", "requests", "storage"} }
+
+func sizeOf(claim *object) resource.Quantity {
+	text, _ := field(claim, sizePath()...).(string)
+	size, _ := resource.ParseQuantity(text) // the API or the translation has written it
+	return size
+}
+
+// field is nil if the object has none at this path.
+func field(o *object, path ...string) any {
+	value, _, _ := unstructured.NestedFieldNoCopy(o.Object, path...)
+	return value
+}
+
+// differs compares an object with what a dry run has made of it.
+func differs(live, applied *object) bool {
+	essence := func(o *object) map[string]any {
+		o = o.DeepCopy()
+		delete(o.Object, "status")
+		for _, name := range []string{"managedFields", "resourceVersion", "generation"} {
+			unstructured.RemoveNestedField(o.Object, "metadata", name)
+		}
+		return o.Object
+	}
+	return !equality.Semantic.DeepEqual(essence(live), essence(applied))
+}
+
+// settle decides, after the dry runs, which workloads get new pods although their templates are the same.
+func settle(changes []*change, recreate func(*workload) bool) error {
+	for _, c := range changes {
+		if c.running == nil || c.newPods || c.running.kind == kindJob {
+			continue
+		}
+		if recreate(c.planned) || c.running.hasPartlyEnded() {
+			c.action, c.newPods = update, true
+			if err := unstructured.SetNestedField(c.want.Object, now(), restartedPath()...); err != nil {
+				return err
+			}
+		}
+	}
+	// A Job prepares something for those that wait for it, also for another Job, which comes later in the plan.
+	for _, c := range slices.Backward(changes) {
+		if c.running == nil || c.running.kind != kindJob {
+			continue
+		}
+		awaited := slices.ContainsFunc(changes, func(other *change) bool { return other.newPods && other.planned.dependsOn(c.planned) })
+		if c.running.failure != "" || c.running.stopped || recreate(c.planned) || awaited && c.running.finished {
+			c.action, c.newPods = replace, true
+		}
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package deploy
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+// DownOptions are the flags of `down`.
+type DownOptions struct {
+	// Model is what the Compose files say. With it, orphans and the services of other profiles are left alone, and so are
+	// the volumes that it does not have. Without it, all of the project goes.
+	Model *types.Project
+	// Services go with those that depend on them; none: all.
+	Services      []string
+	RemoveOrphans bool
+	// Volumes deletes the claims of named and anonymous volumes.
+	Volumes bool
+	// Grace shortens the seconds that containers have to stop.
+	Grace *int64
+}
+
+// Down stops and removes a project's containers and all that they need, and returns when they are gone. It keeps the
+// namespace, and the claims unless Volumes is set.
+func (p *Project) Down(ctx context.Context, o DownOptions) error {
+	live, err := p.list(ctx, allKinds()...)
+	if err != nil {
+		return err
+	}
+	s, err := p.read(live)
+	if err != nil {
+		return err
+	}
+	leaving := o.choose(s)
+	p.noteCompanions(leaving, o.Services)
+	staying := filter(slices.Concat(s.workloads, s.oneOffs), func(w *workload) bool { return !slices.Contains(leaving, w) })
+	if err := p.remove(ctx, leaving, o.Grace); err != nil {
+		return err
+	}
+	if err := p.sweep(ctx, live, staying); err != nil {
+		return err
+	}
+	if len(o.Services) == 0 && o.Model != nil {
+		p.warnOfStaying(staying, o.Model)
+	}
+	if !o.Volumes {
+		return nil
+	}
+	return p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {
+		return compose.Disposable(claim) && o.hasVolume(claim, leaving)
+	})
+}
+
+// choose returns the workloads that go.
+func (o DownOptions) choose(s *snapshot) []*workload {
+	goes := func(w *workload) bool {
+		switch {
+		case o.Model != nil && isOrphan(w, o.Model):
+			return o.RemoveOrphans
+		case len(o.Services) > 0:
+			return w.runsAny(o.Services)
+		}
+		return o.Model == nil || w.kind == kindPod || w.runsAny(o.Model.ServiceNames())
+	}
+	chosen := filter(s.workloads, goes)
+	if len(o.Services) > 0 {
+		chosen = s.withAll(chosen, func(w, other *workload) bool { return other.dependsOn(w) })
+	}
+	return append(chosen, filter(s.oneOffs, goes)...)
+}
+
+// hasVolume tells whether a claim is among the volumes that this `down` is about.
+func (o DownOptions) hasVolume(claim *v1.PersistentVolumeClaim, leaving []*workload) bool {
+	if len(o.Services) > 0 && !slices.ContainsFunc(leaving, func(w *workload) bool { return w.mounts(claim.Name) }) {
+		return false
+	}
+	if o.Model == nil || claim.Labels[compose.ClaimLabel] != compose.NamedClaim {
+		return true
+	}
+	for _, volume := range o.Model.Volumes {
+		if volume.Name == claim.Annotations[compose.SourceAnnotation] {
+			return !bool(volume.External)
+		}
+	}
+	return false
+}
+
+func (p *Project) warnOfStaying(staying []*workload, model *types.Project) {
+	p.warnOfOrphans(filter(staying, func(w *workload) bool { return isOrphan(w, model) }))
+	for _, w := range staying {
+		if service, found := model.DisabledServices[w.Services[0].Service]; found && w.kind != kindPod {
+			p.note(servicePath(service.Name), "stays, since its profile is not enabled: add --profile %s",
+				strings.Join(service.Profiles, " or "))
+		}
+	}
+}
+
+// remove stops workloads, and deletes them with what is left of their pods.
+func (p *Project) remove(ctx context.Context, all []*workload, grace *int64) error {
+	if len(all) == 0 {
+		return nil
+	}
+	if err := p.stop(ctx, all, grace); err != nil {
+		return err
+	}
+	if err := each(all, func(_ int, w *workload) error { return p.delete(ctx, w.kind, w, nil) }); err != nil {
+		return err
+	}
+	if err := p.collect(ctx); err != nil {
+		return err
+	}
+	p.announce(all, "Removed")
+	return nil
+}
+
+// collect deletes the ReplicaSets and pods whose owners are gone, and waits until they are. The garbage collector would
+// do so too, but later than the next `up` may come.
+func (p *Project) collect(ctx context.Context) error {
+	if p.client.DryRun {
+		return nil
+	}
+	return p.until(ctx, func(s *snapshot) (bool, error) {
+		left := filter(s.objects.of(kindReplicaSet, kindPod), func(o *object) bool {
+			owner := metav1.GetControllerOf(o)
+			if owner == nil {
+				return o.GetDeletionTimestamp() != nil
+			}
+			has := s.objects[key{owner.Kind, owner.Name}]
+			return slices.Contains(snapshotKinds(), owner.Kind) && (has == nil || has.GetUID() != owner.UID)
+		})
+		// One watch may be behind another, so the API has to confirm that an owner is gone.
+		err := each(left, func(_ int, o *object) error {
+			if o.GetDeletionTimestamp() != nil {
+				return nil
+			}
+			if gone, err := p.isGone(ctx, metav1.GetControllerOf(o)); !gone {
+				return err
+			}
+			return p.delete(ctx, o.GetKind(), o, nil)
+		})
+		return len(left) == 0, err
+	})
+}
+
+// sweep deletes all that the workloads which stay do not need, but for the claims and the record.
+func (p *Project) sweep(ctx context.Context, live inventory, staying []*workload) error {
+	var specs string
+	for _, w := range staying {
+		specs += jsonOf(w.template.Spec)
+	}
+	unneeded := filter(live.of(kindIngress, kindService, kindPolicy, kindConfigMap, kindSecret), func(o *object) bool {
+		switch {
+		case !p.made(o) || keyOf(o) == key{kindConfigMap, recordName} || isContent(o) && names(specs, o):
+			return false
+		case workloadOf(o) == "":
+			return len(staying) == 0
+		}
+		return !slices.ContainsFunc(staying, func(w *workload) bool { return w.Name == workloadOf(o) })
+	})
+	// Pods that an interrupted `down` has left need their NetworkPolicies to the end.
+	if len(live.of(kindReplicaSet, kindPod)) > 0 && len(live.of(workloadKinds()...)) == 0 {
+		if err := p.collect(ctx); err != nil {
+			return err
+		}
+	}
+	return p.deleteAll(ctx, unneeded)
+}

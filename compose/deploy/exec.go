@@ -1,0 +1,123 @@
+package deploy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/tools/remotecommand"
+	"k8s.io/client-go/util/exec"
+	"k8s.io/streaming/pkg/httpstream"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+// killedCode is the exit code after SIGKILL.
+const killedCode = 137
+
+// Streams are those of a command. With Tty, Stderr is not used.
+type Streams = remotecommand.StreamOptions
+
+// ExitError is the exit code of a container or a command that did not end with 0.
+type ExitError struct{ Code int }
+
+func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Code) }
+
+// Exit is an [*ExitError], or nil for 0.
+func Exit(code int) error {
+	if code == 0 {
+		return nil
+	}
+	return &ExitError{Code: code}
+}
+
+// Exec runs a command in a container. If that fails, the error is an [*ExitError].
+func (p *Project) Exec(ctx context.Context, c Container, command []string, o podoptions.Exec, streams Streams) error {
+	if err := o.Validate(); err != nil || p.client.DryRun {
+		return err
+	}
+	if streams.Tty {
+		streams.Stderr = nil
+	}
+	err := p.stream(ctx, c.Pod, "exec", streams, &v1.PodExecOptions{
+		Container: c.Container, Command: o.Command(command),
+		Stdin: streams.Stdin != nil, Stdout: streams.Stdout != nil, Stderr: streams.Stderr != nil, TTY: streams.Tty,
+	})
+	if ended, ok := errors.AsType[exec.CodeExitError](err); ok {
+		return Exit(ended.Code)
+	} else if err != nil {
+		return fmt.Errorf("run %s in %s: %w", command[0], c.Name, err)
+	}
+	return nil
+}
+
+// ExecDetached starts a command in a container, and does not wait for it. The container needs a shell for that.
+func (p *Project) ExecDetached(ctx context.Context, c Container, command []string, o podoptions.Exec) error {
+	const script = `command -v "$1" >/dev/null || { echo "$1: not found"; exit 127; }; "$@" </dev/null >/dev/null 2>&1 &`
+	return p.shell(ctx, c, o, script, command...)
+}
+
+func (p *Project) shell(ctx context.Context, c Container, o podoptions.Exec, script string, args ...string) error {
+	var out bytes.Buffer
+	command := append([]string{"sh", "-c", "exec 2>&1; " + script, "sh"}, args...)
+	err := p.Exec(ctx, c, command, o, Streams{Stdout: &out})
+	ended, ran := errors.AsType[*ExitError](err)
+	switch {
+	case err == nil || ran && ended.Code == killedCode: // the container has ended, and the shell with it
+		return nil
+	case out.Len() > 0:
+		return fmt.Errorf("container %s: %s", c.Name, strings.TrimSpace(out.String()))
+	}
+	return fmt.Errorf("this needs sh in container %s: %v", c.Name, err) // not %w: the code is the shell's
+}
+
+func (p *Project) stream(ctx context.Context, pod, verb string, streams Streams, options runtime.Object) error {
+	url := p.api.CoreV1().RESTClient().Post().Namespace(p.Namespace).Resource("pods").Name(pod).SubResource(verb).
+		VersionedParams(options, scheme.ParameterCodec).URL()
+	websocket, err := remotecommand.NewWebSocketExecutor(p.client.Config, http.MethodGet, url.String())
+	if err != nil {
+		return err
+	}
+	spdy, err := remotecommand.NewSPDYExecutor(p.client.Config, http.MethodPost, url)
+	if err != nil {
+		return err
+	}
+	either, err := remotecommand.NewFallbackExecutor(websocket, spdy, func(err error) bool {
+		return httpstream.IsUpgradeFailure(err) || httpstream.IsHTTPSProxyError(err)
+	})
+	if err != nil {
+		return err
+	}
+	return either.StreamWithContext(ctx, streams)
+}
+
+// Kill sends a signal, such as SIGHUP or 1, to the containers of these services, or of all. The API has no way to send
+// one: SIGKILL is a [Project.Stop] of a second, and any other is sent by the container's own shell.
+func (p *Project) Kill(ctx context.Context, services []string, signal string) error {
+	signal = strings.TrimPrefix(strings.ToUpper(signal), "SIG")
+	if slices.Contains([]string{"KILL", "9"}, signal) {
+		return p.Stop(ctx, services, new(int64))
+	}
+	all, err := p.Containers(ctx, services)
+	if err != nil {
+		return err
+	}
+	return each(filter(all, func(c Container) bool { return c.State == Running }), func(_ int, c Container) error {
+		if spec := c.pod.Spec; spec.HostPID || spec.ShareProcessNamespace != nil && *spec.ShareProcessNamespace {
+			return fmt.Errorf("container %s shares its PID namespace, so process 1 is not its own: send the signal with "+
+				"`rookery compose exec %s kill`", c.Name, c.Service)
+		}
+		if err := p.shell(ctx, c, podoptions.Exec{}, `kill "-$1" 1`, signal); err != nil {
+			return err
+		}
+		p.progress("Container", c.Name, "Killed")
+		return nil
+	})
+}

@@ -1,0 +1,91 @@
+package deploy
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+const (
+	// tellAfter is how long a start or a stop may take before the verb says what it waits for.
+	tellAfter = 4 * time.Second
+	// errorPatience outlasts an error that the node's next try mends.
+	errorPatience = 10 * time.Second
+	// placePatience outlasts the wait for a volume that moves or fails over, and for the pod that had it.
+	placePatience = 90 * time.Second
+)
+
+// obstacle is why a container has not started. The zero value: nothing is known but that it takes time.
+type obstacle struct {
+	text string
+	// patience is how long it may last before the verb gives up; 0: for ever.
+	patience time.Duration
+}
+
+// obstacleOf reads the status of a pod whose container has not started.
+func obstacleOf(pod *v1.Pod, container string) obstacle {
+	for _, c := range pod.Status.Conditions {
+		switch {
+		case c.Type != v1.PodScheduled || c.Status != v1.ConditionFalse:
+		case !podoptions.Gated(&pod.Spec):
+			return obstacle{c.Message, placePatience}
+		case strings.HasPrefix(c.Message, "waits for"): // else it is the API's own text for any gate
+			return obstacle{text: c.Message}
+		}
+	}
+	waiting := statusOf(pod, container).State.Waiting
+	switch {
+	case pod.Status.Phase == v1.PodFailed:
+		return obstacle{pod.Status.Reason + ": " + pod.Status.Message, errorPatience}
+	case waiting == nil || waiting.Message == "":
+		return obstacle{}
+	case strings.Contains(waiting.Reason, "Err") || slices.Contains([]string{"ImagePullBackOff", "InvalidImageName"}, waiting.Reason):
+		return obstacle{waiting.Message, errorPatience}
+	}
+	return obstacle{text: waiting.Message}
+}
+
+// startError is the runtime's message if a container's process could not be started, as for a command that is not there.
+func startError(pod *v1.Pod, container string) string {
+	status := statusOf(pod, container)
+	for _, end := range []*v1.ContainerStateTerminated{status.State.Terminated, status.LastTerminationState.Terminated} {
+		if end != nil && status.State.Running == nil && (end.Reason == "StartError" || end.Reason == "ContainerCannotRun") {
+			return end.Message
+		}
+	}
+	return ""
+}
+
+// warnings returns the last warning event of each object. They only explain a wait, so that one which cannot read them
+// goes on without.
+func (p *Project) warnings(ctx context.Context) map[types.UID]v1.Event {
+	last := map[types.UID]v1.Event{}
+	events, err := p.api.CoreV1().Events(p.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "type=" + v1.EventTypeWarning})
+	if err != nil {
+		return last
+	}
+	for _, event := range events.Items {
+		if before := last[event.InvolvedObject.UID]; !event.LastTimestamp.Before(&before.LastTimestamp) {
+			last[event.InvolvedObject.UID] = event
+		}
+	}
+	return last
+}
+
+// creationError is why a workload's controller cannot create its pods, such as a quota.
+func creationError(s *snapshot, w *workload, warnings map[types.UID]v1.Event) obstacle {
+	for _, o := range append(s.objects.of(kindReplicaSet), s.objects[w.key()]) {
+		event := warnings[o.GetUID()]
+		if event.Reason == "FailedCreate" && (o.GetUID() == w.UID || metav1.IsControlledBy(o, w)) {
+			return obstacle{event.Message, placePatience}
+		}
+	}
+	return obstacle{}
+}

@@ -1,0 +1,210 @@
+package deploy
+
+import (
+	"context"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"golang.org/x/sync/errgroup"
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/fill"
+	"github.com/rundigitalplatform/rookery/compose/images"
+	"github.com/rundigitalplatform/rookery/compose/survey"
+	"github.com/rundigitalplatform/rookery/compose/translate"
+)
+
+// ImageOptions say when images are pulled and built.
+type ImageOptions struct {
+	Policy images.Policy
+	// Progress gets the output of that; nil: nobody.
+	Progress io.Writer
+}
+
+// upgrade is one `up` on its way.
+type upgrade struct {
+	*Project
+	model   *types.Project
+	options UpOptions
+	survey  *survey.Survey
+	plan    *compose.Plan
+
+	// before is what the cluster had, and exists tells whether that includes the namespace.
+	before *snapshot
+	exists bool
+
+	changes []*change
+	// planned are all objects of the plan, also those of services that are not selected.
+	planned map[key]bool
+	// leaving are the workloads that are removed, and others those that are left alone.
+	leaving, others []*workload
+}
+
+// Survey asks the peers what a translation of the project has to know. It also pulls and builds, on request. The
+// client's Config may be nil here.
+func (c Client) Survey(ctx context.Context, model *types.Project, progress io.Writer) (*survey.Survey, error) {
+	return survey.Take(ctx, model, survey.Options{
+		Config: c.Config, Namespace: translate.Namespace(model.Name), Needs: translate.Needs(model),
+		Local: c.LocalPeer, Podman: c.Podman, Progress: progress,
+	})
+}
+
+// Plan translates a project as `up` would, but pulls, builds and changes nothing. Without a Config it asks no cluster.
+func (c Client) Plan(ctx context.Context, model *types.Project) (*compose.Plan, error) {
+	found, err := c.Survey(ctx, model, nil)
+	if err != nil {
+		return nil, err
+	}
+	p := &Project{client: c}
+	if c.Config != nil {
+		if p, err = c.connect(model.Name, translate.Namespace(model.Name)); err != nil {
+			return nil, err
+		}
+		if found.Site.Claims, err = fill.Claims(ctx, p.api, p.Namespace); err != nil && !apierrors.IsForbidden(err) {
+			return nil, err
+		}
+	}
+	plan := translate.Translate(model, found.Site)
+	return plan, p.judge(slices.Concat(found.Findings, plan.Findings))
+}
+
+// prepare reads the cluster, provides the images of these services, and makes the plan. Nothing of the project changes.
+func (p *Project) prepare(ctx context.Context, model *types.Project, services []string, o UpOptions) (*upgrade, error) {
+	u := &upgrade{Project: p, model: model, options: o}
+	both, asking := errgroup.WithContext(ctx)
+	both.Go(func() error { return u.look(asking) })
+	both.Go(func() (err error) {
+		u.survey, err = p.client.Survey(asking, model, o.Images.Progress)
+		return err
+	})
+	if err := both.Wait(); err != nil {
+		return nil, err
+	}
+	if err := u.translate(); err != nil {
+		return nil, err
+	}
+	for _, s := range u.plan.Services { // those that share their pods
+		if slices.Contains(workloadsOf(u.plan, services), key{s.Kind, s.Workload}) && !slices.Contains(services, s.Name) {
+			services = append(slices.Clip(services), s.Name)
+		}
+	}
+	// Refusals are told before a long pull.
+	if findings := u.findings(services); slices.ContainsFunc(findings, isRefusal) {
+		return nil, p.judge(findings)
+	}
+	if err := u.provide(ctx, services); err != nil {
+		return nil, err
+	}
+	if o.Amend != nil {
+		if err := o.Amend(ctx, u.plan); err != nil {
+			return nil, err
+		}
+	}
+	if err := u.filler().Prepare(ctx, u.plan, u.survey.Site.Claims); err != nil {
+		return nil, err
+	}
+	return u, p.judge(u.findings(services))
+}
+
+// look reads the namespace. It outwaits the claims that an interrupted `down --volumes` has deleted.
+func (u *upgrade) look(ctx context.Context) error {
+	live, err := u.list(ctx, allKinds()...)
+	if err != nil {
+		return err
+	}
+	terminating := func(o *object) bool { return u.has(o) && o.GetDeletionTimestamp() != nil }
+	if u.exists, err = u.checkNamespace(ctx, live); err != nil {
+		return err
+	}
+	if u.before, err = u.read(live); err != nil {
+		return err
+	}
+	for _, claim := range filter(live.of(kindClaim), terminating) {
+		if user := u.userOf(claim.GetName(), live, filter(u.before.workloads, (*workload).isActive)); user != "" {
+			return refused([]compose.Finding{refusal(keyOf(claim).String(), "was deleted, and goes only when %s no longer "+
+				"uses it: run `rookery compose down` first", user)})
+		}
+	}
+	if slices.ContainsFunc(live.of(kindClaim), terminating) && !u.client.DryRun {
+		if err := u.awaitClaims(ctx, terminating); err != nil {
+			return err
+		}
+		return u.look(ctx)
+	}
+	return nil
+}
+
+func (u *upgrade) translate() error {
+	claims, err := allTyped[v1.PersistentVolumeClaim](u.before.objects.of(kindClaim))
+	if err != nil {
+		return err
+	}
+	u.survey.Site.Claims = map[string]*v1.PersistentVolumeClaim{}
+	for _, claim := range claims {
+		u.survey.Site.Claims[claim.Name] = claim
+	}
+	u.plan = translate.Translate(u.model, u.survey.Site)
+	return nil
+}
+
+// provide pulls and builds, and makes the plan anew with the images.
+func (u *upgrade) provide(ctx context.Context, services []string) error {
+	if u.client.DryRun {
+		for _, name := range u.survey.Missing(services) {
+			u.note(servicePath(name), "no peer has its image yet: it would be pulled or built first")
+		}
+		return nil
+	}
+	began := time.Now()
+	if err := u.survey.Provide(ctx, services, u.options.Images.Policy); err != nil {
+		return err
+	}
+	if time.Since(began) > tick { // the cluster has moved on
+		if err := u.look(ctx); err != nil {
+			return err
+		}
+	}
+	return u.translate()
+}
+
+// findings are those of the survey and the plan, without those of other services than these.
+func (u *upgrade) findings(services []string) []compose.Finding {
+	return filter(slices.Concat(u.survey.Findings, u.plan.Findings), func(f compose.Finding) bool {
+		about := func(service string) bool { return strings.HasPrefix(f.Path+".", servicePath(service)+".") }
+		return slices.ContainsFunc(services, about) || !slices.ContainsFunc(u.model.ServiceNames(), about)
+	})
+}
+
+func isRefusal(f compose.Finding) bool { return f.Severity == compose.Refusal }
+
+// judge reports notes and warnings, and returns the refusals.
+func (p *Project) judge(findings []compose.Finding) error {
+	for _, f := range findings {
+		if !isRefusal(f) {
+			p.tell(f)
+		}
+	}
+	return refused(filter(findings, isRefusal))
+}
+
+func (u *upgrade) filler() fill.Filler {
+	return fill.Filler{API: u.api, Peers: u.client.Peers, Tell: func(line string) { u.note("volumes", "%s", line) }}
+}
+
+// beforeStart does what needs the namespace and the claims, and comes before any pod.
+func (u *upgrade) beforeStart(ctx context.Context) error {
+	if err := u.survey.Save(ctx); err != nil {
+		return err
+	}
+	if u.options.BeforeStart != nil {
+		if err := u.options.BeforeStart(ctx, u.plan); err != nil {
+			return err
+		}
+	}
+	return u.filler().Run(ctx, u.plan)
+}

@@ -1,0 +1,218 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/rand"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+)
+
+// RunOptions are the flags of `run`.
+type RunOptions struct {
+	// Service is one of the project's, as the flags have changed it. Its ports are published.
+	Service types.ServiceConfig
+	// Name is that of the container; "": PROJECT-SERVICE-run-RANDOM.
+	Name                  string
+	NoDeps, RemoveOrphans bool
+	// Detach returns when the container has started. Otherwise Remove removes it when it has ended.
+	Detach, Remove bool
+	Images         ImageOptions
+	Streams        Streams
+	// Attach, if not nil, is called with the function that uses Streams, and may prepare a terminal for it.
+	Attach func(use func() error) error
+}
+
+// Run brings up what a service depends on, and runs one container of it in a pod of its own. It returns the container's
+// name. If that ends with another code than 0, the error is an [*ExitError]. When ctx ends, the container is removed.
+func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (name string, err error) {
+	if dependencies := activeDependencies(model, o.Service); len(dependencies) > 0 && !o.NoDeps {
+		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, Images: o.Images}
+		if err := p.Up(ctx, model, up); err != nil {
+			return "", err
+		}
+	}
+	u, pod, err := p.prepareRun(ctx, model, o)
+	if err != nil {
+		return "", err
+	}
+	name = pod.container(pod.Services[0], 0).Name
+	if p.client.DryRun {
+		p.progress("Container", name, "Created")
+		return name, nil
+	}
+	defer func() {
+		if !o.Detach || err != nil {
+			err = errors.Join(err, p.endRun(ctx, pod.key(), o.Remove || ctx.Err() != nil))
+		}
+	}()
+	if err := p.starter(u.before, []key{pod.key()}, Wait{}).run(ctx); err != nil || o.Detach {
+		return name, err
+	}
+	use := func() error { return p.attend(ctx, pod, o.Streams) }
+	if o.Attach != nil {
+		return name, o.Attach(use)
+	}
+	return name, use()
+}
+
+func activeDependencies(model *types.Project, service types.ServiceConfig) []string {
+	return filter(slices.Sorted(maps.Keys(service.DependsOn)), func(name string) bool {
+		_, enabled := model.Services[name]
+		return enabled
+	})
+}
+
+// prepareRun applies what the one-off container needs, and creates its pod.
+func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOptions) (*upgrade, *workload, error) {
+	changed := *model
+	changed.Services = maps.Clone(model.Services)
+	changed.Services[o.Service.Name] = o.Service
+	u, err := p.prepare(ctx, &changed, []string{o.Service.Name}, UpOptions{Images: o.Images})
+	if err != nil {
+		return nil, nil, err
+	}
+	pod, err := u.selectOneOff(o)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := u.rehearse(ctx); err != nil {
+		return nil, nil, err
+	}
+	if err := u.carryOut(ctx); err != nil {
+		return nil, nil, err
+	}
+	w, err := readWorkload(p.Name, pod)
+	if err != nil || p.client.DryRun {
+		return u, w, err
+	}
+	return u, w, p.createPod(ctx, pod)
+}
+
+// selectOneOff returns the pod, and takes from the plan what that needs. What exists already is the running service's
+// too, and stays as it is.
+func (u *upgrade) selectOneOff(o RunOptions) (*object, error) {
+	objects, err := Objects(u.model, u.plan)
+	if err != nil {
+		return nil, err
+	}
+	k := workloadsOf(u.plan, []string{o.Service.Name})[0]
+	w, err := readWorkload(u.Name, first(objects, func(o *object) bool { return keyOf(o) == k }))
+	if err != nil {
+		return nil, err
+	}
+	if owner := w.Services[0].Service; owner != o.Service.Name {
+		return nil, fmt.Errorf("service %s is in the pod of %s, which no container can join later: use `rookery compose exec %[1]s`",
+			o.Service.Name, owner)
+	}
+	suffix := "-run-" + rand.String(12)
+	name := cmp.Or(o.Name, u.Name+"-"+o.Service.Name+suffix)
+	if slices.ContainsFunc(u.before.containers(nil), func(c Container) bool { return c.Name == name }) {
+		return nil, fmt.Errorf("the container name %q is in use: choose another, or run `rookery compose rm`", name)
+	}
+	typedPod, err := oneOffPod(w, strings.TrimRight(fmt.Sprintf("%.40s", w.Name), "-")+suffix, name, o)
+	if err != nil {
+		return nil, err
+	}
+	ports, err := portsFor(objects, w.Name, typedPod.Name)
+	if err != nil {
+		return nil, err
+	}
+	spec := jsonOf(typedPod.Spec)
+	u.others = slices.Concat(u.before.workloads, u.before.oneOffs)
+	err = u.addChanges(append(objects, ports...), nil, func(o *object) bool {
+		switch {
+		case o.GetKind() == kindClaim:
+			return (&workload{template: v1.PodTemplateSpec{Spec: typedPod.Spec}}).mounts(o.GetName())
+		case u.before.objects[keyOf(o)] != nil || isWorkload(o):
+			return false
+		}
+		return workloadOf(o) == "" || workloadOf(o) == typedPod.Name || isContent(o) && names(spec, o)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return untyped(typedPod)
+}
+
+// createPod outwaits the controller that gives a new namespace its ServiceAccount.
+func (p *Project) createPod(ctx context.Context, pod *object) error {
+	for began := time.Now(); ; time.Sleep(tick / 20) {
+		_, err := p.resource(kindPod, p.Namespace).Create(ctx, pod, metav1.CreateOptions{FieldManager: patcher})
+		if err == nil {
+			return nil
+		}
+		if !lacksAccount(err) || time.Since(began) > errorPatience {
+			return fmt.Errorf("create %s: %w", keyOf(pod), err)
+		}
+	}
+}
+
+// attend connects the streams to a container that has started, and returns when it has ended. Its output comes from its
+// log, which also has what it wrote before anything could attach.
+func (p *Project) attend(ctx context.Context, w *workload, streams Streams) error {
+	container := w.Services[0].Container
+	attached, detach := context.WithCancel(ctx)
+	defer detach()
+	output, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	if streams.Stdin != nil {
+		in := Streams{Stdin: streams.Stdin, Stdout: io.Discard, Tty: streams.Tty, TerminalSizeQueue: streams.TerminalSizeQueue}
+		options := &v1.PodAttachOptions{Container: container, Stdin: true, Stdout: true, TTY: streams.Tty}
+		go func() { // it is not waited for: a read of Stdin cannot be ended
+			err := p.stream(attached, w.Name, "attach", in, options)
+			// A container that has ended needs no input. Its status may take a moment to say so.
+			if err != nil && backoff.Sleep(attached, tellAfter) && p.stillRuns(attached, Container{Pod: w.Name, Container: container}) {
+				fail(fmt.Errorf("attach to its input: %w", err))
+			}
+		}()
+	}
+	outputs := []io.Writer{streams.Stdout, streams.Stderr}
+	err := each([]string{v1.LogStreamStdout, v1.LogStreamStderr}, func(i int, name string) error {
+		log, err := p.api.CoreV1().Pods(p.Namespace).
+			GetLogs(w.Name, &v1.PodLogOptions{Container: container, Follow: true, Stream: &name}).Stream(output)
+		if err != nil {
+			return err
+		}
+		defer log.Close()
+		_, err = io.Copy(outputs[i], log)
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("follow %s: %w", w.key(), cmp.Or(context.Cause(output), err))
+	}
+	return p.until(ctx, func(s *snapshot) (bool, error) {
+		now := s.workload(w.key())
+		if now == nil {
+			return true, fmt.Errorf("%s was removed before it ended", w.key())
+		}
+		c := now.containers()[0]
+		return c.State == Exited, Exit(c.ExitCode)
+	})
+}
+
+// endRun takes away the ports of a one-off container, and the container too if remove is set or it has not started.
+func (p *Project) endRun(ctx context.Context, k key, remove bool) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), outage)
+	defer cancel()
+	live, err := p.list(ctx, kindPod, kindService, kindPolicy)
+	if err != nil {
+		return err
+	}
+	gone := filter(live.of(kindService, kindPolicy), func(o *object) bool { return p.made(o) && workloadOf(o) == k.name })
+	if pod := live[k]; pod != nil && (remove || field(pod, "status", "phase") == string(v1.PodPending)) {
+		gone = append(gone, pod)
+	}
+	return p.deleteAll(ctx, gone)
+}

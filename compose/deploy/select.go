@@ -1,0 +1,142 @@
+package deploy
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+// selectChanges takes from the plan what these services need, and sorts the workloads that the cluster has.
+func (u *upgrade) selectChanges(services []string) error {
+	objects, err := Objects(u.model, u.plan)
+	if err != nil {
+		return err
+	}
+	keys := workloadsOf(u.plan, services)
+	var chosen []*workload
+	for _, o := range filter(objects, func(o *object) bool { return slices.Contains(keys, keyOf(o)) }) {
+		w, err := readWorkload(u.Name, o)
+		if err != nil {
+			return err
+		}
+		chosen = append(chosen, w)
+	}
+	u.noteCompanions(chosen, services)
+	u.sortRunning(chosen)
+	return u.addChanges(objects, chosen, func(o *object) bool {
+		switch {
+		case isWorkload(o):
+			return slices.Contains(keys, keyOf(o))
+		case o.GetKind() == kindClaim:
+			return slices.ContainsFunc(chosen, func(w *workload) bool { return w.mounts(o.GetName()) || w.Name == workloadOf(o) })
+		}
+		return workloadOf(o) == "" || slices.ContainsFunc(chosen, func(w *workload) bool { return w.Name == workloadOf(o) })
+	})
+}
+
+// addChanges makes a change of each object that is needed. The plan keeps the fills of the claims among them.
+func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(*object) bool) error {
+	var taken []compose.Finding
+	u.planned = map[key]bool{}
+	for _, o := range objects {
+		if u.planned[keyOf(o)] = true; !needed(o) {
+			continue
+		}
+		c := &change{want: o, live: u.before.objects[keyOf(o)], running: u.before.workload(keyOf(o))}
+		c.planned = first(chosen, func(w *workload) bool { return w.key() == keyOf(o) })
+		// A claim that was restored has no labels, and a namespace may have been made for the project.
+		if c.live != nil && !u.made(c.live) && o.GetKind() != kindClaim && o.GetKind() != kindNamespace {
+			taken = append(taken, refusal(c.path(), "namespace %s has a %s that is not the project's: delete that, or choose "+
+				"another project name with -p", u.Namespace, c.key()))
+			continue
+		}
+		if err := c.inherit(); err != nil {
+			return err
+		}
+		if u.options.NoStart && c.planned != nil && (c.running == nil || c.running.stopped) {
+			value, path := stopSwitch(c.planned, true)
+			if err := unstructured.SetNestedField(o.Object, value, path...); err != nil {
+				return err
+			}
+		}
+		u.changes = append(u.changes, c)
+	}
+	u.plan.Fills = filter(u.plan.Fills, func(f compose.Fill) bool {
+		return slices.ContainsFunc(u.changes, func(c *change) bool { return c.key() == key{kindClaim, f.Claim} })
+	})
+	return refused(taken)
+}
+
+// sortRunning finds the workloads that have to go, and those that are left alone.
+func (u *upgrade) sortRunning(chosen []*workload) {
+	var orphans []*workload
+	for _, w := range u.before.workloads {
+		orphan := isOrphan(w, u.model)
+		switch {
+		case slices.Contains(keysOf(chosen), w.key()):
+		case orphan && u.options.RemoveOrphans,
+			slices.ContainsFunc(chosen, func(next *workload) bool { return next.Name == w.Name || next.runsAny(w.serviceNames()) }):
+			u.leaving = append(u.leaving, w) // such as a Deployment whose service has become a Job
+		case orphan:
+			orphans = append(orphans, w)
+			fallthrough
+		default:
+			u.others = append(u.others, w)
+		}
+	}
+	u.others = append(u.others, filter(u.before.oneOffs, (*workload).isActive)...)
+	if u.options.RemoveOrphans {
+		u.leaving = append(u.leaving, filter(u.before.oneOffs, func(w *workload) bool { return w.finished })...)
+	}
+	if !u.options.IgnoreOrphans {
+		u.warnOfOrphans(orphans)
+	}
+}
+
+func isOrphan(w *workload, model *types.Project) bool {
+	return !w.runsAny(slices.Collect(maps.Keys(model.AllServices())))
+}
+
+func (p *Project) warnOfOrphans(orphans []*workload) {
+	var names []string
+	for _, w := range orphans {
+		names = append(names, w.serviceNames()...)
+	}
+	if len(names) > 0 {
+		p.warn("services", "found orphan containers of %s. If you removed or renamed a service in your Compose file, "+
+			"run this command with --remove-orphans to clean it up", strings.Join(names, ", "))
+	}
+}
+
+func (w *workload) mounts(claim string) bool {
+	for _, volume := range w.template.Spec.Volumes {
+		if volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutNamespace goes on for a user who has a namespace, and may not change it.
+func (u *upgrade) withoutNamespace(c *change) {
+	c.action = keep
+	var has map[string]string
+	if c.live != nil {
+		has = c.live.GetLabels()
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Values(u.model.Networks)), func(n types.NetworkConfig) bool { return bool(n.External) }) {
+		return
+	}
+	for _, network := range podoptions.Networks(c.want.GetLabels()) {
+		if label := podoptions.NetworkLabel + network; has[label] == "" {
+			u.warn("networks", "other projects are not on %s until an administrator runs `rookery label namespace %s %s=true`",
+				network, u.Namespace, label)
+		}
+	}
+}

@@ -1,0 +1,193 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+// UpOptions are the flags of `up`. The zero value brings the whole project up, and returns when it has started.
+type UpOptions struct {
+	// Services are brought up with those that they depend on, unless NoDeps is set; none: all.
+	Services []string
+	NoDeps   bool
+	// RemoveOrphans removes the services that the files no longer have, and IgnoreOrphans does not mention them.
+	RemoveOrphans, IgnoreOrphans bool
+	// ForceRecreate replaces the containers of Services although nothing has changed, and RecreateDeps those of their
+	// dependencies. NoRecreate leaves all as they are, although something has.
+	ForceRecreate, RecreateDeps, NoRecreate bool
+	// RenewAnonymous gives Services new anonymous volumes.
+	RenewAnonymous bool
+	// NoStart leaves the services stopped that do not run yet.
+	NoStart bool
+	Images  ImageOptions
+	Wait    Wait
+	// Attach, if not nil, has Up follow what the containers write from now on, until all have ended.
+	Attach *LogOptions
+	// Amend, if not nil, may change the plan before it is tried. BeforeStart runs when all but the workloads is applied.
+	Amend, BeforeStart func(context.Context, *compose.Plan) error
+}
+
+// Up makes the cluster run a project. It writes only what differs, and changes nothing if any of it would be refused:
+// the error is then a [*RefusedError].
+func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) error {
+	services, err := Selection(model, o.Services, o.NoDeps)
+	if err != nil {
+		return err
+	}
+	u, err := p.prepare(ctx, model, services, o)
+	if err != nil {
+		return err
+	}
+	if err := u.selectChanges(services); err != nil {
+		return err
+	}
+	if err := u.rehearse(ctx); err != nil {
+		return err
+	}
+	if o.RenewAnonymous && !p.client.DryRun { // what is left is planned anew
+		if err := p.Remove(ctx, o.Services, RemoveOptions{Stop: true, Anonymous: true}); err != nil {
+			return err
+		}
+		o.RenewAnonymous, o.Images = false, ImageOptions{Progress: o.Images.Progress}
+		return p.Up(ctx, model, o)
+	}
+	if err := settle(u.changes, u.recreates); err != nil {
+		return err
+	}
+	if err := u.carryOut(ctx); err != nil {
+		return err
+	}
+	return u.finish(ctx)
+}
+
+// Selection are the services that `up` starts for those that were named, sorted.
+func Selection(model *types.Project, named []string, noDeps bool) ([]string, error) {
+	policy := types.IncludeDependencies
+	if noDeps {
+		policy = types.IgnoreDependencies
+	}
+	selected, err := model.WithSelectedServices(named, policy)
+	if err != nil {
+		return nil, err
+	}
+	if len(selected.Services) == 0 {
+		return nil, errors.New("no service selected: the files have none, or each needs a --profile")
+	}
+	return selected.ServiceNames(), nil
+}
+
+func (u *upgrade) recreates(w *workload) bool {
+	if len(u.options.Services) == 0 || w.runsAny(u.options.Services) {
+		return u.options.ForceRecreate
+	}
+	return u.options.RecreateDeps
+}
+
+// carryOut writes the changes: the namespace, all that pods need, and then the workloads in the order of the plan.
+func (u *upgrade) carryOut(ctx context.Context) error {
+	// The record comes before all else in the namespace, so that whatever an interrupted `up` leaves is the project's.
+	isBase := func(c *change) bool {
+		return c.want.GetKind() == kindNamespace || c.key() == key{kindConfigMap, recordName}
+	}
+	for _, c := range filter(u.changes, isBase) {
+		if err := u.write(ctx, c); err != nil {
+			return err
+		}
+	}
+	if err := u.remove(ctx, u.leaving, u.options.Wait.Grace); err != nil {
+		return err
+	}
+	err := each(filter(u.changes, func(c *change) bool { return !isBase(c) && c.planned == nil }), func(_ int, c *change) error {
+		if err := u.write(ctx, c); err != nil {
+			return err
+		}
+		u.announceObject(c)
+		return nil
+	})
+	if err == nil && !u.client.DryRun {
+		err = u.beforeStart(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range filter(u.changes, func(c *change) bool { return c.planned != nil }) {
+		if err := u.writeWorkload(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (u *upgrade) announceObject(c *change) {
+	status := map[action]string{create: "Created", update: "Updated", replace: "Recreated"}[c.action]
+	switch kind := c.want.GetKind(); {
+	case c.action == keep:
+	case kind == kindClaim:
+		u.progress("Volume", c.want.GetName(), status)
+	case kind == kindIngress || u.client.DryRun:
+		u.progress(kind, c.want.GetName(), status)
+	}
+}
+
+func (u *upgrade) writeWorkload(ctx context.Context, c *change) error {
+	if err := u.write(ctx, c); err != nil {
+		return err
+	}
+	switch {
+	case c.action == create:
+		u.announce([]*workload{c.planned}, "Created")
+	case c.newPods:
+		u.announce([]*workload{c.planned}, "Recreated")
+	case u.options.NoStart:
+	case c.running.stopped && c.action == keep: // --no-recreate
+		return u.setStopped(ctx, c.running, false)
+	case u.client.DryRun && c.running.stopped:
+		u.announce([]*workload{c.planned}, "Started")
+	case u.client.DryRun:
+		u.announce([]*workload{c.planned}, map[action]string{keep: "Unchanged", update: "Updated"}[c.action])
+	default:
+		return u.revive(ctx, c.running)
+	}
+	return nil
+}
+
+// finish waits for the workloads, and meanwhile prunes and follows their logs.
+func (u *upgrade) finish(ctx context.Context) error {
+	var keys []key
+	for _, c := range u.changes {
+		if c.planned != nil && !u.options.NoStart {
+			keys = append(keys, c.key())
+		}
+	}
+	var pruning errgroup.Group
+	pruning.Go(func() error { return u.prune(ctx) })
+	starter := u.starter(u.before, keys, u.options.Wait)
+	starter.alone = u.options.NoDeps
+	group, running := errgroup.WithContext(ctx)
+	group.Go(func() error { return starter.run(running) })
+	if u.options.Attach != nil && !u.client.DryRun && len(keys) > 0 {
+		group.Go(func() error { return u.followLogs(running, *u.options.Attach, starter.before) })
+	}
+	err := group.Wait()
+	if failed := pruning.Wait(); failed != nil && err == nil {
+		return fmt.Errorf("the project is up, but what it no longer needs is not all removed: %w", failed)
+	}
+	return err
+}
+
+// workloadsOf are the keys of the workloads that run these services in a plan.
+func workloadsOf(plan *compose.Plan, services []string) (keys []key) {
+	for _, s := range plan.Services {
+		if slices.Contains(services, s.Name) {
+			keys = append(keys, key{s.Kind, s.Workload})
+		}
+	}
+	return keys
+}
