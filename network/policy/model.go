@@ -77,6 +77,7 @@ type model struct {
 	isolated map[direction]map[netip.Addr][]*side
 	dns      netip.Addr
 	proxies  place
+	cluster  netip.Prefix // of all pods
 	// onNetwork are those of the isolated pods that are on a network, see [podoptions.NetworkLabel].
 	onNetwork map[netip.Addr]bool
 }
@@ -132,7 +133,7 @@ type member struct {
 func compile(o objects, self Self) (model, error) {
 	var errs []error
 	m := model{family: self.family(), dns: self.DNS, proxies: self.proxies(), isolated: map[direction]map[netip.Addr][]*side{ingress: {}, egress: {}}}
-	m.onNetwork = map[netip.Addr]bool{}
+	m.cluster, m.onNetwork = self.Cluster.Masked(), map[netip.Addr]bool{}
 	c := compiler{family: self.family(), machines: self.machines(), members: members(o, self), namespaces: map[string]labels.Set{}}
 	for _, ns := range o.namespaces {
 		c.namespaces[ns.Name] = ns.Labels

@@ -87,12 +87,14 @@ func (m model) podRules(addr netip.Addr, dir direction, sides []*side) []string 
 	for _, s := range sides {
 		rules = append(rules, "jump policy-"+s.name)
 	}
-	if dir == ingress && m.onNetwork[addr] {
-		// A pod that has just started may connect before this peer knows its address. A reset would be final, while
-		// what is dropped is sent again. Docker drops what crosses its networks, too.
-		return slices.Concat(rules, dir.reason().Rules(m.family), []string{"drop"})
+	refuse := "goto policy-refuse-" + string(dir)
+	if !m.onNetwork[addr] {
+		return append(rules, refuse)
 	}
-	return append(rules, "goto policy-refuse-"+string(dir))
+	// The other end may be a pod that has just started, whose address this peer does not know yet. A reset would be
+	// final, while what is dropped is sent again. Docker drops what crosses its networks, too.
+	rules = append(rules, fmt.Sprintf("%s != %s %s", otherEnd(m.family, dir), m.cluster, refuse))
+	return slices.Concat(rules, dir.reason().Rules(m.family), []string{"drop"})
 }
 
 // otherEnd is the address of who is not selected.
