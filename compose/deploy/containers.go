@@ -90,7 +90,7 @@ func (w *workload) container(m member, i int) Container {
 	case i < len(w.pods):
 		spec = &w.pods[i].Spec
 		c.readPod(w.pods[i])
-	case w.stopped:
+	case w.stopped || w.finished:
 		c.State = Exited
 	}
 	for _, each := range spec.Containers {
@@ -151,7 +151,12 @@ func (p *Project) Containers(ctx context.Context, services []string) ([]Containe
 	}
 	all := s.containers(services)
 	for i, c := range all {
-		if w := s.running(c.Service); !c.OneOff && w.Services[0].Service == c.Service { // it owns the pod's network
+		if c.State != Running {
+			continue
+		}
+		if c.OneOff {
+			all[i].Ports = ports[c.Pod]
+		} else if w := s.running(c.Service); w.Services[0].Service == c.Service { // it owns the pod's network
 			all[i].Ports = ports[w.Name]
 		}
 	}

@@ -70,7 +70,7 @@ func (o DownOptions) choose(s *snapshot) []*workload {
 	}
 	chosen := filter(s.workloads, goes)
 	if len(o.Services) > 0 {
-		chosen = s.withAll(chosen, func(w, other *workload) bool { return other.dependsOn(w) })
+		chosen = withAll(chosen, s.workloads, func(w, other *workload) bool { return other.dependsOn(w) })
 	}
 	return append(chosen, filter(s.oneOffs, goes)...)
 }

@@ -33,8 +33,8 @@ type LogOptions struct {
 	// containers are concurrent.
 	Begin func([]Container)
 	Line  func(c Container, at time.Time, text string)
-	// Exit, if not nil, hears of a container that was followed to its end. An error of its ends the verb.
-	Exit func(Container) error
+	// Exit, if not nil, hears of a container that was followed to its end.
+	Exit func(Container)
 }
 
 func (o LogOptions) containers(s *snapshot) []Container {
@@ -113,10 +113,10 @@ func (p *Project) followLogs(ctx context.Context, o LogOptions, old map[string]b
 	defer f.readers.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	return p.until(ctx, func(s *snapshot) (bool, error) { return f.step(ctx, s) })
+	return p.until(ctx, func(s *snapshot) (bool, error) { return f.step(ctx, s), nil })
 }
 
-func (f *follower) step(ctx context.Context, s *snapshot) (done bool, _ error) {
+func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
 	all := f.options.containers(s)
 	if !f.begun && f.options.Begin != nil {
 		f.options.Begin(all)
@@ -128,12 +128,12 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool, _ error) {
 		if f.streams[c.ID] == nil {
 			f.open(ctx, c)
 		}
-		if c.State == Exited && !f.exited[c.ID] && slices.Contains(s.running(c.Service).current, c.pod) {
+		// The end of one that an update replaces is no news.
+		w, ended := s.running(c.Service), c.State == Exited || c.State == Restarting
+		if ended && !f.exited[c.ID] && (w.stopped || c.pod.DeletionTimestamp == nil) {
 			f.exited[c.ID] = true
 			if f.drain(c.ID); f.options.Exit != nil {
-				if err := f.options.Exit(c); err != nil {
-					return false, err
-				}
+				f.options.Exit(c)
 			}
 		}
 	}
@@ -143,9 +143,9 @@ func (f *follower) step(ctx context.Context, s *snapshot) (done bool, _ error) {
 		for id := range f.streams {
 			f.drain(id)
 		}
-		return true, nil
+		return true
 	}
-	return false, nil
+	return false
 }
 
 // goesOn tells whether a container of the workload runs, or will.

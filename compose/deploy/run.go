@@ -53,10 +53,16 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		return name, nil
 	}
 	defer func() {
-		if !o.Detach || err != nil {
-			err = errors.Join(err, p.endRun(ctx, pod.key(), o.Remove || ctx.Err() != nil))
+		if o.Detach && err == nil {
+			return
+		}
+		if failed := p.endRun(ctx, pod.key(), o.Remove || ctx.Err() != nil); failed != nil {
+			err = errors.Join(err, failed)
 		}
 	}()
+	if o.Detach && o.Remove {
+		p.note(servicePath(o.Service.Name), "--rm has no effect with --detach: `rookery compose rm` removes %s when it has ended", name)
+	}
 	if err := p.starter(u.before, []key{pod.key()}, Wait{}).run(ctx); err != nil || o.Detach {
 		return name, err
 	}

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -80,10 +79,10 @@ func (s *snapshot) selected(services []string) []*workload {
 	return filter(s.workloads, func(w *workload) bool { return len(services) == 0 || w.runsAny(services) })
 }
 
-// withAll adds to some workloads those that are related to one of them, and so on.
-func (s *snapshot) withAll(some []*workload, related func(chosen, other *workload) bool) []*workload {
+// withAll adds to some workloads those of all that are related to one of them, and so on.
+func withAll(some, all []*workload, related func(chosen, other *workload) bool) []*workload {
 	for i := 0; i < len(some); i++ {
-		for _, other := range s.workloads {
+		for _, other := range all {
 			if !slices.Contains(some, other) && related(some[i], other) {
 				some = append(some, other)
 			}
@@ -117,7 +116,7 @@ func (p *Project) noteCompanions(chosen []*workload, services []string) {
 	}
 }
 
-func servicePath(service string) string { return fmt.Sprintf("services.%s", service) }
+func servicePath(service string) string { return "services." + service }
 
 func first[T any](all []*T, is func(*T) bool) *T {
 	if i := slices.IndexFunc(all, is); i >= 0 {

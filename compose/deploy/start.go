@@ -27,7 +27,7 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	if err != nil {
 		return err
 	}
-	chosen = inOrder(s.withAll(chosen, (*workload).dependsOn))
+	chosen = inOrder(withAll(chosen, s.workloads, (*workload).dependsOn))
 	for _, w := range chosen {
 		switch {
 		case w.kind == kindJob && (w.failure != "" || w.finished && w.runsAny(scope.Named)):
@@ -54,7 +54,7 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 	if err != nil {
 		return err
 	}
-	chosen = inOrder(s.withAll(chosen, func(w, other *workload) bool { return !alone && other.restartsWith(w) }))
+	chosen = inOrder(withAll(chosen, s.workloads, func(w, other *workload) bool { return !alone && other.restartsWith(w) }))
 	for _, w := range chosen {
 		p.announce([]*workload{w}, "Restarting")
 		switch {
@@ -105,7 +105,7 @@ func (w *workload) restartsWith(other *workload) bool {
 // inOrder sorts workloads so that each comes after those that it depends on.
 func inOrder(all []*workload) (sorted []*workload) {
 	for len(all) > 0 {
-		last := unneeded(all)
+		last := unneeded(all, all)
 		sorted = slices.Concat(last, sorted)
 		all = filter(all, func(w *workload) bool { return !slices.Contains(last, w) })
 	}

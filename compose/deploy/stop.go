@@ -23,7 +23,7 @@ func (p *Project) Stop(ctx context.Context, services []string, grace *int64) err
 
 // stop is [Project.Stop] for workloads. The pod of a `run` is deleted.
 func (p *Project) stop(ctx context.Context, all []*workload, grace *int64) error {
-	left := filter(all, func(w *workload) bool { return w.isActive() || !w.stopped && !w.finished })
+	left := filter(all, func(w *workload) bool { return !w.isIdle() })
 	if p.client.DryRun || len(left) == 0 {
 		p.announce(left, "Stopped")
 		return nil
@@ -32,13 +32,13 @@ func (p *Project) stop(ctx context.Context, all []*workload, grace *int64) error
 	return p.until(ctx, func(s *snapshot) (bool, error) {
 		left = filter(left, func(w *workload) bool {
 			now := s.workload(w.key())
-			gone := now == nil || now.UID != w.UID || (now.stopped || now.wanted == 0 || now.finished) && now.observed && !now.isActive()
+			gone := now == nil || now.UID != w.UID || now.isIdle()
 			if gone {
 				p.announce([]*workload{w}, "Stopped")
 			}
 			return !gone
 		})
-		for _, w := range unneeded(left) {
+		for _, w := range unneeded(left, all) {
 			if err := p.stopOne(ctx, s.workload(w.key()), began, grace); err != nil {
 				return false, err
 			}
@@ -47,16 +47,18 @@ func (p *Project) stop(ctx context.Context, all []*workload, grace *int64) error
 	})
 }
 
-// unneeded are the workloads that none of the others depends on; all, if each is needed by another. That happens where
-// services of two pods depend on each other both ways.
-func unneeded(all []*workload) []*workload {
-	free := filter(all, func(w *workload) bool {
-		return !slices.ContainsFunc(all, func(other *workload) bool { return other.dependsOn(w) })
-	})
-	if len(free) == 0 {
-		return all
+// unneeded are those of some workloads on which none of the others depends, not even through any of all. Services of two
+// pods may depend on each other both ways: neither pod then holds the other.
+func unneeded(some, all []*workload) []*workload {
+	needs := map[*workload][]*workload{}
+	for _, w := range some {
+		needs[w] = withAll([]*workload{w}, all, (*workload).dependsOn)
 	}
-	return free
+	return filter(some, func(w *workload) bool {
+		return !slices.ContainsFunc(some, func(other *workload) bool {
+			return slices.Contains(needs[other], w) && !slices.Contains(needs[w], other)
+		})
+	})
 }
 
 // stopOne takes the next step with a workload that nothing depends on any more.
@@ -74,6 +76,11 @@ func (p *Project) stopOne(ctx context.Context, w *workload, began map[key]time.T
 		}
 	}
 	return p.hurry(ctx, w, grace)
+}
+
+// isIdle tells whether nothing of the workload runs, nor will.
+func (w *workload) isIdle() bool {
+	return (w.stopped || w.wanted == 0 || w.finished) && w.observed && !w.isActive()
 }
 
 func (w *workload) isActive() bool {

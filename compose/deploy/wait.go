@@ -128,6 +128,10 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 		}
 	}
 	name := w.container(w.Services[0], 0).Name
+	if w.kind == kindDaemonSet && w.observed && w.wanted == 0 {
+		t.warn(servicePath(w.Services[0].Service), "runs nowhere, since no peer suits it: compare its deploy.placement "+
+			"with `rookery get nodes --show-labels`")
+	}
 	switch {
 	case w.kind == kindJob && t.Healthy && w.failure != "":
 		return notCompleted(w, w.Services[0].Service)

@@ -49,7 +49,7 @@ func logsCommand(s *session) *cobra.Command {
 		}
 		o.Services = enabled(model, args)
 		logs.connect(s, project.Name, &o)
-		o.Exit = func(c deploy.Container) error { logs.exited(c); return nil }
+		o.Exit = logs.exited
 		if err = project.Logs(c.Context(), o); c.Context().Err() != nil {
 			return deploy.Exit(interruptedCode)
 		}

@@ -155,5 +155,9 @@ func (l *logPrinter) line(c deploy.Container, at time.Time, text string) {
 func (l *logPrinter) exited(c deploy.Container) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	fmt.Fprintf(l.out, "%s exited with code %d\n", l.name(c), c.ExitCode)
+	again := ""
+	if c.State == deploy.Restarting {
+		again = " (restarting)"
+	}
+	fmt.Fprintf(l.out, "%s exited with code %d%s\n", l.name(c), c.ExitCode, again)
 }

@@ -1,15 +1,10 @@
 package compose
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
-	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -121,99 +116,4 @@ func scale(model *types.Project, values []string) error {
 		model.Services[name] = service
 	}
 	return nil
-}
-
-// followed are the services whose logs an attached `up` prints, of those that it starts.
-func (u *upFlags) followed(model *types.Project, started []string) ([]string, error) {
-	for _, name := range slices.Concat(u.attach, u.noAttach, strings.Fields(u.exitCodeFrom)) {
-		if !slices.Contains(started, name) {
-			return nil, fmt.Errorf("service %q is not among those that this `up` starts: %s", name, strings.Join(started, ", "))
-		}
-	}
-	return slices.DeleteFunc(slices.Clone(started), func(name string) bool {
-		switch attach := model.Services[name].Attach; {
-		case slices.Contains(u.noAttach, name):
-			return true
-		case len(u.attach) > 0:
-			return !slices.Contains(u.attach, name)
-		case attach != nil && !*attach:
-			return true
-		}
-		return len(u.Services) > 0 && !u.attachDependencies && !slices.Contains(u.Services, name)
-	}), nil
-}
-
-// attached is `up` without -d. It stops what it has started after Ctrl-C, or when a flag says so for a container's end.
-func (u *upFlags) attached(ctx context.Context, s *session, model *types.Project, project *deploy.Project) error {
-	started, err := deploy.Selection(model, u.Services, u.NoDeps)
-	if err != nil {
-		return err
-	}
-	followed, err := u.followed(model, started)
-	if err != nil {
-		return err
-	}
-	code, begun, errAbort := 0, false, errors.New("aborted")
-	u.Attach = &deploy.LogOptions{Services: started}
-	u.logs.connect(s, project.Name, u.Attach)
-	begin := u.Attach.Begin
-	u.Attach.Begin = func(all []deploy.Container) {
-		begun = true
-		begin(slices.DeleteFunc(slices.Clone(all), func(c deploy.Container) bool { return !slices.Contains(followed, c.Service) }))
-	}
-	u.Attach.Line = func(c deploy.Container, at time.Time, text string) {
-		if slices.Contains(followed, c.Service) {
-			u.logs.line(c, at, text)
-		}
-	}
-	u.Attach.Exit = func(c deploy.Container) error {
-		if u.logs.exited(c); !u.aborts(model, c) {
-			return nil
-		}
-		if code = c.ExitCode; u.exitCodeFrom != "" && u.exitCodeFrom != c.Service {
-			code = terminatedCode
-		}
-		return errAbort
-	}
-	switch err := project.Up(ctx, model, u.UpOptions); {
-	case errors.Is(err, errAbort):
-		s.report().line("Aborting on container exit...")
-	case ctx.Err() != nil && begun:
-		s.report().line("Gracefully stopping... (press Ctrl+C again to force)")
-		code = interruptedCode
-	default:
-		return err
-	}
-	if err := stopAfterUp(ctx, project, started, u.Wait.Grace); err != nil {
-		return err
-	}
-	return deploy.Exit(code)
-}
-
-// terminatedCode stands for the exit code of a container that was stopped: its pod is gone, and the code with it.
-const terminatedCode = 128 + int(syscall.SIGTERM)
-
-// aborts tells whether a container's end stops the others. One that has done what others wait for does not.
-func (u *upFlags) aborts(model *types.Project, c deploy.Container) bool {
-	if c.ExitCode == 0 && c.Service != u.exitCodeFrom {
-		for _, service := range model.Services {
-			if service.DependsOn[c.Service].Condition == types.ServiceConditionCompletedSuccessfully {
-				return false
-			}
-		}
-	}
-	return u.abortOnExit || u.exitCodeFrom != "" && !u.abortOnFailure || u.abortOnFailure && c.ExitCode != 0
-}
-
-// stopAfterUp stops services although ctx has ended. A further Ctrl-C kills them, and a third ends the program.
-func stopAfterUp(ctx context.Context, project *deploy.Project, services []string, grace *int64) (err error) {
-	for _, grace := range []*int64{grace, new(int64)} {
-		again, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
-		err = project.Stop(again, services, grace)
-		interrupted := again.Err() != nil
-		if stop(); !interrupted {
-			break
-		}
-	}
-	return err
 }
