@@ -62,7 +62,7 @@ func (f Filler) Awaiting(ctx context.Context, api kubernetes.Interface, claims [
 func awaitingVolumes(live []v1.PersistentVolume, claims []string, all bool) (map[string]Target, error) {
 	waiting, found := map[string]Target{}, map[string]bool{}
 	for _, pv := range live {
-		if ref := pv.Spec.ClaimRef; ref != nil && pv.Annotations[volume.AwaitsAnnotation] != "" {
+		if ref := pv.Spec.ClaimRef; ref != nil && pv.Annotations[volume.AwaitsAnnotation] != "" && !volume.AwaitsImport(&pv) {
 			if claim := ref.Namespace + "/" + ref.Name; all || slices.Contains(claims, claim) {
 				waiting[pv.Name], found[claim] = Target{Volume: pv.Name, Claim: claim}, true
 			}

@@ -194,7 +194,7 @@ func (m *mounting) mountRelative(u user) {
 		m.mountFile(u)
 		return
 	}
-	if bind := u.mount.Bind; bind != nil && (strings.HasSuffix(bind.Propagation, "shared") || strings.HasSuffix(bind.Propagation, "slave")) {
+	if bind := u.mount.Bind; bind != nil && bind.Propagation != "" && !strings.HasSuffix(bind.Propagation, "private") {
 		m.warn(u.mount.key, "%s is in a volume, where propagation has no effect: write its absolute path", shown(u.relative()))
 	}
 	m.mountTree(u, tr, within(m.place(tr.relative), m.place(u.relative())))
