@@ -104,6 +104,8 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 		if err := o.Amend(ctx, u.plan); err != nil {
 			return nil, err
 		}
+	} else if err := u.noticeOriginal(ctx); err != nil {
+		return nil, err
 	}
 	if err := u.filler().Prepare(ctx, u.plan, u.survey.Site.Claims); err != nil {
 		return nil, err

@@ -4,9 +4,11 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/containers/image/v5/pkg/docker/config"
+	"github.com/containers/image/v5/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
 )
@@ -18,7 +20,7 @@ func secretName(name string) string {
 
 // MachineLogin is [Catalog.Login] with what `podman login` and `docker login` have stored for this user.
 func MachineLogin(repository string) ([]byte, error) {
-	login, err := config.GetCredentials(nil, repository)
+	login, err := config.GetCredentials(&types.SystemContext{AuthFilePath: os.Getenv("REGISTRY_AUTH_FILE")}, repository)
 	if err != nil {
 		return nil, fmt.Errorf("read the login for %s: %w", repository, err)
 	}

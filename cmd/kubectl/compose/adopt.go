@@ -1,0 +1,56 @@
+package compose
+
+import (
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/compose/adopt"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+)
+
+func adoptCommand(s *session) *cobra.Command {
+	var o deploy.UpOptions
+	var from string
+	var waitSeconds uint
+	c := &cobra.Command{
+		Use: "adopt", Short: "Take over a stopped Docker or Podman project of this machine, with its data", Args: cobra.NoArgs,
+		Example: "  docker compose stop && sudo rookery compose adopt\n  sudo rookery compose adopt --from /run/podman/podman.sock",
+		Long: `Copies the project's named and anonymous volumes into the cluster, keeps the images that its containers ran, and
+ends as 'up -d' does. The originals are only read. After an interruption, run it again.`,
+	}
+	c.Flags().StringVar(&from, "from", "",
+		"the engine's socket, or the directory of its volumes (default: DOCKER_HOST, or each usual `path`)")
+	c.Flags().BoolVar(&o.NoStart, "no-start", false, "take it over, and leave its services stopped")
+	waitFlags(c.Flags(), &o.Wait.Healthy, &waitSeconds)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if err := incompatible(c.Flags(), "wait", "no-start"); err != nil {
+			return err
+		}
+		model, project, err := s.loadAndOpen(c.Context(), nil)
+		if err != nil {
+			return err
+		}
+		client, err := s.client()
+		if err != nil {
+			return err
+		}
+		places := []string{from}
+		if from == "" {
+			places = adopt.Sockets(os.Getenv, client.Podman)
+		}
+		original, err := adopt.Find(c.Context(), model, places)
+		if err != nil {
+			return err
+		}
+		o.Images.Progress, o.Wait.Timeout = s.imageProgress(false), time.Duration(waitSeconds)*time.Second
+		if err := project.Adopt(c.Context(), original, o); err != nil || s.dryRun {
+			return err
+		}
+		s.report().line("The original at " + original.From() + " is unchanged. Remove its containers (`docker compose down`, " +
+			"which keeps the volumes), or those with `restart: always` start again with their engine.")
+		return nil
+	}
+	return c
+}
