@@ -258,3 +258,33 @@ func TestSatisfyAny(t *testing.T) {
 		}
 	}
 }
+
+func TestTheAuthServersAnswerIsRelayed(t *testing.T) {
+	w := newWorld(t, func(c *Config) { c.Domain = "cluster.local" })
+	w.service("web", "n1="+backendServer(t, "web"))
+	w.service("sso", "auth="+serverOf(t, func(w http.ResponseWriter, r *http.Request) {
+		switch r.Header.Get("X-Forwarded-Uri") {
+		case "/open":
+		case "/broken":
+			http.Error(w, "a stack trace", http.StatusBadGateway)
+		case "/denied":
+			http.Error(w, "ask Ann", http.StatusForbidden)
+		default:
+			http.Redirect(w, r, "https://sso.example/", http.StatusSeeOther)
+		}
+	}))
+	ing := in(t, "shop", "app", "rules: [{host: app.example, ALL}]")
+	ing.Annotations = map[string]string{
+		nginxDomain + "auth-url": "http://sso.shop.svc/", annotationRelay: "true",
+		nginxDomain + "auth-snippet": "proxy_set_header X-Forwarded-Uri $request_uri;",
+	}
+	w.create(ing)
+	if resp, _ := w.until(303, "http://app.example/"); resp.Header.Get("Location") != "https://sso.example/" {
+		t.Errorf("a stranger gets %v", resp.Header)
+	}
+	if _, body := w.until(403, "http://app.example/denied"); body != "ask Ann\n" {
+		t.Errorf("who is refused reads %q", body)
+	}
+	w.until(500, "http://app.example/broken")
+	w.until(200, "http://app.example/open")
+}

@@ -328,10 +328,11 @@ func (h *host) start(ctx context.Context, r request) error {
 	h.known = pods.Informer().GetIndexer()
 	ctl := services.New(services.Config{
 		Services: svc, Slices: eps, Rules: h.net, Section: network.ServicesSection, Changed: h.changed, Log: cfg.Log,
-		Zone:     func() string { return "zone-" + r.Node },
-		Split:    splitOf,
-		Alive:    func(node string) bool { h.mu.Lock(); defer h.mu.Unlock(); return !h.dead[node] },
-		Families: balanced(r.Node, cfg.Families),
+		Zone:       func() string { return "zone-" + r.Node },
+		Split:      splitOf,
+		Alive:      func(node string) bool { h.mu.Lock(); defer h.mu.Unlock(); return !h.dead[node] },
+		Families:   balanced(r.Node, cfg.Families),
+		Publishing: services.Publishing{Own: h.net.Own()},
 	})
 	h.admission = policy.New(policy.Config{
 		Policies: inf.Networking().V1().NetworkPolicies(), Pods: pods, Namespaces: inf.Core().V1().Namespaces(),

@@ -156,6 +156,15 @@ func TestObjects(t *testing.T) {
 			o.Pods[0].Spec.Containers[0].Ports = []corev1.ContainerPort{{HostPort: 80, Protocol: "TCP"}}
 			o.IngressPorts = func(*corev1.Node) []string { return []string{"80", "443"} }
 		}, "peer/a/port/80 warning : so a serves no Ingress there"},
+		"a published port of Ingresses": {func(o *Objects) {
+			publish(o.Services[0], 80)
+			o.IngressPorts = func(*corev1.Node) []string { return []string{"80", "443"} }
+		}, "service/shop/web/ingress warning hidden: publishes 80/tcp"},
+		"a published port is a host port": {func(o *Objects) {
+			publish(o.Services[0], 9100)
+			o.Pods[0].Spec.Containers[0].Ports = []corev1.ContainerPort{{HostPort: 9100, Protocol: "TCP"}}
+			o.Services[0].Spec.Ports[0].TargetPort.IntVal = 0
+		}, "service/shop/web/published warning hidden: 9100/tcp of a, a hostPort of pod shop/web-1-x"},
 		"an update annotation that is too long": {func(o *Objects) {
 			o.Deployments[0].Annotations = map[string]string{"rookery.io/update": strings.Repeat("x", 100_000)}
 		}, "deployment/shop/web/update warning : has 100000 bytes"},
@@ -271,6 +280,11 @@ func TestObjects(t *testing.T) {
 			}
 		})
 	}
+}
+
+func publish(s *corev1.Service, port int32) {
+	s.Spec.Type, s.Spec.LoadBalancerClass = corev1.ServiceTypeLoadBalancer, new("rookery/peers")
+	s.Spec.Ports[0].Port, s.Spec.Ports[0].Protocol = port, corev1.ProtocolTCP
 }
 
 func TestCertificates(t *testing.T) {
