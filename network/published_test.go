@@ -36,6 +36,25 @@ func TestPublishedPorts(t *testing.T) {
 			for _, ip := range services[0].Spec.ClusterIPs {
 				t.Run(ip, func(t *testing.T) { publishedPorts(t, l, ip, a, b) })
 			}
+			t.Run("a restart writes nothing", func(t *testing.T) {
+				h1, outside := l.hosts[0], l.hosts[2]
+				services, all := l.publishing(nil, b)
+				ip := services[0].Spec.ClusterIP
+				l.put(services, all)
+				for _, ip := range services[0].Spec.ClusterIPs {
+					eventually(t, patience, func() string { return want(outside.dial("tcp", on(h1.at(ip), 80), 1), "b") })
+				}
+				chain := func() string { return h1.run("nft", "-a", "list", "chain", byFamily(ip)("ip", "ip6"), "rookery", "published") }
+				before := chain()
+				h1.kill()
+				h1.up(request{Services: services, Slices: all})
+				l.peers()
+				l.put(l.publishing(nil, a))
+				eventually(t, patience, func() string { return want(outside.dial("tcp", on(h1.at(ip), 80), 1), "a") })
+				if after := chain(); after != before {
+					t.Errorf("before:\n%s\nafter:\n%s", before, after)
+				}
+			})
 			t.Run("a program keeps its port", func(t *testing.T) { programKeepsItsPort(t, l, a) })
 			t.Run("nothing is left", func(t *testing.T) {
 				l.put(l.hello(a))

@@ -36,6 +36,7 @@ func (t *translation) ports() {
 		}
 	}
 	all = t.choosePorts(slices.DeleteFunc(all, func(m mapping) bool { return !t.checkAddress(m) }))
+	slices.SortStableFunc(all, compareMappings)
 	for i, m := range all {
 		t.checkProject(m, all[:i])
 		t.checkPeers(m)
