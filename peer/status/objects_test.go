@@ -162,6 +162,7 @@ func TestObjects(t *testing.T) {
 		}, "service/shop/web/ingress warning hidden: publishes 80/tcp"},
 		"a published port is a host port": {func(o *Objects) {
 			publish(o.Services[0], 9100)
+			o.IngressPorts = func(*corev1.Node) []string { return nil }
 			o.Pods[0].Spec.Containers[0].Ports = []corev1.ContainerPort{{HostPort: 9100, Protocol: "TCP"}}
 			o.Services[0].Spec.Ports[0].TargetPort.IntVal = 0
 		}, "service/shop/web/published warning hidden: 9100/tcp of a, a hostPort of pod shop/web-1-x"},
