@@ -54,13 +54,15 @@ func (s dependencies) decide(pod *corev1.Pod) (out decision) {
 	if err != nil {
 		return decision{without: []string{err.Error()}} // the pod's peer refuses it, and says so in its status
 	}
+	// One that has run before is not kept down by a dependency that has failed since.
+	_, resumes := pod.Annotations[podoptions.ResumesAnnotation]
 	for _, c := range pod.Spec.Containers {
 		for _, d := range options.Container(c.Name).DependsOn {
 			if d.Kind == "" {
 				continue
 			}
 			switch is, why := s.standingOf(d, pod); {
-			case is == dismissed, is == faulted && d.Optional:
+			case is == dismissed, is == faulted && (d.Optional || resumes):
 				out.without = append(out.without, fmt.Sprintf("%s %s: %s", d.Kind, d.Name, why))
 			case is != reached && why != "":
 				return decision{waits: d.Waiting() + ": " + why}

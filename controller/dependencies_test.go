@@ -69,6 +69,7 @@ func TestDependencies(t *testing.T) {
 		{"starting", "Deployment", healthy + `, "optional": true`, dbStarting, nil, "waits for Deployment db to be healthy"},
 		{"unhealthy", "Deployment", healthy, dbSick, nil, "waits for Deployment db to be healthy: it is unhealthy"},
 		{"unhealthy and optional", "Deployment", healthy + `, "optional": true`, dbSick, nil, "without Deployment db: it is unhealthy"},
+		{"unhealthy in a failover", "Deployment", healthy, dbSick, nil, "without Deployment db: it is unhealthy"},
 		{"done", "Deployment", completed, fmt.Sprintf(dbExited, 0), nil, ""},
 		{"failed", "Deployment", completed, fmt.Sprintf(dbExited, 2), nil, "waits for Deployment db to complete: it has exited with 2"},
 		{"old version", "Deployment", healthy, dbHealthy, update, "waits for Deployment db to be healthy"},
@@ -97,6 +98,9 @@ func TestDependencies(t *testing.T) {
 		web := fromYAML[corev1.Pod](`{metadata: {annotations: {rookery.io/options: '{"containers": {"web": {"dependsOn": [
 			{"kind": %q, "name": "db", "container": "db", %s}]}}}'}}, spec: {containers: [{name: web}]}}`, tt.kind, tt.on)
 		web.CreationTimestamp = metav1.NewTime(s.now)
+		if strings.HasSuffix(tt.name, "failover") {
+			podoptions.Resume(web, nil)
+		}
 		if tt.change != nil {
 			tt.change(&s)
 		}

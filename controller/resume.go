@@ -55,10 +55,10 @@ func (s *succession) note(obj any) {
 		return
 	}
 	owner, at := metav1.GetControllerOfNoCopy(pod), takenAway(pod)
-	if owner == nil || time.Since(at) > successionTime {
+	if owner == nil || pod.Spec.NodeName == "" || time.Since(at) > successionTime {
 		return
 	}
-	if !disrupted(pod) && (pod.Spec.NodeName == "" || s.members.Snapshot()[pod.Spec.NodeName].Liveness == Alive) {
+	if !disrupted(pod) && s.members.Snapshot()[pod.Spec.NodeName].Liveness == Alive {
 		return
 	}
 	s.mu.Lock()
