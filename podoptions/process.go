@@ -8,11 +8,14 @@ type Sandbox struct {
 	HostUTS bool `json:"hostUTS,omitempty"`
 }
 
+// DockerShmSize is the size of /dev/shm in Docker, in bytes. That of a pod in Podman is a little smaller.
+const DockerShmSize = 64 << 20
+
 // Process are options for how a container's process is started.
 type Process struct {
 	// Docker selects Docker's defaults where Kubernetes' or Podman's differ: the environment has only the variables of
 	// the image and the container, root has AUDIT_WRITE and MKNOD, a user with an explicit group is not in the groups
-	// that the image lists for it, /etc/passwd stays as it is, and an exec may carry [Exec].
+	// that the image lists for it, /etc/passwd stays as it is, ShmSize is [DockerShmSize], and an exec may carry [Exec].
 	Docker bool `json:"docker,omitempty"`
 	// RawSockets gives root NET_RAW, unless the container drops it. Unlike capabilities.add it gives other users nothing.
 	RawSockets bool `json:"rawSockets,omitempty"`

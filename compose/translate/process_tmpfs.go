@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -8,11 +9,13 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 const (
 	shmPath = "/dev/shm"
-	// shmVolume is the pod's volume for a /dev/shm of another size that several services share.
+	// shmVolume is the pod's volume for the /dev/shm that several services share.
 	shmVolume = "shared-dev-shm"
 )
 
@@ -35,20 +38,19 @@ func (t *translation) setTmpfs(s *service) {
 	}
 }
 
-// shareMemory gives services that share their IPC namespace one /dev/shm of the largest size that they ask for. Without
-// shm_size they have the pod's.
+// shareMemory gives services that share their IPC namespace one /dev/shm, of the largest size that they ask for.
 func (t *translation) shareMemory(p *pod) {
 	sharing := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool { return !t.sharesIPC(s) })
 	var size int64
 	for _, s := range sharing {
 		size, s.options.ShmSize = max(size, s.options.ShmSize), 0
 	}
-	if size == 0 || p.template.Spec.HostIPC {
+	if len(sharing) == 0 || p.template.Spec.HostIPC {
 		return
 	}
 	volume := v1.Volume{Name: shmVolume}
 	volume.EmptyDir = &v1.EmptyDirVolumeSource{
-		Medium: v1.StorageMediumMemory, SizeLimit: resource.NewQuantity(size, resource.BinarySI),
+		Medium: v1.StorageMediumMemory, SizeLimit: resource.NewQuantity(cmp.Or(size, podoptions.DockerShmSize), resource.BinarySI),
 	}
 	p.template.Spec.Volumes = append(p.template.Spec.Volumes, volume)
 	onShm := func(v types.ServiceVolumeConfig) bool { return path.Clean(v.Target) == shmPath }

@@ -61,6 +61,7 @@ func applyOptions(out *runtime.ContainerSpec, pod *v1.Pod, o podoptions.Process,
 	}
 	if o.Docker {
 		applyDockerDefaults(out, image)
+		o.ShmSize = cmp.Or(o.ShmSize, podoptions.DockerShmSize)
 	}
 	if o.RawSockets {
 		grantRoot(out, image, "NET_RAW")

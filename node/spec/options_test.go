@@ -29,6 +29,7 @@ func TestContainerOptions(t *testing.T) {
 	}{
 		{want: []string{"KUBERNETES_PORT", "CapAdd:[]", "UnsetEnv:[]", "KeepPasswd:false"}},
 		{options: docker, want: []string{" Env:[]", "CapAdd:[AUDIT_WRITE MKNOD NET_RAW]", "UnsetEnv:[container TERM]"}},
+		{options: docker, want: []string{"Target:/dev/shm", "size=67108864"}},
 		{options: docker, fields: "tty: true", image: runtime.Image{Env: []string{"container=oci"}}, want: []string{"UnsetEnv:[]"}},
 		{options: docker, image: runtime.Image{User: "www"}, want: []string{"CapAdd:[]", "ImageGroups:true"}},
 		{options: docker + `,"user":"root:adm"`, image: runtime.Image{User: "www"},
