@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -47,12 +49,19 @@ func (r *replacer) failLostJobPods(ctx context.Context, pods []*corev1.Pod, peer
 
 // failJobPod records the end of a Job's pod that no agent will report, as upstream's pod garbage collector does.
 func (e *env) failJobPod(ctx context.Context, pod *corev1.Pod, why string) error {
-	pod = pod.DeepCopy()
-	pod.Status.Phase = corev1.PodFailed
-	podutil.UpdatePodCondition(&pod.Status, &corev1.PodCondition{
+	disrupted := corev1.PodCondition{
 		Type: corev1.DisruptionTarget, Status: corev1.ConditionTrue, Reason: "DeletionByPodGC", Message: why,
+		LastTransitionTime: metav1.Now(),
+	}
+	// A patch, because the role of the pod garbage collector allows no update.
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"uid": pod.UID},
+		"status":   corev1.PodStatus{Phase: corev1.PodFailed, Conditions: []corev1.PodCondition{disrupted}},
 	})
-	_, err := e.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, pod, metav1.UpdateOptions{})
+	if err == nil {
+		pods := e.client.CoreV1().Pods(pod.Namespace)
+		_, err = pods.Patch(ctx, pod.Name, types.StrategicMergePatchType, patch, metav1.PatchOptions{}, "status")
+	}
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("mark pod %s/%s as failed: %w", pod.Namespace, pod.Name, err)
 	}

@@ -1,6 +1,8 @@
 package conformance
 
 import (
+	"fmt"
+	"hash/crc32"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -76,7 +78,7 @@ func loadPublished(t *testing.T, path string) (*types.Project, error) {
 
 func valueFor(variable string) string {
 	for _, guess := range [][2]string{
-		{`PORT`, "8080"}, {`(^|_)P?[UG]ID`, "1000"},
+		{`PORT`, fmt.Sprint(10000 + crc32.ChecksumIEEE([]byte(variable))%10000)}, {`(^|_)P?[UG]ID`, "1000"},
 		{`DIR|PATH|LOCATION|FOLDER|ROOT|VOLUME|HOME|PWD|DATA|MOUNT`, "/srv/" + variable},
 		{`(^|_)IP($|_)|BINDING`, "127.0.0.1"}, {`DOMAIN|HOST`, "app.example.com"}, {`RESTART`, "always"},
 	} {
