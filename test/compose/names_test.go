@@ -55,21 +55,21 @@ func TestNamesAndNetworks(t *testing.T) {
 	}
 
 	// Another project reaches web, which is never healthy, by the shared network.
-	eventually(front, "proxy", "wget -T 5 -qO- web", "one")
+	eventually(front, "proxy", "timeout 5 wget -qO- web", "one")
 	contains(t, app.sh("web", `set -e; cat /etc/resolv.conf
 		for name in MY_DB DB_1 db.example.org database my_db.names_back tasks.my_db; do wget -qO- $name:5433; done
 		ping -c 1 my_db; ping -c 1 host.docker.internal; ping -c 1 10.77.0.100
-		httpd -p web:81 -h /tmp; wget -qO- names-web-1:81`),
+		ping -c 1 names-web-1 | grep -F "($(hostname -i))"`),
 		"nameserver 127.0.0.11", "ndots:0", strings.Repeat("one\n", 6))
 
 	address := strings.TrimSpace(app.sh("web", `ping -c 1 my_db | sed -n '1s/.*(\(.*\)).*/\1/p'`))
 	contains(t, front.sh("proxy", "wget -qO- my_db:5432 2>&1; timeout 1 wget -qO- "+address+":5432 || echo isolated"),
 		"bad address", "isolated")
-	contains(t, app.sh("my_db", "wget -qO- web; wget -T 5 -qO- "+address+":5432; ping -c 1 -W 1 10.77.0.100 || echo internal"),
+	contains(t, app.sh("my_db", "wget -qO- web; timeout 5 wget -qO- "+address+":5432; ping -c 1 -W 1 10.77.0.100 || echo internal"),
 		"one\none\n", "internal")
 
 	// The address outlasts the pod.
 	app.write(".env", "ANSWER=two\n")
 	app.must("up", "-d", "--no-deps", "my_db")
-	eventually(app, "web", "wget -T 5 -qO- "+address+":5432", "two")
+	eventually(app, "web", "timeout 5 wget -qO- "+address+":5432", "two")
 }
