@@ -99,7 +99,8 @@ func (w *worker) checked(name string, actual *runtime.Container, exec probe.Exec
 	if text == "" || m.Options.Healthcheck == nil { // then it is the image's label
 		return nil
 	}
-	c := &probe.Checked{Exec: exec, Before: w.healthBefore(name, actual.ID), Eager: m.Attempt > 0 || m.Resuming || !m.Resumed.IsZero()}
+	ranBefore := m.Attempt > 0 || m.Resuming || !m.Resumed.IsZero()
+	c := &probe.Checked{Exec: exec, Before: w.healthBefore(name, actual.ID), Eager: ranBefore}
 	if err := json.Unmarshal([]byte(text), &c.Check); err != nil {
 		w.a.log.Warn("read health check: the container is not checked", "pod", w.uid, "container", name, "err", err)
 		return nil

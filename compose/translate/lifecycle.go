@@ -50,7 +50,9 @@ func (t *translation) restartOf(s *service) *podoptions.Restart {
 }
 
 func (t *translation) swarmRestart(s *service, policy *types.RestartPolicy) *podoptions.Restart {
-	r := &podoptions.Restart{MaxAttempts: countOf(policy.MaxAttempts), Window: durationOf(policy.Window), Delay: durationOf(policy.Delay)}
+	r := &podoptions.Restart{
+		MaxAttempts: countOf(policy.MaxAttempts), Window: durationOf(policy.Window), Delay: durationOf(policy.Delay),
+	}
 	switch policy.Condition {
 	case "none", types.RestartPolicyNo:
 		r.Policy = podoptions.RestartNo

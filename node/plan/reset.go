@@ -71,6 +71,6 @@ func Reset(pod *v1.Pod, memory map[string]*Memory, trigger string) {
 		if c.Name == trigger {
 			m.raise(end)
 		}
-		m.Last, m.Ended, m.Fresh = end, nil, true
+		m.Last, m.Ended, m.Fresh, m.Fate = end, nil, true, ""
 	}
 }

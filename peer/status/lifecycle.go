@@ -44,6 +44,8 @@ func awaiting(pods ...*corev1.Pod) string {
 
 // gatedByUs tells whether the condition says no more than that the pod waits for a dependency, or just did.
 func gatedByUs(pod *corev1.Pod, scheduled corev1.PodCondition) bool {
-	others := slices.ContainsFunc(pod.Spec.SchedulingGates, func(g corev1.PodSchedulingGate) bool { return g.Name != podoptions.Gate })
+	others := slices.ContainsFunc(pod.Spec.SchedulingGates, func(g corev1.PodSchedulingGate) bool {
+		return g.Name != podoptions.Gate
+	})
 	return scheduled.Reason == corev1.PodReasonSchedulingGated && !others && pod.Annotations[podoptions.Annotation] != ""
 }
