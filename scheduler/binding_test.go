@@ -1,0 +1,67 @@
+package scheduler
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
+
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+var errAffinity = errors.New("the volume's node affinity does not match")
+
+// slowBinder finds a fault when it first looks, after a second.
+type slowBinder struct {
+	volumebinding.SchedulerVolumeBinder
+}
+
+func (slowBinder) BindPodVolumes(ctx context.Context, _ *corev1.Pod, _ *volumebinding.PodVolumes) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(time.Second):
+		return errAffinity
+	}
+}
+
+func TestAPodIsBoundAsSoonAsItsClaimIs(t *testing.T) {
+	for home, want := range map[string]error{"h1": nil, "h2": errAffinity} {
+		synctest.Test(t, func(t *testing.T) {
+			store := func() cache.Indexer { return cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil) }
+			claims, volumes, nodes := store(), store(), store()
+			claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+				Namespace: "app", Name: "data", Annotations: map[string]string{storagehelpers.AnnBindCompleted: "yes"},
+			}}
+			pv, err := volume.Provision(claim, volume.Classes()[1], home, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			claim.Spec.VolumeName = pv.Name
+			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1", Labels: map[string]string{corev1.LabelHostname: "h1"}}}
+			time.AfterFunc(50*time.Millisecond, func() {
+				if err := errors.Join(nodes.Add(node), volumes.Add(pv), claims.Add(claim)); err != nil {
+					t.Error(err)
+				}
+			})
+			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "app"}, Spec: corev1.PodSpec{NodeName: "h1"}}
+			source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"}}
+			pod.Spec.Volumes = []corev1.Volume{{VolumeSource: source}}
+			b := binder{slowBinder{}, corelisters.NewPersistentVolumeClaimLister(claims),
+				corelisters.NewPersistentVolumeLister(volumes), corelisters.NewNodeLister(nodes)}
+			began := time.Now()
+			err = b.BindPodVolumes(t.Context(), pod, nil)
+			if took := time.Since(began); !errors.Is(err, want) || want == nil && took > 100*time.Millisecond {
+				t.Errorf("with the volume on %s: %v after %s", home, err, took)
+			}
+		})
+	}
+}
