@@ -18,6 +18,7 @@ import (
 func (t *translation) workloads() {
 	for _, p := range t.pods {
 		for _, s := range p.services {
+			t.checkTmpfs(s)
 			p.template.Spec.Containers = append(p.template.Spec.Containers, s.container)
 			t.plan.Services = append(t.plan.Services,
 				compose.Service{Name: s.Name, Kind: p.kind, Workload: p.name, Container: s.container.Name})
@@ -46,6 +47,15 @@ func (t *translation) workload(p *pod) runtime.Object {
 		}}
 		t.setStrategy(p, d)
 		return d
+	}
+}
+
+// checkTmpfs refuses a tmpfs in the place of a config or a secret. The loader only compares it with the volumes.
+func (t *translation) checkTmpfs(s *service) {
+	for _, mount := range s.container.VolumeMounts {
+		if _, taken := s.options.Tmpfs[mount.MountPath]; taken {
+			t.refuse(s.key("tmpfs"), "%q is the target of a tmpfs and of another mount: remove one of them", mount.MountPath)
+		}
 	}
 }
 

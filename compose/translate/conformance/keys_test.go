@@ -146,9 +146,12 @@ func TestRandomProjects(t *testing.T) {
 		return results[rowOf(results, e.key)] == "refused" || e.service == "" || e.key == "services.profiles"
 	})
 	names := []string{"web", "Web", "my_app", "my-app", "my.app", "2fa", "_", strings.Repeat("long-", 14)}
-	const projects = 150
-	taken := 0
-	for seed := range uint64(projects) {
+	projects := uint64(1500)
+	if testing.Short() {
+		projects = 150
+	}
+	var taken uint64
+	for seed := range projects {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var documents []string
 		for _, i := range random.Perm(len(names))[:1+random.IntN(3)] {
