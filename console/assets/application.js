@@ -18,7 +18,7 @@ export function Application({ world, id }) {
     <${Actions} app=${app} world=${world} />
     <h2>Pods</h2><${Pods} pods=${app.pods} />
     ${app.addresses.length > 0 && html`<h2>Addresses</h2>${list(app.addresses.map((at) => html`<${Address} at=${at} />`))}`}
-    ${app.claims.length > 0 && html`<h2>Volumes</h2>${list(app.claims.map((c) => html`${c.metadata.name}, ${c.status.capacity?.storage ?? c.spec.resources.requests.storage}, ${c.spec.storageClassName}: <span class=${c.status.phase === "Bound" ? "good" : "busy"}>${c.status.phase}</span>`))}`}
+    ${app.claims.length > 0 && html`<h2>Volumes</h2>${list(app.claims.map((c) => html`${c.metadata.name}, ${claimSize(c)}, ${c.spec.storageClassName}: <span class=${c.status.phase === "Bound" ? "good" : "busy"}>${c.status.phase}</span>`))}`}
     <${Events} app=${app} />`;
 }
 
@@ -77,4 +77,10 @@ function Events({ app }) {
   if (own.length === 0) return null;
   return html`<h2>What has happened</h2><table><tbody>${own.map((e) => html`<tr key=${e.metadata.uid}>
     <td data-is="Ago">${age(at(e))}</td><td data-is="What" class=${e.type === "Warning" ? "bad" : ""}>${e.reason}</td><td>${e.message}</td></tr>`)}</tbody></table>`;
+}
+
+// The request of a claim without a size limit is only nominal.
+function claimSize(claim) {
+  if (claim.metadata.annotations?.["rookery.io/size-limit"] === "none") return "no size limit";
+  return claim.status.capacity?.storage ?? claim.spec.resources.requests.storage;
 }
