@@ -33,6 +33,8 @@ type Fill struct {
 	Claim  string
 	Source string // absolute
 	Path   string // of the first key that mounts it, for a finding
+	// Owners, if not nil, changes the owners of the files to those that a rootless container saw.
+	Owners *Owners
 }
 
 // Severity says what a finding means for `up`.

@@ -19,6 +19,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // Original is a project as its old engine has it.
@@ -30,8 +32,8 @@ type Original struct {
 	containers []container
 	// volumes are the directories of those that exist, by the engine's name of the volume.
 	volumes map[string]string
-	// remapped: the files have other owners on the machine than in the containers.
-	remapped bool
+	// owners are nil unless the files have other owners on the machine than in the containers.
+	owners *compose.Owners
 }
 
 // Sockets are where an engine of this machine may listen: what DOCKER_HOST names, or else Docker's and Podman's, also
@@ -98,13 +100,13 @@ func look(ctx context.Context, model *types.Project, place string) (*Original, e
 			return nil, err
 		}
 	}
-	return o, nil
+	if len(o.containers)+len(o.volumes) > 0 {
+		o.owners, err = o.findOwners(ctx, info)
+	}
+	return o, err
 }
 
 func (o *Original) readContainers(ctx context.Context) (err error) {
-	if o.remapped, err = o.engine.remapsUsers(ctx); err != nil {
-		return err
-	}
 	if o.containers, err = o.engine.containers(ctx, "label", projectLabel+"="+o.model.Name); err != nil {
 		return err
 	}

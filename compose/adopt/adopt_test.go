@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,7 +30,7 @@ type docker struct {
 	dir, socket string
 	state       string // of db's container; empty: it has none
 	stranger    bool   // a container of another project runs on app_data
-	rootless    bool
+	info        map[string]any
 }
 
 func (d *docker) start(t *testing.T) *docker {
@@ -67,7 +68,7 @@ func (d *docker) answer(r *http.Request) any {
 	case isVolume && isDir(filepath.Join(d.dir, name)):
 		return volume{Driver: "local", Mountpoint: filepath.Join(d.dir, name, "_data")}
 	case name == "/info":
-		return map[string]bool{"Rootless": d.rootless}
+		return d.info
 	case name == "/containers/json" && d.stranger && strings.Contains(r.URL.RawQuery, "app_data"):
 		return []container{{Names: []string{"/backup"}, State: "running"}}
 	case name == "/containers/json" && d.state != "" && strings.Contains(r.URL.Query().Get("filters"), "project=app"):
@@ -181,12 +182,6 @@ func TestWhatCannotBeTakenIsTold(t *testing.T) {
 
 	_, plan = amended(t, new(docker).start(t).socket, fake.NewClientset(claim("data", compose.NamedClaim, "app_data")))
 	wantFinding(t, plan, compose.Refusal, "volumes.data: the claim data exists with data of its own")
-
-	a, plan := amended(t, (&docker{state: "exited", rootless: true}).start(t).socket, fake.NewClientset())
-	wantFinding(t, plan, compose.Refusal, "volumes.shared: the engine is rootless")
-	if s := a.streams["data"]; len(plan.Fills) > 0 || s.path != "/data" || !slices.Equal(s.nested, []string{"cache"}) {
-		t.Errorf("it copies %v and %+v", plan.Fills, a.streams)
-	}
 }
 
 func TestPlainUpNoticesOldVolumesAndAnInterruptedAdoption(t *testing.T) {
@@ -209,53 +204,42 @@ func TestPlainUpNoticesOldVolumesAndAnInterruptedAdoption(t *testing.T) {
 	wantFinding(t, notice(d.dir, claims), compose.Refusal, "interrupted adoption")
 }
 
-// archive has a directory for each NAME/, a hard link for NAME>TARGET, and a file for NAME=TEXT.
-func archive(t *testing.T, entries ...string) []byte {
-	var out bytes.Buffer
-	w := tar.NewWriter(&out)
-	for _, entry := range entries {
-		name, text, _ := strings.Cut(entry, "=")
-		header := &tar.Header{Name: name, Size: int64(len(text)), Uid: 999}
-		if from, to, is := strings.Cut(name, ">"); is {
-			header.Name, header.Linkname, header.Typeflag = from, to, tar.TypeLink
+func TestOwnersAreThoseThatTheContainersSaw(t *testing.T) {
+	for host, info := range map[int]map[string]any{
+		os.Getuid(): {"Rootless": true},
+		231072:      {"SecurityOptions": []string{"name=userns"}, "DockerRootDir": "/var/lib/docker/231072.231072"},
+	} {
+		_, plan := amended(t, (&docker{info: info}).start(t).socket, fake.NewClientset())
+		if owners := plan.Fills[0].Owners; owners == nil || owners.Users.Inside(host) != 0 {
+			t.Errorf("%v: %d is not root in %+v", info, host, owners)
 		}
-		err := w.WriteHeader(header)
+	}
+	ids := idMap(1000, &user.User{Username: "jane", Uid: "1000"}, "joe:100000:65536\n1000:300000:10\njane:165536:1000\n# x\n")
+	for host, want := range map[int]int{1000: 0, 165536: 1, 166534: 999, 300001: 1002, 100000: 100000} {
+		if have := ids.Inside(host); have != want {
+			t.Errorf("%d is %d, want %d", host, have, want)
+		}
+	}
+}
+
+func TestSavedImageGetsOnlyItsNewName(t *testing.T) {
+	var saved, renamed bytes.Buffer
+	w := tar.NewWriter(&saved)
+	for _, entry := range []string{"blob=1", "index.json={}", `manifest.json=[{"Config":"blob","RepoTags":["postgres:16"]}]`} {
+		name, text, _ := strings.Cut(entry, "=")
+		err := w.WriteHeader(&tar.Header{Name: name, Size: int64(len(text))})
 		if _, failed := w.Write([]byte(text)); errors.Join(err, failed) != nil {
 			t.Fatal(err, failed)
 		}
 	}
-	if err := w.Close(); err != nil {
+	if err := errors.Join(w.Close(), rename(tar.NewWriter(&renamed), tar.NewReader(&saved), "localhost/x:1")); err != nil {
 		t.Fatal(err)
 	}
-	return out.Bytes()
-}
-
-func entriesOf(data []byte, edit func(*tar.Header, io.Reader) (io.Reader, error)) string {
-	var all []string
-	r := rewritten(io.NopCloser(bytes.NewReader(data)), edit)
-	defer r.Close()
-	for in := tar.NewReader(r); ; {
-		header, err := in.Next()
-		if err != nil {
-			return fmt.Sprint(all, err)
+	in := tar.NewReader(&renamed)
+	for _, want := range []string{"1", `[{"Config":"blob","RepoTags":["localhost/x:1"]}]`} {
+		_, err := in.Next()
+		if text, _ := io.ReadAll(in); string(text) != want {
+			t.Errorf("%s, want %s: %v", text, want, err)
 		}
-		text, _ := io.ReadAll(in) // Next fails too
-		all = append(all, fmt.Sprintf("%d:%s%s%s", header.Uid, header.Name, header.Linkname, text))
-	}
-}
-
-func TestArchivesAreRewritten(t *testing.T) {
-	s := stream{nested: []string{"cache", "conf"}}
-	files := archive(t, "data/", "data/a=1", "data/b>data/a", "data/cache/", "data/cache/x=2", "data/conf=3")
-	if have := entriesOf(files, s.reroot); have != "[999:./ 999:./a1 999:./b./a 999:./cache] EOF" {
-		t.Errorf("a volume has %s", have)
-	}
-	if have := entriesOf(files[:512], s.reroot); !strings.HasSuffix(have, "unexpected EOF") {
-		t.Errorf("an archive that stops between entries has %s", have)
-	}
-	saved := archive(t, "blob=1", "index.json={}", `manifest.json=[{"Config":"blob","RepoTags":["postgres:16"]}]`, "oci-layout={}")
-	const want = `[999:blob1 999:manifest.json[{"Config":"blob","RepoTags":["localhost/x:1"]}]] EOF`
-	if have := entriesOf(saved, renamed("localhost/x:1")); have != want {
-		t.Errorf("an image has %s", have)
 	}
 }

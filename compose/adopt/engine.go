@@ -85,7 +85,7 @@ type container struct {
 }
 
 // mount has a Name if it is of a volume.
-type mount struct{ Name, Source, Destination string }
+type mount struct{ Name, Destination string }
 
 func (c container) String() string { return strings.TrimPrefix(append(c.Names, c.ID)[0], "/") }
 
@@ -131,15 +131,4 @@ func (e *engine) image(ctx context.Context, name string) (i image, err error) {
 	err = e.get(ctx, "/images/"+name+"/json", nil, &i)
 	i.ID = "sha256:" + strings.TrimPrefix(i.ID, "sha256:")
 	return i, err
-}
-
-// remapsUsers tells whether files have other owners on the machine than in the containers.
-func (e *engine) remapsUsers(ctx context.Context) (bool, error) {
-	var info struct {
-		SecurityOptions []string
-		Rootless        bool
-	}
-	err := e.get(ctx, "/info", nil, &info)
-	return info.Rootless || slices.Contains(info.SecurityOptions, "name=rootless") ||
-		slices.Contains(info.SecurityOptions, "name=userns"), err
 }

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"archive/tar"
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -70,33 +69,61 @@ func (o *Original) export(id string) func(context.Context, string) (io.ReadClose
 		if err != nil {
 			return nil, err
 		}
-		return rewritten(archive, renamed(name)), nil
+		r, w := io.Pipe()
+		go func() {
+			defer archive.Close()
+			w.CloseWithError(rename(tar.NewWriter(w), tar.NewReader(archive), name))
+		}()
+		return r, nil
+	}
+}
+
+// rename copies a docker archive so that its image has only this name: loading it must take no tag from the images of
+// other projects. Docker 25 writes an OCI layout beside it, which Podman would prefer.
+func rename(out *tar.Writer, in *tar.Reader, name string) error {
+	for {
+		header, err := in.Next()
+		if errors.Is(err, io.EOF) {
+			return out.Close()
+		}
+		if err != nil {
+			return fmt.Errorf("read the engine's archive: %w", err)
+		}
+		switch path.Clean(header.Name) {
+		case "index.json", "oci-layout", "repositories":
+		case "manifest.json":
+			err = writeManifest(out, header, in, name)
+		default:
+			if err = out.WriteHeader(header); err == nil {
+				_, err = io.Copy(out, in)
+			}
+		}
+		if err != nil {
+			return err
+		}
 	}
 }
 
 // maxManifest is in bytes.
 const maxManifest = 4 << 20
 
-// renamed edits a docker archive so that its image has only this name: loading it must take no tag from the images of
-// other projects. Docker 25 writes an OCI layout beside it, which Podman would prefer.
-func renamed(name string) func(*tar.Header, io.Reader) (io.Reader, error) {
-	return func(header *tar.Header, content io.Reader) (io.Reader, error) {
-		switch path.Clean(header.Name) {
-		case "index.json", "oci-layout", "repositories":
-			return nil, nil
-		case "manifest.json":
-			var entries []map[string]any
-			if err := json.NewDecoder(io.LimitReader(content, maxManifest)).Decode(&entries); err != nil {
-				return nil, fmt.Errorf("read manifest.json of the engine's archive: %w", err)
-			}
-			if len(entries) == 0 || entries[0] == nil {
-				return nil, errors.New("the engine's archive has no image")
-			}
-			entries[0]["RepoTags"] = []string{name}
-			text, err := json.Marshal(entries[:1])
-			header.Size = int64(len(text))
-			return bytes.NewReader(text), err
-		}
-		return content, nil
+func writeManifest(out *tar.Writer, header *tar.Header, old io.Reader, name string) error {
+	var entries []map[string]any
+	if err := json.NewDecoder(io.LimitReader(old, maxManifest)).Decode(&entries); err != nil {
+		return fmt.Errorf("read manifest.json of the engine's archive: %w", err)
 	}
+	if len(entries) == 0 || entries[0] == nil {
+		return errors.New("the engine's archive has no image")
+	}
+	entries[0]["RepoTags"] = []string{name}
+	text, err := json.Marshal(entries[:1])
+	if err != nil {
+		return err
+	}
+	header.Size = int64(len(text))
+	if err := out.WriteHeader(header); err != nil {
+		return err
+	}
+	_, err = out.Write(text)
+	return err
 }

@@ -2,7 +2,6 @@ package adopt
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -39,9 +38,8 @@ func Notice(ctx context.Context, filler fill.Filler, model *types.Project, plan 
 			return err
 		}
 		if waits {
-			plan.Findings = append(plan.Findings, compose.Finding{Severity: compose.Refusal, Path: "volumes", Message: fmt.Sprintf(
-				"the claim %s waits for the files of an interrupted adoption: run `rookery compose adopt` again, or begin "+
-					"empty after `rookery -n %s delete pvc %[1]s`", name, plan.Namespace)})
+			find(plan, compose.Refusal, "volumes", "the claim %s waits for the files of an interrupted adoption: run `rookery "+
+				"compose adopt` again, or begin empty after `rookery -n %s delete pvc %[1]s`", name, plan.Namespace)
 		}
 	}
 	for _, claim := range claimsOf(plan) {
@@ -50,9 +48,8 @@ func Notice(ctx context.Context, filler fill.Filler, model *types.Project, plan 
 			continue
 		}
 		if dir := filledVolume(ctx, name, places); dir != "" {
-			plan.Findings = append(plan.Findings, compose.Finding{Severity: compose.Warning, Path: keyOf(model, name),
-				Message: fmt.Sprintf("it begins empty, although Docker or Podman has data for it in %s. To take that over: "+
-					"`rookery compose down -v`, then `rookery compose adopt`", dir)})
+			find(plan, compose.Warning, keyOf(model, name), "it begins empty, although Docker or Podman has data for it in %s. "+
+				"To take that over: `rookery compose down -v`, then `rookery compose adopt`", dir)
 		}
 	}
 	return nil

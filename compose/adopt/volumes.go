@@ -23,17 +23,14 @@ import (
 // Adoption has the hooks by which an `up` takes over an original.
 type Adoption struct {
 	*Original
-	filler    fill.Filler
-	namespace string
-	claims    map[string]*v1.PersistentVolumeClaim // as they were before
-	// streams are the claims that get their files through a container, by name.
-	streams map[string]stream
+	filler fill.Filler
+	claims map[string]*v1.PersistentVolumeClaim // as they were before
 }
 
 // Begin prepares the adoption into a namespace. It changes nothing.
 func (o *Original) Begin(ctx context.Context, filler fill.Filler, namespace string) (*Adoption, error) {
 	claims, err := fill.Claims(ctx, filler.API, namespace)
-	return &Adoption{Original: o, filler: filler, namespace: namespace, claims: claims}, err
+	return &Adoption{Original: o, filler: filler, claims: claims}, err
 }
 
 // Model is the project to bring up. An external volume that the engine has is one of its own, so that it gets a claim.
@@ -51,62 +48,61 @@ func (a *Adoption) Model() *types.Project {
 
 // Amend has the claims of a plan wait for the files of the original's volumes. It adds findings about what it cannot take.
 func (a *Adoption) Amend(_ context.Context, plan *compose.Plan) error {
-	a.streams = map[string]stream{}
-	find := func(severity compose.Severity, key, format string, args ...any) {
-		plan.Findings = append(plan.Findings, compose.Finding{Severity: severity, Path: key, Message: fmt.Sprintf(format, args...)})
-	}
 	if a.engine == nil {
-		find(compose.Warning, "volumes", "without the engine, it is not checked that the project is stopped, and its images "+
-			"and anonymous volumes are not taken over")
-	}
-	for _, f := range plan.Fills {
-		if s, found := a.streamOf(func(m mount) bool { return m.Source == f.Source }); a.remapped && found && isDir(f.Source) {
-			a.streams[f.Claim] = s
-		} else if a.remapped {
-			find(compose.Warning, f.Path, "%s is copied with the owners that it has on this machine, which are not those that "+
-				"a rootless container saw: correct them if the service cannot write there", f.Source)
-		}
+		find(plan, compose.Warning, "volumes", "without the engine, it is not checked that the project is stopped, and its "+
+			"images and anonymous volumes are not taken over")
 	}
 	taken := map[string]bool{}
 	for _, claim := range claimsOf(plan) {
 		name, key := a.volumeOf(claim)
 		taken[name] = true
-		s, mounted := a.streamOf(func(m mount) bool { return m.Name == name })
-		switch old := a.claims[claim.Name]; {
-		case a.volumes[name] == "":
-			if old == nil {
-				find(compose.Warning, key, "%s has no volume for %s, so that begins as in a new project",
-					a.from, claim.Annotations[compose.SourceAnnotation])
-			}
-			continue
-		case old != nil && !adopted(old):
-			find(compose.Refusal, key, "the claim %s exists with data of its own, which is never overwritten. To replace it with the "+
-				"volume %s: `rookery compose down`, `rookery -n %s delete pvc %[1]s`, and adopt again", claim.Name, name, a.namespace)
-		case a.remapped && !mounted:
-			find(compose.Refusal, key, "the engine is rootless, so only a container shows the owners of the files in %s, and "+
-				"none has it: run `docker compose create` or `podman-compose up --no-start`, and adopt again", name)
-		case a.remapped:
-			a.streams[claim.Name] = s
-		case !isDir(a.volumes[name]): // a source that is missing would be taken for an empty one
-			find(compose.Refusal, key, "the directory %s of the volume %s cannot be read: run this as root, on the engine's machine",
-				a.volumes[name], name)
-		default:
-			plan.Fills = append(plan.Fills, compose.Fill{Claim: claim.Name, Source: a.volumes[name], Path: key})
-		}
-		a.mark(claim, name)
+		a.take(plan, claim, name, key)
+	}
+	for i := range plan.Fills { // also those of ./data
+		plan.Fills[i].Owners = a.owners
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.volumes)) {
 		if !taken[name] && hasFiles(a.volumes[name]) {
-			find(compose.Warning, "volumes", "the volume %s is not copied, because no claim stands for it: its service is in "+
-				"another profile, runs once, or has several replicas. Its files stay in %s", name, a.volumes[name])
+			find(plan, compose.Warning, "volumes", "the volume %s is not copied, because no claim stands for it: its service is "+
+				"in another profile, runs once, or has several replicas. Its files stay in %s", name, a.volumes[name])
 		}
 	}
 	return nil
 }
 
+// take has a claim filled from the engine's volume of that name.
+func (a *Adoption) take(plan *compose.Plan, claim *v1.PersistentVolumeClaim, name, key string) {
+	switch old, dir := a.claims[claim.Name], a.volumes[name]; {
+	case dir == "" && old == nil:
+		find(plan, compose.Warning, key, "%s has no volume for %s, so that begins as in a new project",
+			a.from, claim.Annotations[compose.SourceAnnotation])
+	case dir == "":
+	case old != nil && !adopted(old):
+		find(plan, compose.Refusal, key, "the claim %s exists with data of its own, which is never overwritten. To replace it with "+
+			"the volume %s: `rookery compose down`, `rookery -n %s delete pvc %[1]s`, and adopt again", claim.Name, name, plan.Namespace)
+	case !isDir(dir): // a source that is missing would be taken for an empty one
+		find(plan, compose.Refusal, key, "the directory %s of the volume %s cannot be read: run this as root", dir, name)
+	default:
+		plan.Fills = append(plan.Fills, compose.Fill{Claim: claim.Name, Source: dir, Path: key})
+		a.mark(claim, name)
+	}
+}
+
+func find(plan *compose.Plan, severity compose.Severity, key, format string, args ...any) {
+	plan.Findings = append(plan.Findings, compose.Finding{Severity: severity, Path: key, Message: fmt.Sprintf(format, args...)})
+}
+
+// BeforeStart comes just before the files are copied. It checks again that the original is stopped, since pulling may
+// have taken long.
+func (a *Adoption) BeforeStart(ctx context.Context, _ *compose.Plan) error {
+	return a.checkStopped(ctx)
+}
+
 // mark has a claim wait for its files. That of an external volume is left as if made by hand, so that `down -v` spares it.
 func (a *Adoption) mark(claim *v1.PersistentVolumeClaim, name string) {
-	claim.Annotations[volumes.ImportAnnotation] = volumes.ImportFirst
+	if old := a.claims[claim.Name]; old == nil || old.Annotations[volumes.ImportAnnotation] != "" {
+		claim.Annotations[volumes.ImportAnnotation] = volumes.ImportFirst
+	}
 	for _, v := range a.model.Volumes {
 		if bool(v.External) && v.Name == name {
 			delete(claim.Labels, compose.ClaimLabel)

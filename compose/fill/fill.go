@@ -95,7 +95,7 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 	if before.entries > 0 {
 		f.tell("Copying %s (%s) into the volume %s on %s", fill.Source, before.size(), fill.Claim, peer)
 	}
-	if err := f.send(ctx, claim, fill.Source, peer); err != nil {
+	if err := f.send(ctx, claim, fill, peer); err != nil {
 		return err
 	}
 	if after, err := look(fill.Source); err != nil || after.fingerprint != before.fingerprint {
@@ -106,12 +106,12 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 }
 
 // send imports the source into the claim's volume on a peer.
-func (f Filler) send(ctx context.Context, claim *v1.PersistentVolumeClaim, source, peer string) error {
+func (f Filler) send(ctx context.Context, claim *v1.PersistentVolumeClaim, fill compose.Fill, peer string) error {
 	files, in := io.Pipe()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		in.CloseWithError(pack(ctx, in, source))
+		in.CloseWithError(packOwned(ctx, in, fill))
 	}()
 	_, err := transfer.Transfer{API: f.API, Peers: f.Peers}.Import(ctx, files, claim.Namespace, claim.Name, peer)
 	files.Close()

@@ -2,6 +2,7 @@ package images
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -50,7 +51,7 @@ func (b builds) fetchBase(ctx context.Context, r recipe, w wanted) error {
 		}
 	}
 	if !w.hasRegistry() {
-		return fmt.Errorf("the Podman that builds does not have it: run this as root on a peer, after `rookery image load FILE`")
+		return errors.New("the Podman that builds does not have it: run this as root on a peer, after `rookery image load FILE`")
 	}
 	b.say("Image %s Pulling", w.name())
 	args := []string{"pull", "--quiet", w.name()}

@@ -3,6 +3,7 @@ package images
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -107,7 +108,7 @@ func (b builds) buildPlatforms(ctx context.Context, g group, contexts map[string
 	defer os.RemoveAll(scratch)
 	r := recipe{
 		project: b.Project, service: *g.source, name: g.names[0], series: b.Namespace + "/" + g.source.Name,
-		contexts: contexts, options: b.options, scratch: scratch,
+		contexts: contexts, options: b.options, scratch: scratch, overSocket: b.Builder.remote() != "",
 	}
 	for _, r.platform = range platforms {
 		if err := b.run(ctx, r); err != nil {
@@ -119,7 +120,7 @@ func (b builds) buildPlatforms(ctx context.Context, g group, contexts map[string
 	}
 	if b.options.Push && g.hasRegistry() {
 		if len(platforms) > 1 {
-			return fmt.Errorf("an image of several platforms cannot be pushed: use `podman manifest push`")
+			return errors.New("an image of several platforms cannot be pushed: use `podman manifest push`")
 		}
 		return b.Builder.run(ctx, b.Progress, b.Progress, "push", r.name, "docker://"+g.name())
 	}
@@ -151,7 +152,7 @@ func platformsFor(s types.ServiceConfig, peers []facts.Peer, own string) ([]stri
 	}
 	switch {
 	case len(have) == 0:
-		return nil, fmt.Errorf("no peer answers that could take the image: see `rookery status`")
+		return nil, errors.New("no peer answers that could take the image: see `rookery status`")
 	case s.Platform != "":
 		return []string{s.Platform}, nil
 	case len(s.Build.Platforms) == 0 && slices.Contains(have, own):

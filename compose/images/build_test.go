@@ -48,6 +48,15 @@ func TestArgumentsOfABuild(t *testing.T) {
 	if text, err := os.ReadFile(scratch + "/secret-0"); string(text) != "s3cret" {
 		t.Errorf("the secret's file has %q: %v", text, err)
 	}
+	if err := os.WriteFile(dir+"/.dockerignore", []byte(".git"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	r.overSocket = true
+	have, err = r.arguments()
+	if rules, _ := os.ReadFile(scratch + "/ignore"); !slices.Contains(have, "--ignorefile="+scratch+"/ignore") ||
+		string(rules) != ".git\n*/**/podman-build-secret*\n" {
+		t.Errorf("over a socket it ignores %q: %v", rules, err)
+	}
 	r.service.Build.Dockerfile = "missing"
 	if _, err := r.arguments(); err == nil || !strings.Contains(err.Error(), "build.dockerfile") {
 		t.Errorf("without a Dockerfile: %v", err)

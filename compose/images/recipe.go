@@ -2,7 +2,9 @@ package images
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -26,6 +28,8 @@ type recipe struct {
 	contexts map[string]string // the additional ones
 	options  BuildOptions
 	scratch  string // a private directory for what Podman takes only from files
+	// overSocket: podman sends the context to a service.
+	overSocket bool
 }
 
 // arguments are podman's. The format is Docker's, because OCI's has no HEALTHCHECK and no SHELL.
@@ -51,6 +55,11 @@ func (r recipe) arguments() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	ignored, err := r.ignoreFile(file)
+	if err != nil {
+		return nil, err
+	}
+	add("ignorefile", ignored)
 	add("tag", names...)
 	add("file", file)
 	add("secret", secrets...)
@@ -153,6 +162,32 @@ func (r recipe) secrets() (all []string, _ error) {
 		all = append(all, "id="+id+",src="+path)
 	}
 	return all, nil
+}
+
+// ignoreFile keeps secrets out of the image; "": there is no need. Over a socket, podman sends each secret twice, and
+// the service leaves one copy in the context, below the context's own absolute path, where `COPY .` would take it.
+func (r recipe) ignoreFile(dockerfile string) (string, error) {
+	dir := r.service.Build.Context
+	if !r.overSocket || len(r.service.Build.Secrets) == 0 {
+		return "", nil
+	}
+	if r.isRemote() {
+		return "", errors.New("podman would leave the secrets in a remote context, when it builds over a socket: " +
+			"check the context out into a directory")
+	}
+	var rules []byte
+	for _, path := range []string{
+		dockerfile + ".containerignore", dockerfile + ".dockerignore", dir + "/.containerignore", dir + "/.dockerignore",
+	} {
+		var err error
+		if rules, err = os.ReadFile(path); err == nil {
+			break
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+	}
+	path := filepath.Join(r.scratch, "ignore")
+	return path, os.WriteFile(path, append(rules, "\n*/**/podman-build-secret*\n"...), 0o600)
 }
 
 // pairs are KEY=VALUE, sorted.
