@@ -164,3 +164,15 @@ func TestSuccessors(t *testing.T) {
 		}
 	}
 }
+
+func TestComposeFilesAreSentOn(t *testing.T) {
+	for text, isCompose := range map[string]bool{
+		"version: '3'\nservices:\n  web: {image: a}\n": true, "include:\r\n- a.yaml\r\n": true,
+		"kind: ConfigMap\ndata:\n  services: x\n": false, "kind: Own\nservices: []\n": false,
+	} {
+		err := new(manifests).judge("a.yaml", []byte(text))
+		if got := err != nil && strings.Contains(err.Error(), "rookery compose -f"); got != isCompose {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}

@@ -20,8 +20,8 @@ const composeVerb = "compose"
 func composeCommand() *cobra.Command {
 	return cli.Local(&cobra.Command{
 		Use: composeVerb + " [ARGUMENT...]", Short: "Run a Compose file on the cluster, as docker compose does on one machine",
-		Long: `It has the verbs, flags and habits of docker compose. 'rookery compose --help' lists them, and so does the page
-compose-commands.md. The cluster flags and --config work here too; --config stands before the verb.`,
+		Long: `It has the verbs, flags and habits of docker compose. 'rookery compose --help' lists them. The cluster flags
+and --config work here too.`,
 		Example:            "  rookery compose up -d\n  rookery compose -p shop logs -f web\n  rookery compose down",
 		DisableFlagParsing: true, RunE: func(_ *cobra.Command, args []string) error { return runCompose(args) },
 	})

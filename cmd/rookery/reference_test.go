@@ -18,7 +18,7 @@ const referencePage = "../../docs/reference/commands.md"
 // referenceHead has ´ for Markdown's backquote.
 const referenceHead = `# Commands
 
-This page has Rookery's own verbs, as ´rookery VERB --help´ explains them. Every other verb is kubectl's, such as ´get´, ´apply´, ´logs´ and ´rollout´; ´rookery kubectl --help´ lists those, and kubectl plugins on ´PATH´ work too.
+This page has Rookery's own verbs, as ´rookery VERB --help´ explains them. Every other verb is kubectl's, such as ´get´, ´apply´, ´logs´ and ´rollout´; ´rookery kubectl --help´ lists those, and kubectl plugins on ´PATH´ work too. The verbs of ´rookery compose´ follow Docker's habits, and have [their own page](compose-commands.md).
 
 The page is generated with ´UPDATE=1 go test -run TestCommandReference ./cmd/rookery´; a test compares it with the program.
 

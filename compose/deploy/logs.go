@@ -55,10 +55,14 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 	}
 	var errs []error
 	for _, c := range o.containers(s) {
-		if c.State == Exited && c.Pod == "" {
-			p.note(servicePath(c.Service), "is stopped, and its log went with its pod")
-		} else if c.ID != "" {
-			errs = append(errs, p.readLog(ctx, c, &o))
+		var err error
+		if c.ID != "" {
+			err = p.readLog(ctx, c, &o)
+		}
+		if c.State == Exited && (c.ID == "" || apierrors.IsBadRequest(err)) {
+			p.note(servicePath(c.Service), "has no log any more: that goes when a pod is stopped or moved")
+		} else {
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)

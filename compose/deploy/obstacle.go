@@ -34,9 +34,9 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 	for _, c := range pod.Status.Conditions {
 		switch {
 		case c.Type != v1.PodScheduled || c.Status != v1.ConditionFalse:
-		case !podoptions.Gated(&pod.Spec):
+		case c.Reason != v1.PodReasonSchedulingGated:
 			return obstacle{c.Message, placePatience}
-		case strings.HasPrefix(c.Message, "waits for"): // else it is the API's own text for any gate
+		case podoptions.Gated(&pod.Spec) && strings.HasPrefix(c.Message, "waits for"): // else it is the API's own text for any gate
 			return obstacle{text: c.Message}
 		}
 	}

@@ -100,6 +100,7 @@ func (u *upgrade) carryOut(ctx context.Context) error {
 		if err := u.write(ctx, c); err != nil {
 			return err
 		}
+		u.announceObject(c)
 	}
 	if err := u.remove(ctx, u.leaving, u.options.Wait.Grace); err != nil {
 		return err

@@ -66,8 +66,12 @@ func hide(f *pflag.FlagSet, names ...string) {
 	}
 }
 
-// missing is a flag of Docker Compose that Rookery lacks. Its value is what to do instead.
-type missing string
+// missing is a flag of Docker Compose that Rookery lacks. It is the error that says so.
+type missing struct{ flag, instead string }
+
+func (m missing) Error() string {
+	return fmt.Sprintf("--%s is a flag of Docker Compose that Rookery lacks: %s", m.flag, m.instead)
+}
 
 func (m missing) String() string { return "" }
 func (m missing) Type() string   { return "missing" }
@@ -76,23 +80,23 @@ func (m missing) Set(value string) error {
 	if value == "false" {
 		return nil
 	}
-	return fmt.Errorf("Rookery does not have this flag of Docker Compose: %s", string(m))
+	return m
 }
 
 // missingFlags adds such flags, each written as "name" or "name,n".
 func missingFlags(f *pflag.FlagSet, instead string, names ...string) {
 	for _, name := range names {
 		long, short, _ := strings.Cut(name, ",")
-		flag := f.VarPF(missing(instead), long, short, "")
+		flag := f.VarPF(missing{long, instead}, long, short, "")
 		flag.Hidden, flag.NoOptDefVal = true, "true"
 	}
 }
 
-// addMissingVerbs has the verbs of Docker Compose that Rookery lacks say so, and what to do instead.
-func addMissingVerbs(compose *cobra.Command) {
+// missingVerbs are those of Docker Compose that Rookery lacks, with what to do instead.
+func missingVerbs() map[string]string {
 	const unpaused = "`rookery compose stop` and `start` stop and start containers"
 	const registry = "`rookery compose build --push` pushes what it builds"
-	for verb, instead := range map[string]string{
+	return map[string]string{
 		"attach":  "use `rookery -n PROJECT attach -it deployment/SERVICE`",
 		"bridge":  "`rookery compose convert` prints the project as Kubernetes objects",
 		"commit":  "build an image with `build:`",
@@ -109,11 +113,15 @@ func addMissingVerbs(compose *cobra.Command) {
 		"volumes": "use `rookery volumes -n PROJECT`",
 		"wait":    "use `rookery compose up --exit-code-from SERVICE`, or `rookery -n PROJECT wait`",
 		"watch":   "run `rookery compose up -d --build` after a change",
-	} {
+	}
+}
+
+func addMissingVerbs(compose *cobra.Command) {
+	for verb, instead := range missingVerbs() {
 		compose.AddCommand(&cobra.Command{
 			Use: verb, Hidden: true, DisableFlagParsing: true, Args: cobra.ArbitraryArgs,
 			RunE: func(*cobra.Command, []string) error {
-				return fmt.Errorf("Rookery does not have Docker Compose's `%s`: %s", verb, instead)
+				return fmt.Errorf("`%s` is a verb of Docker Compose that Rookery lacks: %s", verb, instead)
 			},
 		})
 	}

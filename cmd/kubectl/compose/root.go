@@ -31,6 +31,9 @@ func Main(args []string, streams genericiooptions.IOStreams) int {
 	if ended, ok := err.(*deploy.ExitError); ok { // not errors.As: what wraps or joins it has more to say
 		return ended.Code
 	}
+	if flag, ok := errors.AsType[missing](err); ok {
+		err = flag // without pflag's words around it
+	}
 	switch {
 	case err == nil:
 		return 0

@@ -1,0 +1,139 @@
+package compose
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"k8s.io/cli-runtime/pkg/genericiooptions"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+)
+
+const referencePage = "../../../docs/reference/compose-commands.md"
+
+// referenceHead has ´ for Markdown's backquote.
+const referenceHead = `# Compose commands
+
+´rookery compose´ has the verbs, flags and exit codes of ´docker compose´. [Compose keys](compose.md) says what becomes of each key of a file.
+
+The page is generated with ´UPDATE=1 go test -run TestReference ./cmd/kubectl/compose´; a test compares it with the program.
+
+## Differences from Docker Compose
+
+| topic | in Rookery |
+|---|---|
+| Namespace | A project has the namespace of its name, with ´-´ for ´_´. ´up´ refuses ´default´, the ´kube-´ namespaces, another project's, and one that has other workloads or Services. An existing one without these is used, also by a user who has only the role ´edit´ there. ´down´ never deletes it. |
+| Refusals | ´up´ tries every object and a pod of each changed service by a dry run. It prints all refusals at once, and then has changed nothing. |
+| Edits | The files win: ´up´ undoes what ´rookery edit´, ´scale´ or ´rollout undo´ have changed in a service. |
+| Stopped services | ´stop´ and ´kill´ remove the pods. Logs, exit codes and files that are in no volume go with them. ´restart´ makes new containers too. |
+| ´--timeout´ | It can only shorten ´stop_grace_period´, and is 1 s at least. |
+| Jobs | A service that has completed runs again at ´up´ only if it failed, or if it or a service that waits for it has changed. ´start NAME´ and ´restart NAME´ run it again. |
+| Shared pods | Services that share a network namespace start and stop together. ´run´ works only for the one that owns the network. |
+| Giving up | ´up´ fails when an error of a container has lasted 10 s, or a pod has had no peer for 90 s. The cluster goes on trying. |
+| Updates in steps | For a canary or blue/green update, ´up´ returns when the first new pod has started. |
+| Names | Containers are numbered by the age of their pods. ´ps´ also shows the peer, and shows a command only if the file has one. |
+| Environment | ´COMPOSE_FILE´, ´COMPOSE_PROJECT_NAME´, ´COMPOSE_PROFILES´, ´COMPOSE_ENV_FILES´, ´COMPOSE_REMOVE_ORPHANS´ and ´COMPOSE_IGNORE_ORPHANS´ work. |
+
+## Flags before the verb
+
+´--dry-run´ and the [cluster flags](commands.md#cluster-flags) may also stand behind it. ´--compatibility´ and ´--parallel´ are accepted, and change nothing.
+
+`
+
+func composeCommand() *cobra.Command {
+	return newRoot(genericiooptions.IOStreams{Out: io.Discard, ErrOut: io.Discard}).Commands()[0]
+}
+
+func TestReference(t *testing.T) {
+	want := reference(composeCommand())
+	if os.Getenv("UPDATE") != "" {
+		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if have, err := os.ReadFile(referencePage); err != nil || string(have) != want {
+		t.Errorf("%s is out of date (%v): UPDATE=1 go test -run TestReference ./cmd/kubectl/compose writes it anew", referencePage, err)
+	}
+}
+
+func reference(compose *cobra.Command) string {
+	var b strings.Builder
+	b.WriteString(strings.ReplaceAll(referenceHead, "´", "`") + flagTable(compose))
+	quoted := regexp.MustCompile(`'(rookery [^']*)'`)
+	var lacked []string
+	for _, c := range compose.Commands() {
+		if c.Hidden {
+			continue
+		}
+		fmt.Fprintf(&b, "\n## %s\n\n%s. Usage: `rookery compose %s`.\n", c.Name(), c.Short, c.Use)
+		fmt.Fprintf(&b, "\n```sh\n%s\n```\n", strings.ReplaceAll("\n"+c.Example, "\n  ", "\n")[1:])
+		if c.Long != "" {
+			fmt.Fprintf(&b, "\n%s\n", quoted.ReplaceAllString(cli.Paragraphs(c.Long, 1<<20), "`$1`"))
+		}
+		b.WriteString("\n" + flagTable(c))
+		c.Flags().VisitAll(func(f *pflag.Flag) {
+			if err, ok := errors.AsType[missing](lackOf(f)); ok {
+				lacked = append(lacked, fmt.Sprintf("| `%s --%s` | %s |\n", c.Name(), f.Name, err.instead))
+			}
+		})
+	}
+	b.WriteString("\n## What Rookery lacks\n\nEach of these is an error that says so.\n\n| verb or flag | instead |\n|---|---|\n")
+	for _, verb := range slices.Sorted(maps.Keys(missingVerbs())) {
+		fmt.Fprintf(&b, "| `%s` | %s |\n", verb, missingVerbs()[verb])
+	}
+	return b.String() + strings.Join(lacked, "")
+}
+
+func lackOf(f *pflag.Flag) error {
+	if f.Value.Type() != "missing" {
+		return nil
+	}
+	return f.Value.Set("true")
+}
+
+func flagTable(c *cobra.Command) string {
+	table := "| flag | meaning |\n|---|---|\n"
+	for _, group := range cli.FlagGroups(c) {
+		for _, f := range group.Flags {
+			if group.Title != cli.ClusterGroup && (f.Name != "dry-run" || c.HasSubCommands()) {
+				spelling, meaning := cli.Describe(f)
+				table += fmt.Sprintf("| `%s` | %s |\n", spelling, meaning)
+			}
+		}
+	}
+	return table
+}
+
+// Help fits a screen, and its examples parse.
+func TestHelp(t *testing.T) {
+	errRan := errors.New("it has run")
+	for c := range cli.All(composeCommand()) {
+		if c.Hidden {
+			continue
+		}
+		for line := range strings.Lines(cli.Help(c, 100)) {
+			if len(line) > 101 {
+				t.Errorf("a line of the help of %s is wider than 100 columns: %s", c.Name(), line)
+			}
+		}
+		for _, example := range regexp.MustCompile(`rookery (compose[^&>\n]*)`).FindAllStringSubmatch(c.Example, -1) {
+			root := composeCommand().Root()
+			for each := range cli.All(root) {
+				each.RunE = func(*cobra.Command, []string) error { return errRan }
+			}
+			root.SetArgs(strings.Fields(example[1]))
+			if err := root.Execute(); !errors.Is(err, errRan) {
+				t.Errorf("the example %q: %v", example[0], err)
+			}
+		}
+	}
+}

@@ -1,0 +1,313 @@
+package deploy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/test/poll"
+)
+
+const shop = `
+services:
+  db:
+    image: db:1
+    environment: {PASSWORD: first}
+    healthcheck: {test: "true"}
+    volumes: [data:/data]
+  migrate:
+    image: web:1
+    command: exit 0
+    depends_on: {db: {condition: service_healthy}}
+  web:
+    image: web:1
+    user: "1"
+    depends_on: {migrate: {condition: service_completed_successfully}}
+volumes: {data: }
+`
+
+const shopIsUp = "db running, migrate exited, web running"
+
+func TestUpChangesOnlyWhatDiffers(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "differs")
+	u.must(u.up(shop, UpOptions{Wait: Wait{Healthy: true}}))
+	u.wantSaid("Volume data Created", "differs-db-1 Started", "differs-migrate-1 Started", "differs-web-1 Healthy")
+	u.wantStates(shopIsUp)
+
+	u.must(u.up(shop, UpOptions{}))
+	u.wantNoWrites()
+	u.wantSaid("differs-db-1 Running", "differs-web-1 Running")
+
+	before := u.ids()
+	u.must(u.up(strings.Replace(shop, "first", "second", 1), UpOptions{}))
+	u.wantReplaced(before, "db")
+	if secrets := u.objects(kindSecret); len(secrets) != 2 {
+		t.Errorf("the Secrets are %v, want the old one too, for `rollout undo`", secrets)
+	}
+
+	before = u.ids()
+	changed := strings.NewReplacer("first", "second", `"1"`, `"2"`).Replace(shop)
+	u.must(u.up(changed, UpOptions{NoRecreate: true}))
+	u.wantReplaced(before)
+	u.must(u.up(changed, UpOptions{}))
+	u.wantReplaced(before, "migrate", "web") // a Job runs again for what waits for it
+
+	before = u.ids()
+	u.must(u.up(changed, UpOptions{Services: []string{"db"}, ForceRecreate: true}))
+	u.wantReplaced(before, "db")
+	u.must(u.up(changed, UpOptions{}))
+	u.wantNoWrites()
+}
+
+func TestUpPrunesSecretsThatNoTemplateNames(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "pruned")
+	const file = `services: {a: {image: a, environment: {PASSWORD: %s}}}`
+	u.must(u.up(fmt.Sprintf(file, "one"), UpOptions{}))
+	old := u.look().objects.of(kindReplicaSet)[0].GetName()
+	u.must(u.up(fmt.Sprintf(file, "two"), UpOptions{}))
+	u.must(admin.AppsV1().ReplicaSets(u.name).Delete(t.Context(), old, metav1.DeleteOptions{}))
+	u.must(u.up(fmt.Sprintf(file, "two"), UpOptions{}))
+	if secrets := u.objects(kindSecret); len(secrets) != 1 {
+		t.Errorf("the Secrets are %v, want one", secrets)
+	}
+}
+
+func TestUpUndoesEditsButNotRestarts(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "edited")
+	const file = `services: {a: {image: a}}`
+	edit := func(patch string) {
+		_, err := admin.AppsV1().Deployments(u.name).Patch(t.Context(), "a", types.StrategicMergePatchType, []byte(patch),
+			metav1.PatchOptions{FieldManager: "somebody"})
+		u.must(err)
+	}
+	u.must(u.up(file, UpOptions{}))
+	edit(`{"spec": {"template": {"metadata": {"annotations": {"` + restartedAnnotation + `": "now"}}}}}`)
+	u.must(u.up(file, UpOptions{}))
+	u.wantNoWrites()
+	edit(`{"spec": {"template": {"spec": {"containers": [{"name": "a", "env": [{"name": "STRAY", "value": "1"}]}]}}}}`)
+	u.must(u.up(file, UpOptions{}))
+	if template := jsonOf(u.look().running("a").template); strings.Contains(template, "STRAY") {
+		t.Errorf("a variable that the file lacks has stayed: %s", template)
+	}
+	u.must(u.up(file, UpOptions{}))
+	u.wantNoWrites()
+}
+
+func TestUpLeavesOtherServicesAlone(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "alone")
+	const file = `
+services:
+  a: {image: a, depends_on: [b]}
+  b: {image: b}
+  c: {image: c, ports: ["7001:80"]}
+  debug: {image: d, profiles: [debug], networks: [other]}
+networks: {other: }`
+	u.must(u.up(file, UpOptions{Services: []string{"a"}, NoDeps: true}))
+	u.wantStates("a running")
+	u.must(u.up(file, UpOptions{Services: []string{"a"}}))
+	u.wantStates("a running, b running")
+	u.must(u.up(file, UpOptions{}, "debug"))
+	all := u.objects(kindService, kindPolicy)
+	u.must(u.up(file, UpOptions{RemoveOrphans: true}))
+	u.wantStates("a running, b running, c running, debug running")
+	if now := u.objects(kindService, kindPolicy); !slices.Equal(now, all) {
+		t.Errorf("without the profile there are %v, want %v", now, all)
+	}
+
+	renamed := strings.Replace(file, "  c:", "  e:", 1)
+	u.fails(u.up(renamed, UpOptions{}), "7001/tcp is still published by service c", "--remove-orphans")
+	u.wantSaid("found orphan containers of c")
+	u.wantNoWrites()
+	u.must(u.up(renamed, UpOptions{RemoveOrphans: true}))
+	u.wantStates("a running, b running, debug running, e running")
+	if now := u.objects(kindService); slices.Contains(now, "service/c") {
+		t.Errorf("the orphan's Service has stayed: %v", now)
+	}
+}
+
+func TestUpReplacesWhatCannotBeChanged(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "kinds")
+	for _, deploy := range []string{"{}", "{endpoint_mode: dnsrr, replicas: 2}", "{mode: global}", "{replicas: 2}", "{}"} {
+		file := `services: {a: {image: a, deploy: ` + deploy + `}}`
+		u.must(u.up(file, UpOptions{}))
+		if workloads := u.objects(workloadKinds()...); len(workloads) != 1 {
+			t.Fatalf("with %s there are %v", deploy, workloads)
+		}
+		u.must(u.up(file, UpOptions{}))
+		u.wantNoWrites()
+	}
+}
+
+func TestUpSaysWhyItFails(t *testing.T) {
+	t.Parallel()
+	const waits = `services: {a: {image: a, command: %s, healthcheck: {test: x}}, b: {image: b, depends_on: {a: {condition: %s}}}}`
+	for i, tt := range []struct{ command, condition, want string }{
+		{"unhealthy", "service_healthy", "dependency failed to start: container fails0-a-1 is unhealthy: connection refused"},
+		{"exit 3", "service_healthy", "dependency failed to start: container fails1-a-1 exited (3)"},
+		{"exit 4", "service_completed_successfully", `service "a" didn't complete successfully: exit 4`},
+	} {
+		u := newUser(t, fmt.Sprint("fails", i))
+		u.fails(u.up(fmt.Sprintf(waits, tt.command, tt.condition), UpOptions{}), tt.want)
+		u.must(u.up(fmt.Sprintf(waits, tt.command, tt.condition+", required: false"), UpOptions{}))
+	}
+	u := newUser(t, "fails-wait")
+	u.must(u.up(`services: {a: {image: a, command: unhealthy}}`, UpOptions{}))
+	u.fails(u.up(`services: {a: {image: a, command: unhealthy}}`, UpOptions{Wait: Wait{Healthy: true}}), "is unhealthy")
+}
+
+func createNamespace(t *testing.T, name string, labels map[string]string) {
+	t.Helper()
+	_, err := admin.CoreV1().Namespaces().Create(t.Context(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}},
+		metav1.CreateOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	poll.NoError(t, patience, func() error {
+		_, err := admin.CoreV1().ServiceAccounts(name).Get(t.Context(), "default", metav1.GetOptions{})
+		return err
+	})
+}
+
+func TestUpIsRefusedBeforeAnythingChanges(t *testing.T) {
+	t.Parallel()
+	const publishes = `services: {a: {image: a, ports: ["7002:80"]}}`
+	holder, second := newUser(t, "holder"), newUser(t, "second")
+	holder.must(holder.up(publishes, UpOptions{}))
+	second.fails(second.up(publishes, UpOptions{}), "7002", "holder")
+	second.wantNoWrites()
+	if _, err := admin.CoreV1().Namespaces().Get(t.Context(), "second", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		t.Errorf("the namespace of a refused project: %v", err)
+	}
+
+	createNamespace(t, "baseline", map[string]string{"pod-security.kubernetes.io/enforce": "baseline"})
+	u := newUser(t, "baseline")
+	u.fails(u.up(`services: {a: {image: a}, b: {image: b, network_mode: host}}`, UpOptions{}), "services.b", "baseline")
+	u.wantNoWrites()
+
+	createNamespace(t, "quota", nil)
+	_, err := admin.CoreV1().ResourceQuotas("quota").Create(t.Context(), &v1.ResourceQuota{
+		ObjectMeta: metav1.ObjectMeta{Name: "none"}, Spec: v1.ResourceQuotaSpec{Hard: v1.ResourceList{"pods": resource.MustParse("0")}},
+	}, metav1.CreateOptions{})
+	u = newUser(t, "quota")
+	u.must(err)
+	poll.Until(t, patience, "the quota counts", func() bool {
+		quota, err := admin.CoreV1().ResourceQuotas("quota").Get(t.Context(), "none", metav1.GetOptions{})
+		_, refused := admin.CoreV1().Pods("quota").Create(t.Context(), &v1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "a", Image: "a"}}},
+		}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+		return err == nil && len(quota.Status.Used) > 0 && refused != nil
+	})
+	u.fails(u.up(`services: {a: {image: a}}`, UpOptions{}), "services.a", "quota")
+	u.wantNoWrites()
+}
+
+func TestDryRunWritesNothing(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "dry")
+	u.client.DryRun = true
+	u.must(u.up(shop, UpOptions{}))
+	u.wantSaid("Namespace dry Created", "dry-web-1 Created")
+	u.wantNoWrites()
+	u.client.DryRun = false
+	u.must(u.up(shop, UpOptions{}))
+	before := u.ids()
+	u.client.DryRun = true
+	u.must(u.up(`services: {db: {image: db:2}}`, UpOptions{RemoveOrphans: true}))
+	u.wantSaid("dry-web-1 Removed", "dry-db-1 Recreated")
+	u.must(u.down(DownOptions{Volumes: true}))
+	u.wantSaid("dry-db-1 Removed", "Volume data Removed")
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Restart(ctx, Scope{}, false, nil) }))
+	u.wantStates(shopIsUp)
+	u.wantReplaced(before)
+	if claims := u.objects(kindClaim); len(claims) != 1 {
+		t.Errorf("the claims are %v", claims)
+	}
+}
+
+func TestNamespacesOfOthersAreNotTakenOver(t *testing.T) {
+	t.Parallel()
+	const file = `services: {a: {image: a}}`
+	for _, name := range []string{"default", "kube-system"} {
+		u := newUser(t, name)
+		u.fails(u.up(file, UpOptions{}), "the cluster's own namespace")
+		u.must(u.down(DownOptions{Volumes: true, RemoveOrphans: true}))
+		u.wantNoWrites()
+	}
+	owner, similar := newUser(t, "my-app"), newUser(t, "my_app")
+	owner.must(owner.up(file, UpOptions{}))
+	similar.fails(similar.up(file, UpOptions{}), `which project "my-app" has`)
+	similar.fails(similar.down(DownOptions{}), `which project "my-app" has`)
+
+	createNamespace(t, "used", nil)
+	u := newUser(t, "used")
+	_, err := admin.CoreV1().Services("used").Create(t.Context(), &v1.Service{
+		ObjectMeta: metav1.ObjectMeta{Name: "theirs"}, Spec: v1.ServiceSpec{ClusterIP: v1.ClusterIPNone},
+	}, metav1.CreateOptions{})
+	u.must(err)
+	u.fails(u.up(file, UpOptions{}), "is in use", "service/theirs")
+}
+
+func TestUserOfOneNamespace(t *testing.T) {
+	t.Parallel()
+	createNamespace(t, "team", nil)
+	u := newUser(t, "team", "developer")
+	_, err := admin.RbacV1().RoleBindings("team").Create(t.Context(), &rbacv1.RoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: "edit"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "developer"}},
+	}, metav1.CreateOptions{})
+	u.must(err)
+	poll.NoError(t, patience, func() error { return u.down(DownOptions{}) }) // until the role is aggregated and bound
+	u.must(u.up(shop, UpOptions{}))
+	u.wantStates(shopIsUp)
+	u.must(u.down(DownOptions{Volumes: true}))
+	u.wantStates("")
+}
+
+// Whatever write an `up` or a `down` dies before, the next one finishes the job.
+func TestInterruptedVerbsAreFinished(t *testing.T) {
+	t.Parallel()
+	kinds := append(workloadKinds(), kindService, kindPolicy, kindSecret, kindClaim)
+	whole := newUser(t, "whole")
+	whole.must(whole.up(shop, UpOptions{}))
+	steps, want := len(whole.writes), len(whole.objects(kinds...))
+	for step := 1; step <= steps; step++ {
+		if testing.Short() && step%3 != 1 {
+			continue
+		}
+		t.Run(fmt.Sprint(step), func(t *testing.T) {
+			t.Parallel()
+			u := newUser(t, fmt.Sprint("killed", step))
+			twice := func(verb func() error) {
+				u.budget = step
+				if err := verb(); err != nil && !strings.Contains(err.Error(), "killed") {
+					t.Fatal(err)
+				}
+				u.budget = -1
+				u.must(verb())
+			}
+			twice(func() error { return u.up(shop, UpOptions{}) })
+			u.wantStates(shopIsUp)
+			if got := u.objects(kinds...); len(got) != want {
+				t.Errorf("there are %v, want %d objects", got, want)
+			}
+			twice(func() error { return u.down(DownOptions{Volumes: true}) })
+			if left := u.objects(append(kinds, kindPod, kindReplicaSet)...); len(left) > 0 {
+				t.Errorf("down has left %v", left)
+			}
+		})
+	}
+}

@@ -1,0 +1,153 @@
+package deploy
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
+)
+
+func TestStopStartAndRestart(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "stops")
+	file := strings.Replace(shop, "volumes: {data: }",
+		"  agent: {image: a, deploy: {mode: global}, depends_on: {db: {condition: service_started, restart: true}}}\nvolumes: {data: }", 1)
+	const isUp = "agent running, " + shopIsUp
+	stop := func(ctx context.Context, p *Project) error { return p.Stop(ctx, nil, nil) }
+	u.must(u.up(file, UpOptions{}))
+
+	before := u.ids()
+	u.must(u.do(stop))
+	u.wantSaid("web-1 Stopped", "db-1 Stopping") // although the Job between them has ended
+	u.wantStates("agent exited, db exited, migrate exited, web exited")
+	u.must(u.do(func(ctx context.Context, p *Project) error {
+		return p.Start(ctx, Scope{Named: []string{"web"}}, Wait{})
+	}))
+	u.wantStates("agent exited, " + shopIsUp)
+	u.must(u.do(stop))
+	u.must(u.up(file, UpOptions{}))
+	u.wantStates(isUp)
+	u.wantReplaced(before, "agent", "db", "web")
+
+	restart := func(alone bool, service string, replaced ...string) {
+		t.Helper()
+		before := u.ids()
+		u.must(u.do(func(ctx context.Context, p *Project) error {
+			return p.Restart(ctx, Scope{Named: []string{service}}, alone, nil)
+		}))
+		u.wantStates(isUp)
+		u.wantReplaced(before, replaced...)
+	}
+	restart(false, "db", "db", "agent")
+	restart(true, "db", "db")
+	restart(false, "migrate", "migrate")
+	u.must(u.up(file, UpOptions{}))
+	u.wantNoWrites()
+}
+
+func TestUpStartsWhatHasEndedOrWasOnlyCreated(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "ended")
+	const file = `services: {a: {image: a, command: exit 0}, b: {image: b}}`
+	u.must(u.up(file, UpOptions{NoStart: true}))
+	if pods := u.objects(kindPod); len(pods) > 0 {
+		t.Errorf("--no-start has started %v", pods)
+	}
+	u.must(u.up(file, UpOptions{}))
+	before := u.ids()
+	u.must(u.up(file, UpOptions{}))
+	u.wantReplaced(before, "a")
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Remove(ctx, nil, RemoveOptions{}) }))
+	u.wantStates("b running")
+}
+
+func TestDownKeepsWhatDockerKeeps(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "keeps")
+	const file = `
+services:
+  a: {image: a, volumes: ["named:/named", "/anonymous"]}
+  b: {image: b, depends_on: [a]}
+  debug: {image: d, profiles: [debug], volumes: ["debug:/d"]}
+volumes: {named: , debug: }`
+	u.must(u.up(strings.NewReplacer(`"/anonymous"`, `"/anonymous", "dropped:/dropped"`, "{named:", "{dropped: , named:").Replace(file),
+		UpOptions{}, "debug"))
+	for name, kind := range map[string]string{"directory": compose.DirectoryClaim, "external": ""} {
+		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{compose.ProjectLabel: u.name}}}
+		named, err := admin.CoreV1().PersistentVolumeClaims(u.name).Get(t.Context(), "named", metav1.GetOptions{})
+		u.must(err)
+		claim.Labels[compose.ClaimLabel], claim.Spec = kind, v1.PersistentVolumeClaimSpec{AccessModes: named.Spec.AccessModes, Resources: named.Spec.Resources}
+		_, err = admin.CoreV1().PersistentVolumeClaims(u.name).Create(t.Context(), claim, metav1.CreateOptions{})
+		u.must(err)
+	}
+	wantClaims := func(want ...string) {
+		t.Helper()
+		if got := strings.ReplaceAll(strings.Join(u.objects(kindClaim), " "), "persistentvolumeclaim/", ""); got != strings.Join(want, " ") {
+			t.Fatalf("the claims are %s, want %v", got, want)
+		}
+	}
+	all := u.objects(kindClaim)
+	u.must(u.down(DownOptions{Model: u.model(file), Services: []string{"a"}}))
+	u.wantStates("debug running")
+	if now := u.objects(kindClaim); !slices.Equal(now, all) || len(u.objects(kindPolicy)) == 0 {
+		t.Fatalf("there are the claims %v of %v, and the policies %v", now, all, u.objects(kindPolicy))
+	}
+	u.must(u.down(DownOptions{Model: u.model(file), Volumes: true}))
+	u.wantSaid("add --profile debug", "is kept, since service debug still uses it")
+	wantClaims("debug", "directory", "dropped", "external")
+	u.must(u.down(DownOptions{Volumes: true})) // without a file
+	wantClaims("directory", "external")
+	if left := u.objects(kindService, kindPolicy, kindConfigMap, kindPod); !slices.Equal(left, []string{"configmap/" + recordName}) {
+		t.Errorf("down has left %v", left)
+	}
+	projects, err := u.client.Projects(t.Context())
+	if err != nil || slices.ContainsFunc(projects, func(p Summary) bool { return p.Name == u.name }) {
+		t.Errorf("the projects are %v: %v", projects, err)
+	}
+}
+
+func TestRunMakesAPodBesideItsService(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "runs")
+	model := u.model(`
+services:
+  db: {image: db}
+  web: {image: web, depends_on: [db], volumes: ["data:/data", "/cache"], ports: ["7003:80"], environment: {TOKEN: x}}
+  vpn: {image: vpn}
+  behind: {image: b, network_mode: "service:vpn"}
+volumes: {data: }`)
+	run := func(o RunOptions) error {
+		o.Detach = true
+		return u.do(func(ctx context.Context, p *Project) error { _, err := p.Run(ctx, model, o); return err })
+	}
+	u.must(run(RunOptions{Service: model.Services["web"], Name: "once"}))
+	u.wantStates("db running, web running")
+	s := u.look(kindService)
+	pod := s.oneOffs[0].pods[0]
+	if len(s.workloads) != 1 || pod.Labels[compose.ServiceLabel] == "web" || len(podoptions.Networks(pod.Labels)) != 1 {
+		t.Errorf("there are %d workloads, and the pod has the labels %v", len(s.workloads), pod.Labels)
+	}
+	if claims := u.objects(kindClaim, kindSecret); len(claims) != 2 {
+		t.Errorf("there are %v, want the named volume and the environment", claims)
+	}
+	u.must(u.do(func(ctx context.Context, p *Project) error {
+		all, err := p.Containers(ctx, []string{"web"})
+		if len(all) != 1 || all[0].Name != "once" || len(all[0].Ports) != 1 || all[0].Ports[0].First != 7003 {
+			t.Errorf("the containers of web are %+v", all)
+		}
+		return err
+	}))
+	u.fails(run(RunOptions{Service: model.Services["web"], Name: "once"}), "is in use")
+	u.fails(run(RunOptions{Service: model.Services["web"]}), "7003/tcp is still published")
+	u.fails(run(RunOptions{Service: model.Services["behind"], NoDeps: true}), "is in the pod of vpn")
+	u.must(u.down(DownOptions{Model: model}))
+	if left := u.objects(kindPod, kindService, kindSecret); len(left) > 0 {
+		t.Errorf("down has left %v", left)
+	}
+}

@@ -1,0 +1,46 @@
+package compose
+
+import (
+	"strings"
+	"testing"
+)
+
+// What needs real containers: logs, streams and exit codes. compose/deploy tests the rest without a lab.
+func TestVerbs(t *testing.T) {
+	t.Parallel()
+	p := newProject(t, "verbs", map[string]string{"note.txt": "copied", "compose.yaml": `
+services:
+  app:
+    image: localhost/busybox:1
+    command: sh -c 'trap "echo reloaded" HUP; trap "echo bye; exit 0" TERM; echo ready; while :; do sleep 1 & wait; done'
+  check:
+    image: localhost/busybox:1
+    profiles: [check]
+    command: sh -c 'echo checked; exit 7'
+    depends_on: [app]
+`})
+	// shell runs a script in which $c is the command.
+	shell := func(script string) string {
+		t.Helper()
+		out, err := cluster.Run(t.Context(), p.host, "env", "-C", p.dir, "c=rookery compose", "sh", "-c", script)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return out
+	}
+	contains(t, p.must("up", "-d"), "Container verbs-app-1 Started")
+	contains(t, p.must("ps", "--format", "json"), `"Name":"verbs-app-1"`, `"State":"running"`)
+	contains(t, shell(`echo in | $c exec -e A=b -w /bin app sh -c 'cat; echo $A $PWD; exit 5'; echo code $?`), "in\nb /bin\ncode 5")
+	contains(t, shell(`$c cp note.txt app:/tmp && $c cp app:/tmp/note.txt back.txt && cat back.txt`), "copied")
+
+	out := shell(`echo in | $c run --rm --no-deps check sh -c 'cat; echo noise >&2; exit 3' 2>/dev/null; echo code $?`)
+	if strings.TrimSpace(out) != "in\ncode 3" {
+		t.Errorf("run has printed %q", out)
+	}
+	p.must("kill", "-s", "HUP", "app")
+	contains(t, p.must("logs", "app"), "app-1  | ready")
+	contains(t, shell(`$c up --exit-code-from check --attach-dependencies check; echo code $?`),
+		"| checked", "check-1 exited with code 7", "Aborting", "verbs-app-1 Stopped", "code 7")
+	contains(t, p.must("-p", "verbs", "ps", "-a"), "Exited")
+	p.must("-p", "verbs", "down")
+}
