@@ -65,6 +65,7 @@ func (c Config) withPorts(site admission.Site) admission.Site {
 		"wireguard-port": ports(udp, c.Ports.WireGuard), "kubelet-port": ports(tcp, c.Ports.Kubelet),
 	}
 	site.Ingress, site.IngressController = ports(tcp, c.Ingress.HTTP, c.Ingress.HTTPS), ingress.ControllerName
+	site.IngressAnnotation = ingress.PortsAnnotation
 	return site
 }
 

@@ -37,6 +37,8 @@ type Site struct {
 	// Ingress are the ports that it has while IngressController serves an Ingress.
 	Ingress           []published.Port
 	IngressController string
+	// IngressAnnotation is on a Node while its peer has them open, for Gateways too.
+	IngressAnnotation string
 	// LANZone is the DNS zone in which the LAN finds Services and Ingresses; "": there is none.
 	LANZone string
 }

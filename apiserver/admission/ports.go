@@ -120,17 +120,46 @@ func (p *holders) portClaims(ctx context.Context, wanted []published.Port, servi
 			all = append(all, portClaim{ports, pod.Namespace, "a hostPort of the pod " + pod.Namespace + "/" + pod.Name, ""})
 		}
 	}
-	if !slices.ContainsFunc(wanted, func(port published.Port) bool { _, ok := port.OverlapAny(p.cfg.Site.Ingress); return ok }) {
-		return all, nil
+	for _, port := range wanted {
+		if _, clash := port.OverlapAny(p.cfg.Site.Ingress); clash {
+			more, err := p.proxyClaims(ctx)
+			return append(all, more...), err
+		}
 	}
+	return all, nil
+}
+
+// proxyClaims are those for whom the peers open the ports of Ingresses.
+func (p *holders) proxyClaims(ctx context.Context) (all []portClaim, err error) {
+	const move = "; or move the proxy with the settings ingress-http and ingress-https"
 	ingresses, err := p.servedIngresses(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for _, ing := range ingresses {
 		all = append(all, portClaim{p.cfg.Site.Ingress, ing.Namespace,
 			"needed by the Ingress " + ing.Namespace + "/" + ing.Name,
-			"; or give this application a host name on the Ingress too (in a Compose file: x-rookery: {hosts: [NAME]}); " +
-				"or move the Ingress with the settings ingress-http and ingress-https"})
+			"; or give this application a host name on the Ingress too (in a Compose file: x-rookery: {hosts: [NAME]})" +
+				move})
 	}
-	return all, err
+	if len(all) > 0 {
+		return all, nil
+	}
+	// Listing Gateways would load their definitions. The peers say that they serve some.
+	nodes, err := p.cfg.Client.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list Nodes to see whether they serve Gateways: %w", err)
+	}
+	serves := func(n corev1.Node) bool {
+		ready := func(c corev1.NodeCondition) bool {
+			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+		}
+		return n.Annotations[p.cfg.Site.IngressAnnotation] != "" && slices.ContainsFunc(n.Status.Conditions, ready)
+	}
+	if slices.ContainsFunc(nodes.Items, serves) {
+		all = append(all, portClaim{p.cfg.Site.Ingress, "", "open for a Gateway, or for an Ingress that has just gone", move})
+	}
+	return all, nil
 }
 
 func judgePorts(ctx context.Context, a admission.Attributes, wanted []published.Port, claims []portClaim) error {

@@ -47,6 +47,8 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 		}
 		return s
 	}
+	serving := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Annotations: map[string]string{"open": "80"}}}
+	serving.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	nodePort := &core.Service{Spec: core.ServiceSpec{Type: core.ServiceTypeNodePort, Ports: []core.ServicePort{{NodePort: 32400}}}}
 	for name, c := range map[string]struct {
 		group, namespace string
@@ -67,6 +69,7 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 		"privileged":            {"", "blog", asks(53), nil, nil, "refused: only an administrator"},
 		"80 without an Ingress": {"admin", "blog", asks(80), nil, ingress("theirs"), ""},
 		"80 with one":           {"admin", "blog", asks(80), nil, ingress("ours"), "refused: needed by the Ingress shop/site"},
+		"80 with a Gateway":     {"admin", "blog", asks(80), nil, serving, "refused: open for a Gateway"},
 		"an Ingress after 80":   {"", "blog", &networking.Ingress{}, nil, web, "warned: 80/tcp is published by the Service shop/web"},
 	} {
 		objects := []runtime.Object{plex, pod, class}
@@ -76,7 +79,8 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 		p := newHolders(Config{
 			Client: fake.NewClientset(objects...), Authorizer: authorizerfactory.NewPrivilegedGroups("admin"),
 			Site: Site{
-				Own: map[string][]published.Port{"port": {tcp(6443)}}, Ingress: []published.Port{tcp(80)}, IngressController: "us",
+				Own: map[string][]published.Port{"port": {tcp(6443)}}, Ingress: []published.Port{tcp(80)},
+				IngressController: "us", IngressAnnotation: "open",
 			},
 		})
 		var said warned

@@ -167,7 +167,8 @@ func (t *translation) addIngress(r *router) {
 	ing := &networkingv1.Ingress{ObjectMeta: t.metaFor(r.service.pod, name)}
 	ing.Annotations = r.annotations
 	if r.users != "" {
-		secret := &v1.Secret{ObjectMeta: t.metaFor(r.service.pod, name+".users"), Data: map[string][]byte{"auth": []byte(r.users)}}
+		secret := &v1.Secret{ObjectMeta: t.metaFor(r.service.pod, name+".users")}
+		secret.Data = map[string][]byte{"auth": []byte(r.users)}
 		t.add(secret)
 		ing.Annotations[nginxAnnotation+"auth-secret"] = secret.Name
 	}

@@ -78,6 +78,8 @@ func TestTraefiksLabelsBecomeIngresses(t *testing.T) {
 		"Traefik 2": {[]string{"r.a.rule=Host('a.example', 'b.example')", "r.a.tls=true"}, "a.example/:3000; b.example/:3000"},
 		"a redirect beside TLS": {[]string{host, "r.a.entrypoints=http", "r.a.middlewares=to@docker",
 			"m.to.redirectscheme.scheme=https", "r.b.rule=Host('a.example')", "r.b.tls=true"}, "a.example/:3000"},
+		"a redirect of Traefik's own file": {[]string{host, "r.a.entrypoints=web", "r.a.middlewares=https@file",
+			"r.b.rule=Host('a.example')", "r.b.tls=true"}, "a.example/:3000"},
 		"a redirect alone opens nothing": {[]string{host, "r.a.entrypoints=web", "r.a.middlewares=to",
 			"m.to.redirectscheme.scheme=https"}, ""},
 		"HTTP beside TLS": {[]string{host, "r.a.entrypoints=web", "r.b.rule=Host('a.example')", "r.b.tls=true"},

@@ -53,26 +53,30 @@ func (t *translation) checkProject(m mapping, others []mapping) {
 	}
 }
 
-// cure says how to do without the port.
-func (m mapping) cure() string {
+// cure says how to do without the port, and without those that are known to be taken.
+func (m mapping) cure(taken ...published.Port) string {
 	if m.host.First != m.host.Last {
 		return "publish a range without it"
 	}
-	other := int(m.host.First) + 1
-	if m.host.First < 1024 {
-		other += 7999
-	} else if other > 65535 {
-		other -= 2
+	above := published.Port{Protocol: m.host.Protocol, First: m.host.First, Last: lastFreePort}
+	if above.First < 1024 {
+		above.First += 8000
 	}
-	example := fmt.Sprintf("%d:%d/%s", other, m.target, strings.ToLower(string(m.host.Protocol)))
+	other, ok := freePort(above, "", append(slices.Clip(taken), m.host))
+	if !ok {
+		return "publish another one"
+	}
+	example := fmt.Sprintf("%d:%d/%s", other.First, m.target, strings.ToLower(string(m.host.Protocol)))
 	return fmt.Sprintf("publish another one, such as %q", strings.TrimSuffix(example, "/tcp"))
 }
 
 // checkPeers tells of programs and other projects that have a port of the mapping. Admission knows the other clashes.
 func (t *translation) checkPeers(m mapping) {
 	peersOf, running := map[published.Holder][]string{}, false
+	var taken []published.Port
 	for _, peer := range slices.Sorted(maps.Keys(t.site.Ports)) {
 		for _, h := range t.site.Ports[peer].Holders {
+			taken = append(taken, h.Port)
 			both, clash := m.host.Overlap(h.Port)
 			switch {
 			case !clash:
@@ -91,24 +95,23 @@ func (t *translation) checkPeers(m mapping) {
 		tell = t.warn
 	}
 	for h, peers := range peersOf {
-		tell(m.service.key("ports"), "%s", m.clash(h, strings.Join(peers, ", ")))
+		tell(m.service.key("ports"), "%s", m.clash(h, strings.Join(peers, ", "), m.cure(taken...)))
 	}
 }
 
 // clash says who has a port of the mapping on these peers, and what to do.
-func (m mapping) clash(h published.Holder, peers string) string {
+func (m mapping) clash(h published.Holder, peers, cure string) string {
 	switch {
 	case h.Program == "":
 		return fmt.Sprintf("%s is published by the Service %s of the namespace %s, and a port leads to one place on "+
-			"all peers: %s", h.Port, h.Service, h.Namespace, m.cure())
+			"all peers: %s", h.Port, h.Service, h.Namespace, cure)
 	case h.Program == "rookery":
 		return fmt.Sprintf("%s is Rookery's own on %s: %s; or move Rookery's in its configuration (port, gossip-port, "+
-			"wireguard-port, kubelet-port, lan-dns)", h.Port, peers, m.cure())
+			"wireguard-port, kubelet-port, lan-dns)", h.Port, peers, cure)
 	case h.Port.First == 51820 && h.Port.Protocol == "UDP":
 		return fmt.Sprintf("%s is in use on %s, and is the pod network's by default: %s; or give the peers another "+
-			"wireguard-port", h.Port, peers, m.cure())
+			"wireguard-port", h.Port, peers, cure)
 	}
-	cure := m.cure()
 	if m.host.Everywhere() && !h.Port.Everywhere() {
 		cure += "; or put an address of the machine before the port"
 	}

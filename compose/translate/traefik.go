@@ -134,14 +134,22 @@ func (t *traefik) router(given *section) *router {
 	matches, err := parseRule(rule)
 	r.matches, r.priority = matches, len(rule)
 	t.routerOptions(r, given.values)
-	t.applyMiddlewares(r, commaList(given.values["middlewares"]), nil)
-	redirects, points := r.toHTTPS && !r.secure, commaList(given.values["entrypoints"])
+	points, middlewares := commaList(given.values["entrypoints"]), commaList(given.values["middlewares"])
+	onlyHTTP := !r.secure && len(points) > 0 && !slices.ContainsFunc(points, secureEntryPoint)
+	undefined := func(name string) bool { return named(t.middlewares, name, r.service) == nil }
+	if onlyHTTP && slices.ContainsFunc(middlewares, undefined) && t.hasSecureRouter(matches) {
+		// As a rule that is the redirect, defined beside Traefik itself. Whatever it is, this opens nothing.
+		t.note(r.key, "is left out, since its middleware is not defined here: HTTP is redirected to HTTPS")
+		return nil
+	}
+	t.applyMiddlewares(r, middlewares, nil)
+	redirects := r.toHTTPS && !r.secure
 	r.secure = r.secure || r.toHTTPS
 	switch {
 	case rule == "":
 		t.refuse(r.key, "has no rule: add one, such as traefik.http.routers.%s.rule=Host(`app.home.arpa`)", r.name)
 	case redirects && t.hasSecureRouter(matches): // its Ingress redirects
-	case redirects && (err != nil || len(points) > 0 && !slices.ContainsFunc(points, secureEntryPoint)):
+	case redirects && (err != nil || onlyHTTP):
 		t.note(r.key, "only redirects, and is left out: the Ingress redirects to HTTPS each host whose router has TLS")
 	case err != nil:
 		t.refuse(r.key+".rule", "%v", err)
@@ -256,7 +264,8 @@ func (t *traefik) backendOption(r *router, key, option, value string) {
 		fallthrough
 	case group == "sticky":
 		r.annotations[nginxAnnotation+"affinity"] = "cookie"
-	case slices.Contains([]string{"passhostheader", "healthcheck", "responseforwarding", "serverstransport", "strategy"}, group):
+	case group == "passhostheader", group == "healthcheck", group == "responseforwarding", group == "serverstransport",
+		group == "strategy":
 		t.warn(key, "has no effect: the Ingress passes each request on, with its Host, to a healthy pod")
 	default:
 		t.refuse(key, "%q cannot be served: name the container's port with loadbalancer.server.port, and http, https "+

@@ -19,6 +19,9 @@ type Candidate struct {
 	LeftOut string
 }
 
+// NotReady is the [Candidate.LeftOut] of an endpoint whose pod is not ready.
+const NotReady = "not ready"
+
 // Explain says which endpoints of self's family get the connections that begin on the peer,
 // with the same decisions as the rules, and why the others do not; nothing for a Service
 // that is not of the family. split and alive are as in [Config].
@@ -100,7 +103,7 @@ func reason(e discoveryv1.Endpoint, c Candidate, could, chosen []endpoint, group
 	case terminating:
 		return "terminating"
 	case !isReady:
-		return "not ready"
+		return NotReady
 	}
 	return "not used"
 }

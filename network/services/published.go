@@ -73,7 +73,8 @@ func (p *publisher) write(ctx context.Context, keys iter.Seq[string], selves []S
 	held, _, err := p.holders.look(all, time.Now())
 	if err == nil {
 		for i, self := range selves {
-			err = errors.Join(err, p.writeFamily(ctx, i, publishedRules{self: self, own: p.cfg.Publishing.Own[i], objects: o}, all, held))
+			rules := publishedRules{self: self, own: p.cfg.Publishing.Own[i], objects: o}
+			err = errors.Join(err, p.writeFamily(ctx, i, rules, all, held))
 		}
 	}
 	if err != nil {

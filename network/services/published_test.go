@@ -17,7 +17,10 @@ func TestProgramsKeepTheirPortsThroughARestart(t *testing.T) {
 	tcp := func(n int32) published.Port { return published.One(corev1.ProtocolTCP, n) }
 	clusterDNS := tcp(53)
 	clusterDNS.Addr = netip.MustParseAddr("10.43.0.10")
+	ssh4 := tcp(22)
+	ssh4.Addr = netip.IPv4Unspecified()
 	sockets := []listening.Socket{
+		{Port: ssh4, Inode: 6},
 		{Port: tcp(22), Inode: 1}, {Port: tcp(25), Inode: 2}, {Port: tcp(80), Inode: 3}, {Port: clusterDNS, Inode: 4},
 		{Port: published.One(corev1.ProtocolUDP, 50005), Inode: 5},
 	}
@@ -32,7 +35,9 @@ func TestProgramsKeepTheirPortsThroughARestart(t *testing.T) {
 			owners := map[uint64]listening.Owner{}
 			for _, s := range of {
 				searched++
-				owners[s.Inode] = map[uint64]listening.Owner{1: {Program: "sshd"}, 3: {Self: true}, 5: {Program: "avahi"}}[s.Inode]
+				owners[s.Inode] = map[uint64]listening.Owner{
+					1: {Program: "sshd"}, 6: {Program: "sshd"}, 3: {Self: true}, 5: {Program: "avahi"},
+				}[s.Inode]
 			}
 			return owners
 		},
@@ -55,8 +60,8 @@ func TestProgramsKeepTheirPortsThroughARestart(t *testing.T) {
 	const both = "git 22/tcp sshd false; git 50005/udp avahi true; "
 	look(0, both, true)
 	look(lookEvery, both, false)
-	if searched != 3 {
-		t.Errorf("the owners of %d sockets were searched, want those of 3, once", searched)
+	if searched != 4 {
+		t.Errorf("the owners of %d sockets were searched, want those of 4, once", searched)
 	}
 	sockets = nil
 	look(restartTime, both, false)

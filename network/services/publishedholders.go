@@ -57,7 +57,13 @@ func (h *holders) programs(ports []published.Port) (all []published.Holder, err 
 		}
 	}
 	slices.SortFunc(all, compareHolders)
-	return slices.Compact(all), nil
+	// A program that has a port at "::" often has it at 0.0.0.0 too, which is the next in this order.
+	return slices.CompactFunc(all, func(a, b published.Holder) bool {
+		if a.Port.Everywhere() && b.Port.Everywhere() {
+			a.Port.Addr = b.Port.Addr
+		}
+		return a == b
+	}), nil
 }
 
 func (h *holders) ownersOf(sockets []listening.Socket) map[uint64]listening.Owner {

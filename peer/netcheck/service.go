@@ -60,8 +60,13 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 	case len(out.Endpoints) == 0 && len(svc.Spec.Selector) > 0:
 		out.Notes = append(out.Notes,
 			"No pod matches its selector "+labels.FormatLabels(svc.Spec.Selector)+" and has its ports: connections are refused.")
-	case !used && ports != nil && len(out.Endpoints) > 0:
-		out.Notes = append(out.Notes, "No endpoint is ready: its published ports lead to those on living peers all the same.")
+	case !used && ports != nil && slices.ContainsFunc(out.Endpoints, unready):
+		for i, e := range out.Endpoints {
+			if unready(e) {
+				out.Endpoints[i].LeftOut = ""
+			}
+		}
+		out.Notes = append(out.Notes, "No endpoint is ready: its published ports lead to them all the same, its cluster IP does not.")
 	case !used:
 		out.Notes = append(out.Notes, unanswered(svc, of, c.cfg.Alive, c.cfg.Selves()))
 	}
@@ -72,6 +77,8 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 	}
 	return out, nil
 }
+
+func unready(e admin.Endpoint) bool { return e.LeftOut == services.NotReady }
 
 // unpublished says which published ports do not lead to the Service on this peer.
 func (c *Checker) unpublished(svc *corev1.Service, invalid error) (notes []string) {

@@ -1,9 +1,11 @@
 package compose
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // web runs on h2, and is never healthy. The password of ann is "test".
@@ -60,7 +62,10 @@ services:
     deploy: {placement: {constraints: [node.hostname == h3]}}`})
 	program.must("up", "-d")
 	shows("client", "curl -sS -m 5 10.77.0.3:2283", "program")
-	shows("h3", "rookery status || true", "Service ports/web-ports does not answer at 2283/tcp")
+	poll.Until(t, labtest.Patience, "the status tells of the program", func() bool {
+		out, _ := cluster.Run(t.Context(), "h3", "rookery", "status") // which fails while something is wrong
+		return strings.Contains(out, "Service ports/web-ports does not answer at 2283/tcp")
+	})
 	shows("h3", "rookery net ports/web-ports", "50000-51000/udp", "2283/tcp stays with")
 
 	other := newProject(t, "ports-other", nil)
