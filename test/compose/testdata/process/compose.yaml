@@ -44,8 +44,8 @@ services:
 
   capable:
     <<: *quick
-    entrypoint: []
-    command: [/probe, wait, without an entrypoint]
+    entrypoint: /probe wait 'of the entrypoint'
+    command: [of the command]
     cap_drop: [ALL]
     cap_add: [NET_ADMIN, CAP_CHOWN]
     devices: ["/dev/zero:/dev/renamed"]
