@@ -18,6 +18,9 @@ const (
 	strategyKey = extensionKey + ".update"
 	// progressDeadline is Kubernetes' default, in seconds. It has to be longer than minReadySeconds.
 	progressDeadline = 600
+	// defaultMonitor is Swarm's. Without it, a container that runs for a moment and crashes would complete its update,
+	// and never be rolled back.
+	defaultMonitor = 5 * time.Second
 )
 
 // updatePolicy is how the pods of a workload are replaced.
@@ -57,6 +60,9 @@ func (t *translation) updatePolicyOf(s *service) updatePolicy {
 	policy := updatePolicy{startFirst: config.Order == "start-first", parallelism: 1, undo: config.FailureAction == "rollback"}
 	if config.Parallelism != nil {
 		policy.parallelism = int32(min(*config.Parallelism, math.MaxInt32))
+	}
+	if policy.undo && config.Monitor == 0 {
+		config.Monitor = types.Duration(defaultMonitor)
 	}
 	wait := time.Duration(max(config.Delay, config.Monitor, 0))
 	policy.minReady = int32(min(math.Ceil(wait.Seconds()), math.MaxInt32-progressDeadline))

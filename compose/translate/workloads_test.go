@@ -20,7 +20,7 @@ func TestUpdateStrategies(t *testing.T) {
 		{"scale: 3", rolling("0", "1"), `0, "", ""`},
 		{"deploy: {replicas: 3, update_config: {parallelism: 0}}", "{type: Recreate}", `0, "", ""`},
 		{"deploy: {replicas: 3, update_config: {parallelism: 2, delay: 1500ms}}", rolling("0", "2"), `2, "", ""`},
-		{"deploy: {update_config: {order: start-first, failure_action: rollback}}", rolling("1", "0"), `0, auto, ""`},
+		{"deploy: {update_config: {order: start-first, failure_action: rollback}}", rolling("1", "0"), `5, auto, ""`},
 		{"x-rookery: {update: blue-green}", rolling("1", "0"), `0, "", blue-green`},
 	} {
 		o := translated(t, serviceWith(c[0]))
