@@ -73,7 +73,8 @@ func Take(ctx context.Context, project *types.Project, o Options) (*Survey, erro
 }
 
 // take is [Take] with its clients, each of which may be nil.
-func take(ctx context.Context, project *types.Project, o Options, api corev1.CoreV1Interface, peers images.Peers) (*Survey, error) {
+func take(ctx context.Context, project *types.Project, o Options, api corev1.CoreV1Interface, peers images.Peers) (
+	*Survey, error) {
 	if o.Progress == nil {
 		o.Progress = io.Discard
 	}

@@ -1,7 +1,6 @@
 package compose
 
 import (
-	"fmt"
 	"path/filepath"
 	"testing"
 )
@@ -19,7 +18,9 @@ services:
 volumes: {data: }
 `})
 	socket := filepath.Join(cluster.Lab.Dir, "h1", "podman.sock")
-	podman := func(line string) string { return cluster.Sh(t, "h1", fmt.Sprintf("podman --url unix://%s %s", socket, line)) }
+	podman := func(line string) string {
+		return cluster.Must(t, "h1", "sh", "-c", "podman --url unix://"+socket+" "+line)
+	}
 	podman("run --name moved-base --network none localhost/busybox:1 sh -c 'echo old >/version'")
 	podman("commit -q moved-base localhost/moved:old")
 	podman("run -d --name moved-app-1 --network none -v moved_data:/data -v /cache " +
@@ -42,6 +43,5 @@ volumes: {data: }
 		t.Errorf("the pods were %s and are %s", before, after)
 	}
 	contains(t, p.sh("app", "cat /version /data/f"), "old\nlater")
-	contains(t, cluster.Sh(t, "h1", fmt.Sprintf(
-		"cat $(podman --url unix://%s volume inspect -f {{.Mountpoint}} moved_data)/f", socket)), "named")
+	contains(t, podman("run --rm --network none -v moved_data:/data localhost/moved:old cat /data/f"), "named")
 }
