@@ -23,7 +23,7 @@ func (p *Project) apply(ctx context.Context, o *object, namespace string, dryRun
 	return p.resource(o.GetKind(), namespace).Apply(ctx, o.GetName(), o, options)
 }
 
-// write carries out a change.
+// write carries out a change. A workload that it replaces has been removed.
 func (u *upgrade) write(ctx context.Context, c *change) error {
 	if c.action == keep || u.client.DryRun {
 		return nil
@@ -31,9 +31,7 @@ func (u *upgrade) write(ctx context.Context, c *change) error {
 	ctx = context.WithValue(ctx, subjectKey{}, c.path())
 	var err error
 	switch {
-	case c.action == replace && c.running != nil:
-		err = u.remove(ctx, []*workload{c.running}, u.options.Wait.Grace)
-	case c.action == replace:
+	case c.action == replace && c.running == nil:
 		err = u.delete(ctx, c.want.GetKind(), c.live, nil)
 	case c.action == update && c.want.GetKind() == kindJob:
 		return u.patch(ctx, c.key(), c.want.GetAnnotations(), "metadata", "annotations")

@@ -92,9 +92,16 @@ func differs(live, applied *object) bool {
 	return !equality.Semantic.DeepEqual(essence(live), essence(applied))
 }
 
-// settle decides, after the dry runs, which workloads get new pods although their templates are the same.
+// settle decides, after the dry runs, which workloads are replaced, or get new pods although their templates are the
+// same.
 func settle(changes []*change, recreate func(*workload) bool) error {
 	for _, c := range changes {
+		// A service that leaves for a pod of its own must have ended before it starts there, on the same volumes.
+		if c.running != nil && c.newPods && slices.ContainsFunc(changes, func(other *change) bool {
+			return other != c && other.planned != nil && other.planned.runsAny(c.running.serviceNames())
+		}) {
+			c.action = replace
+		}
 		if c.running == nil || c.newPods || c.running.kind == kindJob {
 			continue
 		}
@@ -110,7 +117,9 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 		if c.running == nil || c.running.kind != kindJob {
 			continue
 		}
-		awaited := slices.ContainsFunc(changes, func(other *change) bool { return other.newPods && other.planned.dependsOn(c.planned) })
+		awaited := slices.ContainsFunc(changes, func(other *change) bool {
+			return other.newPods && other.planned.dependsOn(c.planned)
+		})
 		if c.running.failure != "" || c.running.stopped || recreate(c.planned) || awaited && c.running.finished {
 			c.action, c.newPods = replace, true
 		}

@@ -125,12 +125,14 @@ func play(pod *v1.Pod) {
 	ready := v1.ConditionTrue
 	for _, c := range pod.Spec.Containers {
 		status := v1.ContainerStatus{Name: c.Name, ContainerID: "test://" + string(pod.UID) + c.Name, Ready: true}
+		status.Started = new(true)
 		status.State.Running = &v1.ContainerStateRunning{StartedAt: metav1.Now()}
 		told := v1.PodCondition{Type: podoptions.StateCondition(c.Name), Status: v1.ConditionTrue, Reason: podoptions.Healthy}
 		switch words := append(c.Args, ""); words[0] {
 		case "exit":
 			code, _ := strconv.Atoi(words[1])
-			status.State = v1.ContainerState{Terminated: &v1.ContainerStateTerminated{ExitCode: int32(code), FinishedAt: metav1.Now()}}
+			status.State.Running, status.Started = nil, new(false)
+			status.State.Terminated = &v1.ContainerStateTerminated{ExitCode: int32(code), FinishedAt: metav1.Now()}
 			if told.Reason = podoptions.Exited; pod.Spec.RestartPolicy == v1.RestartPolicyNever {
 				pod.Status.Phase = map[bool]v1.PodPhase{true: v1.PodSucceeded, false: v1.PodFailed}[code == 0]
 			}
@@ -140,7 +142,8 @@ func play(pod *v1.Pod) {
 		if told.Reason != podoptions.Healthy {
 			ready, told.Status, status.Ready = v1.ConditionFalse, v1.ConditionFalse, false
 		}
-		pod.Status.ContainerStatuses, pod.Status.Conditions = append(pod.Status.ContainerStatuses, status), append(pod.Status.Conditions, told)
+		pod.Status.ContainerStatuses = append(pod.Status.ContainerStatuses, status)
+		pod.Status.Conditions = append(pod.Status.Conditions, told)
 	}
 	pod.Status.Conditions = append(pod.Status.Conditions, v1.PodCondition{Type: v1.PodReady, Status: ready})
 }

@@ -6,16 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"github.com/rundigitalplatform/rookery/backoff"
 )
 
 // LogOptions say which lines are read, and where they go.
@@ -96,108 +92,4 @@ func (p *Project) readLog(ctx context.Context, c Container, o *LogOptions) error
 			return fmt.Errorf("read the log of %s: %w", c.Name, err)
 		}
 	}
-}
-
-// follower follows the logs of containers as they come and go.
-type follower struct {
-	*Project
-	options LogOptions
-	// old are the containers, by their ID, whose earlier lines are not wanted.
-	old   map[string]bool
-	begun bool
-	// streams has, for each container's ID, a channel that is closed when its log has ended.
-	streams map[string]chan struct{}
-	exited  map[string]bool
-	readers sync.WaitGroup
-}
-
-func (p *Project) followLogs(ctx context.Context, o LogOptions, old map[string]bool) error {
-	o.Follow = true
-	f := &follower{Project: p, options: o, old: old, streams: map[string]chan struct{}{}, exited: map[string]bool{}}
-	defer f.readers.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	return p.until(ctx, func(s *snapshot) (bool, error) { return f.step(ctx, s), nil })
-}
-
-func (f *follower) step(ctx context.Context, s *snapshot) (done bool) {
-	all := f.options.containers(s)
-	if !f.begun && f.options.Begin != nil {
-		f.options.Begin(all)
-	}
-	for _, c := range all {
-		if c.ID == "" || f.old[c.ID] && c.State == Exited && f.streams[c.ID] == nil {
-			continue
-		}
-		if f.streams[c.ID] == nil {
-			f.open(ctx, c)
-		}
-		// The end of one that an update replaces is no news.
-		w, ended := s.running(c.Service), c.State == Exited || c.State == Restarting
-		if ended && !f.exited[c.ID] && (w.stopped || c.pod.DeletionTimestamp == nil) {
-			f.exited[c.ID] = true
-			if f.drain(c.ID); f.options.Exit != nil {
-				f.options.Exit(c)
-			}
-		}
-	}
-	f.begun = true
-	if !f.options.Until.IsZero() && time.Since(f.options.Until) > tick ||
-		!slices.ContainsFunc(s.selected(f.options.Services), (*workload).goesOn) {
-		for id := range f.streams {
-			f.drain(id)
-		}
-		return true
-	}
-	return false
-}
-
-// goesOn tells whether a container of the workload runs, or will.
-func (w *workload) goesOn() bool {
-	if w.stopped || w.finished {
-		return w.isActive()
-	}
-	return w.kind == kindJob || !w.observed || len(w.current) < int(w.wanted) ||
-		slices.ContainsFunc(w.containers(), func(c Container) bool { return !c.final })
-}
-
-// drain waits for the last lines of a container that has ended. Its peer may be gone, so not for ever.
-func (f *follower) drain(id string) {
-	select {
-	case <-f.streams[id]:
-	case <-time.After(tellAfter):
-	}
-}
-
-func (f *follower) open(ctx context.Context, c Container) {
-	o, ended := f.options, make(chan struct{})
-	if f.old[c.ID] {
-		o.Tail = new(int64)
-	} else if f.begun {
-		o.Tail = nil
-	}
-	f.streams[c.ID] = ended
-	f.readers.Go(func() {
-		defer close(ended)
-		for delay := tick / 2; ; delay = backoff.Next(delay, tick, 10*tick) {
-			err := f.readLog(ctx, c, &o)
-			if ctx.Err() != nil || !f.stillRuns(ctx, c) {
-				return
-			}
-			if err != nil { // else a daemon has restarted
-				f.warn(servicePath(c.Service), "%v; trying again", err)
-			}
-			backoff.Sleep(ctx, delay)
-		}
-	})
-}
-
-// stillRuns is true in doubt.
-func (p *Project) stillRuns(ctx context.Context, c Container) bool {
-	pod, err := p.api.CoreV1().Pods(p.Namespace).Get(ctx, c.Pod, metav1.GetOptions{})
-	if err != nil {
-		return !apierrors.IsNotFound(err)
-	}
-	status := statusOf(pod, c.Container)
-	return status.State.Running != nil && strings.HasSuffix(status.ContainerID, c.ID)
 }

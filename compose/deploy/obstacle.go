@@ -36,7 +36,7 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 		case c.Type != v1.PodScheduled || c.Status != v1.ConditionFalse:
 		case c.Reason != v1.PodReasonSchedulingGated:
 			return obstacle{c.Message, placePatience}
-		case podoptions.Gated(&pod.Spec) && strings.HasPrefix(c.Message, "waits for"): // else it is the API's own text for any gate
+		case podoptions.Gated(&pod.Spec) && strings.HasPrefix(c.Message, "waits for"): // not the API's own text
 			return obstacle{text: c.Message}
 		}
 	}
@@ -46,7 +46,8 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 		return obstacle{pod.Status.Reason + ": " + pod.Status.Message, errorPatience}
 	case waiting == nil || waiting.Message == "":
 		return obstacle{}
-	case strings.Contains(waiting.Reason, "Err") || slices.Contains([]string{"ImagePullBackOff", "InvalidImageName"}, waiting.Reason):
+	case strings.Contains(waiting.Reason, "Err") ||
+		slices.Contains([]string{"ImagePullBackOff", "InvalidImageName"}, waiting.Reason):
 		return obstacle{waiting.Message, errorPatience}
 	}
 	return obstacle{text: waiting.Message}

@@ -21,7 +21,8 @@ func oneOffPod(w *workload, podName, containerName string, o RunOptions) (*v1.Po
 	m := w.Services[0]
 	m.ContainerName = containerName
 	template := w.template.DeepCopy()
-	pod := &v1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kindPod}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+	pod := &v1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
+	pod.APIVersion, pod.Kind = "v1", kindPod
 	pod.Name, pod.Namespace = podName, w.Namespace
 	pod.Labels[compose.ServiceLabel], pod.Labels[oneOffLabel] = podName, "true"
 	metav1.SetMetaDataAnnotation(&pod.ObjectMeta, servicesAnnotation, jsonOf(description{Services: []member{m}, Replicas: 1}))
@@ -51,14 +52,17 @@ func oneOffOptions(pod *v1.Pod, noDeps bool) error {
 	}
 	name := pod.Spec.Containers[0].Name
 	maps.DeleteFunc(options.Containers, func(other string, _ *podoptions.Container) bool {
-		return other != name && !slices.ContainsFunc(pod.Spec.InitContainers, func(c v1.Container) bool { return c.Name == other })
+		return other != name &&
+			!slices.ContainsFunc(pod.Spec.InitContainers, func(c v1.Container) bool { return c.Name == other })
 	})
 	if own := options.Containers[name]; own != nil {
 		own.Restart = nil
 		own.DependsOn = filter(own.DependsOn, func(d podoptions.Dependency) bool { return d.Kind != "" && !noDeps })
 	}
 	if len(options.Container(name).DependsOn) == 0 {
-		pod.Spec.SchedulingGates = filter(pod.Spec.SchedulingGates, func(g v1.PodSchedulingGate) bool { return g.Name != podoptions.Gate })
+		pod.Spec.SchedulingGates = filter(pod.Spec.SchedulingGates, func(g v1.PodSchedulingGate) bool {
+			return g.Name != podoptions.Gate
+		})
 	}
 	pod.Annotations[podoptions.Annotation] = jsonOf(options)
 	return nil

@@ -127,7 +127,8 @@ func (u *upgrade) look(ctx context.Context) error {
 		return err
 	}
 	for _, claim := range filter(live.of(kindClaim), terminating) {
-		if user := u.userOf(claim.GetName(), live, filter(u.before.workloads, (*workload).isActive)); user != "" {
+		using := filter(u.before.workloads, func(w *workload) bool { return len(w.pods) > 0 })
+		if user := u.userOf(claim.GetName(), live, using); user != "" {
 			return refused([]compose.Finding{refusal(keyOf(claim).String(), "was deleted, and goes only when %s no longer "+
 				"uses it: run `rookery compose down` first", user)})
 		}

@@ -28,7 +28,8 @@ func (u *upgrade) rehearse(ctx context.Context) error {
 		case err == nil:
 		case apierrors.IsForbidden(err) && c.want.GetKind() == kindNamespace && u.exists:
 			u.withoutNamespace(c)
-		case apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) || apierrors.IsRequestEntityTooLargeError(err):
+		case apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
+			apierrors.IsRequestEntityTooLargeError(err):
 			found[i] = append(found[i], refusal(c.path(), "%s", strings.ReplaceAll(messageOf(err), standIn, u.Namespace)))
 		default:
 			return fmt.Errorf("try %s: %w", c.key(), err)
@@ -73,7 +74,7 @@ func (u *upgrade) try(ctx context.Context, c *change) error {
 			c.action = update
 		}
 	default:
-		if err := u.tryUpdate(ctx, c); err != nil {
+		if err := u.tryUpdate(ctx, c, 5); err != nil {
 			return err
 		}
 	}
@@ -83,7 +84,7 @@ func (u *upgrade) try(ctx context.Context, c *change) error {
 	return nil
 }
 
-func (u *upgrade) tryUpdate(ctx context.Context, c *change) error {
+func (u *upgrade) tryUpdate(ctx context.Context, c *change, tries int) error {
 	applied, err := u.apply(ctx, c.want, u.Namespace, true)
 	switch {
 	case apierrors.IsInvalid(err) && c.want.GetKind() == kindService: // such as one that becomes headless
@@ -95,10 +96,18 @@ func (u *upgrade) tryUpdate(ctx context.Context, c *change) error {
 	case err != nil:
 		return err
 	}
+	if applied.GetResourceVersion() != c.live.GetResourceVersion() && differs(c.live, applied) && tries > 1 {
+		// What differs may be a controller's write since the list.
+		if c.live, err = u.resource(c.want.GetKind(), u.Namespace).Get(ctx, c.want.GetName(), metav1.GetOptions{}); err != nil {
+			return err
+		}
+		return u.tryUpdate(ctx, c, tries-1)
+	}
 	if differs(c.live, applied) || len(templateEditors(c.live)) > 0 {
 		c.action = update
 	}
-	c.newPods = c.running != nil && !equality.Semantic.DeepEqual(field(c.live, templatePath()...), field(applied, templatePath()...))
+	c.newPods = c.running != nil &&
+		!equality.Semantic.DeepEqual(field(c.live, templatePath()...), field(applied, templatePath()...))
 	return nil
 }
 
@@ -159,8 +168,9 @@ func (u *upgrade) clashes() (found []compose.Finding, _ error) {
 				return nil, err
 			}
 			if port, clash := firstOverlap(ours, theirs); clash {
-				found = append(found, refusal(c.path(), "port %s is still published by service %s: take that one into this `up`, "+
-					"or add --remove-orphans if it is no longer in the file", port, holder.Services[0].Service))
+				found = append(found, refusal(c.path(), "port %s is still published by service %s: "+
+					"take that one into this `up`, or add --remove-orphans if it is no longer in the file",
+					port, holder.Services[0].Service))
 			}
 		}
 	}

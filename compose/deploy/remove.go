@@ -33,8 +33,7 @@ func (p *Project) Remove(ctx context.Context, services []string, o RemoveOptions
 	var leaving, staying []*workload
 	var names []string
 	for _, w := range slices.Concat(s.workloads, s.oneOffs) {
-		runs := slices.ContainsFunc(w.containers(), func(c Container) bool { return c.State != Exited })
-		if len(services) > 0 && !w.runsAny(services) || runs && !o.Stop {
+		if len(services) > 0 && !w.runsAny(services) || !w.isIdle() && !o.Stop {
 			staying = append(staying, w)
 			continue
 		}

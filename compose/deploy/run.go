@@ -61,7 +61,8 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		}
 	}()
 	if o.Detach && o.Remove {
-		p.note(servicePath(o.Service.Name), "--rm has no effect with --detach: `rookery compose rm` removes %s when it has ended", name)
+		p.note(servicePath(o.Service.Name),
+			"--rm has no effect with --detach: `rookery compose rm` removes %s when it has ended", name)
 	}
 	if err := p.starter(u.before, []key{pod.key()}, Wait{}).run(ctx); err != nil || o.Detach {
 		return name, err
@@ -119,8 +120,8 @@ func (u *upgrade) selectOneOff(o RunOptions) (*object, error) {
 		return nil, err
 	}
 	if owner := w.Services[0].Service; owner != o.Service.Name {
-		return nil, fmt.Errorf("service %s is in the pod of %s, which no container can join later: use `rookery compose exec %[1]s`",
-			o.Service.Name, owner)
+		return nil, fmt.Errorf("service %s is in the pod of %s, which no container can join later: "+
+			"use `rookery compose exec %[1]s`", o.Service.Name, owner)
 	}
 	suffix := "-run-" + rand.String(12)
 	name := cmp.Or(o.Name, u.Name+"-"+o.Service.Name+suffix)
@@ -179,7 +180,8 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 		go func() { // it is not waited for: a read of Stdin cannot be ended
 			err := p.stream(attached, w.Name, "attach", in, options)
 			// A container that has ended needs no input. Its status may take a moment to say so.
-			if err != nil && backoff.Sleep(attached, tellAfter) && p.stillRuns(attached, Container{Pod: w.Name, Container: container}) {
+			if err != nil && backoff.Sleep(attached, tellAfter) &&
+				p.stillRuns(attached, Container{Pod: w.Name, Container: container}) {
 				fail(fmt.Errorf("attach to its input: %w", err))
 			}
 		}()

@@ -81,7 +81,9 @@ func (u *upgrade) sortRunning(chosen []*workload) {
 		switch {
 		case slices.Contains(keysOf(chosen), w.key()):
 		case orphan && u.options.RemoveOrphans,
-			slices.ContainsFunc(chosen, func(next *workload) bool { return next.Name == w.Name || next.runsAny(w.serviceNames()) }):
+			slices.ContainsFunc(chosen, func(next *workload) bool {
+				return next.Name == w.Name || next.runsAny(w.serviceNames())
+			}):
 			u.leaving = append(u.leaving, w) // such as a Deployment whose service has become a Job
 		case orphan:
 			orphans = append(orphans, w)
@@ -130,7 +132,8 @@ func (u *upgrade) withoutNamespace(c *change) {
 	if c.live != nil {
 		has = c.live.GetLabels()
 	}
-	if !slices.ContainsFunc(slices.Collect(maps.Values(u.model.Networks)), func(n types.NetworkConfig) bool { return bool(n.External) }) {
+	isExternal := func(n types.NetworkConfig) bool { return bool(n.External) }
+	if !slices.ContainsFunc(slices.Collect(maps.Values(u.model.Networks)), isExternal) {
 		return
 	}
 	for _, network := range podoptions.Networks(c.want.GetLabels()) {

@@ -153,7 +153,8 @@ func (p *Project) revive(ctx context.Context, w *workload) error {
 
 // runAgain replaces a Job by a copy.
 func (p *Project) runAgain(ctx context.Context, job *object, w *workload) error {
-	again := &object{Object: map[string]any{"apiVersion": job.GetAPIVersion(), "kind": kindJob, "spec": job.DeepCopy().Object["spec"]}}
+	again := &object{Object: map[string]any{"spec": job.DeepCopy().Object["spec"]}}
+	again.SetGroupVersionKind(job.GroupVersionKind())
 	again.SetName(job.GetName())
 	again.SetLabels(job.GetLabels())
 	again.SetAnnotations(job.GetAnnotations())

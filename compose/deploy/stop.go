@@ -10,7 +10,8 @@ import (
 )
 
 // Stop stops the containers of these services, or of all: each after those that depend on it. It returns when they have
-// ended. grace, if not nil, shortens the seconds that they have for it. Their pods go, and their logs with them.
+// ended. grace, if not nil, shortens the seconds that they have for it. Their pods go, and their logs with them,
+// unless all containers of the service had ended before.
 func (p *Project) Stop(ctx context.Context, services []string, grace *int64) error {
 	s, err := p.snapshot(ctx)
 	if err != nil {
@@ -80,11 +81,14 @@ func (p *Project) stopOne(ctx context.Context, w *workload, began map[key]time.T
 
 // isIdle tells whether nothing of the workload runs, nor will.
 func (w *workload) isIdle() bool {
-	return (w.stopped || w.wanted == 0 || w.finished) && w.observed && !w.isActive()
+	whole := w.kind != kindJob && len(w.current) >= int(w.wanted) // its controller makes no more pods
+	return (w.stopped || w.finished || whole) && w.observed && !w.isActive()
 }
 
 func (w *workload) isActive() bool {
-	return slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool { return !hasEnded(pod) })
+	return slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
+		return !hasEnded(pod) && endedContainers(pod) < len(pod.Spec.Containers)
+	})
 }
 
 func (p *Project) announce(all []*workload, status string) {

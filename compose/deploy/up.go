@@ -102,7 +102,11 @@ func (u *upgrade) carryOut(ctx context.Context) error {
 		}
 		u.announceObject(c)
 	}
-	if err := u.remove(ctx, u.leaving, u.options.Wait.Grace); err != nil {
+	leaving := u.leaving
+	for _, c := range filter(u.changes, func(c *change) bool { return c.action == replace && c.running != nil }) {
+		leaving = append(leaving, c.running)
+	}
+	if err := u.remove(ctx, leaving, u.options.Wait.Grace); err != nil {
 		return err
 	}
 	err := each(filter(u.changes, func(c *change) bool { return !isBase(c) && c.planned == nil }), func(_ int, c *change) error {

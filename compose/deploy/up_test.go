@@ -1,20 +1,13 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	v1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
-
-	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 const shop = `
@@ -152,9 +145,21 @@ func TestUpReplacesWhatCannotBeChanged(t *testing.T) {
 	}
 }
 
+func TestServiceThatLeavesASharedPodEndsFirst(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "splits")
+	u.must(u.up(`services: {vpn: {image: v}, app: {image: a, network_mode: "service:vpn"}}`, UpOptions{}))
+	u.must(u.up(`services: {vpn: {image: v}, app: {image: a}}`, UpOptions{}))
+	u.wantSaid("splits-app-1 Stopped", "splits-app-1 Created")
+	u.wantStates("app running, vpn running")
+}
+
 func TestUpSaysWhyItFails(t *testing.T) {
 	t.Parallel()
-	const waits = `services: {a: {image: a, command: %s, healthcheck: {test: x}}, b: {image: b, depends_on: {a: {condition: %s}}}}`
+	const waits = `
+services:
+  a: {image: a, command: %s, healthcheck: {test: x}}
+  b: {image: b, depends_on: {a: {condition: %s}}}`
 	for i, tt := range []struct{ command, condition, want string }{
 		{"unhealthy", "service_healthy", "dependency failed to start: container fails0-a-1 is unhealthy: connection refused"},
 		{"exit 3", "service_healthy", "dependency failed to start: container fails1-a-1 exited (3)"},
@@ -167,114 +172,6 @@ func TestUpSaysWhyItFails(t *testing.T) {
 	u := newUser(t, "fails-wait")
 	u.must(u.up(`services: {a: {image: a, command: unhealthy}}`, UpOptions{}))
 	u.fails(u.up(`services: {a: {image: a, command: unhealthy}}`, UpOptions{Wait: Wait{Healthy: true}}), "is unhealthy")
-}
-
-func createNamespace(t *testing.T, name string, labels map[string]string) {
-	t.Helper()
-	_, err := admin.CoreV1().Namespaces().Create(t.Context(), &v1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}},
-		metav1.CreateOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	poll.NoError(t, patience, func() error {
-		_, err := admin.CoreV1().ServiceAccounts(name).Get(t.Context(), "default", metav1.GetOptions{})
-		return err
-	})
-}
-
-func TestUpIsRefusedBeforeAnythingChanges(t *testing.T) {
-	t.Parallel()
-	const publishes = `services: {a: {image: a, ports: ["7002:80"]}}`
-	holder, second := newUser(t, "holder"), newUser(t, "second")
-	holder.must(holder.up(publishes, UpOptions{}))
-	second.fails(second.up(publishes, UpOptions{}), "7002", "holder")
-	second.wantNoWrites()
-	if _, err := admin.CoreV1().Namespaces().Get(t.Context(), "second", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
-		t.Errorf("the namespace of a refused project: %v", err)
-	}
-
-	createNamespace(t, "baseline", map[string]string{"pod-security.kubernetes.io/enforce": "baseline"})
-	u := newUser(t, "baseline")
-	u.fails(u.up(`services: {a: {image: a}, b: {image: b, network_mode: host}}`, UpOptions{}), "services.b", "baseline")
-	u.wantNoWrites()
-
-	createNamespace(t, "quota", nil)
-	_, err := admin.CoreV1().ResourceQuotas("quota").Create(t.Context(), &v1.ResourceQuota{
-		ObjectMeta: metav1.ObjectMeta{Name: "none"}, Spec: v1.ResourceQuotaSpec{Hard: v1.ResourceList{"pods": resource.MustParse("0")}},
-	}, metav1.CreateOptions{})
-	u = newUser(t, "quota")
-	u.must(err)
-	poll.Until(t, patience, "the quota counts", func() bool {
-		quota, err := admin.CoreV1().ResourceQuotas("quota").Get(t.Context(), "none", metav1.GetOptions{})
-		_, refused := admin.CoreV1().Pods("quota").Create(t.Context(), &v1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Name: "a"}, Spec: v1.PodSpec{Containers: []v1.Container{{Name: "a", Image: "a"}}},
-		}, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
-		return err == nil && len(quota.Status.Used) > 0 && refused != nil
-	})
-	u.fails(u.up(`services: {a: {image: a}}`, UpOptions{}), "services.a", "quota")
-	u.wantNoWrites()
-}
-
-func TestDryRunWritesNothing(t *testing.T) {
-	t.Parallel()
-	u := newUser(t, "dry")
-	u.client.DryRun = true
-	u.must(u.up(shop, UpOptions{}))
-	u.wantSaid("Namespace dry Created", "dry-web-1 Created")
-	u.wantNoWrites()
-	u.client.DryRun = false
-	u.must(u.up(shop, UpOptions{}))
-	before := u.ids()
-	u.client.DryRun = true
-	u.must(u.up(`services: {db: {image: db:2}}`, UpOptions{RemoveOrphans: true}))
-	u.wantSaid("dry-web-1 Removed", "dry-db-1 Recreated")
-	u.must(u.down(DownOptions{Volumes: true}))
-	u.wantSaid("dry-db-1 Removed", "Volume data Removed")
-	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Restart(ctx, Scope{}, false, nil) }))
-	u.wantStates(shopIsUp)
-	u.wantReplaced(before)
-	if claims := u.objects(kindClaim); len(claims) != 1 {
-		t.Errorf("the claims are %v", claims)
-	}
-}
-
-func TestNamespacesOfOthersAreNotTakenOver(t *testing.T) {
-	t.Parallel()
-	const file = `services: {a: {image: a}}`
-	for _, name := range []string{"default", "kube-system"} {
-		u := newUser(t, name)
-		u.fails(u.up(file, UpOptions{}), "the cluster's own namespace")
-		u.must(u.down(DownOptions{Volumes: true, RemoveOrphans: true}))
-		u.wantNoWrites()
-	}
-	owner, similar := newUser(t, "my-app"), newUser(t, "my_app")
-	owner.must(owner.up(file, UpOptions{}))
-	similar.fails(similar.up(file, UpOptions{}), `which project "my-app" has`)
-	similar.fails(similar.down(DownOptions{}), `which project "my-app" has`)
-
-	createNamespace(t, "used", nil)
-	u := newUser(t, "used")
-	_, err := admin.CoreV1().Services("used").Create(t.Context(), &v1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: "theirs"}, Spec: v1.ServiceSpec{ClusterIP: v1.ClusterIPNone},
-	}, metav1.CreateOptions{})
-	u.must(err)
-	u.fails(u.up(file, UpOptions{}), "is in use", "service/theirs")
-}
-
-func TestUserOfOneNamespace(t *testing.T) {
-	t.Parallel()
-	createNamespace(t, "team", nil)
-	u := newUser(t, "team", "developer")
-	_, err := admin.RbacV1().RoleBindings("team").Create(t.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "edit"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"},
-		Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "developer"}},
-	}, metav1.CreateOptions{})
-	u.must(err)
-	poll.NoError(t, patience, func() error { return u.down(DownOptions{}) }) // until the role is aggregated and bound
-	u.must(u.up(shop, UpOptions{}))
-	u.wantStates(shopIsUp)
-	u.must(u.down(DownOptions{Volumes: true}))
-	u.wantStates("")
 }
 
 // Whatever write an `up` or a `down` dies before, the next one finishes the job.

@@ -16,8 +16,8 @@ import (
 func TestStopStartAndRestart(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "stops")
-	file := strings.Replace(shop, "volumes: {data: }",
-		"  agent: {image: a, deploy: {mode: global}, depends_on: {db: {condition: service_started, restart: true}}}\nvolumes: {data: }", 1)
+	file := strings.Replace(shop, "services:", `services:
+  agent: {image: a, deploy: {mode: global}, depends_on: {db: {condition: service_started, restart: true}}}`, 1)
 	const isUp = "agent running, " + shopIsUp
 	stop := func(ctx context.Context, p *Project) error { return p.Stop(ctx, nil, nil) }
 	u.must(u.up(file, UpOptions{}))
@@ -63,6 +63,9 @@ func TestUpStartsWhatHasEndedOrWasOnlyCreated(t *testing.T) {
 	before := u.ids()
 	u.must(u.up(file, UpOptions{}))
 	u.wantReplaced(before, "a")
+	before = u.ids()
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, []string{"a"}, nil) }))
+	u.wantReplaced(before) // it keeps its log and its exit code
 	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Remove(ctx, nil, RemoveOptions{}) }))
 	u.wantStates("b running")
 }
@@ -76,19 +79,21 @@ services:
   b: {image: b, depends_on: [a]}
   debug: {image: d, profiles: [debug], volumes: ["debug:/d"]}
 volumes: {named: , debug: }`
-	u.must(u.up(strings.NewReplacer(`"/anonymous"`, `"/anonymous", "dropped:/dropped"`, "{named:", "{dropped: , named:").Replace(file),
-		UpOptions{}, "debug"))
+	earlier := strings.NewReplacer(`"/anonymous"`, `"/anonymous", "dropped:/dropped"`, "{named:", "{dropped: , named:")
+	u.must(u.up(earlier.Replace(file), UpOptions{}, "debug"))
 	for name, kind := range map[string]string{"directory": compose.DirectoryClaim, "external": ""} {
-		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{compose.ProjectLabel: u.name}}}
+		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: name}}
 		named, err := admin.CoreV1().PersistentVolumeClaims(u.name).Get(t.Context(), "named", metav1.GetOptions{})
 		u.must(err)
-		claim.Labels[compose.ClaimLabel], claim.Spec = kind, v1.PersistentVolumeClaimSpec{AccessModes: named.Spec.AccessModes, Resources: named.Spec.Resources}
+		claim.Labels = map[string]string{compose.ProjectLabel: u.name, compose.ClaimLabel: kind}
+		claim.Spec.AccessModes, claim.Spec.Resources = named.Spec.AccessModes, named.Spec.Resources
 		_, err = admin.CoreV1().PersistentVolumeClaims(u.name).Create(t.Context(), claim, metav1.CreateOptions{})
 		u.must(err)
 	}
 	wantClaims := func(want ...string) {
 		t.Helper()
-		if got := strings.ReplaceAll(strings.Join(u.objects(kindClaim), " "), "persistentvolumeclaim/", ""); got != strings.Join(want, " ") {
+		got := strings.ReplaceAll(strings.Join(u.objects(kindClaim), " "), "persistentvolumeclaim/", "")
+		if got != strings.Join(want, " ") {
 			t.Fatalf("the claims are %s, want %v", got, want)
 		}
 	}
@@ -103,7 +108,8 @@ volumes: {named: , debug: }`
 	wantClaims("debug", "directory", "dropped", "external")
 	u.must(u.down(DownOptions{Volumes: true})) // without a file
 	wantClaims("directory", "external")
-	if left := u.objects(kindService, kindPolicy, kindConfigMap, kindPod); !slices.Equal(left, []string{"configmap/" + recordName}) {
+	left := u.objects(kindService, kindPolicy, kindConfigMap, kindPod)
+	if !slices.Equal(left, []string{"configmap/" + recordName}) {
 		t.Errorf("down has left %v", left)
 	}
 	projects, err := u.client.Projects(t.Context())

@@ -35,9 +35,6 @@ func (s *session) client() (deploy.Client, error) {
 	} else if err != nil {
 		return client, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	if *s.cluster.BearerToken != "" && *s.cluster.CertFile == "" { // a server takes a client certificate before a token
-		config.CertFile, config.CertData, config.KeyFile, config.KeyData = "", nil, "", nil
-	}
 	shared, err := rest.HTTPClientFor(config)
 	if err != nil {
 		return client, fmt.Errorf("read kubeconfig: %w", err)
@@ -45,6 +42,14 @@ func (s *session) client() (deploy.Client, error) {
 	client.Config = config
 	client.Peers = peers{&admin.Client{Base: config.Host, HTTP: shared}, config.Impersonate.UserName != ""}
 	return client, nil
+}
+
+// preferToken has --token count: a server takes a client certificate before a token.
+func (s *session) preferToken(config *rest.Config) *rest.Config {
+	if *s.cluster.BearerToken != "" && *s.cluster.CertFile == "" {
+		config.CertFile, config.CertData, config.KeyFile, config.KeyData = "", nil, "", nil
+	}
+	return config
 }
 
 // peers is a transfer.Peers.

@@ -122,7 +122,8 @@ func TestOverrides(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, _ := toJSON([]any{s.Entrypoint, len(s.Command), s.Environment, s.CapAdd, s.CapDrop, len(s.Ports), s.Ports[0].Published, len(s.Volumes)})
+	got, _ := toJSON([]any{s.Entrypoint, len(s.Command), s.Environment, s.CapAdd, s.CapDrop,
+		len(s.Ports), s.Ports[0].Published, len(s.Volumes)})
 	if want := `[["sh","-c","a b"],0,{"A":"2","HERE":"yes"},["NET_ADMIN"],[],1,"81",2]`; got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -152,9 +153,11 @@ func TestRows(t *testing.T) {
 	ports := published.One("UDP", 5000)
 	ports.Last = 5001
 	rows := []row{
-		newRow("p", deploy.Container{Name: "p-a-1", Pod: "a", State: deploy.Running, Health: "starting", Since: now.Add(-time.Hour),
+		newRow("p", deploy.Container{Name: "p-a-1", Pod: "a", State: deploy.Running, Health: "starting",
+			Since: now.Add(-time.Hour),
 			Ports: []deploy.Port{{Port: published.One("TCP", 8080), Target: 80}, {Port: ports, Target: 5000}}}, now, false),
-		newRow("p", deploy.Container{Name: "p-b-1", Pod: "b", State: deploy.Exited, ExitCode: 3, Since: now.Add(-5 * time.Second)}, now, false),
+		newRow("p", deploy.Container{Name: "p-b-1", Pod: "b", State: deploy.Exited, ExitCode: 3,
+			Since: now.Add(-5 * time.Second)}, now, false),
 		newRow("p", deploy.Container{Name: "p-c-1", State: deploy.Created, Reason: "no\n\x1b[2Jimage"}, now, false),
 	}
 	for format, want := range map[string]string{

@@ -51,7 +51,8 @@ func configCommand(s *session) *cobra.Command {
 	var quiet bool
 	var format, output string
 	c := cli.Local(&cobra.Command{
-		Use: "config [SERVICE...]", Short: "Print the Compose files merged, with their variables replaced", Args: cobra.ArbitraryArgs,
+		Use: "config [SERVICE...]", Short: "Print the Compose files merged, with their variables replaced",
+		Args:    cobra.ArbitraryArgs,
 		Example: "  rookery compose config\n  rookery compose config --services",
 	})
 	f := c.Flags()
@@ -147,8 +148,8 @@ project's Secrets.`,
 			return err
 		}
 		for _, fill := range plan.Fills {
-			s.report().line(fmt.Sprintf("Note: the claim %s waits for the files of %s, which only `up` or `rookery volumes import` "+
-				"copies", fill.Claim, fill.Source))
+			s.report().line(fmt.Sprintf("Note: the claim %s waits for the files of %s, "+
+				"which only `up` or `rookery volumes import` copies", fill.Claim, fill.Source))
 		}
 		text, err := manifest(model, plan)
 		if err != nil {

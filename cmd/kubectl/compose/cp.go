@@ -50,7 +50,8 @@ func cpCommand(s *session) *cobra.Command {
 		}
 		containers, err := project.Containers(c.Context(), []string{to})
 		for _, each := range containers {
-			chosen := each.Name == first.Name || index == 0 && source != "-" && each.State == deploy.Running && (all || !each.OneOff)
+			chosen := each.Name == first.Name ||
+				index == 0 && source != "-" && each.State == deploy.Running && (all || !each.OneOff)
 			if err == nil && chosen {
 				err = copier.in(c.Context(), each, source, destination)
 			}
@@ -108,7 +109,7 @@ func (k copier) out(ctx context.Context, c deploy.Container, source, destination
 func (k copier) run(c deploy.Container, source, destination string) error {
 	o := cp.NewCopyOptions(k.IOStreams)
 	o.Container, o.NoPreserve = c.Container, !k.owners
-	if err := o.Complete(util.NewFactory(k.cluster), k.command, []string{source, destination}); err != nil {
+	if err := o.Complete(util.NewFactory(util.NewMatchVersionFlags(k.cluster)), k.command, []string{source, destination}); err != nil {
 		return err
 	}
 	if err := o.Run(); err != nil {

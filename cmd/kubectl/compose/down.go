@@ -24,7 +24,8 @@ mounts such as ./data or of external volumes. For a day, 'rookery volumes restor
 	f.BoolVarP(&o.Volumes, "volumes", "v", false, "delete the named and anonymous volumes too")
 	f.BoolVar(&o.RemoveOrphans, "remove-orphans", false, "remove also the services that the files no longer have")
 	timeoutFlag(f, &o.Grace)
-	f.Var(choice{&rmi, []string{"local", "all"}}, "rmi", "local or all; has no effect, since the peers remove unused images themselves")
+	f.Var(choice{&rmi, []string{"local", "all"}}, "rmi",
+		"local or all; has no effect, since the peers remove unused images themselves")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		model, project, err := s.find(c.Context(), args)
 		if err != nil {
@@ -80,8 +81,9 @@ func restartCommand(s *session) *cobra.Command {
 	var grace *int64
 	var noDeps bool
 	c := &cobra.Command{
-		Use: "restart [SERVICE...]", Short: "Restart services", Args: cobra.ArbitraryArgs, Example: "  rookery compose restart web",
-		Long: "They get new containers, so files that are in no volume are lost. Changes of the Compose file need up.",
+		Use: "restart [SERVICE...]", Short: "Restart services", Args: cobra.ArbitraryArgs,
+		Example: "  rookery compose restart web",
+		Long:    "They get new containers, so files that are in no volume are lost. Changes of the Compose file need up.",
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.find(c.Context(), args)
 			if err != nil {

@@ -39,7 +39,8 @@ type seconds struct{ value **int64 }
 
 // timeoutFlag adds -t, the time that containers have to stop.
 func timeoutFlag(f *pflag.FlagSet, value **int64) {
-	f.VarP(seconds{value}, "timeout", "t", "kill containers that have not stopped after this time (default: their stop_grace_period)")
+	f.VarP(seconds{value}, "timeout", "t",
+		"kill containers that have not stopped after this time (default: their stop_grace_period)")
 }
 
 func (s seconds) Type() string { return "seconds" }

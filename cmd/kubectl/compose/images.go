@@ -38,9 +38,10 @@ func pullCommand(s *session) *cobra.Command {
 		Use: "pull [SERVICE...]", Short: "Pull the images of services, for the next up", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose pull && rookery compose up -d",
 		RunE: func(c *cobra.Command, args []string) error {
-			return s.withImages(c.Context(), args, dependencies, quiet, "pulled", func(found *survey.Survey, services []string) error {
-				return found.Pull(c.Context(), services, o)
-			})
+			return s.withImages(c.Context(), args, dependencies, quiet, "pulled",
+				func(found *survey.Survey, services []string) error {
+					return found.Pull(c.Context(), services, o)
+				})
 		},
 	}
 	f := c.Flags()
@@ -57,11 +58,13 @@ func buildCommand(s *session) *cobra.Command {
 	var dependencies bool
 	c := &cobra.Command{
 		Use: "build [SERVICE...]", Short: "Build the images of services, for the next up", Args: cobra.ArbitraryArgs,
-		Example: "  rookery compose build --build-arg VERSION=2 web", Long: "This machine's Podman builds them, and the peers get them.",
+		Example: "  rookery compose build --build-arg VERSION=2 web",
+		Long:    "This machine's Podman builds them, and the peers get them.",
 		RunE: func(c *cobra.Command, args []string) error {
-			return s.withImages(c.Context(), args, dependencies, o.Quiet, "built", func(found *survey.Survey, services []string) error {
-				return found.Build(c.Context(), services, o)
-			})
+			return s.withImages(c.Context(), args, dependencies, o.Quiet, "built",
+				func(found *survey.Survey, services []string) error {
+					return found.Build(c.Context(), services, o)
+				})
 		},
 	}
 	f := c.Flags()

@@ -22,7 +22,9 @@ type projectRow struct{ Name, Status, ConfigFiles string }
 func lsCommand(s *session) *cobra.Command {
 	var all, quiet bool
 	var format, filter string
-	c := &cobra.Command{Use: "ls", Aliases: []string{"list"}, Short: "List the cluster's projects", Example: "  rookery compose ls -a"}
+	c := &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List the cluster's projects", Example: "  rookery compose ls -a",
+	}
 	f := c.Flags()
 	f.BoolVarP(&all, "all", "a", false, "also those of which nothing runs")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print only their names")

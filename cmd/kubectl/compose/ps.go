@@ -78,7 +78,8 @@ func psCommand(s *session) *cobra.Command {
 		case services:
 			return printLines(s.Out, rows, func(r row) string { return r.Service })
 		}
-		return printRows(s.Out, format, rows, "{{.Name}}\t{{.Image}}\t{{.Command}}\t{{.Service}}\t{{.RunningFor}}\t{{.Status}}\t{{.Ports}}\t{{.Peer}}")
+		return printRows(s.Out, format, rows,
+			"{{.Name}}\t{{.Image}}\t{{.Command}}\t{{.Service}}\t{{.RunningFor}}\t{{.Status}}\t{{.Ports}}\t{{.Peer}}")
 	}
 	return c
 }
@@ -86,8 +87,9 @@ func psCommand(s *session) *cobra.Command {
 func newRow(project string, c deploy.Container, now time.Time, whole bool) row {
 	r := row{
 		ID: c.ID, Name: c.Name, Names: c.Name, Image: c.Image, Project: project, Service: c.Service,
-		CreatedAt: c.Created.Local().Format("2006-01-02 15:04:05 -0700 MST"), RunningFor: units.HumanDuration(now.Sub(c.Created)) + " ago",
-		State: c.State, Status: status(c, now), Health: c.Health, ExitCode: c.ExitCode, Peer: c.Peer, Pod: c.Pod,
+		CreatedAt:  c.Created.Local().Format("2006-01-02 15:04:05 -0700 MST"),
+		RunningFor: units.HumanDuration(now.Sub(c.Created)) + " ago",
+		State:      c.State, Status: status(c, now), Health: c.Health, ExitCode: c.ExitCode, Peer: c.Peer, Pod: c.Pod,
 		Publishers: []publisher{},
 	}
 	command := []rune(strings.Join(c.Command, " "))

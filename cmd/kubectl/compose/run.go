@@ -38,7 +38,8 @@ func runCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "run SERVICE [COMMAND] [ARG...]", Short: "Run a one-off container of a service", Args: cobra.MinimumNArgs(1),
 		Example: "  rookery compose run --rm web ./manage.py migrate\n  rookery compose run --rm --no-deps --entrypoint sh web",
-		Long:    "The container has the service's volumes and networks, and none of its names or published ports.",
+		Long: `The container has the service's volumes and networks, and none of its names or published ports. -v means what it
+would in the file: a relative directory is copied into a volume, and an absolute one is mounted.`,
 	}
 	f := c.Flags()
 	f.SetInterspersed(false)

@@ -37,9 +37,11 @@ type session struct {
 
 func (s *session) addFlags(c *cobra.Command) {
 	f := c.Flags()
-	f.StringArrayVarP(&s.files.Files, "file", "f", nil, "a Compose `file`, or - for standard input; later ones override earlier ones")
+	f.StringArrayVarP(&s.files.Files, "file", "f", nil,
+		"a Compose `file`, or - for standard input; later ones override earlier ones")
 	f.StringVarP(&s.files.Name, "project-name", "p", "", "the project's `name` (default: that in the file, or of its directory)")
-	f.StringVar(&s.files.Directory, "project-directory", "", "the `directory` of relative paths (default: that of the first file)")
+	f.StringVar(&s.files.Directory, "project-directory", "",
+		"the `directory` of relative paths (default: that of the first file)")
 	f.StringArrayVar(&s.files.EnvFiles, "env-file", nil, "a `file` with variables, in place of .env")
 	f.StringArrayVar(&s.files.Profiles, "profile", nil, "enable the services of this `profile`")
 	choiceFlag(f, &s.ansi, "ansi", "when to print colours", "auto", "never", "always")
@@ -50,7 +52,7 @@ func (s *session) addFlags(c *cobra.Command) {
 	f.Bool("all-resources", false, "")
 	hide(f, "compatibility", "parallel", "all-resources")
 
-	s.cluster = genericclioptions.NewConfigFlags(true)
+	s.cluster = genericclioptions.NewConfigFlags(true).WithWrapConfigFn(s.preferToken)
 	s.cluster.Namespace, s.cluster.CacheDir = nil, nil
 	s.cluster.AddFlags(&s.shared)
 	var names []string

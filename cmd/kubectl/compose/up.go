@@ -40,10 +40,13 @@ logs, and Ctrl-C stops the containers.`,
 	u.addFlags(c.Flags())
 	c.RunE = func(c *cobra.Command, args []string) error {
 		f := c.Flags()
-		attaching := []string{"abort-on-container-exit", "abort-on-container-failure", "exit-code-from", "attach", "attach-dependencies"}
+		attaching := []string{
+			"abort-on-container-exit", "abort-on-container-failure", "exit-code-from", "attach", "attach-dependencies",
+		}
 		if err := errors.Join(
 			incompatible(f, "detach", attaching...), incompatible(f, "wait", append(attaching, "no-start")...),
-			incompatible(f, "abort-on-container-failure", "abort-on-container-exit"), incompatible(f, "attach", "attach-dependencies"),
+			incompatible(f, "abort-on-container-failure", "abort-on-container-exit"),
+			incompatible(f, "attach", "attach-dependencies"),
 			incompatible(f, "no-recreate", "force-recreate", "always-recreate-deps", "renew-anon-volumes"),
 			incompatible(f, "build", "no-build"),
 		); err != nil {
