@@ -15,6 +15,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
@@ -143,15 +144,7 @@ func addressBookOf(cfg Config) (addressBook, error) {
 	if err := errors.Join(err, nodesErr, servicesErr); err != nil {
 		return addressBook{}, fmt.Errorf("list the cluster's addresses: %w", err)
 	}
-	peers, owners := map[string]bool{}, map[string]*corev1.Service{}
-	for _, svc := range services {
-		for _, ip := range slices.Concat(svc.Spec.ClusterIPs, svc.Spec.ExternalIPs) {
-			owners[ip] = svc
-		}
-		for _, at := range svc.Status.LoadBalancer.Ingress {
-			owners[at.IP] = svc
-		}
-	}
+	peers, owners := map[string]bool{}, addressOwners(services)
 	for _, a := range own {
 		if network, ok := a.(*net.IPNet); ok {
 			peers[network.IP.String()] = true
@@ -167,4 +160,21 @@ func addressBookOf(cfg Config) (addressBook, error) {
 		service:  func(addr netip.Addr) *corev1.Service { return owners[addr.String()] },
 		internal: cfg.Networks, ports: []uint16{cfg.HTTP, cfg.HTTPS}, around: surroundingsOf(cfg),
 	}, nil
+}
+
+// addressOwners are the Services by the addresses that they hold. One with published ports does not hold those of its
+// status: its author can put any address there, another's cluster IP or pod too.
+func addressOwners(services []*corev1.Service) map[string]*corev1.Service {
+	owners := map[string]*corev1.Service{}
+	for _, svc := range services {
+		for _, ip := range slices.Concat(svc.Spec.ClusterIPs, svc.Spec.ExternalIPs) {
+			owners[ip] = svc
+		}
+		for _, at := range svc.Status.LoadBalancer.Ingress {
+			if !published.Is(svc) {
+				owners[at.IP] = svc
+			}
+		}
+	}
+	return owners
 }

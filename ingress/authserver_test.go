@@ -13,14 +13,23 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
 func TestWhichAddressesMayBeAsked(t *testing.T) {
-	service := func(namespace, name string) *corev1.Service {
-		return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	service := func(namespace, name, clusterIP string, balanced ...corev1.LoadBalancerIngress) *corev1.Service {
+		s := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+		s.Spec.ClusterIPs, s.Status.LoadBalancer.Ingress = []string{clusterIP}, balanced
+		return s
 	}
-	services := map[string]*corev1.Service{"10.43.0.1": service("default", "kubernetes"), "10.43.0.2": service("auth", "a"), "192.0.2.200": service("bank", "db")}
+	type at = corev1.LoadBalancerIngress
+	publishing := service("shop", "ports", "10.43.0.4", at{IP: "10.42.1.5"}, at{IP: "10.43.0.1"})
+	publishing.Spec.Type, publishing.Spec.LoadBalancerClass = corev1.ServiceTypeLoadBalancer, new(published.Class)
+	services := addressOwners([]*corev1.Service{
+		service("default", "kubernetes", "10.43.0.1"), service("auth", "a", "10.43.0.2"),
+		service("bank", "db", "10.43.0.3", at{IP: "192.0.2.200"}), publishing,
+	})
 	book := addressBook{
 		peer:     func(a netip.Addr) bool { return a.String() == "192.0.2.1" },
 		service:  func(a netip.Addr) *corev1.Service { return services[a.String()] },
