@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // defaultRate is how many answers a second a client network gets by udp: far above what
@@ -166,9 +168,11 @@ func (z *lanZone) ingress(host string, labels []string) ([]netip.Addr, bool) {
 			ips = append(ips, addrs([]string{at.IP})...)
 		}
 	}
-	if len(ips) == 0 {
-		return nil, len(found) > 0
-	}
+	return z.answering(ips), len(found) > 0
+}
+
+// answering leaves out the addresses of dead peers, and those of hidden ones if there are others.
+func (z *lanZone) answering(ips []netip.Addr) []netip.Addr {
 	peers := z.Peers()
 	is := func(what func(Peer) bool) func(netip.Addr) bool {
 		return func(ip netip.Addr) bool {
@@ -177,9 +181,9 @@ func (z *lanZone) ingress(host string, labels []string) ([]netip.Addr, bool) {
 	}
 	ips = slices.DeleteFunc(unique(ips), is(func(p Peer) bool { return !p.Alive }))
 	if open := slices.DeleteFunc(slices.Clone(ips), is(func(p Peer) bool { return p.Hidden })); len(open) > 0 {
-		return open, true
+		return open
 	}
-	return ips, true
+	return ips
 }
 
 // service answers [_PORT._PROTO.]SVC.NS.ZONE and the names on the way to it.
@@ -243,6 +247,9 @@ func balanced(svc *corev1.Service) (ips []netip.Addr) {
 // peers, without hidden ones if there are others; with externalTrafficPolicy Local those that run one
 // of its pods.
 func (z *lanZone) reach(svc *corev1.Service) []netip.Addr {
+	if published.Is(svc) { // its status has the peers, and is out of date on an island
+		return z.answering(balanced(svc))
+	}
 	if ips := balanced(svc); len(ips) > 0 {
 		return ips
 	}

@@ -32,6 +32,11 @@ ports: [{name: http, port: 8080, protocol: TCP}]
 endpoints:
 - {addresses: [10.42.2.9], nodeName: c, conditions: {ready: true}}
 ---
+kind: Service
+metadata: {name: bell, namespace: yard}
+spec: {type: LoadBalancer, loadBalancerClass: rookery/peers, clusterIP: 10.43.0.33, ports: [{port: 2283, protocol: TCP}]}
+status: {loadBalancer: {ingress: [{ip: 192.0.2.1}, {ip: 192.0.2.2}, {ip: 192.0.2.3}]}}
+---
 kind: Ingress
 metadata: {name: shop, namespace: yard}
 spec: {rules: [{host: Shop.home.arpa}, {host: "*.apps.home.arpa"}]}
@@ -132,6 +137,7 @@ func TestLANZoneLeavesHiddenPeersOut(t *testing.T) {
 		{"ac", "lamp.yard.home.arpa.", "192.0.2.1 192.0.2.3"},
 		{"c", "gate.yard.home.arpa.", "192.0.2.3"}, // only it has a pod
 		{"c", "shop.home.arpa.", "192.0.2.1"},
+		{"c", "bell.yard.home.arpa.", "192.0.2.1"}, // published; b is dead
 		{"ac", "shop.home.arpa.", "192.0.2.1 192.0.2.3"},
 	} {
 		hidden = tt.hidden
