@@ -1,4 +1,4 @@
-// Package listening reads at which TCP and UDP ports the programs of this machine wait for clients, from /proc.
+// Package listening reads at which TCP and UDP ports the programs of this machine wait for clients.
 // It opens no socket, so it never keeps a program from its port. Package network/services asks it about published ports.
 package listening
 
@@ -34,16 +34,29 @@ const (
 )
 
 // Sockets returns those of the process's network namespace.
-func Sockets() (all []Socket, err error) {
-	for _, name := range []string{"tcp", "tcp6", "udp", "udp6"} {
-		file, err := os.Open("/proc/net/" + name)
-		if errors.Is(err, fs.ErrNotExist) && strings.HasSuffix(name, "6") {
+func Sockets() ([]Socket, error) {
+	tcp, err := diagnoseTCP()
+	if err != nil { // a kernel without tcp_diag
+		tcp, err = read(corev1.ProtocolTCP)
+	}
+	if err != nil {
+		return nil, err
+	}
+	udp, err := read(corev1.ProtocolUDP)
+	return append(tcp, udp...), err
+}
+
+// read returns the sockets of a protocol from /proc/net.
+func read(protocol corev1.Protocol) (all []Socket, err error) {
+	for _, family := range []string{"", "6"} {
+		file, err := os.Open("/proc/net/" + strings.ToLower(string(protocol)) + family)
+		if errors.Is(err, fs.ErrNotExist) && family == "6" {
 			continue // a kernel without IPv6
 		}
 		if err != nil {
 			return nil, fmt.Errorf("list sockets: %w", err)
 		}
-		found, err := parse(file, corev1.Protocol(strings.ToUpper(name[:3])))
+		found, err := parse(file, protocol)
 		if err := errors.Join(err, file.Close()); err != nil {
 			return nil, fmt.Errorf("list sockets of %s: %w", file.Name(), err)
 		}
@@ -89,9 +102,14 @@ func parsePort(text string, protocol corev1.Protocol) (published.Port, error) {
 	for word := raw; len(word) > 0; word = word[4:] {
 		binary.NativeEndian.PutUint32(word, binary.BigEndian.Uint32(word))
 	}
-	out := published.One(protocol, int32(number))
-	if addr, _ := netip.AddrFromSlice(raw); addr != netip.IPv6Unspecified() {
-		out.Addr = addr.Unmap()
+	return portAt(protocol, raw, uint16(number)), nil
+}
+
+// portAt is the port of a socket that is bound to the address, which is in network byte order.
+func portAt(protocol corev1.Protocol, address []byte, number uint16) published.Port {
+	port := published.One(protocol, int32(number))
+	if addr, _ := netip.AddrFromSlice(address); addr != netip.IPv6Unspecified() {
+		port.Addr = addr.Unmap()
 	}
-	return out, nil
+	return port
 }

@@ -66,3 +66,22 @@ func TestTheWildcardOfIPv6HasBothFamilies(t *testing.T) {
 		}
 	}
 }
+
+func TestTheKernelAndProcSayTheSame(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	ours := func(all []Socket) []Socket {
+		return slices.DeleteFunc(all, func(s Socket) bool { return s.Port.String() != listener.Addr().String()+"/tcp" })
+	}
+	asked, err := diagnoseTCP()
+	if err != nil {
+		t.Skipf("this kernel has no tcp_diag: %v", err)
+	}
+	inProc, err := read(corev1.ProtocolTCP)
+	if asked, inProc = ours(asked), ours(inProc); err != nil || len(asked) != 1 || !slices.Equal(asked, inProc) {
+		t.Errorf("the kernel says %v, and /proc %v (%v)", asked, inProc, err)
+	}
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // The maps of Services with all ports: from a cluster IP to a chain, and from it and a number to an endpoint.
@@ -111,9 +112,9 @@ func dnatAddresses(to []endpoint) string {
 	return rule + " }"
 }
 
-// awaited tells whether a change of a slice gives a Service with all ports its first endpoint, which is used before it
-// is ready. Pods that depend on it start at that moment.
+// awaited tells whether a change of a slice gives a Service with all ports, or with published ones, its first endpoint,
+// which is used before it is ready. Its clients start at that moment.
 func (c *Controller) awaited(now *discoveryv1.EndpointSlice) bool {
 	svc := c.service(serviceKey(now))
-	return svc != nil && hasAllPorts(svc) && len(now.Endpoints) == 1
+	return svc != nil && (hasAllPorts(svc) || published.Is(svc)) && len(now.Endpoints) == 1
 }
