@@ -182,7 +182,7 @@ func (w *worker) attach(ctx context.Context) error {
 		return err
 	}
 	err = w.a.mounts.WriteEtc(pod, mounts.Etc{
-		Resolver: resolver, Gateways: w.a.cfg.gateways(),
+		Resolver: resolver, Gateways: w.a.cfg.gateways(), Sandbox: fmt.Sprint(sandbox.ID, "/", sandbox.PID),
 		PodIPs: ips, ClusterDNS: w.a.cfg.ClusterDNS, ClusterDomain: w.a.cfg.ClusterDomain,
 		HostHosts: hostFile("/etc/hosts"),
 		// systemd-resolved's own file names the real servers; the other one names a

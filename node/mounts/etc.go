@@ -2,6 +2,7 @@ package mounts
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"fmt"
 	"net/netip"
 	"os"
@@ -27,6 +28,8 @@ type Etc struct {
 	Resolver netip.Addr
 	// Gateways are the machine's addresses for [podoptions.HostGateway].
 	Gateways []netip.Addr
+	// Sandbox tells the pod's sandbox from its earlier ones.
+	Sandbox string
 
 	options podoptions.Resolver // the pod's
 }
@@ -54,8 +57,29 @@ func (m *Manager) WriteEtc(pod *v1.Pod, e Etc) error {
 		}
 		files["hostname"] = name + "\n"
 	}
+	if options.DNS != nil {
+		return m.writeEtcOnce(pod.UID, e.Sandbox, files)
+	}
+	return m.writeEtc(pod.UID, files)
+}
+
+// writeEtcOnce leaves the files alone if it has written the same for this sandbox. As in Docker, what a container has
+// made of them outlasts a restart of the daemon: a VPN client names its own DNS server there.
+func (m *Manager) writeEtcOnce(uid types.UID, sandbox string, files map[string]string) error {
+	const record = "written"
+	digest := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, sandbox, files)))
+	if last, err := os.ReadFile(m.etcFile(uid, record)); err == nil && string(last) == digest {
+		return nil
+	}
+	if err := m.writeEtc(uid, files); err != nil {
+		return err
+	}
+	return m.writeEtc(uid, map[string]string{record: digest})
+}
+
+func (m *Manager) writeEtc(uid types.UID, files map[string]string) error {
 	for name, content := range files {
-		path := m.etcFile(pod.UID, name)
+		path := m.etcFile(uid, name)
 		if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, []byte(content)) {
 			continue
 		}

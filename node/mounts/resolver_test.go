@@ -2,6 +2,7 @@ package mounts
 
 import (
 	"net/netip"
+	"os"
 	"strings"
 	"testing"
 
@@ -46,5 +47,19 @@ func TestExtraHostsAndDomain(t *testing.T) {
 	})
 	if want := "10.42.0.2\tmail.example.org\tmail\n\n10.42.0.1\tmachine\n192.0.2.5\tmy_nas\n"; !strings.HasSuffix(got, want) {
 		t.Errorf("got\n%swant it to end in\n%s", got, want)
+	}
+}
+
+func TestAContainersOwnResolvConfLastsAsLongAsItsSandbox(t *testing.T) {
+	const own = "nameserver 127.0.0.1\n"
+	m, pod := New(t.TempDir(), &issuer{}, nil), podOf(t, "{containers: [{name: vpn}]}")
+	pod.Annotations = map[string]string{podoptions.Annotation: `{"dns": {}}`}
+	path := m.etcFile(pod.UID, "resolv.conf")
+	must(t, m.WriteEtc(pod, Etc{Sandbox: "first"}), os.WriteFile(path, []byte(own), 0o644))
+	for _, sandbox := range []string{"first", "second"} {
+		must(t, m.WriteEtc(pod, Etc{Sandbox: sandbox}))
+		if got, err := os.ReadFile(path); err != nil || (string(got) == own) != (sandbox == "first") {
+			t.Errorf("the %s sandbox has %q (%v)", sandbox, got, err)
+		}
 	}
 }
