@@ -52,8 +52,9 @@ type match struct {
 	exact      bool
 }
 
-// ingresses makes an Ingress of each of Traefik's routers, and of each service with hosts in x-rookery.
-func (t *translation) ingresses() {
+// ingresses makes an Ingress of each of Traefik's routers, and of each service with hosts in x-rookery. mappings
+// are the ports that the project publishes.
+func (t *translation) ingresses(mappings []mapping) {
 	routers := t.traefikRouters()
 	for _, s := range t.services() {
 		if r := t.ownRouter(s); r != nil {
@@ -66,7 +67,7 @@ func (t *translation) ingresses() {
 		t.addIngress(r)
 	}
 	if len(routers) > 0 {
-		t.checkIngressPorts(routers[0])
+		t.checkIngressPorts(routers[0], mappings)
 	}
 }
 
@@ -218,24 +219,20 @@ func (t *translation) ingressPath(r *router, m match) networkingv1.HTTPIngressPa
 }
 
 // checkIngressPorts refuses ports of the project that the Ingress of r needs.
-func (t *translation) checkIngressPorts(r *router) {
+func (t *translation) checkIngressPorts(r *router, mappings []mapping) {
 	needed := []published.Port{published.One(v1.ProtocolTCP, 80), published.One(v1.ProtocolTCP, 443)}
 	if peers := slices.Sorted(maps.Keys(t.site.Ports)); len(peers) > 0 {
 		needed = t.site.Ports[peers[0]].Ingress
 	}
-	for _, s := range t.services() {
-		mappings, _ := parseMappings(s.Ports) // the step before has refused the others
-		for _, m := range mappings {
-			both, clash := m.host.OverlapAny(needed)
-			switch {
-			case !clash || m.choice || s.pod.template.Spec.HostNetwork:
-			case isTraefik(s):
-				t.refuse(s.key("ports"), "%s is needed by Rookery's Ingress, which serves the traefik.* labels in "+
-					"Traefik's place: remove the service %s", both, s.Name)
-			default:
-				t.refuse(s.key("ports"), "%s is needed by the Ingress for %s: %s; or give this service a host name "+
-					"too, with x-rookery: {hosts: [NAME]}", both, r.key, m.cure())
-			}
+	for _, m := range mappings {
+		switch both, clash := m.host.OverlapAny(needed); {
+		case !clash:
+		case isTraefik(m.service):
+			t.refuse(m.service.key("ports"), "%s is needed by Rookery's Ingress, which serves the traefik.* labels in "+
+				"Traefik's place: remove the service %s", both, m.service.Name)
+		default:
+			t.refuse(m.service.key("ports"), "%s is needed by the Ingress for %s: %s; or give this service a host name "+
+				"too, with x-rookery: {hosts: [NAME]}", both, r.key, m.cure())
 		}
 	}
 }

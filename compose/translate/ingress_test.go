@@ -184,3 +184,8 @@ func TestTheIngressNeedsItsPorts(t *testing.T) {
 	o.wantFinding(compose.Refusal, "services.proxy.ports", "remove the service proxy")
 	o.wantFinding(compose.Refusal, "services.old.ports", `"8443:443"`)
 }
+
+func TestAServiceThatReliesOnTraefiksDefaultRuleIsTold(t *testing.T) {
+	o := translated(t, `services: {web: {image: x, labels: [traefik.enable=true]}}`)
+	o.wantFinding(compose.Warning, "services.web.labels", "traefik.http.routers.web.rule")
+}

@@ -32,6 +32,11 @@ func (n network) label() string { return podoptions.NetworkLabel + n.name }
 
 func (n network) shareable() bool { return n.name != bridgeNetwork && n.name != noNetwork }
 
+// allInternal tells whether there are networks, and none of them leads anywhere else.
+func allInternal(on []network) bool {
+	return len(on) > 0 && !slices.ContainsFunc(on, func(n network) bool { return !n.internal })
+}
+
 // networks puts the pods on their networks, gives them their names and their resolver, and isolates them.
 func (t *translation) networks() {
 	for _, p := range t.pods {
@@ -50,7 +55,6 @@ func (t *translation) networks() {
 		}
 		t.setResolver(p, on)
 		t.addNames(p, on)
-		t.admitPublished(p)
 	}
 	t.isolateNetworks()
 	t.reportNetworks()

@@ -21,7 +21,7 @@ services:
   web:
     image: web
     networks: [front, back, proxy]
-    ports: ["80:8080", "5000-5002:5000-5002/udp", "8081", "127.0.0.1:9000:9000"]
+    ports: ["80:8080", "5000-5020:5000-5020/udp", "8081", "127.0.0.1:9000:9000"]
     links: ["my_db:Database"]
     dns: [9.9.9.9, ""]
     dns_search: Corp.example
@@ -146,7 +146,7 @@ func admits(o outcome, service string, direction networkingv1.PolicyType) string
 func TestNetworksIsolate(t *testing.T) {
 	o := translated(t, networked)
 	for name, want := range map[string][2]string{
-		"web":     {"TCP/8080-8081 TCP/9000(peers) UDP/5000-5002 app_back app_front proxy", "all"},
+		"web":     {"TCP/8080 TCP/8081 TCP/9000(peers) UDP/5000-5020 app_back app_front proxy", "all"},
 		"my_db":   {"app_back", "app_back"},
 		"worker":  {"app_front", "all"},
 		"offline": {"", ""},
@@ -167,6 +167,9 @@ func TestFindingsOfNetworks(t *testing.T) {
 	}{
 		{fixed + ", environment: [DNS=172.20.0.20]", "{}", compose.Warning, address, "write the name a"},
 		{fixed + ", environment: ['DNS=172.20.0.2#53']", "{}", compose.Refusal, address, "services.a.environment.DNS"},
+		{fixed + ", dns: 172.20.0.2", "{}", compose.Refusal, address, "publish port 53 of a"},
+		{fixed + ", dns: 172.20.0.2, command: ping 172.20.0.2", "{}", compose.Refusal, address, "a.command, services.a.dns"},
+		{"environment: [DB=172.17.0.1]", "{}", compose.Warning, "services.a.environment.DB", "host-gateway"},
 		{"networks: [n]", "{driver: macvlan}", compose.Refusal, "networks.n.driver", "network_mode: host"},
 		{"networks: [n]", "{ipam: {config: [{subnet: 172.20.0.0/24}]}}", compose.Warning, "networks.n.ipam", "pod network"},
 		{"networks: {n: {aliases: ['*.x']}}", "{}", compose.Warning, "services.a.networks", "does not resolve"},

@@ -84,6 +84,9 @@ func (t *translation) checkPeers(m mapping) {
 				running = running || both == m.host
 			case h.Program != "" && (h.Aside() && m.host.Everywhere() || m.host.Passing(both)):
 			default:
+				if both.Everywhere() { // a program may have a socket for each IP family
+					both.Addr = m.host.Addr
+				}
 				if h.Port = both; !slices.Contains(peersOf[h], peer) {
 					peersOf[h] = append(peersOf[h], peer)
 				}

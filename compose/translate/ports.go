@@ -20,9 +20,8 @@ const (
 	maxServicePorts = 1000
 )
 
-// ports publishes the `ports` of each pod on every peer, by one Service for each host_ip.
-func (t *translation) ports() {
-	var all []mapping
+// ports publishes the `ports` of each pod on every peer, by one Service for each host_ip, and returns them.
+func (t *translation) ports() (all []mapping) {
 	for _, s := range t.services() {
 		switch {
 		case len(s.Ports) == 0:
@@ -31,6 +30,9 @@ func (t *translation) ports() {
 				"machine only; remove network_mode to have the ports answer on every peer")
 		case s.pod.services[0].NetworkMode == "none":
 			t.warn(s.key("ports"), "has no effect with network_mode: none, as in Docker: remove one of the two")
+		case allInternal(t.networksOf(s.pod.services[0].ServiceConfig)):
+			t.warn(s.key("ports"), "has no effect on internal networks alone, as in Docker: add a network that is "+
+				"not internal, or remove the ports")
 		default:
 			all = append(all, t.mappingsOf(s)...)
 		}
@@ -42,8 +44,11 @@ func (t *translation) ports() {
 		t.checkPeers(m)
 	}
 	for _, p := range t.pods {
-		t.publish(p, slices.DeleteFunc(slices.Clone(all), func(m mapping) bool { return m.service.pod != p }))
+		own := slices.DeleteFunc(slices.Clone(all), func(m mapping) bool { return m.service.pod != p })
+		t.publish(p, own)
+		t.admitPublished(p, own)
 	}
+	return all
 }
 
 // mappingsOf reads the service's ports, and refuses those that cannot be read.

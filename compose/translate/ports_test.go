@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/published"
@@ -131,7 +132,13 @@ func TestPortsOfOtherNetworkModes(t *testing.T) {
   host: {image: x, network_mode: host, ports: ["80:80"]}
   vpn: {image: x, ports: ["8080:8080"]}
   vpn-ports: {image: x, network_mode: none, ports: ["81:81"]}
-  inside: {image: x, network_mode: "service:vpn", ports: ["8081:8081"]}`)
+  inside: {image: x, network_mode: "service:vpn", ports: ["8081:8081"]}
+  db: {image: x, networks: [back], ports: ["5432:5432"]}
+networks: {back: {internal: true}}`)
+	o.wantFinding(compose.Warning, "services.db.ports", "internal networks")
+	if got := admits(o, "vpn-ports", networkingv1.PolicyTypeIngress); got != "" {
+		t.Errorf("a service on no network is reached at %s", got)
+	}
 	o.wantFinding(compose.Warning, "services.host.ports", "network_mode: host")
 	o.wantFinding(compose.Warning, "services.vpn-ports.ports", "network_mode: none")
 	if got := publishedPorts(o); got != "8080/tcp->8080 8081/tcp->8081" {
@@ -141,5 +148,14 @@ func TestPortsOfOtherNetworkModes(t *testing.T) {
 		if published.Is(svc) && (svc.Name == "vpn-ports" || svc.Spec.Selector[compose.ServiceLabel] != "vpn") {
 			t.Errorf("the Service %s selects %v", svc.Name, svc.Spec.Selector)
 		}
+	}
+}
+
+func TestAProgramWithASocketForEachFamilyIsToldOnce(t *testing.T) {
+	both, v4 := published.One("", 22), published.One("", 22)
+	v4.Addr = netip.IPv4Unspecified()
+	site := siteWithHolders(published.Holder{Port: both, Program: "sshd"}, published.Holder{Port: v4, Program: "sshd"})
+	if got := translatedAt(t, site, withPorts(`"22:22"`)).Findings; len(got) != 1 {
+		t.Errorf("findings: %v", got)
 	}
 }

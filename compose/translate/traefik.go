@@ -23,6 +23,8 @@ type section struct {
 type traefik struct {
 	*translation
 	routers, backends, middlewares []*section
+	// unrouted are the services that enable Traefik, and define neither a router nor a middleware.
+	unrouted []*service
 }
 
 // traefikRouters reads the traefik.* labels of all services.
@@ -34,6 +36,12 @@ func (t *translation) traefikRouters() (all []*router) {
 	for _, given := range labels.routers {
 		if r := labels.router(given); r != nil {
 			all = append(all, r)
+		}
+	}
+	for _, s := range labels.unrouted {
+		if len(s.extension.Hosts) == 0 && !slices.ContainsFunc(all, func(r *router) bool { return r.backend.pod == s.pod }) {
+			t.warn(s.key("labels"), "it gets no host name, since Traefik's defaultRule is not known here: add the label "+
+				"traefik.http.routers.%s.rule=Host(`app.home.arpa`)", s.Name)
 		}
 	}
 	for _, s := range t.services() {
@@ -89,6 +97,10 @@ func (t *traefik) read(s *service) {
 			t.warn(places[label]+".traefik."+label, "has no effect: the labels traefik.http.* of Traefik 2 and 3 are "+
 				"served; or use x-rookery: {hosts: [NAME]}")
 		}
+	}
+	defines := func(c *section) bool { return c.service == s }
+	if values["enable"] != "" && !isTraefik(s) && !slices.ContainsFunc(slices.Concat(t.routers, t.middlewares), defines) {
+		t.unrouted = append(t.unrouted, s)
 	}
 }
 

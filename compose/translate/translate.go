@@ -35,8 +35,8 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 
 	t.networks()
 
-	t.ports()
-	t.ingresses()
+	mappings := t.ports()
+	t.ingresses(mappings)
 
 	t.images()
 	t.initContainers()

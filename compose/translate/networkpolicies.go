@@ -1,13 +1,8 @@
 package translate
 
 import (
-	"cmp"
-	"net/netip"
 	"slices"
-	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
-	v1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -48,56 +43,33 @@ func (t *translation) isolateNetworks() {
 }
 
 // admitPublished lets clients of any network through to the pod's published ports. Those that are published on a
-// loopback address alone are open to the peers, and not to the pods of other networks.
-func (t *translation) admitPublished(p *pod) {
-	var open, loopback []types.ServicePortConfig
-	for _, s := range p.services {
-		for _, port := range s.Ports {
-			if addr, err := netip.ParseAddr(strings.Trim(port.HostIP, "[]")); err == nil && addr.IsLoopback() {
-				loopback = append(loopback, port)
-			} else {
-				open = append(open, port)
-			}
+// loopback address are open to the peers, and not to the pods of other networks.
+func (t *translation) admitPublished(p *pod, mappings []mapping) {
+	var open, loopback []networkingv1.NetworkPolicyPort
+	for _, m := range mappings {
+		port := networkingv1.NetworkPolicyPort{Protocol: &m.host.Protocol, Port: new(intstr.FromInt32(int32(m.target)))}
+		if m.host.First != m.host.Last { // it leads to the same numbers
+			port.EndPort = new(int32(m.host.Last))
+		}
+		if m.host.Addr.IsLoopback() {
+			loopback = append(loopback, port)
+		} else {
+			open = append(open, port)
 		}
 	}
 	t.admitPorts(p, "ports.", open, nil)
 	t.admitPorts(p, "loopback-ports.", loopback, map[string]string{podoptions.PeersOnlyAnnotation: "true"})
 }
 
-func (t *translation) admitPorts(p *pod, prefix string, ports []types.ServicePortConfig, annotations map[string]string) {
-	ranges := targetRanges(ports)
-	if len(ranges) == 0 { // a rule without ports would admit all
+func (t *translation) admitPorts(p *pod, prefix string, ports []networkingv1.NetworkPolicyPort, annotations map[string]string) {
+	if len(ports) == 0 { // a rule without ports would admit all
 		return
 	}
 	policy := &networkingv1.NetworkPolicy{ObjectMeta: t.metaFor(p, prefix+p.name), Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: metav1.LabelSelector{MatchLabels: p.selector()},
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
-		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: ranges}},
+		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: ports}},
 	}}
 	policy.Annotations = annotations
 	t.add(policy)
-}
-
-// targetRanges are the containers' ports, with neighbours joined: the loader makes an entry of each port of a range.
-func targetRanges(ports []types.ServicePortConfig) (ranges []networkingv1.NetworkPolicyPort) {
-	protocol := func(port types.ServicePortConfig) v1.Protocol {
-		return v1.Protocol(strings.ToUpper(cmp.Or(port.Protocol, "tcp")))
-	}
-	ports = slices.SortedFunc(slices.Values(ports), func(a, b types.ServicePortConfig) int {
-		return cmp.Or(cmp.Compare(protocol(a), protocol(b)), cmp.Compare(a.Target, b.Target))
-	})
-	var last int32
-	for _, port := range ports {
-		target, n := int32(port.Target), len(ranges)
-		switch {
-		case n == 0 || *ranges[n-1].Protocol != protocol(port) || target > last+1:
-			ranges = append(ranges, networkingv1.NetworkPolicyPort{
-				Protocol: new(protocol(port)), Port: new(intstr.FromInt32(target)),
-			})
-		case target > last:
-			ranges[n-1].EndPort = &target
-		}
-		last = target
-	}
-	return ranges
 }

@@ -15,7 +15,7 @@ import (
 func (t *translation) setResolver(p *pod, on []network) {
 	dns := &podoptions.DNS{
 		IPv6:     slices.ContainsFunc(on, func(n network) bool { return n.ipv6 }),
-		Internal: len(on) > 0 && !slices.ContainsFunc(on, func(n network) bool { return !n.internal }),
+		Internal: allInternal(on),
 	}
 	p.options.DNS = dns
 	var config v1.PodDNSConfig

@@ -9,10 +9,18 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-const noMACAddress = "a pod has a MAC address of its own, which no other machine sees"
+const (
+	noMACAddress = "a pod has a MAC address of its own, which no other machine sees"
+	// dockerGateway is the machine on Docker's default network. Many files name it to reach a program there.
+	dockerGateway = "172.17.0.1"
+)
 
 // reportNetworks tells what is not kept of the networks that enabled services are on.
 func (t *translation) reportNetworks() {
+	for _, where := range t.mentionsOf(dockerGateway) {
+		t.warn(where, "%s is the machine only under Docker: write host.docker.internal, with extra_hosts: "+
+			"[host.docker.internal:host-gateway]", dockerGateway)
+	}
 	for key, config := range t.project.Networks {
 		used := slices.ContainsFunc(t.services(), func(s *service) bool {
 			_, on := s.Networks[key]
@@ -81,17 +89,21 @@ func (t *translation) reportStaticAddress(s *service, path, address string) {
 	if address == "" {
 		return
 	}
-	if where := t.mentionOf(address); where != "" {
-		t.refuse(path, "a pod cannot have a fixed address, and %s names %s: write the name %s there, which always "+
-			"has the same address", where, address, s.Name)
+	places := t.mentionsOf(address)
+	if len(places) == 0 {
+		t.warn(path, "a pod cannot have a fixed address: where a configuration file names %s, write the name %s",
+			address, s.Name)
 		return
 	}
-	t.warn(path, "a pod cannot have a fixed address: where a configuration file names %s, write the name %s",
-		address, s.Name)
+	cure := "write the name " + s.Name + " there, which always has the same address"
+	if slices.ContainsFunc(places, func(place string) bool { return strings.HasSuffix(place, ".dns") }) {
+		cure += "; for dns, which takes no names, publish port 53 of " + s.Name + " and write the addresses of peers"
+	}
+	t.refuse(path, "a pod cannot have a fixed address, and %s is named in %s: %s", address, strings.Join(places, ", "), cure)
 }
 
-// mentionOf returns the path of the first key whose value has the IP address in it, "" if there is none.
-func (t *translation) mentionOf(address string) string {
+// mentionsOf returns the paths of the keys whose values have the IP address in them, sorted.
+func (t *translation) mentionsOf(address string) []string {
 	before, after := `[^0-9.]`, `[^0-9]`
 	if strings.Contains(address, ":") {
 		before, after = `[^0-9a-f]`, `[^0-9a-f]`
@@ -114,10 +126,6 @@ func (t *translation) mentionOf(address string) string {
 	for name, config := range t.project.Configs {
 		texts["configs."+name] = []string{config.Content}
 	}
-	for _, path := range slices.Sorted(maps.Keys(texts)) {
-		if slices.ContainsFunc(texts[path], whole.MatchString) {
-			return path
-		}
-	}
-	return ""
+	maps.DeleteFunc(texts, func(_ string, values []string) bool { return !slices.ContainsFunc(values, whole.MatchString) })
+	return slices.Sorted(maps.Keys(texts))
 }
