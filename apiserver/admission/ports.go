@@ -17,12 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
-const (
-	// firstUnprivileged is the first port that any namespace may publish, as any user of a machine may bind it.
-	firstUnprivileged = 1024
-	// maxPublished bounds the ports of one Service, a range counted as one. Each is a chain on every peer.
-	maxPublished = 1000
-)
+// maxPublished bounds the ports of one Service, a range counted as one. Each is a chain on every peer.
+const maxPublished = 1000
 
 // validatePorts refuses a Service that takes a port of the peers from the cluster or from another namespace. A clash
 // inside a namespace is only warned of: a port may be on its way from one Service to another.
@@ -54,10 +50,11 @@ func (p *holders) validatePorts(ctx context.Context, a admission.Attributes, svc
 	if len(added) == 0 {
 		return nil
 	}
-	i := slices.IndexFunc(added, func(port published.Port) bool { return port.First < firstUnprivileged })
-	if i >= 0 && !h.shared[metav1.NamespaceSystem] && !p.isAdministrator(ctx, a) {
-		return admission.NewForbidden(a, fmt.Errorf("only an administrator may publish %s: use a port from %d on; or %s",
-			added[i], firstUnprivileged, sharing.Cure(metav1.NamespaceSystem, h.namespace)))
+	// As for a peer's address in externalIPs. Who has a port also gets what the peers' own programs send to localhost.
+	if !h.shared[metav1.NamespaceSystem] && !p.isAdministrator(ctx, a) {
+		return admission.NewForbidden(a, fmt.Errorf("only an administrator may open %s on the peers: use an Ingress "+
+			"(in a Compose file: x-rookery: {hosts: [NAME]}); or %s",
+			added[0], sharing.Cure(metav1.NamespaceSystem, h.namespace)))
 	}
 	claims, err := p.portClaims(ctx, added, others)
 	if err != nil {

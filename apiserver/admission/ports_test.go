@@ -49,24 +49,27 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 	}
 	serving := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a", Annotations: map[string]string{"open": "80"}}}
 	serving.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+	system := &corev1.Namespace{ObjectMeta: in("", metav1.NamespaceSystem)}
+	system.Annotations = map[string]string{"rookery.io/share-with": "blog"}
 	nodePort := &core.Service{Spec: core.ServiceSpec{Type: core.ServiceTypeNodePort, Ports: []core.ServicePort{{NodePort: 32400}}}}
 	for name, c := range map[string]struct {
 		group, namespace string
 		obj, old, also   runtime.Object
 		want             string
 	}{
-		"a free port":           {"", "blog", asks(2283), nil, nil, ""},
+		"a free port":           {"admin", "blog", asks(2283), nil, nil, ""},
 		"another's":             {"admin", "blog", asks(8080), nil, nil, "refused: 8080/tcp is published by the Service shop/plex"},
-		"within a range":        {"", "blog", asks(8000, published.RangesAnnotation, "8000-8100"), nil, nil, "refused: 8080/tcp is"},
-		"its own namespace's":   {"", "shop", asks(8080), nil, nil, "warned: only one of the two"},
+		"within a range":        {"admin", "blog", asks(8000, published.RangesAnnotation, "8000-8100"), nil, nil, "refused: 8080/tcp is"},
+		"its own namespace's":   {"admin", "shop", asks(8080), nil, nil, "warned: only one of the two"},
 		"what it has already":   {"", "blog", asks(8080), asks(8080), nil, ""},
 		"the peers'":            {"admin", "blog", asks(6443), nil, nil, "refused: change the setting port"},
-		"a node port":           {"", "blog", asks(30080), nil, nil, "refused: a node port of the Service shop/plex"},
+		"a node port":           {"admin", "blog", asks(30080), nil, nil, "refused: a node port of the Service shop/plex"},
 		"as a node port":        {"", "blog", nodePort, nil, nil, "refused: the node port 32400/tcp is published"},
-		"a host port":           {"", "blog", asks(9100), nil, nil, "refused: 127.0.0.1:9100/tcp is a hostPort of the pod shop/agent"},
-		"at another address":    {"", "blog", asks(9100, published.AddressAnnotation, "192.0.2.1"), nil, nil, ""},
+		"a host port":           {"admin", "blog", asks(9100), nil, nil, "refused: 127.0.0.1:9100/tcp is a hostPort of the pod shop/agent"},
+		"at another address":    {"admin", "blog", asks(9100, published.AddressAnnotation, "192.0.2.1"), nil, nil, ""},
 		"no address":            {"", "blog", asks(9100, published.AddressAnnotation, "localhost"), nil, nil, "refused: not an address"},
-		"privileged":            {"", "blog", asks(53), nil, nil, "refused: only an administrator"},
+		"by a namespace's user": {"", "blog", asks(5432), nil, nil, "refused: only an administrator"},
+		"who was allowed to":    {"", "blog", asks(53), nil, system, ""},
 		"80 without an Ingress": {"admin", "blog", asks(80), nil, ingress("theirs"), ""},
 		"80 with one":           {"admin", "blog", asks(80), nil, ingress("ours"), "refused: needed by the Ingress shop/site"},
 		"80 with a Gateway":     {"admin", "blog", asks(80), nil, serving, "refused: open for a Gateway"},
