@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/docker/go-units"
 	v1 "k8s.io/api/core/v1"
@@ -102,6 +103,7 @@ func (m *mounting) keepImmutable(key string, claim, old *v1.PersistentVolumeClai
 // attachClaim mounts a claim, or a part of it. inPod is made the name of the pod's volume.
 func (m *mounting) attachClaim(u user, inPod, claim, subPath string) *v1.VolumeMount {
 	switch {
+	case m.onManyMachines(claim):
 	case u.pod.kind == kindDaemonSet:
 		m.refuse(u.mount.key, "a global service runs on every peer, and the volume at %s is on one at a time. "+
 			"Use an absolute path, a named volume that only global services have, or a small directory with :ro", u.mount.Target)
@@ -136,4 +138,40 @@ func (m *mounting) joinGroups() {
 			}
 		}
 	}
+}
+
+// warnOfStranded warns if the plan has a new claim while the files have dropped an old one. A renamed directory has
+// what it had before the first `up`, and a renamed volume nothing: the data is in the old claim.
+func (m *mounting) warnOfStranded() {
+	var fresh []string
+	for _, object := range m.plan.Objects {
+		claim, is := object.(*v1.PersistentVolumeClaim)
+		if is && m.site.Claims[claim.Name] == nil && claim.Labels[compose.ClaimLabel] != compose.AnonymousClaim {
+			fresh = append(fresh, claim.Name)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
+		if claim := m.site.Claims[name]; len(fresh) > 0 && m.dropped(claim) {
+			m.warn("volumes", "the claim %s has the data of %s, which the files no longer name, and %s begins without it. "+
+				"If that was renamed, write the old name again, or copy the data with `rookery volumes export %s/%[1]s -`",
+				name, claim.Annotations[compose.SourceAnnotation], strings.Join(fresh, ", "), m.plan.Namespace)
+		}
+	}
+}
+
+// dropped tells whether a claim is of a named volume or a relative path that no service of any profile has.
+func (m *mounting) dropped(claim *v1.PersistentVolumeClaim) bool {
+	kind, source := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+	if kind == "" || kind == compose.AnonymousClaim || m.made["claim/"+claim.Name] {
+		return false
+	}
+	for _, s := range m.project.AllServices() {
+		for _, mount := range s.Volumes {
+			if kind == compose.NamedClaim && m.project.Volumes[mount.Source].Name == source ||
+				kind != compose.NamedClaim && below(mount.Source, m.place(source)) {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -79,10 +79,7 @@ func (m *mounting) mountFile(u user) {
 		m.refuse(u.mount.key, "%v", err)
 		return
 	}
-	if !u.mount.ReadOnly {
-		m.note(u.mount.key, "what the container writes to %s is lost with its pod. Mount it with :ro if it is only read, "+
-			"or with x-rookery: {class: replicated} to keep it in a volume", shown(u.relative()))
-	}
+	m.warnOfWrites(u, own)
 	name := path.Base(u.mount.Source)
 	secret := own.mode&0o004 == 0 || looksSecret(name, string(content))
 	u.attachFile(m.addContent(name, content, secret), secret, contentKey, own)

@@ -162,9 +162,14 @@ func (m *mounting) placeMissing() {
 			peers = m.site.Peers
 		}
 		peer := peers[max(slices.Index(peers, m.site.Local), 0)]
+		_, absent := m.stat(source)
 		for _, u := range users {
-			u.pod.restrict([]string{peer}, u.mount.key)
-			m.note(u.mount.key, "%s does not exist: it is created on %s, and pins the service there", source, peer)
+			if u.pod.restrict([]string{peer}, u.mount.key); absent != nil {
+				m.note(u.mount.key, "%s does not exist: it is created on %s, and pins the service there", source, peer)
+			} else {
+				m.warn(u.mount.key, "%s is on this machine and on no peer: the service gets an empty directory on %s. "+
+					"To send it the files, write a relative path", source, peer)
+			}
 		}
 	}
 }

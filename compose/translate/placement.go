@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // restrict pins the pod to those of its peers that are also among these, because of the key at path. Placement
@@ -71,24 +73,27 @@ func (t *translation) volumeGroups() (groups [][]*pod) {
 	return groups
 }
 
-// exclusiveClaims returns the pod's claims that are on one machine at a time. One that is not in the plan counts.
+// exclusiveClaims returns the pod's claims that are on one machine at a time.
 func (t *translation) exclusiveClaims(p *pod) (claims []string) {
-	for _, volume := range p.template.Spec.Volumes {
-		if source := volume.PersistentVolumeClaim; source != nil && !t.onManyMachines(source.ClaimName) {
+	for _, v := range p.template.Spec.Volumes {
+		if source := v.PersistentVolumeClaim; source != nil && !t.onManyMachines(source.ClaimName) {
 			claims = append(claims, source.ClaimName)
 		}
 	}
 	return claims
 }
 
+// onManyMachines tells a claim such as one on NFS. The cluster's own volumes are on one, whatever their access mode.
 func (t *translation) onManyMachines(name string) bool {
-	for _, object := range t.plan.Objects {
-		if claim, isClaim := object.(*v1.PersistentVolumeClaim); isClaim && claim.Name == name {
-			modes := claim.Spec.AccessModes
-			return slices.Contains(modes, v1.ReadWriteMany) || slices.Contains(modes, v1.ReadOnlyMany)
-		}
+	claim := t.site.Claims[name]
+	if claim == nil {
+		return false
 	}
-	return false
+	if class := claim.Spec.StorageClassName; class != nil && (*class == volume.KindReplicated || *class == volume.KindLocal) {
+		return false
+	}
+	modes := claim.Spec.AccessModes
+	return slices.Contains(modes, v1.ReadWriteMany) || slices.Contains(modes, v1.ReadOnlyMany)
 }
 
 // checkPlaceable refuses a group whose pins and rules no peer can meet.

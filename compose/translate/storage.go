@@ -60,6 +60,7 @@ func (t *translation) storage() {
 	}
 	m.joinGroups()
 	m.placeMissing()
+	m.warnOfStranded()
 }
 
 // mountsOf returns all mounts of a service by target. Its own override those of volumes_from, and these the image's.

@@ -73,7 +73,7 @@ func withVolumes(list string) string { return "services: {a: {image: x, volumes:
 func TestMounts(t *testing.T) {
 	files := []string{
 		"data/db/PG_VERSION", "17", "conf/site.conf", "listen 80;", "app.conf", "a 1", "app.env", "PASSWORD=x",
-		"empty.json", "", "app.db", "SQLite format 3\x00…", "large", strings.Repeat("x", maxContent+1),
+		"bolt", "\x00\x00\xed", "empty.json", "", "app.db", "SQLite format 3\x00…", "large", strings.Repeat("x", maxContent+1),
 	}
 	for list, want := range map[string]string{
 		"./data:/d":                      "/d=directory:data",
@@ -83,7 +83,9 @@ func TestMounts(t *testing.T) {
 		"./data:/d, ./data-2:/e":         "/d=directory:data /e=directory:data-2",
 		"./conf:/c:ro":                   "/c=secret,ro",
 		"./conf:/c:ro, ./conf:/w":        "/c=directory:conf,ro /w=directory:conf",
-		"./app.conf:/c":                  "/c=configMap",
+		"./app.conf:/etc/a.conf":         "/etc/a.conf=configMap",
+		"./app.conf:/etc/acme.json":      "/etc/acme.json=file:app.conf#file",
+		"./bolt:/b.db":                   "/b.db=file:bolt#file",
 		"./app.env:/c:ro":                "/c=secret,ro",
 		".:/src, ./app.conf:/c:ro":       "/c=configMap,ro /src=directory:.",
 		".:/src, ./app.conf:/c":          "/c=directory:.#app.conf /src=directory:.",
@@ -339,4 +341,53 @@ func TestADirectoryThatIsOnlyReadFollowsItsFiles(t *testing.T) {
 	if got := strings.Join(names, " "); got != ". sites sites/a.conf" {
 		t.Errorf("the archive has %s", got)
 	}
+}
+
+func TestWritesThatWouldBeLostAreWarnedOf(t *testing.T) {
+	files := []string{"text", "a", "wal", sqliteMagic + "\x10\x00\x02\x02", "journal", sqliteMagic + "\x10\x00\x01\x01"}
+	for list, says := range map[string]string{
+		"./text:/app/settings.json": "is lost with its pod", "./text:/config/app.conf": "is lost with its pod",
+		"./text:/zones/a.db": "is lost with its pod", "./wal:/app.db": "WAL mode",
+		"./text:/etc/nginx/nginx.conf": "", "./text:/init.sql": "", "./text:/app/settings.json:ro": "", "./journal:/app.db": "",
+	} {
+		t.Run(list, func(t *testing.T) {
+			if o := translated(t, withVolumes(list), files...); says == "" {
+				o.wantQuiet()
+			} else {
+				o.wantFinding(compose.Warning, "services.a.volumes", says)
+			}
+		})
+	}
+}
+
+func TestDataThatARenameLeavesBehindIsWarnedOf(t *testing.T) {
+	const volumes = "\nvolumes: {old: , new: }"
+	site := after(translated(t, withVolumes("./data:/d, old:/v")+volumes), threePeers())
+	for list, says := range map[string]string{
+		"./moved:/d, old:/v": "has the data of data,", "new:/d, old:/v": "has the data of data,",
+		"./data:/d, new:/v": "has the data of app_old,",
+	} {
+		translatedAt(t, site, withVolumes(list)+volumes).wantFinding(compose.Warning, "volumes", says)
+	}
+	translatedAt(t, site, withVolumes("old:/v")+volumes).wantQuiet()
+	translatedAt(t, site, `
+services:
+  a: {image: x, volumes: ["new:/v"]}
+  b: {image: x, profiles: [off], volumes: ["./data/sub:/d", "old:/v"]}`+volumes).wantQuiet()
+}
+
+func TestASourceThatIsMissingIsNotSaidToBeCopied(t *testing.T) {
+	translated(t, withVolumes("./absent:/d")).wantFinding(compose.Note, "services.a.volumes", "./absent does not exist")
+	translated(t, withVolumes("./absent:/d:ro")).wantFinding(compose.Note, "services.a.volumes", "an empty directory")
+	translated(t, withVolumes(t.TempDir()+":/d")).wantFinding(compose.Warning, "services.a.volumes", "on no peer")
+}
+
+func TestAGlobalServiceMountsAClaimThatMachinesShare(t *testing.T) {
+	const file = "services: {a: {image: x, deploy: {mode: global}, volumes: [nas:/n]}}\nvolumes: {nas: {external: true}}"
+	site, claim := threePeers(), &v1.PersistentVolumeClaim{}
+	claim.Spec.AccessModes = []v1.PersistentVolumeAccessMode{v1.ReadWriteMany}
+	site.Claims = map[string]*v1.PersistentVolumeClaim{"nas": claim}
+	translatedAt(t, site, file).wantQuiet()
+	claim.Spec.StorageClassName = new(volume.KindReplicated)
+	translatedAt(t, site, file).wantFinding(compose.Refusal, "services.a.volumes", "global service")
 }

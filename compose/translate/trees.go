@@ -120,26 +120,15 @@ func treeClaim(kind, relative string) string {
 	return suffixed(cmp.Or(plainLabel(relative), kind), hashOf(kind, relative))
 }
 
-// isData tells whether a file has to be in a claim: it is written to and empty or a database, or it is too large for a
-// Secret, or the mount asks for that.
-func (m *mounting) isData(u user, info fs.FileInfo) bool {
-	if info.Size() > maxContent || u.mount.wishes != (claimExtension{}) {
-		return true
-	}
-	if u.mount.ReadOnly {
-		return false
-	}
-	content, _ := fs.ReadFile(m.site.Files, fsPath(u.mount.Source)) // one that cannot be read is refused as a file
-	return info.Size() == 0 || strings.HasPrefix(string(content), "SQLite format 3\x00")
-}
-
 // settleTree makes the claim of a tree, or its archive.
 func (m *mounting) settleTree(tr *tree) {
 	if len(tr.users) == 0 {
 		return
 	}
 	first := tr.users[0].mount
-	if _, err := m.stat(tr.source); !tr.exists && errors.Is(err, fs.ErrNotExist) && !first.creates() {
+	_, err := m.stat(tr.source)
+	missing := errors.Is(err, fs.ErrNotExist)
+	if missing && !tr.exists && !first.creates() {
 		m.refuse(first.key, "%s does not exist, and create_host_path is false: create it", tr.source)
 	}
 	var wishes claimExtension
@@ -153,14 +142,27 @@ func (m *mounting) settleTree(tr *tree) {
 	readOnly := !slices.ContainsFunc(tr.users, func(u user) bool { return !u.mount.ReadOnly })
 	if readOnly && !tr.exists && tr.kind == compose.DirectoryClaim && wishes == (claimExtension{}) && m.innerTrees(tr) == nil {
 		if tr.archive = m.pack(tr.source); tr.archive != nil {
+			if missing {
+				m.note(first.key, "%s does not exist, so the service sees an empty directory", shown(tr.relative))
+			}
 			return
 		}
 	}
 	m.claimTree(tr, first.key, wishes)
 	if !tr.exists {
-		m.note(first.key, "%s is copied once into the volume %s. The service uses that copy, and %[1]s is never changed",
-			shown(tr.relative), tr.claim)
+		m.noteNewTree(first.key, tr, missing)
 	}
+	if !readOnly && tr.kind == compose.FileClaim {
+		m.warnOfWAL(first.key, tr)
+	}
+}
+
+func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
+	what := "is copied once into the volume %s. The service uses that copy, and %[1]s is never changed"
+	if missing {
+		what = "does not exist, and is not created: the service keeps its data in the volume %s"
+	}
+	m.note(key, "%s "+what, shown(tr.relative), tr.claim)
 }
 
 func (m *mounting) claimTree(tr *tree, key string, wishes claimExtension) {
