@@ -42,7 +42,7 @@ func (a *Adoption) finished(ctx context.Context) (some bool, _ error) {
 		if !adopted(claim) {
 			continue
 		}
-		if waits, err := awaits(ctx, a.filler, claim); err != nil || waits {
+		if waits, err := a.filler.Awaits(ctx, claim); err != nil || waits {
 			return false, err
 		}
 		some = true

@@ -10,7 +10,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
@@ -33,8 +32,8 @@ func Notice(ctx context.Context, filler fill.Filler, model *types.Project, plan 
 		if !adopted(claims[name]) || claims[name].DeletionTimestamp != nil {
 			continue
 		}
-		waits, err := awaits(ctx, filler, claims[name])
-		if err != nil && !apierrors.IsForbidden(err) && !apierrors.IsNotFound(err) { // then its pods say what it lacks
+		waits, err := filler.Awaits(ctx, claims[name])
+		if err != nil {
 			return err
 		}
 		if waits {

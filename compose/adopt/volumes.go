@@ -13,7 +13,6 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
@@ -167,16 +166,4 @@ func hasFiles(path string) bool {
 	defer dir.Close()
 	_, err = dir.Readdirnames(1)
 	return !errors.Is(err, io.EOF)
-}
-
-// awaits tells whether a claim has never had files, and waits for them.
-func awaits(ctx context.Context, filler fill.Filler, claim *v1.PersistentVolumeClaim) (bool, error) {
-	if claim.Spec.VolumeName == "" {
-		return claim.Annotations[volumes.ImportAnnotation] == volumes.ImportFirst, nil
-	}
-	pv, err := filler.API.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
-	if err != nil {
-		return false, fmt.Errorf("read the volume of claim %s: %w", claim.Name, err)
-	}
-	return volumes.AwaitsImport(pv), nil
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"k8s.io/apimachinery/pkg/api/equality"
-	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
@@ -42,35 +41,15 @@ func templatePath(fields ...string) []string { return append([]string{"spec", "t
 
 func restartedPath() []string { return templatePath("metadata", "annotations", restartedAnnotation) }
 
-// inherit takes over from the live object what the plan must not change.
+// inherit keeps the time of a workload's last restart, so that the plan does not restart it again.
 func (c *change) inherit() error {
-	var paths [][]string
-	switch kind := c.want.GetKind(); {
-	case c.live == nil:
-	case kind == kindDeployment || kind == kindDaemonSet:
-		paths = append(paths, restartedPath())
-	case kind == kindClaim: // it may have been restored, or have grown
-		paths = [][]string{{"spec", "accessModes"}, {"spec", "storageClassName"}, {"spec", "volumeMode"}}
-		if size, wanted := sizeOf(c.live), sizeOf(c.want); size.Cmp(wanted) > 0 {
-			paths = append(paths, sizePath())
-		}
+	if kind := c.want.GetKind(); c.live == nil || kind != kindDeployment && kind != kindDaemonSet {
+		return nil
 	}
-	for _, path := range paths {
-		if value := field(c.live, path...); value != nil {
-			if err := unstructured.SetNestedField(c.want.Object, value, path...); err != nil {
-				return err
-			}
-		}
+	if value := field(c.live, restartedPath()...); value != nil {
+		return unstructured.SetNestedField(c.want.Object, value, restartedPath()...)
 	}
 	return nil
-}
-
-func sizePath() []string { return []string{"spec", "resources", "requests", "storage"} }
-
-func sizeOf(claim *object) resource.Quantity {
-	text, _ := field(claim, sizePath()...).(string)
-	size, _ := resource.ParseQuantity(text) // the API or the translation has written it
-	return size
 }
 
 // field is nil if the object has none at this path.

@@ -77,11 +77,16 @@ func (o DownOptions) choose(s *snapshot) []*workload {
 
 // hasVolume tells whether a claim is among the volumes that this `down` is about.
 func (o DownOptions) hasVolume(claim *v1.PersistentVolumeClaim, leaving []*workload) bool {
-	if len(o.Services) > 0 && !slices.ContainsFunc(leaving, func(w *workload) bool { return w.mounts(claim.Name) }) {
+	mounted := slices.ContainsFunc(leaving, func(w *workload) bool { return w.mounts(claim.Name) })
+	switch service := ownerOf(claim); {
+	case len(o.Services) > 0 && !mounted && !slices.Contains(o.Services, service):
 		return false
-	}
-	if o.Model == nil || claim.Labels[compose.ClaimLabel] != compose.NamedClaim {
+	case o.Model == nil:
 		return true
+	case service != "": // it outlasts `down`, so it may be of an orphan or of another profile
+		_, enabled := o.Model.Services[service]
+		_, disabled := o.Model.DisabledServices[service]
+		return mounted || enabled || o.RemoveOrphans && !disabled
 	}
 	for _, volume := range o.Model.Volumes {
 		if volume.Name == claim.Annotations[compose.SourceAnnotation] {

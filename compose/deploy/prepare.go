@@ -110,6 +110,7 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if err := u.filler().Prepare(ctx, u.plan, u.survey.Site.Claims); err != nil {
 		return nil, err
 	}
+	u.refuseCopiesInUse()
 	return u, p.judge(u.findings(services))
 }
 
@@ -196,7 +197,7 @@ func (p *Project) judge(findings []compose.Finding) error {
 }
 
 func (u *upgrade) filler() fill.Filler {
-	return fill.Filler{API: u.api, Peers: u.client.Peers, Tell: func(line string) { u.note("volumes", "%s", line) }}
+	return fill.Filler{API: u.api, Peers: u.client.Peers, Tell: u.tell}
 }
 
 // beforeStart does what needs the namespace and the claims, and comes before any pod.

@@ -52,7 +52,10 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 		return err
 	}
 	if o.RenewAnonymous && !p.client.DryRun { // what is left is planned anew
-		if err := p.Remove(ctx, o.Services, RemoveOptions{Stop: true, Anonymous: true}); err != nil {
+		if len(o.Services) > 0 {
+			services = o.Services
+		}
+		if err := u.removeAnonymous(ctx, services); err != nil {
 			return err
 		}
 		o.RenewAnonymous, o.Images = false, ImageOptions{Progress: o.Images.Progress}

@@ -28,8 +28,8 @@ import (
 type Filler struct {
 	API   kubernetes.Interface
 	Peers transfer.Peers // a client of /rookery/v1
-	// Tell gets a line for a person when a directory with files is being copied. It is called concurrently.
-	Tell func(line string)
+	// Tell gets what a person should know of a copy: that it takes long, or may be torn. It is called concurrently.
+	Tell func(compose.Finding)
 }
 
 // Claims returns the claims of a namespace, for [compose.Site].
@@ -46,8 +46,12 @@ func Claims(ctx context.Context, api kubernetes.Interface, namespace string) (
 	return claims, nil
 }
 
-// atOnce is how many claims are looked at or filled at a time: most of the time of a small one is waiting.
-const atOnce = 4
+const (
+	// atOnce is how many claims are looked at or filled at a time: most of the time of a small one is waiting.
+	atOnce = 4
+	// large is the number of bytes from which on a copy takes long enough to be announced.
+	large = 50 << 20
+)
 
 // Run fills the claims of plan.Fills that have never had files, and returns when they have. The claims must exist.
 func (f Filler) Run(ctx context.Context, plan *compose.Plan) error {
@@ -77,7 +81,7 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 	if claim.DeletionTimestamp != nil {
 		return errors.New("the claim is being deleted: stop the pods that use it with `rookery compose down`")
 	}
-	if awaits, err := f.awaits(ctx, claim); err != nil || !awaits {
+	if awaits, err := f.Awaits(ctx, claim); err != nil || !awaits {
 		return err
 	}
 	before, err := look(fill.Source)
@@ -92,15 +96,15 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 	if err := f.record(ctx, claim, before.fingerprint); err != nil {
 		return err
 	}
-	if before.entries > 0 {
-		f.tell("Copying %s (%s) into the volume %s on %s", fill.Source, before.size(), fill.Claim, peer)
+	if before.partial || before.bytes >= large {
+		f.tell(compose.Note, fill, "copying %s (%s) into the volume %s on %s", fill.Source, before.size(), fill.Claim, peer)
 	}
 	if err := f.send(ctx, claim, fill, peer); err != nil {
 		return err
 	}
 	if after, err := look(fill.Source); err != nil || after.fingerprint != before.fingerprint {
-		f.tell("%s has changed during the copy. If a database was running on it, stop that and copy it again: %s",
-			fill.Source, again(claim))
+		f.tell(compose.Warning, fill, "%s has changed during the copy. If a database was running on it, "+
+			"stop that and copy it again: %s", fill.Source, again(claim))
 	}
 	return nil
 }
@@ -131,9 +135,9 @@ func (f Filler) record(ctx context.Context, claim *v1.PersistentVolumeClaim, fin
 	return err
 }
 
-func (f Filler) tell(format string, args ...any) {
+func (f Filler) tell(severity compose.Severity, fill compose.Fill, format string, args ...any) {
 	if f.Tell != nil {
-		f.Tell(fmt.Sprintf(format, args...))
+		f.Tell(compose.Finding{Severity: severity, Path: fill.Path, Message: fmt.Sprintf(format, args...)})
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/fake"
@@ -169,6 +170,29 @@ func TestChoose(t *testing.T) {
 	}{{nil, "b", "b"}, {nil, "away", "a"}, {nil, "cordoned", "a"}, {pinned, "a", "b"}} {
 		if got, err := choose(nodes, c.pods, c.self); got != c.want {
 			t.Errorf("asked on %s with %d pins: got %q, %v, want %s", c.self, len(c.pods), got, err, c.want)
+		}
+	}
+}
+
+func TestAClaimIsFilledWhereItsPodsHaveTheirOtherVolumes(t *testing.T) {
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "old"}}
+	pv, err := volume.Provision(claim, volume.Classes()[0], "h2", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pv.Status.Phase = v1.VolumeBound
+	ready := v1.NodeStatus{Conditions: []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}}
+	f := Filler{Peers: &site{}, API: fake.NewClientset(pv, &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}, Status: ready},
+		&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h2"}, Status: ready})}
+	for other, want := range map[string]string{"old": "h2", "new": "h1"} {
+		user, plan := &appsv1.Deployment{}, &compose.Plan{Namespace: "app"}
+		for _, name := range []string{"data", other} {
+			source := v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: name}}
+			user.Spec.Template.Spec.Volumes = append(user.Spec.Template.Spec.Volumes, v1.Volume{VolumeSource: source})
+		}
+		plan.Objects = append(plan.Objects, user)
+		if got, err := f.peerFor(t.Context(), plan, "data"); got != want {
+			t.Errorf("beside the claim %s: got %q, %v, want %s", other, got, err, want)
 		}
 	}
 }

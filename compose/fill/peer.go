@@ -1,6 +1,7 @@
 package fill
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,9 +14,11 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// peerFor chooses the peer on which a claim is filled, and where its pods will therefore start.
+// peerFor chooses the peer on which a claim is filled, and where its pods will therefore start. It prefers
+// the one that has their other volumes, and then the one that answers, to which the files have the shortest way.
 func (f Filler) peerFor(ctx context.Context, plan *compose.Plan, claim string) (string, error) {
 	self, err := f.Peers.Self(ctx)
 	if err != nil {
@@ -25,12 +28,39 @@ func (f Filler) peerFor(ctx context.Context, plan *compose.Plan, claim string) (
 	if err != nil {
 		return "", fmt.Errorf("list nodes: %w", err)
 	}
-	return choose(nodes.Items, usersOf(plan, claim), self)
+	volumes, err := f.API.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return "", fmt.Errorf("list volumes: %w", err)
+	}
+	pods := usersOf(plan, claim)
+	return choose(nodes.Items, pods, cmp.Or(homeOf(volumes.Items, plan.Namespace, pods), self))
+}
+
+// homeOf returns a peer that has data of the pods already, that of a local volume first; "": none has. Their volumes
+// have to come together, and a local one cannot move.
+func homeOf(volumes []v1.PersistentVolume, namespace string, pods []*v1.Pod) (home string) {
+	for i := range volumes {
+		pv, ref := &volumes[i], volumes[i].Spec.ClaimRef
+		if ref == nil || ref.Namespace != namespace || pv.Status.Phase != v1.VolumeBound || volume.AwaitsImport(pv) ||
+			!slices.ContainsFunc(pods, func(pod *v1.Pod) bool { return uses(pod.Spec, ref.Name) }) {
+			continue
+		}
+		if home == "" || volume.Kind(pv) == volume.KindLocal {
+			home = volume.Home(pv)
+		}
+	}
+	return home
+}
+
+func uses(spec v1.PodSpec, claim string) bool {
+	return slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool {
+		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim
+	})
 }
 
 // choose returns the Ready node that suits the pods best: one that they may run on, then one that takes new pods, then
-// the peer that answers, to which the files have the shortest way.
-func choose(nodes []v1.Node, pods []*v1.Pod, self string) (string, error) {
+// the preferred one.
+func choose(nodes []v1.Node, pods []*v1.Pod, preferred string) (string, error) {
 	best, most := "", -1
 	for i := range nodes {
 		node := &nodes[i]
@@ -38,7 +68,7 @@ func choose(nodes []v1.Node, pods []*v1.Pod, self string) (string, error) {
 			continue
 		}
 		score := 0
-		for _, good := range []bool{allows(node, pods), takesPods(node), node.Name == self} {
+		for _, good := range []bool{allows(node, pods), takesPods(node), node.Name == preferred} {
 			if score *= 2; good {
 				score++
 			}
@@ -69,9 +99,6 @@ func allows(node *v1.Node, pods []*v1.Pod) bool {
 
 // usersOf returns a pod of each workload that names the claim.
 func usersOf(plan *compose.Plan, claim string) (pods []*v1.Pod) {
-	isClaim := func(v v1.Volume) bool {
-		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim
-	}
 	for _, object := range plan.Objects {
 		var spec v1.PodSpec
 		switch workload := object.(type) {
@@ -80,7 +107,7 @@ func usersOf(plan *compose.Plan, claim string) (pods []*v1.Pod) {
 		case *batchv1.Job:
 			spec = workload.Spec.Template.Spec
 		}
-		if slices.ContainsFunc(spec.Volumes, isClaim) {
+		if uses(spec, claim) {
 			pods = append(pods, &v1.Pod{Spec: spec})
 		}
 	}

@@ -42,7 +42,7 @@ func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[stri
 func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fill, claim *v1.PersistentVolumeClaim) (
 	none compose.Finding, err error) {
 	if claim != nil && claim.Spec.VolumeName != "" {
-		if awaits, err := f.awaits(ctx, claim); err != nil || !awaits {
+		if awaits, err := f.Awaits(ctx, claim); err != nil || !awaits {
 			return changed(fill, claim), err
 		}
 	}
@@ -79,8 +79,8 @@ func beginEmpty(plan *compose.Plan, name string) {
 	}
 }
 
-// awaits tells whether a claim has never had files, and waits for them.
-func (f Filler) awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bool, error) {
+// Awaits tells whether a claim has never had files, and waits for them.
+func (f Filler) Awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bool, error) {
 	if claim.Spec.VolumeName == "" {
 		return claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst, nil
 	}
@@ -105,11 +105,13 @@ func changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding
 		return compose.Finding{}
 	}
 	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
-		"%s has changed since it was copied into the claim %s, which does not follow it. To bring in single files, use "+
-			"`rookery compose cp`. To replace the volume's data: %s. To use the directory itself, on this machine only, "+
-			"write its absolute path. To end this warning: "+
-			"`rookery -n %s annotate --overwrite pvc %s %s=%s`",
-		fill.Source, claim.Name, again(claim), claim.Namespace, claim.Name, compose.FilledAnnotation, now.fingerprint)}
+		"%s has changed since it was copied into the claim %s, which does not follow it.\n"+
+			"  To bring in single files: `rookery compose cp`.\n"+
+			"  To replace the volume's data: %s.\n"+
+			"  If it is configuration, also mount it with :ro: up to 1 MB then follows each `up`.\n"+
+			"  To use the directory itself, on this machine only, write its absolute path.\n"+
+			"  To end this warning: `rookery -n %s annotate --overwrite pvc %[2]s %[5]s=%s`",
+		fill.Source, claim.Name, again(claim), claim.Namespace, compose.FilledAnnotation, now.fingerprint)}
 }
 
 func refusal(format string, args ...any) compose.Finding {
