@@ -4,9 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
@@ -66,6 +68,17 @@ func TestPodOptions(t *testing.T) {
 	}
 	if _, err := pods.Create(ctx, with(`"docker":true,"init":true`), create); err != nil {
 		t.Fatal(err)
+	}
+	set := &appsv1.StatefulSet{ObjectMeta: metav1.ObjectMeta{Name: "db"}}
+	set.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "db"}}
+	set.Spec.Template.Labels, set.Spec.Template.Spec.Containers = set.Spec.Selector.MatchLabels, with("").Spec.Containers
+	set.Spec.Template.Annotations = map[string]string{podoptions.Annotation: `{"volumes":{"data":{"fromImage":{"a":"/d"}}}}`}
+	claim := corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data"}}
+	claim.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	claim.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
+	set.Spec.VolumeClaimTemplates = append(set.Spec.VolumeClaimTemplates, claim)
+	if _, err := api.AppsV1().StatefulSets("safe").Create(ctx, set, create); err != nil {
+		t.Errorf("options for the volume of a claim template: %v", err)
 	}
 
 	for _, subresource := range [][]string{nil, {"status"}} {

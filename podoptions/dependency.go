@@ -1,6 +1,7 @@
 package podoptions
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -78,4 +79,33 @@ func Waits(pod *v1.Pod) string {
 		}
 	}
 	return ""
+}
+
+func (d Dependency) validate(pod *v1.PodSpec) error {
+	switch {
+	case !slices.Contains([]Condition{WhenStarted, WhenHealthy, WhenCompleted}, d.Condition):
+		return errors.New("the condition must be started, healthy or completed")
+	case d.Kind == "" && d.Name == "":
+		if !hasContainer(pod, d.Container) {
+			return errors.New("the pod has no such container: name the kind and name of the workload that has it")
+		}
+	case !slices.Contains([]string{"Deployment", "DaemonSet", "Job"}, d.Kind):
+		return errors.New("the kind must be Deployment, DaemonSet or Job")
+	case d.Name == "" || d.Container == "":
+		return errors.New("must have the names of a workload and of its container")
+	}
+	return nil
+}
+
+// waitsForItself follows a container's dependencies within its pod.
+func (o Options) waitsForItself(name string) bool {
+	seen := map[string]bool{}
+	for open := []string{name}; len(open) > 0; open = open[1:] {
+		for _, d := range o.Container(open[0]).DependsOn {
+			if d.Kind == "" && !seen[d.Container] {
+				seen[d.Container], open = true, append(open, d.Container)
+			}
+		}
+	}
+	return seen[name]
 }

@@ -1,6 +1,15 @@
 package podoptions
 
-import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
 
 // Lifecycle are options for when a container starts and starts again, and for its health. They are for the containers
 // of a pod, not for its init containers.
@@ -58,4 +67,65 @@ const (
 type Hook struct {
 	Command []string `json:"command"`
 	Exec
+}
+
+// validateLifecycle checks the [Lifecycle] of one container.
+func (o Options) validateLifecycle(path *field.Path, pod *v1.PodSpec, c *v1.Container) field.ErrorList {
+	f, l := &faults{path: path}, o.Container(c.Name).Lifecycle
+	if !hasContainer(pod, c.Name) && !reflect.ValueOf(l).IsZero() {
+		return field.ErrorList{field.Forbidden(path, "an init container has no restart, healthcheck, dependsOn or hooks")}
+	}
+	if l.Restart != nil {
+		f.check("restart", field.OmitValueType{}, l.Restart.Validate())
+	}
+	if l.Healthcheck != nil {
+		f.check("healthcheck", field.OmitValueType{}, l.Healthcheck.Validate())
+	}
+	for _, d := range l.DependsOn {
+		f.check("dependsOn", d.Container, d.validate(pod))
+	}
+	f.require(!o.waitsForItself(c.Name), "dependsOn", c.Name, "the container would wait for itself")
+	for _, h := range l.PostStart {
+		h.validate(f, "postStart", pod, c)
+	}
+	for _, h := range l.PreStop {
+		h.validate(f, "preStop", pod, c)
+	}
+	return f.list
+}
+
+func hasContainer(pod *v1.PodSpec, name string) bool {
+	return slices.ContainsFunc(pod.Containers, func(c v1.Container) bool { return c.Name == name })
+}
+
+// Validate says what is wrong with the policy, in the user's words.
+func (r Restart) Validate() error {
+	switch {
+	case !slices.Contains([]RestartPolicy{RestartNo, RestartOnFailure, RestartAlways}, r.Policy):
+		return fmt.Errorf("%q is not a restart policy: write no, on-failure or always", r.Policy)
+	case r.MaxAttempts < 0 || r.Window.Duration < 0 || r.Delay.Duration < 0:
+		return errors.New("the number of attempts, the window and the delay must not be negative")
+	}
+	return nil
+}
+
+// Validate says what is wrong with the health check, in the user's words.
+func (h Healthcheck) Validate() error {
+	if min(h.Interval.Duration, h.Timeout.Duration, h.StartPeriod.Duration, h.StartInterval.Duration) < 0 || h.Retries < 0 {
+		return errors.New("its durations and retries must not be negative")
+	}
+	switch {
+	case len(h.Test) == 0 || h.Test[0] == TestNone:
+	case h.Test[0] != TestCommand && h.Test[0] != TestShell:
+		return fmt.Errorf("its test begins with %q: write CMD, CMD-SHELL or NONE before the command", h.Test[0])
+	case len(h.Test) == 1:
+		return fmt.Errorf("its test has no command after %s", h.Test[0])
+	}
+	return nil
+}
+
+func (h Hook) validate(f *faults, name string, pod *v1.PodSpec, c *v1.Container) {
+	f.require(len(h.Command) > 0, name, field.OmitValueType{}, "a hook must have a command")
+	f.check(name, field.OmitValueType{}, h.Exec.Validate())
+	f.require(h.User == "" || mayRun(h.User, pod, c), name, h.User, "the user "+nonRootRule)
 }

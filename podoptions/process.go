@@ -1,12 +1,15 @@
 package podoptions
 
-// Sandbox are options for the namespaces that a pod's containers share.
-type Sandbox struct {
-	// Sysctls may be any that the kernel keeps for each namespace. They override those of the security context.
-	Sysctls map[string]string `json:"sysctls,omitempty"`
-	// HostUTS gives the pod the machine's host name.
-	HostUTS bool `json:"hostUTS,omitempty"`
-}
+import (
+	"cmp"
+	"encoding/json"
+	"path"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
 
 // DockerShmSize is the size of /dev/shm in Docker, in bytes. That of a pod in Podman is a little smaller.
 const DockerShmSize = 64 << 20
@@ -56,29 +59,97 @@ type Process struct {
 	Limits
 }
 
-// Limits are the bounds of a container that its resources cannot express.
-type Limits struct {
-	// Ulimits are by the name that ulimit and Docker have for them, such as nofile.
-	Ulimits map[string]Ulimit `json:"ulimits,omitempty"`
-	// PidsLimit bounds processes and threads. It cannot raise the peer's own limit.
-	PidsLimit int64 `json:"pidsLimit,omitempty"`
-	// CPUSet lists the CPUs that the container may run on, such as "0-2,5".
-	CPUSet string `json:"cpuset,omitempty"`
-	// Swap is how many bytes may be swapped out beyond the memory limit; -1: any number.
-	Swap int64 `json:"swap,omitempty"`
-	// OOMScoreAdj, from -1000 to 1000, replaces that of the pod's QoS class.
-	OOMScoreAdj *int `json:"oomScoreAdj,omitempty"`
-}
-
-// Ulimit is a resource limit of setrlimit(2); -1 is unlimited.
-type Ulimit struct {
-	Soft int64 `json:"soft"`
-	Hard int64 `json:"hard"`
-}
-
 // Device is a device file of the machine, or a directory of such.
 type Device struct {
 	Path        string `json:"path"`
 	Target      string `json:"target,omitempty"`      // in the container; empty: Path
 	Permissions string `json:"permissions,omitempty"` // letters of "rwm"; empty: all
+}
+
+func (p Process) validate(path *field.Path, pod *v1.PodSpec, c *v1.Container) field.ErrorList {
+	f := &faults{path: path}
+	p.validateUser(f, pod, c)
+	p.validateTmpfs(f, c)
+	p.validateDevices(f)
+	p.Limits.validate(f)
+	if p.StopSignal != "" {
+		f.check("stopSignal", p.StopSignal, checkSignal(p.StopSignal))
+	}
+	if p.Seccomp != "" {
+		var profile struct{ DefaultAction string }
+		f.require(json.Unmarshal([]byte(p.Seccomp), &profile) == nil && profile.DefaultAction != "",
+			"seccomp", field.OmitValueType{}, "must be a seccomp profile: a JSON object with a defaultAction")
+	}
+	return f.list
+}
+
+// validateUser keeps User from overriding the security context, which is what policies look at.
+func (p Process) validateUser(f *faults, pod *v1.PodSpec, c *v1.Container) {
+	if p.User != "" {
+		own, all := securityOf(pod, c)
+		f.check("user", p.User, checkUser(p.User))
+		f.require(cmp.Or(own.RunAsUser, own.RunAsGroup, all.RunAsUser, all.RunAsGroup) == nil,
+			"user", p.User, "cannot be combined with runAsUser or runAsGroup")
+		f.require(mayRun(p.User, pod, c), "user", p.User, nonRootRule)
+	}
+	for _, group := range p.Groups {
+		f.check("groups", group, checkAccount(group))
+	}
+	f.require(matches(`0?[0-7]{0,3}`, p.Umask), "umask", p.Umask, `must be in octal, such as "0022"`)
+}
+
+const nonRootRule = "must be a number other than 0 with runAsNonRoot"
+
+// mayRun tells whether runAsNonRoot lets a user run in the container. A name could be root's.
+func mayRun(user string, pod *v1.PodSpec, c *v1.Container) bool {
+	own, all := securityOf(pod, c)
+	return !*cmp.Or(own.RunAsNonRoot, all.RunAsNonRoot, new(false)) || matches(`0*[1-9][0-9]*(:.*)?`, user)
+}
+
+// securityOf returns the security contexts of a container and of its pod; neither is nil.
+func securityOf(pod *v1.PodSpec, c *v1.Container) (*v1.SecurityContext, *v1.PodSecurityContext) {
+	return cmp.Or(c.SecurityContext, &v1.SecurityContext{}), cmp.Or(pod.SecurityContext, &v1.PodSecurityContext{})
+}
+
+func (p Process) validateTmpfs(f *faults, c *v1.Container) {
+	f.require(p.ShmSize >= 0, "shmSize", p.ShmSize, "must not be negative")
+	for _, target := range sorted(p.Tmpfs) {
+		_, err := ParseTmpfs(p.Tmpfs[target])
+		f.check("tmpfs", target, err)
+		f.require(isPath(target), "tmpfs", target, "must be a clean absolute path other than /")
+		mounted := slices.ContainsFunc(c.VolumeMounts, func(m v1.VolumeMount) bool { return path.Clean(m.MountPath) == target })
+		f.require(!mounted, "tmpfs", target, "a volume is mounted there too")
+	}
+}
+
+func isPath(text string) bool {
+	return path.IsAbs(text) && path.Clean(text) == text && text != "/" && !strings.Contains(text, "\x00")
+}
+
+func (p Process) validateDevices(f *faults) {
+	for _, d := range p.Devices {
+		target := cmp.Or(d.Target, d.Path)
+		f.require(isPath(d.Path) && isPath(target), "devices", d.Path, "must have clean absolute paths")
+		f.require(!strings.Contains(target, ":"), "devices", d.Path, "needs a target without a colon")
+		f.require(isPermissions(d.Permissions), "devices", d.Permissions, "permissions must be letters of rwm")
+	}
+	for _, name := range p.CDIDevices {
+		f.require(IsCDIName(name), "cdiDevices", name, "must be a CDI name, such as nvidia.com/gpu=all")
+	}
+	for _, rule := range p.DeviceRules {
+		_, err := ParseDeviceRule(rule)
+		f.check("deviceRules", rule, err)
+	}
+}
+
+func (p Process) beyondBaseline() []string {
+	set := map[string]bool{
+		"rawSockets": p.RawSockets, "seccomp": p.Seccomp != "", "unmaskPaths": p.UnmaskPaths, "hostCgroups": p.HostCgroups,
+		"devices": len(p.Devices) > 0, "cdiDevices": len(p.CDIDevices) > 0, "deviceRules": len(p.DeviceRules) > 0,
+		"swap": p.Swap != 0, "oomScoreAdj": p.OOMScoreAdj != nil,
+	}
+	for name := range p.Ulimits {
+		set["ulimits."+name] = matches(machineUlimits, name)
+	}
+	return chosen(set)
 }

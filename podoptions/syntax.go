@@ -55,17 +55,6 @@ func isPermissions(text string) bool {
 	return strings.Trim(text, "rwm") == "" && once("r") && once("w") && once("m")
 }
 
-// SafeSysctls are those that have no effect on any other pod, as in kubelet; the kernels that Podman runs on have a
-// namespace for each. Any pod may have them in its security context, and needs no [Sandbox.Sysctls] for them.
-func SafeSysctls() []string {
-	return []string{
-		"kernel.shm_rmid_forced", "net.ipv4.ip_local_port_range", "net.ipv4.tcp_syncookies", "net.ipv4.ping_group_range",
-		"net.ipv4.ip_unprivileged_port_start", "net.ipv4.ip_local_reserved_ports", "net.ipv4.tcp_keepalive_time",
-		"net.ipv4.tcp_fin_timeout", "net.ipv4.tcp_keepalive_intvl", "net.ipv4.tcp_keepalive_probes", "net.ipv4.tcp_rmem",
-		"net.ipv4.tcp_wmem", "net.ipv4.tcp_slow_start_after_idle", "net.ipv4.tcp_notsent_lowat",
-	}
-}
-
 // TmpfsOptions are the mount options of a tmpfs. As in Docker it is noexec, nosuid and nodev unless they say otherwise.
 type TmpfsOptions struct {
 	ReadOnly, Exec, SUID, Dev bool

@@ -1,8 +1,11 @@
 package podoptions
 
 import (
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation/field"
@@ -49,6 +52,43 @@ func (o Options) BeyondBaseline() []string {
 		}
 	}
 	return names
+}
+
+// EnforceLabel of a Namespace has the level of the Pod Security Standards that its pods must meet.
+const EnforceLabel = "pod-security.kubernetes.io/enforce"
+
+// CheckLevel says which of the options a level of the Pod Security Standards forbids. An empty level forbids none.
+func (o Options) CheckLevel(level string) error {
+	beyond := o.BeyondBaseline()
+	if level == "" || level == "privileged" || len(beyond) == 0 {
+		return nil
+	}
+	return fmt.Errorf("PodSecurity %q: the annotation %s must not set %s", level, Annotation, strings.Join(beyond, ", "))
+}
+
+// faults collects what is wrong below one path.
+type faults struct {
+	path *field.Path
+	list field.ErrorList
+}
+
+// check notes err, if there is one.
+func (f *faults) check(name string, value any, err error) {
+	if err != nil {
+		f.list = append(f.list, field.Invalid(f.path.Child(name), value, err.Error()))
+	}
+}
+
+// require notes the rule, unless it holds.
+func (f *faults) require(holds bool, name string, value any, rule string) {
+	if !holds {
+		f.check(name, value, errors.New(rule))
+	}
+}
+
+// chosen are the sorted keys whose value is true.
+func chosen(set map[string]bool) []string {
+	return slices.DeleteFunc(sorted(set), func(name string) bool { return !set[name] })
 }
 
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }

@@ -1,10 +1,10 @@
 package admission
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
@@ -26,11 +26,8 @@ import (
 // templates too, it cannot change on a pod, and the Pod Security Standards hold for it.
 const podOptionsName = "PodOptions"
 
-// The labels of a namespace that Kubernetes' PodSecurity reads.
-const (
-	enforceLabel = "pod-security.kubernetes.io/enforce"
-	warnLabel    = "pod-security.kubernetes.io/warn"
-)
+// warnLabel of a Namespace has the level of the Pod Security Standards that Kubernetes' PodSecurity warns by.
+const warnLabel = "pod-security.kubernetes.io/warn"
 
 type podOptions struct {
 	*admission.Handler
@@ -83,35 +80,33 @@ func (p podOptions) Validate(ctx context.Context, a admission.Attributes, _ admi
 	if err := corev1conversion.Convert_core_PodSpec_To_v1_PodSpec(&template.Spec, &spec, nil); err != nil {
 		return fmt.Errorf("convert the pod's spec: %w", err)
 	}
+	if set, is := a.GetObject().(*apps.StatefulSet); is { // its pods have a volume for each of these
+		for _, claim := range set.Spec.VolumeClaimTemplates {
+			source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
+			spec.Volumes = append(spec.Volumes, corev1.Volume{Name: claim.Name, VolumeSource: source})
+		}
+	}
 	if errs := options.Validate(path, &spec); len(errs) > 0 {
 		return invalid(errs...)
 	}
-	return p.checkSecurity(ctx, a, options.BeyondBaseline(), isPod)
+	return p.checkSecurity(ctx, a, options, isPod)
 }
 
 // checkSecurity does as Kubernetes' PodSecurity: it refuses pods, and warns of templates.
-func (p podOptions) checkSecurity(ctx context.Context, a admission.Attributes, beyond []string, isPod bool) error {
-	if len(beyond) == 0 {
+func (p podOptions) checkSecurity(ctx context.Context, a admission.Attributes, o podoptions.Options, isPod bool) error {
+	if len(o.BeyondBaseline()) == 0 {
 		return nil
 	}
 	ns, err := p.namespace(ctx, a.GetNamespace())
 	if err != nil {
 		return fmt.Errorf("read the Pod Security level of namespace %s: %w", a.GetNamespace(), err)
 	}
-	for _, label := range []string{enforceLabel, warnLabel} {
-		level, set := ns.Labels[label]
-		if !set || level == "privileged" {
-			continue
-		}
-		what := fmt.Sprintf("PodSecurity %q: the annotation %s must not set %s",
-			level, podoptions.Annotation, strings.Join(beyond, ", "))
-		if isPod && label == enforceLabel {
-			return admission.NewForbidden(a, fmt.Errorf("violates %s", what))
-		}
-		if !isController(a.GetUserInfo()) {
-			warning.AddWarning(ctx, "", "would violate "+what)
-		}
-		break
+	enforced := o.CheckLevel(ns.Labels[podoptions.EnforceLabel])
+	if isPod && enforced != nil {
+		return admission.NewForbidden(a, fmt.Errorf("violates %w", enforced))
+	}
+	if err := cmp.Or(enforced, o.CheckLevel(ns.Labels[warnLabel])); err != nil && !isController(a.GetUserInfo()) {
+		warning.AddWarning(ctx, "", "would violate "+err.Error())
 	}
 	return nil
 }
