@@ -9,6 +9,7 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/kubernetes/pkg/controller/deployment/util"
 	jobutil "k8s.io/kubernetes/pkg/controller/job/util"
 	"k8s.io/utils/ptr"
@@ -17,8 +18,14 @@ import (
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
-// appliedTogether is how much later than its dependent a workload may be created, by tools that apply in any order.
-const appliedTogether = 30 * time.Second
+const (
+	// appliedTogether is how much later than its dependent a workload may be created, by tools that apply in any order.
+	appliedTogether = 30 * time.Second
+	// resumeWait is how long a pod that takes over waits at most. A dependency may be tied to the machine that was lost.
+	resumeWait = time.Minute
+	// crashes is after how many restarts a container that fails again counts as failed.
+	crashes = 5
+)
 
 // dependencies are the objects of one namespace by which it is decided whether a gated pod may start.
 type dependencies struct {
@@ -54,8 +61,8 @@ func (s dependencies) decide(pod *corev1.Pod) (out decision) {
 	if err != nil {
 		return decision{without: []string{err.Error()}} // the pod's peer refuses it, and says so in its status
 	}
-	// One that has run before is not kept down by a dependency that has failed since.
-	_, resumes := pod.Annotations[podoptions.ResumesAnnotation]
+	// One that has run before is not kept down by a dependency that has failed since, or does not come back.
+	resumes := takesOver(pod)
 	for _, c := range pod.Spec.Containers {
 		for _, d := range options.Container(c.Name).DependsOn {
 			if d.Kind == "" {
@@ -64,6 +71,8 @@ func (s dependencies) decide(pod *corev1.Pod) (out decision) {
 			switch is, why := s.standingOf(d, pod); {
 			case is == dismissed, is == faulted && (d.Optional || resumes):
 				out.without = append(out.without, fmt.Sprintf("%s %s: %s", d.Kind, d.Name, why))
+			case is != reached && resumes && s.now.Sub(pod.CreationTimestamp.Time).Abs() > resumeWait:
+				out.without = append(out.without, fmt.Sprintf("%s %s: it is not back after %v", d.Kind, d.Name, resumeWait))
 			case is != reached && why != "":
 				return decision{waits: d.Waiting() + ": " + why}
 			case is != reached:
@@ -77,6 +86,10 @@ func (s dependencies) decide(pod *corev1.Pod) (out decision) {
 	return out
 }
 
+func takesOver(pod *corev1.Pod) bool {
+	return metav1.HasAnnotation(pod.ObjectMeta, podoptions.ResumesAnnotation)
+}
+
 // standingOf says how far a dependency of a pod is, and why it is not further if there is more to say.
 func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (standing, string) {
 	const stopped = "it is stopped"
@@ -86,12 +99,13 @@ func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (stand
 		if ptr.Deref(deployment.Spec.Replicas, 1) == 0 {
 			return dismissed, stopped
 		}
-		return s.ofPods(d, s.currentOf(deployment))
+		current, stalled := s.currentOf(deployment)
+		return s.ofPods(d, stalled || takesOver(of), current)
 	case d.Kind == "DaemonSet" && daemonSet != nil:
 		if daemonSet.Status.ObservedGeneration == daemonSet.Generation && daemonSet.Status.DesiredNumberScheduled == 0 {
 			return dismissed, "it runs on no machine"
 		}
-		return s.ofPods(d, func(pod *corev1.Pod) bool {
+		return s.ofPods(d, takesOver(of), func(pod *corev1.Pod) bool {
 			const generation = "pod-template-generation"
 			return metav1.IsControlledBy(pod, daemonSet) &&
 				pod.Labels[generation] == daemonSet.Annotations[appsv1.DeprecatedTemplateGeneration]
@@ -126,21 +140,22 @@ func (s dependencies) declared(pod *corev1.Pod) time.Time {
 
 // currentOf tells the pods of a Deployment's current template. While its update does not get on, as when it is paused
 // or was taken back, those of any version count: they are what serves.
-func (s dependencies) currentOf(d *appsv1.Deployment) func(*corev1.Pod) bool {
+func (s dependencies) currentOf(d *appsv1.Deployment) (_ func(*corev1.Pod) bool, stalled bool) {
 	sets := slices.DeleteFunc(slices.Clone(s.sets), func(set *appsv1.ReplicaSet) bool { return !metav1.IsControlledBy(set, d) })
 	current := util.FindNewReplicaSet(d, sets)
 	progress := util.GetDeploymentCondition(d.Status, appsv1.DeploymentProgressing)
-	stalled := progress != nil && progress.Status == corev1.ConditionFalse && d.Status.ObservedGeneration == d.Generation
+	stalled = d.Spec.Paused ||
+		progress != nil && progress.Status == corev1.ConditionFalse && d.Status.ObservedGeneration == d.Generation
 	if current != nil {
 		mark := rollout.MarkOf(current)
 		stalled = stalled || mark != nil && mark.Undone != ""
 	}
 	return func(pod *corev1.Pod) bool {
-		if d.Spec.Paused || stalled {
+		if stalled {
 			return slices.ContainsFunc(sets, func(set *appsv1.ReplicaSet) bool { return metav1.IsControlledBy(pod, set) })
 		}
 		return current != nil && metav1.IsControlledBy(pod, current)
-	}
+	}, stalled
 }
 
 func (s dependencies) ofJob(d podoptions.Dependency, job *batchv1.Job) (standing, string) {
@@ -163,33 +178,36 @@ func (s dependencies) ofJob(d podoptions.Dependency, job *batchv1.Job) (standing
 	case d.Condition == podoptions.WhenCompleted:
 		return pending, ""
 	}
-	return s.ofPods(d, own)
+	return s.ofPods(d, false, own)
 }
 
-// ofPods has a dependency reached when one of its pods has. The status of a pod on a dead peer is out of date.
-func (s dependencies) ofPods(d podoptions.Dependency, current func(*corev1.Pod) bool) (is standing, why string) {
-	hope := false
+// ofPods has a dependency reached when all its current pods have, as in Docker Compose; with oneWillDo, when any has.
+// Pods that are lost or fit on no peer do not count against it: the status of one on a dead peer is out of date.
+func (s dependencies) ofPods(d podoptions.Dependency, oneWillDo bool, current func(*corev1.Pod) bool) (standing, string) {
+	count, absent, why := map[standing]int{}, false, ""
 	for _, pod := range s.pods {
-		if !current(pod) || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed {
-			continue
-		}
-		if s.members[pod.Spec.NodeName].Liveness != Alive || disrupted(pod) {
-			hope = true
-			continue
-		}
-		switch this, reason := ofContainer(d, pod); this {
-		case reached:
-			return reached, ""
-		case faulted:
-			is, why = faulted, reason
+		switch node := pod.Spec.NodeName; {
+		case !current(pod) || pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed:
+		case node != "" && s.members[node].Liveness != Alive || disrupted(pod) || unschedulable(pod):
+			absent = true
 		default:
-			hope = true
+			is, reason := ofContainer(d, pod)
+			count[is]++
+			why = max(why, reason) // the same in any order of the pods
 		}
 	}
-	if hope {
-		return pending, ""
+	switch {
+	case count[reached] > 0 && (oneWillDo || count[pending]+count[faulted] == 0):
+		return reached, ""
+	case count[faulted] > 0 && count[pending] == 0 && !absent:
+		return faulted, why
 	}
-	return is, why
+	return pending, ""
+}
+
+func unschedulable(pod *corev1.Pod) bool {
+	_, c := podutil.GetPodCondition(&pod.Status, corev1.PodScheduled)
+	return c != nil && c.Reason == corev1.PodReasonUnschedulable
 }
 
 func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
@@ -210,6 +228,8 @@ func ofContainer(d podoptions.Dependency, pod *corev1.Pod) (standing, string) {
 		return faulted, fmt.Sprintf("it has exited with %d", state.ExitCode)
 	case d.Condition == podoptions.WhenHealthy && state.Health == "unhealthy":
 		return faulted, "it is unhealthy"
+	case state.Status == "restarting" && state.ExitCode != 0 && status.RestartCount >= crashes:
+		return faulted, fmt.Sprintf("it keeps exiting with %d", state.ExitCode)
 	}
 	return pending, ""
 }

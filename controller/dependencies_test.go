@@ -56,6 +56,15 @@ func TestDependencies(t *testing.T) {
 			s.pods[0].Status.Phase = pod
 		}
 	}
+	replica := func(node, status string) func(*dependencies) {
+		return func(s *dependencies) {
+			s.pods = append(s.pods, dbPod(status))
+			s.pods[1].Spec.NodeName = node
+		}
+	}
+	later := func(s *dependencies) { s.now = s.now.Add(2 * time.Minute) }
+	const noPeer = `conditions: [{type: PodScheduled, status: "False", reason: Unschedulable}]`
+	const looping = `containerStatuses: [{name: db, restartCount: 5, lastState: {terminated: {exitCode: 1}}}]`
 	const failed = `conditions: [{type: Failed, status: "True"}]`
 	for _, tt := range []struct {
 		name, kind, on, status string
@@ -70,6 +79,16 @@ func TestDependencies(t *testing.T) {
 		{"unhealthy", "Deployment", healthy, dbSick, nil, "waits for Deployment db to be healthy: it is unhealthy"},
 		{"unhealthy and optional", "Deployment", healthy + `, "optional": true`, dbSick, nil, "without Deployment db: it is unhealthy"},
 		{"unhealthy in a failover", "Deployment", healthy, dbSick, nil, "without Deployment db: it is unhealthy"},
+		{"keeps failing", "Deployment", healthy + `, "optional": true`, looping, nil, "without Deployment db: it keeps exiting with 1"},
+		{"one of two", "Deployment", healthy, dbHealthy, replica("a", dbStarting), "waits for Deployment db to be healthy"},
+		{"one of two is unhealthy", "Deployment", healthy, dbHealthy, replica("a", dbSick),
+			"waits for Deployment db to be healthy: it is unhealthy"},
+		{"one of two is not placed yet", "Deployment", started, dbHealthy, replica("", ""), "waits for Deployment db to start"},
+		{"one of two fits nowhere", "Deployment", healthy, dbHealthy, replica("", noPeer), ""},
+		{"one of two in a failover", "Deployment", healthy, dbHealthy, replica("a", dbStarting), ""},
+		{"fits nowhere", "Deployment", started, noPeer, later, "waits for Deployment db to start"},
+		{"on its way in a failover", "Deployment", started, noPeer, nil, "waits for Deployment db to start"},
+		{"not back from a failover", "Deployment", started, noPeer, later, "without Deployment db: it is not back after 1m0s"},
 		{"done", "Deployment", completed, fmt.Sprintf(dbExited, 0), nil, ""},
 		{"failed", "Deployment", completed, fmt.Sprintf(dbExited, 2), nil, "waits for Deployment db to complete: it has exited with 2"},
 		{"old version", "Deployment", healthy, dbHealthy, update, "waits for Deployment db to be healthy"},

@@ -39,7 +39,7 @@ type gatekeeper struct {
 	*env
 	writer kubernetes.Interface
 	events record.EventRecorder
-	timer  *time.Timer // wakes when a wait is to be told
+	timer  *time.Timer // wakes when a wait is to be told, or may be over
 }
 
 func runGates(ctx context.Context, e *env) error {
@@ -82,7 +82,9 @@ func (g *gatekeeper) reconcile(ctx context.Context) error {
 		if !isGated(pod) {
 			continue
 		}
-		g.timer.Reset(quietWait)
+		if time.Since(pod.CreationTimestamp.Time) <= resumeWait { // later, no wait ends by time alone
+			g.timer.Reset(quietWait)
+		}
 		s, known := byNamespace[pod.Namespace]
 		if !known {
 			if s, err = g.snapshot(pod.Namespace); err != nil {
