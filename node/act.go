@@ -117,6 +117,9 @@ func (w *worker) runSandbox(ctx context.Context) error {
 	pod := w.pod
 	s, err := spec.Sandbox(pod, w.setup.attempt, w.a.cfg.ClusterDomain)
 	w.mu.Unlock()
+	if err == nil {
+		err = w.checkOptions(pod)
+	}
 	if err == nil && spec.OwnUsers(pod) {
 		s.IDs, err = w.a.mounts.IDs(pod.UID)
 	}

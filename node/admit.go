@@ -185,6 +185,7 @@ type admission struct {
 	waits    bool                // neither yet: others are ended for its sake
 	room     room                // why the ledger does not have what the pod asks for now
 	devices  map[string][]string // by container
+	options  string              // the digest of those that have passed [worker.checkOptions]
 }
 
 // admit looks once in a pod's life whether it may run here; if not it fails. Called with mu.

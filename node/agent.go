@@ -76,11 +76,12 @@ type reporting struct {
 
 // api is what the agent reads of it.
 type api struct {
-	pods     corelisters.PodLister
-	informer cache.SharedIndexInformer // of pods
-	services corelisters.ServiceLister
-	classes  nodelisters.RuntimeClassLister
-	synced   []cache.InformerSynced
+	pods       corelisters.PodLister
+	informer   cache.SharedIndexInformer // of pods
+	services   corelisters.ServiceLister
+	namespaces corelisters.NamespaceLister
+	classes    nodelisters.RuntimeClassLister
+	synced     []cache.InformerSynced
 }
 
 // machine is what tests pretend of it.
@@ -153,6 +154,8 @@ func New(cfg Config) (*Agent, error) {
 	a.node.images, a.copies = a.images.List, a.newImageCopies()
 	a.api.classes = cfg.Informers.Node().V1().RuntimeClasses().Lister()
 	a.api.synced = append(a.api.synced, cfg.Informers.Node().V1().RuntimeClasses().Informer().HasSynced)
+	a.api.namespaces = core.Namespaces().Lister()
+	a.api.synced = append(a.api.synced, core.Namespaces().Informer().HasSynced)
 	a.node.devices, a.node.thresholds, a.node.pressure = table, thresholds, a.pressure.Conditions
 	a.node.gate, a.node.occupied = a.newGate(), a.runsContainers
 	a.reclaim = a.Reclaim
@@ -266,6 +269,7 @@ func (a *Agent) isListed() bool {
 }
 
 func (a *Agent) podChanged(pod *v1.Pod) {
+	a.tellNeighbours(pod)
 	if pod.Spec.NodeName != a.cfg.Name {
 		return
 	}

@@ -55,7 +55,7 @@ type Config struct {
 	// Secrets encrypts what is kept of Secrets in Dir. nil: it is in clear text.
 	Secrets value.Transformer
 	// Informers is the process's shared factory, fed by the local peer. New asks it for Pods,
-	// Services, Nodes, claims, volumes and CronJobs; the caller starts it after New and before or after Run.
+	// Services, Nodes, Namespaces, claims, volumes and CronJobs; the caller starts it after New, before or after Run.
 	Informers informers.SharedInformerFactory
 	// Runtime runs the containers.
 	Runtime runtime.Runtime

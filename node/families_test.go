@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/rundigitalplatform/rookery/runtime/memory"
 )
@@ -156,4 +157,16 @@ func TestForwardToALoopbackOfEitherFamily(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Its next write is a patch that may be made from this copy. One that adds addresses would merge them by their type.
+func TestNodeIsCreatedWithItsAddresses(t *testing.T) {
+	inWorld(t, func(w *world) {
+		for _, action := range w.client.Actions() {
+			if action.Matches("create", "nodes") && len(action.(clienttesting.CreateAction).GetObject().(*v1.Node).Status.Addresses) > 0 {
+				return
+			}
+		}
+		t.Error("no Node was created with addresses")
+	})
 }

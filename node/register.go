@@ -207,6 +207,8 @@ func (r *registrar) ensure(ctx context.Context) error {
 	if apierrors.IsNotFound(err) {
 		node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: r.cfg.Name}}
 		r.fill(node)
+		// A patch that is made from a copy without addresses merges them by type, and two are of the same.
+		node.Status.Addresses = r.cfg.NodeAddresses()
 		have, err = nodes.Create(ctx, node, metav1.CreateOptions{})
 	}
 	if err != nil {

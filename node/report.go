@@ -87,9 +87,12 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 	return k
 }
 
+// backoffEvent and a container's name are the key of an event that is told once for each attempt.
+const backoffEvent = "backoff "
+
 func (w *worker) crashLoop(c *v1.Container, m *plan.Memory) *v1.ContainerStateWaiting {
 	pod := w.pod
-	w.tellOnce(fmt.Sprintf("backoff %s %d", c.Name, m.Attempt), v1.EventTypeWarning, "BackOff",
+	w.tellOnce(backoffEvent+c.Name, v1.EventTypeWarning, "BackOff",
 		"Back-off restarting failed container %s in pod %s_%s(%s)", c.Name, pod.Name, pod.Namespace, pod.UID)
 	return &v1.ContainerStateWaiting{
 		Reason:  "CrashLoopBackOff",

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -170,6 +171,60 @@ func TestAJobsPodIsDisruptedByAPowerLoss(t *testing.T) {
 		disrupted := slices.ContainsFunc(status.Conditions, func(c v1.PodCondition) bool { return c.Type == v1.DisruptionTarget })
 		if status.Phase != v1.PodFailed || !disrupted {
 			t.Errorf("%s, %+v", status.Phase, status.Conditions)
+		}
+	})
+}
+
+// A failure while another pod of the namespace was missing is not the container's own.
+func TestAFailureInAnOutageIsRetried(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.script["hopeless"] = exitsInTurn(append([]int{-1}, slices.Repeat([]int{1}, 999)...)...)
+		for _, name := range []string{"earlier", "web", "done", "hopeless", "later"} {
+			w.create(withOptions(name, noRestart))
+		}
+		w.kill("earlier", 1)
+		w.sleep(2 * time.Minute)
+		w.kill("web", 1)
+		w.kill("hopeless", 1)
+		w.kill("done", 0)
+		w.sleep(10 * time.Second)
+		db := &v1.Pod{Spec: v1.PodSpec{NodeName: "p2"}, ObjectMeta: metav1.ObjectMeta{
+			Name: "db", Namespace: "default", UID: "db", CreationTimestamp: metav1.Now(),
+			Annotations: map[string]string{podoptions.ResumesAnnotation: "{}"},
+		}}
+		if err := w.client.Tracker().Add(db); err != nil {
+			t.Fatal(err)
+		}
+		w.sleep(time.Hour) // it waits for its machine
+		w.expect("web", "Running ready=False web:Error(1)")
+
+		db.Status = v1.PodStatus{Phase: v1.PodRunning, StartTime: new(metav1.Now())}
+		if err := w.client.Tracker().Update(v1.SchemeGroupVersion.WithResource("pods"), db, "default"); err != nil {
+			t.Fatal(err)
+		}
+		w.sleep(time.Second)
+		w.expect("web", "Running ready=True web:running*1")
+		w.sleep(4 * time.Minute)
+		w.kill("later", 1)
+		w.sleep(10 * time.Minute)
+		for _, name := range []string{"earlier", "done", "hopeless", "later"} {
+			if ran := w.pod(name).Status.ContainerStatuses[0].RestartCount; !w.state(name).Stays || (ran > 0) != (name == "hopeless") {
+				t.Errorf("%s: %+v after %d restarts", name, w.state(name), ran)
+			}
+		}
+	})
+}
+
+func TestRestartsLeaveNothingInMemory(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.script["a"] = exitsInTurn(slices.Repeat([]int{0}, 999)...)
+		w.create(withOptions("a", `{"restart": {"policy": "always", "delay": "1s"}}`))
+		w.sleep(time.Minute)
+		of := w.agent.worker("uid-a")
+		of.mu.Lock()
+		defer of.mu.Unlock()
+		if len(of.reports.events) > 5 || len(of.containers) > 5 {
+			t.Errorf("%d events and %d containers are remembered", len(of.reports.events), len(of.containers))
 		}
 	})
 }

@@ -153,6 +153,7 @@ func (w *worker) began(sandbox *runtime.Sandbox, name string, attempt int, with 
 	m := w.memory[name]
 	m.Restarted(attempt, w.endOf(sandbox, name))
 	m.Resources = with
+	delete(w.reports.events, backoffEvent+name)
 	return m
 }
 
@@ -171,6 +172,9 @@ func (w *worker) endOf(sandbox *runtime.Sandbox, name string) *v1.ContainerState
 
 // translate makes the container's spec from the pod's.
 func (w *worker) translate(ctx context.Context, pod *v1.Pod, c *v1.Container, image runtime.Image, mounted map[string]string, attempt int) (runtime.ContainerSpec, error) {
+	if err := w.checkOptions(pod); err != nil {
+		return runtime.ContainerSpec{}, err
+	}
 	objects, info := w.a.objects.forPod(ctx, pod.UID), w.info()
 	info.EnvFile = func(ref *v1.FileKeySelector) (string, error) { return w.a.mounts.EnvFile(pod, ref) }
 	env, err := spec.Env(pod, c, info, objects)

@@ -25,6 +25,7 @@ type state struct {
 	Containers map[string]*plan.Memory `json:"containers"`
 	Admitted   bool                    `json:"admitted,omitempty"`
 	Devices    map[string][]string     `json:"devices,omitempty"` // by container
+	Options    string                  `json:"options,omitempty"` // see [admission]
 	Active     *active                 `json:"active,omitempty"`
 	Images     map[string]string       `json:"images,omitempty"` // ids by reference
 }
@@ -45,6 +46,7 @@ func (w *worker) load() {
 	}
 	w.setup.attempt, w.setup.bounds, w.reports.saved = s.Sandbox, s.Bounds, data
 	w.admission.admitted, w.admission.devices, w.activity.noted = s.Admitted, s.Devices, s.Active
+	w.admission.options = s.Options
 	maps.Copy(w.ran, s.Images)
 	for name, m := range s.Containers {
 		if m != nil {
@@ -75,7 +77,7 @@ func (w *worker) save() bool {
 	w.mu.Lock()
 	data, err := json.Marshal(state{
 		Sandbox: w.setup.attempt, Bounds: w.setup.bounds, Containers: w.memory, Admitted: w.admission.admitted,
-		Devices: w.admission.devices, Active: w.activity.noted, Images: w.ran,
+		Devices: w.admission.devices, Options: w.admission.options, Active: w.activity.noted, Images: w.ran,
 	})
 	skip := bytes.Equal(data, w.reports.saved) || w.ending.halt.Remove || w.ending.halt.Discard // its directory is about to go
 	skip = skip || w.beginning()

@@ -47,6 +47,7 @@ func (w *worker) step() {
 	w.tellUnenforced()
 	in := w.input(now)
 	plan.Observe(in, w.terminated)
+	w.resumeAfterOutage()
 	var result plan.Result
 	switch {
 	case w.admission.waits && w.ending.halt.Since.IsZero():

@@ -71,10 +71,10 @@ func (m *Memory) judge(in Input, name string, terminated func(string, *runtime.C
 		}
 	case m.Fate == Stays:
 		if !alive && (in.Now.Sub(m.judged) < withSandbox || end.ExitCode == killed && end.Reason != "OOMKilled") {
-			m.resume()
+			m.Resume()
 		}
 	case !alive || m.Interrupted || end.Reason == statusUnknown:
-		m.resume()
+		m.Resume()
 	case m.Fate == Again:
 	case m.retries(end, in.Now):
 		m.Fate, m.judged, m.Backoff = Again, in.Now, m.nextBackoff(end, in.Now)
@@ -93,8 +93,8 @@ func (m *Memory) Interrupt() {
 	}
 }
 
-// resume has a container start at once that did not end by itself.
-func (m *Memory) resume() { m.Fate, m.Resuming, m.Attempts, m.Backoff = Again, true, 0, 0 }
+// Resume has a container start at once that did not end by itself.
+func (m *Memory) Resume() { m.Fate, m.Resuming, m.Attempts, m.Backoff = Again, true, 0, 0 }
 
 // retries tells whether a container that has ended by itself starts again, and counts that.
 func (m *Memory) retries(end *v1.ContainerStateTerminated, now time.Time) bool {
