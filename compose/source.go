@@ -2,7 +2,7 @@ package compose
 
 // RelativeSource is an extension that load puts on a bind mount whose source was written as a relative path. Its value
 // is that path, cleaned and relative to the project's directory, such as "data" or "../shared". The source itself is
-// absolute by then. It is also in what `config` prints, which therefore means the same as the files.
+// absolute by then.
 const RelativeSource = "x-rookery-relative"
 
 // Annotations that keep what a Compose file says and a pod template has no field for.

@@ -48,10 +48,27 @@ func readFiles(paths []string, stdin io.Reader) ([]types.ConfigFile, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the Compose file: %w", err)
 		}
-		files[i] = types.ConfigFile{Filename: path, Content: quoteScalars(content)}
+		files[i] = types.ConfigFile{Filename: path, Content: quoteScalars(content, findMisfits(content).scalars)}
 	}
 	return files, nil
 }
+
+// nameUnknownKeys rewords the library's error about a file that does not fit the schema, if that file has unknown keys:
+// the library names one, and calls it "false schema". Its error has no type that could be matched.
+func nameUnknownKeys(err error) error {
+	match := invalidFile.FindStringSubmatch(err.Error())
+	if match == nil {
+		return err
+	}
+	if content, unread := os.ReadFile(match[1]); unread == nil {
+		if unknown := findMisfits(content).unknown; len(unknown) > 0 {
+			return fmt.Errorf("%s is not a valid Compose file:\n  %s", match[1], strings.Join(unknown, "\n  "))
+		}
+	}
+	return errors.New(strings.Replace(err.Error(), " false schema", ": there is no such key", 1))
+}
+
+var invalidFile = regexp.MustCompile(`^validating (.+?): .*(false schema|additional properties .* not allowed)$`)
 
 // plainText returns a file's text as UTF-8 without a byte order mark, with line feeds between its lines.
 func plainText(path string, content []byte) ([]byte, error) {

@@ -127,7 +127,7 @@ func merge(ctx context.Context, o Options, details types.ConfigDetails) (map[str
 	if name, _ := options.GetProjectName(); err != nil && name == "" {
 		return nil, nil, fmt.Errorf("%w (the directory's name gives no project name: set one with -p)", err)
 	} else if err != nil {
-		return nil, nil, err
+		return nil, nil, nameUnknownKeys(err)
 	}
 	markRelative(model)
 	return model, options, paths.ResolveRelativePaths(model, details.WorkingDir, nil)

@@ -230,7 +230,13 @@ func TestErrorsSayWhere(t *testing.T) {
 		want []string
 	}{
 		{text: "services:\n  web:\n    image: w\n   ports: []\n", want: []string{"compose.yaml", "line"}},
-		{text: "services: {web: {image: w, prots: []}}", want: []string{"compose.yaml", "services.web", "prots"}},
+		{text: "services:\n  web:\n    prots: []\n    enviroment: {A: b}\n    x-a: 1\n    build: {contxt: .}\nweb: {}", want: []string{
+			"compose.yaml is not a valid Compose file:\n" + `  line 3: services.web.prots: there is no such key; did you mean "ports"?
+  line 4: services.web.enviroment: there is no such key; did you mean "environment"?
+  line 6: services.web.build.contxt: there is no such key; did you mean "context"?
+  line 7: web: there is no such key`}},
+		{text: "include: [bad.yaml]", want: []string{"bad.yaml is not", `did you mean "image"?`}},
+		{text: "services: {web: {extends: {file: bad.yaml, service: a}}}", want: []string{"services.web.imag: there is no such key"}},
 		{text: "services: {web: {image: '${X:?set it}'}}", want: []string{"services.web.image", "set it"}},
 		{text: "services: {web: {image: w, env_file: gone.env}}", want: []string{"gone.env"}},
 		{text: "services: {web: {image: w, env_file: bad.env}}", want: []string{"bad.env", "line 2"}},
@@ -250,7 +256,7 @@ func TestErrorsSayWhere(t *testing.T) {
 		{text: web, o: Options{Name: "A b"}, want: []string{"invalid project name"}},
 		{text: web, o: Options{Files: []string{"compose.yaml"}, Directory: "/"}, want: []string{"-p"}},
 	} {
-		enter(t, files{"compose.yaml": c.text, "bad.env": "A=1\nB C=2\n"})
+		enter(t, files{"compose.yaml": c.text, "bad.env": "A=1\nB C=2\n", "bad.yaml": "services: {a: {imag: a}}"})
 		_, _, err := Project(t.Context(), c.o)
 		for _, want := range c.want {
 			if err == nil || !strings.Contains(err.Error(), want) {

@@ -8,8 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // extensionKey holds what a file says to Rookery alone. Docker Compose passes over it.
@@ -96,9 +97,7 @@ func suggestion(word string, known []string) string {
 	if len(known) == 0 {
 		return " here: remove it"
 	}
-	distance := func(name string) int { return levenshtein.Distance(strings.ToLower(word), name, nil) }
-	nearest := slices.MinFunc(known, func(a, b string) int { return distance(a) - distance(b) })
-	if distance(nearest) <= 2 {
+	if nearest := compose.Nearest(word, known); nearest != "" {
 		return `; did you mean "` + nearest + `"?`
 	}
 	return "; there are " + strings.Join(known, ", ")
