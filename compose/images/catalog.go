@@ -82,9 +82,11 @@ func (c *Catalog) Choose(ctx context.Context) error {
 	var untagged []group
 	var q facts.Question
 	for _, g := range c.groups(nil) {
-		if choice, found := c.choose(g.wanted); found && !slices.ContainsFunc(g.candidates(c.Answers), choice.is) {
+		choice, found := c.choose(g.wanted)
+		if found && !slices.ContainsFunc(g.candidates(c.Answers), choice.is) {
 			untagged, q.Images = append(untagged, g), append(q.Images, choice.Reference)
 		}
+		c.checkLogin(g, g.candidates(c.Answers))
 	}
 	c.forgetUnused()
 	if len(untagged) == 0 {
@@ -103,6 +105,7 @@ func (c *Catalog) Choose(ctx context.Context) error {
 			delete(c.Choices, g.key())
 			c.choose(g.wanted)
 		}
+		c.checkLogin(g, wanted{names: q.Images[i : i+1]}.candidates(answers))
 	}
 	return nil
 }

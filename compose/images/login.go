@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/containers/image/v5/pkg/docker/config"
@@ -31,9 +32,24 @@ func MachineLogin(repository string) ([]byte, error) {
 	return json.Marshal(map[string]any{"auths": map[string]any{repository: entry}})
 }
 
-// LoginOf returns this machine's login for a chosen image; nil if there is none.
+// LoginOf returns this machine's login for a chosen image; nil if there is none. Whoever may edit the namespace may have
+// written the choice, and reads the Secret, so only the repositories that the Compose files name have one.
 func (c *Catalog) LoginOf(image compose.Image) ([]byte, error) {
-	return c.Login(repository(image.Reference))
+	name := repository(image.Reference)
+	if !slices.ContainsFunc(c.groups(nil), func(g group) bool { return repository(g.name()) == name }) {
+		return nil, nil
+	}
+	return c.Login(name)
+}
+
+// checkLogin takes the login from a choice that the peers have as a public image.
+func (c *Catalog) checkLogin(g group, all []candidate) {
+	choice := c.Choices[g.key()]
+	same := slices.DeleteFunc(all, func(other candidate) bool { return !choice.is(other) })
+	if len(same) > 0 && !slices.ContainsFunc(same, func(other candidate) bool { return other.Private }) {
+		choice.Login = ""
+		c.Choices[g.key()] = choice
+	}
 }
 
 // Guess returns the images of the services without a choice, for a user who may not ask the peers. They go by their

@@ -115,8 +115,8 @@ func (c *Catalog) fetch(ctx context.Context, g group) (candidate, error) {
 	if unread != nil {
 		failures = append(failures, unread)
 	} else if login == nil {
-		failures = append(failures, errors.New("if the image is private, run `docker login` or `podman login` as this user; "+
-			"without a registry, load it with `rookery image load FILE`"))
+		failures = append(failures, errors.New("if the image is private, run `podman login` as this user, or "+
+			"`docker login` (a credsStore is not read, credHelpers are); without a registry, use `rookery image load FILE`"))
 	}
 	return candidate{}, errors.Join(failures...)
 }

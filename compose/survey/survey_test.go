@@ -223,3 +223,25 @@ func TestLoginIsUsedOnlyIfNeeded(t *testing.T) {
 		t.Errorf("a machine without the login has %q", logins)
 	}
 }
+
+// The record is in the project's namespace, whose users may write it.
+func TestRecordGetsNobodyALogin(t *testing.T) {
+	for name, reference := range map[string]string{"public": webImage, "of another repository": "reg.test/admin/vault"} {
+		s := newSite(t)
+		auth := `{"auths":{"reg.test":{"auth":"amFuZTpzM2NyZXQ="}}}`
+		if err := os.WriteFile(os.Getenv("REGISTRY_AUTH_FILE"), []byte(auth), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		s.registry.Private = reference != webImage
+		found := s.up()
+		choice := found.catalog.Choices[webImage]
+		choice.Reference, choice.Login = reference+"@index1", "mine"
+		found.catalog.Choices[webImage] = choice
+		if err := found.Save(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if logins := s.up().Site.Logins; len(logins) > 0 {
+			t.Errorf("an image %s has the logins %q", name, logins)
+		}
+	}
+}
