@@ -48,8 +48,8 @@ type Project struct {
 	client  Client
 	api     kubernetes.Interface
 	dynamic dynamic.Interface
-	// recorded: the namespace has the record of this project.
-	recorded bool
+	// record is the data of the project's record; nil if the namespace has none.
+	record map[string]string
 	// told are the findings that were reported. A dry run and the write after it get the same warnings.
 	told sync.Map
 }

@@ -108,6 +108,10 @@ func agent(ctx context.Context) {
 			case pod.DeletionTimestamp != nil:
 				_ = pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))
 			case len(pod.Spec.SchedulingGates) > 0:
+			case pod.Spec.NodeName == "" && !fits(&pod, list.Items):
+				pod.Status.Conditions = []v1.PodCondition{{Type: v1.PodScheduled, Status: v1.ConditionFalse,
+					Reason: v1.PodReasonUnschedulable, Message: "0/1 nodes are available: untolerated taint. preemption: no"}}
+				_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
 			case pod.Spec.NodeName == "":
 				binding := &v1.Binding{ObjectMeta: metav1.ObjectMeta{Name: pod.Name}, Target: v1.ObjectReference{Name: "a"}}
 				_ = pods.Bind(ctx, binding, metav1.CreateOptions{})
@@ -117,6 +121,16 @@ func agent(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// fits is false for a pod that is pinned to the peer "away", and for all but one of replicas that have to spread.
+func fits(pod *v1.Pod, all []v1.Pod) bool {
+	first := slices.IndexFunc(all, func(other v1.Pod) bool { return other.Namespace == pod.Namespace })
+	placed := slices.ContainsFunc(all, func(other v1.Pod) bool {
+		return other.Namespace == pod.Namespace && other.Spec.NodeName != ""
+	})
+	return !strings.Contains(jsonOf(pod.Spec.Affinity), "away") &&
+		(pod.Spec.TopologySpreadConstraints == nil || !placed && all[first].UID == pod.UID)
 }
 
 // play gives a pod the status that its containers' commands ask for: `exit N`, `unhealthy`, or anything else to run.

@@ -37,6 +37,9 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	if err != nil {
 		return err
 	}
+	if p.record == nil && len(s.workloads) == 0 {
+		p.warn("name", "the cluster has no project %s: `rookery compose ls -a` lists them", p.Name)
+	}
 	leaving := o.choose(s)
 	p.noteCompanions(leaving, o.Services)
 	staying := filter(slices.Concat(s.workloads, s.oneOffs), func(w *workload) bool { return !slices.Contains(leaving, w) })

@@ -55,10 +55,13 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 		if c.ID != "" {
 			err = p.readLog(ctx, c, &o)
 		}
-		if c.State == Exited && (c.ID == "" || apierrors.IsBadRequest(err)) {
-			p.note(servicePath(c.Service), "has no log any more: that goes when a pod is stopped or moved")
-		} else {
+		switch {
+		case c.ID != "" && !apierrors.IsBadRequest(err):
 			errs = append(errs, err)
+		case c.pod != nil && startError(c.pod, c.Container) != "":
+			p.note(servicePath(c.Service), "has no log, since it could not start: %s", startError(c.pod, c.Container))
+		case c.State == Exited:
+			p.note(servicePath(c.Service), "has no log any more: that goes when a pod is stopped or moved")
 		}
 	}
 	return errors.Join(errs...)

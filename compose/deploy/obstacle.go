@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -9,8 +10,10 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/rollout"
 )
 
 const (
@@ -27,6 +30,8 @@ type obstacle struct {
 	text string
 	// patience is how long it may last before the verb gives up; 0: for ever.
 	patience time.Duration
+	// unplaced: no peer suits its pod.
+	unplaced bool
 }
 
 // obstacleOf reads the status of a pod whose container has not started.
@@ -35,7 +40,7 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 		switch {
 		case c.Type != v1.PodScheduled || c.Status != v1.ConditionFalse:
 		case c.Reason != v1.PodReasonSchedulingGated:
-			return obstacle{c.Message, placePatience}
+			return obstacle{text: placeMessage(pod, c.Message), patience: placePatience, unplaced: true}
 		case podoptions.Gated(&pod.Spec) && strings.HasPrefix(c.Message, "waits for"): // not the API's own text
 			return obstacle{text: c.Message}
 		}
@@ -43,14 +48,49 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 	waiting := statusOf(pod, container).State.Waiting
 	switch {
 	case pod.Status.Phase == v1.PodFailed:
-		return obstacle{pod.Status.Reason + ": " + pod.Status.Message, errorPatience}
+		return obstacle{text: pod.Status.Reason + ": " + pod.Status.Message, patience: errorPatience}
 	case waiting == nil || waiting.Message == "":
 		return obstacle{}
 	case strings.Contains(waiting.Reason, "Err") ||
 		slices.Contains([]string{"ImagePullBackOff", "InvalidImageName"}, waiting.Reason):
-		return obstacle{waiting.Message, errorPatience}
+		return obstacle{text: waiting.Message, patience: errorPatience}
 	}
 	return obstacle{text: waiting.Message}
+}
+
+// placeMessage shortens what the scheduler says of a pod that no peer suits.
+func placeMessage(pod *v1.Pod, message string) string {
+	message, _, _ = strings.Cut(message, " preemption:")
+	affinity := pod.Spec.Affinity
+	if affinity == nil || affinity.NodeAffinity == nil || !strings.Contains(message, "untolerated taint") {
+		return message
+	}
+	required := ptr.Deref(affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution, v1.NodeSelector{})
+	for _, term := range required.NodeSelectorTerms {
+		for _, rule := range term.MatchExpressions {
+			if rule.Key == v1.LabelHostname && rule.Operator == v1.NodeSelectorOpIn {
+				return "waits for " + strings.Join(rule.Values, " or ") + ", to which it is pinned: see `rookery status`"
+			}
+		}
+	}
+	return message
+}
+
+// updateObstacle is why a workload still has old pods. A rolling update goes on only when the new ones are ready.
+func updateObstacle(w *workload) obstacle {
+	for _, c := range w.currentContainers() {
+		err := c.failure()
+		if c.State == Restarting {
+			err = fmt.Errorf("container %s exits with code %d: see `rookery compose logs %s`", c.Name, c.ExitCode, c.Service)
+		}
+		switch {
+		case err != nil && w.Annotations[rollout.UndoAnnotation] == rollout.UndoAuto:
+			return obstacle{text: "for its update to be rolled back: " + err.Error()}
+		case err != nil:
+			return obstacle{text: "its update pauses, since " + err.Error(), patience: errorPatience}
+		}
+	}
+	return obstacle{text: "for the containers that it replaces"}
 }
 
 // startError is the runtime's message if a container's process could not be started, as for a command that is not there.
@@ -85,7 +125,7 @@ func creationError(s *snapshot, w *workload, warnings map[types.UID]v1.Event) ob
 	for _, o := range append(s.objects.of(kindReplicaSet), s.objects[w.key()]) {
 		event := warnings[o.GetUID()]
 		if event.Reason == "FailedCreate" && (o.GetUID() == w.UID || metav1.IsControlledBy(o, w)) {
-			return obstacle{event.Message, placePatience}
+			return obstacle{text: event.Message, patience: placePatience}
 		}
 	}
 	return obstacle{}

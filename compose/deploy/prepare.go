@@ -69,12 +69,30 @@ func (c Client) Plan(ctx context.Context, model *types.Project) (*compose.Plan, 
 			return nil, err
 		}
 	}
-	plan := translate.Translate(model, found.Site)
+	plan := translateForLater(model, found.Site)
 	return plan, p.judge(slices.Concat(found.Findings, plan.Findings))
+}
+
+// translateForLater is for a plan that is not applied now, so that a port which is in use is only a warning.
+func translateForLater(model *types.Project, site compose.Site) *compose.Plan {
+	now := translate.Translate(model, site)
+	if !slices.ContainsFunc(now.Findings, isRefusal) {
+		return now
+	}
+	site.Ports = nil
+	later := translate.Translate(model, site)
+	for _, f := range now.Findings {
+		if isRefusal(f) && !slices.Contains(later.Findings, f) {
+			f.Severity = compose.Warning
+			later.Findings = append(later.Findings, f)
+		}
+	}
+	return later
 }
 
 // prepare reads the cluster, provides the images of these services, and makes the plan. Nothing of the project changes.
 func (p *Project) prepare(ctx context.Context, model *types.Project, services []string, o UpOptions) (*upgrade, error) {
+	p.warnOfNamesake(model)
 	u := &upgrade{Project: p, model: model, options: o}
 	both, asking := errgroup.WithContext(ctx)
 	both.Go(func() error { return u.look(asking) })

@@ -54,7 +54,7 @@ func (c Client) Open(ctx context.Context, name string) (*Project, error) {
 		return nil, fmt.Errorf("project %s needs the namespace %s, which project %q has: choose another name with -p",
 			name, p.Namespace, record.Data[recordProject])
 	}
-	p.recorded = true
+	p.record = record.Data
 	return p, nil
 }
 
@@ -78,7 +78,7 @@ func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bo
 	default:
 		live[keyOf(namespace)] = namespace
 	}
-	if p.recorded {
+	if p.record != nil {
 		return true, nil
 	}
 	// Claims, Secrets and ConfigMaps may have been put there for the project: they are `external`, or restored.
@@ -89,6 +89,14 @@ func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bo
 		}
 	}
 	return true, nil
+}
+
+// warnOfNamesake warns that the project was another directory's. Names are the whole cluster's, and not one machine's.
+func (p *Project) warnOfNamesake(model *types.Project) {
+	if before := p.record[recordDirectory]; before != "" && before != model.WorkingDir {
+		p.warn("name", "project %s was last brought up from %s, and these files take over its services and volumes. "+
+			"If they are another project, give that its own name with -p or `name:`", p.Name, before)
+	}
 }
 
 func systemNamespaces() []string {

@@ -10,6 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -90,6 +92,7 @@ func TestNamespacesOfOthersAreNotTakenOver(t *testing.T) {
 		u := newUser(t, name)
 		u.fails(u.up(file, UpOptions{}), "the cluster's own namespace")
 		u.must(u.down(DownOptions{Volumes: true, RemoveOrphans: true}))
+		u.wantSaid("the cluster has no project " + name)
 		u.wantNoWrites()
 	}
 	owner, similar := newUser(t, "my-app"), newUser(t, "my_app")
@@ -120,4 +123,14 @@ func TestUserOfOneNamespace(t *testing.T) {
 	u.wantStates(shopIsUp)
 	u.must(u.down(DownOptions{Volumes: true}))
 	u.wantStates("")
+}
+
+func TestConvertOnlyWarnsOfAPortInUse(t *testing.T) {
+	t.Parallel()
+	holder := published.Holder{Port: published.Port{Protocol: v1.ProtocolTCP, First: 22, Last: 22}, Program: "sshd"}
+	site := compose.Site{Peers: []string{"a"}, Ports: map[string]published.Machine{"a": {Holders: []published.Holder{holder}}}}
+	findings := translateForLater(newUser(t, "later").model(`services: {a: {image: a, ports: ["22:22"]}}`), site).Findings
+	if len(findings) != 1 || findings[0].Severity != compose.Warning {
+		t.Errorf("the findings are %+v", findings)
+	}
 }

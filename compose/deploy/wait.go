@@ -118,6 +118,7 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 		t.note(servicePath(w.Services[0].Service), "is updated step by step: follow that with `rookery -n %s rollout watch %s`",
 			t.Namespace, w.key())
 	}
+	pending := len(t.pending)
 	for _, c := range w.currentContainers() {
 		reached, err := t.checkContainer(w, c)
 		if err != nil {
@@ -139,10 +140,12 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 		return nil
 	case w.failure != "":
 		return fmt.Errorf("%s does not start: %s", name, w.failure)
+	case len(t.pending) > pending: // those containers say more
+		return nil
 	}
 	t.pending = append(t.pending, name)
 	if len(w.pods) > len(w.current) {
-		return t.endure(name, obstacle{text: "for the containers that it replaces"})
+		return t.endure(name, updateObstacle(w))
 	}
 	return t.endure(name, creationError(s, w, t.events))
 }
@@ -152,6 +155,10 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 		o := obstacleOf(c.pod, c.Container)
 		if o.text == "" {
 			o.text = t.events[c.pod.UID].Message
+		}
+		if o.unplaced && !t.Healthy && w.runsInPart() && time.Since(t.began) > tellAfter {
+			t.warn(servicePath(c.Service), "%s waits, and the other replicas run: %s", c.Name, o.text)
+			return true, nil
 		}
 		return false, t.endure(c.Name, o)
 	}
@@ -179,6 +186,12 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 	}
 	t.sayOnce(c, "Waiting")
 	return false, c.failure()
+}
+
+// runsInPart tells whether the workload has all its pods, and one of them runs.
+func (w *workload) runsInPart() bool {
+	return len(w.current) >= int(w.wanted) &&
+		slices.ContainsFunc(w.currentContainers(), func(c Container) bool { return c.State == Running })
 }
 
 // The values of [Container.Health] that end a wait.

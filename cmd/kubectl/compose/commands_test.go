@@ -83,6 +83,8 @@ func TestCommandLines(t *testing.T) {
 		{"compose exec -it -u root web sh", 1, "no cluster"},
 		{"compose exec web", 1, "usage: rookery compose exec SERVICE COMMAND"},
 		{"compose pu", 1, `did you mean "up"?`},
+		{"compose up -f other.yaml", 1, "-f goes before the verb"},
+		{"compose ps --profile debug", 1, "--profile goes before the verb"},
 		{"compose up --detahc", 1, "did you mean --detach?"},
 		{"compose up -d --exit-code-from web", 1, "--detach and --exit-code-from are incompatible"},
 		{"compose up --pull sometimes", 1, "choose from policy, always"},

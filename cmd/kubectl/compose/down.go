@@ -65,7 +65,7 @@ func startCommand(s *session) *cobra.Command {
 		Use: "start [SERVICE...]", Short: "Start services that were stopped or have ended", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose start web",
 		RunE: func(c *cobra.Command, args []string) error {
-			model, project, err := s.find(c.Context(), args)
+			model, project, err := s.findToRestart(c.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -83,9 +83,10 @@ func restartCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restart [SERVICE...]", Short: "Restart services", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose restart web",
-		Long:    "They get new containers, so files that are in no volume are lost. Changes of the Compose file need up.",
+		Long: `They get new containers, so files that are in no volume are lost. Edits of the Compose file, and of the files
+that it mounts, need up.`,
 		RunE: func(c *cobra.Command, args []string) error {
-			model, project, err := s.find(c.Context(), args)
+			model, project, err := s.findToRestart(c.Context(), args)
 			if err != nil {
 				return err
 			}
@@ -105,7 +106,11 @@ func killCommand(s *session) *cobra.Command {
 		Example: "  rookery compose kill -s HUP proxy",
 		Long:    "SIGKILL is as stop -t 1. Any other signal is sent by sh in the container.",
 		RunE: func(c *cobra.Command, args []string) error {
-			model, project, err := s.find(c.Context(), args)
+			find := s.find
+			if strings.HasSuffix(strings.ToUpper(signal), "HUP") { // by which programs read their files again
+				find = s.findToRestart
+			}
+			model, project, err := find(c.Context(), args)
 			if err != nil {
 				return err
 			}

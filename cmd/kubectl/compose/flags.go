@@ -136,3 +136,22 @@ func incompatible(f *pflag.FlagSet, flag string, others ...string) error {
 	}
 	return nil
 }
+
+// misplacedFlag words the error for a flag of compose itself that stands behind a verb. Others go to next.
+func misplacedFlag(compose *cobra.Command, next func(*cobra.Command, error) error) func(*cobra.Command, error) error {
+	return func(verb *cobra.Command, err error) error {
+		unknown, ok := errors.AsType[*pflag.NotExistError](err)
+		if !ok || verb == compose {
+			return next(verb, err)
+		}
+		name := unknown.GetSpecifiedName()
+		flag, typed := compose.Flags().Lookup(name), "--"+name
+		if unknown.GetSpecifiedShortnames() == name && len(name) == 1 {
+			flag, typed = compose.Flags().ShorthandLookup(name), "-"+name
+		}
+		if flag == nil {
+			return next(verb, err)
+		}
+		return fmt.Errorf("%s goes before the verb: `rookery compose %[1]s … %s`", typed, verb.Name())
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
@@ -25,6 +26,9 @@ const interruptedCode = 130
 func Main(args []string, streams genericiooptions.IOStreams) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	// A read of standard input, or a copy, heeds no context: a second Ctrl-C ends the process. A signal that arrives
+	// twice, as from timeout(1), must not.
+	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
 	root := newRoot(streams)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
@@ -78,6 +82,7 @@ Verbs other than up, run, pull, build, config and convert need no file: -p NAME 
 	root.SetOut(streams.Out)
 	root.SetErr(streams.ErrOut)
 	cli.Finish(root)
+	compose.SetFlagErrorFunc(misplacedFlag(compose, root.FlagErrorFunc()))
 	for _, verb := range compose.Commands() {
 		if s.shareFlags(verb); strings.Contains(verb.Use, "COMMAND") {
 			allowEmptyWords(verb)

@@ -130,6 +130,15 @@ func (s *session) find(ctx context.Context, services []string) (*types.Project, 
 	return nil, project, err
 }
 
+// findToRestart is [session.find] for the verbs that Docker's users run after they have edited a mounted file.
+func (s *session) findToRestart(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
+	model, project, err := s.find(ctx, services)
+	if err == nil {
+		err = project.WarnOfEdits(ctx, model, services)
+	}
+	return model, project, err
+}
+
 func (s *session) open(ctx context.Context, name string) (*deploy.Project, error) {
 	client, err := s.client()
 	if err != nil {
