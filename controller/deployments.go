@@ -23,7 +23,8 @@ import (
 
 func runDeployment(ctx context.Context, e *env) error {
 	u := newUpdates(e)
-	c, err := deployment.NewDeploymentController(ctx, viewed{e.Apps().V1().Deployments(), u}, e.Apps().V1().ReplicaSets(), e.Core().V1().Pods(), reporting{e.client, u})
+	c, err := deployment.NewDeploymentController(ctx, viewed{e.Apps().V1().Deployments(), u}, e.Apps().V1().ReplicaSets(),
+		withoutLost(e), reporting{e.client, u})
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}

@@ -9,18 +9,22 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // evictLate is how long Kubernetes' taint eviction has to be first.
 const evictLate = time.Second
 
-// evict deletes the pods of a lost node that tolerate that no longer. Kubernetes' taint eviction misses those of a node
-// that was not ready before, as one that is shut down: it does not shorten a timer that runs.
+// evict deletes the pods of a lost node that tolerate that no longer, and then gives them up. Kubernetes' taint
+// eviction misses those of a node that was not ready before, as one that is shut down: it does not shorten a timer that
+// runs.
 func (h *health) evict(ctx context.Context, node *corev1.Node) error {
 	pods, err := podsOn(h.pods, node.Name)
 	for _, pod := range pods {
 		at, ever := evictedAt(pod, node)
-		if !ever || pod.DeletionTimestamp != nil {
+		if !ever || podoptions.Lost(pod) {
 			continue
 		}
 		if in := time.Until(at.Add(evictLate)); in > 0 {
@@ -29,12 +33,30 @@ func (h *health) evict(ctx context.Context, node *corev1.Node) error {
 			}
 			continue
 		}
+		if pod.DeletionTimestamp != nil {
+			err = errors.Join(err, h.giveUp(ctx, pod))
+			continue
+		}
 		same := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
 		if failed := h.client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, same); failed != nil && !stale(failed) {
 			err = errors.Join(err, fmt.Errorf("evict pod %s/%s: %w", pod.Namespace, pod.Name, failed))
 		}
 	}
 	return err
+}
+
+// giveUp marks a deleted pod of a lost node as [podoptions.Lost].
+func (h *health) giveUp(ctx context.Context, pod *corev1.Pod) error {
+	pod = pod.DeepCopy()
+	podutil.UpdatePodCondition(&pod.Status, &corev1.PodCondition{
+		Type: podoptions.LostCondition, Status: corev1.ConditionTrue, Reason: reasonUnknown,
+		Message: "Its peer is unreachable, and cannot confirm that it has ended.",
+	})
+	_, err := h.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, pod, metav1.UpdateOptions{})
+	if err != nil && !stale(err) {
+		return fmt.Errorf("mark pod %s/%s as lost: %w", pod.Namespace, pod.Name, err)
+	}
+	return nil
 }
 
 // evictedAt is when a pod's toleration of its node's being unreachable ends, if it has one that does. As in Kubernetes,

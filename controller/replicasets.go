@@ -31,7 +31,7 @@ func runReplicaSet(ctx context.Context, e *env) error {
 		return fmt.Errorf("watch pods: %w", err)
 	}
 	client := pacedClient{resumingClient{e.client, s}, p}
-	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus{e.Core().V1().Pods()}, client, replicaset.BurstReplicas)
+	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus(e), client, replicaset.BurstReplicas)
 	e.Start(ctx.Done())
 	c.Run(ctx, workers)
 	return nil

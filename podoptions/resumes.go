@@ -3,6 +3,7 @@ package podoptions
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -35,4 +36,14 @@ func Resumes(pod *v1.Pod) (exited map[string]int32, resumes bool, err error) {
 		return nil, true, fmt.Errorf("annotation %s: %w", ResumesAnnotation, err)
 	}
 	return exited, true, nil
+}
+
+// LostCondition is on any pod that was deleted, and whose peer has been unreachable for longer than the pod tolerates.
+// Unless it is fenced, it stays Terminating until that peer is back or removed. The leader sets it.
+const LostCondition v1.PodConditionType = "rookery.io/lost"
+
+// Lost tells whether a pod has [LostCondition]: there is no use in waiting for its end.
+func Lost(pod *v1.Pod) bool {
+	return pod.DeletionTimestamp != nil &&
+		slices.ContainsFunc(pod.Status.Conditions, func(c v1.PodCondition) bool { return c.Type == LostCondition })
 }
