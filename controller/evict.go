@@ -24,6 +24,9 @@ func (h *health) evict(ctx context.Context, node *corev1.Node) error {
 	pods, err := podsOn(h.pods, node.Name)
 	for _, pod := range pods {
 		at, ever := evictedAt(pod, node)
+		if owner := metav1.GetControllerOfNoCopy(pod); owner != nil && owner.Kind == "DaemonSet" && pod.DeletionTimestamp != nil {
+			at, ever = time.Time{}, true // it is never evicted, and has no successor that could run beside it
+		}
 		if !ever || podoptions.Lost(pod) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -36,4 +37,26 @@ func TestRecreateDoesNotWaitForADeadPeer(t *testing.T) {
 	if len(old) == 0 || slices.ContainsFunc(old, func(pod corev1.Pod) bool { return !podoptions.Lost(&pod) }) {
 		t.Errorf("the old pods should be those of b, and lost: %+v", old)
 	}
+}
+
+func TestADeletedPodOfADaemonSetIsLostWithItsPeer(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	defer c.term()()
+	sets, set := c.admin.AppsV1().DaemonSets("default"), &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: "log"}}
+	set.Spec.Template.Labels = map[string]string{"app": "log"}
+	set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "main", Image: "example/log"}}
+	set.Spec.Selector = &metav1.LabelSelector{MatchLabels: set.Spec.Template.Labels}
+	_, err := sets.Create(t.Context(), set, metav1.CreateOptions{})
+	must(t, err)
+	c.eventually("a pod on each node", func() bool { return c.spread("default", "log") == "1 1 1" })
+
+	c.members.liveness(controller.Dead, "b")
+	const stop = `{"spec": {"template": {"spec": {"nodeSelector": {"stopped": "true"}}}}}`
+	_, err = sets.Patch(t.Context(), "log", types.MergePatchType, []byte(stop), metav1.PatchOptions{})
+	must(t, err)
+	c.eventually("only a lost pod is left", func() bool {
+		list, err := c.admin.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
+		return err == nil && len(list.Items) == 1 && podoptions.Lost(&list.Items[0])
+	})
 }
