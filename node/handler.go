@@ -83,11 +83,10 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 	if actual != nil && actual.State == runtime.Created { // until it starts, the attempt before it is the last one
 		actual = plan.Previous(w.view.sandbox, name)
 	}
-	if m := w.memory[name]; m.Fate == plan.Stays && m.Ended != nil && (actual == nil || actual.State == runtime.Created) {
-		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest, Message: fmt.Sprintf(
-			"container %q in pod %q has exited with %d, and has no log here: delete the pod to run it again", name, pod, m.Ended.ExitCode)}
-	}
 	if actual == nil || actual.State == runtime.Created {
+		if w.memory[name].Fate == plan.Stays { // it could not start, or has ended before a reboot or in another pod
+			return stream.Container{}, nil
+		}
 		return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
 			Message: fmt.Sprintf("container %q in pod %q is waiting to start: %s", name, pod, w.waitingReason(name))}
 	}

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -155,6 +157,11 @@ func TestAPodThatTakesOver(t *testing.T) {
 		w.sleep(5 * time.Minute)
 		w.expect("web", "Running ready=True web:running*2")
 		w.expect("seed", "Running ready=False seed:Completed(0)")
+		log := httptest.NewRecorder()
+		w.agent.Handler().ServeHTTP(log, httptest.NewRequest("GET", "/containerLogs/default/seed/seed", nil))
+		if log.Code != http.StatusOK || log.Body.Len() > 0 {
+			t.Errorf("the log of what ended elsewhere: %d %s", log.Code, log.Body)
+		}
 		if strings.Contains(w.notes(), "seed") || !w.state("seed").Stays || !w.state("hopeless").Stays {
 			t.Errorf("seed: %+v, hopeless: %+v", w.state("seed"), w.state("hopeless"))
 		}

@@ -39,6 +39,9 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain")
+	if c.ID == "" {
+		return
+	}
 	if err := s.runtime.Logs(r.Context(), c.ID, opts, stdout, stderr); err != nil && !errors.Is(err, errLimit) && r.Context().Err() == nil {
 		if !out.begun() {
 			s.fail(w, err)

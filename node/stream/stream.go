@@ -25,7 +25,7 @@ import (
 
 // Container is one that streams can be opened to.
 type Container struct {
-	ID      string
+	ID      string // empty: it has ended for good, and nothing of it is left to read
 	Running bool
 	TTY     bool // it was started with a terminal
 	Stdin   bool
