@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -48,4 +49,53 @@ func gatedByUs(pod *corev1.Pod, scheduled corev1.PodCondition) bool {
 		return g.Name != podoptions.Gate
 	})
 	return scheduled.Reason == corev1.PodReasonSchedulingGated && !others && pod.Annotations[podoptions.Annotation] != ""
+}
+
+// pinnedAway says that a pod with options has no peer because all to which it is pinned are away; empty: it is not so.
+func (c comparison) pinnedAway(pod *corev1.Pod) string {
+	if pod.Spec.NodeName != "" || pod.Annotations[podoptions.Annotation] == "" {
+		return ""
+	}
+	peers := pinOf(pod)
+	if len(peers) == 0 || slices.ContainsFunc(peers, c.Alive) {
+		return ""
+	}
+	why := "it is pinned, and waits until " + strings.Join(peers, " or ") + " is back"
+	if needs := needsOfMachine(pod); len(needs) > 0 {
+		why += ": it uses " + strings.Join(needs, ", ")
+	}
+	return why
+}
+
+// pinOf are the peers that a pod's node affinity names as the only ones, or nil.
+func pinOf(pod *corev1.Pod) []string {
+	affinity := cmp.Or(pod.Spec.Affinity, &corev1.Affinity{}).NodeAffinity
+	required := cmp.Or(affinity, &corev1.NodeAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
+	if required == nil || len(required.NodeSelectorTerms) != 1 {
+		return nil
+	}
+	for _, r := range required.NodeSelectorTerms[0].MatchExpressions {
+		if r.Key == corev1.LabelHostname && r.Operator == corev1.NodeSelectorOpIn {
+			return r.Values
+		}
+	}
+	return nil
+}
+
+// needsOfMachine are the paths and devices that a pod takes from its machine, sorted.
+func needsOfMachine(pod *corev1.Pod) (all []string) {
+	options, _ := podoptions.Of(pod.Annotations) // invalid ones name nothing
+	for _, v := range pod.Spec.Volumes {
+		if v.HostPath != nil && !options.Volume(v.Name).Optional {
+			all = append(all, v.HostPath.Path)
+		}
+	}
+	for name := range options.Containers {
+		for _, d := range options.Container(name).Devices {
+			all = append(all, d.Path)
+		}
+		all = append(all, options.Container(name).CDIDevices...)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }

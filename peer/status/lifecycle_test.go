@@ -21,6 +21,8 @@ func TestLifecycleOfDocker(t *testing.T) {
 			"web is unhealthy: no way", "describe pod"},
 		{"starting", told + `Starting}], containerStatuses: [{name: web, state: {running: {}}}]`,
 			"waits for the health check of web to pass", ""},
+		{"pinned", `conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 0/3 nodes}]`,
+			"it is pinned, and waits until c is back: it uses /srv/media", ""},
 		{"gated", `conditions: [{type: PodScheduled, status: "False", reason: SchedulingGated, message: waits for Job seed to complete}]`,
 			"pod web-1-x waits for Job seed to complete", ""},
 	} {
@@ -32,6 +34,11 @@ func TestLifecycleOfDocker(t *testing.T) {
 		switch tt.name {
 		case "gated":
 			pod.Spec.NodeName, pod.Spec.SchedulingGates = "", []corev1.PodSchedulingGate{{Name: podoptions.Gate}}
+		case "pinned":
+			o.Alive = func(peer string) bool { return peer != "c" }
+			pod.Spec = *parse[corev1.PodSpec](`{containers: [{name: web}], volumes: [{name: m, hostPath: {path: /srv/media}}],
+  affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [
+    {key: kubernetes.io/hostname, operator: In, values: [%s]}]}]}}}}`, "c")
 		case "done":
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{
 				{Type: appsv1.DeploymentProgressing, Status: corev1.ConditionFalse, Message: "timed out"},

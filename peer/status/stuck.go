@@ -71,6 +71,8 @@ func (c comparison) trouble(pod *corev1.Pod) (why string, patience time.Duration
 		return "", 0
 	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
 		return "its peer " + pod.Spec.NodeName + " does not answer", settleTime
+	case c.pinnedAway(pod) != "":
+		return c.pinnedAway(pod), settleTime
 	case !ready && waitingReason(pod) != "":
 		return waitingReason(pod), settleTime
 	case restarting(pod, c.Now) != "":
