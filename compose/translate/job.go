@@ -2,11 +2,11 @@ package translate
 
 import (
 	"math"
-	"strconv"
-	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // endlessRetries is a backoffLimit that is never reached.
@@ -34,23 +34,13 @@ func (t *translation) jobSpec(p *pod) batchv1.JobSpec {
 	return spec
 }
 
-// retries returns how often the service is started again after a failure. deploy.restart_policy goes before restart.
+// retries returns how often the service is started again after a failure.
 func (s *service) retries() int64 {
-	if policy := s.deployment().RestartPolicy; policy != nil {
-		switch {
-		case policy.Condition == "none" || policy.Condition == "no":
-			return 0
-		case policy.MaxAttempts != nil && *policy.MaxAttempts > 0:
-			return int64(min(*policy.MaxAttempts, endlessRetries))
-		}
-		return endlessRetries
-	}
-	policy, count, _ := strings.Cut(s.Restart, ":")
-	if policy != "always" && policy != "unless-stopped" && policy != "on-failure" {
+	switch {
+	case s.restart == nil || s.restart.Policy == podoptions.RestartNo:
 		return 0
-	}
-	if n, err := strconv.ParseInt(count, 10, 32); err == nil && n > 0 {
-		return n
+	case s.restart.MaxAttempts > 0:
+		return int64(s.restart.MaxAttempts)
 	}
 	return endlessRetries
 }

@@ -17,8 +17,8 @@ import (
 // lifecycle sets when each container starts and starts again, how its health is checked, and its hooks.
 func (t *translation) lifecycle() {
 	for _, s := range t.services() {
-		if restart := t.restartOf(s); s.pod.kind != kindJob { // a Job has its own retries
-			s.options.Restart = restart
+		if s.restart = t.restartOf(s); s.pod.kind != kindJob { // a Job has its own retries
+			s.options.Restart = s.restart
 		}
 		s.options.Healthcheck = t.healthcheckOf(s)
 		s.options.PostStart = t.hooks(s, "post_start", s.PostStart)

@@ -47,6 +47,7 @@ type service struct {
 	pod       *pod
 	container v1.Container
 	options   podoptions.Container
+	restart   *podoptions.Restart // also of a Job, whose options have none; nil: it is refused
 	extension serviceExtension
 }
 
