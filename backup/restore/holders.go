@@ -18,8 +18,8 @@ import (
 	"github.com/rundigitalplatform/rookery/sharing"
 )
 
-// warnOfHolders notes the hosts and addresses of new objects that others have got since the backup was made. The first
-// holder keeps them, and a restored object comes last. If that cannot be found out, the restore still goes on.
+// warnOfHolders notes the hosts, addresses and ports of new objects that others have got since the backup was made. The
+// first holder keeps them, and a restored object comes last. If that cannot be found out, the restore still goes on.
 func (p *planner) warnOfHolders(ctx context.Context) {
 	for _, s := range p.plan.Steps {
 		var taken []string
@@ -46,10 +46,11 @@ func (p *planner) warnOfHolders(ctx context.Context) {
 	}
 }
 
-// takenAddresses says which load balancer addresses and externalIPs of a saved Service it will not get back.
+// takenAddresses says which load balancer addresses, externalIPs and published ports of a saved Service it will not
+// get back.
 func (p *planner) takenAddresses(ctx context.Context, saved *v1.Service) (taken []string, err error) {
 	addrs := outerAddresses(saved)
-	if len(addrs) == 0 {
+	if len(addrs) == 0 && !published.Is(saved) {
 		return nil, nil
 	}
 	live, err := p.Client.CoreV1().Services("").List(ctx, metav1.ListOptions{})
@@ -72,7 +73,22 @@ func (p *planner) takenAddresses(ctx context.Context, saved *v1.Service) (taken 
 			}
 		}
 	}
-	return taken, nil
+	return append(taken, takenPorts(saved, live.Items)...), nil
+}
+
+// takenPorts says which published ports of a saved Service other namespaces publish.
+func takenPorts(saved *v1.Service, live []v1.Service) (taken []string) {
+	ports, _ := published.Of(saved) // with an error it has none
+	for _, holder := range live {
+		theirs, _ := published.Of(&holder)
+		for _, port := range ports {
+			if both, clash := port.OverlapAny(theirs); clash && holder.Namespace != saved.Namespace {
+				taken = append(taken, fmt.Sprintf("%s is published by Service %s/%s now, so this one will be refused: "+
+					"free the port first", both, holder.Namespace, holder.Name))
+			}
+		}
+	}
+	return taken
 }
 
 // whyTaken says what becomes of a Service whose address another one has; "": they can have it together.

@@ -30,6 +30,7 @@ func TestPlanWarnsOfAddressesThatOthersHold(t *testing.T) {
 		named80 = `spec: {type: LoadBalancer, loadBalancerIP: 10.0.0.9, ports: [{port: 80}]}, ` + has
 		named53 = `spec: {type: LoadBalancer, loadBalancerIP: 10.0.0.9, ports: [{port: 53}]}, ` + has
 		extern  = `spec: {externalIPs: [10.0.0.9], ports: [{port: 25}]}`
+		peers80 = `spec: {type: LoadBalancer, loadBalancerClass: rookery/peers, ports: [{port: 80}]}, ` + has
 	)
 	for _, tt := range []struct{ saved, annotations, holder, shareWith, want string }{
 		{any80, "", any80, "*", "Service web: the address 10.0.0.9 belongs to Service blog/web now, so this one gets another"},
@@ -41,6 +42,8 @@ func TestPlanWarnsOfAddressesThatOthersHold(t *testing.T) {
 		{named80, "", extern, "", "gets no address"},
 		{extern, "", any80, "", "will be refused"},
 		{extern, "", any80, "shop", ""},
+		{peers80, "", peers80, "shop", "80/tcp is published by Service blog/web now"},
+		{peers80, "", any80, "", ""},
 		{named80, "", strings.ReplaceAll(named80, ".9", ".8"), "", ""},
 	} {
 		holder := &v1.Service{}
