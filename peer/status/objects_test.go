@@ -159,7 +159,7 @@ func TestObjects(t *testing.T) {
 		"a published port of Ingresses": {func(o *Objects) {
 			publish(o.Services[0], 80)
 			o.IngressPorts = func(*corev1.Node) []string { return []string{"80", "443"} }
-		}, "service/shop/web/ingress warning hidden: publishes 80/tcp"},
+		}, "service/shop/web/ingress warning : publishes 80/tcp"},
 		"a published port is a host port": {func(o *Objects) {
 			publish(o.Services[0], 9100)
 			o.IngressPorts = func(*corev1.Node) []string { return nil }

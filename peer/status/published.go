@@ -34,7 +34,7 @@ func (c comparison) publishedPorts() (all []admin.Problem) {
 		}
 		if port, ok := c.ingressPort(ports); ok {
 			all = append(all, c.about("Service", s, admin.Problem{
-				ID: "ingress", Early: admin.Hidden, Patience: settleTime,
+				ID: "ingress", Patience: settleTime,
 				What: fmt.Sprintf("publishes %s, so no Ingress or Gateway is served there", port),
 				Do:   "give it an Ingress or another port; or change ingress-http and ingress-https",
 			}))
