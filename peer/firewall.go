@@ -48,8 +48,8 @@ func (c Config) openPorts(backend string) []string {
 	return append(c.Ports.Between(backend), c.Ports.ForClients(lan, c.Ingress.HTTP, c.Ingress.HTTPS)...)
 }
 
-// withPorts tells admission which ports no Service may publish. They are the same on all peers as a rule; where they
-// are not, a peer keeps its own all the same.
+// withPorts tells admission which ports no Service may publish, and how to ask who has a host. The ports are the same
+// on all peers as a rule; where they are not, a peer keeps its own all the same.
 func (c Config) withPorts(site admission.Site) admission.Site {
 	ports := func(protocol corev1.Protocol, numbers ...uint16) (all []published.Port) {
 		for _, number := range numbers {
@@ -65,7 +65,7 @@ func (c Config) withPorts(site admission.Site) admission.Site {
 		"wireguard-port": ports(udp, c.Ports.WireGuard), "kubelet-port": ports(tcp, c.Ports.Kubelet),
 	}
 	site.Ingress, site.IngressController = ports(tcp, c.Ingress.HTTP, c.Ingress.HTTPS), ingress.ControllerName
-	site.IngressAnnotation = ingress.PortsAnnotation
+	site.IngressAnnotation, site.TakenHosts = ingress.PortsAnnotation, ingress.TakenHosts
 	return site
 }
 

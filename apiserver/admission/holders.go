@@ -14,9 +14,11 @@ import (
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/authorization/authorizer"
 	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubernetes/pkg/apis/core"
 	corev1conversion "k8s.io/kubernetes/pkg/apis/core/v1"
 	"k8s.io/kubernetes/pkg/apis/networking"
+	networkingv1conversion "k8s.io/kubernetes/pkg/apis/networking/v1"
 
 	"github.com/rundigitalplatform/rookery/published"
 	"github.com/rundigitalplatform/rookery/sharing"
@@ -39,6 +41,8 @@ type Site struct {
 	IngressController string
 	// IngressAnnotation is on a Node while its peer has them open, for Gateways too.
 	IngressAnnotation string
+	// TakenHosts says, for a person, which hosts of an Ingress other namespaces hold. nil: that is not asked.
+	TakenHosts func(context.Context, kubernetes.Interface, *networkingv1.Ingress) ([]string, error)
 	// LANZone is the DNS zone in which the LAN finds Services and Ingresses; "": there is none.
 	LANZone string
 }
@@ -89,11 +93,35 @@ func (p *holders) Validate(ctx context.Context, a admission.Attributes, _ admiss
 		if err := p.warnOfPorts(ctx, old == nil); err != nil {
 			return err
 		}
-		return p.validateHosts(ctx, a, slices.DeleteFunc(hostsOf(obj), func(host string) bool {
-			return p.zone == "" || !strings.HasSuffix(host, p.zone) || slices.Contains(hostsOf(old), host)
+		added := slices.DeleteFunc(hostsOf(obj), func(host string) bool { return slices.Contains(hostsOf(old), host) })
+		if len(added) > 0 {
+			p.warnOfHosts(ctx, obj)
+		}
+		return p.validateHosts(ctx, a, slices.DeleteFunc(added, func(host string) bool {
+			return p.zone == "" || !strings.HasSuffix(host, p.zone)
 		}))
 	}
 	return nil
+}
+
+// warnOfHosts tells who writes an Ingress of the hosts that it will not get. It refuses nothing: the Ingress gets them
+// when their holder lets go.
+func (p *holders) warnOfHosts(ctx context.Context, obj *networking.Ingress) {
+	if p.cfg.Site.TakenHosts == nil {
+		return
+	}
+	var ing networkingv1.Ingress
+	var taken []string
+	err := networkingv1conversion.Convert_networking_Ingress_To_v1_Ingress(obj, &ing, nil)
+	if err == nil {
+		taken, err = p.cfg.Site.TakenHosts(ctx, p.cfg.Client, &ing)
+	}
+	if err != nil {
+		taken = []string{"it is not known whether another namespace has its hosts: " + err.Error()}
+	}
+	for _, text := range taken {
+		warning.AddWarning(ctx, "", text)
+	}
 }
 
 func hostsOf(ing *networking.Ingress) (hosts []string) {

@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/authorization/authorizerfactory"
 	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/kubernetes/pkg/apis/core"
 	"k8s.io/kubernetes/pkg/apis/networking"
@@ -51,6 +53,10 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 	serving.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	system := &corev1.Namespace{ObjectMeta: in("", metav1.NamespaceSystem)}
 	system.Annotations = map[string]string{"rookery.io/share-with": "blog"}
+	named := &networking.Ingress{Spec: networking.IngressSpec{Rules: []networking.IngressRule{{Host: "shop.example"}}}}
+	taken := func(_ context.Context, _ kubernetes.Interface, ing *networkingv1.Ingress) ([]string, error) {
+		return []string{ing.Spec.Rules[0].Host + " is taken"}, nil
+	}
 	nodePort := &core.Service{Spec: core.ServiceSpec{Type: core.ServiceTypeNodePort, Ports: []core.ServicePort{{NodePort: 32400}}}}
 	for name, c := range map[string]struct {
 		group, namespace string
@@ -73,6 +79,8 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 		"80 without an Ingress": {"admin", "blog", asks(80), nil, ingress("theirs"), ""},
 		"80 with one":           {"admin", "blog", asks(80), nil, ingress("ours"), "refused: needed by the Ingress shop/site"},
 		"80 with a Gateway":     {"admin", "blog", asks(80), nil, serving, "refused: open for a Gateway"},
+		"a host that is held":   {"", "blog", named, nil, nil, "warned: shop.example is taken"},
+		"and was named before":  {"", "blog", named, named, nil, ""},
 		"an Ingress after 80":   {"", "blog", &networking.Ingress{}, nil, web, "warned: 80/tcp is published by the Service shop/web"},
 	} {
 		objects := []runtime.Object{plex, pod, class}
@@ -83,7 +91,7 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 			Client: fake.NewClientset(objects...), Authorizer: authorizerfactory.NewPrivilegedGroups("admin"),
 			Site: Site{
 				Own: map[string][]published.Port{"port": {tcp(6443)}}, Ingress: []published.Port{tcp(80)},
-				IngressController: "us", IngressAnnotation: "open",
+				IngressController: "us", IngressAnnotation: "open", TakenHosts: taken,
 			},
 		})
 		var said warned

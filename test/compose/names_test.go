@@ -15,9 +15,8 @@ services:
   my_db:
     <<: *busybox
     command: sh -c 'echo ${ANSWER:-one} > /tmp/index.html; httpd -p 5432 -h /tmp; httpd -f -p 5433 -h /tmp'
-    container_name: DB_1
     healthcheck: {test: wget -qO- 127.0.0.1:5433, interval: 1s, retries: 100}
-    networks: {back: {aliases: [db.example.org]}}
+    networks: [back]
     deploy: {placement: {constraints: [node.hostname == h2]}}
   web:
     <<: *busybox
@@ -56,11 +55,12 @@ func TestNamesAndNetworks(t *testing.T) {
 
 	// Another project reaches web, which is never healthy, by the shared network.
 	eventually(front, "proxy", "timeout 5 wget -qO- web", "one")
+	// testdata/names has what can be compared with Docker Compose.
 	contains(t, app.sh("web", `set -e; cat /etc/resolv.conf
-		for name in MY_DB DB_1 db.example.org database my_db.names_back tasks.my_db; do wget -qO- $name:5433; done
-		ping -c 1 my_db; ping -c 1 host.docker.internal; ping -c 1 10.77.0.100
+		for name in database my_db.names_back tasks.my_db; do wget -qO- $name:5433; done
+		ping -c 1 host.docker.internal; ping -c 1 10.77.0.100
 		ping -c 1 names-web-1 | grep -F "($(hostname -i))"`),
-		"nameserver 127.0.0.11", "ndots:0", strings.Repeat("one\n", 6))
+		"nameserver 127.0.0.11", "ndots:0", strings.Repeat("one\n", 3))
 
 	address := strings.TrimSpace(app.sh("web", `ping -c 1 my_db | sed -n '1s/.*(\(.*\)).*/\1/p'`))
 	contains(t, front.sh("proxy", "wget -qO- my_db:5432 2>&1; timeout 1 wget -qO- "+address+":5432 || echo isolated"),

@@ -75,5 +75,7 @@ services:
 		other.write("compose.yaml", `services: {web: {image: "localhost/busybox:1", ports: ["`+ports+`"]}}`)
 		other.refused([]string{"up", "-d"}, want)
 	}
+	other.write("compose.yaml", `services: {web: {image: "localhost/busybox:1", expose: [80], x-rookery: {hosts: [ports.home.arpa]}}}`)
+	contains(t, other.must("up", "--dry-run"), "ports.home.arpa", "share-with")
 	cluster.Refused(t, "h1", "rookery", "get", "namespace", "ports-other")
 }
