@@ -1,7 +1,7 @@
 package compose
 
 import (
-	"fmt"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/runtime"
 )
@@ -50,8 +50,8 @@ const (
 // Finding is what a translation has to say about one key.
 type Finding struct {
 	Severity Severity
-	Path     string // of the key, such as services.web.ports
+	Path     string // of the key, such as services.web.ports; "" for the whole project
 	Message  string // what happens, and what to do
 }
 
-func (f Finding) String() string { return fmt.Sprintf("%s: %s", f.Path, f.Message) }
+func (f Finding) String() string { return strings.TrimPrefix(f.Path+": "+f.Message, ": ") }

@@ -2,11 +2,13 @@ package deploy
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
 )
@@ -34,7 +36,9 @@ func (p *Project) deleteClaims(ctx context.Context, live inventory, staying []*w
 			return slices.ContainsFunc(claims, func(claim *v1.PersistentVolumeClaim) bool { return claim.UID == o.GetUID() })
 		})
 	}
-	if err != nil {
+	if errors.Is(err, errHeld) {
+		p.warn("", "%v", err)
+	} else if err != nil {
 		return err
 	}
 	for _, claim := range claims {
@@ -60,12 +64,21 @@ func (p *Project) userOf(claim string, live inventory, staying []*workload) stri
 	return ""
 }
 
-// awaitClaims waits until the project has no such claim.
+// errHeld is why a deleted claim stays: a peer that is only cut off may still write to it.
+var errHeld = errors.New("goes only when its peer is back or removed")
+
+// awaitClaims waits until the project has no such claim. It fails with [errHeld] if fencing does not free one.
 func (p *Project) awaitClaims(ctx context.Context, such func(*object) bool) error {
+	began := time.Now()
 	return p.until(ctx, func(s *snapshot) (bool, error) {
 		left := filter(s.objects.of(kindClaim), such)
 		for _, claim := range left {
-			if at := claim.GetDeletionTimestamp(); at != nil && metav1.Now().Sub(at.Time) > 3*tellAfter {
+			holder := first(s.lost, func(pod *v1.Pod) bool { return mounts(pod.Spec, claim.GetName()) })
+			switch waited := time.Since(began); {
+			case holder != nil && waited > fencePatience:
+				return false, fmt.Errorf("the volume %s was deleted, and %w: %s is unreachable", claim.GetName(), errHeld,
+					holder.Spec.NodeName)
+			case holder == nil && waited > 3*tellAfter:
 				p.warn(keyOf(claim).String(), "is being deleted, and goes when no pod uses it: `rookery -n %s describe pvc %s` "+
 					"lists them", p.Namespace, claim.GetName())
 			}

@@ -8,9 +8,7 @@
 package deploy
 
 import (
-	"context"
 	"fmt"
-	"strings"
 	"sync"
 
 	"k8s.io/client-go/dynamic"
@@ -70,56 +68,4 @@ func (c Client) connect(name, namespace string) (*Project, error) {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
 	return p, nil
-}
-
-func (p *Project) progress(kind, name, status string) { p.client.Report.Progress(kind, name, status) }
-
-func (p *Project) tell(f compose.Finding) {
-	if _, again := p.told.LoadOrStore(f, true); !again {
-		p.client.Report.Finding(f)
-	}
-}
-
-func (p *Project) note(path, format string, args ...any) {
-	p.tell(compose.Finding{Severity: compose.Note, Path: path, Message: fmt.Sprintf(format, args...)})
-}
-
-func (p *Project) warn(path, format string, args ...any) {
-	p.tell(compose.Finding{Severity: compose.Warning, Path: path, Message: fmt.Sprintf(format, args...)})
-}
-
-// subjectKey is the key of a context's value that names the object of a request, for the API's warnings.
-type subjectKey struct{}
-
-// apiWarnings reports the warnings in the API's answers.
-type apiWarnings struct{ project *Project }
-
-// HandleWarningHeaderWithContext implements [rest.WarningHandlerWithContext].
-func (w apiWarnings) HandleWarningHeaderWithContext(ctx context.Context, _ int, _, text string) {
-	if subject, ok := ctx.Value(subjectKey{}).(string); ok && text != "" {
-		w.project.warn(subject, "%s", strings.ReplaceAll(text, standIn, w.project.Namespace))
-	}
-}
-
-// RefusedError has all the reasons for which a project was not applied. Nothing of it was changed.
-type RefusedError struct{ Findings []compose.Finding }
-
-func (e *RefusedError) Error() string {
-	lines := []string{"the project was refused, and nothing was changed:"}
-	for _, f := range e.Findings {
-		lines = append(lines, "  "+f.String())
-	}
-	return strings.Join(lines, "\n")
-}
-
-// refused is a [*RefusedError], or nil if there are no findings.
-func refused(findings []compose.Finding) error {
-	if len(findings) == 0 {
-		return nil
-	}
-	return &RefusedError{Findings: findings}
-}
-
-func refusal(path, format string, args ...any) compose.Finding {
-	return compose.Finding{Severity: compose.Refusal, Path: path, Message: fmt.Sprintf(format, args...)}
 }

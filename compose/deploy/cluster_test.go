@@ -96,7 +96,8 @@ func startCluster(ctx context.Context) error {
 	return err
 }
 
-// agent binds, runs and ends pods. What it fails at, it tries again in the next round.
+// agent binds, runs and ends pods; those with the host name "dead" are lost instead. What it fails at, it
+// tries again in the next round.
 func agent(ctx context.Context) {
 	for range time.Tick(20 * time.Millisecond) {
 		list, err := admin.CoreV1().Pods("").List(ctx, metav1.ListOptions{})
@@ -105,6 +106,12 @@ func agent(ctx context.Context) {
 		}
 		for _, pod := range list.Items {
 			switch pods := admin.CoreV1().Pods(pod.Namespace); {
+			case pod.DeletionTimestamp != nil && pod.Spec.Hostname == "dead":
+				if !podoptions.Lost(&pod) {
+					lost := v1.PodCondition{Type: podoptions.LostCondition, Status: v1.ConditionTrue}
+					pod.Status.Conditions = append(pod.Status.Conditions, lost)
+					_, _ = pods.UpdateStatus(ctx, &pod, metav1.UpdateOptions{})
+				}
 			case pod.DeletionTimestamp != nil:
 				_ = pods.Delete(ctx, pod.Name, *metav1.NewDeleteOptions(0))
 			case len(pod.Spec.SchedulingGates) > 0:

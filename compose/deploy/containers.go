@@ -91,7 +91,7 @@ func (w *workload) container(m member, i int) Container {
 		spec = &w.pods[i].Spec
 		c.readPod(w.pods[i])
 	case w.stopped || w.finished:
-		c.State = Exited
+		c.State, c.Since = Exited, w.completed
 	}
 	for _, each := range spec.Containers {
 		if each.Name == m.Container {

@@ -38,7 +38,7 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 		return err
 	}
 	if p.record == nil && len(s.workloads) == 0 {
-		p.warn("name", "the cluster has no project %s: `rookery compose ls -a` lists them", p.Name)
+		p.warn("", "the cluster has no project %s: `rookery compose ls -a` lists them", p.Name)
 	}
 	leaving := o.choose(s)
 	p.noteCompanions(leaving, o.Services)
@@ -136,8 +136,8 @@ func (p *Project) collect(ctx context.Context) error {
 	return p.until(ctx, func(s *snapshot) (bool, error) {
 		left := filter(s.objects.of(kindReplicaSet, kindPod), func(o *object) bool {
 			owner := metav1.GetControllerOf(o)
-			if owner == nil {
-				return o.GetDeletionTimestamp() != nil
+			if owner == nil || s.isLost(o) {
+				return o.GetDeletionTimestamp() != nil && !s.isLost(o)
 			}
 			has := s.objects[key{owner.Kind, owner.Name}]
 			return slices.Contains(snapshotKinds(), owner.Kind) && (has == nil || has.GetUID() != owner.UID)

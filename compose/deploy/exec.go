@@ -2,10 +2,13 @@ package deploy
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,9 +29,39 @@ const killedCode = 137
 type Streams = remotecommand.StreamOptions
 
 // ExitError is the exit code of a container or a command that did not end with 0.
-type ExitError struct{ Code int }
+type ExitError struct {
+	Code int
+	// Reason is why it could not be started; "" if it has run, and so spoken for itself.
+	Reason string
+}
 
-func (e *ExitError) Error() string { return fmt.Sprintf("exit status %d", e.Code) }
+func (e *ExitError) Error() string { return cmp.Or(e.Reason, fmt.Sprintf("exit status %d", e.Code)) }
+
+// notStarted is the error for a command that could not be started, with the code that Docker and shells have for that.
+// The API has only the runtime's words.
+func notStarted(reason string) error {
+	if lower := strings.ToLower(reason); strings.Contains(lower, "not found") || strings.Contains(lower, "no such file") {
+		return &ExitError{Code: 127, Reason: reason}
+	}
+	return &ExitError{Code: 126, Reason: reason}
+}
+
+// runtimeError finds the cause in what the API says of an exec that the runtime has refused.
+var runtimeError = regexp.MustCompile(`(?s)exec in container \S+: (.*)`)
+
+// checkedWriter ends a stream at a failure to write, which client-go only logs: a dump would be cut in silence.
+type checkedWriter struct {
+	io.Writer
+	fail context.CancelCauseFunc
+}
+
+func (w checkedWriter) Write(b []byte) (int, error) {
+	n, err := w.Writer.Write(b)
+	if err != nil {
+		w.fail(err)
+	}
+	return n, err
+}
 
 // Exit is an [*ExitError], or nil for 0.
 func Exit(code int) error {
@@ -46,16 +79,26 @@ func (p *Project) Exec(ctx context.Context, c Container, command []string, o pod
 	if streams.Tty {
 		streams.Stderr = nil
 	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	if streams.Stdout != nil {
+		streams.Stdout = checkedWriter{streams.Stdout, fail}
+	}
 	err := p.stream(ctx, c.Pod, "exec", streams, &v1.PodExecOptions{
 		Container: c.Container, Command: o.Command(command),
 		Stdin: streams.Stdin != nil, Stdout: streams.Stdout != nil, Stderr: streams.Stderr != nil, TTY: streams.Tty,
 	})
-	if ended, ok := errors.AsType[exec.CodeExitError](err); ok {
+	return execError(cmp.Or(context.Cause(ctx), err), fmt.Sprintf("run %s in %s", command[0], c.Name))
+}
+
+func execError(err error, doing string) error {
+	if ended, ok := errors.AsType[exec.CodeExitError](err); ok || err == nil {
 		return Exit(ended.Code)
-	} else if err != nil {
-		return fmt.Errorf("run %s in %s: %w", command[0], c.Name, err)
 	}
-	return nil
+	if cause := runtimeError.FindStringSubmatch(err.Error()); cause != nil {
+		return notStarted(doing + ": " + cause[1])
+	}
+	return fmt.Errorf("%s: %w", doing, err)
 }
 
 // ExecDetached starts a command in a container, and does not wait for it. The container needs a shell for that.

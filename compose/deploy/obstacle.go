@@ -21,6 +21,8 @@ const (
 	tellAfter = 4 * time.Second
 	// errorPatience outlasts an error that the node's next try mends.
 	errorPatience = 10 * time.Second
+	// fencePatience outlasts the fencing of a lost pod, which frees its replicated volumes.
+	fencePatience = 20 * time.Second
 	// placePatience outlasts the wait for a volume that moves or fails over, and for the pod that had it.
 	placePatience = 90 * time.Second
 )
@@ -85,12 +87,12 @@ func updateObstacle(w *workload) obstacle {
 		}
 		switch {
 		case err != nil && w.Annotations[rollout.UndoAnnotation] == rollout.UndoAuto:
-			return obstacle{text: "for its update to be rolled back: " + err.Error()}
+			return obstacle{text: "waits for its update to be rolled back: " + err.Error()}
 		case err != nil:
 			return obstacle{text: "its update pauses, since " + err.Error(), patience: errorPatience}
 		}
 	}
-	return obstacle{text: "for the containers that it replaces"}
+	return obstacle{text: "waits for the containers that it replaces"}
 }
 
 // startError is the runtime's message if a container's process could not be started, as for a command that is not there.

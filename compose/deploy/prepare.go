@@ -4,7 +4,6 @@ import (
 	"context"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -38,6 +37,8 @@ type upgrade struct {
 	before *snapshot
 	exists bool
 
+	// notes are told when it is known what changes.
+	notes   []compose.Finding
 	changes []*change
 	// planned are all objects of the plan, also those of services that are not selected.
 	planned map[key]bool
@@ -113,7 +114,7 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	}
 	// Refusals are told before a long pull.
 	if findings := u.findings(services); slices.ContainsFunc(findings, isRefusal) {
-		return nil, p.judge(findings)
+		return nil, p.judge(slices.DeleteFunc(findings, isNote))
 	}
 	if err := u.provide(ctx, services); err != nil {
 		return nil, err
@@ -129,7 +130,9 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 		return nil, err
 	}
 	u.refuseCopiesInUse()
-	return u, p.judge(u.findings(services))
+	findings := u.findings(services)
+	u.notes = filter(findings, isNote)
+	return u, p.judge(slices.DeleteFunc(findings, isNote))
 }
 
 // look reads the namespace. It outwaits the claims that an interrupted `down --volumes` has deleted.
@@ -192,26 +195,6 @@ func (u *upgrade) provide(ctx context.Context, services []string) error {
 		}
 	}
 	return u.translate()
-}
-
-// findings are those of the survey and the plan, without those of other services than these.
-func (u *upgrade) findings(services []string) []compose.Finding {
-	return filter(slices.Concat(u.survey.Findings, u.plan.Findings), func(f compose.Finding) bool {
-		about := func(service string) bool { return strings.HasPrefix(f.Path+".", servicePath(service)+".") }
-		return slices.ContainsFunc(services, about) || !slices.ContainsFunc(u.model.ServiceNames(), about)
-	})
-}
-
-func isRefusal(f compose.Finding) bool { return f.Severity == compose.Refusal }
-
-// judge reports notes and warnings, and returns the refusals.
-func (p *Project) judge(findings []compose.Finding) error {
-	for _, f := range findings {
-		if !isRefusal(f) {
-			p.tell(f)
-		}
-	}
-	return refused(filter(findings, isRefusal))
 }
 
 func (u *upgrade) filler() fill.Filler {

@@ -141,7 +141,7 @@ func (u *upgrade) selectOneOff(o RunOptions) (*object, error) {
 	err = u.addChanges(append(objects, ports...), nil, func(o *object) bool {
 		switch {
 		case o.GetKind() == kindClaim:
-			return (&workload{template: v1.PodTemplateSpec{Spec: typedPod.Spec}}).mounts(o.GetName())
+			return mounts(typedPod.Spec, o.GetName())
 		case u.before.objects[keyOf(o)] != nil || isWorkload(o):
 			return false
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/compose"
@@ -111,13 +112,15 @@ func (p *Project) warnOfOrphans(orphans []*workload) {
 		names = append(names, w.serviceNames()...)
 	}
 	if len(names) > 0 {
-		p.warn("services", "found orphan containers of %s. If you removed or renamed a service in your Compose file, "+
+		p.warn("", "found orphan containers of %s. If you removed or renamed a service in your Compose file, "+
 			"run this command with --remove-orphans to clean it up", strings.Join(names, ", "))
 	}
 }
 
-func (w *workload) mounts(claim string) bool {
-	for _, volume := range w.template.Spec.Volumes {
+func (w *workload) mounts(claim string) bool { return mounts(w.template.Spec, claim) }
+
+func mounts(spec v1.PodSpec, claim string) bool {
+	for _, volume := range spec.Volumes {
 		if volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim {
 			return true
 		}

@@ -6,6 +6,9 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // snapshot is what runs of a project at one moment.
@@ -13,6 +16,8 @@ type snapshot struct {
 	objects inventory
 	// workloads are by kind and name, and oneOffs are the pods of `run`.
 	workloads, oneOffs []*workload
+	// lost are the pods that were deleted on a dead peer. Nothing waits for them, and no workload has them.
+	lost []*v1.Pod
 }
 
 func snapshotKinds() []string { return append(workloadKinds(), kindReplicaSet, kindPod) }
@@ -34,9 +39,10 @@ func (p *Project) read(live inventory) (*snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshot{objects: live}
+	s := &snapshot{objects: live, lost: filter(pods, podoptions.Lost)}
+	pods = slices.DeleteFunc(pods, podoptions.Lost)
 	for _, o := range live.of(append(workloadKinds(), kindPod)...) {
-		if !p.made(o) || o.GetKind() == kindPod && o.GetLabels()[oneOffLabel] == "" {
+		if !p.made(o) || s.isLost(o) || o.GetKind() == kindPod && o.GetLabels()[oneOffLabel] == "" {
 			continue
 		}
 		w, err := readWorkload(p.Name, o)
@@ -51,6 +57,15 @@ func (p *Project) read(live inventory) (*snapshot, error) {
 		s.workloads = append(s.workloads, w)
 	}
 	return s, nil
+}
+
+func (s *snapshot) isLost(o *object) bool {
+	return slices.ContainsFunc(s.lost, func(pod *v1.Pod) bool { return pod.UID == o.GetUID() })
+}
+
+// lostOf returns a lost pod of a workload, or nil.
+func (s *snapshot) lostOf(w *workload) *v1.Pod {
+	return first(s.lost, func(pod *v1.Pod) bool { return pod.Labels[compose.ServiceLabel] == w.Name })
 }
 
 func allTyped[T any](objects []*object) (all []*T, _ error) {

@@ -34,6 +34,10 @@ func (p *Project) stop(ctx context.Context, all []*workload, grace *int64) error
 		left = filter(left, func(w *workload) bool {
 			now := s.workload(w.key())
 			gone := now == nil || now.UID != w.UID || now.isIdle()
+			if pod := s.lostOf(w); gone && pod != nil {
+				p.warn(servicePath(w.Services[0].Service), "its peer %s is unreachable. If that is only cut off, the container "+
+					"there runs until it is back", pod.Spec.NodeName)
+			}
 			if gone {
 				p.announce([]*workload{w}, "Stopped")
 			}
@@ -73,7 +77,7 @@ func (p *Project) stopOne(ctx context.Context, w *workload, began map[key]time.T
 	for _, pod := range w.pods {
 		if pod.DeletionTimestamp != nil && time.Since(since) > gracePeriod(pod)+3*tellAfter {
 			p.warn(servicePath(w.Services[0].Service), "its peer %s has not confirmed that it has stopped: "+
-				"`rookery status` says why; the pod goes when that peer is back or has been given up", pod.Spec.NodeName)
+				"`rookery status` says why", pod.Spec.NodeName)
 		}
 	}
 	return p.hurry(ctx, w, grace)

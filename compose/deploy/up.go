@@ -64,6 +64,7 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 	if err := settle(u.changes, u.recreates); err != nil {
 		return err
 	}
+	u.tellNotes()
 	if err := u.carryOut(ctx); err != nil {
 		return err
 	}

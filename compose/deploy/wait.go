@@ -147,7 +147,12 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 	if len(w.pods) > len(w.current) {
 		return t.endure(name, updateObstacle(w))
 	}
-	return t.endure(name, creationError(s, w, t.events))
+	o := creationError(s, w, t.events)
+	if pod := s.lostOf(w); pod != nil && o.text == "" { // Recreate waits for one that has a volume, until it is fenced
+		o = obstacle{patience: placePatience, text: fmt.Sprintf("waits for %s, which is unreachable and may still use "+
+			"its volume: see `rookery status`", pod.Spec.NodeName)}
+	}
+	return t.endure(name, o)
 }
 
 func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ error) {
@@ -163,7 +168,10 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 		return false, t.endure(c.Name, o)
 	}
 	if message := startError(c.pod, c.Container); message != "" && (c.final || !t.before[c.ID]) {
-		return false, fmt.Errorf("container %s cannot start: %s", c.Name, message)
+		if message = fmt.Sprintf("container %s cannot start: %s", c.Name, message); c.OneOff {
+			return false, notStarted(message)
+		}
+		return false, errors.New(message)
 	}
 	if t.before[c.ID] && c.State == Running {
 		t.sayOnce(c, "Running")
@@ -230,7 +238,11 @@ func (t *starter) endure(name string, o obstacle) error {
 		return fmt.Errorf("container %s does not start: %s (the cluster goes on trying)", name, o.text)
 	}
 	if o.text != "" && time.Since(t.began) > tellAfter {
-		t.sayOnce(Container{Name: name}, "Waiting: "+o.text)
+		status := "Waiting: " + o.text
+		if object, ok := strings.CutPrefix(o.text, "waits for "); ok {
+			status = "Waiting for " + object
+		}
+		t.sayOnce(Container{Name: name}, status)
 	}
 	return nil
 }

@@ -2,11 +2,15 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -58,4 +62,51 @@ func TestProjectOfAnotherDirectoryIsToldOf(t *testing.T) {
 	u.must(u.up(file, UpOptions{}))
 	namesake.must(namesake.up(file, UpOptions{}))
 	namesake.wantSaid("was last brought up from " + u.dir)
+}
+
+func TestNotesAreMergedAndToldOnce(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "notes")
+	const file = `services: {a: {image: a, volumes: ["/srv:/srv"]}, b: {image: %s, volumes: ["/srv:/srv"]}}`
+	u.must(u.up(fmt.Sprintf(file, "b"), UpOptions{}))
+	u.wantSaid("services.a.volumes, services.b.volumes: it is not known")
+	u.must(u.up(fmt.Sprintf(file, "c"), UpOptions{}))
+	if u.wantSaid("services.b.volumes: it is not known"); strings.Contains(fmt.Sprint(u.said), "services.a") {
+		t.Errorf("it has said %q", u.said)
+	}
+}
+
+func TestCommandsThatCannotStartHaveDockersCodes(t *testing.T) {
+	const api = "Internal error occurred: error executing command in container: exec in container 0a1b: "
+	for cause, code := range map[string]int{"executable file `x` not found in $PATH": 127, "Permission denied": 126} {
+		got, _ := errors.AsType[*ExitError](execError(errors.New(api+cause), "run x"))
+		if got == nil || *got != (ExitError{code, "run x: " + cause}) {
+			t.Errorf("%s gives %+v", cause, got)
+		}
+	}
+}
+
+func TestCompletedJobOutlastsItsPod(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "drained")
+	u.must(u.up(`services: {a: {image: a, command: exit 0, deploy: {mode: replicated-job}}}`, UpOptions{Wait: Wait{Healthy: true}}))
+	u.must(admin.CoreV1().Pods(u.name).DeleteCollection(t.Context(), metav1.DeleteOptions{}, metav1.ListOptions{}))
+	poll.Until(t, patience, "it has the time of its end", func() bool {
+		c := u.look().containers(nil)[0]
+		return c.Pod == "" && c.State == Exited && !c.Since.IsZero()
+	})
+}
+
+func TestNoVerbWaitsForADeadPeer(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "lost")
+	const file = `services: {a: {image: a, hostname: dead}, b: {image: b, hostname: dead, volumes: [/data]}}`
+	u.must(u.up(file, UpOptions{}))
+	u.must(u.up(file, UpOptions{Services: []string{"a"}, ForceRecreate: true}))
+	u.wantStates("a running, b running")
+	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, []string{"a"}, nil) }))
+	u.wantSaid("its peer a is unreachable", "lost-a-1 Stopped")
+	u.must(u.down(DownOptions{Volumes: true}))
+	u.wantSaid("goes only when its peer is back")
+	u.wantStates("")
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -64,6 +65,8 @@ type workload struct {
 	// finished: it is a Job that starts no more pods. failure is why it has failed, or why a Deployment has given up.
 	finished bool
 	failure  string
+	// completed is when a Job has succeeded.
+	completed time.Time
 	// pods are all that it has, the oldest first and those that terminate last. current are those of its template.
 	pods, current []*v1.Pod
 }
@@ -158,7 +161,7 @@ func (w *workload) readJob(j *batchv1.Job) {
 		switch {
 		case c.Status != v1.ConditionTrue:
 		case c.Type == batchv1.JobComplete || c.Type == batchv1.JobSuccessCriteriaMet:
-			w.finished = true
+			w.finished, w.completed = true, c.LastTransitionTime.Time
 		case c.Type == batchv1.JobFailed || c.Type == batchv1.JobFailureTarget:
 			w.finished, w.failure = true, cmp.Or(c.Message, c.Reason, "failed")
 		}

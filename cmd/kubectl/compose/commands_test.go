@@ -65,6 +65,7 @@ func TestCommandLines(t *testing.T) {
 		{"compose", 0, "rookery compose VERB"},
 		{"compose up --help", 0, "--remove-orphans"},
 		{"compose version --short", 0, "1.2.3\n"},
+		{"compose --version", 0, "version 1.2.3"},
 		{"compose config --services", 0, "db\nweb\n"},
 		{"compose --profile debug config --services", 0, "db\ndebug\nweb\n"},
 		{"compose config --profiles", 0, "debug\n"},

@@ -149,7 +149,7 @@ func misplacedFlag(compose *cobra.Command, next func(*cobra.Command, error) erro
 		if unknown.GetSpecifiedShortnames() == name && len(name) == 1 {
 			flag, typed = compose.Flags().ShorthandLookup(name), "-"+name
 		}
-		if flag == nil {
+		if flag == nil || flag.Hidden {
 			return next(verb, err)
 		}
 		return fmt.Errorf("%s goes before the verb: `rookery compose %[1]s … %s`", typed, verb.Name())

@@ -86,6 +86,18 @@ func versionCommand(s *session) *cobra.Command {
 	return c
 }
 
+// addVersionFlag has `compose --version` do what `compose version` does.
+func addVersionFlag(compose *cobra.Command, s *session) {
+	asked := compose.Flags().Bool("version", false, "")
+	hide(compose.Flags(), "version")
+	compose.RunE = func(c *cobra.Command, args []string) error {
+		if *asked {
+			return versionCommand(s).RunE(c, args)
+		}
+		return c.Help()
+	}
+}
+
 func libraryVersion() string {
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, module := range info.Deps {

@@ -131,7 +131,7 @@ func status(c deploy.Container, now time.Time) string {
 		return "Up " + since
 	case c.State == deploy.Restarting:
 		return fmt.Sprintf("Restarting (%d) %s ago", c.ExitCode, since)
-	case c.State == deploy.Exited && c.Pod == "":
+	case c.State == deploy.Exited && c.Pod == "" && c.Since.IsZero():
 		return "Exited (stopped)"
 	case c.State == deploy.Exited:
 		return fmt.Sprintf("Exited (%d) %s ago", c.ExitCode, since)

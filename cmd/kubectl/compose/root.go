@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
+	"k8s.io/klog/v2"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
@@ -29,10 +31,11 @@ func Main(args []string, streams genericiooptions.IOStreams) int {
 	// A read of standard input, or a copy, heeds no context: a second Ctrl-C ends the process. A signal that arrives
 	// twice, as from timeout(1), must not.
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, stop) })
+	klog.SetSlogLogger(slog.New(slog.DiscardHandler)) // client-go logs each stream that is cut; deploy returns what matters
 	root := newRoot(streams)
 	root.SetArgs(args)
 	err := root.ExecuteContext(ctx)
-	if ended, ok := err.(*deploy.ExitError); ok { // not errors.As: what wraps or joins it has more to say
+	if ended, ok := err.(*deploy.ExitError); ok && ended.Reason == "" { // not errors.As: what wraps or joins it has more to say
 		return ended.Code
 	}
 	if flag, ok := errors.AsType[missing](err); ok {
@@ -67,6 +70,7 @@ What cannot be kept of a file is refused or warned of, by service and key, befor
 Verbs other than up, run, pull, build, config and convert need no file: -p NAME is enough.`,
 	}
 	s.addFlags(compose)
+	addVersionFlag(compose, s)
 	compose.AddCommand(
 		upCommand(s), downCommand(s), psCommand(s), logsCommand(s), execCommand(s), runCommand(s),
 		restartCommand(s), stopCommand(s), startCommand(s), killCommand(s), rmCommand(s),
