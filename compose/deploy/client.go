@@ -10,6 +10,7 @@ package deploy
 import (
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
@@ -50,6 +51,8 @@ type Project struct {
 	record map[string]string
 	// told are the findings that were reported. A dry run and the write after it get the same warnings.
 	told sync.Map
+	// stale: the peer has answered without quorum.
+	stale atomic.Bool
 }
 
 // connect makes the clients, which share one connection. It sends nothing.

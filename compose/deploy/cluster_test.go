@@ -176,6 +176,7 @@ type user struct {
 	dir    string
 	client Client
 	next   http.RoundTripper
+	island bool // its peer has no quorum
 
 	mu     sync.Mutex
 	said   []string
@@ -211,7 +212,11 @@ func (u *user) RoundTrip(r *http.Request) (*http.Response, error) {
 			return nil, errors.New("killed")
 		}
 	}
-	return u.next.RoundTrip(r)
+	response, err := u.next.RoundTrip(r)
+	if err == nil && u.island {
+		response.Header.Add("Warning", `299 rookery "answered from this peer's last known state: no quorum"`)
+	}
+	return response, err
 }
 
 func (u *user) Progress(kind, name, status string) { u.say(kind + " " + name + " " + status) }

@@ -28,12 +28,19 @@ func (p *Project) warn(path, format string, args ...any) {
 // subjectKey is the key of a context's value that names the object of a request, for the API's warnings.
 type subjectKey struct{}
 
+// staleWarning begins the warning of every read from a peer without quorum.
+const staleWarning = "answered from this peer's last known state"
+
 // apiWarnings reports the warnings in the API's answers.
 type apiWarnings struct{ project *Project }
 
 // HandleWarningHeaderWithContext implements [rest.WarningHandlerWithContext].
 func (w apiWarnings) HandleWarningHeaderWithContext(ctx context.Context, _ int, _, text string) {
-	if subject, ok := ctx.Value(subjectKey{}).(string); ok && text != "" {
+	if strings.HasPrefix(text, staleWarning) {
+		if !w.project.stale.Swap(true) {
+			w.project.warn("", "%s", text)
+		}
+	} else if subject, ok := ctx.Value(subjectKey{}).(string); ok && text != "" {
 		w.project.warn(subject, "%s", strings.ReplaceAll(text, standIn, w.project.Namespace))
 	}
 }

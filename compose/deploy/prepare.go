@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"io"
 	"slices"
 	"time"
@@ -103,6 +104,9 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	})
 	if err := both.Wait(); err != nil {
 		return nil, err
+	}
+	if p.stale.Load() {
+		return nil, errors.New("the peer has no quorum, so nothing was changed: see `rookery status`")
 	}
 	if err := u.translate(); err != nil {
 		return nil, err

@@ -111,15 +111,18 @@ type Summary struct {
 	States map[string]int
 }
 
-// Projects lists those that have containers, running or not, by name.
-func (c Client) Projects(ctx context.Context) ([]Summary, error) {
+// Projects lists those that have containers, running or not, by name. A user who may not list all namespaces gets
+// the project of the namespace own.
+func (c Client) Projects(ctx context.Context, own string) ([]Summary, error) {
 	all, err := c.connect("", metav1.NamespaceAll)
 	if err != nil {
 		return nil, err
 	}
-	records, err := all.api.CoreV1().ConfigMaps(metav1.NamespaceAll).List(ctx, metav1.ListOptions{
-		LabelSelector: compose.ProjectLabel, FieldSelector: "metadata.name=" + recordName,
-	})
+	options := metav1.ListOptions{LabelSelector: compose.ProjectLabel, FieldSelector: "metadata.name=" + recordName}
+	records, err := all.api.CoreV1().ConfigMaps(metav1.NamespaceAll).List(ctx, options)
+	if apierrors.IsForbidden(err) {
+		records, err = all.api.CoreV1().ConfigMaps(own).List(ctx, options)
+	}
 	if apierrors.IsForbidden(err) {
 		return nil, fmt.Errorf("list the projects of all namespaces (`compose -p NAME ps` shows one): %w", err)
 	} else if err != nil {

@@ -121,6 +121,9 @@ func TestUserOfOneNamespace(t *testing.T) {
 	poll.NoError(t, patience, func() error { return u.down(DownOptions{}) }) // until the role is aggregated and bound
 	u.must(u.up(shop, UpOptions{}))
 	u.wantStates(shopIsUp)
+	if projects, err := u.client.Projects(t.Context(), "team"); err != nil || len(projects) != 1 {
+		t.Errorf("the projects are %v: %v", projects, err)
+	}
 	u.must(u.down(DownOptions{Volumes: true}))
 	u.wantStates("")
 }
@@ -132,5 +135,17 @@ func TestConvertOnlyWarnsOfAPortInUse(t *testing.T) {
 	findings := translateForLater(newUser(t, "later").model(`services: {a: {image: a, ports: ["22:22"]}}`), site).Findings
 	if len(findings) != 1 || findings[0].Severity != compose.Warning {
 		t.Errorf("the findings are %+v", findings)
+	}
+}
+
+func TestLackOfQuorumIsToldOnce(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "island")
+	u.island = true
+	u.fails(u.up(shop, UpOptions{}), "no quorum, so nothing was changed")
+	u.wantNoWrites()
+	u.must(u.do(func(ctx context.Context, p *Project) error { _, err := p.Containers(ctx, nil); return err }))
+	if u.wantSaid("last known state"); len(u.said) != 1 {
+		t.Errorf("it has said %q", u.said)
 	}
 }

@@ -112,7 +112,7 @@ volumes: {named: , debug: }`
 	if !slices.Equal(left, []string{"configmap/" + recordName}) {
 		t.Errorf("down has left %v", left)
 	}
-	projects, err := u.client.Projects(t.Context())
+	projects, err := u.client.Projects(t.Context(), "")
 	if err != nil || slices.ContainsFunc(projects, func(p Summary) bool { return p.Name == u.name }) {
 		t.Errorf("the projects are %v: %v", projects, err)
 	}

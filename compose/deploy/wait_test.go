@@ -106,7 +106,9 @@ func TestNoVerbWaitsForADeadPeer(t *testing.T) {
 	u.wantStates("a running, b running")
 	u.must(u.do(func(ctx context.Context, p *Project) error { return p.Stop(ctx, []string{"a"}, nil) }))
 	u.wantSaid("its peer a is unreachable", "lost-a-1 Stopped")
-	u.must(u.down(DownOptions{Volumes: true}))
-	u.wantSaid("goes only when its peer is back")
-	u.wantStates("")
+	u.must(u.down(DownOptions{}))
+	if u.wantStates(""); !testing.Short() { // it outwaits fencing
+		u.must(u.down(DownOptions{Volumes: true}))
+		u.wantSaid("goes only when its peer is back")
+	}
 }

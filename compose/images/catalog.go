@@ -52,7 +52,13 @@ type group struct {
 	source *types.ServiceConfig
 }
 
-func (g group) String() string { return g.services[0].Name }
+func (g group) String() string {
+	var names []string
+	for _, s := range g.services {
+		names = append(names, s.Name)
+	}
+	return strings.Join(names, ", ")
+}
 
 // groups are those of the named services, or of all for none, in the order of their names.
 func (c *Catalog) groups(selected []string) (all []group) {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
@@ -129,16 +128,10 @@ func (s *Survey) tellUnasked() {
 		s.find(compose.Refusal, cluster, "the server is not Rookery, or an older version, %s", upgrade)
 		return
 	}
-	unchecked := []string{"images (tags may differ between peers, and VOLUMEs get no claims)"}
+	images := "tags may differ between peers, and VOLUMEs get no claims"
 	if len(s.catalog.Choices) > 0 {
-		unchecked = []string{"images (those of an administrator's last `up` stay)"}
+		images = "those of an administrator's last `up` stay"
 	}
-	if needs := s.options.Needs; len(needs.Paths)+len(needs.Devices) > 0 {
-		unchecked = append(unchecked, "paths and devices")
-	}
-	if len(s.options.Needs.Ports) > 0 {
-		unchecked = append(unchecked, "programs on the published ports")
-	}
-	s.find(compose.Warning, cluster, "the peers were not asked, because %v. Not checked: their versions, %s",
-		s.unasked, strings.Join(unchecked, ", "))
+	s.find(compose.Warning, cluster, "the peers were not asked, because %v. Not checked: their versions, paths, "+
+		"devices, ports and images (%s)", s.unasked, images)
 }

@@ -178,7 +178,7 @@ func TestGapsAreTold(t *testing.T) {
 		{func(s *site) { s.peers[1].Away, s.peers[1].Version = "it is dead", "1" }, compose.Warning, "last ran Rookery 1"},
 		{func(s *site) { s.peers[1].Away = "it is dead" }, compose.Warning, "without the project's paths"},
 		{func(s *site) { s.peers[1].Unknown = map[string]string{gpu: "bad YAML"} }, compose.Warning, "bad YAML"},
-		{func(s *site) { s.refusal = facts.ErrForbidden }, compose.Warning, "paths and devices"},
+		{func(s *site) { s.refusal = facts.ErrForbidden }, compose.Warning, "paths, devices"},
 	} {
 		s := newSite(t)
 		c.fault(s)

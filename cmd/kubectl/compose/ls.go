@@ -40,7 +40,11 @@ func lsCommand(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		projects, err := client.Projects(c.Context())
+		own, _, err := s.cluster.ToRawKubeConfigLoader().Namespace()
+		if err != nil {
+			return fmt.Errorf("read kubeconfig: %w", err)
+		}
+		projects, err := client.Projects(c.Context(), own)
 		if err != nil {
 			return err
 		}

@@ -34,7 +34,7 @@ The page is generated with ´UPDATE=1 go test -run TestReference ./cmd/kubectl/c
 | Namespace | A project has the namespace of its name, with ´-´ for ´_´. ´up´ refuses ´default´, the ´kube-´ namespaces, another project's, and one that has other workloads or Services. An existing one without these is used, also by a user who has only the role ´edit´ there. ´down´ never deletes it. |
 | Refusals | ´up´ tries every object and a pod of each changed service by a dry run. It prints all refusals at once, and then has changed nothing. |
 | Notes | ´up´ prints the notes of a service only when it creates or replaces its containers. Warnings come each time. |
-| Dead peers | ´stop´, ´down´ and ´up´ wait for a container on an unreachable peer only until the cluster has given it up, and then warn of it. |
+| Dead peers | ´stop´, ´down´ and ´up´ wait for a container on an unreachable peer only until the cluster has given it up, and then warn of it. Without quorum, ´up´ is refused, and ´ps´ warns that it shows the last known state. |
 | Edits | The files win: ´up´ undoes what ´rookery edit´, ´scale´ or ´rollout undo´ have changed in a service. |
 | Stopped services | ´stop´ and ´kill´ remove the pods. Logs, exit codes and files that are in no volume go with them; a service that had ended by itself keeps them. ´restart´ makes new containers too. |
 | ´--timeout´ | It can only shorten ´stop_grace_period´, and is 1 s at least. |
