@@ -6,6 +6,7 @@ package save
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -57,12 +59,24 @@ type Saved struct {
 	Contents *restore.Contents
 }
 
-// Lacking is an error that names the volumes which were to be in the backup and cannot be restored from it.
+// Lacking is an error that names the volumes and keys which were to be in the backup and cannot be restored from it.
 func (s *Saved) Lacking() error {
 	if s.Contents == nil {
-		return s.Backup.Lacking()
+		return errors.Join(s.Backup.Lacking(), s.lackingKeys())
 	}
-	return s.Contents.Lacking()
+	return errors.Join(s.Contents.Lacking(), s.lackingKeys())
+}
+
+func (s *Saved) lackingKeys() error {
+	if len(s.Backup.Keys) == 0 { // the user keeps them apart
+		return nil
+	}
+	keys, err := keyring.Decode(s.Backup.Keys)
+	if lacking := keyring.Lacking(s.Backup.SecretsKeys, keys); err == nil && len(lacking) > 0 {
+		return fmt.Errorf("the Secrets in the backup cannot be read: the peer that made it lacks their key %s. "+
+			"Save again on another peer; `rookery status` says how this one gets the key", strings.Join(lacking, ", "))
+	}
+	return err
 }
 
 // Save makes a backup, and never replaces a file. A volume that cannot be read is no error here: see [Saved.Lacking].

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/backuptest"
 	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -119,5 +120,19 @@ func TestFileThatCannotBeRestoredIsAnError(t *testing.T) {
 	s := Saver{Cluster: cluster{t: t, state: []byte("no state")}, Out: io.Discard}
 	if _, err := s.Save(t.Context(), Request{To: t.TempDir()}); !strings.Contains(fmt.Sprint(err), "do not rely on that file") {
 		t.Error(err)
+	}
+}
+
+func TestABackupOfAPeerWithoutTheKeyOfSecretsIsLacking(t *testing.T) {
+	saved := &Saved{Backup: &backup.Backup{Info: backup.Info{SecretsKeys: []string{"k1"}}}}
+	if err := saved.Lacking(); err != nil {
+		t.Errorf("with the keys kept apart: %v", err)
+	}
+	var err error
+	if saved.Backup.Keys, err = keyring.Encode(nil); err != nil {
+		t.Fatal(err)
+	}
+	if err := saved.Lacking(); err == nil || !strings.Contains(err.Error(), "lacks their key k1") {
+		t.Errorf("got %v", err)
 	}
 }
