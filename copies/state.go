@@ -58,9 +58,9 @@ func (c *Copier) Room(ctx context.Context, peer string) (bytes int64, err error)
 	return bytes, err
 }
 
-// Used is how many bytes each volume takes on a peer, by name; 0: that is not known.
+// Used is how many bytes each volume takes on a peer, by name; 0: its store would have to walk all files to say.
 func (c *Copier) Used(ctx context.Context, peer string) (map[string]int64, error) {
-	inventory, err := c.Inventory(ctx, peer, true)
+	inventory, err := c.Inventory(ctx, peer, false)
 	used := map[string]int64{}
 	for name, data := range inventory.Data {
 		used[name] = data.Bytes
@@ -230,8 +230,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		if d.About.Local {
 			store = c.cfg.Local
 		}
-		if meter, is := store.(volume.Meter); is && (cheap && !d.About.Local && d.Files ||
-			sizes && (d.Kept != nil || d.Files && d.About.Size == 0)) {
+		if meter, is := store.(volume.Meter); is && (cheap && !d.About.Local && d.Files || sizes && d.Kept != nil) {
 			var unread error
 			if d.Bytes, unread = meter.Used(name); unread != nil {
 				c.cfg.Log.Warn("it is not known how full a volume is", "volume", name, "err", unread)

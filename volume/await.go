@@ -2,6 +2,8 @@ package volume
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -16,7 +18,7 @@ const AwaitsFiles = "files"
 // place, until [Filled]. Until then its home can change, and the pods of a local one may be anywhere.
 func Await(pv *v1.PersistentVolume, home string) {
 	for _, lost := range []string{MadeAnnotation, CopiesAnnotation, TargetAnnotation, FromAnnotation, SourceAnnotation,
-		StateAnnotation, PromoteAnnotation, RestoreAnnotation} {
+		StateAnnotation, PromoteAnnotation, RestoreAnnotation, abandonedAnnotation, ImportAnnotation} {
 		delete(pv.Annotations, lost)
 	}
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, AwaitsAnnotation, AwaitsFiles)
@@ -29,8 +31,22 @@ func Place(pv *v1.PersistentVolume, home string) error {
 	if Kind(pv) == KindLocal && pv.Annotations[AwaitsAnnotation] != AwaitsFiles {
 		return fmt.Errorf("the volume is local, and has a part of its files on %s: fill it there", Home(pv))
 	}
+	if begun := pv.Annotations[AwaitsAnnotation] != AwaitsFiles; (begun || AwaitsImport(pv)) && !slices.Contains(Abandoned(pv), Home(pv)) {
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, abandonedAnnotation, strings.Join(append(Abandoned(pv), Home(pv)), ","))
+	}
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, AwaitsAnnotation, AwaitsFiles)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, home)
+	return nil
+}
+
+// abandonedAnnotation has [Abandoned], with commas between them.
+const abandonedAnnotation = "rookery.io/volume-abandoned"
+
+// Abandoned are the former homes of a volume that awaited its files. What they have got of these has never counted.
+func Abandoned(pv *v1.PersistentVolume) []string {
+	if peers := pv.Annotations[abandonedAnnotation]; peers != "" {
+		return strings.Split(peers, ",")
+	}
 	return nil
 }
 

@@ -16,10 +16,11 @@ const (
 
 // RunsOnce tells whether a pod must not run twice in the cluster, and may run elsewhere when its peer is cut
 // off. Such a pod needs a lease (package fence). These do: pods with a replicated volume, for it goes on
-// elsewhere; and those of StatefulSets, unless they have data on that machine alone.
+// elsewhere, unless one of them waits, and so all do; and those of StatefulSets, unless they have data on that machine alone.
 func RunsOnce(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) bool {
 	owner := metav1.GetControllerOf(pod)
 	once := owner != nil && owner.Kind == "StatefulSet" && pod.Annotations[FailoverAnnotation] != FailoverWait
+	moves := false
 	for i := range pod.Spec.Volumes {
 		name := ClaimName(pod, &pod.Spec.Volumes[i])
 		if name == "" {
@@ -30,17 +31,19 @@ func RunsOnce(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volum
 			continue // not there: it keeps the pod nowhere
 		}
 		pv, err := volumes.Get(claim.Spec.VolumeName)
-		switch {
-		case claim.Annotations[FailoverAnnotation] == FailoverWait:
+		switch waits := claim.Annotations[FailoverAnnotation] == FailoverWait; {
+		case waits && err == nil && Kind(pv) == KindReplicated:
+			return false
+		case waits:
 			once = false
 		case err != nil:
 		case Kind(pv) == KindReplicated:
-			return true
+			moves = true
 		case Kind(pv) == KindLocal || pv.Spec.NodeAffinity != nil || pv.Spec.HostPath != nil || pv.Spec.Local != nil:
 			once = false
 		}
 	}
-	return once
+	return once || moves
 }
 
 // ClaimName is that of the claim behind a pod's volume; "": there is none.

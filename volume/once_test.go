@@ -45,6 +45,7 @@ func TestRunsOnce(t *testing.T) {
 		{"which would rather wait", "StatefulSet", wait, nil, false},
 		{"but whose data does not", "StatefulSet", wait, []string{"replicated"}, true},
 		{"whose data waits", "StatefulSet", nil, []string{"waiting"}, false},
+		{"some of whose data waits, and so all", "ReplicaSet", nil, []string{"replicated", "waiting"}, false},
 		{"with data on one machine", "StatefulSet", nil, []string{"path"}, false},
 		{"and with data that moves", "StatefulSet", nil, []string{"path", "replicated"}, true},
 		{"with data elsewhere", "StatefulSet", nil, []string{"nfs"}, true},

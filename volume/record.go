@@ -38,7 +38,8 @@ func RecordOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) lifecycl
 	r := lifecycle.Record{
 		Name: Name(pv), Version: pv.ResourceVersion, Copies: Copies(pv), Wanted: Wanted(pv), Every: Every(pv),
 		Made: notes[MadeAnnotation] != "", Awaiting: notes[AwaitsAnnotation] != "", Ending: Ends(pv),
-		Importing: AwaitsImport(pv), Target: notes[TargetAnnotation], Promote: notes[PromoteAnnotation],
+		Importing: AwaitsImport(pv), Abandoned: Abandoned(pv),
+		Target: notes[TargetAnnotation], Promote: notes[PromoteAnnotation],
 		About: lifecycle.About{
 			Size: Size(pv), Local: Kind(pv) == KindLocal, KeepDeleted: lifecycle.KeepDeleted,
 			Retain: pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimDelete,

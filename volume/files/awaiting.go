@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -40,7 +41,7 @@ func (v *Volumes) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, r i
 	if err != nil {
 		return err
 	}
-	begun := pv.Annotations[volume.AwaitsAnnotation] != volume.AwaitsFiles
+	begun := pv.Annotations[volume.AwaitsAnnotation] != volume.AwaitsFiles || slices.Contains(volume.Abandoned(pv), v.cfg.Self)
 	if len(there) > 0 && !begun {
 		return fmt.Errorf("there are files in %s already, which are not from the backup: "+
 			"to keep them, `rookery annotate pv %s %s-`; else delete them", path, pv.Name, volume.AwaitsAnnotation)

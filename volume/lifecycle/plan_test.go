@@ -103,3 +103,13 @@ func TestThePinStaysUntilThePodsAreLeased(t *testing.T) {
 		t.Errorf("with a lease it writes %+v", r)
 	}
 }
+
+func TestThePartOfAFillThatDidNotCountIsNotKept(t *testing.T) {
+	v := pair("h3")
+	v.Local = map[string]Local{"data": {Files: true, Entry: Entry{About: About{Together: "data,log"}}}}
+	only(t, Plan(v), Retire) // they may be the files of an earlier version
+	v.Records[0].Abandoned = []string{"h3"}
+	only(t, Plan(v), Discard)
+	v.Local["data"] = Local{Files: true, Entry: Entry{Head: Position{1, "data-b"}, About: About{Together: "data,log"}}}
+	only(t, Plan(v), Retire) // it has been the primary since
+}

@@ -87,6 +87,8 @@ type Record struct {
 	State
 	Copies []string // peers that have a copy, or are to get one
 	Wanted int      // how many
+	// Abandoned are peers on which a fill was begun that has not counted.
+	Abandoned []string
 
 	Made      bool   // it has had data: an empty volume must not take its place
 	Source    Source // what it begins with, until it is made

@@ -180,10 +180,11 @@ func (p *planner) tend(g group) {
 	}
 	var changed []Record
 	for _, part := range p.regroup(g) {
+		waits := part.any(func(r *Record) bool { return r.Wait }) // for all: their pod holds no lease
 		for _, r := range part {
 			next := *r
 			next.InSync, next.Stopped = inSync, with(r.Stopped, p.Self, p.Stopping)
-			next.Pinned = r.Wait || p.pinned(g) || r.Pinned && p.Unleased
+			next.Pinned = waits || p.pinned(g) || r.Pinned && p.Unleased
 			next.Refusing = p.refusing(r)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
 			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {

@@ -49,6 +49,12 @@ func (p *planner) secondary(g group) {
 // Files become a snapshot; a snapshot from which the volume does not descend is kept for the user, unless it is an
 // earlier state of what a restore has replaced: the primary of that time keeps all of it.
 func (p *planner) leave(g group) bool {
+	if parts := g.only(p.abandoned); len(parts) > 0 {
+		if !p.running(g) {
+			p.do(Action{Kind: Discard, Volumes: parts.names()})
+		}
+		return true
+	}
 	if with := g.only(func(r *Record) bool { return p.Local[r.Name].Files }); len(with) > 0 {
 		if !p.running(g) {
 			p.do(Action{Kind: Retire, Volumes: with.names(), Epochs: each(with, p.epochOfFiles)})
@@ -74,6 +80,13 @@ func (p *planner) leave(g group) bool {
 	}
 	p.do(a)
 	return true
+}
+
+// abandoned tells whether all that this peer has of a volume is from a fill that has not counted. No pod has had these
+// files, and they may be a part: kept, they would pass for the volume's last changes.
+func (p *planner) abandoned(r *Record) bool {
+	l := p.Local[r.Name]
+	return slices.Contains(r.Abandoned, p.Self) && l.Files && l.Head == Position{} && len(l.Snapshots) == 0
 }
 
 // epochOfFiles is the one in which what is in this peer's files of a volume was written.

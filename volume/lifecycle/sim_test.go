@@ -3,6 +3,7 @@ package lifecycle_test
 import (
 	"flag"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"runtime"
 	"slices"
@@ -78,7 +79,10 @@ func newWorld(seed uint64, verbose bool) *world {
 		}
 		w.tell("%v have %s copies and %v", names, copies, notes)
 		for _, name := range names {
-			w.provision(name, notes, copies, w.anyMachine().name, nil)
+			w.provision(name, maps.Clone(notes), copies, w.anyMachine().name, nil)
+			if seed%2 == 0 { // only the first of them says that it waits
+				delete(notes, volume.FailoverAnnotation)
+			}
 		}
 		w.deploy(names...)
 	}

@@ -276,7 +276,7 @@ func (w *world) elect() {
 func (m *machine) fenced(p *pod) bool { return !p.over && m.needsLease(p, m.known[m.name], true) }
 
 func (w *world) needsLease(p *pod, records []Record, careful bool) bool {
-	members, waits, pinned := 0, true, true
+	members, waits, pinned := 0, false, true
 	for _, m := range w.machines {
 		if !m.removed {
 			members++
@@ -284,7 +284,7 @@ func (w *world) needsLease(p *pod, records []Record, careful bool) bool {
 	}
 	for i := range records {
 		if r := &records[i]; slices.Contains(p.volumes, r.Name) {
-			waits, pinned = waits && r.Wait, pinned && r.Pinned && r.Primary() == p.on.name
+			waits, pinned = waits || r.Wait, pinned && r.Pinned && r.Primary() == p.on.name
 		}
 	}
 	return members > 1 && !waits && (!pinned || careful && members > 2)
