@@ -11,6 +11,8 @@ const (
 	SourceAnnotation = "compose.rookery.io/source"
 	// FilledAnnotation has the fingerprint that the source had when the claim was filled from it.
 	FilledAnnotation = "compose.rookery.io/filled"
+	// DirectoryAnnotation identifies the project's directory from which the claim was filled, also after a rename.
+	DirectoryAnnotation = "compose.rookery.io/directory"
 	// VolumeLabelsAnnotation has the labels of a volume, as JSON.
 	VolumeLabelsAnnotation = "compose.rookery.io/volume-labels"
 )

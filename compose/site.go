@@ -29,6 +29,8 @@ type Site struct {
 	// has what it had at the last `up`.
 	Paths   map[string]HostPath
 	Devices map[string][]string
+	// Created are those of Paths that no peer had at some `up`. The others are the user's, and are never created.
+	Created []string
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.

@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"github.com/rundigitalplatform/rookery/compose/adopt"
+	"github.com/rundigitalplatform/rookery/compose/fill"
 )
 
 // Adopt is [Project.Up] for a project that another engine has run: its claims begin with the files of the original's
 // volumes, and its services with the original's images. o.Amend and o.BeforeStart are replaced.
 func (p *Project) Adopt(ctx context.Context, original *adopt.Original, o UpOptions) error {
-	adoption, err := original.Begin(ctx, (&upgrade{Project: p}).filler(), p.Namespace)
+	adoption, err := original.Begin(ctx, fill.Filler{API: p.api}, p.Namespace)
 	if err != nil {
 		return err
 	}

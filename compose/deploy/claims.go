@@ -45,8 +45,8 @@ func (p *Project) deleteClaims(ctx context.Context, live inventory, staying []*w
 		p.progress("Volume", claim.Name, "Removed")
 	}
 	if slices.ContainsFunc(claims, func(claim *v1.PersistentVolumeClaim) bool { return claim.Spec.VolumeName != "" }) {
-		p.note("volumes", "their data is kept for a day. To take this back, find it with `rookery volumes kept -n %s`, and "+
-			"run `rookery volumes restore ID` before the next `up`", p.Namespace)
+		p.note("volumes", "their data is kept for a day. To take this back, an administrator finds it with "+
+			"`rookery volumes kept -n %s`, and runs `rookery volumes restore ID` before the next `up`", p.Namespace)
 	}
 	return nil
 }
@@ -136,4 +136,23 @@ func (w *workload) writesIn(dir string) bool {
 		}
 	}
 	return false
+}
+
+// ofPath tells whether a claim stands for a relative path.
+func ofPath(claim *v1.PersistentVolumeClaim) bool {
+	return claim.Labels[compose.ClaimLabel] != "" && !compose.Disposable(claim)
+}
+
+// noteKeptPaths names the claims of relative paths, which `down --volumes` leaves, and `rm -r` does not reach.
+func (p *Project) noteKeptPaths(live inventory) error {
+	claims, err := allTyped[v1.PersistentVolumeClaim](live.of(kindClaim))
+	var sources, names []string
+	for _, claim := range filter(claims, ofPath) {
+		sources, names = append(sources, claim.Annotations[compose.SourceAnnotation]), append(names, claim.Name)
+	}
+	if len(names) > 0 {
+		p.note("volumes", "the data of bind mounts stays (%s). To delete that too: `rookery -n %s delete pvc %s`",
+			strings.Join(sources, ", "), p.Namespace, strings.Join(names, " "))
+	}
+	return err
 }

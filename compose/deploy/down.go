@@ -55,9 +55,13 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	if !o.Volumes {
 		return nil
 	}
-	return p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {
+	err = p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {
 		return compose.Disposable(claim) && o.hasVolume(claim, leaving)
 	})
+	if err != nil || len(staying) > 0 {
+		return err
+	}
+	return p.noteKeptPaths(live)
 }
 
 // choose returns the workloads that go.

@@ -202,7 +202,9 @@ func (u *upgrade) provide(ctx context.Context, services []string) error {
 }
 
 func (u *upgrade) filler() fill.Filler {
-	return fill.Filler{API: u.api, Peers: u.client.Peers, Tell: u.tell}
+	return fill.Filler{
+		API: u.api, Peers: u.client.Peers, Tell: u.tell, Directory: u.model.WorkingDir, Down: len(u.before.workloads) == 0,
+	}
 }
 
 // beforeStart does what needs the namespace and the claims, and comes before any pod.

@@ -95,7 +95,7 @@ func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bo
 func (p *Project) warnOfNamesake(model *types.Project) {
 	if before := p.record[recordDirectory]; before != "" && before != model.WorkingDir {
 		p.warn("", "project %s was last brought up from %s, and these files take over its services and volumes. "+
-			"If they are another project, give that its own name with -p or `name:`", p.Name, before)
+			"If they are another project, delete no claim, and give that its own name with -p or `name:`", p.Name, before)
 	}
 }
 

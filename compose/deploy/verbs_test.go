@@ -108,6 +108,7 @@ volumes: {named: , debug: }`
 	wantClaims("debug", "directory", "dropped", "external")
 	u.must(u.down(DownOptions{Volumes: true})) // without a file
 	wantClaims("directory", "external")
+	u.wantSaid("delete pvc directory`")
 	left := u.objects(kindService, kindPolicy, kindConfigMap, kindPod)
 	if !slices.Equal(left, []string{"configmap/" + recordName}) {
 		t.Errorf("down has left %v", left)

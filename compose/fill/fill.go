@@ -21,13 +21,17 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/transfer"
 )
 
-// Filler fills the claims of a plan. All fields but Tell are required.
+// Filler fills the claims of a plan. API and Peers are required.
 type Filler struct {
 	API   kubernetes.Interface
 	Peers transfer.Peers // a client of /rookery/v1
+	// Directory is the project's. Down: the project has no workloads.
+	Directory string
+	Down      bool
 	// Tell gets what a person should know of a copy: that it takes long, or may be torn. It is called concurrently.
 	Tell func(compose.Finding)
 }
@@ -100,6 +104,9 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 		f.tell(compose.Note, fill, "copying %s (%s) into the volume %s on %s", fill.Source, before.size(), fill.Claim, peer)
 	}
 	if err := f.send(ctx, claim, fill, peer); err != nil {
+		if f.filled(ctx, claim) {
+			return nil
+		}
 		return err
 	}
 	if after, err := look(fill.Source); err != nil || after.fingerprint != before.fingerprint {
@@ -107,6 +114,16 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 			"stop that and copy it again: %s", fill.Source, again(claim))
 	}
 	return nil
+}
+
+// filled tells whether a claim has got its files after all: from another `up`, or with an answer that was lost.
+func (f Filler) filled(ctx context.Context, claim *v1.PersistentVolumeClaim) bool {
+	now, err := f.API.CoreV1().PersistentVolumeClaims(claim.Namespace).Get(ctx, claim.Name, metav1.GetOptions{})
+	if err != nil || now.UID != claim.UID || now.Spec.VolumeName == "" {
+		return false
+	}
+	pv, err := f.API.CoreV1().PersistentVolumes().Get(ctx, now.Spec.VolumeName, metav1.GetOptions{})
+	return err == nil && pv.Annotations[volume.MadeAnnotation] != ""
 }
 
 // send imports the source into the claim's volume on a peer.
@@ -123,9 +140,12 @@ func (f Filler) send(ctx context.Context, claim *v1.PersistentVolumeClaim, fill 
 	return err
 }
 
-// record writes the fingerprint of its source into a claim.
+// record writes the fingerprint of its source into a claim, and which project's directory has that.
 func (f Filler) record(ctx context.Context, claim *v1.PersistentVolumeClaim, fingerprint string) error {
 	annotations := map[string]string{compose.FilledAnnotation: fingerprint}
+	if id := identify(f.Directory); id != "" {
+		annotations[compose.DirectoryAnnotation] = id
+	}
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": annotations}})
 	if err != nil {
 		return err

@@ -25,7 +25,9 @@ type site struct {
 	api           *fake.Clientset
 	source, files string
 	broken        error // ends an import
+	late          error // follows one that has succeeded
 	imports       int
+	down          bool
 }
 
 func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
@@ -33,6 +35,7 @@ func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
 		t.Skip("it takes root to give files away")
 	}
 	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
+	claim.Labels = map[string]string{compose.ClaimLabel: compose.DirectoryClaim}
 	pv, err := volume.Provision(claim, volume.Classes()[0], "h1", nil)
 	if err != nil {
 		t.Fatal(err)
@@ -60,7 +63,7 @@ func (s *site) FillVolume(ctx context.Context, name string, files io.Reader) err
 	}
 	volume.Filled(pv)
 	_, err = s.api.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
-	return err
+	return errors.Join(err, s.late)
 }
 
 func (s *site) write(name, text string) {
@@ -74,7 +77,7 @@ func (s *site) write(name, text string) {
 func (s *site) up() ([]compose.Finding, error) {
 	s.t.Helper()
 	plan := &compose.Plan{Namespace: "app", Fills: []compose.Fill{{Claim: "data", Source: s.source, Path: "services.a.volumes"}}}
-	f := Filler{API: s.api, Peers: s}
+	f := Filler{API: s.api, Peers: s, Directory: filepath.Dir(s.source), Down: s.down}
 	claims, err := Claims(s.t.Context(), s.api, "app")
 	if err := errors.Join(err, f.Prepare(s.t.Context(), plan, claims)); err != nil {
 		s.t.Fatal(err)
@@ -89,7 +92,7 @@ func TestADirectoryIsCopiedOnce(t *testing.T) {
 	if _, err := s.up(); !errors.Is(err, s.broken) {
 		t.Fatalf("an interrupted copy gives %v", err)
 	}
-	s.broken = nil
+	s.broken, s.late = nil, errors.New("another `up` was faster")
 	for range 2 {
 		if findings, err := s.up(); err != nil || len(findings) > 0 {
 			t.Fatal(findings, err)
@@ -105,6 +108,10 @@ func TestADirectoryIsCopiedOnce(t *testing.T) {
 	}
 	if findings, err := s.up(); err != nil || len(findings) > 0 {
 		t.Errorf("a removed directory gives %v, %v", findings, err)
+	}
+	s.down = true
+	if findings, err := s.up(); err != nil || len(findings) != 1 || !strings.Contains(findings[0].Message, "To begin empty") {
+		t.Errorf("after down, a removed directory gives %v, %v", findings, err)
 	}
 	if text, err := os.ReadFile(s.files + "/a"); string(text) != "first" || s.imports != 2 {
 		t.Errorf("after %d imports the volume has %q, %v", s.imports, text, err)
@@ -193,6 +200,25 @@ func TestAClaimIsFilledWhereItsPodsHaveTheirOtherVolumes(t *testing.T) {
 		plan.Objects = append(plan.Objects, user)
 		if got, err := f.peerFor(t.Context(), plan, "data"); got != want {
 			t.Errorf("beside the claim %s: got %q, %v, want %s", other, got, err, want)
+		}
+	}
+}
+
+func TestARenamedProjectIsToldWhereItsDataIs(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	old := filepath.Dir(s.source)
+	if identify(old) == "" {
+		t.Skip("this file system has no birth times")
+	}
+	_, err := s.up()
+	if err := errors.Join(err, os.Rename(old, old+"-renamed")); err != nil {
+		t.Fatal(err)
+	}
+	for dir, want := range map[string]int{old + "-renamed": 1, t.TempDir(): 0} {
+		plan := &compose.Plan{Namespace: "other", Fills: []compose.Fill{{Claim: "data", Source: dir + "/data"}}}
+		err := Filler{API: s.api, Peers: s, Directory: dir}.Prepare(t.Context(), plan, nil)
+		if err != nil || len(plan.Findings) != want || want > 0 && !strings.Contains(plan.Findings[0].Message, "app/data") {
+			t.Errorf("%s: %v, %v", dir, plan.Findings, err)
 		}
 	}
 }

@@ -1,8 +1,10 @@
 package fill
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 	v1 "k8s.io/api/core/v1"
@@ -18,12 +20,12 @@ import (
 //
 // Only administrators can import files. For other users, a claim whose source is empty begins as any claim does.
 func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[string]*v1.PersistentVolumeClaim) error {
-	group, ctx := errgroup.WithContext(ctx)
+	group, looking := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
 	findings := make([]compose.Finding, len(plan.Fills))
 	for i, fill := range plan.Fills {
 		group.Go(func() (err error) {
-			findings[i], err = f.prepare(ctx, plan, fill, claims[fill.Claim])
+			findings[i], err = f.prepare(looking, plan, fill, claims[fill.Claim])
 			return err
 		})
 	}
@@ -35,6 +37,33 @@ func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[stri
 			plan.Findings = append(plan.Findings, finding)
 		}
 	}
+	return f.warnOfFormerProjects(ctx, plan, claims)
+}
+
+// warnOfFormerProjects warns of new claims whose sources have claims in another project. In Docker, ./data goes along
+// when the project's directory is renamed, or the project gets another name.
+func (f Filler) warnOfFormerProjects(ctx context.Context, plan *compose.Plan,
+	claims map[string]*v1.PersistentVolumeClaim) error {
+	fresh := slices.DeleteFunc(slices.Clone(plan.Fills), func(fill compose.Fill) bool { return claims[fill.Claim] != nil })
+	id := identify(f.Directory)
+	if len(fresh) == 0 || id == "" {
+		return nil
+	}
+	all, err := f.API.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
+	if apierrors.IsForbidden(err) { // a user of one namespace has no other
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("list the claims of other projects: %w", err)
+	}
+	for _, old := range all.Items {
+		i := slices.IndexFunc(fresh, func(fill compose.Fill) bool { return fill.Claim == old.Name })
+		if i >= 0 && old.Annotations[compose.DirectoryAnnotation] == id {
+			plan.Findings = append(plan.Findings, compose.Finding{Severity: compose.Warning, Path: fresh[i].Path,
+				Message: fmt.Sprintf("this directory has run under another project name, and what was written to %s then is "+
+					"in the claim %s/%s only. To go on with that, run `rookery compose down`, and write the former name "+
+					"into the file's key `name`", fresh[i].Source, old.Namespace, old.Name)})
+		}
+	}
 	return nil
 }
 
@@ -43,7 +72,10 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 	none compose.Finding, err error) {
 	if claim != nil && claim.Spec.VolumeName != "" {
 		if awaits, err := f.Awaits(ctx, claim); err != nil || !awaits {
-			return changed(fill, claim), err
+			if claim.Annotations[volume.ImportAnnotation] == "" {
+				beginEmpty(plan, fill.Claim) // so that it is not written again
+			}
+			return f.changed(fill, claim), err
 		}
 	}
 	entries, err := readable(ctx, fill.Source)
@@ -94,15 +126,20 @@ func (f Filler) Awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bo
 	return volume.AwaitsImport(pv), nil
 }
 
-// changed warns of a source that is not what its claim was filled from. One that was emptied or removed is left in peace.
-func changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding {
+// changed warns of a source that is not what its claim was filled from. One that was emptied counts only while the
+// project is down: that is how Docker's users begin anew. Otherwise the stale original was tidied away.
+func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding {
 	now, err := look(fill.Source)
 	if err != nil {
 		return compose.Finding{Severity: compose.Note,
 			Message: fmt.Sprintf("the data is in the claim %s, and was not compared with its source: %v", claim.Name, err)}
 	}
-	if now.entries == 0 || now.fingerprint == claim.Annotations[compose.FilledAnnotation] {
+	switch was := cmp.Or(claim.Annotations[compose.FilledAnnotation], nothing); {
+	case now.fingerprint == was, now.entries == 0 && !f.Down:
 		return compose.Finding{}
+	case now.entries == 0:
+		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s is empty or gone, and the service "+
+			"goes on with its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
 	}
 	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
 		"%s has changed since it was copied into the claim %s, which does not follow it.\n"+

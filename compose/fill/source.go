@@ -48,6 +48,9 @@ func missing(source string) error {
 // lookedAt is how many entries a fingerprint has at most, so that a photo library does not slow each `up`.
 const lookedAt = 20_000
 
+// nothing is the fingerprint of a source that is missing or empty.
+const nothing = "empty"
+
 // summary is what a look at a source has found.
 type summary struct {
 	fingerprint string // of names, sizes and times
@@ -77,8 +80,20 @@ func look(source string) (s summary, err error) {
 		}
 		return err
 	})
-	s.fingerprint = fmt.Sprintf("%x", hash.Sum(nil)[:8])
+	if s.fingerprint = nothing; s.entries > 0 {
+		s.fingerprint = fmt.Sprintf("%x", hash.Sum(nil)[:8])
+	}
 	return s, err
+}
+
+// identify returns what tells a directory from all others, whatever it is called; "": its file system does not say.
+// Inode numbers alone are used again.
+func identify(dir string) string {
+	var stat unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_INO|unix.STATX_BTIME, &stat) != nil || stat.Mask&unix.STATX_BTIME == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d@%d.%09d", stat.Ino, stat.Btime.Sec, stat.Btime.Nsec)
 }
 
 // readable is an error if this user cannot read all of a source. entries is as in a summary.

@@ -34,8 +34,31 @@ func (s *Survey) merge(answers []facts.Peer) {
 		s.Site.Peers = append(s.Site.Peers, p.Name)
 	}
 	s.tellGaps(answers)
+	for _, path := range s.options.Needs.Paths {
+		s.keepHolders(machines, path)
+	}
 	s.record.Machines = machines
 	s.fill()
+}
+
+// keepHolders leaves a directory with the peers that had files in it, while no peer has any: their disks may not be
+// mounted, and the service must not begin anew elsewhere. It needs the record as it was.
+func (s *Survey) keepHolders(now map[string]machine, path string) {
+	filled := func(m machine) bool { return m.Paths[path] != nil && !m.Paths[path].Empty }
+	if slices.ContainsFunc(slices.Collect(maps.Values(now)), filled) {
+		return
+	}
+	for _, peer := range slices.Sorted(maps.Keys(now)) {
+		before := s.record.Machines[peer]
+		if !filled(before) || !before.Paths[path].Type.IsDir() {
+			continue
+		}
+		if now[peer].Paths[path] == nil && !slices.Contains(s.record.Created, path) {
+			s.find(compose.Warning, cluster, "the peer %s had files in %s, which is gone. Its services wait for it: "+
+				"mount its disk there, or create the directory to begin empty", peer, path)
+		}
+		now[peer].Paths[path] = before.Paths[path]
+	}
 }
 
 // updated has the peer's answers, and what was known of all that it has not answered or was not asked.
@@ -77,7 +100,11 @@ func (s *Survey) fill() {
 				s.Site.Paths[path][peer] = *file
 			}
 		}
+		if len(s.Site.Paths[path]) == 0 && !slices.Contains(s.record.Created, path) {
+			s.record.Created = append(s.record.Created, path)
+		}
 	}
+	s.Site.Created = s.record.Created
 	for _, name := range s.options.Needs.Devices {
 		s.Site.Devices[name] = slices.DeleteFunc(slices.Clone(s.Site.Peers), func(peer string) bool {
 			return !s.record.Machines[peer].Devices[name]

@@ -24,6 +24,8 @@ type record struct {
 	// Machines are by the name of each peer that has answered at some time.
 	Machines map[string]machine       `json:"machines,omitempty"`
 	Images   map[string]images.Choice `json:"images,omitempty"`
+	// Created is [compose.Site.Created].
+	Created []string `json:"created,omitempty"`
 
 	stored *v1.ConfigMap // nil: there is none
 }

@@ -245,3 +245,33 @@ func TestRecordGetsNobodyALogin(t *testing.T) {
 		}
 	}
 }
+
+func TestADiskThatIsNotMountedChangesNoPin(t *testing.T) {
+	s := newSite(t)
+	s.peers[0].Paths = map[string]facts.File{"/media": {Type: fs.ModeDir, Empty: true}}
+	before := pins(s.up().Site)
+	s.peers[1].Paths = s.peers[0].Paths
+	if found := s.up(); pins(found.Site) != before || len(found.Findings) > 0 {
+		t.Errorf("with an empty mount point: %s, %v", pins(found.Site), found.Findings)
+	}
+	s.peers[1].Paths = nil
+	found := s.up()
+	if wantFinding(t, found, compose.Warning, "h2 had files in /media"); pins(found.Site) != before || found.Site.Created != nil {
+		t.Errorf("without the directory: %+v", found.Site)
+	}
+	s.peers[0].Paths = map[string]facts.File{"/media": {Type: fs.ModeDir}}
+	if paths := s.up().Site.Paths["/media"]; len(paths) != 1 || paths["h1"].Type != fs.ModeDir {
+		t.Errorf("after the files were moved: %v", paths)
+	}
+}
+
+func TestACreatedDirectoryIsRemembered(t *testing.T) {
+	s := newSite(t)
+	created := s.peers[1].Paths
+	s.peers[1].Paths = nil
+	s.up()
+	s.peers[1].Paths = created
+	if site := s.up().Site; !slices.Equal(site.Created, []string{"/media"}) {
+		t.Errorf("created: %v", site.Created)
+	}
+}

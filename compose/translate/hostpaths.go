@@ -86,7 +86,8 @@ func (mount mount) creates() bool {
 func (m *mounting) pin(u user, source string) *v1.HostPathType {
 	files, key := m.site.Paths[source], u.mount.key
 	directory := new(v1.HostPathDirectory)
-	if u.mount.creates() {
+	// A directory that was there is waited for: its disk may be mounted late.
+	if u.mount.creates() && (len(files) == 0 || slices.Contains(m.site.Created, source)) {
 		directory = new(v1.HostPathDirectoryOrCreate)
 	}
 	switch {

@@ -391,3 +391,16 @@ func TestAGlobalServiceMountsAClaimThatMachinesShare(t *testing.T) {
 	claim.Spec.StorageClassName = new(volume.KindReplicated)
 	translatedAt(t, site, file).wantFinding(compose.Refusal, "services.a.volumes", "global service")
 }
+
+func TestOnlyADirectoryThatNoPeerHadIsCreated(t *testing.T) {
+	site := threePeers()
+	there := compose.HostPath{"a": {Type: fs.ModeDir}}
+	site.Paths, site.Created = map[string]compose.HostPath{"/disk": there, "/made": there}, []string{"/made"}
+	for source, want := range map[string]v1.HostPathType{
+		"/disk": v1.HostPathDirectory, "/made": v1.HostPathDirectoryOrCreate, "/new": v1.HostPathDirectoryOrCreate,
+	} {
+		if got := *translatedAt(t, site, withVolumes(source+":/d")).template("a").Spec.Volumes[0].HostPath.Type; got != want {
+			t.Errorf("%s is of the type %s, want %s", source, got, want)
+		}
+	}
+}
