@@ -222,3 +222,15 @@ func TestARenamedProjectIsToldWhereItsDataIs(t *testing.T) {
 		}
 	}
 }
+
+func TestAClaimThatBeginsWithASnapshotIsNotFilled(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	s.write("a", "older than the snapshot")
+	claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
+	claim.Annotations = map[string]string{volume.ImportAnnotation: volume.ImportFirst}
+	claim.Spec.DataSourceRef = &v1.TypedObjectReference{Kind: "VolumeSnapshot", Name: "s"}
+	s.api = fake.NewClientset(claim)
+	if findings, err := s.up(); err != nil || len(findings) > 0 || s.imports > 0 {
+		t.Errorf("got %v, %v after %d imports", findings, err, s.imports)
+	}
+}

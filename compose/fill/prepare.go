@@ -70,10 +70,14 @@ func (f Filler) warnOfFormerProjects(ctx context.Context, plan *compose.Plan,
 // prepare returns the finding about one fill, without a message if there is none. claim is nil if it does not exist yet.
 func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fill, claim *v1.PersistentVolumeClaim) (
 	none compose.Finding, err error) {
+	if claim != nil && claim.Spec.DataSourceRef != nil { // somebody has made it of a snapshot, or of another claim
+		dropImport(plan, fill.Claim)
+		return none, nil
+	}
 	if claim != nil && claim.Spec.VolumeName != "" {
 		if awaits, err := f.Awaits(ctx, claim); err != nil || !awaits {
 			if claim.Annotations[volume.ImportAnnotation] == "" {
-				beginEmpty(plan, fill.Claim) // so that it is not written again
+				dropImport(plan, fill.Claim) // so that it is not written again
 			}
 			return f.changed(fill, claim), err
 		}
@@ -91,7 +95,7 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 		return refusal("only an administrator of the cluster can copy %s into a volume: ask one to run the first `up`, "+
 			"or use a named volume", fill.Source), nil
 	default:
-		beginEmpty(plan, fill.Claim)
+		dropImport(plan, fill.Claim)
 	}
 	return none, nil
 }
@@ -102,8 +106,8 @@ func (f Filler) forbidden(ctx context.Context) bool {
 	return apierrors.IsForbidden(err)
 }
 
-// beginEmpty has a claim of the plan wait for no import.
-func beginEmpty(plan *compose.Plan, name string) {
+// dropImport has a claim of the plan wait for no import.
+func dropImport(plan *compose.Plan, name string) {
 	for _, object := range plan.Objects {
 		if claim, is := object.(*v1.PersistentVolumeClaim); is && claim.Name == name {
 			delete(claim.Annotations, volume.ImportAnnotation)
@@ -114,7 +118,7 @@ func beginEmpty(plan *compose.Plan, name string) {
 // Awaits tells whether a claim has never had files, and waits for them.
 func (f Filler) Awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bool, error) {
 	if claim.Spec.VolumeName == "" {
-		return claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst, nil
+		return claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst && claim.Spec.DataSourceRef == nil, nil
 	}
 	pv, err := f.API.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {

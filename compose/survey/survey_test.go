@@ -158,6 +158,7 @@ func TestWhatWasNotAnsweredChangesNoPin(t *testing.T) {
 
 func TestWhatIsGoneIsForgotten(t *testing.T) {
 	s := newSite(t)
+	s.peers[1].Paths["/media"] = facts.File{Type: fs.ModeDir, Empty: true}
 	s.up()
 	s.peers[1].Paths, s.peers[1].Devices = nil, nil
 	clear(s.peers[0].Images)

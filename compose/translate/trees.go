@@ -112,7 +112,8 @@ func (m *mounting) newTree(u user) *tree {
 		}
 		kind = compose.FileClaim
 	}
-	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: treeClaim(kind, u.relative())}
+	claim := treeClaim(kind, u.relative()) // it exists if it was made by hand, as of a snapshot
+	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: claim, exists: m.site.Claims[claim] != nil}
 }
 
 // treeClaim is the name of a tree's claim.
