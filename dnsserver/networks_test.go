@@ -45,6 +45,8 @@ spec: {selector: {app: %[2]s}, clusterIPs: [10.43.1.%[4]d, "fd43::1:%[4]d"]}`, s
 		{"app", "db", "Back", `"ipv6": true, "internal": true`},
 		{"blog", "web", "proxy", `"upstreams": ["127.0.0.11", "192.0.2.1", "192.0.2.2"]`},
 		{"guest", "web", "proxy", ``},
+		{"app", "vpn", "Back", `"upstreams": ["My_DB"]`},
+		{"app", "apart", "proxy", `"upstreams": ["db"]`},
 	} {
 		labels := "app: " + p[1]
 		for network := range strings.FieldsSeq(p[2]) {
@@ -83,7 +85,7 @@ func TestNamesOnNetworks(t *testing.T) {
 	cfg.Upstreams = []string{dottedUpstream(t, "198.51.100.1")}
 	cfg.Pods = Pods{Kube: kube, At: func(a netip.Addr) string { return uids[a] }}
 	cfg.Pods.Dial = func(ctx context.Context, uid, network string, to netip.AddrPort) (net.Conn, error) {
-		if uid != "blog/web" || to.String() != "192.0.2.2:53" {
+		if !slices.Contains([]string{"blog/web 192.0.2.2:53", "app/vpn 10.43.1.1:53"}, uid+" "+to.String()) {
 			return nil, fmt.Errorf("%s does not reach %s", uid, to)
 		}
 		return new(net.Dialer).DialContext(ctx, network, own)
@@ -99,6 +101,7 @@ func TestNamesOnNetworks(t *testing.T) {
 		return strings.Join(append([]string{dns.RcodeToString[resp.Rcode]}, got...), " ")
 	}
 	const web, db, blog, guest, plain = "10.42.0.2", "10.42.0.3", "10.42.0.4", "10.42.0.5", "10.42.0.9"
+	const vpn, apart = "10.42.0.6", "10.42.0.7"
 	for _, tt := range [][3]string{
 		{web, "db. A", "NOERROR 10.43.1.1"},
 		{web, "mY_db. A", "NOERROR 10.43.1.1"},
@@ -127,6 +130,8 @@ func TestNamesOnNetworks(t *testing.T) {
 
 		{db, "example.com. A", "NXDOMAIN"},
 		{blog, "example.com. A", "NOERROR 198.51.100.2"},
+		{vpn, "example.com. A", "NOERROR 198.51.100.2"},
+		{apart, "example.com. A", "SERVFAIL"}, // and not the machine's answer, which it has opted out of
 		{guest, "example.com. A", "NOERROR 198.51.100.1"},
 	} {
 		if got := ask(tt[0], tt[1]); got != tt[2] {

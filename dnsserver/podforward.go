@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,6 +27,7 @@ const (
 // podForwarder asks upstream for pods with Docker's resolver.
 type podForwarder struct {
 	pods    Pods
+	names   networkZone
 	machine *forwarder
 	self    []netip.Addr
 
@@ -52,10 +54,8 @@ func (f *podForwarder) ask(ctx context.Context, a *asker, req *dns.Msg) (*dns.Ms
 // upstream asks the pod's own servers one after the other, or the machine's if it has none. What its own say is not
 // cached: no other pod may get it.
 func (f *podForwarder) upstream(ctx context.Context, a *asker, req *dns.Msg) (*dns.Msg, error) {
-	servers := slices.DeleteFunc(slices.Clone(a.Upstreams), func(server netip.Addr) bool {
-		return server.String() == dockerDNS || slices.Contains(f.self, server)
-	})
-	if len(servers) == 0 {
+	servers, errs := f.servers(a)
+	if len(servers)+len(errs) == 0 {
 		return f.machine.ask(ctx, req)
 	}
 	uid := string(a.UID)
@@ -66,7 +66,6 @@ func (f *podForwarder) upstream(ctx context.Context, a *asker, req *dns.Msg) (*d
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	var worst *dns.Msg
-	var errs []error
 	for _, server := range servers {
 		msg, err := f.exchange(ctx, uid, "udp", server, req)
 		if err == nil && msg.Truncated {
@@ -85,6 +84,22 @@ func (f *podForwarder) upstream(ctx context.Context, a *asker, req *dns.Msg) (*d
 		return worst, nil
 	}
 	return nil, errors.Join(errs...)
+}
+
+// servers are the addresses of the pod's own upstreams, without this server, and an error for each name that has none.
+func (f *podForwarder) servers(a *asker) (all []netip.Addr, errs []error) {
+	for _, text := range a.Upstreams {
+		if addr, err := netip.ParseAddr(text); err == nil {
+			all = append(all, addr)
+		} else if ips, _ := f.names.resolve(a, strings.ToLower(text)); len(ips) > 0 {
+			all = append(all, slices.MinFunc(ips, netip.Addr.Compare)) // IPv4 where there is one
+		} else {
+			errs = append(errs, fmt.Errorf("the pod's networks have no %s to ask", text))
+		}
+	}
+	return slices.DeleteFunc(all, func(server netip.Addr) bool {
+		return server.String() == dockerDNS || slices.Contains(f.self, server)
+	}), errs
 }
 
 // exchange asks from the pod's own network namespace: 127.0.0.1 is the pod, and its NetworkPolicies hold.

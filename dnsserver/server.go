@@ -52,11 +52,12 @@ func New(cfg Config) (*Server, error) {
 	for _, a := range cfg.Addrs {
 		z.self = append(z.self, a.Addr().Unmap())
 	}
+	networks := networkZone{kube: cfg.Pods.Kube, domain: cfg.Domain, alive: cfg.Alive}
 	return &Server{
 		addrs: cfg.sockets(), zone: z, lan: lanZone{LAN: cfg.LAN, source: cfg.Source}, clients: clients{networks: cfg.Networks, lan: cfg.LAN},
 		forward: forward, lookAgain: ownEvery, limit: newLimiter(cfg.LAN.Rate), metrics: cfg.Metrics, logger: cfg.Logger,
-		networks: networkZone{kube: cfg.Pods.Kube, domain: cfg.Domain, alive: cfg.Alive},
-		forPods:  &podForwarder{pods: cfg.Pods, machine: forward, self: z.self, busy: map[string]int{}},
+		networks: networks,
+		forPods:  &podForwarder{pods: cfg.Pods, names: networks, machine: forward, self: z.self, busy: map[string]int{}},
 	}, nil
 }
 

@@ -29,8 +29,8 @@ type Resolver struct {
 // DNS says how the questions of one pod are answered.
 type DNS struct {
 	// Upstreams answer the names that the cluster does not have, in place of the machine's servers. They are asked from
-	// the pod's network namespace.
-	Upstreams []netip.Addr `json:"upstreams,omitempty"`
+	// the pod's network namespace. Each is an IP address, or a name on the pod's networks.
+	Upstreams []string `json:"upstreams,omitempty"`
 	// Links are names of this pod's own: each stands for a name on its networks. Keys are lower case.
 	Links map[string]string `json:"links,omitempty"`
 	// IPv6 has names on networks give their IPv6 addresses too. Without it only those do that have no IPv4 address.
@@ -61,8 +61,10 @@ func (r Resolver) validate(path *field.Path) field.ErrorList {
 	}
 	f.require(len(r.DNS.Upstreams) <= MaxUpstreams, "dns.upstreams", len(r.DNS.Upstreams),
 		fmt.Sprintf("must be at most %d", MaxUpstreams))
-	for _, a := range r.DNS.Upstreams {
-		f.require(a.IsValid() && a.Zone() == "", "dns.upstreams", a.String(), "must be an IP address without a zone")
+	for _, text := range r.DNS.Upstreams {
+		a, err := netip.ParseAddr(text)
+		f.require(err == nil && a.Zone() == "" || IsHostName(text), "dns.upstreams", text,
+			"must be an IP address without a zone, or the name of a service")
 	}
 	return f.list
 }

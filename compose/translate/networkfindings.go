@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"maps"
 	"regexp"
 	"slices"
@@ -59,6 +60,12 @@ func (t *translation) reportAttachments(s *service) {
 	if strings.HasPrefix(s.NetworkMode, "ns:") {
 		t.refuse(s.key("network_mode"), "a pod cannot join a network namespace by its path: use host, or service:NAME")
 	}
+	placed := s.Deploy != nil && (s.Deploy.Mode == "global" || len(s.Deploy.Placement.Constraints) > 0)
+	if s.NetworkMode == hostNetwork && !placed && len(t.site.Peers) > 1 && len(s.pod.peers) != 1 {
+		t.note(s.key("network_mode"), "it answers only on the peer that runs it, which `compose ps` shows and which may "+
+			"change; other services are not on its localhost, except at their `ports`. To choose the peer, set "+
+			"deploy.placement.constraints: [node.hostname == %s]", cmp.Or(t.site.Local, t.site.Peers[0]))
+	}
 	if s.MacAddress != "" {
 		t.warn(s.key("mac_address"), noMACAddress)
 	}
@@ -95,11 +102,8 @@ func (t *translation) reportStaticAddress(s *service, path, address string) {
 			address, s.Name)
 		return
 	}
-	cure := "write the name " + s.Name + " there, which always has the same address"
-	if slices.ContainsFunc(places, func(place string) bool { return strings.HasSuffix(place, ".dns") }) {
-		cure += "; for dns, which takes no names, publish port 53 of " + s.Name + " and write the addresses of peers"
-	}
-	t.refuse(path, "a pod cannot have a fixed address, and %s is named in %s: %s", address, strings.Join(places, ", "), cure)
+	t.refuse(path, "a pod cannot have a fixed address, and %s is named in %s: write the name %s there; or, where only "+
+		"an address will do, publish the port and write a peer's", address, strings.Join(places, ", "), s.Name)
 }
 
 // mentionsOf returns the paths of the keys whose values have the IP address in them, sorted.
@@ -111,7 +115,10 @@ func (t *translation) mentionsOf(address string) []string {
 	whole := regexp.MustCompile(`(?i)(^|` + before + `)` + regexp.QuoteMeta(address) + `($|` + after + `)`)
 	texts := map[string][]string{}
 	for _, s := range t.services() {
-		texts[s.key("command")], texts[s.key("entrypoint")], texts[s.key("dns")] = s.Command, s.Entrypoint, s.DNS
+		texts[s.key("command")], texts[s.key("entrypoint")] = s.Command, s.Entrypoint
+		if t.serviceAt(s, address) == "" { // else that service is asked, by its name
+			texts[s.key("dns")] = s.DNS
+		}
 		texts[s.key("extra_hosts")] = s.ExtraHosts.AsList("=")
 		texts[s.key("labels")] = slices.Collect(maps.Values(s.Labels))
 		if s.HealthCheck != nil {

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"cmp"
 	"maps"
 	"net/netip"
 	"slices"
@@ -40,16 +41,32 @@ func (t *translation) setResolver(p *pod, on []network) {
 
 func (t *translation) addUpstreams(s *service, dns *podoptions.DNS) {
 	for _, text := range s.DNS {
+		server := cmp.Or(t.serviceAt(s, text), text)
 		switch addr, err := netip.ParseAddr(text); {
-		case text == "" || slices.Contains(dns.Upstreams, addr): // an empty one is from a variable that is not set
+		case text == "" || slices.Contains(dns.Upstreams, server): // an empty one is from a variable that is not set
 		case err != nil || addr.Zone() != "":
 			t.refuse(s.key("dns"), "%q is not an IP address: write one such as 9.9.9.9, without a port", text)
 		case len(dns.Upstreams) == podoptions.MaxUpstreams:
 			t.warn(s.key("dns"), "%s is never asked: only the first %d servers are", addr, podoptions.MaxUpstreams)
 		default:
-			dns.Upstreams = append(dns.Upstreams, addr)
+			dns.Upstreams = append(dns.Upstreams, server)
 		}
 	}
+}
+
+// serviceAt is the name of the service that has the fixed address on one of the networks of s; "": there is none.
+func (t *translation) serviceAt(s *service, address string) string {
+	all := t.project.AllServices()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		for key := range s.pod.services[0].Networks {
+			on := all[name].Networks[key]
+			if on != nil && address != "" && (on.Ipv4Address == address || on.Ipv6Address == address) &&
+				on.ServiceNameAliasEnabled() {
+				return name
+			}
+		}
+	}
+	return ""
 }
 
 // addLinks adds the aliases of links that are written NAME:ALIAS. NAME itself resolves anyway.

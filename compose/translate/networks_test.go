@@ -167,8 +167,8 @@ func TestFindingsOfNetworks(t *testing.T) {
 	}{
 		{fixed + ", environment: [DNS=172.20.0.20]", "{}", compose.Warning, address, "write the name a"},
 		{fixed + ", environment: ['DNS=172.20.0.2#53']", "{}", compose.Refusal, address, "services.a.environment.DNS"},
-		{fixed + ", dns: 172.20.0.2", "{}", compose.Refusal, address, "publish port 53 of a"},
-		{fixed + ", dns: 172.20.0.2, command: ping 172.20.0.2", "{}", compose.Refusal, address, "a.command, services.a.dns"},
+		{fixed + ", entrypoint: ping 172.20.0.2, command: 172.20.0.2", "{}", compose.Refusal, address, "a.command, services.a.entry"},
+		{"network_mode: host", "{}", compose.Note, "services.a.network_mode", "only on the peer that runs it"},
 		{"environment: [DB=172.17.0.1]", "{}", compose.Warning, "services.a.environment.DB", "host-gateway"},
 		{"networks: [n]", "{driver: macvlan}", compose.Refusal, "networks.n.driver", "network_mode: host"},
 		{"networks: [n]", "{ipam: {config: [{subnet: 172.20.0.0/24}]}}", compose.Warning, "networks.n.ipam", "pod network"},
@@ -178,6 +178,20 @@ func TestFindingsOfNetworks(t *testing.T) {
 		{"network_mode: 'ns:/run/netns/a'", "{}", compose.Refusal, "services.a.network_mode", "service:NAME"},
 	} {
 		text := fmt.Sprintf("services: {a: {image: a, %s}}\nnetworks: {n: %s}", tt.service, tt.network)
-		translated(t, text).wantFinding(tt.severity, tt.path, tt.text)
+		translatedAt(t, threePeers(), text).wantFinding(tt.severity, tt.path, tt.text)
 	}
+}
+
+func TestADNSServerWithAFixedAddressIsAskedByItsName(t *testing.T) {
+	const file = `services:
+  unbound: {image: a, networks: {n: {ipv4_address: 10.2.0.200}}}
+  vpn: {image: b, networks: [%s], dns: [10.2.0.200, 9.9.9.9]}
+networks: {n: {}, other: {}}`
+	const address = "services.unbound.networks.n.ipv4_address"
+	o := translated(t, fmt.Sprintf(file, "n"))
+	o.wantFinding(compose.Warning, address, "where a configuration file names")
+	if got := o.options("vpn").DNS.Upstreams; !slices.Equal(got, []string{"unbound", "9.9.9.9"}) {
+		t.Errorf("it asks %v", got)
+	}
+	translated(t, fmt.Sprintf(file, "other")).wantFinding(compose.Refusal, address, "services.vpn.dns")
 }

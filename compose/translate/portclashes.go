@@ -28,7 +28,7 @@ func (t *translation) checkAddress(m mapping) bool {
 	}
 	switch {
 	case len(family) == 0:
-		t.warn(key, "nothing is published at %s: the cluster has no addresses of that IP family; remove the entry", addr)
+		t.warn(key, "%s is not published: the cluster has no addresses of that IP family; remove the entry", m.host)
 		return false
 	case addr.IsUnspecified() || addr.IsLoopback():
 	case len(peers) > 0 && len(peers) < len(t.site.Peers):

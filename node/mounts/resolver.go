@@ -32,11 +32,12 @@ func dockerResolver(pod *v1.Pod, o podoptions.DNS, e Etc) (servers, searches, op
 		options = slices.DeleteFunc(options, func(o string) bool { return strings.HasPrefix(o, "ndots:") })
 		return []string{server.String()}, searches, append(options, "ndots:0")
 	}
-	if len(o.Upstreams) > 0 {
-		servers = nil
-		for _, a := range o.Upstreams {
-			servers = append(servers, a.String())
-		}
+	isName := func(text string) bool { // of a service, which the machine's servers do not know
+		_, err := netip.ParseAddr(text)
+		return err != nil
+	}
+	if own := slices.DeleteFunc(slices.Clone(o.Upstreams), isName); len(own) > 0 {
+		servers = own
 	}
 	return servers, searches, options
 }

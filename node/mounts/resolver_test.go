@@ -13,12 +13,12 @@ import (
 
 func TestDockerResolvConf(t *testing.T) {
 	own := &v1.PodDNSConfig{Searches: []string{"corp"}, Options: []v1.PodDNSConfigOption{{Name: "ndots", Value: new("2")}}}
-	docker, quad9 := netip.MustParseAddr("127.0.0.11"), []netip.Addr{netip.MustParseAddr("9.9.9.9")}
+	docker, quad9 := netip.MustParseAddr("127.0.0.11"), []string{"unbound", "9.9.9.9"}
 	for _, tt := range []struct {
 		name      string
 		spec      v1.PodSpec
 		resolver  netip.Addr
-		upstreams []netip.Addr
+		upstreams []string
 		want      string
 	}{
 		{"plain", v1.PodSpec{}, docker, quad9, "search lan\nnameserver 127.0.0.11\noptions edns0 ndots:0\n"},
