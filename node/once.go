@@ -97,7 +97,9 @@ func (w *worker) confirm(ctx context.Context, turn int) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	pod := w.spec()
-	now, err := w.a.cfg.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
+	now, err := allowed(ctx, func() (*v1.Pod, error) {
+		return w.a.cfg.Client.CoreV1().Pods(pod.Namespace).Get(ctx, pod.Name, metav1.GetOptions{})
+	})
 	if err != nil {
 		return err
 	}

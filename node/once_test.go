@@ -1,12 +1,17 @@
 package node
 
 import (
+	"errors"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	kruntime "k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
 
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -97,5 +102,20 @@ func TestRunsOnce(t *testing.T) {
 		if !strings.Contains(strings.Join(w.events("db"), "\n"), "Fenced") {
 			t.Errorf("no event says why it was stopped: %q", w.events("db"))
 		}
+	})
+}
+
+// The API may hear of a pod's binding a moment after the agent.
+func TestAPodIsConfirmedThoughTheAPIIsLate(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stop()
+		var asked atomic.Bool
+		w.client.PrependReactor("get", "pods", func(clienttesting.Action) (bool, kruntime.Object, error) {
+			return !asked.Swap(true), nil, apierrors.NewForbidden(v1.Resource("pods"), "db", errors.New("no relationship"))
+		})
+		w.once = &permission{turn: 1, held: true, covers: true}
+		w.start()
+		w.create(`{metadata: {name: db}, spec: {containers: [{name: db, image: "localhost/hello:1"}]}}`)
+		w.expect("db", "Running ready=True db:running")
 	})
 }
