@@ -209,6 +209,11 @@ func TestObjects(t *testing.T) {
 
 		"a wrong selector": {func(o *Objects) { o.Slices, o.Services[0].Spec.Selector["app"] = nil, "wbe" },
 			"service/shop/web warning hidden: no pod and no workload has the labels app=wbe"},
+		"the Service of a Job whose pod is gone": {func(o *Objects) {
+			o.Slices, o.Services[0].Spec.Selector["app"] = nil, "seed"
+			o.Jobs = append(o.Jobs, parse[batchv1.Job](`{metadata: {namespace: shop, name: seed},
+  spec: {template: {metadata: {labels: {app: seed}}}}, status: {conditions: [{type: Complete, status: "True"}]}}`))
+		}, ""},
 		"a wrong port": {func(o *Objects) { o.Slices[0].Ports = nil }, "service/shop/web warning hidden: the target port http"},
 		"no address":   {func(o *Objects) { o.Services[0].Spec.Type = "LoadBalancer" }, "service/shop/web/address warning hidden: no address"},
 		"another load balancer's class": {func(o *Objects) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -71,7 +72,7 @@ func (c comparison) noAddress(s *corev1.Service) admin.Problem {
 }
 
 // leadsNowhere says why a port of a Service has no endpoints. Pods that are not ready are their workload's problem, and
-// one that is scaled to zero is as declared.
+// one that is scaled to zero, or a Job that has ended, is as declared.
 func (c comparison) leadsNowhere(s *corev1.Service, served map[string]bool, sets []workload) string {
 	i := slices.IndexFunc(s.Spec.Ports, func(port corev1.ServicePort) bool { return !served[port.Name] })
 	if i < 0 || len(s.Spec.Selector) == 0 || s.Spec.ClusterIP == corev1.ClusterIPNone || s.Spec.Type == corev1.ServiceTypeExternalName {
@@ -85,7 +86,8 @@ func (c comparison) leadsNowhere(s *corev1.Service, served map[string]bool, sets
 	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) && podutil.IsPodReady(pod) }):
 		return fmt.Sprintf("none of its pods has the target port %s by %s", s.Spec.Ports[i].TargetPort.String(), s.Spec.Ports[i].Protocol)
 	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) }),
-		slices.ContainsFunc(sets, func(w workload) bool { return selects(w.meta.GetNamespace(), w.template.Labels) }):
+		slices.ContainsFunc(sets, func(w workload) bool { return selects(w.meta.GetNamespace(), w.template.Labels) }),
+		slices.ContainsFunc(c.Jobs, func(j *batchv1.Job) bool { return selects(j.Namespace, j.Spec.Template.Labels) }):
 		return ""
 	}
 	return "no pod and no workload has the labels " + selector.String()
