@@ -108,7 +108,8 @@ func (l *Lab) Command(ctx context.Context, host string, argv ...string) (*exec.C
 	}
 	enter := []string{"--target", strconv.Itoa(resp.PID), "--mount", "--uts", "--ipc", "--net", "--pid"}
 	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, where, argv)...)
-	cmd.Env = l.env(host)
+	// nsenter opens the directory among the machine's mounts, so that getcwd(2) finds no path to it in the host.
+	cmd.Env = append(l.env(host), "PWD="+wd)
 	return cmd, nil
 }
 
