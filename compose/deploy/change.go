@@ -81,10 +81,11 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 		}) {
 			c.action = replace
 		}
-		if c.running == nil || c.newPods || c.running.kind == kindJob {
+		if c.running == nil || c.action == replace || c.running.kind == kindJob {
 			continue
 		}
-		if recreate(c.planned) || c.running.hasPartlyEnded() {
+		// A changed template is not enough: pods of an earlier one may still run, as after a rollback.
+		if recreate(c.planned) || !c.newPods && c.running.hasPartlyEnded() {
 			c.action, c.newPods = update, true
 			if err := unstructured.SetNestedField(c.want.Object, now(), restartedPath()...); err != nil {
 				return err

@@ -3,6 +3,7 @@ package deploy
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -181,6 +182,9 @@ func portsOf(o *object) (ports []Port, _ error) {
 	return ports, nil
 }
 
+// ErrNotRunning is about a service that has no container which runs.
+var ErrNotRunning = errors.New("is not running")
+
 // Container finds one replica of a service that runs; with index 0, the first that does.
 func (p *Project) Container(ctx context.Context, service string, index int) (Container, error) {
 	all, err := p.Containers(ctx, []string{service})
@@ -191,12 +195,11 @@ func (p *Project) Container(ctx context.Context, service string, index int) (Con
 	if i := slices.IndexFunc(all, func(c Container) bool { return c.State == Running }); i >= 0 {
 		return all[i], nil
 	}
-	switch {
-	case len(all) > 0:
-		return Container{}, fmt.Errorf("service %q is not running: container %s is %s; `rookery compose up -d %[1]s` starts it",
-			service, all[0].Name, all[0].State)
-	case index != 0:
-		return Container{}, fmt.Errorf("service %q is not running container #%d: `rookery compose ps` lists them", service, index)
+	state := ""
+	if len(all) > 0 {
+		state = fmt.Sprintf(" (container %s is %s)", all[0].Name, all[0].State)
+	} else if index != 0 {
+		return Container{}, fmt.Errorf("service %q has no container #%d: `rookery compose ps` lists them", service, index)
 	}
-	return Container{}, fmt.Errorf("service %q is not running: `rookery compose up -d %[1]s` starts it", service)
+	return Container{}, fmt.Errorf("service %q %w%s: `rookery compose up -d %[1]s` starts it", service, ErrNotRunning, state)
 }

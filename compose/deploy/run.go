@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/compose/translate"
 )
 
 // RunOptions are the flags of `run`.
@@ -37,6 +38,9 @@ type RunOptions struct {
 // Run brings up what a service depends on, and runs one container of it in a pod of its own. It returns the container's
 // name. If that ends with another code than 0, the error is an [*ExitError]. When ctx ends, the container is removed.
 func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (name string, err error) {
+	if err := ownsItsPod(model, o.Service); err != nil {
+		return "", err
+	}
 	if dependencies := activeDependencies(model, o.Service); len(dependencies) > 0 && !o.NoDeps {
 		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, Images: o.Images}
 		if err := p.Up(ctx, model, up); err != nil {
@@ -72,6 +76,15 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		return name, o.Attach(use)
 	}
 	return name, use()
+}
+
+// ownsItsPod refuses a service that shares a namespace of another one.
+func ownsItsPod(model *types.Project, service types.ServiceConfig) error {
+	if owner := translate.PodOwner(model, service.Name); owner != service.Name {
+		return fmt.Errorf("service %s is in the pod of %s, which no container can join later: "+
+			"use `rookery compose exec %[1]s`", service.Name, owner)
+	}
+	return nil
 }
 
 func activeDependencies(model *types.Project, service types.ServiceConfig) []string {
@@ -118,10 +131,6 @@ func (u *upgrade) selectOneOff(o RunOptions) (*object, error) {
 	w, err := readWorkload(u.Name, first(objects, func(o *object) bool { return keyOf(o) == k }))
 	if err != nil {
 		return nil, err
-	}
-	if owner := w.Services[0].Service; owner != o.Service.Name {
-		return nil, fmt.Errorf("service %s is in the pod of %s, which no container can join later: "+
-			"use `rookery compose exec %[1]s`", o.Service.Name, owner)
 	}
 	suffix := "-run-" + rand.String(12)
 	name := cmp.Or(o.Name, u.Name+"-"+o.Service.Name+suffix)

@@ -112,3 +112,16 @@ func TestNoVerbWaitsForADeadPeer(t *testing.T) {
 		u.wantSaid("goes only when its peer is back")
 	}
 }
+
+func TestForceRecreateReplacesPodsOfAnEarlierTemplate(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "forced")
+	const file = `services: {a: {image: a, command: %s, deploy: {update_config: {order: start-first}}}}`
+	u.must(u.up(fmt.Sprintf(file, "serve"), UpOptions{}))
+	old := u.ids()["a"]
+	u.must(u.up(fmt.Sprintf(file, "unhealthy"), UpOptions{}))
+	u.must(u.up(fmt.Sprintf(file, "serve"), UpOptions{ForceRecreate: true}))
+	if now := u.look().running("a").currentContainers(); now[0].ID == old {
+		t.Error("the first container is still the current one")
+	}
+}

@@ -7,6 +7,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/distribution/reference"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // wanted is the image that a service asks for.
@@ -19,10 +21,7 @@ type wanted struct {
 }
 
 func wantedBy(project *types.Project, s types.ServiceConfig) (wanted, error) {
-	text := s.Image
-	if text == "" {
-		text = local + strings.ToLower(project.Name+"-"+s.Name)
-	}
+	text := compose.ImageName(project.Name, s.Name, s.Image)
 	names, err := qualify(text)
 	if err != nil {
 		return wanted{}, fmt.Errorf("%q is not a valid name of an image (%w): set `image` to one", text, err)
@@ -67,17 +66,10 @@ func repository(name string) string {
 // architectureOf a platform such as linux/arm64/v8 is as GOARCH.
 func architectureOf(platform string) string {
 	architecture, _, _ := strings.Cut(strings.TrimPrefix(strings.ToLower(platform), "linux/"), "/")
-	switch architecture {
-	case "linux":
+	if architecture == "linux" {
 		return ""
-	case "x86_64", "x86-64":
-		return "amd64"
-	case "aarch64":
-		return "arm64"
-	case "armhf", "armel":
-		return "arm"
 	}
-	return architecture
+	return compose.Architecture(architecture)
 }
 
 // Names returns the full names under which peers may have the images of a project, sorted.

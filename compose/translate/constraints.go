@@ -1,7 +1,6 @@
 package translate
 
 import (
-	"cmp"
 	"math"
 	"regexp"
 	"slices"
@@ -10,6 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // nodeRule is a condition on the labels of a pod's Node, and the key that asks for it.
@@ -81,8 +82,7 @@ func (t *translation) nodeLabel(path, attribute string) (label string, known boo
 func (t *translation) require(p *pod, rule nodeRule) {
 	switch rule.label {
 	case v1.LabelArchStable:
-		goNames := map[string]string{"x86_64": "amd64", "x86-64": "amd64", "aarch64": "arm64", "armhf": "arm", "armv7l": "arm"}
-		rule.value = cmp.Or(goNames[strings.ToLower(rule.value)], strings.ToLower(rule.value))
+		rule.value = compose.Architecture(rule.value)
 	case v1.LabelHostname, v1.LabelOSStable:
 		rule.value = strings.ToLower(rule.value)
 	}
@@ -92,7 +92,7 @@ func (t *translation) require(p *pod, rule nodeRule) {
 	case rule.label == v1.LabelOSStable && (rule.value == "linux") == rule.negated:
 		t.refuse(rule.path, "all peers run Linux: remove the constraint on node.platform.os")
 	case pins && !rule.negated && !slices.Contains(t.site.Peers, rule.value):
-		t.refuse(rule.path, "there is no peer %q%s", rule.value, suggestion(rule.value, t.site.Peers))
+		t.refuse(rule.path, "there is no peer %q: write one of %s", rule.value, strings.Join(t.site.Peers, ", "))
 	case pins && !rule.negated:
 		p.restrict([]string{rule.value}, rule.path)
 	default:

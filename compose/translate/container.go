@@ -27,8 +27,8 @@ func (t *translation) fillContainer(s *service) {
 
 func (t *translation) setImage(s *service) {
 	known := t.site.Images[s.Name]
-	built := "localhost/" + strings.ToLower(t.project.Name+"-"+s.Name) + ":latest"
-	s.container.Image, s.container.ImagePullPolicy = cmp.Or(known.Reference, s.Image, built), v1.PullIfNotPresent
+	s.container.Image = cmp.Or(known.Reference, compose.ImageName(t.project.Name, s.Name, s.Image))
+	s.container.ImagePullPolicy = v1.PullIfNotPresent
 	if _, err := reference.ParseAnyReference(s.Image); s.Image != "" && err != nil {
 		t.refuse(s.key("image"), "%q is not the name of an image (%v): correct it, or set the variables in it", s.Image, err)
 	}

@@ -85,7 +85,11 @@ func (t *translation) dependenciesOf(name string) []string {
 	})
 }
 
-// podOwner returns the service in whose pod a service runs: itself, unless it joins a namespace of another.
+// PodOwner returns the service in whose pod a service runs: itself, unless it joins a namespace of another.
+func PodOwner(project *types.Project, service string) string {
+	return (&translation{project: project}).podOwner(service)
+}
+
 func (t *translation) podOwner(name string) string {
 	var path []string
 	for !slices.Contains(path, name) {

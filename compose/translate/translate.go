@@ -26,18 +26,12 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t.add(t.namespace)
 
 	t.makePods()
-
 	t.process()
-
 	t.lifecycle()
-
 	t.storage()
-
 	t.networks()
-
 	mappings := t.ports()
 	t.ingresses(mappings)
-
 	t.images()
 	t.initContainers()
 	t.placement()

@@ -229,7 +229,7 @@ func TestFindingsOfTheCore(t *testing.T) {
 		{`deploy: {placement: {constraints: [node.role == manager]}}`, warning, "deploy.placement.constraints", "no roles"},
 		{`deploy: {placement: {constraints: [node.id == 1]}}`, refusal, "deploy.placement.constraints", "node.hostname"},
 		{`deploy: {placement: {constraints: [ssd]}}`, refusal, "deploy.placement.constraints", "not a constraint"},
-		{`deploy: {placement: {constraints: [node.hostname == aa]}}`, refusal, "deploy.placement.constraints", `"a"?`},
+		{`deploy: {placement: {constraints: [node.hostname == aa]}}`, refusal, "deploy.placement.constraints", "one of a, b"},
 		{`deploy: {replicas: 4, placement: {max_replicas_per_node: 1}}`, warning, "deploy.placement.max_replicas_per_node", "3 of"},
 		{`x-rookery: {update: green}`, refusal, "x-rookery.update", "column 1"},
 		{`deploy: {x-rookery: {update: blue-green}}`, warning, "deploy.x-rookery", "belongs to a service"},

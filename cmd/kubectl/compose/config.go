@@ -2,6 +2,7 @@ package compose
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,7 +35,7 @@ func listings() []listing {
 		}},
 		{"images", "the names of the images", func(p *types.Project) (names []string) {
 			for _, name := range p.ServiceNames() {
-				names = append(names, imageOf(p, p.Services[name]))
+				names = append(names, cmp.Or(p.Services[name].Image, p.Name+"-"+name)) // as Docker Compose names a build
 			}
 			return names
 		}},

@@ -41,7 +41,10 @@ func cpCommand(s *session) *cobra.Command {
 			return err
 		}
 		first, err := project.Container(c.Context(), from+to, index)
-		if err != nil || s.dryRun {
+		if errors.Is(err, deploy.ErrNotRunning) {
+			return fmt.Errorf("%w. Without starting it, `rookery compose run --rm -T --no-deps --entrypoint cat %s PATH >FILE` "+
+				"reads a file of its volumes, and `--entrypoint tee %[2]s PATH <FILE >/dev/null` writes one", err, from+to)
+		} else if err != nil || s.dryRun {
 			return err
 		}
 		copier := copier{s, c, project, archive}
@@ -108,8 +111,10 @@ func (k copier) out(ctx context.Context, c deploy.Container, source, destination
 
 func (k copier) run(c deploy.Container, source, destination string) error {
 	o := cp.NewCopyOptions(k.IOStreams)
+	o.ErrOut = tarErrors{k.report()}
 	o.Container, o.NoPreserve = c.Container, !k.owners
-	if err := o.Complete(util.NewFactory(util.NewMatchVersionFlags(k.cluster)), k.command, []string{source, destination}); err != nil {
+	factory := util.NewFactory(util.NewMatchVersionFlags(k.cluster))
+	if err := o.Complete(factory, k.command, []string{source, destination}); err != nil {
 		return err
 	}
 	if err := o.Run(); err != nil {
@@ -117,4 +122,16 @@ func (k copier) run(c deploy.Container, source, destination string) error {
 	}
 	k.report().Progress("Container", c.Name, "Copied")
 	return nil
+}
+
+// tarErrors prints what tar says, but for its note on every absolute path.
+type tarErrors struct{ *printer }
+
+func (t tarErrors) Write(b []byte) (int, error) {
+	for line := range strings.Lines(string(b)) {
+		if !strings.Contains(strings.ToLower(line), "removing leading") {
+			t.line(strings.TrimSpace(line))
+		}
+	}
+	return len(b), nil
 }

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
@@ -142,12 +141,4 @@ func imagesCommand(s *session) *cobra.Command {
 		return printList(s.Out, format, rows, "{{.ContainerName}}\t{{.Repository}}\t{{.Tag}}\t{{.ID}}\t{{.Peer}}")
 	}
 	return c
-}
-
-// imageOf is the name of a service's image, as Docker Compose has it.
-func imageOf(model *types.Project, service types.ServiceConfig) string {
-	if service.Image != "" {
-		return service.Image
-	}
-	return model.Name + "-" + service.Name
 }
