@@ -34,6 +34,10 @@ func (t *translation) restartOf(s *service) *podoptions.Restart {
 	if policy := s.deployment().RestartPolicy; policy != nil {
 		return t.swarmRestart(s, policy)
 	}
+	if s.Restart == "" && s.pod.kind != kindJob && s.isSwarmService() {
+		t.note(s.key("restart"), "without it, a container that exits stays ended, as in Docker Compose. "+
+			"Swarm would restart it: for that, write restart: always")
+	}
 	name, count, counted := strings.Cut(s.Restart, ":")
 	attempts, err := strconv.ParseUint(count, 10, 31)
 	switch {
@@ -47,6 +51,12 @@ func (t *translation) restartOf(s *service) *podoptions.Restart {
 	}
 	t.refuse(s.key("restart"), `%q is not a restart policy: write "no", always, unless-stopped, on-failure or on-failure:3`, s.Restart)
 	return nil
+}
+
+// isSwarmService tells whether the service has keys that are mostly written for a stack of Swarm.
+func (s *service) isSwarmService() bool {
+	d := s.deployment()
+	return d.Replicas != nil || d.Mode == modeGlobal || d.UpdateConfig != nil || len(d.Placement.Constraints) > 0
 }
 
 func (t *translation) swarmRestart(s *service, policy *types.RestartPolicy) *podoptions.Restart {

@@ -133,3 +133,8 @@ services:
 		t.Error(errs)
 	}
 }
+
+func TestAStackIsToldThatNothingRestartsIt(t *testing.T) {
+	translated(t, "services: {web: {image: x, deploy: {replicas: 2}}}").
+		wantFinding(compose.Note, "services.web.restart", "Swarm would restart it")
+}
