@@ -37,7 +37,7 @@ var rooms = map[string][]string{
 	"node":       {"runtime", "volume", "fence", "follow", "placement"}, // talks to the API as any client, to containers through runtime
 	"rollout":    {},                                                    // how a new version gets its connections
 	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
-	"scheduler":  {"volume", "rebalance"},                               // talks to the API as any client
+	"scheduler":  {"volume", "rebalance", "placement"},                  // talks to the API as any client
 	"controller": {"volume", "fence", "rollout", "placement", "rebalance", "sharing"},
 	"compose":    {"rollout", "volume"},  // a client of the API, never in the daemon
 	"backup":     {},                     // the file that a cluster is saved in

@@ -38,7 +38,9 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 		s.NodeInfo.ContainerRuntimeVersion = info.Name + "://" + info.Version
 	}
 	// What the API or the scheduler would keep from a node that does not say that it can.
-	s.DeclaredFeatures = []string{"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits"}
+	s.DeclaredFeatures = []string{ // sorted
+		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits", placement.OptionsFeature,
+	}
 	short := r.pressure()
 	setNodeCondition(s, now, v1.NodeMemoryPressure, slices.Contains(short, v1.NodeMemoryPressure), "KubeletHasInsufficientMemory", "KubeletHasSufficientMemory",
 		"kubelet has insufficient memory available", "kubelet has sufficient memory available")

@@ -4,7 +4,8 @@
 // the settings for a handful of machines: replicas spread evenly over peers
 // even when they ask for no resources, and a pod that found no place is tried
 // again within a second. Pods that share a replicated volume are put on one peer,
-// and pods start where their volumes are ([place]).
+// and pods start where their volumes are ([place]). Pods with options keep off
+// peers that are too old for them ([version]).
 //
 // Kinds of resource.k8s.io are not served by our API,
 // and the scheduler cannot be built without them any more: it sees them as

@@ -106,7 +106,9 @@ func scheduleWith(
 	resources := newEmptyResources(view)
 	sched, err := scheduler.New(ctx, client, resources, nil, profile.NewRecorderFactory(broadcaster),
 		scheduler.WithProfiles(profiles...),
-		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{localityName: newLocality, destinationName: newDestination}),
+		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
+			localityName: newLocality, destinationName: newDestination, versionName: newVersion,
+		}),
 		scheduler.WithKubeConfig(restConfig),
 		scheduler.WithParallelism(parallelism),
 		scheduler.WithPodInitialBackoffSeconds(backoffSeconds),
@@ -185,7 +187,8 @@ func settings() ([]config.KubeSchedulerProfile, error) {
 	for _, p := range defaults.Profiles {
 		// It comes first, because a pod is told only of the first filter that refuses a node.
 		locality := config.Plugin{Name: localityName, Weight: localityWeight}
-		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality, config.Plugin{Name: destinationName, Weight: destinationWeight})
+		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality,
+			config.Plugin{Name: destinationName, Weight: destinationWeight}, config.Plugin{Name: versionName})
 		for _, plugin := range p.PluginConfig {
 			if args, ok := plugin.Args.(*config.PodTopologySpreadArgs); ok && plugin.Name == names.PodTopologySpread {
 				evenly(args)
