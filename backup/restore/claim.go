@@ -164,6 +164,10 @@ func (p *planner) formerVolume(ctx context.Context, s *Step, old *v1.PersistentV
 	if s.Action == Keep {
 		return nil
 	}
+	if volume.AwaitsImport(old) {
+		s.Note = "it had no files yet, and waits for an import"
+		return nil
+	}
 	return p.withoutFiles(s, whyNoFiles(saved))
 }
 
@@ -187,6 +191,7 @@ func (p *planner) withoutFiles(s *Step, why string) error {
 	}
 	s.Note = "EMPTY: its files are not in the backup"
 	remove(s.object, []string{"spec"}, "dataSource", "dataSourceRef")
+	remove(s.object, []string{"metadata", "annotations"}, volume.ImportAnnotation) // or no pod would get it
 	return nil
 }
 

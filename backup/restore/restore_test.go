@@ -248,3 +248,22 @@ func TestRefusals(t *testing.T) {
 		}
 	}
 }
+
+func TestAClaimWaitsForAnImportOnlyIfItHadNoFiles(t *testing.T) {
+	for _, hadFiles := range []bool{true, false} {
+		s, from := newSite(t), saved(t, false)
+		for _, o := range from.objects {
+			if kindOf(o) == kindClaim {
+				o.SetAnnotations(map[string]string{volume.ImportAnnotation: volume.ImportFirst})
+			}
+		}
+		if !hadFiles {
+			volume.AwaitImport(from.volumes["old"])
+		}
+		plan, err := s.restore(from, Request{Claim: "data", EmptyVolumes: hadFiles})
+		must(t, err)
+		if _, waits := s.get(plan, "data").GetAnnotations()[volume.ImportAnnotation]; waits == hadFiles {
+			t.Errorf("it had files: %t; it waits: %t, after\n%s", hadFiles, waits, rendered(plan))
+		}
+	}
+}
