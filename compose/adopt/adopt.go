@@ -196,8 +196,8 @@ func (o *Original) checkStopped(ctx context.Context) error {
 		}
 	}
 	if slices.Sort(running); len(running) > 0 {
-		return fmt.Errorf("the project or its volumes are in use by %s: stop it with `docker compose stop` or `podman-compose "+
-			"stop`, and run this again. Do not use `down`, which loses track of anonymous volumes",
+		return fmt.Errorf("the project or its volumes are in use by %s: stop it with `docker compose --profile '*' stop` or "+
+			"`podman-compose stop`, and run this again. Do not use `down`, which loses track of anonymous volumes",
 			strings.Join(slices.Compact(running), ", "))
 	}
 	return nil

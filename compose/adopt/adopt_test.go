@@ -195,6 +195,7 @@ func TestPlainUpNoticesOldVolumesAndAnInterruptedAdoption(t *testing.T) {
 	}
 	for _, place := range []string{d.dir, d.socket} {
 		wantFinding(t, notice(place, nil), compose.Warning, "volumes.data: it begins empty")
+		wantFinding(t, notice(place, nil), compose.Warning, "delete pvc data`") // and no other volume
 	}
 	claims := map[string]*v1.PersistentVolumeClaim{"data": waiting, "shared": claim("shared", compose.NamedClaim, "shared")}
 	if plan := notice(d.dir, claims); len(plan.Findings) > 0 {

@@ -48,7 +48,8 @@ func Notice(ctx context.Context, filler fill.Filler, model *types.Project, plan 
 		}
 		if dir := filledVolume(ctx, name, places); dir != "" {
 			find(plan, compose.Warning, keyOf(model, name), "it begins empty, although Docker or Podman has data for it in %s. "+
-				"To take that over: `rookery compose down -v`, then `rookery compose adopt`", dir)
+				"To take that over: `rookery compose down`, `rookery -n %s delete pvc %s`, and `rookery compose adopt`",
+				dir, plan.Namespace, claim.Name)
 		}
 	}
 	return nil

@@ -234,3 +234,17 @@ func TestAClaimThatBeginsWithASnapshotIsNotFilled(t *testing.T) {
 		t.Errorf("got %v, %v after %d imports", findings, err, s.imports)
 	}
 }
+
+func TestANewOwnerIsAChange(t *testing.T) {
+	for name, prepare := range map[string]func(*site){"missing": func(*site) {}, "filled": func(s *site) { s.write("a", "") }} {
+		s := newSite(t, volume.AwaitImport)
+		prepare(s)
+		_, err := s.up()
+		if err := errors.Join(err, os.MkdirAll(s.source, 0o755), os.Chown(s.source, 472, 0)); err != nil {
+			t.Fatal(err)
+		}
+		if findings, err := s.up(); err != nil || len(findings) != 1 || !strings.Contains(findings[0].Message, "has changed") {
+			t.Errorf("%s at first: %v, %v", name, findings, err)
+		}
+	}
+}

@@ -1,10 +1,10 @@
 package fill
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 	v1 "k8s.io/api/core/v1"
@@ -138,12 +138,14 @@ func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) comp
 		return compose.Finding{Severity: compose.Note,
 			Message: fmt.Sprintf("the data is in the claim %s, and was not compared with its source: %v", claim.Name, err)}
 	}
-	switch was := cmp.Or(claim.Annotations[compose.FilledAnnotation], nothing); {
-	case now.fingerprint == was, now.entries == 0 && !f.Down:
-		return compose.Finding{}
-	case now.entries == 0:
+	was := claim.Annotations[compose.FilledAnnotation] // "": it has begun empty, without a copy
+	emptied := now.entries == 0 && was != "" && !strings.HasPrefix(was, empty)
+	switch {
+	case emptied && f.Down:
 		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s is empty or gone, and the service "+
 			"goes on with its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
+	case emptied, now.fingerprint == was, now.fingerprint == empty, now.entries == 0 && was == "":
+		return compose.Finding{}
 	}
 	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
 		"%s has changed since it was copied into the claim %s, which does not follow it.\n"+

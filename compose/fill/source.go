@@ -10,7 +10,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -48,12 +50,12 @@ func missing(source string) error {
 // lookedAt is how many entries a fingerprint has at most, so that a photo library does not slow each `up`.
 const lookedAt = 20_000
 
-// nothing is the fingerprint of a source that is missing or empty.
-const nothing = "empty"
+// empty begins the fingerprint of a directory without entries, and is all of that of a source that is missing.
+const empty = "empty"
 
 // summary is what a look at a source has found.
 type summary struct {
-	fingerprint string // of names, sizes and times
+	fingerprint string // of names, owners, modes, sizes and times
 	entries     int    // 0: the source is missing, or an empty directory
 	bytes       int64
 	partial     bool // there are more entries
@@ -65,23 +67,24 @@ func look(source string) (s summary, err error) {
 		if s.partial = s.entries == lookedAt; s.partial {
 			return fs.SkipAll
 		}
-		if relative == "" && entry.IsDir() {
-			return nil
-		}
-		s.entries++
-		fmt.Fprintf(hash, "%q %d", relative, entry.Type())
-		if entry.IsDir() { // its time changes with an editor's temporary files
-			return nil
-		}
 		info, err := entry.Info()
-		if err == nil {
-			s.bytes += info.Size()
-			fmt.Fprintln(hash, "", info.Size(), info.ModTime().Unix())
+		if err != nil {
+			return err
 		}
-		return err
-	})
-	if s.fingerprint = nothing; s.entries > 0 {
+		if relative != "" || !entry.IsDir() {
+			s.entries++
+		}
+		stat := info.Sys().(*syscall.Stat_t)
+		fmt.Fprintln(hash, strconv.Quote(relative), info.Mode(), stat.Uid, stat.Gid)
+		if !entry.IsDir() { // a directory's time changes with an editor's temporary files
+			s.bytes += info.Size()
+			fmt.Fprintln(hash, info.Size(), info.ModTime().Unix())
+		}
 		s.fingerprint = fmt.Sprintf("%x", hash.Sum(nil)[:8])
+		return nil
+	})
+	if s.entries == 0 {
+		s.fingerprint = strings.TrimSuffix(empty+"-"+s.fingerprint, "-")
 	}
 	return s, err
 }

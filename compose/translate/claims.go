@@ -58,6 +58,9 @@ func (m *mounting) addClaim(key, name, kind, source string, wishes claimExtensio
 	claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: m.size(key, cmp.Or(wishes.Size, nominalSize))}
 	if old := m.site.Claims[name]; old != nil {
 		m.keepImmutable(key, claim, old, wishes)
+		if imported, has := old.Annotations[volume.ImportAnnotation]; has { // by `adopt`
+			claim.Annotations[volume.ImportAnnotation] = imported
+		}
 	}
 	m.add(claim)
 	return claim

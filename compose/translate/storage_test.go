@@ -6,6 +6,7 @@ import (
 	"compress/gzip"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -402,5 +403,15 @@ func TestOnlyADirectoryThatNoPeerHadIsCreated(t *testing.T) {
 		if got := *translatedAt(t, site, withVolumes(source+":/d")).template("a").Spec.Volumes[0].HostPath.Type; got != want {
 			t.Errorf("%s is of the type %s, want %s", source, got, want)
 		}
+	}
+}
+
+func TestAnAdoptedClaimIsNotChanged(t *testing.T) {
+	file := withVolumes("data:/d") + "\nvolumes: {data: }"
+	site := after(translated(t, file), threePeers())
+	site.Claims["data"].Annotations[volume.ImportAnnotation] = volume.ImportFirst
+	got := objectOf[*v1.PersistentVolumeClaim](translatedAt(t, site, file), "data").Annotations
+	if want := site.Claims["data"].Annotations; !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }

@@ -163,7 +163,7 @@ func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
 	if missing {
 		what = "does not exist, and is not created: the service keeps its data in the volume %s"
 	}
-	m.note(key, "%s "+what, shown(tr.relative), tr.claim)
+	m.note(key, "%s "+what+". If you use it too, write its absolute path", shown(tr.relative), tr.claim)
 }
 
 func (m *mounting) claimTree(tr *tree, key string, wishes claimExtension) {
