@@ -189,3 +189,11 @@ func TestAServiceThatReliesOnTraefiksDefaultRuleIsTold(t *testing.T) {
 	o := translated(t, `services: {web: {image: x, labels: [traefik.enable=true]}}`)
 	o.wantFinding(compose.Warning, "services.web.labels", "traefik.http.routers.web.rule")
 }
+
+func TestARedirectThatOnlyAddsASlashIsNoReasonToRefuse(t *testing.T) {
+	for replacement, severity := range map[string]compose.Severity{"$$1/": compose.Warning, "/": compose.Refusal} {
+		o := translated(t, withLabels("r.a.rule=Host('a.example')", "r.a.middlewares=m",
+			"m.m.redirectregex.regex=(^.*/app$$)", "m.m.redirectregex.replacement="+replacement))
+		o.wantFinding(severity, "services.web.labels.traefik.http.middlewares.m.redirectregex", "remove")
+	}
+}

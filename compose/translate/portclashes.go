@@ -111,6 +111,9 @@ func (m mapping) clash(h published.Holder, peers, cure string) string {
 	case h.Program == "rookery":
 		return fmt.Sprintf("%s is Rookery's own on %s: %s; or move Rookery's in its configuration (port, gossip-port, "+
 			"wireguard-port, kubelet-port, lan-dns)", h.Port, peers, cure)
+	case slices.Contains([]string{"conmon", "rootlessport", "docker-proxy", "dockerd"}, h.Program):
+		return fmt.Sprintf("%s is published by a container of Docker or Podman on %s: stop that (`rookery compose "+
+			"adopt` takes over a stopped project with its volumes); or %s", h.Port, peers, cure)
 	case h.Port.First == 51820 && h.Port.Protocol == "UDP":
 		return fmt.Sprintf("%s is in use on %s, and is the pod network's by default: %s; or give the peers another "+
 			"wireguard-port", h.Port, peers, cure)

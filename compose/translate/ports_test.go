@@ -91,6 +91,7 @@ func TestPortsThatCannotBeHad(t *testing.T) {
 	site := siteWithHolders(
 		program("sshd", "TCP", "", 22), program("postgres", "TCP", "127.0.0.1", 5432), program("rookery", "TCP", "", 6443),
 		program("systemd-resolve", "UDP", "127.0.0.53", 53), program("avahi-daemon", "UDP", "", 50005),
+		program("docker-proxy", "TCP", "", 2283),
 		program("late", "TCP", "", 9000), published.Holder{Port: published.One("", 9000), Namespace: "app", Service: "web-ports"},
 		published.Holder{Port: published.One("", 8080), Namespace: "shop", Service: "web-ports"},
 	)
@@ -102,6 +103,7 @@ func TestPortsThatCannotBeHad(t *testing.T) {
 	}{
 		{`"22:22"`, compose.Refusal, `22/tcp is in use by sshd on b, which keeps it: stop that there; or publish another one, such as "8022:22"`},
 		{`"5432:5432"`, compose.Refusal, "127.0.0.1:5432/tcp is in use by postgres"},
+		{`"2283:80"`, compose.Refusal, "rookery compose adopt"},
 		{`"6443:443"`, compose.Refusal, "Rookery's own"},
 		{`"8080:80"`, compose.Refusal, "Service web-ports of the namespace shop"},
 		{`"50005:50005/udp"`, compose.Refusal, "avahi-daemon"},

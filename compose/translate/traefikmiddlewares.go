@@ -85,7 +85,8 @@ func (m middleware) apply(kind string, within []*section) {
 		}
 		clear(m.options) // the others tune buffers
 	case "redirectregex":
-		if !strings.Contains(m.options["regex"], "well-known") { // as Nextcloud's, for discovery
+		addsSlash := slices.Contains([]string{"$1/", "${1}/"}, m.options["replacement"])
+		if !addsSlash && !strings.Contains(m.options["regex"], "well-known") { // the latter as Nextcloud's, for discovery
 			m.refuse(m.key, "is not served, and may keep clients from a path: remove the middleware if it does not")
 			return
 		}
