@@ -16,7 +16,9 @@ type Plan struct {
 	// Services are in the order of their workloads.
 	Services []Service
 	// Fills are the claims that begin with the files of a directory.
-	Fills    []Fill
+	Fills []Fill
+	// Creates has the peer on which each absolute path is created that none has.
+	Creates  map[string]string
 	Findings []Finding
 }
 

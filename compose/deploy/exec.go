@@ -98,6 +98,10 @@ func execError(err error, doing string) error {
 	if cause := runtimeError.FindStringSubmatch(err.Error()); cause != nil {
 		return notStarted(doing + ": " + cause[1])
 	}
+	if _, cause, found := strings.Cut(err.Error(), "error sending request: "); found {
+		return fmt.Errorf("%s: its peer does not answer, and the service moves if that has died; see `rookery status` (%s)",
+			doing, cause)
+	}
 	return fmt.Errorf("%s: %w", doing, err)
 }
 

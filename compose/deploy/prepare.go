@@ -209,6 +209,7 @@ func (u *upgrade) filler() fill.Filler {
 
 // beforeStart does what needs the namespace and the claims, and comes before any pod.
 func (u *upgrade) beforeStart(ctx context.Context) error {
+	u.survey.Expect(u.plan.Creates)
 	if err := u.survey.Save(ctx); err != nil {
 		return err
 	}

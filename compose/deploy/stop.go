@@ -98,7 +98,9 @@ func (w *workload) isActive() bool {
 func (p *Project) announce(all []*workload, status string) {
 	for _, w := range all {
 		for _, c := range w.containers() {
-			p.progress("Container", c.Name, status)
+			if c.State != Removing || c.Index <= int(max(w.wanted, w.Replicas)) { // else another has taken its place
+				p.progress("Container", c.Name, status)
+			}
 		}
 	}
 }

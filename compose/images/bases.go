@@ -63,10 +63,15 @@ func (b builds) fetchBase(ctx context.Context, r recipe, w wanted) error {
 
 // takeBase has the peer on this machine take an image from another one, if that helps the build.
 func (b builds) takeBase(ctx context.Context, w wanted) (bool, error) {
-	if !b.Builder.sharesStorage() {
-		return false, nil
-	}
 	answers, err := b.Peers.Survey(ctx, "", facts.Question{Images: w.names})
+	if !b.Builder.sharesStorage() {
+		all := w.candidates(answers)
+		if i := slices.IndexFunc(all, candidate.unregistered); i >= 0 { // a registry's image of that name is another one
+			return false, fmt.Errorf("it was loaded or built on the peers as %s, and the Podman that builds does not see "+
+				"their images: run this as root on a peer, or load it with `podman load`", all[i].name)
+		}
+		return false, err
+	}
 	own := slices.IndexFunc(answers, func(p facts.Peer) bool { return p.Name == b.Builder.Peer })
 	if err != nil || own < 0 {
 		return false, err

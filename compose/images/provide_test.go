@@ -1,12 +1,15 @@
 package images
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
 )
 
 func TestPolicyPlansAsDockerCompose(t *testing.T) {
@@ -57,5 +60,20 @@ func TestPolicyPlansAsDockerCompose(t *testing.T) {
 			refused && !strings.Contains(fmt.Sprint(err), c.want) {
 			t.Errorf("%q with %+v: %+v, %v; want %q", c.service, c.flags, have, err, c.want)
 		}
+	}
+}
+
+// loadedOnPeers has one peer with a loaded image under each name below localhost/.
+type loadedOnPeers struct{ Peers }
+
+func (loadedOnPeers) Survey(_ context.Context, _ string, q facts.Question) ([]facts.Peer, error) {
+	return []facts.Peer{{Name: "h1", Images: map[string]facts.Image{q.Images[0]: {ID: "id", Digest: "id"}}}}, nil
+}
+
+func TestBaseOfThePeersIsNotReplacedByARegistrys(t *testing.T) {
+	b := builds{Catalog: &Catalog{Peers: loadedOnPeers{}}}
+	_, err := b.takeBase(t.Context(), wanted{names: []string{"localhost/base:1", "docker.io/library/base:1"}})
+	if err == nil || !strings.Contains(err.Error(), "as root on a peer") {
+		t.Errorf("got %v", err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io/fs"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -62,6 +63,16 @@ func (s *Survey) readPodSecurity(ctx context.Context) error {
 	}
 	s.Site.PodSecurity = namespace.Labels["pod-security.kubernetes.io/enforce"]
 	return nil
+}
+
+// Expect has the record say that these peers, by path, have a directory there. If one of them is away at the next `up`,
+// its service then waits for it, and does not begin anew on another.
+func (s *Survey) Expect(creates map[string]string) {
+	for path, peer := range creates {
+		if paths := s.record.Machines[peer].Paths; paths != nil {
+			paths[path] = &facts.File{Type: fs.ModeDir}
+		}
+	}
 }
 
 // Save records the survey in the project's namespace, which has to exist. It writes only if something has changed.

@@ -276,3 +276,17 @@ func TestACreatedDirectoryIsRemembered(t *testing.T) {
 		t.Errorf("created: %v", site.Created)
 	}
 }
+
+func TestCreatedPathStaysWithItsPeer(t *testing.T) {
+	s := newSite(t)
+	s.peers[1].Paths = nil
+	found := s.up()
+	found.Expect(map[string]string{"/media": "h2"})
+	if err := found.Save(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	s.peers[1].Away = "it is dead"
+	if has := s.take().Site.Paths["/media"]; len(has) != 1 || !has["h2"].Type.IsDir() {
+		t.Errorf("the path is on %v, want it on h2", has)
+	}
+}

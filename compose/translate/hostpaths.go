@@ -165,6 +165,7 @@ func (m *mounting) placeMissing() {
 		peer := peers[max(slices.Index(peers, m.site.Local), 0)]
 		_, absent := m.stat(source)
 		for _, u := range users {
+			m.plan.Creates[source] = peer
 			if u.pod.restrict([]string{peer}, u.mount.key); absent != nil {
 				m.note(u.mount.key, "%s does not exist: it is created on %s, and pins the service there", source, peer)
 			} else {

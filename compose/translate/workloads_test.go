@@ -87,3 +87,9 @@ func TestSpreadAndReplicasPerPeer(t *testing.T) {
 	wantYAML(t, "constraints", got, `[room ScheduleAnyway 1 false, kubernetes.io/hostname DoNotSchedule 2 true,
   kubernetes.io/hostname ScheduleAnyway 1 false]`)
 }
+
+func TestPlanSaysWhereAPathIsCreated(t *testing.T) {
+	project := loaded(t, serviceWith(`volumes: ["/srv/new:/data"]`))
+	plan := Translate(project, compose.Site{Peers: []string{"a", "b"}, Local: "b"})
+	wantYAML(t, "creates", plan.Creates, `{/srv/new: b}`)
+}
