@@ -61,7 +61,7 @@ var annexes = map[string][]string{
 	"backup/backuptest": {"cluster", "volume"},                                                 // an identity and volumes to save
 	"backup/rebuild":    {"cluster", "keyring", "raftstore", "volume"},                         // writes all that a first peer has
 	"backup/restore":    {"blobstore", "cluster", "keyring", "raftstore", "sharing", "volume"}, // checks each part of a backup
-	"backup/save":       {"blobstore", "volume"},                                               // stores the files of volumes
+	"backup/save":       {"blobstore", "keyring", "volume"},                                    // stores the files of volumes, and checks the keys
 	"backup/schedule":   {"blobstore", "raftstore"},                                            // where backups go; the record of how that went
 	"backup/take":       {"cluster", "keyring", "volume"},                                      // identity, keys and volumes are in a backup
 	"fence/lease":       {"cluster", "raftstore", "runtime", "volume"},                         // who leads; which pods need a lease
