@@ -24,6 +24,8 @@ import (
 type RunOptions struct {
 	// Service is one of the project's, as the flags have changed it. Its ports are published.
 	Service types.ServiceConfig
+	// Mounts are the targets of those of its mounts that --volume has added.
+	Mounts []string
 	// Name is that of the container; "": PROJECT-SERVICE-run-RANDOM.
 	Name                  string
 	NoDeps, RemoveOrphans bool
@@ -96,6 +98,10 @@ func activeDependencies(model *types.Project, service types.ServiceConfig) []str
 
 // prepareRun applies what the one-off container needs, and creates its pod.
 func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOptions) (*upgrade, *workload, error) {
+	here, err := p.bindHere(model, &o)
+	if err != nil {
+		return nil, nil, err
+	}
 	changed := *model
 	changed.Services = maps.Clone(model.Services)
 	changed.Services[o.Service.Name] = o.Service
@@ -107,15 +113,21 @@ func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOpt
 	if err != nil {
 		return nil, nil, err
 	}
+	w, err := readWorkload(p.Name, pod)
+	if err == nil && here {
+		err = u.checkVolumesHere(w)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
 	if err := u.rehearse(ctx); err != nil {
 		return nil, nil, err
 	}
 	if err := u.carryOut(ctx); err != nil {
 		return nil, nil, err
 	}
-	w, err := readWorkload(p.Name, pod)
-	if err != nil || p.client.DryRun {
-		return u, w, err
+	if p.client.DryRun {
+		return u, w, nil
 	}
 	return u, w, p.createPod(ctx, pod)
 }

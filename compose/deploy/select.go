@@ -57,6 +57,7 @@ func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(
 				"another project name with -p", u.Namespace, c.key()))
 			continue
 		}
+		taken = append(taken, u.lacking(c)...)
 		if err := c.inherit(); err != nil {
 			return err
 		}

@@ -52,6 +52,10 @@ func (m *mounting) mountHostPath(u user, source string) *v1.VolumeMount {
 		m.refuse(u.mount.key, "%q is not a path of a Linux machine: write one that begins with / or ./", u.mount.Source)
 		return nil
 	}
+	if source == "/run" || source == "/var/run" {
+		m.warn(u.mount.key, "a socket of Docker or Podman in %s shows only the machine that runs the service, and what is "+
+			"changed through it is undone", source)
+	}
 	hostPath := &v1.HostPathVolumeSource{Path: source}
 	if !ofEveryMachine(source) {
 		hostPath.Type = m.pin(u, source)
@@ -106,7 +110,7 @@ func (m *mounting) pin(u user, source string) *v1.HostPathType {
 	kind := files[peers[0]].Type
 	apart := slices.ContainsFunc(peers, func(peer string) bool { return !files[peer].Network })
 	switch holdsData := kind.IsDir() && !below(source, "/dev") || kind.IsRegular(); {
-	case len(peers) > 1 && apart && holdsData && !u.mount.ReadOnly && u.pod.kind != kindDaemonSet:
+	case len(peers) > 1 && apart && holdsData && !u.mount.ReadOnly && u.pod.kind != kindDaemonSet && !u.namesItsPeer():
 		m.warn(key, "%s each have their own %s, and the service runs on any of them: what it writes stays behind when it "+
 			"moves. Use a named volume, or choose one by deploy.placement.constraints", strings.Join(peers, ", "), source)
 	case len(peers) < len(m.site.Peers):
@@ -119,6 +123,14 @@ func (m *mounting) pin(u user, source string) *v1.HostPathType {
 		return directory
 	}
 	return hostPathTypes()[kind]
+}
+
+// namesItsPeer tells whether a constraint of the service chooses one peer.
+func (s *service) namesItsPeer() bool {
+	return slices.ContainsFunc(s.deployment().Placement.Constraints, func(text string) bool {
+		parts := constraintSyntax.FindStringSubmatch(text)
+		return parts != nil && strings.EqualFold(parts[1], "node.hostname") && parts[2] == "=="
+	})
 }
 
 func hostPathTypes() map[fs.FileMode]*v1.HostPathType {

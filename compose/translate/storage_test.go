@@ -230,6 +230,8 @@ func TestAbsolutePaths(t *testing.T) {
 	site.Paths = map[string]compose.HostPath{
 		"/media": {"a": empty, "b": dir}, "/both": {"b": dir, "c": dir}, "/nas": {"a": share, "b": share, "c": share},
 	}
+	translatedAt(t, site, `services: {a: {image: x, volumes: ["/both:/m"],
+  deploy: {placement: {constraints: [node.hostname == b]}}}}`).wantQuiet()
 	for _, c := range []struct {
 		list, peers string
 		severity    compose.Severity
@@ -242,6 +244,7 @@ func TestAbsolutePaths(t *testing.T) {
 		{"/new:/n", "a", compose.Note, "is created on a"},
 		{"/a-new:/a, /media:/m", "b", compose.Note, "is created on b"},
 		{"/etc/localtime:/etc/localtime:ro, /lib/modules:/lib/modules", "", 0, ""},
+		{"/var/run:/var/run", "", compose.Warning, "a socket of Docker or Podman"},
 		{"/dev/ttyUSB0:/dev/ttyUSB0", "", compose.Refusal, "no peer has /dev/ttyUSB0"},
 		{"{type: bind, source: /new, target: /n, bind: {create_host_path: false}}", "", compose.Refusal, "no peer has /new"},
 		{"/var/run/docker.sock:/var/run/docker.sock:ro", "", compose.Refusal, "container engine"},

@@ -27,6 +27,7 @@ type overrides struct {
 	env, envFiles, labels         []string
 	volumes, publish, add, remove []string
 	servicePorts                  bool
+	targets                       []string // of volumes, once they are applied
 }
 
 func runCommand(s *session) *cobra.Command {
@@ -38,8 +39,8 @@ func runCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "run SERVICE [COMMAND] [ARG...]", Short: "Run a one-off container of a service", Args: cobra.MinimumNArgs(1),
 		Example: "  rookery compose run --rm web ./manage.py migrate\n  rookery compose run --rm --no-deps --entrypoint sh web",
-		Long: `The container has the service's volumes and networks, and none of its names or published ports. -v means what it
-would in the file: a relative directory is copied into a volume, and an absolute one is mounted.`,
+		Long: `The container has the service's volumes and networks, and none of its names or published ports. A path given to -v is
+this machine's, and the container runs here, unless the files mount that path too: then it means what it does there.`,
 	}
 	f := c.Flags()
 	f.SetInterspersed(false)
@@ -67,6 +68,7 @@ would in the file: a relative directory is copied into a volume, and an absolute
 		if o.Service, err = changes.apply(model, args[0], args[1:]); err != nil {
 			return err
 		}
+		o.Mounts = changes.targets
 		if o.Images = images.options(s); !o.Detach {
 			o.Streams, o.Attach = t.streams(s)
 		}
@@ -180,12 +182,12 @@ func (o *overrides) addVolumes(model *types.Project, service *types.ServiceConfi
 		}
 		hidden := func(m types.ServiceVolumeConfig) bool { return m.Target == mount.Target }
 		service.Volumes = append(slices.DeleteFunc(slices.Clone(service.Volumes), hidden), mount)
+		o.targets = append(o.targets, mount.Target)
 	}
 	return nil
 }
 
-// resolveBind makes the source of a mount absolute. A relative one is from the working directory, and then means what
-// it would in the file.
+// resolveBind makes the source of a mount absolute. A relative one is from the working directory.
 func resolveBind(model *types.Project, mount *types.ServiceVolumeConfig) (err error) {
 	if rest, home := strings.CutPrefix(mount.Source, "~"); home {
 		dir, err := os.UserHomeDir()
