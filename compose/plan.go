@@ -35,6 +35,8 @@ type Fill struct {
 	Claim  string
 	Source string // absolute
 	Path   string // of the first key that mounts it, for a finding
+	// ReadOnly: no service writes to it.
+	ReadOnly bool
 	// Owners, if not nil, changes the owners of the files to those that a rootless container saw.
 	Owners *Owners
 }

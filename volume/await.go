@@ -31,8 +31,9 @@ func Place(pv *v1.PersistentVolume, home string) error {
 	if Kind(pv) == KindLocal && pv.Annotations[AwaitsAnnotation] != AwaitsFiles {
 		return fmt.Errorf("the volume is local, and has a part of its files on %s: fill it there", Home(pv))
 	}
-	if begun := pv.Annotations[AwaitsAnnotation] != AwaitsFiles; (begun || AwaitsImport(pv)) && !slices.Contains(Abandoned(pv), Home(pv)) {
-		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, abandonedAnnotation, strings.Join(append(Abandoned(pv), Home(pv)), ","))
+	begun := pv.Annotations[AwaitsAnnotation] != AwaitsFiles || AwaitsImport(pv) // whose home may be about to begin
+	if former := Abandoned(pv); begun && !slices.Contains(former, Home(pv)) {
+		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, abandonedAnnotation, strings.Join(append(former, Home(pv)), ","))
 	}
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, AwaitsAnnotation, AwaitsFiles)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, home)

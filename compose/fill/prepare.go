@@ -146,6 +146,10 @@ func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) comp
 			"goes on with its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
 	case emptied, now.fingerprint == was, now.fingerprint == empty, now.entries == 0 && was == "":
 		return compose.Finding{}
+	case fill.ReadOnly:
+		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s has changed, and the service still reads "+
+			"the copy in the claim %s. To send it again: %s. Up to 1 MB, it then follows each `up`",
+			fill.Source, claim.Name, again(claim))}
 	}
 	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
 		"%s has changed since it was copied into the claim %s, which does not follow it.\n"+

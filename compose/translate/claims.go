@@ -154,11 +154,17 @@ func (m *mounting) warnOfStranded() {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
-		if claim := m.site.Claims[name]; len(fresh) > 0 && m.dropped(claim) {
-			m.warn("volumes", "the claim %s has the data of %s, which the files no longer name, and %s begins without it. "+
-				"If that was renamed, write the old name again, or copy the data with `rookery volumes export %s/%[1]s -`",
-				name, claim.Annotations[compose.SourceAnnotation], strings.Join(fresh, ", "), m.plan.Namespace)
+		claim := m.site.Claims[name]
+		if len(fresh) == 0 || !m.dropped(claim) {
+			continue
 		}
+		source := claim.Annotations[compose.SourceAnnotation]
+		if claim.Labels[compose.ClaimLabel] != compose.NamedClaim {
+			source = shown(source)
+		}
+		m.warn("volumes", "the claim %s has the data of %s, which the files no longer name, and the new claim %s begins "+
+			"without it. If that was renamed, write the old name again, or copy the data with `rookery volumes export` "+
+			"and `import`", name, source, strings.Join(fresh, ", "))
 	}
 }
 

@@ -368,7 +368,7 @@ func TestDataThatARenameLeavesBehindIsWarnedOf(t *testing.T) {
 	const volumes = "\nvolumes: {old: , new: }"
 	site := after(translated(t, withVolumes("./data:/d, old:/v")+volumes), threePeers())
 	for list, says := range map[string]string{
-		"./moved:/d, old:/v": "has the data of data,", "new:/d, old:/v": "has the data of data,",
+		"./moved:/d, old:/v": "has the data of ./data,", "new:/d, old:/v": "has the data of ./data,",
 		"./data:/d, new:/v": "has the data of app_old,",
 	} {
 		translatedAt(t, site, withVolumes(list)+volumes).wantFinding(compose.Warning, "volumes", says)
@@ -416,5 +416,12 @@ func TestAnAdoptedClaimIsNotChanged(t *testing.T) {
 	got := objectOf[*v1.PersistentVolumeClaim](translatedAt(t, site, file), "data").Annotations
 	if want := site.Claims["data"].Annotations; !maps.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestADirectoryTooLargeToFollowIsWarnedOf(t *testing.T) {
+	o := translated(t, withVolumes("./site:/s:ro"), "site/film", strings.Repeat("x", maxArchiveBytes+1))
+	if o.wantFinding(compose.Warning, "services.a.volumes", "will not follow"); !o.Fills[0].ReadOnly {
+		t.Errorf("the fill is %+v", o.Fills[0])
 	}
 }

@@ -140,7 +140,7 @@ func (m *mounting) settleTree(tr *tree) {
 			}
 		}
 	}
-	readOnly := !slices.ContainsFunc(tr.users, func(u user) bool { return !u.mount.ReadOnly })
+	readOnly := tr.readOnly()
 	if readOnly && !tr.exists && tr.kind == compose.DirectoryClaim && wishes == (claimExtension{}) && m.innerTrees(tr) == nil {
 		if tr.archive = m.pack(tr.source); tr.archive != nil {
 			if missing {
@@ -148,6 +148,8 @@ func (m *mounting) settleTree(tr *tree) {
 			}
 			return
 		}
+		m.warn(first.key, "%s will not follow later edits: only a directory of ordinary files up to 1 MB does. "+
+			"For one that changes, write its absolute path, or build it into the image", shown(tr.relative))
 	}
 	m.claimTree(tr, first.key, wishes)
 	if !tr.exists {
@@ -156,6 +158,10 @@ func (m *mounting) settleTree(tr *tree) {
 	if !readOnly && tr.kind == compose.FileClaim {
 		m.warnOfWAL(first.key, tr)
 	}
+}
+
+func (tr *tree) readOnly() bool {
+	return len(tr.users) > 0 && !slices.ContainsFunc(tr.users, func(u user) bool { return !u.mount.ReadOnly })
 }
 
 func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
@@ -169,7 +175,7 @@ func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
 func (m *mounting) claimTree(tr *tree, key string, wishes claimExtension) {
 	if claim := m.addClaim(key, tr.claim, tr.kind, tr.relative, wishes); claim != nil {
 		claim.Annotations[volume.ImportAnnotation] = volume.ImportFirst
-		m.plan.Fills = append(m.plan.Fills, compose.Fill{Claim: tr.claim, Source: tr.source, Path: key})
+		m.plan.Fills = append(m.plan.Fills, compose.Fill{Claim: tr.claim, Source: tr.source, Path: key, ReadOnly: tr.readOnly()})
 	}
 }
 

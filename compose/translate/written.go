@@ -63,7 +63,8 @@ func (m *mounting) warnOfWAL(key string, tr *tree) {
 func (m *mounting) warnOfWrites(u user, own ownership) {
 	if !u.mount.ReadOnly && own.mode&0o222 != 0 && !onlyRead(u.mount.Target) {
 		m.warn(u.mount.key, "what the container writes to %s is lost with its pod. Mount it with :ro if it is only read, "+
-			"or with x-rookery: {class: replicated} to keep it in a volume", shown(u.relative()))
+			"or keep it in a volume by writing the mount as {type: bind, source: %[1]s, target: %s, "+
+			"x-rookery: {class: replicated}}", shown(u.relative()), u.mount.Target)
 	}
 }
 
