@@ -37,6 +37,9 @@ type Process struct {
 	// StopSignal is a name such as SIGQUIT or QUIT, or a number.
 	StopSignal string `json:"stopSignal,omitempty"`
 
+	// WholeLog keeps the container's log from being rotated, for output that is data. Only the disk bounds it.
+	WholeLog bool `json:"wholeLog,omitempty"`
+
 	// ShmSize gives the container a /dev/shm of its own of so many bytes, unless something else is mounted there.
 	ShmSize int64 `json:"shmSize,omitempty"`
 	// Tmpfs are mount options by absolute path, such as "size=64m,mode=1777,exec" or ""; see [ParseTmpfs].

@@ -56,7 +56,7 @@ func oneOffOptions(pod *v1.Pod, noDeps bool) error {
 			!slices.ContainsFunc(pod.Spec.InitContainers, func(c v1.Container) bool { return c.Name == other })
 	})
 	if own := options.Containers[name]; own != nil {
-		own.Restart = nil
+		own.Restart, own.WholeLog = nil, true // its output is read from its log, and may be a backup
 		own.DependsOn = filter(own.DependsOn, func(d podoptions.Dependency) bool { return d.Kind != "" && !noDeps })
 	}
 	if len(options.Container(name).DependsOn) == 0 {

@@ -63,6 +63,9 @@ func applyOptions(out *runtime.ContainerSpec, pod *v1.Pod, o podoptions.Process,
 		applyDockerDefaults(out, image)
 		o.ShmSize = cmp.Or(o.ShmSize, podoptions.DockerShmSize)
 	}
+	if o.WholeLog {
+		out.LogMaxBytes = 1 << 50 // 0 would leave it to the engine's configuration
+	}
 	if o.RawSockets {
 		grantRoot(out, image, "NET_RAW")
 	}

@@ -42,6 +42,7 @@ func TestContainerOptions(t *testing.T) {
 		{options: `"noEntrypoint":true`, image: runtime.Image{Cmd: []string{"sh"}}, want: []string{"Command:[sh] Args:[]"}},
 		{options: `"noEntrypoint":true`, fields: "args: [id]", want: []string{"Command:[id] Args:[]"}},
 		{options: `"noEntrypoint":true`, want: []string{"nothing to run"}},
+		{options: `"wholeLog":true`, want: []string{"LogMaxBytes:1125899906842624"}},
 		{options: `"shmSize":9`, want: []string{"Target:/dev/shm", "Data:[mode=1777 size=9]"}},
 		{options: `"shmSize":9,"tmpfs":{"/dev/shm":"size=1,size=2"}`, want: []string{"Data:[size=2]}]"}},
 		{options: `"devices":[{"path":"/dev/dri"}]`, want: []string{"{Source:/dev/dri Target:/dev/dri Permissions:rwm}"}},
