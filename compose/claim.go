@@ -23,6 +23,7 @@ const (
 	AnonymousClaim = "anonymous" // also for a VOLUME of the image
 	DirectoryClaim = "directory" // for a bind mount such as ./data
 	FileClaim      = "file"      // for a bind mount such as ./app.db
+	CopyClaim      = "copy"      // for one version of a directory that is only read; it has nothing of a service's
 )
 
 // AnonymousPrefix begins the name of each volume of a pod that is an anonymous volume of one of its own containers.

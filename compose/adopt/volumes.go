@@ -113,7 +113,7 @@ func (a *Adoption) mark(claim *v1.PersistentVolumeClaim, name string) {
 // adopted tells whether an adoption has made a claim that is not for a directory.
 func adopted(claim *v1.PersistentVolumeClaim) bool {
 	kind := claim.Labels[compose.ClaimLabel]
-	return claim.Labels[compose.ProjectLabel] != "" && kind != compose.DirectoryClaim && kind != compose.FileClaim &&
+	return claim.Labels[compose.ProjectLabel] != "" && (kind == "" || compose.Disposable(claim)) &&
 		(claim.Annotations[volumes.ImportAnnotation] == volumes.ImportFirst || claim.Annotations[compose.FilledAnnotation] != "")
 }
 

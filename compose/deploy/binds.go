@@ -79,6 +79,9 @@ func (u *upgrade) lacking(c *change) (found []compose.Finding) {
 				continue
 			}
 			had := c.running.contentAt(m.Container, mount.Target)
+			if claim := u.before.objects[key{kindClaim, had}]; claim != nil && !isCopy(claim) {
+				continue
+			}
 			if had == "" || had == c.planned.contentAt(m.Container, mount.Target) {
 				continue
 			}
@@ -92,7 +95,7 @@ func (u *upgrade) lacking(c *change) (found []compose.Finding) {
 	return found
 }
 
-// contentAt names the ConfigMap or Secret that a container has at a path; "": it has none there.
+// contentAt names the ConfigMap, Secret or claim that a container has at a path; "": it has none there.
 func (w *workload) contentAt(container, target string) string {
 	spec := w.template.Spec
 	i := slices.IndexFunc(spec.Containers, func(c v1.Container) bool { return c.Name == container })
@@ -103,6 +106,8 @@ func (w *workload) contentAt(container, target string) string {
 		for _, volume := range spec.Volumes {
 			switch {
 			case mount.MountPath != path.Clean(target) || volume.Name != mount.Name:
+			case volume.PersistentVolumeClaim != nil:
+				return volume.PersistentVolumeClaim.ClaimName
 			case volume.Secret != nil:
 				return volume.Secret.SecretName
 			case volume.ConfigMap != nil:

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 func TestRunWritesToTheDirectoryOfThisMachine(t *testing.T) {
@@ -39,4 +41,28 @@ func TestFilesThatAreMissingHereAreNotReplacedByNothing(t *testing.T) {
 	u.must(os.Remove(conf))
 	u.fails(u.up(file, UpOptions{}), "rookery compose cp web:/app.conf "+conf)
 	u.wantNoWrites()
+}
+
+func TestCopiesOfAReadOnlyDirectoryArePrunedButForTheLast(t *testing.T) {
+	t.Parallel()
+	u := newUser(t, "copies")
+	u.client.Peers = noPeers{}
+	film := filepath.Join(u.dir, "site", "film")
+	u.must(os.Mkdir(filepath.Dir(film), 0o755))
+	filled := func(_ context.Context, plan *compose.Plan) error { plan.Fills = nil; return nil }
+	const file = "services: {web: {image: a, volumes: ['./site:/site:ro']}}"
+	for i := range 3 {
+		u.must(os.WriteFile(film, make([]byte, 5<<20+i), 0o644))
+		u.must(u.up(file, UpOptions{BeforeStart: filled}))
+	}
+	claims := filter(u.look(kindClaim).objects.of(kindClaim), func(o *object) bool { return o.GetDeletionTimestamp() == nil })
+	if len(claims) != 2 {
+		t.Errorf("there are the claims %v", u.objects(kindClaim))
+	}
+	u.must(os.RemoveAll(filepath.Dir(film)))
+	u.fails(u.up(file, UpOptions{}), "does not exist here")
+	u.must(u.down(DownOptions{Volumes: true}))
+	if left := u.objects(kindClaim); len(left) > 0 {
+		t.Errorf("down -v has left %v", left)
+	}
 }

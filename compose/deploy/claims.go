@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
 )
@@ -140,7 +141,24 @@ func (w *workload) writesIn(dir string) bool {
 
 // ofPath tells whether a claim stands for a relative path.
 func ofPath(claim *v1.PersistentVolumeClaim) bool {
-	return claim.Labels[compose.ClaimLabel] != "" && !compose.Disposable(claim)
+	kind := claim.Labels[compose.ClaimLabel]
+	return kind == compose.DirectoryClaim || kind == compose.FileClaim
+}
+
+// pruneCopies deletes the copies of read-only directories that no workload or pod had when this `up` began, and that
+// the plan has not. So the version before stays, for a rollback.
+func (u *upgrade) pruneCopies(ctx context.Context) error {
+	var specs strings.Builder
+	for _, o := range u.before.objects.of(append(workloadKinds(), kindPod)...) {
+		specs.WriteString(jsonOf(o.Object["spec"]))
+	}
+	return u.deleteAll(ctx, filter(u.before.objects.of(kindClaim), func(o *object) bool {
+		return u.has(o) && isCopy(o) && !u.planned[keyOf(o)] && !names(specs.String(), o)
+	}))
+}
+
+func isCopy(claim metav1.Object) bool {
+	return claim.GetLabels()[compose.ClaimLabel] == compose.CopyClaim
 }
 
 // noteKeptPaths names the claims of relative paths, which `down --volumes` leaves, and `rm -r` does not reach.

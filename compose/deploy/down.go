@@ -56,7 +56,7 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 		return nil
 	}
 	err = p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {
-		return compose.Disposable(claim) && o.hasVolume(claim, leaving)
+		return compose.Disposable(claim) && o.hasVolume(claim, leaving) || isCopy(claim) && len(staying) == 0
 	})
 	if err != nil || len(staying) > 0 {
 		return err

@@ -6,8 +6,13 @@ import (
 	"strings"
 )
 
-// prune deletes what an earlier plan had and this one has not. It never deletes a claim.
+// prune deletes what an earlier plan had and this one has not. It deletes no claim with a service's data.
 func (u *upgrade) prune(ctx context.Context) error {
+	if slices.ContainsFunc(u.changes, func(c *change) bool { return c.newPods }) {
+		if err := u.pruneCopies(ctx); err != nil {
+			return err
+		}
+	}
 	live := u.before.objects
 	stale := filter(live.of(kindService, kindPolicy, kindIngress, kindConfigMap, kindSecret), func(o *object) bool {
 		if !u.made(o) || u.planned[keyOf(o)] {

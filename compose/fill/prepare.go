@@ -148,14 +148,14 @@ func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) comp
 		return compose.Finding{}
 	case fill.ReadOnly:
 		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s has changed, and the service still reads "+
-			"the copy in the claim %s. To send it again: %s. Up to 1 MB, it then follows each `up`",
+			"the copy in the claim %s. To send it again: %s. Up to 256 MiB, it then follows each `up`",
 			fill.Source, claim.Name, again(claim))}
 	}
 	return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf(
 		"%s has changed since it was copied into the claim %s, which does not follow it.\n"+
 			"  To bring in single files: `rookery compose cp`.\n"+
 			"  To replace the volume's data: %s.\n"+
-			"  If it is configuration, also mount it with :ro: up to 1 MB then follows each `up`.\n"+
+			"  If it is configuration, also mount it with :ro: it then follows each `up`.\n"+
 			"  To use the directory itself, on this machine only, write its absolute path.\n"+
 			"  To end this warning: `rookery -n %s annotate --overwrite pvc %[2]s %[5]s=%s`",
 		fill.Source, claim.Name, again(claim), claim.Namespace, compose.FilledAnnotation, now.fingerprint)}

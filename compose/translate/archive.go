@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"compress/gzip"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 
@@ -17,6 +18,12 @@ import (
 const (
 	maxArchiveEntries = 1000
 	maxArchiveBytes   = podoptions.MaxUnpacked / 2 // the rest is for the entries' headers
+)
+
+// A larger one is copied into a new claim whenever it changes, within these bounds. Beyond them it is a library.
+const (
+	maxCopyEntries = 20_000
+	maxCopyBytes   = 256 << 20
 )
 
 var errNoArchive = errors.New("the directory is too large, or has a special file")
@@ -37,6 +44,36 @@ func (m *mounting) pack(dir string) []byte {
 		return nil
 	}
 	return packed.Bytes()
+}
+
+// version changes with the names, owners, modes, sizes and times in a directory; "": it is too large, or cannot be read.
+func (m *mounting) version(dir string) string {
+	if _, err := m.stat(dir); err != nil {
+		return ""
+	}
+	var entries []string
+	size, top := int64(0), fsPath(dir)
+	err := fs.WalkDir(m.site.Files, top, func(name string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := entry.Info()
+		if err != nil {
+			return err
+		}
+		text := fmt.Sprintln(within(top, name), info.Mode(), ownershipOf(info))
+		if !info.IsDir() {
+			size, text = size+info.Size(), text+fmt.Sprintln(info.Size(), info.ModTime().UnixNano())
+		}
+		if entries = append(entries, text); len(entries) > maxCopyEntries || size > maxCopyBytes {
+			return errNoArchive
+		}
+		return nil
+	})
+	if err != nil {
+		return ""
+	}
+	return hashOf(entries...)
 }
 
 func (m *mounting) isLink(name string) bool {

@@ -149,7 +149,7 @@ func (m *mounting) warnOfStranded() {
 	var fresh []string
 	for _, object := range m.plan.Objects {
 		claim, is := object.(*v1.PersistentVolumeClaim)
-		if is && m.site.Claims[claim.Name] == nil && claim.Labels[compose.ClaimLabel] != compose.AnonymousClaim {
+		if is && m.site.Claims[claim.Name] == nil && isLasting(claim) {
 			fresh = append(fresh, claim.Name)
 		}
 	}
@@ -171,7 +171,7 @@ func (m *mounting) warnOfStranded() {
 // dropped tells whether a claim is of a named volume or a relative path that no service of any profile has.
 func (m *mounting) dropped(claim *v1.PersistentVolumeClaim) bool {
 	kind, source := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
-	if kind == "" || kind == compose.AnonymousClaim || m.made["claim/"+claim.Name] {
+	if !isLasting(claim) || m.made["claim/"+claim.Name] {
 		return false
 	}
 	for _, s := range m.project.AllServices() {
@@ -183,4 +183,9 @@ func (m *mounting) dropped(claim *v1.PersistentVolumeClaim) bool {
 		}
 	}
 	return true
+}
+
+// isLasting tells a claim that has a service's data under a name that the files give it.
+func isLasting(claim *v1.PersistentVolumeClaim) bool {
+	return slices.Contains([]string{compose.NamedClaim, compose.DirectoryClaim, compose.FileClaim}, claim.Labels[compose.ClaimLabel])
 }

@@ -419,9 +419,25 @@ func TestAnAdoptedClaimIsNotChanged(t *testing.T) {
 	}
 }
 
-func TestADirectoryTooLargeToFollowIsWarnedOf(t *testing.T) {
-	o := translated(t, withVolumes("./site:/s:ro"), "site/film", strings.Repeat("x", maxArchiveBytes+1))
-	if o.wantFinding(compose.Warning, "services.a.volumes", "will not follow"); !o.Fills[0].ReadOnly {
-		t.Errorf("the fill is %+v", o.Fills[0])
+func TestALargeDirectoryThatIsOnlyReadFollowsItsFiles(t *testing.T) {
+	project := loaded(t, withVolumes("./site:/s:ro"), "site/film", "")
+	site := threePeers()
+	sized := func(bytes int64) outcome {
+		if err := os.Truncate(project.WorkingDir+"/site/film", bytes); err != nil {
+			t.Fatal(err)
+		}
+		return outcome{Translate(project, site), t}
 	}
+	first := sized(maxArchiveBytes + 1)
+	wantMounts(first, "a", "/s=copy:site,ro")
+	site = after(first, site)
+	if again := Translate(project, site); again.Fills[0].Claim != first.Fills[0].Claim {
+		t.Errorf("the same files get the claims %v and %v", first.Fills, again.Fills)
+	}
+	edited := sized(maxArchiveBytes + 2)
+	if edited.wantQuiet(); edited.Fills[0].Claim == first.Fills[0].Claim {
+		t.Errorf("other files get the same claim %v", edited.Fills)
+	}
+	wantMounts(sized(1), "a", "/s=secret,ro")
+	sized(maxCopyBytes+1).wantFinding(compose.Warning, "services.a.volumes", "will not follow")
 }

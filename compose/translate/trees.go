@@ -148,10 +148,15 @@ func (m *mounting) settleTree(tr *tree) {
 			}
 			return
 		}
-		m.warn(first.key, "%s will not follow later edits: only a directory of ordinary files up to 1 MB does. "+
+		if version := m.version(tr.source); version != "" {
+			tr.claim = suffixed(cmp.Or(plainLabel(tr.relative), compose.CopyClaim), hashOf(tr.relative, version))
+			m.claimTree(tr, first.key, compose.CopyClaim, wishes)
+			return
+		}
+		m.warn(first.key, "%s will not follow later edits: only a directory of up to 256 MiB and 20,000 entries does. "+
 			"For one that changes, write its absolute path, or build it into the image", shown(tr.relative))
 	}
-	m.claimTree(tr, first.key, wishes)
+	m.claimTree(tr, first.key, tr.kind, wishes)
 	if !tr.exists {
 		m.noteNewTree(first.key, tr, missing)
 	}
@@ -172,8 +177,8 @@ func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
 	m.note(key, "%s "+what+". If you use it too, write its absolute path", shown(tr.relative), tr.claim)
 }
 
-func (m *mounting) claimTree(tr *tree, key string, wishes claimExtension) {
-	if claim := m.addClaim(key, tr.claim, tr.kind, tr.relative, wishes); claim != nil {
+func (m *mounting) claimTree(tr *tree, key, kind string, wishes claimExtension) {
+	if claim := m.addClaim(key, tr.claim, kind, tr.relative, wishes); claim != nil {
 		claim.Annotations[volume.ImportAnnotation] = volume.ImportFirst
 		m.plan.Fills = append(m.plan.Fills, compose.Fill{Claim: tr.claim, Source: tr.source, Path: key, ReadOnly: tr.readOnly()})
 	}
@@ -242,7 +247,7 @@ func (m *mounting) mountNested(all []user) {
 			inner := u
 			inner.mount.Target = path.Join(u.mount.Target, within(m.place(u.relative()), m.place(tr.relative)))
 			if !u.mounted(inner.mount.Target) {
-				m.claimTree(tr, u.mount.key, claimExtension{})
+				m.claimTree(tr, u.mount.key, tr.kind, claimExtension{})
 				m.mountTree(inner, tr, "")
 			}
 		}
