@@ -207,28 +207,31 @@ func (p *Project) attend(ctx context.Context, w *workload, streams Streams) erro
 			}
 		}()
 	}
-	outputs := []io.Writer{streams.Stdout, streams.Stderr}
-	err := each([]string{v1.LogStreamStdout, v1.LogStreamStderr}, func(i int, name string) error {
-		log, err := p.api.CoreV1().Pods(p.Namespace).
-			GetLogs(w.Name, &v1.PodLogOptions{Container: container, Follow: true, Stream: &name}).Stream(output)
-		if err != nil {
-			return err
-		}
-		defer log.Close()
-		_, err = io.Copy(outputs[i], log)
-		return err
-	})
-	if err != nil {
+	outputs := []*logCopy{{stream: v1.LogStreamStdout, to: streams.Stdout}, {stream: v1.LogStreamStderr, to: streams.Stderr}}
+	read := func(l *logCopy) (io.ReadCloser, error) {
+		options := &v1.PodLogOptions{Container: container, Follow: true, Stream: &l.stream}
+		return p.api.CoreV1().Pods(p.Namespace).GetLogs(w.Name, options).Stream(output)
+	}
+	if err := each(outputs, func(_ int, l *logCopy) error { _, err := l.pass(read); return err }); err != nil {
 		return fmt.Errorf("follow %s: %w", w.key(), cmp.Or(context.Cause(output), err))
 	}
-	return p.until(ctx, func(s *snapshot) (bool, error) {
+	var code int
+	err := p.until(ctx, func(s *snapshot) (bool, error) {
 		now := s.workload(w.key())
 		if now == nil {
 			return true, fmt.Errorf("%s was removed before it ended", w.key())
 		}
 		c := now.containers()[0]
-		return c.State == Exited, Exit(c.ExitCode)
+		code = c.ExitCode
+		return c.State == Exited, nil
 	})
+	if err != nil {
+		return err
+	}
+	if err := each(outputs, func(_ int, l *logCopy) error { return l.complete(read) }); err != nil {
+		return fmt.Errorf("the output of %s may be incomplete: %w", w.key(), err)
+	}
+	return Exit(code)
 }
 
 // endRun takes away the ports of a one-off container, and the container too if remove is set or it has not started.

@@ -27,6 +27,7 @@ func (s *server) logs(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	out := &flusher{w: w, left: limit}
+	defer out.flush()
 	var stdout, stderr io.Writer = out, out
 	switch q.Get("stream") {
 	case "Stdout":
@@ -86,13 +87,26 @@ func logOptions(q url.Values, now time.Time) (opts runtime.LogOptions, limit int
 // errLimit ends a log that has reached limitBytes.
 var errLimit = errors.New("limit reached")
 
-// flusher sends each piece at once: someone may be following. Both streams of a
-// container write to it.
+// flushDelay gathers the lines of a busy log, which sent one by one would crawl.
+const flushDelay = 2 * time.Millisecond
+
+// flusher sends each piece within flushDelay: someone may be following. Both streams of a
+// container write to it. The handler calls flush before it returns.
 type flusher struct {
 	mu      sync.Mutex
 	w       http.ResponseWriter
 	left    int64 // negative: no limit
 	started bool
+	due     bool // a timer is to flush
+}
+
+func (f *flusher) flush() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if flush, ok := f.w.(http.Flusher); ok && f.due {
+		flush.Flush()
+	}
+	f.due = false
 }
 
 func (f *flusher) begun() bool {
@@ -116,8 +130,9 @@ func (f *flusher) Write(p []byte) (int, error) {
 	if f.left >= 0 {
 		f.left -= int64(n)
 	}
-	if flush, ok := f.w.(http.Flusher); ok {
-		flush.Flush()
+	if !f.due {
+		f.due = true
+		time.AfterFunc(flushDelay, f.flush)
 	}
 	if over {
 		return n, errLimit

@@ -118,7 +118,7 @@ func (k copier) run(c deploy.Container, source, destination string) error {
 		return err
 	}
 	if err := o.Run(); err != nil {
-		return fmt.Errorf("copy, for which container %s needs tar: %w", c.Name, err)
+		return fmt.Errorf("copy with tar in container %s: %w", c.Name, err)
 	}
 	k.report().Progress("Container", c.Name, "Copied")
 	return nil
