@@ -63,7 +63,7 @@ func (t *translation) reportAttachments(s *service) {
 	placed := s.Deploy != nil && (s.Deploy.Mode == "global" || len(s.Deploy.Placement.Constraints) > 0)
 	if s.NetworkMode == hostNetwork && !placed && len(t.site.Peers) > 1 && len(s.pod.peers) != 1 {
 		t.note(s.key("network_mode"), "it answers only on the peer that runs it, which `compose ps` shows and which may "+
-			"change; other services are not on its localhost, except at their `ports`. To choose the peer, set "+
+			"change; the project's other such services prefer the same peer. To choose it, set "+
 			"deploy.placement.constraints: [node.hostname == %s]", cmp.Or(t.site.Local, t.site.Peers[0]))
 	}
 	if s.MacAddress != "" {

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -116,8 +118,21 @@ func (t *translation) usedNetworks() (all []network) {
 	return slices.CompactFunc(all, func(a, b network) bool { return a.name == b.name })
 }
 
-// useHostNetwork gives the pod the network of its peer, and so its host name.
+// useHostNetwork gives the pod the network of its peer, and so its host name. Such pods of a project talk over
+// localhost, so they prefer each other's peer. That is not required: their pins may differ, and one may be on a dead peer.
 func (t *translation) useHostNetwork(p *pod) {
 	spec := &p.template.Spec
 	spec.HostNetwork, spec.Hostname, spec.HostnameOverride = true, "", nil
+	if p.kind == kindDaemonSet || p.replicas > 1 { // replicas on one peer would want the same ports
+		return
+	}
+	label := network{name: hostNetwork}.label()
+	p.template.Labels[label] = "true"
+	together := v1.WeightedPodAffinityTerm{Weight: 100, PodAffinityTerm: v1.PodAffinityTerm{
+		TopologyKey: v1.LabelHostname, LabelSelector: &metav1.LabelSelector{MatchLabels: map[string]string{label: "true"}},
+	}}
+	spec.Affinity = cmp.Or(spec.Affinity, &v1.Affinity{})
+	spec.Affinity.PodAffinity = &v1.PodAffinity{
+		PreferredDuringSchedulingIgnoredDuringExecution: []v1.WeightedPodAffinityTerm{together},
+	}
 }

@@ -195,3 +195,13 @@ networks: {n: {}, other: {}}`
 	}
 	translated(t, fmt.Sprintf(file, "other")).wantFinding(compose.Refusal, address, "services.vpn.dns")
 }
+
+func TestServicesOnTheHostsNetworkPreferOnePeer(t *testing.T) {
+	o := translated(t, networked)
+	term := o.template("plex").Spec.Affinity.PodAffinity.PreferredDuringSchedulingIgnoredDuringExecution[0].PodAffinityTerm
+	for name, want := range map[string]bool{"swarm": true, "web": false} {
+		if got := labels.SelectorFromSet(term.LabelSelector.MatchLabels).Matches(labels.Set(o.template(name).Labels)); got != want {
+			t.Errorf("plex prefers the peer of %s: %v, want %v", name, got, want)
+		}
+	}
+}
