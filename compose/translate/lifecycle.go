@@ -34,7 +34,13 @@ func (t *translation) restartOf(s *service) *podoptions.Restart {
 	if policy := s.deployment().RestartPolicy; policy != nil {
 		return t.swarmRestart(s, policy)
 	}
-	if s.Restart == "" && s.pod.kind != kindJob && s.isSwarmService() {
+	switch {
+	case s.Restart != "" || s.pod.kind == kindJob:
+	case s.isSwarmService():
+		t.note(s.key("restart"), `it has keys that only Swarm reads, so it restarts after every exit, as there: `+
+			`write restart: "no" if it is to run once`)
+		return &podoptions.Restart{Policy: podoptions.RestartAlways}
+	case s.deployment().Replicas != nil:
 		t.note(s.key("restart"), "without it, a container that exits stays ended, as in Docker Compose. "+
 			"Swarm would restart it: for that, write restart: always")
 	}
@@ -53,10 +59,11 @@ func (t *translation) restartOf(s *service) *podoptions.Restart {
 	return nil
 }
 
-// isSwarmService tells whether the service has keys that are mostly written for a stack of Swarm.
+// isSwarmService tells whether the service has keys that Docker Compose ignores, and so is of a Swarm stack.
 func (s *service) isSwarmService() bool {
 	d := s.deployment()
-	return d.Replicas != nil || d.Mode == modeGlobal || d.UpdateConfig != nil || len(d.Placement.Constraints) > 0
+	placed := len(d.Placement.Constraints)+len(d.Placement.Preferences) > 0 || d.Placement.MaxReplicas > 0
+	return placed || d.Mode == modeGlobal || d.UpdateConfig != nil || d.RollbackConfig != nil || d.EndpointMode != ""
 }
 
 func (t *translation) swarmRestart(s *service, policy *types.RestartPolicy) *podoptions.Restart {

@@ -17,10 +17,13 @@ func lifecycleOf(o outcome, service string) podoptions.Lifecycle {
 func TestLifecycleKeys(t *testing.T) {
 	const no = `"restart":{"policy":"no"},`
 	for keys, want := range map[string]string{
-		``:                          no + `"healthcheck":{}`,
-		`restart: unless-stopped`:   `"restart":{"policy":"always"},"healthcheck":{}`,
-		`restart: "on-failure:3"`:   `"restart":{"policy":"on-failure","maxAttempts":3},"healthcheck":{}`,
-		`healthcheck: {retries: 5}`: no + `"healthcheck":{"retries":5}`,
+		``:                                      no + `"healthcheck":{}`,
+		`restart: unless-stopped`:               `"restart":{"policy":"always"},"healthcheck":{}`,
+		`restart: "on-failure:3"`:               `"restart":{"policy":"on-failure","maxAttempts":3},"healthcheck":{}`,
+		`deploy: {mode: global}`:                `"restart":{"policy":"always"},"healthcheck":{}`,
+		`restart: "no", deploy: {mode: global}`: no + `"healthcheck":{}`,
+		`deploy: {replicas: 2}`:                 no + `"healthcheck":{}`,
+		`healthcheck: {retries: 5}`:             no + `"healthcheck":{"retries":5}`,
 		`restart: "no", deploy: {restart_policy: {delay: 5s, max_attempts: 2, window: 2m}}`: `"restart":{"policy":"always",` +
 			`"maxAttempts":2,"window":"2m0s","delay":"5s"},"healthcheck":{}`,
 		`healthcheck: {test: "ping $$HOST", start_period: 1m, interval: 500ms}`: no +
