@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/runtime/memory"
 )
 
@@ -117,6 +119,19 @@ func TestConditionsNameTheirGeneration(t *testing.T) {
 			if c.ObservedGeneration != 3 {
 				t.Errorf("%s is of generation %d", c.Type, c.ObservedGeneration)
 			}
+		}
+	})
+}
+
+func TestAPodThatCannotMountEndsAtOnce(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.create(`{metadata: {name: a}, spec: {containers: [{name: a, image: "localhost/hello:1", volumeMounts: [{name: m, mountPath: /m}]}],
+  volumes: [{name: m, hostPath: {path: ` + w.dir + `/missing, type: Directory}}]}}`)
+		w.sleep(70 * time.Second)
+		w.delete("a", 30)
+		w.sleep(2 * time.Second)
+		if _, err := w.client.Tracker().Get(v1.SchemeGroupVersion.WithResource("pods"), "default", "a"); err == nil {
+			t.Error("it is still there")
 		}
 	})
 }

@@ -39,7 +39,11 @@ func (w *worker) step() {
 	}
 	now := time.Now()
 	w.beActive(now)
+	wanted := w.ending.halt.Since.IsZero()
 	w.decideHalt(now)
+	if wanted && !w.ending.halt.Since.IsZero() { // its end does not wait for the backoff of a start that failed
+		w.setup.failures, w.setup.retryAt = 0, time.Time{}
+	}
 	w.abandonVolumes()
 	w.admit()
 	w.syncProbes()

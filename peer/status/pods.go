@@ -161,6 +161,8 @@ func podCure(namespace, name, reason string) string {
 	switch {
 	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
 		do += "; where its registry cannot be reached: rookery image load FILE"
+	case strings.Contains(reason, "hostPath type check failed"):
+		do = "mount or create that path on the pod's peer; for a Compose project, `rookery compose up` looks for it on all peers"
 	case strings.HasSuffix(reason, notRestarted):
 		do = fmt.Sprintf("read its last lines: rookery crashes -n %s %s; then start it again by `rookery compose up`, "+
 			"or by deleting the pod. With `restart: unless-stopped` it restarts by itself", namespace, name)
