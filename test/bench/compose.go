@@ -17,6 +17,10 @@ import (
 
 const composeRounds = 5
 
+// checkIntervals are those of the database's health check, which the web application waits for. The shortest is the
+// hardest: a longer one hides what a start costs.
+func checkIntervals() []string { return []string{"1s", "5s"} }
+
 // measureCompose times the project of test/notes from `up -d` with empty volumes to its first answer: by Docker Compose
 // on one machine, and by Rookery on three with the same Podman. Then the machine of its database loses power, three times.
 func measureCompose(ctx context.Context, b *bench) ([]figure, error) {
@@ -32,7 +36,8 @@ func measureCompose(ctx context.Context, b *bench) ([]figure, error) {
 	}
 	flags := []string{"-p", "notes", "-f", file}
 	options := lab.Options{Peers: 1, Blank: true, System: lab.DockerComposeSystem, StockSeccomp: true}
-	var theirs, ours, losses []float64
+	var theirs, ours map[string][]float64
+	var losses []float64
 	err = b.inLab(ctx, options, func(l *lab.Lab) error {
 		command, err := l.DockerCompose(ctx, "h1", archives...)
 		if err == nil {
@@ -59,16 +64,16 @@ func measureCompose(ctx context.Context, b *bench) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.say(fmt.Sprintf("Docker Compose %.2f s, Rookery %.2f s, power losses %.2f s", theirs, ours, losses))
-	ratio := func(name string, ours, theirs, budget float64) figure {
-		yardstick := fmt.Sprintf("%.2f s, Docker Compose %.2f s", ours, theirs)
-		return figure{name: name, value: ours / theirs, unit: "x", yardstick: yardstick, budget: budget}
+	b.say(fmt.Sprint("seconds of Docker Compose ", theirs, ", of Rookery ", ours, ", after power losses ", losses))
+	var all []figure
+	for _, interval := range checkIntervals() {
+		ours, theirs := median(ours[interval]), median(theirs[interval])
+		all = append(all, figure{
+			name: "compose/up/check-" + interval, value: ours / theirs, unit: "x", budget: 1.5,
+			yardstick: fmt.Sprintf("%.2f s, Docker Compose %.2f s", ours, theirs),
+		})
 	}
-	return []figure{
-		ratio("compose/up", median(ours), median(theirs), 1.5),
-		ratio("compose/first-up", ours[0], theirs[0], 0),
-		{name: "compose/power-loss", value: slices.Max(losses), unit: "s", yardstick: "-", budget: 20},
-	}, nil
+	return append(all, figure{name: "compose/power-loss", value: slices.Max(losses), unit: "s", yardstick: "-", budget: 20}), nil
 }
 
 // composeProject is the project in a lab, with the command that runs it on h1.
@@ -96,17 +101,19 @@ func (p composeProject) answer(ctx context.Context, host, want string) error {
 	}
 }
 
-// timeStarts returns the seconds of each round, and leaves the project down.
-func (p composeProject) timeStarts(ctx context.Context) (seconds []float64, err error) {
-	for range composeRounds {
+// timeStarts returns the seconds of each round by the interval of the health check, and leaves the project down.
+func (p composeProject) timeStarts(ctx context.Context) (map[string][]float64, error) {
+	seconds := map[string][]float64{}
+	for _, interval := range slices.Repeat(checkIntervals(), composeRounds) {
+		up := slices.Concat([]string{"env", "CHECK_EVERY=" + interval}, p.command, []string{"up", "-d"})
 		began := time.Now()
-		if err := p.run(ctx, "up", "-d"); err != nil {
+		if _, err := p.in.Run(ctx, "h1", up...); err != nil {
 			return nil, err
 		}
 		if err := p.answer(ctx, "h1", "0\n"); err != nil {
 			return nil, err
 		}
-		seconds = append(seconds, time.Since(began).Seconds())
+		seconds[interval] = append(seconds[interval], float64(time.Since(began).Milliseconds())/1000)
 		if err := p.run(ctx, "down", "-v"); err != nil {
 			return nil, err
 		}

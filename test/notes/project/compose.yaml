@@ -18,7 +18,7 @@ services:
     volumes: [pgdata:/var/lib/postgresql/data]
     healthcheck:
       test: pg_isready -h 127.0.0.1
-      interval: 1s
+      interval: ${CHECK_EVERY:-1s}
       retries: 120
     shm_size: 128mb
     restart: unless-stopped
