@@ -44,7 +44,9 @@ func TestPublishedPorts(t *testing.T) {
 				for _, ip := range services[0].Spec.ClusterIPs {
 					eventually(t, patience, func() string { return want(outside.dial("tcp", on(h1.at(ip), 80), 1), "b") })
 				}
-				chain := func() string { return h1.run("nft", "-a", "list", "chain", byFamily(ip)("ip", "ip6"), "rookery", "published") }
+				chain := func() string {
+					return h1.run("nft", "-a", "list", "chain", byFamily(ip)("ip", "ip6"), "rookery", "published")
+				}
 				before := chain()
 				h1.kill()
 				h1.up(request{Services: services, Slices: all})
