@@ -110,8 +110,9 @@ services:
   cron: {image: x, depends_on: [db]}`, version)).template(service).Annotations[podoptions.Annotation]
 	}
 	for service, follows := range map[string]bool{"api": true, "web": true, "cron": false} {
-		if options(1, service) != options(1, service) || (options(1, service) != options(2, service)) != follows {
-			t.Errorf("%s: %s, then %s", service, options(1, service), options(2, service))
+		before, again, after := options(1, service), options(1, service), options(2, service)
+		if again != before || (after != before) != follows {
+			t.Errorf("%s: %s, again %s, then %s", service, before, again, after)
 		}
 	}
 }
