@@ -67,6 +67,9 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
+	if err := indexPods(allPodsOf(cfg.Informers)); err != nil {
+		return err
+	}
 	return runAll(ctx, cfg, slices.Concat(stock(), claimControllers(), ours()))
 }
 
