@@ -1,0 +1,43 @@
+// Package render turns the files of a revision into what is applied: objects, Helm releases and Compose projects.
+// It needs no cluster, and reads nothing outside of the files that it is given.
+package render
+
+import (
+	"github.com/compose-spec/compose-go/v2/types"
+	"helm.sh/helm/v4/pkg/chart"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+)
+
+// Options say what to render.
+type Options struct {
+	// Root is the top of the files, and Path the directory or file to render, below Root.
+	Root, Path string
+	// Name is the Source's. It names a chart or a Compose project at the top that has no name of its own.
+	Name string
+	// Namespace is for releases that name none. Objects keep an empty one: only a cluster knows which kinds have one.
+	Namespace string
+	Variables map[string]string
+	// Secret is the data of the Source's Secret: age keys, and logins for charts.
+	Secret map[string][]byte
+	// Download lets charts that are not among the files be downloaded. They are stored below Root, and are among
+	// Contents.Used, so that the revision renders again without a network.
+	Download bool
+}
+
+// Contents is a rendered revision. It is never empty.
+type Contents struct {
+	Objects  []*unstructured.Unstructured
+	Releases []Release
+	Projects []*types.Project
+	// Used are the files and whole directories, relative to Root, from which the same Contents render again.
+	Used []string
+	// Warnings say what was left out or is doubtful.
+	Warnings []string
+}
+
+// Release is a Helm release to install or upgrade.
+type Release struct {
+	Namespace, Name string
+	Chart           chart.Charter
+	Values          map[string]any
+}
