@@ -3,6 +3,9 @@
 package render
 
 import (
+	"errors"
+	"os"
+
 	"github.com/compose-spec/compose-go/v2/types"
 	"helm.sh/helm/v4/pkg/chart"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -22,6 +25,9 @@ type Options struct {
 	// Download lets charts that are not among the files be downloaded. They are stored below Root, and are among
 	// Contents.Used, so that the revision renders again without a network.
 	Download bool
+	// AnySite renders for sites whose variables and age keys are not known, as for a bundle. A variable without a value
+	// stays as it is written, and so does what cannot be decrypted. The Contents are for Images and Used, not to apply.
+	AnySite bool
 }
 
 // Contents is a rendered revision. It is never empty.
@@ -33,6 +39,17 @@ type Contents struct {
 	Used []string
 	// Warnings say what was left out or is doubtful.
 	Warnings []string
+
+	decrypted []string // files that Compose projects mount
+}
+
+// Close removes the decrypted files that Projects refer to. Call it when they have been applied.
+func (c *Contents) Close() error {
+	var errs []error
+	for _, path := range c.decrypted {
+		errs = append(errs, os.RemoveAll(path))
+	}
+	return errors.Join(errs...)
 }
 
 // Release is a Helm release to install or upgrade.
