@@ -64,6 +64,10 @@ type Checkpoint struct {
 // Next is a revision that waits for its images, the window, or the end of a hold.
 type Next struct {
 	Revision `json:",inline"`
+	// Of is a hash of the origin, path and keys that it was fetched with. It is dropped when these change.
+	Of string `json:"of"`
+	// Since is when it was fetched.
+	Since metav1.Time `json:"since"`
 	// Pulled is true when the site has its images.
 	Pulled bool `json:"pulled,omitempty"`
 	// Urgent is true when somebody has asked not to wait for the window.
@@ -73,8 +77,9 @@ type Next struct {
 // Phase is how far an Update is.
 type Phase string
 
-// An update goes through the first two phases. An undo goes through Restoring, if it takes data back, and the next two.
+// An update goes through the first three phases. An undo goes through Restoring, if it takes data back, and the next two.
 const (
+	Preparing  Phase = "Preparing"
 	Applying   Phase = "Applying"
 	Watching   Phase = "Watching"
 	Restoring  Phase = "Restoring"
@@ -114,14 +119,16 @@ type Step string
 
 // The steps, in their order.
 const (
-	StepFetch  Step = "Fetch"
-	StepVerify Step = "Verify"
-	StepRender Step = "Render"
-	StepCheck  Step = "Check" // the dry run
-	StepImages Step = "Images"
-	StepApply  Step = "Apply"
-	StepUndo   Step = "Undo"
-	StepDrift  Step = "Drift"
+	StepFetch      Step = "Fetch"
+	StepVerify     Step = "Verify"
+	StepRender     Step = "Render"
+	StepCheck      Step = "Check" // the dry run
+	StepImages     Step = "Images"
+	StepCheckpoint Step = "Checkpoint"
+	StepApply      Step = "Apply"
+	StepPrune      Step = "Prune"
+	StepUndo       Step = "Undo"
+	StepDrift      Step = "Drift"
 	// StepRun is the program itself: it could not start, or it died. The daemon reports it.
 	StepRun Step = "Run"
 )

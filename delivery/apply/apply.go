@@ -87,7 +87,9 @@ func (a *Applier) Preview(ctx context.Context, contents *render.Contents) (*Prev
 }
 
 // Apply writes what differs.
-func (a *Applier) Apply(ctx context.Context, contents *render.Contents) error { return errors.ErrUnsupported }
+func (a *Applier) Apply(ctx context.Context, contents *render.Contents) error {
+	return errors.ErrUnsupported
+}
 
 // Prune deletes what has left the Source.
 func (a *Applier) Prune(ctx context.Context, gone []delivery.Item, withData bool) (retained []delivery.Item, err error) {

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"strconv"
@@ -6,9 +6,9 @@ import (
 	"unicode"
 )
 
-// printable makes text of pods, users or other machines one line that a terminal shows and does not obey. White space
+// Printable makes text of pods, users or other machines one line that a terminal shows and does not obey. White space
 // becomes a space; control characters and those that reorder text are written as Go writes them: \x1b.
-func printable(s string) string {
+func Printable(s string) string {
 	var b strings.Builder
 	for _, r := range s {
 		switch {
