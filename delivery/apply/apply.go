@@ -22,6 +22,8 @@ type Config struct {
 	// Own is the program's own identity. It is only used to survey the peers for a Compose project.
 	Own    *rest.Config
 	Source *delivery.Source
+	// Logins is the .dockerconfigjson of the Source's Secret, for the images of Compose projects. It may be nil.
+	Logins []byte
 	// Log may be nil.
 	Log *slog.Logger
 }
@@ -105,3 +107,14 @@ func (a *Applier) Health(ctx context.Context, items []delivery.Item) ([]Ailment,
 func (a *Applier) Fingerprint(ctx context.Context, items []delivery.Item) (string, error) {
 	return "", errors.ErrUnsupported
 }
+
+// Items are those of a Preview, without a dry run.
+func (a *Applier) Items(ctx context.Context, contents *render.Contents) ([]delivery.Item, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// Revert is Apply for an undo.
+func (a *Applier) Revert(ctx context.Context, contents *render.Contents) error { return errors.ErrUnsupported }
+
+// Temporary tells whether an error says nothing about the revision.
+func Temporary(err error) bool { return false }
