@@ -36,10 +36,11 @@ var rooms = map[string][]string{
 	"apiserver":  {"raftstore", "sharing"},                              // every object is a key in the store
 	"node":       {"runtime", "volume", "fence", "follow", "placement"}, // talks to the API as any client, to containers through runtime
 	"rollout":    {},                                                    // how a new version gets its connections
+	"checkpoint": {"volume"},                                            // the data of an application before an update
 	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
 	"scheduler":  {"volume", "rebalance", "placement"},                  // talks to the API as any client
-	"controller": {"volume", "fence", "rollout", "placement", "rebalance", "sharing"},
-	"compose":    {"rollout", "volume"},                // a client of the API, never in the daemon
+	"controller": {"checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
+	"compose":    {"checkpoint", "rollout", "volume"},  // a client of the API, never in the daemon
 	"delivery":   {"compose", "checkpoint", "rollout"}, // follows Sources, in a program apart from the daemon
 	"backup":     {},                                   // the file that a cluster is saved in
 	"placement":  {},                                   // where a pod could run
@@ -50,8 +51,8 @@ var rooms = map[string][]string{
 	"console":    {},                                   // files for a browser, which talks to the API as any client
 	"configs":    {},                                   // the sample is a user's program
 	"machines":   {"configs", "runtime"},               // other machines, over SSH
-	"peer":       {"alert", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
-	"cmd":        {"alert", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
+	"peer":       {"alert", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
+	"cmd":        {"alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 

@@ -1,0 +1,186 @@
+// Package checkpoint is the kind Checkpoint: the data of an application just before an update, with the versions that
+// its workloads had then. It has the types, and the client by which an update arms, closes and restores Checkpoints.
+// The leader does the work: checkpoint/reconcile takes, restores and expires the data, and package controller gates the
+// pods and follows the update. docs/design/checkpoints.md describes the whole.
+package checkpoint
+
+import (
+	_ "embed"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/rundigitalplatform/rookery/workloads"
+)
+
+const (
+	// Group and APIVersion are those of a Checkpoint.
+	Group      = "rookery.io"
+	APIVersion = Group + "/v1"
+	// Kind is the kind of a Checkpoint.
+	Kind = "Checkpoint"
+	// Gate is the scheduling gate of pods that wait for a Checkpoint to be taken, or to be released after a restore.
+	Gate = "rookery.io/checkpoint"
+	// Label has the UID of the Checkpoint that a VolumeSnapshot belongs to.
+	Label = "rookery.io/checkpoint-of"
+)
+
+// Definition is the CustomResourceDefinition, as YAML.
+//
+//go:embed definition.yaml
+var Definition string
+
+// DefinitionSerial is raised with each change of [Definition], so that the leader updates it.
+const DefinitionSerial = 1
+
+// Resource is where the API serves Checkpoints.
+func Resource() schema.GroupVersionResource {
+	return schema.GroupVersionResource{Group: Group, Version: "v1", Resource: "checkpoints"}
+}
+
+// Checkpoint is the replicated volumes of some workloads of a namespace at one moment.
+type Checkpoint struct {
+	metav1.TypeMeta   `json:",inline"`
+	metav1.ObjectMeta `json:"metadata,omitempty"`
+
+	Spec   Spec   `json:"spec"`
+	Status Status `json:"status,omitzero"`
+}
+
+// Spec says what a Checkpoint is of, and what is asked of it.
+type Spec struct {
+	// Workloads are those of the update. They need not exist yet.
+	Workloads []Workload `json:"workloads,omitempty"`
+	// Claims are covered too, beside those that the workloads have when the Checkpoint is taken. They are those of the
+	// version before, which the new one may have dropped.
+	Claims []string `json:"claims,omitempty"`
+	// Namespaces, sorted and with its own, are those whose Checkpoints of this name and this list are taken at the same
+	// moment. Empty: it is alone.
+	Namespaces []string `json:"namespaces,omitempty"`
+	// By is who makes the update, such as "source kube-system/site". Empty: the leader has noticed it.
+	By string `json:"by,omitempty"`
+
+	// Armed is true until the update is over. A Checkpoint that is disarmed before it is taken is deleted.
+	Armed bool `json:"armed,omitempty"`
+	// Take asks for the snapshots now. It is set when the first pod of the new version waits at the [Gate].
+	Take bool `json:"take,omitempty"`
+	// Restore asks for the volumes to go back.
+	Restore *Request `json:"restore,omitempty"`
+	// Keep is how long the Checkpoint is kept whatever newer ones there are, as package duration reads it.
+	Keep string `json:"keep,omitempty"`
+}
+
+// Workload is a Deployment, StatefulSet, DaemonSet, Job or CronJob.
+type Workload struct {
+	// Namespace is for [Client.Arm]. It is not stored.
+	Namespace string `json:"-"`
+	Kind      string `json:"kind"`
+	Name      string `json:"name"`
+	// Revision is the template hash in the pods of the version that the data belongs to. Empty: there was none.
+	Revision string `json:"revision,omitempty"`
+}
+
+// Request asks for a restore. It is answered once: a refused one is never carried out later.
+type Request struct {
+	// ID tells it from earlier ones.
+	ID string `json:"id"`
+	// Namespaces are those of [Spec.Namespaces] that are restored together: all, once each has this ID, or none.
+	// Empty: only its own.
+	Namespaces []string `json:"namespaces,omitempty"`
+	// Release ends the hold. Before the restore has begun, it withdraws the request.
+	Release bool `json:"release,omitempty"`
+}
+
+// Phase is how far a Checkpoint is. It is empty until the leader has seen the Checkpoint.
+type Phase string
+
+// The phases, in their order. Skipped is instead of Taken, and is the last one.
+const (
+	Armed     Phase = "Armed"
+	Taking    Phase = "Taking"
+	Taken     Phase = "Taken"
+	Skipped   Phase = "Skipped"   // it has no volumes, or could not be taken in time
+	Restoring Phase = "Restoring" // pods are stopped, and the volumes go back
+	Held      Phase = "Held"      // all volumes are back, and no pod starts
+	Released  Phase = "Released"
+)
+
+// Status is written by the leader alone, always by compare-and-set.
+type Status struct {
+	Phase Phase       `json:"phase,omitempty"`
+	Since metav1.Time `json:"since,omitzero"` // when the phase began
+	// Message says why it could not be taken now (Armed), was not taken (Skipped), or what a restore waits for.
+	Message string `json:"message,omitempty"`
+
+	// TakenAt is the moment of the snapshots. Capture is the same in all Checkpoints of that moment.
+	TakenAt metav1.Time `json:"takenAt,omitzero"`
+	Capture string      `json:"capture,omitempty"`
+	Volumes []Volume    `json:"volumes,omitempty"`
+	// Uncovered are the claims of the workloads whose volumes are not replicated. A restore leaves them as they are.
+	Uncovered []string `json:"uncovered,omitempty"`
+
+	// Restore answers the last [Request] that the leader has decided on.
+	Restore *Answer `json:"restore,omitempty"`
+	// Outcome is how the update went.
+	Outcome Observed `json:"outcome,omitzero"`
+}
+
+// Volume is a replicated volume that a Checkpoint covers.
+type Volume struct {
+	Claim string `json:"claim"`
+	Name  string `json:"name"` // of the PersistentVolume
+	// Snapshot names the VolumeSnapshot, and ID is that of its data. Both are empty until it is taken.
+	Snapshot string `json:"snapshot,omitempty"`
+	ID       string `json:"id,omitempty"`
+}
+
+// Answer is how a restore goes.
+type Answer struct {
+	ID string      `json:"id"` // of the request
+	At metav1.Time `json:"at"` // when it was begun or refused
+	// Refused is why nothing was changed. Gone: that is for good, because the data or a claim is not there any more.
+	Refused string `json:"refused,omitempty"`
+	Gone    bool   `json:"gone,omitempty"`
+	// Kept are the IDs of the data that was replaced, as `rookery volumes kept` lists them.
+	Kept []string `json:"kept,omitempty"`
+}
+
+// Ref names a Checkpoint.
+type Ref struct {
+	Namespace string `json:"namespace"`
+	Name      string `json:"name"`
+}
+
+// String is NAMESPACE/NAME.
+func (r Ref) String() string { return r.Namespace + "/" + r.Name }
+
+// Ref names it.
+func (c *Checkpoint) Ref() Ref { return Ref{c.Namespace, c.Name} }
+
+// Pending tells whether it is still to be taken, or is being taken. Pods of the new version wait meanwhile.
+func (c *Checkpoint) Pending() bool {
+	early := c.Status.Phase == "" || c.Status.Phase == Armed || c.Status.Phase == Taking
+	return early && c.Spec.Armed && c.DeletionTimestamp == nil
+}
+
+// Holding tells whether it is being restored, or has been and is not released. No pod that it [Checkpoint.Stops] may
+// start meanwhile, also if the Checkpoint is being deleted.
+func (c *Checkpoint) Holding() bool { return c.Status.Phase == Restoring || c.Status.Phase == Held }
+
+// Stops tells whether a pod of its namespace must not run during a restore: it is of one of the workloads, of a Job of
+// the update, or mounts one of the volumes.
+func (c *Checkpoint) Stops(pod *corev1.Pod) bool {
+	kind, name := workloads.Of(pod)
+	owns := func(w Workload) bool {
+		return w.Kind == kind && w.Name == name || w.Kind == "CronJob" && kind == "Job" && scheduledBy(name, w.Name)
+	}
+	return slices.ContainsFunc(c.Spec.Workloads, owns) || kind == "Job" && slices.Contains(c.Status.Outcome.Jobs, name) ||
+		slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool { return slices.Contains(claimsOf(&pod.Spec), v.Claim) })
+}
+
+// Gated tells whether a pod has the [Gate].
+func Gated(pod *corev1.Pod) bool {
+	return slices.Contains(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: Gate})
+}

@@ -1,0 +1,113 @@
+package checkpoint
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+)
+
+// Claims returns the bound claims that workloads of a namespace use now, sorted: those of their templates and of their
+// pods, and all that a StatefulSet has made. A workload that does not exist has none. Ephemeral volumes are left out.
+func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload) ([]string, error) {
+	all, err := api.CoreV1().PersistentVolumeClaims(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list the claims of namespace %s: %w", namespace, err)
+	}
+	if len(all.Items) == 0 {
+		return nil, nil
+	}
+	named, prefixes, err := usedBy(ctx, api, namespace, of)
+	if err != nil {
+		return nil, err
+	}
+	var bound []string
+	for _, claim := range all.Items {
+		made := slices.ContainsFunc(prefixes, func(prefix string) bool { return numbered(claim.Name, prefix) })
+		if claim.Spec.VolumeName != "" && claim.DeletionTimestamp == nil && (made || slices.Contains(named, claim.Name)) {
+			bound = append(bound, claim.Name)
+		}
+	}
+	slices.Sort(bound)
+	return bound, nil
+}
+
+// usedBy returns the claims that workloads and their pods name, and how the names of StatefulSets' claims begin.
+func usedBy(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload) (named, prefixes []string,
+	err error) {
+	for _, w := range of {
+		spec, templates, err := templateOf(ctx, api, namespace, w)
+		if apierrors.IsNotFound(err) {
+			continue
+		} else if err != nil {
+			return nil, nil, fmt.Errorf("read %s %s/%s: %w", w.Kind, namespace, w.Name, err)
+		}
+		named = append(named, claimsOf(spec)...)
+		for _, t := range templates {
+			prefixes = append(prefixes, t.Name+"-"+w.Name)
+		}
+	}
+	pods, err := api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, nil, fmt.Errorf("list the pods of namespace %s: %w", namespace, err)
+	}
+	owner := Checkpoint{Spec: Spec{Workloads: of}}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed && owner.Stops(pod) {
+			named = append(named, claimsOf(&pod.Spec)...)
+		}
+	}
+	return named, prefixes, nil
+}
+
+// templateOf returns the pod template and the claim templates of a workload. They are undefined after an error.
+func templateOf(ctx context.Context, api kubernetes.Interface, namespace string, w Workload) (*corev1.PodSpec,
+	[]corev1.PersistentVolumeClaim, error) {
+	var get metav1.GetOptions
+	switch w.Kind {
+	case "Deployment":
+		d, err := api.AppsV1().Deployments(namespace).Get(ctx, w.Name, get)
+		return &d.Spec.Template.Spec, nil, err
+	case "StatefulSet":
+		s, err := api.AppsV1().StatefulSets(namespace).Get(ctx, w.Name, get)
+		return &s.Spec.Template.Spec, s.Spec.VolumeClaimTemplates, err
+	case "DaemonSet":
+		d, err := api.AppsV1().DaemonSets(namespace).Get(ctx, w.Name, get)
+		return &d.Spec.Template.Spec, nil, err
+	case "Job":
+		j, err := api.BatchV1().Jobs(namespace).Get(ctx, w.Name, get)
+		return &j.Spec.Template.Spec, nil, err
+	case "CronJob":
+		c, err := api.BatchV1().CronJobs(namespace).Get(ctx, w.Name, get)
+		return &c.Spec.JobTemplate.Spec.Template.Spec, nil, err
+	}
+	return nil, nil, fmt.Errorf("a Checkpoint covers no workloads of the kind %s", w.Kind)
+}
+
+func claimsOf(spec *corev1.PodSpec) (names []string) {
+	for _, v := range spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			names = append(names, v.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	return names
+}
+
+// numbered tells whether a name is a prefix, a dash and a number.
+func numbered(name, prefix string) bool {
+	number, cut := strings.CutPrefix(name, prefix+"-")
+	_, err := strconv.ParseUint(number, 10, 64)
+	return cut && err == nil
+}
+
+// scheduledBy tells whether a Job is named as a CronJob names its own: with the minutes since 1970, in eight digits.
+func scheduledBy(job, cronJob string) bool {
+	return numbered(job, cronJob) && len(job) == len(cronJob)+len("-12345678")
+}
