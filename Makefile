@@ -25,7 +25,7 @@ RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/compose ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
+LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -48,9 +48,9 @@ VULNDB     ?= https://vuln.go.dev
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
 SOURCES := go.mod go.sum $(shell find . -path ./bin -prune -o -name '*.go' -not -name '*_test.go' -not -path './internal_seed/*' -print) $(shell find apiserver -name '*.gz' 2>/dev/null)
-PACKED  := $(foreach p,kubectl witness trial guard wireguard,cmd/rookery/$p/$p.zst)
+PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard,cmd/rookery/$p/$p.zst)
 
-bin/rookery: $(SOURCES) $(PACKED)
+bin/rookery: $(SOURCES) delivery/sources.yaml $(PACKED)
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
 
@@ -58,6 +58,11 @@ bin/rookery: $(SOURCES) $(PACKED)
 cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/kubectl/*.go cmd/kubectl/*/*.go cmd/rookery/cli/*.go compose/*.go compose/*/*.go podoptions/*.go published/*.go peer/admin/*.go rollout/*.go volume/*.go volume/transfer/*.go))
 	$(GO) build -ldflags '$(STAMP)' -o bin/.kubectl ./cmd/kubectl
 	zstd -q -12 -f bin/.kubectl -o $@ && rm bin/.kubectl
+
+# So is the program for Sources, bundles and Helm.
+cmd/rookery/delivery/delivery.zst: go.mod go.sum delivery/sources.yaml $(filter $(addprefix ./,$(addsuffix /%,cmd/delivery cmd/rookery/cli cmd/rookery/kubectl/handover delivery checkpoint compose machines/bundle window duration podoptions published peer/admin rollout volume)),$(SOURCES))
+	$(GO) build -ldflags '$(STAMP)' -o bin/.delivery ./cmd/delivery
+	zstd -q -12 -f bin/.delivery -o $@ && rm bin/.delivery
 
 # So is the witness, for machines that have little.
 cmd/rookery/witness/witness.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/witness/*.go cmd/rookery/daemon/*.go peer/witness/*.go peer/memory/*.go raftstore/*.go spare/*.go backoff/*.go durable/*.go cluster/*.go cluster/*/*.go))
@@ -214,7 +219,7 @@ check: deps-go
 	cd test/conformance && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/witness ./cmd/guard ./cmd/wireguard # numbers of 32 bits
+	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \

@@ -53,7 +53,7 @@ var rooms = map[string][]string{
 	"machines":   {"configs", "runtime"},               // other machines, over SSH
 	"peer":       {"alert", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
 	"cmd":        {"alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
-	"test":       {"runtime", "volume", "node"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
+	"test":       {"runtime", "volume", "node", "delivery"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 
 // annexes lists the packages that may import more rooms than their own room may. They run their room on a peer, or are

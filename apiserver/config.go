@@ -93,6 +93,8 @@ type Config struct {
 	ClassProblem func(*storagev1.StorageClass) error
 	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
 	SettingsProblem func(namespace, name string, data map[string]string) error
+	// OwnKinds validate the custom resources that Rookery defines itself. It may be nil.
+	OwnKinds admission.Validators
 	// Site is what Services and Ingresses must not take from the cluster itself.
 	Site admission.Site
 	// Audit writes down who asked for what. nil: nothing is.

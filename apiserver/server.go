@@ -114,6 +114,7 @@ func (s *Server) build() error {
 		},
 		Services: serviceResolver{s.client}, UnreachableSeconds: s.cfg.TolerationSeconds, KubernetesVersion: s.cfg.KubernetesVersion, Life: s.life,
 		IngressProblems: s.cfg.IngressProblems, UpdateProblem: s.cfg.UpdateProblem, SettingsProblem: s.cfg.SettingsProblem,
+		OwnKinds:     s.cfg.OwnKinds,
 		ValueProblem: s.cfg.ValueProblem, ClassProblem: s.cfg.ClassProblem,
 		Site: s.cfg.Site,
 	})

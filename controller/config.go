@@ -100,6 +100,8 @@ type Config struct {
 	Answers func(context.Context) map[string]rollout.Answers
 	// Kinds is required.
 	Kinds Kinds
+	// Definitions are created, and kept up to date. It may be empty.
+	Definitions []Definition
 	// GatewayClass is made where there is none of any kind. The zero value: none is.
 	GatewayClass GatewayClass
 	// LoadBalancerAddresses are given to Services of type LoadBalancer. Empty: none gets one.

@@ -28,6 +28,11 @@ func runDefinitions(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make client: %w", err)
 	}
+	for _, own := range e.cfg.Definitions {
+		if err := own.ensure(ctx, client.ApiextensionsV1().CustomResourceDefinitions()); err != nil {
+			return err
+		}
+	}
 	// The newest of each API tells for the others: to read them all takes some megabytes.
 	for last, read := range map[string]func() ([]*definitionsv1.CustomResourceDefinition, error){
 		"volumesnapshots." + snapshotv1.GroupName: snapshotapi.Definitions, "listenersets." + gw.GroupName: gatewayapi.Definitions,

@@ -2,6 +2,15 @@ package delivery
 
 import "time"
 
+const (
+	// JobRole is the argument with which the daemon starts the program.
+	JobRole = "job"
+	// JobUser is the user of Job.Kubeconfig.
+	JobUser = "system:rookery-delivery"
+	// JobFailed is the message of the log line whose attribute "err" says why there is no Result.
+	JobFailed = "the run has failed"
+)
+
 // Job is what the daemon gives the program for one run, as JSON on its standard input.
 type Job struct {
 	// Namespace and Name are the Source's.

@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
 	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/ingress/gateway"
@@ -83,6 +84,9 @@ func (p *Peer) controllerConfig(grants *fence.Grants) controller.Config {
 		RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
 		Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed,
 		LoadBalancerAddresses: p.cfg.LoadBalancer, RebalanceAfter: p.cfg.Rebalance,
+		Definitions: []controller.Definition{
+			{Name: delivery.Resource().GroupResource().String(), Serial: delivery.DefinitionSerial, YAML: delivery.Definition},
+		},
 		GatewayClass: controller.GatewayClass{Name: gateway.Class, Controller: gateway.Controller},
 		Logger:       p.log.With("component", "controller"),
 	}

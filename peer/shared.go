@@ -13,12 +13,14 @@ import (
 
 	"github.com/rundigitalplatform/rookery/alert"
 	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/apiserver/admission"
 	"github.com/rundigitalplatform/rookery/apiserver/aggregation"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/authorities"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/console"
 	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/fence/lease"
 	keyexchange "github.com/rundigitalplatform/rookery/keyring/exchange"
 	"github.com/rundigitalplatform/rookery/peer/certificates"
@@ -57,6 +59,7 @@ func (p *Peer) composeAPI() (err error) {
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
 		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check,
 		ValueProblem: valueProblem, ClassProblem: volume.CheckClass,
+		OwnKinds:      admission.Validators{delivery.Resource().GroupResource(): delivery.Admit},
 		UpdateProblem: func(annotations map[string]string) error { _, err := rollout.ParseWay(annotations); return err },
 		FrontProxy: func() (aggregation.FrontProxy, error) { // what the API shows to extension servers
 			ca, cert, key, err := id.FrontProxy()

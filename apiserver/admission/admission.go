@@ -86,6 +86,8 @@ type Config struct {
 	ClassProblem func(*storagev1.StorageClass) error
 	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
 	SettingsProblem func(namespace, name string, data map[string]string) error
+	// OwnKinds validate the custom resources that Rookery defines itself. It may be nil.
+	OwnKinds Validators
 	// Site may be zero.
 	Site Site
 	// Life ends goroutines and informers.
@@ -126,6 +128,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerSizeLimit(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerSettings(plugins, cfg.SettingsProblem)
+	registerOwnKinds(plugins, cfg.OwnKinds)
 	registerHolders(plugins, cfg)
 	podtopologylabels.Register(plugins)
 	podresize.Register(plugins)
@@ -158,6 +161,7 @@ func New(cfg Config) (admission.Interface, error) {
 		storageWarningsName,
 		updateWayName,
 		settingsName,
+		ownKindsName,
 		podtopologylabels.PluginName,
 		podresize.PluginName,
 		mutatingpolicy.PluginName,

@@ -11,6 +11,7 @@ import (
 	auditlog "k8s.io/apiserver/plugin/pkg/audit/log"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/delivery"
 )
 
 // auditChanges is the policy without --audit-policy: who changes something, and who gets Secrets, credentials or what
@@ -20,6 +21,11 @@ apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 rules:
+- level: None # each run of a Source reads its login and its revision; an idle site writes nothing
+  users: [` + delivery.JobUser + `]
+  userGroups: ["system:masters"]
+  verbs: [get, list]
+  resources: [{group: "", resources: [secrets]}]
 - level: Metadata
   resources:
   - group: ""

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )
 
@@ -48,6 +49,8 @@ func complete(ctx context.Context, root *cobra.Command, args []string) error {
 		return asKubectl(slices.Concat(call, before[at+1:], last))
 	case before[at] == composeVerb:
 		return asCompose(slices.Concat(call, before[at:], last))
+	case isDeliveryVerb(before[at]):
+		return delivery.Exec(slices.Concat(call, before[at:], last), carriedEnv())
 	case !slices.Contains(ourVerbs(root), before[at]):
 		return asKubectl(args)
 	default:

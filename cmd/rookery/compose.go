@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"os"
 	"slices"
 
@@ -34,21 +33,20 @@ func runCompose(args []string) error {
 	if own < 0 {
 		own = len(args)
 	}
-	before, path, found := kubectl.CutFlag(args[:own], "--config")
-	if found {
-		var config configFlag
-		if err := config.Set(path); err != nil {
-			return fmt.Errorf("--config: %w", err)
-		}
-		if err := config.check(); err != nil {
-			return err
-		}
+	before, err := takeConfig(args[:own])
+	if err != nil {
+		return err
 	}
 	return asCompose(slices.Concat([]string{composeVerb}, before, args[own:]))
 }
 
-// asCompose becomes the carried program, and tells it what the configuration says of this machine.
+// asCompose becomes the carried program.
 func asCompose(args []string) error {
+	return kubectl.Exec(append([]string{handover.Compose}, args...), carriedEnv())
+}
+
+// carriedEnv is the environment that tells a carried program what the configuration says of this machine.
+func carriedEnv() []string {
 	c := configured()
 	env := append(os.Environ(), handover.Version+"="+version, handover.Podman+"="+c.PodmanSocket)
 	if id, err := identity.Load(c.DataDir); err == nil { // else there is no peer, or this user may not know
@@ -60,5 +58,5 @@ func asCompose(args []string) error {
 	if _, err := chosenKubeconfig().ClientConfig(); clientcmd.IsEmptyConfig(err) {
 		env = append(env, handover.NoCluster+"="+errNoCluster().Error())
 	}
-	return kubectl.Exec(append([]string{handover.Compose}, args...), env)
+	return env
 }

@@ -33,6 +33,8 @@ func dispatch(ctx context.Context, root *cobra.Command, args []string) error {
 		return kubectlWithConfig(slices.Concat(args[:at], args[at+1:]))
 	case args[at] == composeVerb:
 		return runCompose(slices.Concat(args[:at], args[at+1:]))
+	case isDeliveryVerb(args[at]):
+		return runDelivery(args[at], slices.Concat(args[:at], args[at+1:]))
 	case slices.Contains(ourVerbs(root), args[at]):
 		c, rest, err := root.Find(args[at:])
 		if err != nil {
@@ -68,17 +70,24 @@ func ourVerbs(root *cobra.Command) (verbs []string) {
 
 // kubectlWithConfig is [asKubectl] for arguments that may have rookery's --config.
 func kubectlWithConfig(args []string) error {
-	args, path, found := kubectl.CutFlag(args, "--config")
-	if found {
-		var config configFlag
-		if err := config.Set(path); err != nil {
-			return fmt.Errorf("--config: %w", err)
-		}
-		if err := config.check(); err != nil {
-			return err
-		}
+	args, err := takeConfig(args)
+	if err != nil {
+		return err
 	}
 	return asKubectl(args)
+}
+
+// takeConfig heeds rookery's --config among the arguments of a carried program, and returns the others.
+func takeConfig(args []string) ([]string, error) {
+	args, path, found := kubectl.CutFlag(args, "--config")
+	if !found {
+		return args, nil
+	}
+	var config configFlag
+	if err := config.Set(path); err != nil {
+		return nil, fmt.Errorf("--config: %w", err)
+	}
+	return args, config.check()
 }
 
 // asKubectl becomes kubectl. On a peer it works without being told where the cluster is.

@@ -64,7 +64,7 @@ func rootCommand() *cobra.Command {
 	group("The cluster's machines", tokenCommand(), peersCommand(), upgradeCommand(), rebalanceCommand(), bundleCommand())
 	group("Health and troubleshooting", statusCommand(), problemsCommand(), alertsCommand(), usageCommand(),
 		crashesCommand(), netCommand(), reportCommand())
-	group("Applications", composeCommand())
+	group("Applications", composeCommand(), syncCommand(), helmCommand())
 	group("Data and images", volumesCommand(), backupCommand(), recoverCommand(), imageCommand())
 	group("Access and keys", kubeconfigCommand(), consoleCommand(), lanCACommand(), rotateCommand())
 	group("Other verbs", kubectlCommand(), versionCommand(), completionCommand(), manCommand(), help)
@@ -107,6 +107,8 @@ func helpCommand() *cobra.Command {
 				return err
 			case found.Name() == composeVerb:
 				return runCompose(append(rest, "--help"))
+			case isDeliveryVerb(found.Name()) && found.Parent() == c.Root():
+				return runDelivery(found.Name(), append(rest, "--help"))
 			case len(rest) == 0 || !found.HasSubCommands():
 				return found.Help()
 			case found.HasParent():

@@ -66,7 +66,7 @@ func TestTree(t *testing.T) {
 		t.Run(c.CommandPath(), func(t *testing.T) {
 			checkHelp(t, c)
 			checkExamples(t, c)
-			if c.Name() == kubectlVerb || c.Name() == composeVerb { // the carried program reads its arguments
+			if c.Name() == kubectlVerb || c.Name() == composeVerb || isDeliveryVerb(c.Name()) { // the carried program reads its arguments
 				return
 			}
 			checkMistakes(t, c, path)
@@ -212,7 +212,7 @@ func checkReports(t *testing.T, c *cobra.Command, path []string) {
 }
 
 func isKubectls(verb string) bool {
-	return verb == kubectlVerb || verb == composeVerb || slices.Contains(kubectl.Verbs(), verb)
+	return verb == kubectlVerb || verb == composeVerb || isDeliveryVerb(verb) || slices.Contains(kubectl.Verbs(), verb)
 }
 
 func TestNoVerbHidesOneOfKubectl(t *testing.T) {

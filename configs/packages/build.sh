@@ -12,9 +12,9 @@ mkdir -p "$out"
 export GOARCH=$arch GOARM=7
 # These are in the program, and those of this machine's architecture must stay where they are.
 replace=
-for program in kubectl witness trial guard wireguard; do
+for program in kubectl delivery witness trial guard wireguard; do
   flags='-s -w'
-  [ $program != kubectl ] || flags=$stamp
+  case $program in kubectl | delivery) flags=$stamp ;; esac
   go build -ldflags "$flags" -o "$stage/$program" ./cmd/$program
   zstd -q -12 "$stage/$program"
   replace+="${replace:+, }\"$PWD/cmd/rookery/$program/$program.zst\": \"$stage/$program.zst\""

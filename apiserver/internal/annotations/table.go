@@ -105,6 +105,7 @@ func managedKeys() []key {
 		label("rookery.io/traffic", "ReplicaSet"),
 		annotation("rookery.io/replaces", "Pod"),
 		annotation("rookery.io/resumes", "Pod"),
+		annotation("rookery.io/definition-serial", "CustomResourceDefinition"),
 		annotation("rookery.io/fenced", "Node"),
 		annotation("rookery.io/lans", "Node"),
 		annotation("rookery.io/resources", "Node"),

@@ -1,0 +1,36 @@
+// Command delivery is the program that follows a Source for one run, when the daemon starts it, and it is
+// `rookery sync` and `rookery helm`. It is compiled apart from rookery, compressed and embedded in it
+// (cmd/rookery/delivery), so that the daemon has none of the memory of Helm, Git and Kustomize.
+package main
+
+import (
+	"fmt"
+	"os"
+	_ "time/tzdata" // windows name time zones, and the jail has no list of them
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
+)
+
+func main() { os.Exit(dispatch(os.Args[1:])) }
+
+// dispatch plays the role that the first argument names, or the second if a shell asks for completions.
+func dispatch(args []string) (exitCode int) {
+	cobra.EnableCommandSorting = false
+	var completion []string
+	rest := args
+	if len(args) > 0 && (args[0] == cobra.ShellCompRequestCmd || args[0] == cobra.ShellCompNoDescRequestCmd) {
+		completion, rest = []string{args[0]}, args[1:]
+	}
+	role := ""
+	if len(rest) > 0 {
+		role, rest = rest[0], rest[1:]
+	}
+	switch role {
+	case "helm":
+		return helmcmd.Main(append(completion, rest...))
+	}
+	fmt.Fprintf(os.Stderr, "this program is a part of rookery, and has no role %q: run `rookery sync --help`\n", role)
+	return 2
+}
