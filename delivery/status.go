@@ -99,6 +99,8 @@ type Update struct {
 	Excused []Item `json:"excused,omitempty"`
 	// Waiting says what is not healthy yet.
 	Waiting string `json:"waiting,omitempty"`
+	// Replaces is the update that was under way, for as long as this one is being prepared.
+	Replaces *Update `json:"replaces,omitempty"`
 	// Restore are the checkpoints whose data an undo takes back.
 	Restore []Checkpoint `json:"restore,omitempty"`
 }
@@ -112,6 +114,8 @@ type Rejected struct {
 	ByHand bool `json:"byHand,omitempty"`
 	// Data says what became of the data, and what a user can do about it. It is empty if there is none.
 	Data string `json:"data,omitempty"`
+	// Earlier are the digests of those that were rejected before it, since the last good update.
+	Earlier []string `json:"earlier,omitempty"`
 }
 
 // Step is a part of the pipeline that can fail.

@@ -114,7 +114,9 @@ func (a *Applier) Items(ctx context.Context, contents *render.Contents) ([]deliv
 }
 
 // Revert is Apply for an undo.
-func (a *Applier) Revert(ctx context.Context, contents *render.Contents) error { return errors.ErrUnsupported }
+func (a *Applier) Revert(ctx context.Context, contents *render.Contents) error {
+	return errors.ErrUnsupported
+}
 
 // Temporary tells whether an error says nothing about the revision.
 func Temporary(err error) bool { return false }

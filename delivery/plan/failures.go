@@ -1,0 +1,47 @@
+package plan
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+)
+
+// maxMessage keeps a status small, in bytes.
+const maxMessage = 2000
+
+// Record notes a failure. One that lasts keeps its time, and its message while only numbers in it change, such as a
+// connection's port: a site that is offline writes nothing.
+func Record(status *delivery.Status, failure delivery.Failure) {
+	failure.Message = shorten(failure.Message)
+	at := slices.IndexFunc(status.Failures, func(f delivery.Failure) bool { return f.Step == failure.Step })
+	if at < 0 {
+		status.Failures = append(status.Failures, failure)
+		return
+	}
+	known, numbers := &status.Failures[at], regexp.MustCompile(`[0-9]{4,}`)
+	if known.Revision != failure.Revision ||
+		numbers.ReplaceAllString(known.Message, "") != numbers.ReplaceAllString(failure.Message, "") {
+		known.Revision, known.Message = failure.Revision, failure.Message
+	}
+}
+
+// Clear forgets the failures of steps.
+func Clear(status *delivery.Status, steps ...delivery.Step) {
+	status.Failures = slices.DeleteFunc(status.Failures, func(f delivery.Failure) bool {
+		return slices.Contains(steps, f.Step)
+	})
+}
+
+// Fails reports whether a step has a failure.
+func Fails(status delivery.Status, step delivery.Step) bool {
+	return slices.ContainsFunc(status.Failures, func(f delivery.Failure) bool { return f.Step == step })
+}
+
+func shorten(message string) string {
+	if len(message) > maxMessage {
+		message = message[:maxMessage] + "…"
+	}
+	return strings.ToValidUTF8(message, "")
+}

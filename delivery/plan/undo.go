@@ -1,0 +1,188 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+)
+
+// Outcome is what the new version did after a checkpoint was armed.
+type Outcome struct {
+	Checkpoint delivery.Checkpoint
+	// Taken is false if there is no snapshot.
+	Taken bool
+	// Started is true if a container of the new version has run, Served if a pod of it was ready, and OldServes if one
+	// of the old version still is, so that the data may have acknowledged writes that the snapshot lacks.
+	Started, Served, OldServes bool
+}
+
+func taken(outcomes []Outcome) (checkpoints []delivery.Checkpoint) {
+	for _, o := range outcomes {
+		if o.Taken {
+			checkpoints = append(checkpoints, o.Checkpoint)
+		}
+	}
+	return checkpoints
+}
+
+// GiveUp ends an update that has failed: it is undone if the policy allows that and there is a good revision.
+func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time.Time) {
+	status, policy := &source.Status, source.Spec.Undo
+	if status.Current == nil || policy == delivery.UndoNever {
+		Enter(status, delivery.Failed, now)
+		status.Update.Waiting = shorten(reason)
+		return
+	}
+	var restore []delivery.Checkpoint
+	var notes []string
+	for _, o := range outcomes {
+		stays := ""
+		switch {
+		case !o.Taken || !o.Started:
+			continue
+		case policy == delivery.UndoVersion:
+			stays = "the policy is Version"
+		case o.Served:
+			stays = "the new version was ready"
+		case o.OldServes && policy != delivery.UndoData:
+			stays = "the old version has gone on serving"
+		default:
+			restore = append(restore, o.Checkpoint)
+			continue
+		}
+		notes = append(notes, fmt.Sprintf("The data in %s was not taken back, because %s.", o.Checkpoint.Namespace, stays))
+	}
+	if len(notes) > 0 {
+		notes = append(notes, fmt.Sprintf("`rookery sync undo %s --with-data` takes it back.", Ref(source)))
+	}
+	reject(status, restore, now)
+	status.Rejected.Checkpoints = taken(outcomes)
+	status.Rejected.Reason, status.Rejected.Data = shorten(reason), strings.Join(notes, " ")
+}
+
+func reject(status *delivery.Status, restore []delivery.Checkpoint, now time.Time) {
+	const remembered = 10
+	var earlier []string
+	if r := status.Rejected; r != nil {
+		earlier = append([]string{r.Digest}, r.Earlier[:min(len(r.Earlier), remembered)]...)
+	}
+	status.Rejected = &delivery.Rejected{Revision: status.Update.Revision, At: metav1.NewTime(now), Earlier: earlier}
+	goBack(status, restore, now)
+}
+
+func goBack(status *delivery.Status, restore []delivery.Checkpoint, now time.Time) {
+	Clear(status, delivery.StepApply, delivery.StepUndo)
+	if status.Update.Restore = restore; len(restore) > 0 {
+		Enter(status, delivery.Restoring, now)
+	} else {
+		Enter(status, delivery.Reverting, now)
+	}
+}
+
+// Restored records that the data is back, and names what it has replaced. If lost is not nil, nothing was restored.
+func Restored(status *delivery.Status, kept []string, lost error, now time.Time) {
+	var namespaces []string
+	for _, c := range status.Update.Restore {
+		namespaces = append(namespaces, c.Namespace)
+	}
+	in, rejected := strings.Join(namespaces, ", "), status.Rejected
+	note := fmt.Sprintf("The data in %s is back as it was before the update. `rookery volumes kept` has what it replaced", in)
+	switch {
+	case lost != nil:
+		note = fmt.Sprintf("The data in %s could not be taken back: %v", in, lost)
+	case len(kept) > 0:
+		note += ": " + strings.Join(kept, ", ")
+	}
+	rejected.Data = strings.TrimSpace(note + ". " + rejected.Data)
+	rejected.Checkpoints = slices.DeleteFunc(slices.Clone(rejected.Checkpoints), func(c delivery.Checkpoint) bool {
+		return slices.Contains(status.Update.Restore, c)
+	})
+	Clear(status, delivery.StepUndo)
+	Enter(status, delivery.Reverting, now)
+}
+
+// Recovered ends an undo. Why is not empty if the good revision has not become healthy again.
+func Recovered(status *delivery.Status, why string) {
+	if status.Update = nil; why != "" && status.Rejected != nil {
+		status.Rejected.ByHand = false // now it is a problem of the site
+		status.Rejected.Reason += fmt.Sprintf(". After the undo, %s was %s", status.Current.Name, why)
+	}
+}
+
+// byHand is the reason of an undo on request.
+const byHand = "undone on request"
+
+// Undoable is what an undo by hand would do: go from one revision back to another. If the site is at that one already,
+// only the data of From is taken back.
+type Undoable struct {
+	From, To delivery.Revision
+	DataOnly bool
+}
+
+// WouldUndo says what `rookery sync undo` does now, or why it cannot.
+func WouldUndo(status delivery.Status, withData bool) (u Undoable, _ error) {
+	forward := status.Update != nil && !undoing(status)
+	switch {
+	case status.Current == nil:
+		return u, errors.New("no revision has been good yet, so there is none to go back to")
+	case forward:
+		u = Undoable{From: status.Update.Revision, To: *status.Current}
+	case withData && status.Rejected != nil:
+		u = Undoable{From: status.Rejected.Revision, To: *status.Current, DataOnly: true}
+	case status.Update != nil:
+		return u, fmt.Errorf("%s is being undone already", status.Update.Name)
+	case status.Previous == nil:
+		return u, fmt.Errorf("no revision before %s is kept: revert it at the origin", status.Current.Name)
+	default:
+		u = Undoable{From: *status.Current, To: *status.Previous}
+	}
+	if withData && len(u.From.Checkpoints) == 0 {
+		return u, fmt.Errorf("there is no data from before %s to go back to: that update restarted no pod beside a "+
+			"replicated volume, or its data is back already", u.From.Name)
+	}
+	return u, nil
+}
+
+// Undo begins an undo by hand, or says why not. The outcomes are those of the checkpoints of WouldUndo's From.
+func Undo(status *delivery.Status, request delivery.Request, outcomes []Outcome, now time.Time) error {
+	u, err := WouldUndo(*status, request.WithData)
+	if err != nil {
+		return err
+	}
+	if request.From != "" && request.From != u.From.Digest {
+		return fmt.Errorf("the site has gone on to %s meanwhile: look at it, and ask again", u.From.Name)
+	}
+	var restore []delivery.Checkpoint
+	if request.WithData {
+		if restore = taken(outcomes); len(restore) == 0 {
+			return fmt.Errorf("the data from before %s is not kept: without --with-data, the version alone goes back", u.From.Name)
+		}
+	}
+	update := &delivery.Update{Revision: u.From}
+	if status.Update != nil {
+		update.Excused = status.Update.Excused
+	} else if !u.DataOnly {
+		status.Current, status.Previous = status.Previous, nil
+	}
+	if status.Update = update; u.DataOnly {
+		status.Rejected.Data = ""
+		goBack(status, restore, now)
+		return nil
+	}
+	reject(status, restore, now)
+	status.Rejected.ByHand, status.Rejected.Reason, status.Rejected.Checkpoints = true, byHand, taken(outcomes)
+	return nil
+}
+
+// Retry lets a revision that was rejected, or has failed, be tried again.
+func Retry(status *delivery.Status, now time.Time) {
+	if status.Rejected = nil; PhaseOf(*status) == delivery.Failed {
+		Enter(status, delivery.Applying, now)
+	}
+}
