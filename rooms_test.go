@@ -40,18 +40,19 @@ var rooms = map[string][]string{
 	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
 	"scheduler":  {"volume", "rebalance", "placement"},                  // talks to the API as any client
 	"controller": {"checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
-	"compose":    {"checkpoint", "rollout", "volume"},  // a client of the API, never in the daemon
-	"delivery":   {"compose", "checkpoint", "rollout"}, // follows Sources, in a program apart from the daemon
-	"backup":     {},                                   // the file that a cluster is saved in
-	"placement":  {},                                   // where a pod could run
-	"alert":      {},                                   // tells of problems, whatever they are
-	"balance":    {},                                   // shares of connections
-	"sharing":    {},                                   // who may use what another namespace holds
-	"blobstore":  {},                                   // files outside of the cluster
-	"console":    {},                                   // files for a browser, which talks to the API as any client
-	"configs":    {},                                   // the sample is a user's program
-	"machines":   {"configs", "runtime"},               // other machines, over SSH
-	"peer":       {"alert", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
+	"compose":    {"checkpoint", "rollout", "volume"},              // a client of the API, never in the daemon
+	"delivery":   {"prefetch", "compose", "checkpoint", "rollout"}, // follows Sources, in a program apart from the daemon
+	"prefetch":   {"compose", "placement"},                         // images of pods to come; of compose, only the peers' routes
+	"backup":     {},                                               // the file that a cluster is saved in
+	"placement":  {},                                               // where a pod could run
+	"alert":      {},                                               // tells of problems, whatever they are
+	"balance":    {},                                               // shares of connections
+	"sharing":    {},                                               // who may use what another namespace holds
+	"blobstore":  {},                                               // files outside of the cluster
+	"console":    {},                                               // files for a browser, which talks to the API as any client
+	"configs":    {},                                               // the sample is a user's program
+	"machines":   {"configs", "runtime"},                           // other machines, over SSH
+	"peer":       {"prefetch", "alert", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
 	"cmd":        {"alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node", "delivery"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }

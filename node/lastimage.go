@@ -64,7 +64,7 @@ func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pul
 		return w.a.images.Get(ctx, r.Ref, r.logins)
 	}
 	last, here := w.lastImage(ctx, r)
-	if !here && !r.known && !w.loaded(r) {
+	if !here && !r.known && !w.loaded(r) && !w.a.images.Kept(r.present.ID) {
 		return w.a.images.Pull(ctx, r.Ref, r.logins)
 	}
 	w.mu.Lock()
@@ -87,6 +87,11 @@ func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (r
 	// A registry refuses the names of many loaded images, since it has never had them.
 	if w.loaded(r) && (w.a.images.Supersedes(r.Use, r.present.ID) || here && image.ID == r.present.ID || !here && !unreachable) {
 		return w.useLoaded(r, cause), nil
+	}
+	if unreachable && !here && !r.known && w.a.images.Kept(r.present.ID) && w.a.images.Allowed(r.Ref, r.present.ID, r.logins) {
+		w.containerEvent(r.container, v1.EventTypeWarning, "RegistryUnreachable",
+			"The registry of %q cannot be reached, so the image that was fetched ahead is used (%.19s): %v", r.Ref, r.present.ID, cause)
+		return r.present, nil
 	}
 	if !unreachable || !here && !r.known {
 		return runtime.Image{}, cause

@@ -36,3 +36,24 @@ func (a *Agent) TakeImage(ctx context.Context, ref string) error {
 	_, err := a.images.Take(ctx, ref)
 	return err
 }
+
+// PrefetchImage is [images.Manager.Prefetch], for pods with these imagePullSecrets.
+func (a *Agent) PrefetchImage(ctx context.Context, ref string, pullSecrets []v1.Secret) error {
+	logins, err := loginsFor(ref, pullSecrets)
+	if err != nil {
+		return fmt.Errorf("read the imagePullSecrets: %w", err)
+	}
+	return a.images.Prefetch(ctx, ref, logins)
+}
+
+// ResolveImage is [images.Manager.Resolve], for pods with these imagePullSecrets.
+func (a *Agent) ResolveImage(ctx context.Context, ref string, pullSecrets []v1.Secret) (string, error) {
+	logins, err := loginsFor(ref, pullSecrets)
+	if err != nil {
+		return "", fmt.Errorf("read the imagePullSecrets: %w", err)
+	}
+	return a.images.Resolve(ctx, ref, logins)
+}
+
+// KeepImage is [images.Manager.Keep].
+func (a *Agent) KeepImage(id, owner, revision string) { a.images.Keep(id, owner, revision) }

@@ -39,6 +39,7 @@ func (p *Peer) serve(ctx context.Context) error {
 		Images:  admin.Images{Load: p.agent.LoadImage, List: images.List(p.id.Name(), p.agent), Spool: p.cfg.DataDir},
 		Site: &site.Server{
 			Self: p.id.Name(), Peers: p.roster.Info, Remote: p.remote.Admin, Images: p.agent, Ports: p.balancer.Survey,
+			Ahead: p.agent,
 		},
 		Remote: func(name string) (*url.URL, http.RoundTripper, error) {
 			return p.remote.Endpoint(context.Background(), name)

@@ -62,6 +62,9 @@ type Image struct {
 	Ports         []int32   `json:"ports,omitempty"`   // the TCP ports of EXPOSE, sorted
 	// Private: it was pulled with a login, which pods need too.
 	Private bool `json:"private,omitempty"`
+	// Index is the digest of the index that it was pulled from, if this peer knows it. Loaded: it was not pulled.
+	Index  string `json:"index,omitempty"`
+	Loaded bool   `json:"loaded,omitempty"`
 }
 
 // Pull asks one peer to get an image.
@@ -73,6 +76,15 @@ type Pull struct {
 	// Namespace and Secret name the imagePullSecret that will have Login.
 	Namespace string `json:"namespace,omitempty"`
 	Secret    string `json:"secret,omitempty"`
+	// Logins take the place of Login and Secret for [Anywhere].
+	Logins [][]byte `json:"logins,omitempty"`
+	Keep   Keep     `json:"keep,omitzero"`
+}
+
+// Keep spares an image from garbage collection for 35 days, or until one is kept For the same with another Revision.
+type Keep struct {
+	For      string `json:"for"`
+	Revision string `json:"revision"`
 }
 
 // Source says where a pull may get its image.
@@ -82,4 +94,5 @@ type Source string
 const (
 	Registry Source = "registry" // the image that the registry has now
 	Peers    Source = "peers"    // an image of that name on another peer
+	Anywhere Source = "anywhere" // the image of that name that the peer has, or else another peer, or else the registry
 )

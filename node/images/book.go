@@ -27,6 +27,8 @@ type book struct {
 	Known map[string][]string `json:"known,omitempty"`
 	// Runs are the images that workloads last ran, by [Use.key].
 	Runs map[string]*record `json:"runs,omitempty"`
+	// Kept are the images that wait for an update, by what is to be updated.
+	Kept map[string]kept `json:"kept,omitempty"`
 }
 
 // entry is one image.

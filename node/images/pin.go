@@ -19,6 +19,9 @@ type Pinned struct {
 	Architectures []string
 	// Private says that pods need a login for it.
 	Private bool
+	// Index is the digest of the index that it was pulled from, if that is known. Loaded says that it was not pulled.
+	Index  string
+	Loaded bool
 }
 
 // indexer is what an [Engine] may know beside.
@@ -58,6 +61,7 @@ func (m *Manager) Pin(ctx context.Context, ref string) (Pinned, error) {
 // pin chooses the digest of the image that ref stands for, and tells whether the book had to learn something.
 func (b *book) pin(ref string, image runtime.Image, index runtime.ImageIndex) (out Pinned, changed bool) {
 	out = Pinned{Image: image, Digest: image.ID, Architectures: []string{image.Architecture}}
+	out.Index, out.Loaded = index.Digest, b.loaded(image.ID)
 	name, e := repository(ref), b.Images[image.ID]
 	registered := slices.IndexFunc(image.Digests, func(d string) bool { return repository(d) == name })
 	switch _, given, exact := strings.Cut(ref, "@"); {

@@ -221,14 +221,15 @@ func (b *book) admits(ref, id, namespace string, secrets []string) bool {
 
 // spared are names of the images that this peer keeps for pods that may come.
 func (m *Manager) spared() (out []string) {
-	if m.cfg.Ahead == nil {
-		return nil
+	var uses map[Use]bool
+	if m.cfg.Ahead != nil {
+		uses = m.cfg.Ahead()
 	}
-	uses := m.cfg.Ahead()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.since) < checkImages { // the daemon may not have caught up with the cluster
-		out = slices.Clone(m.remembered)
+	out = m.book.keptImages(time.Now())
+	if m.cfg.Ahead != nil && time.Since(m.since) < checkImages { // the daemon may not have caught up with the cluster
+		out = append(out, m.remembered...)
 	}
 	for use, always := range uses {
 		r := m.book.Runs[use.key()]

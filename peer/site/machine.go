@@ -97,6 +97,7 @@ func (s *Server) image(ctx context.Context, ref string) (facts.Image, error) {
 	return facts.Image{
 		ID: pinned.ID, Digest: pinned.Digest, Architectures: pinned.Architectures, Architecture: pinned.Architecture,
 		Created: pinned.Created, Volumes: pinned.Volumes, Ports: tcpPorts(pinned.Exposed), Private: pinned.Private,
+		Index: pinned.Index, Loaded: pinned.Loaded,
 	}, err
 }
 

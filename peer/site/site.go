@@ -6,6 +6,7 @@ package site
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -18,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/published"
+	"github.com/rundigitalplatform/rookery/runtime"
 )
 
 // Images are those of this machine. [node.Agent] has them.
@@ -27,12 +29,19 @@ type Images interface {
 	TakeImage(ctx context.Context, ref string) error
 }
 
-// Server is an [admin.Site]. All exported fields are required; its methods may be called concurrently.
+// Prefetcher gets and keeps images for updates to come. [node.Agent] is one.
+type Prefetcher interface {
+	PrefetchImage(ctx context.Context, ref string, pullSecrets []v1.Secret) error
+	KeepImage(id, owner, revision string)
+}
+
+// Server is an [admin.Site]. All exported fields are required, Ahead only by pulls for updates; its methods may be called concurrently.
 type Server struct {
 	Self   string
 	Peers  func() []admin.PeerInfo
 	Remote func(peer string) (*admin.Client, error)
 	Images Images
+	Ahead  Prefetcher
 	Ports  func([]published.Port) (published.Machine, error)
 
 	paths pathReader
@@ -108,14 +117,41 @@ func (s *Server) Pull(ctx context.Context, name string, p facts.Pull) (facts.Ima
 	case facts.Registry:
 		err = s.Images.PullImage(ctx, p.Ref, pullSecret(p))
 	case facts.Peers:
-		err = s.Images.TakeImage(ctx, p.Ref)
+		err = s.take(ctx, p)
+	case facts.Anywhere:
+		err = s.Ahead.PrefetchImage(ctx, p.Ref, pullSecrets(p))
 	default:
-		err = fmt.Errorf("%q is no source of images: it is %s or %s", p.From, facts.Registry, facts.Peers)
+		err = fmt.Errorf("%q is no source of images: it is %s, %s or %s", p.From, facts.Registry, facts.Peers, facts.Anywhere)
 	}
 	if err != nil {
 		return facts.Image{}, err
 	}
-	return s.image(ctx, p.Ref)
+	image, err := s.image(ctx, p.Ref)
+	if err == nil && p.Keep.For != "" {
+		s.Ahead.KeepImage(image.ID, p.Keep.For, p.Keep.Revision)
+	}
+	return image, err
+}
+
+// take gets an image from another peer. For one that is only to be kept, the peer's own will do.
+func (s *Server) take(ctx context.Context, p facts.Pull) error {
+	if p.Keep.For != "" {
+		if _, err := s.Images.PinImage(ctx, p.Ref); !errors.Is(err, runtime.ErrNotFound) {
+			return err
+		}
+	}
+	return s.Images.TakeImage(ctx, p.Ref)
+}
+
+// pullSecrets are named by their content, since a peer takes two of the same name for the same.
+func pullSecrets(p facts.Pull) (all []v1.Secret) {
+	for _, p.Login = range p.Logins {
+		p.Secret = fmt.Sprintf("prefetch-%.8x", sha256.Sum256(p.Login))
+		if secret := pullSecret(p); secret != nil {
+			all = append(all, *secret)
+		}
+	}
+	return all
 }
 
 func pullSecret(p facts.Pull) *v1.Secret {

@@ -1,0 +1,135 @@
+package prefetch
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/placement"
+)
+
+// need is an image with the logins of some pods, and who should get it.
+type need struct {
+	facts.Pull
+	pods   []*corev1.Pod
+	groups []group
+}
+
+// group is the ready peers of one architecture, the best first. The pods could run on the first suited of them.
+type group struct {
+	architecture string
+	peers        []string
+	suited       int
+}
+
+// plan leaves out the images that no ready peer could run.
+func plan(nodes []*corev1.Node, pods []Pod) (needs []*need) {
+	for _, pod := range pods {
+		for _, pull := range pullsOf(pod) {
+			i := slices.IndexFunc(needs, func(n *need) bool {
+				return n.Ref == pull.Ref && n.From == pull.From && slices.EqualFunc(n.Logins, pull.Logins, bytes.Equal)
+			})
+			if i < 0 {
+				i, needs = len(needs), append(needs, &need{Pull: pull})
+			}
+			needs[i].pods = append(needs[i].pods, &corev1.Pod{Spec: pod.Spec})
+		}
+	}
+	for _, n := range needs {
+		n.groups = n.choose(nodes)
+	}
+	return slices.DeleteFunc(needs, func(n *need) bool { return len(n.groups) == 0 })
+}
+
+func pullsOf(pod Pod) (all []facts.Pull) {
+	add := func(ref string, policy corev1.PullPolicy) {
+		from := facts.Anywhere
+		if policy == corev1.PullNever || strings.HasPrefix(ref, "localhost/") {
+			from = facts.Peers
+		}
+		if ref != "" {
+			all = append(all, facts.Pull{Ref: ref, From: from, Namespace: pod.Namespace, Logins: pod.Logins})
+		}
+	}
+	mounted := map[string]bool{}
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		add(c.Image, c.ImagePullPolicy)
+		for _, mount := range c.VolumeMounts {
+			mounted[mount.Name] = true
+		}
+	}
+	for _, v := range pod.Spec.Volumes {
+		if v.Image != nil && mounted[v.Name] {
+			add(v.Image.Reference, v.Image.PullPolicy)
+		}
+	}
+	return all
+}
+
+// How well a peer suits, the best first.
+const (
+	hasImage = iota
+	suitsNow
+	suitsLater // it is cordoned or under pressure
+	unsuited
+)
+
+func (n *need) choose(nodes []*corev1.Node) (groups []group) {
+	ranks, wanted := map[*corev1.Node]int{}, map[string]bool{}
+	for _, node := range nodes {
+		if ranks[node] = n.rank(node); ranks[node] < unsuited {
+			wanted[architecture(node)] = true
+		}
+	}
+	order := slices.SortedFunc(slices.Values(nodes), func(a, b *corev1.Node) int {
+		return cmp.Or(cmp.Compare(architecture(a), architecture(b)), ranks[a]-ranks[b], cmp.Compare(a.Name, b.Name))
+	})
+	for _, node := range order {
+		if !wanted[architecture(node)] || !ready(node) {
+			continue
+		}
+		if len(groups) == 0 || groups[len(groups)-1].architecture != architecture(node) {
+			groups = append(groups, group{architecture: architecture(node)})
+		}
+		g := &groups[len(groups)-1]
+		if g.peers = append(g.peers, node.Name); ranks[node] < unsuited {
+			g.suited++
+		}
+	}
+	return groups
+}
+
+func (n *need) rank(node *corev1.Node) int {
+	suits := func(node *corev1.Node) bool {
+		return slices.ContainsFunc(n.pods, func(pod *corev1.Pod) bool {
+			return pod.Spec.NodeName == node.Name || pod.Spec.NodeName == "" && placement.Suits(pod, node) == nil
+		})
+	}
+	steady := *node
+	steady.Spec.Unschedulable = false
+	steady.Spec.Taints = slices.DeleteFunc(slices.Clone(node.Spec.Taints), func(t corev1.Taint) bool {
+		return strings.HasPrefix(t.Key, "node.kubernetes.io/")
+	})
+	named := func(name string) bool { return name == n.Ref || strings.HasSuffix(name, "/"+n.Ref) }
+	switch {
+	case !suits(&steady):
+		return unsuited
+	case slices.ContainsFunc(node.Status.Images, func(i corev1.ContainerImage) bool { return slices.ContainsFunc(i.Names, named) }):
+		return hasImage
+	case suits(node):
+		return suitsNow
+	}
+	return suitsLater
+}
+
+func architecture(node *corev1.Node) string { return node.Labels[corev1.LabelArchStable] }
+
+func ready(node *corev1.Node) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
+	})
+}
