@@ -26,6 +26,8 @@ type Config struct {
 	Site func() string
 	// Problems are those of the whole site; known is false while this peer cannot say.
 	Problems func() (all []plan.Problem, known bool)
+	// Sources are what the site follows, for the heartbeat. It may be nil.
+	Sources func() []notify.Source
 	// Leader tells whether a living leader is known.
 	Leader func() bool
 	// QuorumElsewhere asks all other peers, also those that seem dead, whether they have a quorum. It takes some seconds.

@@ -92,7 +92,15 @@ func (a *Alerter) message(kind string, d plan.Delivery) notify.Message {
 			m.Critical++
 		case plan.Warning:
 			m.Warning++
+		default:
+			continue
 		}
+		if d.Receiver == "" {
+			m.Problems = append(m.Problems, p)
+		}
+	}
+	if d.Receiver == "" && a.cfg.Sources != nil {
+		m.Sources = a.cfg.Sources()
 	}
 	return m
 }

@@ -60,6 +60,8 @@ type Config struct {
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.
 	Guard []string
+	// Delivery returns the path of the program that follows Sources.
+	Delivery func() (string, error)
 	// MachineStops is asked when the peer is stopped: whether the machine stops with it. nil: it does not.
 	MachineStops func() bool
 	// EndPods is asked when the peer is stopped: whether its pods end first, and how long they may take. Stopped is then

@@ -71,6 +71,7 @@ func (p *Peer) leadAPI(ctx context.Context, grants *fence.Grants) error {
 	g.start("certificates", orderCertificates(p.api, ingresses, p.certs.Leftover))
 	g.start("CA of the LAN", p.certs.Lead)
 	g.start("backups", p.backups.Lead)
+	g.start("sources", p.sources.Lead)
 	g.start("extension servers", p.authorities.Restarting(inTerm(p.api, p.api.WatchExtensions), p.api.RenewFrontProxy))
 	return g.Wait()
 }

@@ -118,6 +118,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("usage", p.history.Usage.Run)
 	g.start("crashes", p.history.Crashes.Run)
 	g.start("CA of the LAN", p.certs.Follow)
+	g.start("files of sources", p.sources.Tidy)
 	if !awaitAPI(g.ctx, p.api) {
 		return nil
 	}

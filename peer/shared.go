@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/console"
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/supervise"
 	"github.com/rundigitalplatform/rookery/fence/lease"
 	keyexchange "github.com/rundigitalplatform/rookery/keyring/exchange"
 	"github.com/rundigitalplatform/rookery/peer/certificates"
@@ -37,6 +38,7 @@ type shared struct {
 	authorities *authorities.Keeper
 	leases      *lease.Broker
 	certs       *certificates.Keeper
+	sources     *supervise.Supervisor
 }
 
 // valueProblem asks the rooms that parse the values of annotations.
@@ -123,5 +125,6 @@ func (p *Peer) composeShared() error {
 		Identity: p.id, CA: p.lanCA, Zone: p.cfg.DNS.LAN.Zone, Secrets: client.Secrets(metav1.NamespaceSystem),
 		Store: p.store, Records: p.registry.Peers, Leader: p.store.Leader,
 	})
-	return nil
+	p.sources, err = newSupervisor(p)
+	return err
 }

@@ -27,6 +27,7 @@ func (p *Peer) composeStatus() error {
 	if err != nil {
 		return err
 	}
+	objects.Sources = p.sources.Sources
 	client, err := clientFor(p.api, "alerts")
 	if err != nil {
 		return err
@@ -34,6 +35,7 @@ func (p *Peer) composeStatus() error {
 	p.alerts = alerting.New(alerting.Config{
 		Self: name, File: filepath.Join(cfg.DataDir, "alerts.json"), Own: cfg.Alerts, Roster: p.roster,
 		Leader: p.store.Leader, Alive: p.live.Alive, Admin: p.remote.Admin, Log: p.log.With("component", "alerts"),
+		Sources: p.sources.Sources,
 		// The monitor is made below: the troubles of alerts are among its problems.
 		Problems: func() ([]admin.Problem, bool) { return p.monitor.Problems() },
 	})

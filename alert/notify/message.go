@@ -25,6 +25,9 @@ type Message struct {
 	Critical int          `json:"critical"` // problems that the sender sees now
 	Warning  int          `json:"warning"`
 	Events   []plan.Event `json:"events"`
+	// Sources and Problems, which has no remarks, are only in a heartbeat.
+	Sources  []Source       `json:"sources,omitempty"`
+	Problems []plan.Problem `json:"problems,omitempty"`
 }
 
 // Line makes text one line of about so many bytes at most, without characters that control a terminal or reorder text.

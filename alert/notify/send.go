@@ -7,9 +7,7 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
-	"net/url"
 	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -56,14 +54,6 @@ func (e *endpoint) post(ctx context.Context, secret Secret, m Message, text stri
 		return &Failure{Text: "encode the message: " + err.Error()}
 	}
 	return e.call(ctx, secret, request{method: http.MethodPost, header: http.Header{"Content-Type": {"application/json"}}, body: body})
-}
-
-func (h *Heartbeat) beat(ctx context.Context, secret Secret, m Message) *Failure {
-	if h.Method == http.MethodPost {
-		return h.post(ctx, secret, m, chatText(m.title()))
-	}
-	query := url.Values{"site": {m.Site}, "critical": {strconv.Itoa(m.Critical)}, "warning": {strconv.Itoa(m.Warning)}}
-	return h.call(ctx, secret, request{method: http.MethodGet, query: query})
 }
 
 // chatText keeps Slack and Mattermost from reading links and mentions in what a pod has said.

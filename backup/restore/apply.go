@@ -90,6 +90,8 @@ func (a *applier) steps(ctx context.Context, steps []Step) error {
 func (a *applier) create(ctx context.Context, s Step) error {
 	err := s.create(ctx, s.object)
 	switch kind := kindOf(s.old); {
+	case err == nil && kind == kindSource:
+		return a.remind(ctx, s)
 	case apierrors.IsInvalid(err) && kind == kindService:
 		return a.reallocate(ctx, s, err)
 	case !apierrors.IsAlreadyExists(err):

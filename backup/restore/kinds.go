@@ -32,7 +32,7 @@ func rank(obj *unstructured.Unstructured) int {
 	order := []string{
 		kindNamespace, kindAccount, kindSecret, "ConfigMap", "Role.rbac.authorization.k8s.io",
 		"RoleBinding.rbac.authorization.k8s.io", "NetworkPolicy.networking.k8s.io", kindClaim, "LimitRange", kindService,
-		rest, "ResourceQuota",
+		rest, kindSource, "ResourceQuota",
 	}
 	if i := slices.Index(order, kindOf(obj)); i >= 0 {
 		return i
@@ -95,6 +95,8 @@ func fresh(old *unstructured.Unstructured) *unstructured.Unstructured {
 	switch kindOf(obj) {
 	case kindNamespace:
 		remove(obj, nil, "spec")
+	case kindSource:
+		hold(obj)
 	case kindClaim:
 		remove(obj, spec, "volumeName")
 		remove(obj, annotations, "pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller",

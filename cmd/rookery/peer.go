@@ -7,6 +7,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
@@ -18,6 +19,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	cfg = peer.Config{
 		Version: version, KubernetesVersion: kubernetesVersion(), Identity: id, DataDir: c.DataDir, Mended: c.mended, SecretsKeys: c.secretsKeys(), Address: addr, Seeds: c.seeds(),
 		Ports: c.ports(), EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
+		Delivery:  delivery.Path,
 		WireGuard: companion(wireguard.Verb, wireguard.Carried(), log),
 		Guard:     companion(guard.Verb, guard.Carried(), log), Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},

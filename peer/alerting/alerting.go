@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/alert"
 	"github.com/rundigitalplatform/rookery/alert/notify"
 	"github.com/rundigitalplatform/rookery/alert/plan"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/redact"
 )
@@ -32,7 +33,7 @@ type Roster interface {
 	Oldest() string
 }
 
-// Config is what [Alerts] need; all but Own is required. Nothing of it is called before they run or are asked.
+// Config is what [Alerts] need; all but Own and Sources is required. Nothing of it is called before they run or are asked.
 type Config struct {
 	Self   string
 	File   string           // remembers what was told
@@ -40,10 +41,12 @@ type Config struct {
 	Roster Roster
 	// Problems are those of the site; known is false until it was looked at.
 	Problems func() (all []admin.Problem, known bool)
-	Leader   func() string // "": there is none
-	Alive    func(peer string) bool
-	Admin    func(peer string) (*admin.Client, error)
-	Log      *slog.Logger
+	// Sources are what the site follows, for the heartbeat.
+	Sources func() ([]*delivery.Source, error)
+	Leader  func() string // "": there is none
+	Alive   func(peer string) bool
+	Admin   func(peer string) (*admin.Client, error)
+	Log     *slog.Logger
 }
 
 // Alerts is the alerter of this peer.
@@ -59,7 +62,7 @@ func New(cfg Config) *Alerts {
 	a.Alerter = alert.New(alert.Config{
 		Self: cfg.Self, File: cfg.File, Own: cfg.Own, Log: cfg.Log, Peers: cfg.Roster.Living,
 		Site:     cfg.Roster.Oldest, // names a site that the user has not named
-		Problems: a.redacted, QuorumElsewhere: a.quorumElsewhere,
+		Problems: a.redacted, Sources: a.sources, QuorumElsewhere: a.quorumElsewhere,
 		Leader: func() bool { leader := cfg.Leader(); return leader != "" && cfg.Alive(leader) },
 		Remote: func(name string) (alert.Remote, error) {
 			client, err := cfg.Admin(name)

@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
@@ -40,6 +41,9 @@ type API interface {
 
 // Reader may be used concurrently. Make it with [New].
 type Reader struct {
+	// Sources lists them without their definition. It is set before the first Read; nil: there are none.
+	Sources func() ([]*delivery.Source, error)
+
 	api     API
 	client  kubernetes.Interface
 	dynamic dynamic.Interface
@@ -106,8 +110,19 @@ func (r *Reader) list(ctx context.Context, o *status.Objects) error {
 		listed(ctx, &o.StatefulSets, apps.StatefulSets("").List), listed(ctx, &o.DaemonSets, apps.DaemonSets("").List),
 		listed(ctx, &o.Jobs, batch.Jobs("").List), listed(ctx, &o.CronJobs, batch.CronJobs("").List),
 		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List),
-		r.listOthers(ctx, o), r.getRebalancing(ctx, o),
+		r.listOthers(ctx, o), r.listSources(o), r.getRebalancing(ctx, o),
 	)
+}
+
+func (r *Reader) listSources(o *status.Objects) error {
+	if r.Sources == nil {
+		return nil
+	}
+	all, err := r.Sources()
+	if err == nil {
+		o.Sources = all
+	}
+	return err
 }
 
 func (r *Reader) getRebalancing(ctx context.Context, o *status.Objects) error {

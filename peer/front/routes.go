@@ -9,6 +9,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/authorities"
 	"github.com/rundigitalplatform/rookery/console"
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/delivery/supervise"
 	"github.com/rundigitalplatform/rookery/fence/lease"
 	keyexchange "github.com/rundigitalplatform/rookery/keyring/exchange"
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
@@ -22,7 +23,7 @@ type Routes struct {
 	Console http.Handler
 	Agent   http.Handler // logs, exec, usage
 	// These are under /rookery/, where each route needs a row in package access. Admin has what the others leave.
-	Join, Copies, Images, Keys, Authorities, Lease, Admin http.Handler
+	Join, Copies, Images, Keys, Authorities, Lease, Sources, Admin http.Handler
 }
 
 // Handler divides the port's HTTP among who answers it. It is no ServeMux, which would redirect paths that it thinks
@@ -60,6 +61,8 @@ func (to Routes) serveOwn(w http.ResponseWriter, r *http.Request) {
 		to.Copies.ServeHTTP(w, r)
 	case strings.HasPrefix(path, exchange.Prefix):
 		to.Images.ServeHTTP(w, r)
+	case strings.HasPrefix(path, supervise.DirectoryPath):
+		to.Sources.ServeHTTP(w, r)
 	case path == keyexchange.Path:
 		to.Keys.ServeHTTP(w, r)
 	case path == authorities.Path:

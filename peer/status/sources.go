@@ -1,0 +1,166 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/window"
+)
+
+const (
+	// offlineTime is how long an uplink may be down before that is a warning. The site goes on with what it has.
+	offlineTime = 30 * time.Minute
+	// pullTime is what the images of a revision may take on a slow uplink.
+	pullTime = 2 * time.Hour
+)
+
+// sources are the problems that the status of each Source tells.
+func (c comparison) sources() (all []admin.Problem) {
+	for _, s := range c.Sources {
+		for _, p := range slices.Concat(failedSteps(s), rejection(s), slowUpdate(s), waitingRevision(s, c.Now), leftAlone(s)) {
+			all = append(all, c.about(delivery.Kind, s, p))
+		}
+	}
+	return all
+}
+
+// syncCommand is a verb of `rookery sync` for a Source.
+func syncCommand(verb string, s *delivery.Source) string {
+	if s.Namespace == delivery.SiteNamespace {
+		return fmt.Sprintf("`rookery sync %s %s`", verb, s.Name)
+	}
+	return fmt.Sprintf("`rookery sync %s -n %s %s`", verb, s.Namespace, s.Name)
+}
+
+func failedSteps(s *delivery.Source) (all []admin.Problem) {
+	wordings := map[delivery.Step]string{
+		delivery.StepFetch: "cannot be fetched", delivery.StepVerify: "refuses %s", delivery.StepRender: "cannot render %s",
+		delivery.StepCheck: "cannot apply %s, by its dry run", delivery.StepImages: "cannot get the images of %s",
+		delivery.StepCheckpoint: "cannot snapshot the data before %s", delivery.StepApply: "cannot apply %s",
+		delivery.StepPrune: "cannot prune", delivery.StepUndo: "cannot undo %s", delivery.StepDrift: "cannot correct drift",
+		delivery.StepRun: "is not followed",
+	}
+	for _, f := range s.Status.Failures {
+		what := cmp.Or(wordings[f.Step], "fails at the step "+string(f.Step))
+		what = strings.Replace(what, "%s", cmp.Or(f.Revision, "its revision"), 1)
+		p := admin.Problem{
+			ID: strings.ToLower(string(f.Step)), What: reasoned(what, f.Message),
+			Do: "correct that; it is tried again by itself, or at once with " + syncCommand("now", s),
+		}
+		switch f.Step {
+		case delivery.StepFetch, delivery.StepImages:
+			if s.Status.Current != nil { // else it has never worked, and somebody waits for it
+				p.Patience, p.Early = offlineTime, admin.Remark
+			}
+		case delivery.StepUndo:
+			p.Severity = admin.Critical
+		case delivery.StepRun:
+			p.Do = "the leader's log has more; `rookery peers` names the leader"
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+func rejection(s *delivery.Source) []admin.Problem {
+	r := s.Status.Rejected
+	if r == nil || r.ByHand {
+		return nil
+	}
+	what := "has undone " + r.Name
+	if u := s.Status.Update; u != nil && u.Digest == r.Digest {
+		if u.Phase == delivery.Failed {
+			return nil // slowUpdate says it
+		}
+		what = "is undoing " + r.Name
+	}
+	if what = reasoned(what, r.Reason); r.Data != "" {
+		what += "; " + r.Data
+	}
+	return []admin.Problem{{
+		ID: "rejected", What: what,
+		Do: "publish a revision that works, or try this one again with " + syncCommand("now --retry", s),
+	}}
+}
+
+func slowUpdate(s *delivery.Source) []admin.Problem {
+	u := s.Status.Update
+	switch {
+	case u == nil:
+		return nil
+	case u.Phase == delivery.Failed:
+		why := u.Waiting
+		if r := s.Status.Rejected; why == "" && r != nil && r.Digest == u.Digest {
+			why = r.Reason
+		}
+		return []admin.Problem{{
+			ID: "failed", What: reasoned("has applied "+u.Name+", which has failed and is still in place", why),
+			Do: "publish a revision that works, or go back with " + syncCommand("undo", s),
+		}}
+	}
+	// An update and its undo may each take the timeout. Beyond that, as for a canary that waits, a person should look.
+	patience := 2*cmp.Or(s.Spec.Timeout.Duration, delivery.DefaultTimeout) + busyTime
+	if s.Spec.MinReady != nil {
+		patience += s.Spec.MinReady.Duration
+	}
+	return []admin.Problem{{
+		ID: "update", Patience: patience, Early: admin.Remark,
+		What: reasoned(fmt.Sprintf("is in the phase %s of %s", u.Phase, u.Name), u.Waiting),
+	}}
+}
+
+// waitingRevision is one that waits for no reason that a failure, a hold or the window gives.
+func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
+	next := s.Status.Next
+	if next == nil || s.Spec.Hold != "" || s.Status.Update != nil || len(s.Status.Failures) > 0 {
+		return nil
+	}
+	if !next.Pulled {
+		return []admin.Problem{{ID: "next", Patience: pullTime, Early: admin.Remark, What: "is getting the images of " + next.Name}}
+	}
+	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {
+		return []admin.Problem{{
+			ID: "window", Severity: admin.Remark, What: fmt.Sprintf("has %s ready for its window, %s", next.Name, s.Spec.Window),
+			Do: "nothing, or see what will change with " + syncCommand("diff", s),
+		}}
+	}
+	return []admin.Problem{{ID: "next", Patience: longTime, Early: admin.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}
+}
+
+// maxRetained is how many of them a problem names.
+const maxRetained = 3
+
+// leftAlone is what is not as the origin says, and that no step will change.
+func leftAlone(s *delivery.Source) (all []admin.Problem) {
+	if s.Spec.Hold != "" {
+		all = append(all, admin.Problem{
+			ID: "hold", Severity: admin.Remark, What: reasoned("is on hold", s.Spec.Hold),
+			Do: "end the hold with " + syncCommand("resume", s),
+		})
+	}
+	if retained := s.Status.Retained; len(retained) > 0 {
+		var names []string
+		for _, item := range retained[:min(len(retained), maxRetained)] {
+			names = append(names, item.String())
+		}
+		if len(retained) > maxRetained {
+			names = append(names, fmt.Sprintf("%d more", len(retained)-maxRetained))
+		}
+		all = append(all, admin.Problem{
+			ID: "retained", Severity: admin.Remark, What: "has not pruned what it no longer has: " + strings.Join(names, ", "),
+			Do: "delete them if they are not needed",
+		})
+	}
+	if s.Status.ObservedGeneration < s.Generation && len(s.Status.Failures) == 0 {
+		all = append(all, admin.Problem{
+			ID: "observed", Patience: longTime, Early: admin.Hidden, What: "was created or edited, and no run has taken that up",
+			Do: "`rookery sync list` shows whether other Sources keep the leader busy",
+		})
+	}
+	return all
+}
