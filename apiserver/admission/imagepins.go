@@ -1,0 +1,48 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"io"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/kubernetes/pkg/apis/core"
+)
+
+// imagePinsName gives a new pod the digests to which its workload's images were updated. It runs before users' policies
+// and webhooks, so that these judge the image that will run.
+const imagePinsName = "ImagePins"
+
+// ImagePins returns what takes the place of a new pod's images, by their names. It may annotate the pod.
+type ImagePins func(ctx context.Context, pod *metav1.ObjectMeta) (map[string]string, error)
+
+type imagePins struct {
+	*admission.Handler
+	of ImagePins // may be nil
+}
+
+func registerImagePins(plugins *admission.Plugins, of ImagePins) {
+	plugins.Register(imagePinsName, func(io.Reader) (admission.Interface, error) {
+		return &imagePins{admission.NewHandler(admission.Create), of}, nil
+	})
+}
+
+// Admit implements admission.MutationInterface.
+func (p *imagePins) Admit(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	pod, ok := a.GetObject().(*core.Pod)
+	if !ok || p.of == nil {
+		return nil
+	}
+	images, err := p.of(ctx, &pod.ObjectMeta)
+	if err != nil {
+		return apierrors.NewInternalError(err)
+	}
+	for _, list := range [][]core.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
+		for i := range list {
+			list[i].Image = cmp.Or(images[list[i].Image], list[i].Image)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package peer
+
+import (
+	"context"
+	"sync"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/client-go/dynamic"
+
+	"github.com/rundigitalplatform/rookery/peer/imageupdate"
+	"github.com/rundigitalplatform/rookery/peer/site"
+)
+
+// siteOf answers for the machines and images of all peers.
+func siteOf(p *Peer) *site.Server {
+	return &site.Server{
+		Self: p.id.Name(), Peers: p.roster.Info, Remote: p.remote.Admin, Images: p.agent, Ahead: p.agent,
+		Ports: p.balancer.Survey,
+	}
+}
+
+// newImageUpdates comes before the API, whose admission asks it.
+func newImageUpdates(p *Peer) *imageupdate.Updater {
+	clients := sync.OnceValues(func() (c imageupdate.Clients, err error) {
+		if c.Typed, err = clientFor(p.api, "image-updates"); err == nil {
+			c.Dynamic, err = dynamic.NewForConfig(configFor(p.api, "image-updates"))
+		}
+		return c, err
+	})
+	return imageupdate.New(imageupdate.Config{Store: p.store, Clients: clients, Log: p.log.With("component", "images")})
+}
+
+func leadImageUpdates(ctx context.Context, p *Peer) error {
+	pods := p.api.Informers().Core().V1().Pods().Lister()
+	return p.imageUpdates.Lead(ctx, imageupdate.Term{
+		Every: p.cfg.Pods.Images.CheckEvery, Site: siteOf(p), Resolve: p.agent.ResolveImage,
+		Pods: func() ([]*corev1.Pod, error) { return pods.List(labels.Everything()) },
+	})
+}

@@ -1,0 +1,200 @@
+package imageupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/prefetch"
+)
+
+// retryFetch is how long an image that could not be pulled is left alone. A window may be as short as an hour.
+const retryFetch = 15 * time.Minute
+
+// leader is the work of one term.
+type leader struct {
+	Config
+	Term
+	fetched map[workload]fetch
+}
+
+// fetch is the last try to get the newer images of a workload.
+type fetch struct {
+	digests string
+	at      time.Time
+	err     error
+}
+
+// reconcile checks all images, or else those whose containers have changed, and takes what is due.
+func (l *leader) reconcile(ctx context.Context, all bool) error {
+	stored, unread := read(l.Store)
+	if len(stored) == 0 && !all && unread == nil {
+		return nil
+	}
+	entries := map[use]*entry{}
+	for _, e := range stored {
+		entries[e.use] = &e
+	}
+	pods, err := l.Pods()
+	if err != nil {
+		return err
+	}
+	now := observe(pods)
+	if due := l.due(all, now, entries); len(due) > 0 {
+		if err := l.check(ctx, due, now, entries); err != nil {
+			return err
+		}
+	}
+	byWorkload := map[workload][]*entry{}
+	for u, e := range entries {
+		if now[u] == nil || l.Every == 0 {
+			e.Newer, e.Failure = "", ""
+		}
+		if e.worthKeeping() || e.Failure != "" {
+			byWorkload[u.workload] = append(byWorkload[u.workload], e)
+		}
+	}
+	maps.DeleteFunc(l.fetched, func(w workload, _ fetch) bool { return byWorkload[w] == nil })
+	failures := []error{unread}
+	for w, own := range byWorkload {
+		if err := l.tend(ctx, w, own, now, entries); err != nil && !apierrors.IsConflict(err) {
+			failures = append(failures, fmt.Errorf("%s: %w", w, err))
+		}
+	}
+	return errors.Join(append(failures, write(ctx, l.Store, entries))...)
+}
+
+func (l *leader) due(all bool, now map[use]*running, entries map[use]*entry) (due []use) {
+	for u, r := range now {
+		if e := entries[u]; len(r.ids) > 0 && (all || e != nil && !slices.Equal(e.Running, r.ids)) {
+			due = append(due, u)
+		}
+	}
+	return due
+}
+
+// tend decides about the images of one workload. All that are due go into one update.
+func (l *leader) tend(ctx context.Context, w workload, own []*entry, now map[use]*running, entries map[use]*entry) error {
+	clients, err := l.Clients()
+	if err != nil {
+		return err
+	}
+	o, err := get(ctx, clients.Typed, w)
+	if err != nil {
+		return err
+	}
+	var wanted []*entry
+	due := false
+	for _, e := range own {
+		if o == nil || !o.names(e.Ref) || e.UID != "" && e.UID != o.UID {
+			*e = entry{use: e.use, Running: e.Running, Current: e.Current, Newer: e.Newer} // its past is another's
+			continue
+		}
+		e.UID = o.UID
+		if next := e.decide(o, now[e.use], time.Now()); next != nothing {
+			wanted, due = append(wanted, e), next == take
+		}
+	}
+	if len(wanted) == 0 {
+		return nil
+	}
+	waits, stuck, err := l.obstacle(ctx, clients, o, wanted, now[wanted[0].use].pod, due)
+	if err != nil || waits == "" && !due {
+		return err
+	}
+	if waits == "" {
+		for _, e := range wanted {
+			e.prepare(o, now[e.use])
+		}
+		if err := write(ctx, l.Store, entries); err != nil {
+			return err
+		}
+		if err = l.update(ctx, clients, o, wanted); err == nil || apierrors.IsConflict(err) {
+			return err
+		}
+		waits, stuck = "the update is refused: "+err.Error(), true
+	}
+	for _, e := range wanted {
+		e.Waits, e.Stuck = waits, stuck
+	}
+	return nil
+}
+
+// obstacle gets the newer images, and says what else keeps a workload from them; empty if nothing does.
+func (l *leader) obstacle(ctx context.Context, clients Clients, o *object, wanted []*entry, pod *corev1.Pod, due bool) (waits string, stuck bool, err error) {
+	if err := l.fetch(ctx, clients, o, wanted, pod); err != nil {
+		return err.Error(), true, ctx.Err()
+	}
+	if !due {
+		return "", false, nil
+	}
+	peers := l.Site.Survey(ctx, "", facts.Question{})
+	if slices.ContainsFunc(peers, func(p facts.Peer) bool { return p.Version != peers[0].Version }) {
+		return "the peers have different versions of Rookery", false, nil // an older leader would go by the tag
+	}
+	if when, _, _ := parsePolicy(o.Annotations[Annotation]); !when.Open(time.Now()) { // decide has parsed it
+		return "the window has ended during the download", false, nil
+	}
+	waits, err = heldBySource(ctx, clients, o)
+	return waits, false, err
+}
+
+// fetch has the peers get the newer images by their digests, which moves no tag.
+func (l *leader) fetch(ctx context.Context, clients Clients, o *object, wanted []*entry, pod *corev1.Pod) error {
+	coming, digests := prefetch.Pod{Namespace: o.Namespace, Spec: o.template.Spec}, pins{}
+	coming.Spec.InitContainers, coming.Spec.Containers, coming.Spec.Volumes = nil, nil, nil
+	for _, e := range wanted {
+		digests[e.Ref] = e.Newer
+		coming.Spec.Containers = append(coming.Spec.Containers, corev1.Container{Image: pinned(e.Ref, e.Newer)})
+	}
+	w := wanted[0].workload
+	if last := l.fetched[w]; last.digests == digests.String() && (last.err == nil || time.Since(last.at) < retryFetch) {
+		return last.err
+	}
+	secrets, err := pullSecrets(ctx, clients.Typed, pod)
+	if err != nil {
+		return err
+	}
+	for _, s := range secrets {
+		if old := s.Data[corev1.DockerConfigKey]; s.Type == corev1.SecretTypeDockercfg {
+			coming.Logins = append(coming.Logins, fmt.Appendf(nil, `{"auths":%s}`, old))
+		} else {
+			coming.Logins = append(coming.Logins, s.Data[corev1.DockerConfigJsonKey])
+		}
+	}
+	list, err := clients.Typed.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return fmt.Errorf("list the peers: %w", err)
+	}
+	var nodes []*corev1.Node
+	for i := range list.Items {
+		nodes = append(nodes, &list.Items[i])
+	}
+	err = prefetch.Images(ctx, l.Site, nodes, facts.Keep{For: w.String(), Revision: digests.String()}, []prefetch.Pod{coming})
+	l.fetched[w] = fetch{digests.String(), time.Now(), err}
+	return err
+}
+
+func (l *leader) update(ctx context.Context, clients Clients, o *object, wanted []*entry) error {
+	all, w := pinsOf(o.template.Annotations), wanted[0].workload
+	maps.DeleteFunc(all, func(ref, _ string) bool { return !o.names(ref) })
+	for _, e := range wanted {
+		all[e.Ref] = e.Newer
+	}
+	if err := setPins(ctx, clients.Typed, w, o, all); err != nil {
+		return err
+	}
+	for _, e := range wanted {
+		e.took(e.Newer)
+		l.Log.Info("a workload is updated to a newer image", "workload", w.String(), "image", e.Ref, "from", e.Current, "to", e.Newer)
+	}
+	return nil
+}
