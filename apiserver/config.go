@@ -89,6 +89,8 @@ type Config struct {
 	// ValueProblem says what to write instead of a value of an annotation under rookery.io that cannot be parsed; who
 	// writes it is warned. It may be nil.
 	ValueProblem func(key, value string) error
+	// ImagePins gives new pods the digests of updated images. It may be nil.
+	ImagePins admission.ImagePins
 	// ClassProblem says why the claims of a StorageClass get no volume; who creates it is warned. It may be nil.
 	ClassProblem func(*storagev1.StorageClass) error
 	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.

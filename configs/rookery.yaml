@@ -198,6 +198,8 @@
 # a time, while the disk has room. They are not removed as unused.
 #copy-images: true
 #image-copy-rate: 5Mi      # bytes a second
+# The leader asks registries whether the tags of running images have moved, and reports it. 0: never.
+#image-check-interval: 24h
 
 # OCI runtimes for RuntimeClasses: its handler, and the socket of a Podman service that was
 # started with that runtime on the same storage. Default: none beside Podman's own.

@@ -12,7 +12,6 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/front"
 	"github.com/rundigitalplatform/rookery/peer/images"
-	"github.com/rundigitalplatform/rookery/peer/site"
 )
 
 // composeFront makes the HTTP server and the kubelet's port.
@@ -36,11 +35,10 @@ func (p *Peer) serve(ctx context.Context) error {
 		Status:  func(ctx context.Context) admin.Status { return p.collector.Status(ctx, p.monitor) },
 		Address: func() string { return p.addresses.ForJoin(p.cfg.Ports.API) },
 		Net:     admin.Net{Service: p.netcheck.Service, Check: p.netcheck.Check},
-		Images:  admin.Images{Load: p.agent.LoadImage, List: images.List(p.id.Name(), p.agent), Spool: p.cfg.DataDir},
-		Site: &site.Server{
-			Self: p.id.Name(), Peers: p.roster.Info, Remote: p.remote.Admin, Images: p.agent, Ports: p.balancer.Survey,
-			Ahead: p.agent,
+		Images: admin.Images{
+			Load: p.agent.LoadImage, List: images.List(p.id.Name(), p.agent), Newer: p.imageUpdates.Newer, Spool: p.cfg.DataDir,
 		},
+		Site: siteOf(p),
 		Remote: func(name string) (*url.URL, http.RoundTripper, error) {
 			return p.remote.Endpoint(context.Background(), name)
 		},

@@ -72,6 +72,7 @@ func (p *Peer) leadAPI(ctx context.Context, grants *fence.Grants) error {
 	g.start("CA of the LAN", p.certs.Lead)
 	g.start("backups", p.backups.Lead)
 	g.start("sources", p.sources.Lead)
+	g.start("newer images", func(ctx context.Context) error { return leadImageUpdates(ctx, p) })
 	g.start("extension servers", p.authorities.Restarting(inTerm(p.api, p.api.WatchExtensions), p.api.RenewFrontProxy))
 	return g.Wait()
 }

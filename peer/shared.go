@@ -25,6 +25,7 @@ import (
 	"github.com/rundigitalplatform/rookery/fence/lease"
 	keyexchange "github.com/rundigitalplatform/rookery/keyring/exchange"
 	"github.com/rundigitalplatform/rookery/peer/certificates"
+	"github.com/rundigitalplatform/rookery/peer/imageupdate"
 	"github.com/rundigitalplatform/rookery/peer/metrics"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -33,6 +34,8 @@ import (
 // shared are the parts that keep what the whole cluster shares. [New] makes them: a peer may lead before its machine's
 // parts are there.
 type shared struct {
+	imageUpdates *imageupdate.Updater
+
 	api         *apiserver.Server
 	secretsKeys *keyexchange.Exchange
 	authorities *authorities.Keeper
@@ -43,7 +46,8 @@ type shared struct {
 
 // valueProblem asks the rooms that parse the values of annotations.
 func valueProblem(key, value string) error {
-	return errors.Join(volume.CheckAnnotation(key, value), controller.CheckAnnotation(key, value))
+	return errors.Join(volume.CheckAnnotation(key, value), imageupdate.CheckAnnotation(key, value),
+		controller.CheckAnnotation(key, value))
 }
 
 // composeAPI makes the Kubernetes API.
@@ -53,6 +57,7 @@ func (p *Peer) composeAPI() (err error) {
 	for _, r := range id.Settings().Ranges() {
 		serviceCIDRs = append(serviceCIDRs, r.ServiceCIDR)
 	}
+	p.imageUpdates = newImageUpdates(p)
 	p.api, err = apiserver.New(apiserver.Config{
 		Store: p.store, Secrets: p.keys, Site: cfg.withPorts(p.roster.Site(cfg.DNS.LAN.Zone)), Alive: p.live.Alive,
 		ClientCAs: id.Pool, Revoked: p.remote.Revoked, TokenKeys: id.ServiceAccountKeys, OIDC: cfg.OIDC, Audit: cfg.Audit,
@@ -60,7 +65,7 @@ func (p *Peer) composeAPI() (err error) {
 		Kubelet: p.remote.Endpoint, KubeletPort: int(cfg.Ports.Kubelet), ConsolePath: console.Path,
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
 		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check,
-		ValueProblem: valueProblem, ClassProblem: volume.CheckClass,
+		ValueProblem: valueProblem, ClassProblem: volume.CheckClass, ImagePins: p.imageUpdates.Pin,
 		OwnKinds:      admission.Validators{delivery.Resource().GroupResource(): delivery.Admit},
 		UpdateProblem: func(annotations map[string]string) error { _, err := rollout.ParseWay(annotations); return err },
 		FrontProxy: func() (aggregation.FrontProxy, error) { // what the API shows to extension servers

@@ -82,6 +82,8 @@ type Config struct {
 	UpdateProblem func(annotations map[string]string) error
 	// ValueProblem says what to write instead of an annotation's value that cannot be parsed. It may be nil.
 	ValueProblem func(key, value string) error
+	// ImagePins may be nil.
+	ImagePins ImagePins
 	// ClassProblem says why the claims of a StorageClass get no volume; who creates it is warned. It may be nil.
 	ClassProblem func(*storagev1.StorageClass) error
 	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
@@ -127,6 +129,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerStorageWarnings(plugins, cfg.ClassProblem)
 	registerSizeLimit(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
+	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
 	registerOwnKinds(plugins, cfg.OwnKinds)
 	registerHolders(plugins, cfg)
@@ -143,6 +146,7 @@ func New(cfg Config) (admission.Interface, error) {
 		nodetaint.PluginName,
 		podsecurity.PluginName,
 		podOptionsName,
+		imagePinsName,
 		priority.PluginName,
 		defaulttolerationseconds.PluginName,
 		podtolerationrestriction.PluginName,

@@ -31,6 +31,8 @@ func (c *imageConfig) flags(f *pflag.FlagSet) {
 	f.StringSliceVar(&c.Pinned, "pinned-images", nil, "images that are never removed, as they are named in pods or with * for any characters")
 	f.BoolVar(&c.copies, "copy-images", true, "copy the images of pods that run elsewhere and could come to this peer")
 	f.StringVar(&c.copyRate, "image-copy-rate", "5Mi", "bytes a second at which --copy-images copies")
+	f.Var(cli.DurationOrZero(&c.CheckEvery, 24*time.Hour), "image-check-interval",
+		"how often the leader asks registries for newer images of running tags; 0: never")
 	f.StringToStringVar(&c.Handlers, "runtime-handlers", nil, "handlers of RuntimeClasses, HANDLER=SOCKET of a Podman service that was started with that OCI runtime")
 }
 
@@ -49,6 +51,9 @@ func (c *imageConfig) policy() (images.Policy, error) {
 func (c *imageConfig) validate() (err error) {
 	if c.Policy, err = c.policy(); err != nil {
 		return err
+	}
+	if c.CheckEvery != 0 && c.CheckEvery < time.Second {
+		return fmt.Errorf("--image-check-interval %s: it has to be 1s at least, or 0 for never", c.CheckEvery)
 	}
 	if c.High > 0 && c.Low > c.High {
 		return fmt.Errorf("--image-gc-high %d is below image-gc-low %d, down to which images are removed: set that lower, too", c.High, c.Low)

@@ -78,6 +78,8 @@ type Policy struct {
 	NoCopies bool
 	// CopyRate is at how many bytes a second it copies them; 0: 5 MiB, under half of a link of 100 Mbit/s.
 	CopyRate int64
+	// CheckEvery is how often this peer, while it leads, asks registries whether tags have moved; 0: never.
+	CheckEvery time.Duration
 }
 
 // WithDefaults is the policy with its zero fields filled in, or why it makes no sense.

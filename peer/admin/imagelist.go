@@ -16,6 +16,16 @@ type ImageList struct {
 	Images []Image `json:"images"`
 	// Silent are the peers that did not tell of theirs, and why.
 	Silent map[string]string `json:"silent,omitempty"`
+	// Newer are the images that registries have for the tags of running workloads.
+	Newer []NewerImage `json:"newer,omitempty"`
+}
+
+// NewerImage is what a workload's tag stands for at its registry, while the workload runs another image.
+type NewerImage struct {
+	ImageUse
+	Digest string `json:"digest"`
+	// Waits is why it is not taken, if the workload asks for it.
+	Waits string `json:"waits,omitempty"`
 }
 
 // Image is one that peers have or should have. The same name is on several if they differ, also by architecture.
@@ -71,7 +81,12 @@ func (s *Server) listImages(w http.ResponseWriter, r *http.Request) {
 		})
 	}
 	all.Wait()
-	s.reply(w, ImageList{Images: mergeImages(parts), Silent: silent}, nil)
+	list := ImageList{Images: mergeImages(parts), Silent: silent}
+	var err error
+	if s.Images.Newer != nil {
+		list.Newer, err = s.Images.Newer()
+	}
+	s.reply(w, list, err)
 }
 
 func (s *Server) imagesOf(ctx context.Context, p PeerInfo) ([]Image, error) {

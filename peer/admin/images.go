@@ -17,6 +17,8 @@ type Images struct {
 	Load func(context.Context, io.Reader) ([]string, error)
 	// List has this peer's images, and a row without an id for each use whose image it should have and has not.
 	List func(context.Context) []Image
+	// Newer has the images whose tag has moved. It may be nil.
+	Newer func() ([]NewerImage, error)
 	// Spool is a directory with room for an archive.
 	Spool string
 }

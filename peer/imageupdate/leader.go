@@ -55,6 +55,9 @@ func (l *leader) reconcile(ctx context.Context, all bool) error {
 	}
 	byWorkload := map[workload][]*entry{}
 	for u, e := range entries {
+		if now[u] == nil {
+			e.Running = nil // so that the next pod is checked
+		}
 		if now[u] == nil || l.Every == 0 {
 			e.Newer, e.Failure = "", ""
 		}
