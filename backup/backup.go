@@ -17,9 +17,11 @@ import (
 )
 
 // Versions of what is in the file. The second has encrypted Secrets, which programs that know only the first cannot read.
+// The third names restic snapshots, and has no files of volumes.
 const (
-	plainFormat = 1
-	format      = 2
+	plainFormat  = 1
+	format       = 2
+	resticFormat = 3
 )
 
 // The parts of the file, in this order. The last one may be missing if no volumes follow.
@@ -41,10 +43,18 @@ type Info struct {
 	SecretsKeys []string `json:"secretsKeys,omitempty"`
 	// Scheduled: the schedule made it, and may delete it. Otherwise a person did, or a program that did not tell.
 	Scheduled bool `json:"scheduled,omitempty"`
-	// Volumes are those whose files follow the state.
+	// Volumes are those whose files follow the state, or are in Restic.
 	Volumes []Volume `json:"volumes,omitempty"`
+	// Restic has the files of Volumes; nil: they are in this file.
+	Restic *Repository `json:"restic,omitempty"`
 	// Sum is the checksum of the identity, the state and the keys, for [Salvage]; "": an earlier version made it.
 	Sum string `json:"crc64,omitempty"`
+}
+
+// Repository is one of restic. It has no ID if it could not be opened.
+type Repository struct {
+	Address string `json:"address"` // without a password
+	ID      string `json:"id"`
 }
 
 // Backup is all of it but the files of volumes, in memory.
@@ -60,7 +70,7 @@ type Backup struct {
 	// StateUnchecked: [Salvage] may have missed damage to the state. Unencrypted backups of earlier versions have only
 	// one checksum for that, which is of the whole file.
 	StateUnchecked bool
-	// Files opens a tar archive of a volume's files to be written; needed if there are Volumes. If it fails, or reading does,
+	// Files opens a tar archive of a volume's files to be written; needed for Volumes, unless Restic has them. If it fails, or reading does,
 	// the backup is made without them, and the volume says why.
 	Files func(Volume) (io.ReadCloser, error)
 	// Deleted is asked when the files of a volume cannot be read: whether it has been deleted meanwhile. nil: none is.
@@ -74,7 +84,7 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 		return err
 	}
 	level := zstd.SpeedDefault
-	if len(b.Volumes) > 0 {
+	if len(b.inside()) > 0 {
 		level = zstd.SpeedFastest
 	}
 	z, err := zstd.NewWriter(sealed, zstd.WithEncoderCRC(true), zstd.WithEncoderLevel(level))
@@ -84,6 +94,9 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 	b.Format = plainFormat
 	if len(b.SecretsKeys) > 0 {
 		b.Format = format
+	}
+	if b.Restic != nil {
+		b.Format = resticFormat
 	}
 	b.Sum = sumOf(b.Identity, b.State, b.Keys)
 	info, err := json.MarshalIndent(b.Info, "", "  ")
@@ -113,7 +126,7 @@ func (b *Backup) Write(w io.Writer, key *Key) (err error) {
 func (b *Backup) Open(key *Key) (file io.ReadCloser, atMost int64) {
 	r, w := io.Pipe()
 	atMost = int64(len(b.State)+len(b.Identity)+len(b.Keys)) + 1<<20
-	for _, v := range b.Volumes {
+	for _, v := range b.inside() {
 		atMost += 2 * max(v.Size, v.Used) // files may not be compressible, and a local volume may have more than its claim says
 	}
 	go func() { w.CloseWithError(b.Write(w, key)) }()

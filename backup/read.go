@@ -104,7 +104,7 @@ func scan(r io.Reader, key *Key, visit Visitor, salvage bool) (*Backup, error) {
 		if err := b.readPart(io.TeeReader(t, head), h, visit); err != nil {
 			return nil, fmt.Errorf("the backup is damaged: read %s: %w", part, err)
 		}
-		if b.Format > format {
+		if b.Format > resticFormat {
 			return nil, fmt.Errorf("the backup was made by a newer program (%s): use that one", b.Version)
 		}
 	}

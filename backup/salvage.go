@@ -30,7 +30,7 @@ func (b *Backup) salvageVolumes(t *tar.Reader, head hash.Hash, each func(v Volum
 	}
 	b.StateUnchecked = b.Sum == "" && b.OpenedWith == ""
 	lost := false // the place in the tar file
-	for i := range b.Volumes {
+	for i := range b.inside() {
 		v := &b.Volumes[i]
 		if lost {
 			v.Lacks = "they are behind the place where the file is damaged or cut off"

@@ -20,6 +20,10 @@ type Volume struct {
 	// Bytes are in the archive of its files, and Sum is that archive's checksum.
 	Bytes int64  `json:"bytes"`
 	Sum   string `json:"crc64,omitempty"`
+	// Snapshot is restic's, if [Info.Restic] has the files. It has so many regular Files, with Bytes in them, and Sum
+	// only tells it from others.
+	Snapshot string `json:"snapshot,omitempty"`
+	Files    int64  `json:"files,omitempty"`
 	// Lacks is why the backup does not have its files; "": it has them.
 	Lacks string `json:"lacks,omitempty"`
 	// Transient: it lacks them because it was created or deleted while the backup was made, which is no failure.
@@ -46,12 +50,20 @@ const (
 	piece = 4 << 20
 )
 
+// inside are the volumes that have their place in the file itself: all or none.
+func (i *Info) inside() []Volume {
+	if i.Restic != nil {
+		return nil
+	}
+	return i.Volumes
+}
+
 func sum() hash.Hash { return crc64.New(crc64.MakeTable(crc64.ECMA)) }
 
 // writeVolumes writes what Files has of the volumes, and notes in them what came of it.
 func (b *Backup) writeVolumes(t *tar.Writer) error {
 	buf := make([]byte, piece)
-	for i := range b.Volumes {
+	for i := range b.inside() {
 		v := &b.Volumes[i]
 		v.Bytes, v.Sum, v.Lacks, v.Transient = 0, "", "", false
 		files, err := b.Files(*v)
@@ -64,7 +76,7 @@ func (b *Backup) writeVolumes(t *tar.Writer) error {
 			return err
 		}
 		if err != nil {
-			b.noteLack(v, err)
+			b.NoteLack(v, err)
 		}
 		end, err := json.Marshal(v)
 		if err == nil {
@@ -77,8 +89,8 @@ func (b *Backup) writeVolumes(t *tar.Writer) error {
 	return nil
 }
 
-// noteLack notes why the files of a volume could not be read.
-func (b *Backup) noteLack(v *Volume, cause error) {
+// NoteLack notes why the files of a volume could not be read.
+func (b *Backup) NoteLack(v *Volume, cause error) {
 	if v.Lacks = cause.Error(); b.Deleted == nil {
 		return
 	}
@@ -143,7 +155,7 @@ func (b *Backup) writePart(t *tar.Writer, name string, data []byte) error {
 
 // readVolumes reads what writeVolumes has written. each may leave a part of the files unread.
 func (b *Backup) readVolumes(t *tar.Reader, each func(v Volume, files io.Reader) error) error {
-	for i := range b.Volumes {
+	for i := range b.inside() {
 		f := &files{tar: t, volume: &b.Volumes[i], sum: sum()}
 		f.err = f.next()
 		if f.err == nil && each != nil {

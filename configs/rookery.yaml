@@ -113,6 +113,11 @@
 # Whether the keys of Secrets are in backups: in encrypted ones (auto), in all, or in none, where you keep a copy elsewhere.
 #backup-secrets-keys: auto    # "yes", "no"
 #backup-volumes: true         # have the files of all volumes, too. Default: false
+# Or send only what changed in them, to a restic repository: a directory that every peer has, s3:https://HOST/BUCKET,
+# sftp:USER@HOST:/PATH or rest:https://HOST/PATH. Every peer needs restic. Default: none.
+#backup-restic: /mnt/nas/restic
+#backup-restic-password-file: /etc/rookery/restic.password
+#backup-restic-append-only: true    # never forget or prune there. Default: false
 
 # Labels of this peer's Node, for nodeSelector and affinity.
 #labels: {disk: ssd}

@@ -20,6 +20,22 @@ const readPrefix = "read-"
 // Now returns the files of a volume as they are at this moment; pods may go on writing.
 // Only its home has them. The caller calls done when it has read them.
 func (c *Copier) Now(ctx context.Context, name string) (path string, done func() error, err error) {
+	return c.lendToReader(ctx, name, false)
+}
+
+// Snapshot is [Copier.Now] for who changes no file. The path is that of the snapshot itself, so nothing is copied, and
+// a file that has not changed has the inode that it had the last time.
+func (c *Copier) Snapshot(ctx context.Context, name string) (path string, done func() error, err error) {
+	return c.lendToReader(ctx, name, true)
+}
+
+// finder is a store that tells where a snapshot is.
+type finder interface {
+	Find(name, id string) (string, error)
+}
+
+func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
+	path string, done func() error, err error) {
 	if err := c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Readable(v, name) }); err != nil {
 		return "", nil, fmt.Errorf("volume %s: %w", name, err)
 	}
@@ -29,7 +45,12 @@ func (c *Copier) Now(ctx context.Context, name string) (path string, done func()
 	}
 	reading := readPrefix + strings.ToLower(rand.Text())
 	done = func() error { return store.Remove(context.WithoutCancel(ctx), reading) }
-	if _, err = c.lend(ctx, store, name, "", reading); err == nil {
+	if shelf, ok := store.(finder); ok && readOnly {
+		var id string
+		if id, err = c.cloneSnapshot(ctx, store, name, "", reading); err == nil {
+			path, err = shelf.Find(reading, id)
+		}
+	} else if _, err = c.lend(ctx, store, name, "", reading); err == nil {
 		path, err = store.Path(reading)
 	}
 	if err != nil {
@@ -40,6 +61,15 @@ func (c *Copier) Now(ctx context.Context, name string) (path string, done func()
 
 // lend gives another volume the files of a snapshot, and returns its ID; "": those that the volume has now.
 func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, id, to string) (string, error) {
+	id, err := c.cloneSnapshot(ctx, store, name, id, to)
+	if err != nil {
+		return "", err
+	}
+	return id, store.Restore(ctx, to, id)
+}
+
+// cloneSnapshot is lend without the files: the other volume gets only the snapshot.
+func (c *Copier) cloneSnapshot(ctx context.Context, store volume.Snapshotter, name, id, to string) (string, error) {
 	err := c.holding(ctx, func() error {
 		c.mu.Lock()
 		l := c.state.local[name]
@@ -54,10 +84,7 @@ func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, id, t
 		}
 		return store.Clone(ctx, to, name, id)
 	}, name)
-	if err != nil {
-		return "", err
-	}
-	return id, store.Restore(ctx, to, id)
+	return id, err
 }
 
 // Begin gives a volume that is being made here the files with which it begins ([volume.Source]).

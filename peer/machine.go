@@ -117,6 +117,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	nodes := core.Nodes().Lister()
 	p.volumes, err = volumes.New(volumes.Config{
 		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),
+		Restic: cfg.Backups.Restic, ResticDir: filepath.Join(cfg.DataDir, "restic"),
 		CopyLimit: cfg.CopyLimit, Eviction: cfg.Pods.Resources.Eviction, Freezer: cfg.Engine.Freezer,
 		API: p.api, Agent: &p.agent, Remote: p.remote, Liveness: p.live, Sync: p.store.Sync, Log: p.log,
 		Peers:    func() map[string]lifecycle.Peer { return p.roster.VolumePeers(nodes) },
@@ -136,7 +137,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	})
 	p.backups = schedule.New(schedule.Config{
 		Settings: cfg.Backups, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
-		Restoring: p.volumes.Restoring,
+		Restoring: p.volumes.Restoring, Restic: p.volumes,
 	})
 	return nil
 }

@@ -45,7 +45,7 @@ type Contents struct {
 	Secrets int // that were decrypted
 	// Locked are the Secrets whose key is missing, as NAMESPACE/NAME.
 	Locked []string
-	// Files is what the archives have, by the name of their volume.
+	// Files is what the archives have, by the name of their volume. One that is in restic is here once it has been read.
 	Files map[string]archive.Contents
 	// Unsaved are the claims with a volume of the cluster's own that was not to be in the backup, as NAMESPACE/NAME.
 	Unsaved []string
@@ -159,6 +159,7 @@ func (c *Contents) judgeVolumes(broken map[string]error) {
 		case c.volumes[v.Name] == nil: // so nothing in the state needs its files
 			v.Lacks, v.Transient = "it was created or deleted while the backup was made", true
 		case v.Lacks != "":
+		case c.Restic != nil: // see [File.Verify]
 		case !read:
 			v.Lacks = "its archive is empty"
 		case err != nil:

@@ -10,6 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 
 // File is a stored backup. Each method reads it anew from its beginning, with Key instead of the key of its [Options].
@@ -18,6 +19,8 @@ type File struct {
 	Key     *backup.Key // nil: none
 	// Progress wraps the file while it is read, and is closed with it; nil: none. A size of 0 is not known.
 	Progress func(label string, size int64, file io.ReadCloser) io.ReadCloser
+	// Restic reads all files of a volume in a restic repository, for [File.Verify]; nil: they are not read.
+	Restic func(ctx context.Context, in backup.Repository, v backup.Volume) error
 }
 
 func (f File) open(ctx context.Context) (io.ReadCloser, error) {
@@ -69,16 +72,41 @@ func (f File) ReadState(ctx context.Context, o Options) (*backup.Backup, error) 
 func (f File) Verify(ctx context.Context, secretsKeys []keyring.Key) (*Contents, error) {
 	contents, damage := f.Read(ctx, Options{SecretsKeys: secretsKeys})
 	if damage == nil {
+		if err := f.verifyRestic(ctx, contents); err != nil {
+			return nil, err
+		}
 		return contents, contents.Lacking()
 	}
 	if !errors.Is(damage, backup.ErrDamaged) {
 		return nil, damage
 	}
 	contents, err := f.Read(ctx, Options{SecretsKeys: secretsKeys, Salvage: true})
+	if err == nil {
+		err = f.verifyRestic(ctx, contents)
+	}
 	if err != nil {
 		return nil, errors.Join(damage, err)
 	}
 	return contents, errors.Join(damage, contents.Lacking())
+}
+
+// verifyRestic notes in c what has come of reading its volumes' snapshots. The error is that of ctx.
+func (f File) verifyRestic(ctx context.Context, c *Contents) error {
+	if c.Restic == nil || f.Restic == nil {
+		return nil
+	}
+	for i := range c.Volumes {
+		v := &c.Volumes[i]
+		if v.Lacks != "" {
+			continue
+		}
+		if err := f.Restic(ctx, *c.Restic, *v); err != nil {
+			v.Lacks = err.Error()
+		} else {
+			c.Files[v.Name] = archive.Contents{Files: v.Files, Bytes: v.Bytes}
+		}
+	}
+	return context.Cause(ctx)
 }
 
 // ReadSecretsKeys reads a user's copy of the keys of Secrets; none if path is "".

@@ -27,12 +27,14 @@ var (
 	errEnough = errors.New("no other volume waits")
 )
 
-// Filler puts the files in a backup into volumes. All fields are required.
+// Filler puts the files in a backup into volumes. All fields but Restic are required.
 type Filler struct {
 	From File
 	// Fill unpacks a tar archive into a PersistentVolume, wholly or not at all.
 	Fill func(ctx context.Context, volume string, files io.Reader) error
-	Out  io.Writer // is told of each volume, for a person
+	// Restic is Fill for the files of v that are in a restic repository; nil: such a backup fills nothing.
+	Restic func(ctx context.Context, volume string, in backup.Repository, v backup.Volume) error
+	Out    io.Writer // is told of each volume, for a person
 }
 
 // Awaiting fills the volumes that await their files since a whole cluster was restored: those of claims
@@ -129,10 +131,28 @@ func (f Filler) Targets(ctx context.Context, targets map[string]Target) error {
 		failed = append(failed, err)
 	case err == nil:
 		for _, name := range slices.Sorted(maps.Keys(waiting)) {
-			failed = append(failed, stillWaits(b, name, waiting[name].Claim))
+			if failed = append(failed, f.fromRestic(ctx, b, name, waiting[name])); ctx.Err() != nil {
+				return errors.Join(append(failed, context.Cause(ctx))...)
+			}
 		}
 	}
 	return errors.Join(failed...)
+}
+
+// fromRestic fills a target whose files were not in the file itself, or says why it still waits.
+func (f Filler) fromRestic(ctx context.Context, b *backup.Backup, name string, target Target) error {
+	i := slices.IndexFunc(b.Volumes, func(v backup.Volume) bool { return v.Name == name && v.Lacks == "" })
+	if b.Restic == nil || i < 0 {
+		return stillWaits(b, name, target.Claim)
+	}
+	if f.Restic == nil {
+		return fmt.Errorf("claim %s still waits: its files are in a restic repository", target.Claim)
+	}
+	fmt.Fprintf(f.Out, "Filling the volume of claim %s, from restic snapshot %.8s\n", target.Claim, b.Volumes[i].Snapshot)
+	if err := f.Restic(ctx, target.Volume, *b.Restic, b.Volumes[i]); err != nil {
+		return fmt.Errorf("fill the volume of claim %s: %w", target.Claim, err)
+	}
+	return nil
 }
 
 // stillWaits says why a backup that was read to its end has not filled a volume.

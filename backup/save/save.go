@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/keyring"
@@ -49,6 +50,8 @@ type Request struct {
 	// Named are the claims (NAMESPACE/NAME) that were asked for by name. The backup lacks one that is deleted while it
 	// is made, whereas that is no failure for others.
 	Named []string
+	// Restic gets the files of the volumes; nil: they are in the file.
+	Restic restic.Cluster
 }
 
 // Saved is a backup that has been stored.
@@ -141,8 +144,14 @@ func (s Saver) addVolumes(ctx context.Context, b *backup.Backup, r Request) erro
 		}
 		return s.Cluster.VolumeDeleted(ctx, v.Name)
 	}
-	b.Volumes, err = r.Volumes(all)
-	return err
+	if b.Volumes, err = r.Volumes(all); err != nil || r.Restic == nil {
+		return err
+	}
+	fmt.Fprintln(s.Out, "Saving the files of volumes with restic, on the peers that have them")
+	return restic.SaveAll(ctx, r.Restic, b, func(v backup.Volume, saved restic.Saved) {
+		fmt.Fprintf(s.Out, "Saved claim %s as restic snapshot %.8s (files: %d, read: %d, new data: %.1f MB)\n",
+			v.Claim, saved.Snapshot, saved.Files, saved.Read, float64(saved.Added)/1e6)
+	})
 }
 
 func (s Saver) watch(label string, size int64, r io.ReadCloser) io.ReadCloser {

@@ -19,8 +19,8 @@ type Problem struct {
 // Problems are what is wrong with the settings and the newest backups, from this peer's copy of the store.
 func (s *Scheduler) Problems() (all []Problem) {
 	to := s.cfg.Settings
-	if to.To == "" {
-		return nil
+	if all = s.resticProblems(); to.To == "" {
+		return all
 	}
 	if to.Key == nil && to.SecretsKeys == KeysAuto {
 		all = append(all, Problem{

@@ -25,6 +25,8 @@ type record struct {
 	Lacks string `json:"lacks,omitempty"`
 	// Failed says why none was made at the last try; "": one was.
 	Failed string `json:"failed,omitempty"`
+	// Restic says why the repository could not be pruned or checked after the newest backup; "": it could.
+	Restic string `json:"restic,omitempty"`
 }
 
 // outdated are those of the names, the oldest first, that can go; the newest whole backup stays as long as none is

@@ -29,12 +29,13 @@ type Taker interface {
 type ReadBack func(ctx context.Context, store blobstore.Store, name string, key *backup.Key) (
 	volumes []backup.Volume, verified bool, err error)
 
-// Config is what a [Scheduler] needs; all but Settings and Restoring is required.
+// Config is what a [Scheduler] needs; all but Settings, Restoring and Restic is required.
 type Config struct {
 	Settings Settings
 	Taker    Taker
 	Store    raftstore.Store // has the record
 	ReadBack ReadBack
+	Restic   Restic // is needed if the settings name a repository
 	// Restoring tells whether the files of a volume are still in a backup: then none is deleted.
 	Restoring func(context.Context) (bool, error)
 	Log       *slog.Logger // without a component
@@ -105,10 +106,11 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if err != nil {
 		return 0, err
 	}
-	if err := s.prune(ctx, store, names, b); err != nil {
+	deleted, err := s.prune(ctx, store, names, b)
+	if err != nil {
 		return 0, err
 	}
-	return to.Every, nil
+	return to.Every, s.maintainRestic(ctx, b, names, deleted)
 }
 
 // save takes a backup and stores it.
@@ -121,7 +123,7 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 	if b.Island {
 		return nil, errors.New("there is no quorum")
 	}
-	if to.Volumes {
+	if to.Volumes || to.Restic.Address != "" {
 		reading, stop := context.WithCancel(ctx)
 		defer stop()
 		if err := s.cfg.Taker.AddVolumes(reading, b); err != nil {
@@ -129,6 +131,9 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 		}
 	}
 	b.Scheduled = true
+	if err := s.saveToRestic(ctx, b); err != nil {
+		return nil, err
+	}
 	verified, err := s.putVerified(ctx, store, b)
 	if err != nil {
 		return nil, err
@@ -139,7 +144,8 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 }
 
 // prune records that b was stored, and then deletes those of the earlier ones that can go.
-func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []string, b *backup.Backup) error {
+func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []string, b *backup.Backup) (
+	deleted []string, err error) {
 	name := b.Name(s.cfg.Settings.Key)
 	r, err := s.note(ctx, func(r *record) {
 		r.reconcile(earlier, b.Cluster)
@@ -152,20 +158,21 @@ func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []
 		}
 	})
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if s.cfg.Restoring != nil {
 		if restoring, err := s.cfg.Restoring(ctx); err != nil || restoring {
-			return err
+			return nil, err
 		}
 	}
 	for _, old := range r.outdated(backup.Old(slices.Compact(append(earlier, name)), b.Cluster, s.cfg.Settings.Keep)) {
 		if err := store.Remove(ctx, old); err != nil {
-			return err
+			return nil, err
 		}
+		deleted = append(deleted, old)
 		s.cfg.Log.Info("old backup deleted", "component", "backup", "name", old, "keep", s.cfg.Settings.Keep)
 	}
-	return nil
+	return deleted, nil
 }
 
 // putVerified stores a backup and reads it back, where the store allows that. A file that cannot be restored is

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/restic"
 )
 
 // Settings say where backups go, how often, and what is in them. The zero value makes none.
@@ -16,6 +17,8 @@ type Settings struct {
 	SecretsKeys SecretsKeys
 	// Volumes has them have the files of all volumes.
 	Volumes bool
+	// Restic gets the files of all volumes instead, if it has an address.
+	Restic restic.Settings
 }
 
 // SecretsKeys is where the keys of Secrets are in relation to backups.

@@ -29,6 +29,9 @@ type backupConfig struct {
 	// SecretsKeys is a peer.SecretsKeys, or "auto".
 	SecretsKeys string
 	Volumes     bool
+
+	Restic, ResticPasswordFile string
+	ResticAppendOnly           bool
 }
 
 func (c *backupConfig) flags(f *pflag.FlagSet) {
@@ -38,14 +41,17 @@ func (c *backupConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.KeyFile, "backup-key-file", "", "file with the passphrase, or the public key of age-keygen, that encrypts them")
 	f.StringVar(&c.SecretsKeys, "backup-secrets-keys", "auto", "whether the keys of Secrets are in backups: auto (in encrypted ones), yes, or no (you keep them elsewhere)")
 	f.BoolVar(&c.Volumes, "backup-volumes", false, "save the files of all volumes, too")
+	f.StringVar(&c.Restic, "backup-restic", "", "restic repository that gets the files of all volumes, so that only what changed is sent: a directory that every peer has, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or rest:https://HOST/PATH; the same on every peer")
+	f.StringVar(&c.ResticPasswordFile, "backup-restic-password-file", "", "file with the password of that repository")
+	f.BoolVar(&c.ResticAppendOnly, "backup-restic-append-only", false, "never forget or prune in that repository")
 }
 
 func (c *backupConfig) backups() (peer.Backups, error) {
 	out := peer.Backups{To: c.To, Every: c.Every, Keep: c.Keep, Volumes: c.Volumes}
-	if c.To == "" {
-		return out, nil
-	}
 	var err error
+	if out.Restic, err = c.restic(); err != nil || c.To == "" {
+		return out, err
+	}
 	if out.SecretsKeys, err = secretsKeysIn(c.SecretsKeys); err != nil {
 		return out, fmt.Errorf("backup-secrets-keys: %w", err)
 	}

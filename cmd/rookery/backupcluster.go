@@ -62,10 +62,14 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 	if err := peer.Restore(cfg.DataDir, cfg.secretsKeys(), name, []netip.Addr{addr}, b, keys); err != nil {
 		return fmt.Errorf("restore the cluster: %w", err)
 	}
+	fill := "--volumes"
+	if b.Restic != nil && cfg.Backup.Restic == "" && o.restic.passwordFile == "" {
+		fill += " --restic-password-file FILE"
+	}
 	_, err = fmt.Fprintf(out, `This machine is %s now, the first peer of cluster %s as it was %s ago.
   Start it:                  rookery up
   Then join the others:      rookery token create   (prints what to type there)
-%s`, name, b.Cluster, ago(time.Since(b.Made)), nextForVolumes(b.Volumes, o.command("--volumes")))
+%s`, name, b.Cluster, ago(time.Since(b.Made)), nextForVolumes(b.Volumes, o.command(fill)))
 	return err
 }
 

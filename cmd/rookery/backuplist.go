@@ -100,6 +100,9 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 		}
 		fmt.Fprintf(w, "Secrets\t%s\n", where)
 	}
+	if b.Restic != nil && b.Restic.Address != "" {
+		fmt.Fprintf(w, "Files of volumes\tin the restic repository %s\n", b.Restic.Address)
+	}
 	if b.Island {
 		fmt.Fprintln(w, "Without quorum\twhat other peers had written last may be missing")
 	}
@@ -117,6 +120,9 @@ func describeVolumes(all []backup.Volume, out io.Writer) error {
 	fmt.Fprintln(w, "\nCLAIM\tVOLUME\tFILES")
 	for _, v := range all {
 		files := resource.NewQuantity((v.Bytes+1023)>>10<<10, resource.BinarySI).String()
+		if v.Snapshot != "" {
+			files += fmt.Sprintf(", in snapshot %.8s", v.Snapshot)
+		}
 		if v.Lacks != "" {
 			files = "missing: " + strings.ReplaceAll(v.Lacks, "\n", "; ")
 		}

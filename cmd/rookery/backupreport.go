@@ -47,8 +47,8 @@ func reportOnProof(c *restore.Contents, flaw error) backupReport {
 		r.Proof.Error = flaw.Error()
 	}
 	for _, v := range c.Volumes {
-		if v.Lacks == "" {
-			r.Proof.Claims[v.Claim] = provedClaim(c.Files[v.Name])
+		if files, read := c.Files[v.Name]; read && v.Lacks == "" {
+			r.Proof.Claims[v.Claim] = provedClaim(files)
 		}
 	}
 	return r

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/peer"
@@ -21,6 +22,7 @@ type restoreOptions struct {
 	withoutSecrets bool
 	salvage        bool
 	peer           string // that gets the volumes
+	restic         resticOptions
 
 	name    string   // of the first peer; "": that of the configuration
 	volumes []string // claims to fill after a whole cluster was restored
@@ -56,6 +58,9 @@ A backup that is not encrypted has no keys of Secrets as a rule. Give what
 	c.RunE = func(c *cobra.Command, args []string) error {
 		o.file, o.peer = args[0], peerArgument(o.peer)
 		if err := o.validate(); err != nil {
+			return err
+		}
+		if err := o.restic.validate(); err != nil {
 			return err
 		}
 		progress := &meter{errOut: c.ErrOrStderr()}
@@ -124,7 +129,8 @@ func (o *restoreOptions) flags(c *cobra.Command) {
 	cli.DryRunFlag(c, &o.dryRun, "only show what --namespace or --claim would do")
 	f.BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	f.BoolVar(&o.salvage, "salvage", false, "restore what is whole in a damaged backup")
-	cli.Group(f, "The backup", "key-file", "secrets-keys", "without-secrets", "salvage")
+	o.restic.flags(f)
+	cli.Group(f, "The backup", "key-file", "secrets-keys", "without-secrets", "salvage", "restic", "restic-password-file")
 	cli.Group(f, "Into a running cluster", "namespace", "claim", "as", "empty-volumes", "dry-run", "output", "yes")
 	cli.Group(f, "A lost cluster", "name", "volumes")
 	cli.Group(f, "Volumes", "peer")
@@ -142,7 +148,7 @@ func (o *restoreOptions) command(flags string) string {
 	if o.salvage {
 		line += " --salvage"
 	}
-	return line
+	return line + o.restic.again()
 }
 
 // partHint is for who wants something back, and has asked for the restore of a lost cluster.
@@ -153,7 +159,16 @@ func (o *restoreOptions) partHint() string {
 
 // filler puts the files of the backup into the volumes of the cluster that client reaches.
 func (o *restoreOptions) filler(client volumeClient, file restore.File, out io.Writer) restore.Filler {
-	return restore.Filler{From: file, Out: out, Fill: func(ctx context.Context, volume string, files io.Reader) error {
-		return client.transfer().Fill(ctx, volume, o.peer, files)
-	}}
+	return restore.Filler{From: file, Out: out,
+		Fill: func(ctx context.Context, volume string, files io.Reader) error {
+			return client.transfer().Fill(ctx, volume, o.peer, files)
+		},
+		Restic: func(ctx context.Context, volume string, in backup.Repository, v backup.Volume) error {
+			request, err := o.restic.restore(volume, in, v)
+			if err != nil {
+				return err
+			}
+			return client.transfer().FillBy(ctx, volume, o.peer, func() error { return client.RestoreFromRestic(ctx, request) })
+		},
+	}
 }

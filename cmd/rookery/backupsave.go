@@ -19,6 +19,7 @@ import (
 type saveOptions struct {
 	keyFile, secretsKeys string
 	volumes              []string
+	restic               bool
 	namespaces           *cli.Namespaces
 	output               *cli.Output
 }
@@ -33,7 +34,8 @@ by file, so scale a database on that to 0 first. The file is read back afterward
 		Example: `  rookery backup save /mnt/usb --key-file /root/backup.key
   rookery backup save /mnt/usb --volumes
   rookery backup save /mnt/usb --volumes=shop/data,shop/photos
-  rookery backup save /mnt/usb --volumes -n shop`}
+  rookery backup save /mnt/usb --volumes -n shop
+  rookery backup save /mnt/nas/rookery --volumes --restic`}
 	o := &saveOptions{namespaces: cli.NamespaceFilter(c), output: cli.OutputFlag(c)}
 	c.RunE = func(c *cobra.Command, args []string) error { return o.run(c, args[0]) }
 	f := c.Flags()
@@ -43,6 +45,8 @@ by file, so scale a database on that to 0 first. The file is read back afterward
 	f.StringSliceVar(&o.volumes, "volumes", nil,
 		"save the files of volumes, too: all, or those of some claims (=[NAMESPACE/]NAME,…)")
 	f.Lookup("volumes").NoOptDefVal = peer.AllVolumes
+	f.BoolVar(&o.restic, "restic", false,
+		"with --volumes: send what changed to the peers' backup-restic, instead of putting the files into the backup")
 	f.Lookup("namespace").Usage = "with --volumes: only those of this namespace; objects are saved of all"
 	return c
 }
@@ -55,6 +59,9 @@ func (o *saveOptions) run(c *cobra.Command, target string) error {
 	client, err := dialVolumes()
 	if err != nil {
 		return err
+	}
+	if o.restic {
+		request.Restic = client
 	}
 	ctx, stop := untilHangup(c.Context())
 	defer stop()
@@ -83,6 +90,9 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 	if len(o.volumes) == 0 && o.namespaces.Only() != "" {
 		return r, errors.New("-n is for --volumes: a backup has the objects of all namespaces, " +
 			"and `rookery backup restore --namespace` brings one of them back")
+	}
+	if len(o.volumes) == 0 && o.restic {
+		return r, errors.New("--restic is for --volumes: give that too")
 	}
 	if r.Key, err = keyFrom(o.keyFile); err != nil {
 		return r, err

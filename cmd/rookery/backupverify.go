@@ -20,11 +20,13 @@ const stateUnchecked = "Not verified: that the objects are undamaged. The versio
 
 func backupVerifyCommand() *cobra.Command {
 	var keyFile, keysFrom string
+	var repository resticOptions
 	c := &cobra.Command{Use: "verify FILE|s3://BUCKET/FILE", Short: "Prove that a backup can be restored",
 		Args: cobra.ExactArgs(1),
 		Long: `Reads a backup as a restore does, and writes nothing: it checks all checksums, the cluster's
 identity and its state, decrypts the Secrets, and reads every file of every volume. It needs no
-cluster. It fails if the backup is damaged or lacks a volume that it was to have.`,
+cluster. It fails if the backup is damaged or lacks a volume that it was to have. Volumes in a
+restic repository are read by this machine's restic.`,
 		Example: `  rookery backup verify /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst
   rookery backup verify rookery-5f3a9c01-20261220-030000.tar.zst.age --key-file backup.key -o json`}
 	output := cli.OutputFlag(c)
@@ -37,6 +39,10 @@ cluster. It fails if the backup is damaged or lacks a volume that it was to have
 		if err != nil {
 			return err
 		}
+		if err := repository.validate(); err != nil {
+			return err
+		}
+		file.Restic = repository.verify
 		contents, flaw := file.Verify(c.Context(), keys)
 		if contents == nil {
 			return flaw
@@ -52,6 +58,7 @@ cluster. It fails if the backup is damaged or lacks a volume that it was to have
 	}
 	c.Flags().StringVar(&keyFile, "key-file", "", keyFileUsage)
 	c.Flags().StringVar(&keysFrom, "secrets-keys", "", secretsKeysUsage)
+	repository.flags(c.Flags())
 	return cli.Local(c)
 }
 
@@ -86,7 +93,11 @@ func describeProof(c *restore.Contents, out io.Writer) {
 		if v.Lacks != "" {
 			continue
 		}
-		files := c.Files[v.Name]
+		files, read := c.Files[v.Name]
+		if !read && c.Restic != nil {
+			fmt.Fprintf(out, "Not verified: the files of claim %s in restic. `rookery backup verify` reads them.\n", v.Claim)
+			continue
+		}
 		unit := int64(1 << 10)
 		if files.Bytes >= 10<<20 {
 			unit = 1 << 20

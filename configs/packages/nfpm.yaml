@@ -31,7 +31,7 @@ scripts:
 overrides:
   deb:
     depends: [podman, "runc | crun", conmon, catatonit, nftables, iproute2]
-    recommends: [btrfs-progs, nfs-common]
+    recommends: [btrfs-progs, nfs-common, restic]
   rpm:
     depends: [podman, conmon, catatonit, nftables, iproute]
-    recommends: [nfs-utils]
+    recommends: [nfs-utils, restic]

@@ -57,6 +57,9 @@ func commandRoutes() []route {
 		{"POST " + v1 + "site/pulls", both, audited},
 		{"GET " + v1 + "archives/{volume}", both, audited},
 		{"PUT " + v1 + "archives/{volume}", both, audited},
+		{"POST " + v1 + "restic/repository", admins, audited},
+		{"POST " + v1 + "restic/snapshots", both, audited},
+		{"POST " + v1 + "restic/restores", both, audited},
 		{"GET " + v1 + "crashes", both, audited}, // the last lines of logs
 		{"GET " + v1 + "crashes/self", both, audited},
 		{"GET " + v1 + "diagnoses/{peer}", both, audited},

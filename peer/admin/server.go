@@ -100,6 +100,7 @@ func (s *Server) Handler() http.Handler {
 	s.handleGossipKey(mux)
 	s.handleAlerts(mux)
 	s.handleKept(mux)
+	s.handleRestic(mux)
 	s.handleSite(mux)
 	if s.Problems != nil {
 		mux.Handle(Prefix+"problems/", s.Problems)

@@ -30,6 +30,8 @@ type Volumes struct {
 	// Read writes a tar archive of the files that this peer has, Fill unpacks one into an empty volume.
 	Read func(ctx context.Context, volume string, w io.Writer) error
 	Fill func(ctx context.Context, volume string, r io.Reader) error
+	// Restic saves and restores volumes in the repository of backups.
+	Restic Restic
 }
 
 // readVolume answers with a tar archive, from the peer that has the volume.

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/follow"
@@ -73,6 +74,8 @@ type Config struct {
 	Dir       string            // of all volumes
 	CopyLimit int64             // bytes a second that go into copies; 0: no limit
 	Eviction  eviction.Settings // of pods: volumes leave more than that free
+	Restic    restic.Settings   // of backups; may be zero
+	ResticDir string            // for restic's cache
 	API       API
 	Agent     Agent
 	Remote    Remote
@@ -210,6 +213,6 @@ func (v *Volumes) RunEvents(ctx context.Context) error {
 func (v *Volumes) Admin() admin.Volumes {
 	return admin.Volumes{
 		List: v.Survey.Volumes, Kept: v.Survey.Kept, Discard: v.Survey.Discard, Costs: v.Survey.Costs,
-		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill,
+		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v,
 	}
 }

@@ -69,6 +69,7 @@ func groups() []group {
 		{"proxy", measureProxy, false},
 		{"memory", measureMemory, false},
 		{"compose", measureCompose, false},
+		{"backup", measureBackup, false},
 		{"single", measureSingle, true},
 		{"many", measureMany, true},
 		{"idle", measureIdle, true},
@@ -89,11 +90,13 @@ type bench struct {
 	bin string
 	lab *lab.Lab
 	say func(string)
+
+	backupGB int // of the volume that is saved
 }
 
 // inLab gives use a lab of its own.
 func (b *bench) inLab(ctx context.Context, o lab.Options, use func(*lab.Lab) error) (err error) {
-	o.Dir, o.Bin = fmt.Sprintf("/tmp/rookery-own-%d", os.Getpid()), b.bin
+	o.Dir, o.Bin = fmt.Sprintf("%s/rookery-own-%d", os.TempDir(), os.Getpid()), b.bin
 	l, err := lab.Up(ctx, o, b.say)
 	if err == nil {
 		err = use(l)
@@ -113,7 +116,8 @@ func run(ctx context.Context, args []string) error {
 	}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
-	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, proxy, single, many, memory, compose, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
+	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, proxy, single, many, memory, compose, backup, idle, volumes, crd, network-service, network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
+	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -126,7 +130,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &bench{bin: *bin, say: func(s string) { fmt.Fprintln(os.Stderr, "#", s) }}
+	b := &bench{bin: *bin, backupGB: *backupGB, say: func(s string) { fmt.Fprintln(os.Stderr, "#", s) }}
 	defer func() {
 		if err := lab.Down(context.Background(), dir+"/lab"); err != nil {
 			fmt.Fprintln(os.Stderr, "bench: end lab:", err)

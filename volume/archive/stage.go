@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -136,6 +137,14 @@ func Settle(dir string) error {
 		return err
 	}
 	return errors.Join(settle(top, unpacked), settle(top, seeded))
+}
+
+// Staged tells whether [Settle] may have something to do in a directory, or to refuse.
+func Staged(dir string) bool {
+	return slices.ContainsFunc([]string{unpacking, unpacked, seeded}, func(name string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 // settle moves the files of a staging directory up, if there is one of that name.

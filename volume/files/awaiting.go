@@ -19,9 +19,9 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 
-// fillAwaiting unpacks an archive into a volume that awaits its files here. Until all are on the disk, the API says
+// fillAwaiting has write fill a volume that awaits its files here. Until all are on the disk, the API says
 // that it does: a part that a lost machine or program has left is deleted when it is tried again.
-func (v *Volumes) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, r io.Reader) error {
+func (v *Volumes) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, write func(dir string) error) error {
 	store, err := v.Store(pv)
 	if err != nil {
 		return err
@@ -54,7 +54,7 @@ func (v *Volumes) fillAwaiting(ctx context.Context, pv *v1.PersistentVolume, r i
 	if err := empty(path); err != nil {
 		return err
 	}
-	if err := unpack(ctx, r, path); err != nil {
+	if err := write(path); err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTime)
 		defer cancel()
 		if removed := store.Remove(ctx, volume.Name(pv)); removed != nil {

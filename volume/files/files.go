@@ -123,7 +123,13 @@ func (v *Volumes) Home(ctx context.Context, name string) (string, error) {
 }
 
 // Read writes an archive of a volume whose home this is: as it is at one moment if it is replicated, else file by file.
-func (v *Volumes) Read(ctx context.Context, name string, w io.Writer) (err error) {
+func (v *Volumes) Read(ctx context.Context, name string, w io.Writer) error {
+	return v.Visit(ctx, name, func(dir string, _ bool) error { return archive.Write(ctx, w, dir) })
+}
+
+// Visit calls read with the directory of a volume whose home this is, in which it must change nothing. That is a
+// snapshot if the volume is replicated; else it is live, and pods write to it meanwhile.
+func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, live bool) error) error {
 	pv, err := v.cfg.Cached.Get(name)
 	if apierrors.IsNotFound(err) { // the cache is empty when the daemon starts
 		pv, err = v.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
@@ -139,22 +145,41 @@ func (v *Volumes) Read(ctx context.Context, name string, w io.Writer) (err error
 	}
 	if volume.Kind(pv) != volume.KindReplicated {
 		path, err := v.cfg.Local.Path(volume.Name(pv))
+		if err == nil {
+			err = settle(path)
+		}
 		if err != nil {
 			return err
 		}
-		return pack(ctx, w, path)
+		return read(path, true)
 	}
-	path, done, err := v.cfg.Replicated.Now(ctx, volume.Name(pv))
+	path, done, err := v.snapshot(ctx, volume.Name(pv))
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, done()) }()
-	return pack(ctx, w, path)
+	return errors.Join(read(path, false), done())
 }
 
-func pack(ctx context.Context, w io.Writer, dir string) error {
-	if err := settle(dir); err != nil {
-		return err
+// snapshotter is a [Replicated] that gives out a snapshot without making files of it.
+type snapshotter interface {
+	Snapshot(ctx context.Context, name string) (path string, done func() error, err error)
+}
+
+// snapshot is the path of a replicated volume's files as they are now, until done is called.
+func (v *Volumes) snapshot(ctx context.Context, name string) (path string, done func() error, err error) {
+	if s, ok := v.cfg.Replicated.(snapshotter); ok {
+		if path, done, err = s.Snapshot(ctx, name); err != nil || !archive.Staged(path) {
+			return path, done, err
+		}
+		if err := done(); err != nil { // an import has to be completed, which a snapshot does not allow
+			return "", nil, err
+		}
 	}
-	return archive.Write(ctx, w, dir)
+	if path, done, err = v.cfg.Replicated.Now(ctx, name); err != nil {
+		return "", nil, err
+	}
+	if err := settle(path); err != nil {
+		return "", nil, errors.Join(err, done())
+	}
+	return path, done, nil
 }

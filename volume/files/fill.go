@@ -72,7 +72,7 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 	}
 	defer done()
 	if pv.Annotations[volume.AwaitsAnnotation] != "" {
-		return v.fillAwaiting(ctx, pv, r)
+		return v.fillAwaiting(ctx, pv, func(dir string) error { return unpack(ctx, r, dir) })
 	}
 	path, err := v.open(ctx, pv)
 	if err != nil {
@@ -95,6 +95,24 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 	done()
 	v.cfg.Agent.VolumeChanged(pv)
 	return nil
+}
+
+// FillWith has write put the files into the empty directory of a volume that awaits them here. As with [Volumes.Fill],
+// nobody gets a part of them.
+func (v *Volumes) FillWith(ctx context.Context, name string, write func(dir string) error) error {
+	pv, err := v.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if pv.Annotations[volume.AwaitsAnnotation] == "" {
+		return errors.New("the volume does not wait for its files, and what it has is never overwritten")
+	}
+	done, ok := v.fills.begin(claimOf(pv))
+	if !ok {
+		return errors.New("it is being filled already")
+	}
+	defer done()
+	return v.fillAwaiting(ctx, pv, write)
 }
 
 // Moving is called before staged files are moved into their place in a volume, and done after that: see [Volumes.Guard].

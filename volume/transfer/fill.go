@@ -21,12 +21,17 @@ import (
 // Fill unpacks a tar archive into a PersistentVolume, one that awaits its files or an empty one. The former gets them
 // on the peer that is wanted; "": where a pod waits for it, or where it has its place.
 func (t Transfer) Fill(ctx context.Context, name, want string, files io.Reader) error {
+	return t.FillBy(ctx, name, want, func() error { return t.send(ctx, name, files) })
+}
+
+// FillBy is [Transfer.Fill] for files that the peer gets in another way: fill is called once the volume has its home.
+func (t Transfer) FillBy(ctx context.Context, name, want string, fill func() error) error {
 	pv, err := t.API.CoreV1().PersistentVolumes().Get(ctx, name, metav1.GetOptions{})
 	if err != nil {
 		return err
 	}
 	if pv.Annotations[volume.AwaitsAnnotation] == "" || pv.Spec.ClaimRef == nil {
-		return t.send(ctx, name, files)
+		return fill()
 	}
 	if want != "" {
 		if _, err := claims.ReadyNode(ctx, t.API, want); err != nil {
@@ -45,7 +50,7 @@ func (t Transfer) Fill(ctx context.Context, name, want string, files io.Reader) 
 			return err
 		}
 	}
-	if err := t.send(ctx, name, files); err != nil || volume.Kind(pv) == volume.KindReplicated {
+	if err := fill(); err != nil || volume.Kind(pv) == volume.KindReplicated {
 		return err
 	}
 	return t.restartElsewhere(ctx, claim, home)

@@ -1,0 +1,46 @@
+package restic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// maintenanceTime bounds a prune or a check, which hold up the next backup. An interrupted prune does no harm.
+const maintenanceTime = 6 * time.Hour
+
+// Prune forgets the snapshots of those backups of a cluster that have expired, and deletes the data that no snapshot
+// needs. expired gets [Job.Backup]. Snapshots of other clusters and programs stay, and those with the tag "keep".
+func (r Repository) Prune(ctx context.Context, cluster string, expired func(backup string) bool) error {
+	all, err := r.snapshots(ctx, "--host", cluster)
+	if err != nil {
+		return err
+	}
+	var old []string
+	for _, s := range all {
+		if name := s.tag(backupTag); name != "" && expired(name) && !slices.Contains(s.Tags, keepTag) {
+			old = append(old, s.ID)
+		}
+	}
+	for ids := range slices.Chunk(old, 1000) { // the length of a command line is limited
+		if err := r.maintain(ctx, append([]string{"forget"}, ids...)...); err != nil {
+			return err
+		}
+	}
+	if err = r.maintain(ctx, "prune"); errors.Is(err, errFull) { // repacking takes room first
+		err = r.maintain(ctx, "prune", "--max-repack-size", "0")
+	}
+	return err
+}
+
+// Check proves that all directories of all snapshots can be read, and that the packs with their data are there. It does
+// not download the data: [Repository.Verify] does.
+func (r Repository) Check(ctx context.Context) error { return r.maintain(ctx, "check", "--with-cache") }
+
+func (r Repository) maintain(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, maintenanceTime, fmt.Errorf("not done after %v", maintenanceTime))
+	defer cancel()
+	return r.whenUnlocked(ctx, func() error { return r.run(ctx, call{args: append(args, "--quiet")}) })
+}

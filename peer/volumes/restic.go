@@ -1,0 +1,97 @@
+package volumes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/restic"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+var errNoRestic = errors.New("backup-restic is not set: give it to every peer, with backup-restic-password-file")
+
+// withRestic calls do with the repository that access opens; nil: with that of this peer's settings. An error names
+// this peer.
+func (v *Volumes) withRestic(access *restic.Access, do func(restic.Repository) error) (err error) {
+	r := restic.Repository{Dir: v.cfg.ResticDir}
+	switch {
+	case access != nil:
+		r.Access = *access
+	case v.cfg.Restic.Address == "":
+		err = errNoRestic
+	default:
+		r.Access, err = v.cfg.Restic.Access()
+	}
+	if err == nil {
+		err = do(r)
+	}
+	if err != nil {
+		return fmt.Errorf("on %s: %w", v.cfg.Self, err)
+	}
+	return nil
+}
+
+// homeOf is a client of the peer that has a volume; nil: this one has it.
+func (v *Volumes) homeOf(ctx context.Context, name string) (*admin.Client, error) {
+	home, err := v.Files.Home(ctx, name)
+	if err != nil || home == v.cfg.Self {
+		return nil, err
+	}
+	return v.cfg.Remote.Admin(home)
+}
+
+// OpenRestic implements [admin.Restic].
+func (v *Volumes) OpenRestic(ctx context.Context) (opened backup.Repository, err error) {
+	err = v.withRestic(nil, func(r restic.Repository) (err error) {
+		opened, err = r.Open(ctx)
+		return err
+	})
+	return opened, err
+}
+
+// SaveToRestic implements [admin.Restic].
+func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved restic.Saved, err error) {
+	switch home, err := v.homeOf(ctx, job.Volume); {
+	case err != nil:
+		return saved, err
+	case home != nil:
+		return home.SaveToRestic(ctx, job)
+	}
+	err = v.withRestic(nil, func(r restic.Repository) error {
+		return v.Files.Visit(ctx, job.Volume, func(dir string, live bool) (err error) {
+			_, plain := v.Copier.Opened()
+			saved, err = r.Save(ctx, job, restic.Source{Dir: dir, Peer: v.cfg.Self, Live: live, Linked: plain && !live})
+			return err
+		})
+	})
+	return saved, err
+}
+
+// RestoreFromRestic implements [admin.Restic].
+func (v *Volumes) RestoreFromRestic(ctx context.Context, request admin.ResticRestore) error {
+	switch home, err := v.homeOf(ctx, request.Volume); {
+	case err != nil:
+		return err
+	case home != nil:
+		return home.RestoreFromRestic(ctx, request)
+	}
+	err := v.withRestic(request.Access, func(r restic.Repository) error {
+		return v.Files.FillWith(ctx, request.Volume, func(dir string) error { return r.Restore(ctx, request.From, dir) })
+	})
+	if errors.Is(err, errNoRestic) {
+		return fmt.Errorf("%w; or restore with --restic-password-file", err)
+	}
+	return err
+}
+
+// PruneRestic implements schedule.Restic.
+func (v *Volumes) PruneRestic(ctx context.Context, cluster string, expired func(backup string) bool) error {
+	return v.withRestic(nil, func(r restic.Repository) error { return r.Prune(ctx, cluster, expired) })
+}
+
+// CheckRestic implements schedule.Restic.
+func (v *Volumes) CheckRestic(ctx context.Context) error {
+	return v.withRestic(nil, func(r restic.Repository) error { return r.Check(ctx) })
+}
