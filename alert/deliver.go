@@ -95,11 +95,11 @@ func (a *Alerter) message(kind string, d plan.Delivery) notify.Message {
 		default:
 			continue
 		}
-		if d.Receiver == "" {
+		if kind == notify.KindHeartbeat {
 			m.Problems = append(m.Problems, p)
 		}
 	}
-	if d.Receiver == "" && a.cfg.Sources != nil {
+	if kind == notify.KindHeartbeat && a.cfg.Sources != nil {
 		m.Sources = a.cfg.Sources()
 	}
 	return m
