@@ -11,9 +11,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
-	"github.com/rundigitalplatform/rookery/cmd/delivery/jail"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/run"
 )
 
 func main() { os.Exit(dispatch(os.Args[1:])) }
@@ -31,8 +28,6 @@ func dispatch(args []string) (exitCode int) {
 		role, rest = rest[0], rest[1:]
 	}
 	switch role {
-	case delivery.JobRole:
-		return jail.Main(run.Once)
 	case "helm":
 		return helmcmd.Main(append(completion, rest...))
 	}
