@@ -1,0 +1,118 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/sets"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/util/csaupgrade"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+)
+
+// The field managers. That of releases is Helm's own, so that Helm can go on without conflicts when the Source is gone.
+const (
+	plainManager = "rookery-delivery"
+	helmManager  = "helm"
+)
+
+func releaseOf(o *object) string { return text(o, "metadata", "annotations", delivery.ReleaseAnnotation) }
+
+func ownerOf(o *object) string { return text(o, "metadata", "labels", delivery.SourceLabel) }
+
+func managerOf(o *object) string {
+	if releaseOf(o) != "" {
+		return helmManager
+	}
+	return plainManager
+}
+
+func (p *pass) checkOwner(ctx context.Context, item delivery.Item, live *object) error {
+	return p.checkLabel(ctx, item, ownerOf(live))
+}
+
+// checkLabel fails if an item's owner is another Source that still exists and has not given it up.
+func (p *pass) checkLabel(ctx context.Context, item delivery.Item, owner string) error {
+	if owner == "" || owner == p.source.Owner() {
+		return nil
+	}
+	others, err := p.otherSources(ctx)
+	if apierrors.IsForbidden(err) {
+		return fmt.Errorf("it belongs to the Source %s: remove it there, or remove its label %s", owner, delivery.SourceLabel)
+	} else if err != nil {
+		return err
+	}
+	for _, other := range others {
+		if other.Owner() == owner && !slices.Contains(other.Status.Retained, item) {
+			return fmt.Errorf("it belongs to the Source %s/%s: remove it from one of the two", other.Namespace, other.Name)
+		}
+	}
+	return nil
+}
+
+func (p *pass) otherSources(ctx context.Context) ([]delivery.Source, error) {
+	return p.sources.get("", func() (others []delivery.Source, err error) {
+		client := p.dynamic
+		if p.cfg.Own != nil {
+			if client, err = dynamic.NewForConfig(p.cfg.Own); err != nil {
+				return nil, err
+			}
+		}
+		list, err := client.Resource(delivery.Resource()).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("list Sources: %w", err)
+		}
+		for _, o := range list.Items {
+			source, err := typed[delivery.Source](o.Object)
+			if err != nil {
+				return nil, fmt.Errorf("read %s: %w", itemOf(&o), err)
+			}
+			if source.Owner() != p.source.Owner() {
+				others = append(others, *source)
+			}
+		}
+		return others, nil
+	})
+}
+
+// adopt takes over the fields of those who have applied an object before, so that what the files do not have is removed.
+// It does so once, and not for what holds data, whose fields are mostly immutable.
+func adopt(ctx context.Context, resource dynamic.ResourceInterface, want, live *object) error {
+	if ownerOf(live) == ownerOf(want) && releaseOf(live) == releaseOf(want) || holdsData(itemOf(want)) {
+		return nil
+	}
+	appliers := sets.New("kubectl", "kubectl-client-side-apply", "kustomize-controller", "helm-controller",
+		helmManager, plainManager)
+	entries, found := live.GetManagedFields(), false
+	for i, e := range entries {
+		ours := e.Manager == managerOf(want) && e.Operation == metav1.ManagedFieldsOperationApply
+		if appliers.Has(e.Manager) && e.Subresource == "" && !ours {
+			entries[i].Operation, found = metav1.ManagedFieldsOperationUpdate, true // csaupgrade merges only these
+		}
+	}
+	if !found {
+		return nil
+	}
+	merged := live.DeepCopy()
+	merged.SetManagedFields(entries)
+	if err := csaupgrade.UpgradeManagedFields(merged, appliers, managerOf(want)); err != nil {
+		return fmt.Errorf("take over its fields: %w", err)
+	}
+	return patchMetadata(ctx, resource, live, map[string]any{
+		"managedFields": merged.GetManagedFields(), "resourceVersion": live.GetResourceVersion(),
+	})
+}
+
+func patchMetadata(ctx context.Context, resource dynamic.ResourceInterface, o metav1.Object, fields map[string]any) error {
+	patch, err := json.Marshal(map[string]any{"metadata": fields})
+	if err == nil {
+		_, err = resource.Patch(ctx, o.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
+	}
+	return err
+}

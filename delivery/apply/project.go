@@ -1,0 +1,212 @@
+package apply
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/delivery"
+)
+
+func projectItem(model *types.Project) delivery.Item {
+	return newItem(kindProject, translate.Namespace(model.Name), model.Name)
+}
+
+// projectReporter is a deploy.Reporter.
+type projectReporter struct {
+	*pass
+	item delivery.Item
+}
+
+func (r projectReporter) Progress(kind, name, status string) {
+	r.cfg.Log.Debug("compose", "project", r.item.Name, "kind", kind, "name", name, "status", status)
+}
+
+func (r projectReporter) Finding(f compose.Finding) {
+	if f.Severity == compose.Warning {
+		r.warn(r.item, "%s", f)
+	}
+}
+
+// openProject asks the peers only for an account that may do everything: as with `rookery compose`, their paths, their
+// images and the import of files are for administrators.
+func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool) (*deploy.Project, error) {
+	record, err := p.projectRecord(ctx, item)
+	if record != nil {
+		err = p.checkOwner(ctx, item, record)
+	}
+	if err != nil {
+		return nil, err
+	}
+	review, err := p.api.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
+		Spec: authorizationv1.SelfSubjectAccessReviewSpec{
+			ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "*", Group: "*", Resource: "*"},
+		},
+	}, metav1.CreateOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("ask for the account's rights: %w", err)
+	}
+	unattended := &deploy.Unattended{
+		Origin: fmt.Sprintf("Source %s/%s", p.source.Namespace, p.source.Name),
+		Labels: map[string]string{delivery.SourceLabel: p.source.Owner()},
+		Login:  func(repository string) ([]byte, error) { return loginFor(p.cfg.Logins, repository) },
+	}
+	if review.Status.Allowed {
+		unattended.Admin = p.cfg.Own
+	}
+	client := deploy.Client{Config: p.cfg.REST, DryRun: dryRun, Report: projectReporter{p, item}, Unattended: unattended}
+	return client.Open(ctx, item.Name)
+}
+
+// loginFor returns a .dockerconfigjson with only the closest entry for a repository; nil if there is none.
+func loginFor(logins []byte, repository string) ([]byte, error) {
+	var all struct {
+		Auths map[string]json.RawMessage `json:"auths"`
+	}
+	if logins != nil && json.Unmarshal(logins, &all) != nil { // the error could quote a password
+		return nil, fmt.Errorf("the key %s of the Source's Secret is no Docker configuration", delivery.SecretRegistries)
+	}
+	var best string
+	var entry json.RawMessage
+	for key, value := range all.Auths {
+		if _, address, isURL := strings.Cut(key, "://"); isURL {
+			key, _, _ = strings.Cut(address, "/")
+		}
+		if key = strings.TrimSuffix(key, "/"); key == "index.docker.io" || key == "registry-1.docker.io" {
+			key = "docker.io"
+		}
+		if strings.HasPrefix(repository+"/", key+"/") && len(key) > len(best) {
+			best, entry = key, value
+		}
+	}
+	if entry == nil {
+		return nil, nil
+	}
+	return json.Marshal(map[string]any{"auths": map[string]any{repository: entry}})
+}
+
+func (p *pass) applyProject(ctx context.Context, model *types.Project) error {
+	project, err := p.openProject(ctx, projectItem(model), false)
+	if err == nil {
+		err = project.Converge(ctx, model, p.mode == updating)
+	}
+	return p.about(projectItem(model), err)
+}
+
+func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *types.Project) error {
+	item := projectItem(model)
+	record, err := h.projectRecord(ctx, item)
+	if err != nil {
+		return err
+	}
+	project, err := h.openProject(ctx, item, true)
+	if err != nil {
+		return err
+	}
+	objects, differences, err := project.Differences(ctx, model)
+	if err != nil {
+		return err
+	}
+	change := Change{Item: item, Action: actionFor(record != nil)}
+	for _, d := range differences {
+		text, err := diff(d.Before, d.After)
+		if change.Diff += text; err != nil {
+			return err
+		}
+	}
+	if len(differences) > 0 {
+		preview.Changes = append(preview.Changes, change)
+	}
+	for _, o := range objects {
+		h.has[itemOf(o)] = o
+	}
+	return h.addWorkloads(ctx, preview, objects, h.cfg.Logins)
+}
+
+// projectRecord is the ConfigMap that has the project's owner; nil if there is none.
+func (p *pass) projectRecord(ctx context.Context, item delivery.Item) (*object, error) {
+	return p.get(ctx, newItem(kindConfigMap, item.Namespace, deploy.RecordName))
+}
+
+// projectMembers are the objects that the cluster has of a project.
+func (p *pass) projectMembers(ctx context.Context, item delivery.Item) (members []delivery.Item, _ string, _ error) {
+	if record, err := p.projectRecord(ctx, item); record == nil || ownerOf(record) != p.source.Owner() {
+		return nil, "", err
+	}
+	for _, kind := range []string{kindDeployment, kindDaemonSet, kindJob, kindClaim, kindConfigMap, kindSecret, "Service",
+		"NetworkPolicy.networking.k8s.io", "Ingress.networking.k8s.io"} {
+		all, err := p.list(ctx, kind, item.Namespace, compose.ProjectLabel+"="+item.Namespace)
+		if err != nil {
+			return nil, "", err
+		}
+		for _, o := range all {
+			if len(o.OwnerReferences) == 0 && o.DeletionTimestamp == nil {
+				members = append(members, newItem(kind, o.Namespace, o.Name))
+			}
+		}
+	}
+	return members, "up", nil
+}
+
+// pruneProject is `rookery compose down`. The project's claims become objects of the Source, and are pruned as such.
+func (x *pruning) pruneProject(ctx context.Context, item delivery.Item) ([]delivery.Item, error) {
+	record, err := x.projectRecord(ctx, item)
+	if record == nil || ownerOf(record) != x.source.Owner() {
+		return nil, err
+	}
+	if x.source.Spec.Prune == delivery.PruneNever {
+		return []delivery.Item{item}, nil
+	}
+	project, err := x.openProject(ctx, item, false)
+	if err == nil {
+		err = project.Down(ctx, deploy.DownOptions{})
+	}
+	if err != nil {
+		return nil, err
+	}
+	claims, err := x.list(ctx, kindClaim, item.Namespace, compose.ProjectLabel+"="+item.Namespace)
+	var retained []delivery.Item
+	for _, claim := range claims {
+		// One that has an owner is also among the manifests.
+		_, declared := claim.Annotations[delivery.ReleaseAnnotation]
+		if err == nil && !declared {
+			var kept []delivery.Item
+			kept, err = x.pruneProjectClaim(ctx, &claim)
+			retained = append(retained, kept...)
+		}
+	}
+	if err != nil {
+		return retained, err
+	}
+	return retained, x.setOwner(ctx, itemOf(record), record, nil)
+}
+
+func (x *pruning) pruneProjectClaim(ctx context.Context, claim *metav1.PartialObjectMetadata) ([]delivery.Item, error) {
+	item := newItem(kindClaim, claim.Namespace, claim.Name)
+	if err := x.setOwner(ctx, item, claim, new(x.source.Owner())); err != nil {
+		return nil, err
+	}
+	// The copy of a read-only directory has nothing that the files have not.
+	own := &pruning{pass: x.pass, withData: x.withData || claim.Labels[compose.ClaimLabel] == compose.CopyClaim}
+	return own.pruneObject(ctx, item, func(*object) (bool, error) { return false, nil })
+}
+
+// setOwner removes the label for nil.
+func (p *pass) setOwner(ctx context.Context, item delivery.Item, o metav1.Object, owner *string) error {
+	resource, err := p.resource(item)
+	if err == nil {
+		err = patchMetadata(ctx, resource, o, map[string]any{"labels": map[string]any{delivery.SourceLabel: owner}})
+	}
+	if absent(err) {
+		return nil
+	}
+	return p.about(item, err)
+}
