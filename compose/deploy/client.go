@@ -38,6 +38,8 @@ type Client struct {
 	// DryRun has the verbs report what they would do, and change nothing.
 	DryRun bool
 	Report Reporter
+	// Unattended is set for [Project.Converge] and [Project.Differences], in place of Peers.
+	Unattended *Unattended
 }
 
 // Project is a project's place in the cluster, whether it is up or not.

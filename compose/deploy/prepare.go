@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"slices"
 	"time"
 
@@ -50,10 +51,14 @@ type upgrade struct {
 // Survey asks the peers what a translation of the project has to know. It also pulls and builds, on request. The
 // client's Config may be nil here.
 func (c Client) Survey(ctx context.Context, model *types.Project, progress io.Writer) (*survey.Survey, error) {
-	return survey.Take(ctx, model, survey.Options{
+	o := survey.Options{
 		Config: c.Config, Namespace: translate.Namespace(model.Name), Needs: translate.Needs(model),
 		Local: c.LocalPeer, Podman: c.Podman, Progress: progress,
-	})
+	}
+	if u := c.Unattended; u != nil {
+		o.Peers, o.Files, o.Login = u.Admin, unpackedFiles{os.DirFS("/")}, u.Login
+	}
+	return survey.Take(ctx, model, o)
 }
 
 // Plan translates a project as `up` would, but pulls, builds and changes nothing. Without a Config it asks no cluster.
@@ -202,6 +207,9 @@ func (u *upgrade) provide(ctx context.Context, services []string) error {
 }
 
 func (u *upgrade) filler() fill.Filler {
+	if u.client.Unattended != nil {
+		return fill.Filler{API: u.api, Peers: importer{u.client.Unattended.Admin}, Tell: u.tell, Unpacked: true}
+	}
 	return fill.Filler{
 		API: u.api, Peers: u.client.Peers, Tell: u.tell, Directory: u.model.WorkingDir, Down: len(u.before.workloads) == 0,
 	}

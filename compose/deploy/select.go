@@ -19,6 +19,7 @@ func (u *upgrade) selectChanges(services []string) error {
 	if err != nil {
 		return err
 	}
+	u.client.Unattended.mark(objects)
 	keys := workloadsOf(u.plan, services)
 	var chosen []*workload
 	for _, o := range filter(objects, func(o *object) bool { return slices.Contains(keys, keyOf(o)) }) {

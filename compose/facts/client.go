@@ -66,6 +66,15 @@ func (c *Client) Load(ctx context.Context, peer string, archive io.Reader) error
 	}
 }
 
+// FillVolume unpacks a tar archive into an empty volume that no pod uses.
+func (c *Client) FillVolume(ctx context.Context, volume string, archive io.Reader) error {
+	body, err := c.send(ctx, http.MethodPut, prefix+"archives/"+url.PathEscape(volume), io.NopCloser(archive))
+	if err != nil {
+		return err
+	}
+	return body.Close()
+}
+
 func (c *Client) call(ctx context.Context, path, peer string, request, answer any) error {
 	text, err := json.Marshal(request)
 	if err != nil {
@@ -84,8 +93,11 @@ func (c *Client) call(ctx context.Context, path, peer string, request, answer an
 
 // post returns the body of a successful answer, which the caller closes.
 func (c *Client) post(ctx context.Context, path, peer string, body io.Reader) (io.ReadCloser, error) {
-	address := strings.TrimSuffix(c.Base, "/") + path + "?peer=" + url.QueryEscape(peer)
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, address, body)
+	return c.send(ctx, http.MethodPost, path+"?peer="+url.QueryEscape(peer), body)
+}
+
+func (c *Client) send(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
+	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(c.Base, "/")+path, body)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +108,7 @@ func (c *Client) post(ctx context.Context, path, peer string, body io.Reader) (i
 	if err != nil {
 		return nil, fmt.Errorf("reach the peer at %s: %w; is rookery running there?", c.Base, err)
 	}
-	if response.StatusCode == http.StatusOK {
+	if response.StatusCode == http.StatusOK || response.StatusCode == http.StatusNoContent {
 		return response.Body, nil
 	}
 	defer response.Body.Close()

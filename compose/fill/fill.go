@@ -32,6 +32,8 @@ type Filler struct {
 	// Directory is the project's. Down: the project has no workloads.
 	Directory string
 	Down      bool
+	// Unpacked: the sources are unpacked anew for each run, so their times do not say whether they have changed.
+	Unpacked bool
 	// Tell gets what a person should know of a copy: that it takes long, or may be torn. It is called concurrently.
 	Tell func(compose.Finding)
 }

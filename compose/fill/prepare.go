@@ -133,6 +133,9 @@ func (f Filler) Awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bo
 // changed warns of a source that is not what its claim was filled from. One that was emptied counts only while the
 // project is down: that is how Docker's users begin anew. Otherwise the stale original was tidied away.
 func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding {
+	if f.Unpacked {
+		return compose.Finding{}
+	}
 	now, err := look(fill.Source)
 	if err != nil {
 		return compose.Finding{Severity: compose.Note,

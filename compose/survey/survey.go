@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -29,6 +30,11 @@ type Options struct {
 	Local, Podman string
 	// Progress gets the output of pulls and builds; nil: nobody.
 	Progress io.Writer
+
+	// Peers, if not nil, asks the peers in place of Config. Files and Login, if not nil, replace this machine's.
+	Peers *facts.Client
+	Files fs.FS
+	Login func(repository string) ([]byte, error)
 }
 
 // Survey is what is known of the site. Its methods must not be called concurrently.
@@ -66,6 +72,9 @@ func Take(ctx context.Context, project *types.Project, o Options) (*Survey, erro
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
+	if o.Peers != nil {
+		return take(ctx, project, o, api, o.Peers)
+	}
 	if o.Config.Impersonate.UserName != "" { // /rookery/v1 would act with the caller's own rights
 		return take(ctx, project, o, api, nil)
 	}
@@ -78,8 +87,14 @@ func take(ctx context.Context, project *types.Project, o Options, api corev1.Cor
 	if o.Progress == nil {
 		o.Progress = io.Discard
 	}
-	s := &Survey{Site: compose.Site{Files: os.DirFS("/")}, options: o, api: api, catalog: &images.Catalog{
-		Project: project, Namespace: o.Namespace, Peers: peers, Login: images.MachineLogin, Progress: o.Progress,
+	if o.Files == nil {
+		o.Files = os.DirFS("/")
+	}
+	if o.Login == nil {
+		o.Login = images.MachineLogin
+	}
+	s := &Survey{Site: compose.Site{Files: o.Files}, options: o, api: api, catalog: &images.Catalog{
+		Project: project, Namespace: o.Namespace, Peers: peers, Login: o.Login, Progress: o.Progress,
 		Builder: images.Builder{Peer: o.Local, Socket: o.Podman}, Choices: map[string]images.Choice{},
 	}}
 	s.Findings = s.catalog.Findings()

@@ -139,8 +139,13 @@ func (a *Applier) begin() *pass {
 	return p
 }
 
-func (p *pass) timeout() time.Duration {
-	return cmp.Or(p.source.Spec.Timeout.Duration, delivery.DefaultTimeout)
+// timeout ends a little before the context, so that the error says what was waited for.
+func (p *pass) timeout(ctx context.Context) time.Duration {
+	timeout := cmp.Or(p.source.Spec.Timeout.Duration, delivery.DefaultTimeout)
+	if deadline, has := ctx.Deadline(); has {
+		return min(timeout, time.Until(deadline)-2*time.Second)
+	}
+	return timeout
 }
 
 func (p *pass) apply(ctx context.Context, contents *render.Contents) error {

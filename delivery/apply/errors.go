@@ -30,7 +30,9 @@ func Temporary(err error) bool {
 func absent(err error) bool { return apierrors.IsNotFound(err) || meta.IsNoMatchError(err) }
 
 // unanswered tells whether a webhook has failed. An object that does not fit its schema has the code 500 too, but no reason.
-func unanswered(err error) bool { return apierrors.ReasonForError(err) == metav1.StatusReasonInternalError }
+func unanswered(err error) bool {
+	return apierrors.ReasonForError(err) == metav1.StatusReasonInternalError
+}
 
 // about says which item an error is of, and what to do if that is known. It is nil for nil.
 func (p *pass) about(item delivery.Item, err error) error {

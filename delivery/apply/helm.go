@@ -64,14 +64,14 @@ func (p *pass) installOrUpgrade(ctx context.Context, cfg *action.Configuration, 
 	if !rel.history.installed() {
 		i := action.NewInstall(cfg)
 		i.ReleaseName, i.Namespace, i.Labels, i.DryRunStrategy = rel.item.Name, rel.item.Namespace, p.labelsFor(rel), dryRun
-		i.Timeout, i.WaitStrategy, i.DisableHooks = p.timeout(), kube.HookOnlyStrategy, p.mode == reverting
+		i.WaitStrategy, i.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
 		i.Replace, i.SkipCRDs, i.TakeOwnership = true, true, true
 		cfg.Releases.MaxHistory = maxHistory
 		return asRelease(i.RunWithContext(ctx, cloneChart(rel.chart), rel.values))
 	}
 	u := action.NewUpgrade(cfg)
 	u.Namespace, u.Labels, u.DryRunStrategy, u.MaxHistory = rel.item.Namespace, p.labelsFor(rel), dryRun, maxHistory
-	u.Timeout, u.WaitStrategy, u.DisableHooks = p.timeout(), kube.HookOnlyStrategy, p.mode == reverting
+	u.WaitStrategy, u.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
 	u.ResetValues, u.TakeOwnership, u.ServerSideApply = true, true, "true"
 	return asRelease(u.RunWithContext(ctx, rel.item.Name, cloneChart(rel.chart), rel.values))
 }
@@ -117,7 +117,7 @@ func (p *pass) endPending(rel *release) error {
 func (p *pass) rollBack(cfg *action.Configuration, rel *release) error {
 	r := action.NewRollback(cfg)
 	r.Version, r.MaxHistory, r.ServerSideApply = rel.same, maxHistory, "true"
-	r.Timeout, r.WaitStrategy, r.DisableHooks = p.timeout(), kube.HookOnlyStrategy, p.mode == reverting
+	r.WaitStrategy, r.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
 	cfg.Releases.Driver = labelling{cfg.Releases.Driver, rel.history.last().version + 1, p.labelsFor(rel)}
 	return r.Run(rel.item.Name)
 }
@@ -152,7 +152,7 @@ func (x *pruning) pruneRelease(ctx context.Context, item delivery.Item) ([]deliv
 	}
 	update := x.source.Status.Update
 	u := action.NewUninstall(x.helm(client))
-	u.Timeout, u.WaitStrategy, u.IgnoreNotFound = x.timeout(), kube.HookOnlyStrategy, true
+	u.WaitStrategy, u.IgnoreNotFound = kube.HookOnlyStrategy, true
 	u.DisableHooks = !h.installed() || update != nil && len(update.Restore) > 0 // new pods are gated meanwhile
 	u.KeepHistory = true                                                        // until all objects are dealt with
 	if h.last().status != common.StatusUninstalled {

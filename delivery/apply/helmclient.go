@@ -36,13 +36,15 @@ type helmClient struct {
 	failure error
 }
 
-func (c *helmClient) ToRESTConfig() (*rest.Config, error) { return rest.CopyConfig(c.pruning.cfg.REST), nil }
+func (c *helmClient) ToRESTConfig() (*rest.Config, error) {
+	return rest.CopyConfig(c.pruning.cfg.REST), nil
+}
 func (c *helmClient) ToRESTMapper() (meta.RESTMapper, error) { return c.pruning.mapper, nil }
 func (c *helmClient) ToDiscoveryClient() (discovery.CachedDiscoveryInterface, error) {
 	return c.pruning.discovery, nil
 }
 
-func (c *helmClient) IsReachable() error                                 { return c.ctx.Err() }
+func (c *helmClient) IsReachable() error                               { return c.ctx.Err() }
 func (c *helmClient) GetWaiter(kube.WaitStrategy) (kube.Waiter, error) { return c, nil }
 
 // Build also takes kinds that are not served, or not yet.
@@ -114,7 +116,7 @@ func (c *helmClient) Update(_, target kube.ResourceList, _ ...kube.ClientUpdateO
 	}
 	_, err := c.drop(filter(c.before, func(item delivery.Item) bool {
 		// What holds data is an Item of its own, and is pruned when the update is good.
-		return !holdsData(item) && !slices.ContainsFunc(objects, func(o *object) bool { return itemOf(o) == item })
+		return !HoldsData(item) && !slices.ContainsFunc(objects, func(o *object) bool { return itemOf(o) == item })
 	}))
 	return &kube.Result{}, err
 }
@@ -145,10 +147,10 @@ func (c *helmClient) Delete(list kube.ResourceList, _ metav1.DeletionPropagation
 // deleteHook returns when the hook is gone, with its pods. One that holds data stays.
 func (c *helmClient) deleteHook(hook *object) error {
 	p, item := c.pruning.pass, itemOf(hook)
-	if item.Name == "" || holdsData(item) && hook.GetAnnotations()[delivery.PruneAnnotation] != "true" {
+	if item.Name == "" || HoldsData(item) && hook.GetAnnotations()[delivery.PruneAnnotation] != "true" {
 		return nil
 	}
-	return p.about(item, until(c.ctx, p.timeout(), func() (bool, error) {
+	return p.about(item, until(c.ctx, p.timeout(c.ctx), func() (bool, error) {
 		live, err := p.get(c.ctx, item)
 		switch {
 		case live == nil:
@@ -168,13 +170,13 @@ func (c *helmClient) deleteHook(hook *object) error {
 }
 
 // WatchUntilReady waits for the Jobs and Pods among hooks to complete.
-func (c *helmClient) WatchUntilReady(hooks kube.ResourceList, timeout time.Duration) error {
+func (c *helmClient) WatchUntilReady(hooks kube.ResourceList, _ time.Duration) error {
 	p := c.pruning.pass
 	return each(objectsOf(hooks), func(_ int, hook *object) error {
 		if kindOf(hook) != kindJob && kindOf(hook) != kindPod {
 			return nil
 		}
-		return p.about(itemOf(hook), until(c.ctx, timeout, func() (bool, error) {
+		return p.about(itemOf(hook), until(c.ctx, p.timeout(c.ctx), func() (bool, error) {
 			v, err := p.judge(c.ctx, itemOf(hook))
 			if err == nil && v.grade == healthy && kindOf(hook) == kindPod {
 				var live *object

@@ -22,7 +22,9 @@ const (
 	helmManager  = "helm"
 )
 
-func releaseOf(o *object) string { return text(o, "metadata", "annotations", delivery.ReleaseAnnotation) }
+func releaseOf(o *object) string {
+	return text(o, "metadata", "annotations", delivery.ReleaseAnnotation)
+}
 
 func ownerOf(o *object) string { return text(o, "metadata", "labels", delivery.SourceLabel) }
 
@@ -84,7 +86,7 @@ func (p *pass) otherSources(ctx context.Context) ([]delivery.Source, error) {
 // adopt takes over the fields of those who have applied an object before, so that what the files do not have is removed.
 // It does so once, and not for what holds data, whose fields are mostly immutable.
 func adopt(ctx context.Context, resource dynamic.ResourceInterface, want, live *object) error {
-	if ownerOf(live) == ownerOf(want) && releaseOf(live) == releaseOf(want) || holdsData(itemOf(want)) {
+	if ownerOf(live) == ownerOf(want) && releaseOf(live) == releaseOf(want) || HoldsData(itemOf(want)) {
 		return nil
 	}
 	appliers := sets.New("kubectl", "kubectl-client-side-apply", "kustomize-controller", "helm-controller",

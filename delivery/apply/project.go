@@ -9,9 +9,11 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/compose/translate"
 	"github.com/rundigitalplatform/rookery/delivery"
 )
@@ -59,8 +61,12 @@ func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool)
 		Labels: map[string]string{delivery.SourceLabel: p.source.Owner()},
 		Login:  func(repository string) ([]byte, error) { return loginFor(p.cfg.Logins, repository) },
 	}
-	if review.Status.Allowed {
-		unattended.Admin = p.cfg.Own
+	if review.Status.Allowed && p.cfg.Own != nil {
+		own, err := rest.HTTPClientFor(p.cfg.Own)
+		if err != nil {
+			return nil, fmt.Errorf("read kubeconfig: %w", err)
+		}
+		unattended.Admin = &facts.Client{Base: p.cfg.Own.Host, HTTP: own}
 	}
 	client := deploy.Client{Config: p.cfg.REST, DryRun: dryRun, Report: projectReporter{p, item}, Unattended: unattended}
 	return client.Open(ctx, item.Name)

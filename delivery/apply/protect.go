@@ -15,8 +15,8 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
-// holdsData tells whether deleting an item deletes what no file brings back.
-func holdsData(item delivery.Item) bool {
+// HoldsData tells whether deleting an item deletes what no file brings back.
+func HoldsData(item delivery.Item) bool {
 	return slices.Contains([]string{
 		kindNamespace, kindDefinition, kindClaim, kindVolume, kindSnapshot, "VolumeSnapshotContent.snapshot.storage.k8s.io",
 	}, groupKind(item).String())
@@ -27,6 +27,11 @@ func asksToStay(annotations map[string]string) bool {
 	return annotations[delivery.PruneAnnotation] == "false" || annotations["helm.sh/resource-policy"] == "keep" ||
 		annotations["kustomize.toolkit.fluxcd.io/prune"] == "disabled" ||
 		strings.Contains(annotations["argocd.argoproj.io/sync-options"], "Prune=false")
+}
+
+// asksToGo counts only once an update is good: an undo would need the data.
+func (x *pruning) asksToGo(annotations map[string]string) bool {
+	return annotations[delivery.PruneAnnotation] == "true" && x.source.Status.Update == nil && x.source.Status.Rejected == nil
 }
 
 // holderOf is the release or project that has written an object last.
@@ -43,8 +48,8 @@ func (x *pruning) keeps(ctx context.Context, live *object) (bool, error) {
 	if x.source.Spec.Prune == delivery.PruneNever || asksToStay(live.GetAnnotations()) || needs(x.source, live) {
 		return true, nil
 	}
-	withData := x.withData || live.GetAnnotations()[delivery.PruneAnnotation] == "true"
-	if holdsData(itemOf(live)) && !withData {
+	withData := x.withData || x.asksToGo(live.GetAnnotations())
+	if HoldsData(itemOf(live)) && !withData {
 		return true, nil
 	}
 	if held, err := x.containsOthers(ctx, live); held || err != nil {
@@ -116,7 +121,7 @@ func (x *pruning) findHolders(ctx context.Context, namespace string, withData bo
 			return nil, fmt.Errorf("look for data that would be deleted with it: %w", err)
 		}
 		for _, o := range all {
-			if !asksToStay(o.Annotations) && (withData || o.Annotations[delivery.PruneAnnotation] == "true") {
+			if !asksToStay(o.Annotations) && (withData || x.asksToGo(o.Annotations)) {
 				continue
 			}
 			if err := x.addOwners(ctx, holders, newItem(kind, o.Namespace, o.Name), &o); err != nil {

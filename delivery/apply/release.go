@@ -46,7 +46,9 @@ func releaseName(item delivery.Item) string {
 	return item.Namespace + "/" + item.Name
 }
 
-func isHook(o *object) bool { return text(o, "metadata", "annotations", releasev1.HookAnnotation) != "" }
+func isHook(o *object) bool {
+	return text(o, "metadata", "annotations", releasev1.HookAnnotation) != ""
+}
 
 // readReleases renders the charts. Those that define kinds come first.
 func (p *pass) readReleases(ctx context.Context, r *revision, specs []render.Release) error {

@@ -146,7 +146,7 @@ func (r *revision) items(contents *render.Contents) (items []delivery.Item) {
 	for _, rel := range r.releases {
 		items = append(items, rel.item)
 		for _, o := range rel.objects {
-			if holdsData(itemOf(o)) {
+			if HoldsData(itemOf(o)) {
 				items = append(items, itemOf(o))
 			}
 		}

@@ -142,7 +142,7 @@ func differs(a, b *object) bool { return !equality.Semantic.DeepEqual(essence(a)
 func (p *pass) write(ctx context.Context, want *object) error {
 	patience := driftPatience
 	if p.mode == updating {
-		patience = p.timeout()
+		patience = p.timeout(ctx)
 	}
 	return until(ctx, patience, func() (bool, error) {
 		err := p.writeOnce(ctx, want)

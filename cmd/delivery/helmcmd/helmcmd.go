@@ -1,5 +1,31 @@
 // Package helmcmd is `rookery helm`: Helm's own command line, for the cluster that $KUBECONFIG names.
 package helmcmd
 
+import (
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+	helm "helm.sh/helm/v4/pkg/cmd"
+	"helm.sh/helm/v4/pkg/kube"
+)
+
 // Main runs Helm with args, which do not include the word "helm", and returns the exit code.
-func Main(args []string) int { return 1 }
+func Main(args []string) int {
+	kube.ManagedFieldsManager = "helm" // else the program's name, and another Helm would meet conflicts
+	root, err := helm.NewRootCmd(os.Stdout, args, helm.SetupLogging)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "Error:", err)
+		return 1
+	}
+	root.Annotations = map[string]string{cobra.CommandDisplayNameAnnotation: "rookery helm"}
+	root.SetArgs(append([]string{}, args...)) // for nil, cobra reads os.Args
+	err = root.Execute()                      // it prints the error
+	if coded, has := errors.AsType[helm.CommandError](err); has {
+		return coded.ExitCode
+	} else if err != nil {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,161 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/compose/images"
+)
+
+// RecordName is the ConfigMap that marks a namespace as a project's.
+const RecordName = recordName
+
+// Unattended is for a program that keeps a project in line with files, which it unpacks anew for each run.
+type Unattended struct {
+	// Origin stands for the files' directory in the project's record, and Labels are added to that.
+	Origin string
+	Labels map[string]string
+	// Admin reaches the peers. Without it the project is that of a user who is no administrator.
+	Admin *facts.Client
+	// Login is [images.Catalog.Login]. It is required: the machine's logins are not the project's.
+	Login func(repository string) ([]byte, error)
+}
+
+// directory is what the record says of where the files are.
+func (c Client) directory(model *types.Project) string {
+	if c.Unattended != nil {
+		return c.Unattended.Origin
+	}
+	return model.WorkingDir
+}
+
+// mark makes the record among objects the same wherever the files were unpacked. A nil Unattended does nothing.
+func (n *Unattended) mark(objects []*object) {
+	record := first(objects, func(o *object) bool { return keyOf(o) == key{kindConfigMap, recordName} })
+	if n == nil || record == nil {
+		return
+	}
+	labels, data := record.GetLabels(), record.Object["data"].(map[string]any)
+	maps.Copy(labels, n.Labels)
+	record.SetLabels(labels)
+	files := strings.Split(data[recordFiles].(string), "\n")
+	for i, file := range files {
+		files[i] = filepath.Base(file)
+	}
+	data[recordFiles], data[recordDirectory] = strings.Join(files, "\n"), n.Origin
+}
+
+// rehearseAll is `up --remove-orphans` up to its dry run. It pulls only images that no peer has, and builds none.
+func (p *Project) rehearseAll(ctx context.Context, model *types.Project) (*upgrade, error) {
+	services, err := Selection(model, nil, false)
+	if err != nil {
+		return nil, err
+	}
+	u, err := p.prepare(ctx, model, services, UpOptions{
+		RemoveOrphans: true,
+		Images:        ImageOptions{Policy: images.Policy{Pull: types.PullPolicyMissing, NoBuild: true}},
+		Amend:         func(context.Context, *compose.Plan) error { return nil }, // no engine of this machine is asked
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := u.selectChanges(services); err != nil {
+		return nil, err
+	}
+	u.leaving = append(filter(u.leaving, func(w *workload) bool { return w.kind != kindPod }), u.disabled()...)
+	u.others = filter(u.others, func(w *workload) bool { return w.kind == kindPod })
+	return u, u.rehearse(ctx)
+}
+
+// disabled are the workloads of services whose profiles are no longer enabled.
+func (u *upgrade) disabled() []*workload {
+	return filter(u.others, func(w *workload) bool { return w.kind != kindPod })
+}
+
+// Converge is [Project.Up] with --remove-orphans that waits for no container to start. If nothing differs, it starts
+// no container that has ended. With retry, a Job that has failed counts as a difference.
+func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool) error {
+	u, err := p.rehearseAll(ctx, model)
+	if err != nil {
+		return err
+	}
+	if len(u.leaving) == 0 && !slices.ContainsFunc(u.changes, func(c *change) bool {
+		return c.action != keep || retry && c.running != nil && c.running.kind == kindJob && c.running.failure != ""
+	}) {
+		return errors.Join(u.beforeStart(ctx), u.prune(ctx)) // an interrupted run may have left these
+	}
+	if err := settle(u.changes, u.recreates); err != nil {
+		return err
+	}
+	if err := u.carryOut(ctx); err != nil {
+		return err
+	}
+	return u.prune(ctx)
+}
+
+// Difference is an object that [Project.Converge] would write or delete. One of the two may be nil.
+type Difference struct{ Before, After *unstructured.Unstructured }
+
+// Differences returns the project's objects, and how they differ from the cluster's. The client has to have DryRun set.
+func (p *Project) Differences(ctx context.Context, model *types.Project) (
+	objects []*unstructured.Unstructured, all []Difference, _ error) {
+	u, err := p.rehearseAll(ctx, model)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, c := range u.changes {
+		objects = append(objects, c.want)
+		after := c.want
+		if c.action == update && c.want.GetKind() != kindJob {
+			// The dry run has the defaults, as the live object has. Where it fails, the rehearsal has found another way.
+			if applied, err := u.apply(ctx, c.want, u.Namespace, true); err == nil {
+				after = applied
+			}
+		}
+		if c.action != keep {
+			all = append(all, Difference{c.live, after})
+		}
+	}
+	for _, w := range u.leaving {
+		all = append(all, Difference{Before: u.before.objects[w.key()]})
+	}
+	return objects, all, nil
+}
+
+// importer is a transfer.Peers that only imports. Without a client it refuses, as the peers would.
+type importer struct{ *facts.Client }
+
+func (importer) ReadVolume(context.Context, string) (io.ReadCloser, error) {
+	return nil, errors.ErrUnsupported
+}
+
+func (i importer) FillVolume(ctx context.Context, volume string, archive io.Reader) error {
+	if i.Client == nil {
+		return facts.ErrForbidden
+	}
+	return i.Client.FillVolume(ctx, volume, archive)
+}
+
+func (i importer) Self(ctx context.Context) (string, error) {
+	if i.Client == nil {
+		return "", facts.ErrForbidden
+	}
+	peers, err := i.Survey(ctx, "", facts.Question{})
+	if err != nil {
+		return "", err
+	}
+	if self := slices.IndexFunc(peers, func(p facts.Peer) bool { return p.Self }); self >= 0 {
+		return peers[self].Name, nil
+	}
+	return "", errors.New("the peer that answers is not in the cluster")
+}
