@@ -23,8 +23,8 @@ import (
 	"github.com/go-git/go-git/v5/storage/filesystem"
 )
 
-// maxPacks is after how many downloads the cache begins anew. That takes the place of `git gc`.
-const maxPacks = 50
+// maxCached is at how many files the cache begins anew, after some hundred commits. That takes the place of `git gc`.
+const maxCached = 2000
 
 // cache is a shallow, bare clone without references.
 type cache struct {
@@ -67,24 +67,23 @@ func (c *cache) open() {
 
 // tidy removes what an interrupted download has left. It is an error if the rest is too much.
 func (c *cache) tidy() error {
-	dir := filepath.Join(c.dir, "objects", "pack")
-	entries, err := os.ReadDir(dir)
-	var size int64
-	for _, e := range entries {
-		var info fs.FileInfo
-		if strings.HasPrefix(e.Name(), "tmp_") {
-			err = os.Remove(filepath.Join(dir, e.Name()))
-		} else if info, err = e.Info(); err == nil {
-			size += info.Size()
+	var files, size int64
+	return filepath.WalkDir(c.dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
 		}
+		if strings.HasPrefix(e.Name(), "tmp_") {
+			return os.Remove(path)
+		}
+		info, err := e.Info()
 		if err != nil {
 			return err
 		}
-	}
-	if len(entries) > 2*maxPacks || size > maxBytes { // each pack has an index
-		return errors.New("the cache is full")
-	}
-	return err
+		if files, size = files+1, size+info.Size(); files > maxCached || size > maxBytes {
+			return errors.New("the cache is full")
+		}
+		return nil
+	})
 }
 
 func (c *cache) empty() error {
@@ -118,8 +117,7 @@ func (c *cache) download(ctx context.Context, s session, refs *packp.AdvRefs, t 
 	response, err := s.pack(ctx, request)
 	if err == nil {
 		defer response.Close()
-		// go-git computes the name of each object from its content.
-		err = packfile.UpdateObjectStorage(c.objects, demultiplex(request.Capabilities, response))
+		err = c.receive(demultiplex(request.Capabilities, response), len(request.Haves) > 0)
 	}
 	switch {
 	case err != nil && t.label == "":
@@ -132,6 +130,32 @@ func (c *cache) download(ctx context.Context, s session, refs *packp.AdvRefs, t 
 	}
 	c.last = t.commit
 	return os.WriteFile(c.marker, []byte(t.commit.String()), 0o600)
+}
+
+// receive stores a pack. go-git computes the name of each object from its content. A thin pack has changes to objects
+// of the cache, and go-git can take it only as single objects.
+func (c *cache) receive(pack io.Reader, thin bool) error {
+	if !thin {
+		return packfile.UpdateObjectStorage(c.objects, pack)
+	}
+	file, err := os.CreateTemp(c.dir, "tmp_")
+	if err != nil {
+		return err
+	}
+	defer os.Remove(file.Name())
+	defer file.Close()
+	size, err := io.Copy(file, pack)
+	if err != nil {
+		return err
+	}
+	parser, err := packfile.NewParserWithStorage(packfile.NewScanner(io.NewSectionReader(file, 0, size)), c.objects)
+	if err == nil {
+		_, err = parser.Parse()
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %w", errObject, err)
+	}
+	return nil
 }
 
 // ask is the request for one commit without its history, less what the last one has.
@@ -150,6 +174,10 @@ func (c *cache) ask(refs *packp.AdvRefs, t target) (*packp.UploadPackRequest, er
 	request.Depth = packp.DepthCommits(1)
 	if !c.last.IsZero() && c.last != t.object {
 		request.Haves, request.Shallows = []plumbing.Hash{c.last}, []plumbing.Hash{c.last}
+		// Only from a thin pack does Git leave out the files of a commit that is not a parent of one in the pack.
+		if err := request.Capabilities.Set(capability.ThinPack); err != nil {
+			return nil, err
+		}
 	}
 	return request, request.Capabilities.Set(capability.Shallow)
 }

@@ -26,7 +26,7 @@ var cluster labtest.Cluster
 var git *gitserver.Server
 
 func TestMain(m *testing.M) {
-	options := lab.Options{Peers: 3, VolumeDisks: true, Flags: []string{"--rebalance-after", "off"}}
+	options := lab.Options{Peers: 3, VolumeDisks: true, Flags: []string{"--rebalance-after", "off", "--image-check-interval", "1s"}}
 	os.Exit(labtest.Main(m, "delivery", options, func(ctx context.Context, l *lab.Lab) (err error) {
 		cluster.Lab = l
 		git, err = gitserver.Start(ctx, l)
