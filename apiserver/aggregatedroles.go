@@ -21,9 +21,11 @@ func aggregatedRoles() []rbacv1.ClusterRole {
 	}
 	return []rbacv1.ClusterRole{
 		role("view", rule(read, snapshots, "volumesnapshots"),
+			rule(read, "rookery.io", "checkpoints"),
 			rule(read, "delivery.rookery.io", "sources"),
 			rule(read, gateways, "gateways", "listenersets", "httproutes", "grpcroutes", "tlsroutes", "backendtlspolicies", "referencegrants")),
 		role("edit", rule(write, snapshots, "volumesnapshots"),
+			rule(write, "rookery.io", "checkpoints"), // not their status, which names the data that is restored
 			rule(write, gateways, "httproutes", "grpcroutes", "tlsroutes", "backendtlspolicies")),
 		// A Source acts as any ServiceAccount of its namespace, which an admin may impersonate anyway. Its status names
 		// checkpoints that Rookery restores with its own rights, so no role may write that.

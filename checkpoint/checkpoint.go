@@ -169,6 +169,12 @@ func (c *Checkpoint) Pending() bool {
 // start meanwhile, also if the Checkpoint is being deleted.
 func (c *Checkpoint) Holding() bool { return c.Status.Phase == Restoring || c.Status.Phase == Held }
 
+// Asks tells whether it has a request for a restore that has no answer yet.
+func (c *Checkpoint) Asks() bool {
+	request, answer := c.Spec.Restore, c.Status.Restore
+	return request != nil && !c.Holding() && c.Status.Phase != Released && (answer == nil || answer.ID != request.ID)
+}
+
 // Stops tells whether a pod of its namespace must not run during a restore: it is of one of the workloads, of a Job of
 // the update, or mounts one of the volumes.
 func (c *Checkpoint) Stops(pod *corev1.Pod) bool {

@@ -46,6 +46,7 @@ spec:
                 items: {type: string, maxLength: 253, pattern: '^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$'}
               namespaces:
                 type: array
+                maxItems: 1000
                 description: The namespaces whose Checkpoints of this name and this list are taken at the same moment.
                 items: {type: string, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'}
               by: {type: string, maxLength: 400, pattern: '^[ -~]*$', description: Who makes the update.}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/kubernetes/pkg/serviceaccount"
 
+	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -95,6 +96,8 @@ type Config struct {
 	Leases Leases
 	// Copies are of replicated volumes. nil: such a volume waits for a peer that is gone.
 	Copies Copies
+	// Captures take and find the snapshots of Checkpoints. nil: these are left alone.
+	Captures reconcile.Peers
 	// Answers are those that Ingresses gave while versions are tried, by NAMESPACE/NAME of the new ReplicaSet. It asks all
 	// peers, and leaves out those that do not answer soon. nil: nobody counts them.
 	Answers func(context.Context) map[string]rollout.Answers

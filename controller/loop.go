@@ -20,6 +20,7 @@ func ours() []controller {
 		{name: "storage-classes", user: "persistent-volume-binder", run: runClasses},
 		{name: "definitions", user: "persistent-volume-binder", run: runDefinitions},
 		{name: "volume-snapshots", user: "persistent-volume-binder", run: runSnapshots},
+		{name: "checkpoints", user: "persistent-volume-binder", run: runCheckpoints},
 		{name: "snapshot-schedules", user: "persistent-volume-binder", run: runSchedules, rare: rare(claimsOf, classesOf), counts: hasSchedule},
 		{name: "volume-provisioner", user: "persistent-volume-binder", run: runProvisioner, rare: rare(claimsOf, volumesOf)},
 		{name: "rollout", user: "deployment-controller", run: runUpdates, rare: rare(deploymentsOf, replicaSetsOf), counts: hasUpdate},

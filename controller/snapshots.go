@@ -259,6 +259,12 @@ func (s *snapshotter) make(ctx context.Context, v *snapshotv1.VolumeSnapshot) (*
 		return nil, err
 	}
 	handle, policy := volume.Name(pv), snapshotv1.VolumeSnapshotContentDelete
+	if id := v.Annotations[volume.CapturedAnnotation]; id != "" {
+		if _, err := volume.ParseSnapshot(id); err != nil {
+			return nil, refuse("remove the annotation %s: %v", volume.CapturedAnnotation, err)
+		}
+		handle, class = handle+"/"+id, nil // see [volume.Source]
+	}
 	spec := snapshotv1.VolumeSnapshotContentSpec{
 		VolumeSnapshotRef: snapshotRef(v), DeletionPolicy: policy, Driver: volume.Driver, SourceVolumeMode: pv.Spec.VolumeMode,
 		Source: snapshotv1.VolumeSnapshotContentSource{VolumeHandle: &handle},
@@ -346,7 +352,7 @@ func snapshotted(claim *corev1.PersistentVolumeClaim, volumes corelisters.Persis
 
 // release lets the content of a VolumeSnapshot go that is being deleted, unless a volume is being made of it.
 func (s *snapshotter) release(ctx context.Context, v *snapshotv1.VolumeSnapshot) error {
-	if !slices.Contains(v.Finalizers, boundSnapshot) {
+	if !slices.Contains(v.Finalizers, boundSnapshot) || slices.Contains(v.Finalizers, volume.RestoringFinalizer) {
 		return nil
 	}
 	name, _ := contentName(v)

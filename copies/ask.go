@@ -57,9 +57,14 @@ func unknown(err error) bool {
 func (c *Copier) call(ctx context.Context, peer, path string, question, v any) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	body, err := json.Marshal(question)
+	body, err := encoded(question)
 	if err != nil {
 		return err
 	}
-	return c.ask(ctx, peer, http.MethodPost, path, bytes.NewReader(body), v)
+	return c.ask(ctx, peer, http.MethodPost, path, body, v)
+}
+
+func encoded(question any) (io.Reader, error) {
+	body, err := json.Marshal(question)
+	return bytes.NewReader(body), err
 }

@@ -68,6 +68,8 @@ type Config struct {
 	LocalRoom func() (int64, error)
 	// Ledger is the file that says what the data of each volume is; "": one in Dir.
 	Ledger string
+	// Freeze freezes the pods that use a volume, for a [Copier.Capture] with other peers. nil: there is none.
+	Freeze func(ctx context.Context, name string) (thaw func() error, any bool, err error)
 }
 
 // User is a pod that uses claims.
@@ -84,6 +86,7 @@ type Copier struct {
 	began   time.Time
 	line    *line
 	shelf   shelf
+	freezes freezes
 	turns   chan struct{}  // one for each snapshot or transfer that is at work
 	running sync.WaitGroup // actions
 
@@ -134,8 +137,12 @@ func (c *Copier) Run(ctx context.Context) error {
 		return err
 	}
 	c.running.Go(func() { c.synchronize(ctx) })
+	c.freezes.begin()
 	c.Changed()
 	c.loop.Run(ctx)
+	if err := c.freezes.end(); err != nil {
+		c.cfg.Log.Error("pods may stay frozen until the daemon starts again", "err", err)
+	}
 	c.running.Wait()
 	if err := c.age(true); err != nil {
 		c.cfg.Log.Warn("kept data is kept for longer than it has to be", "err", err)

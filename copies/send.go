@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
@@ -23,6 +24,15 @@ func (c *Copier) send(ctx context.Context, t *transfer, to route, id, origin str
 	theirs, err := c.Snapshots(ctx, to.peer, to.volume)
 	if err != nil {
 		return err
+	}
+	if restored := c.restoredFrom(to.volume); restored != "" {
+		ours, err := store.Snapshots(to.volume)
+		if err != nil {
+			return err
+		}
+		if common(ours, theirs, "") == "" { // what they have was replaced
+			theirs, origin = nil, restored
+		}
 	}
 	if len(theirs) == 0 && origin != "" {
 		if theirs, err = c.shareOrigin(ctx, to, store, origin, id); err != nil {
@@ -52,6 +62,16 @@ func (c *Copier) send(ctx context.Context, t *transfer, to route, id, origin str
 		c.note(to, sent{id: id})
 	}
 	return err
+}
+
+// restoredFrom names the data that a volume went back to last; "": none. Peers that have that too get only the difference.
+func (c *Copier) restoredFrom(name string) string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.state.records.byName[name]; s != nil && strings.HasPrefix(s.RestoredFrom(), volume.ContentPrefix) {
+		return s.RestoredFrom()
+	}
+	return ""
 }
 
 // common is the newest snapshot of two lists, up to one; "": there is none, or no such bound.

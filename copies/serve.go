@@ -34,6 +34,7 @@ func (c *Copier) Handler() http.Handler {
 	handle("POST", "heads", asked(func(ctx context.Context, names []string) (any, error) { return c.heads(ctx, names) }))
 	handle("POST", "inventory", asked(func(ctx context.Context, sizes bool) (any, error) { return c.inventory(ctx, sizes) }))
 	handle("POST", "discard", asked(func(ctx context.Context, id string) (any, error) { return struct{}{}, c.discard(ctx, id) }))
+	handle("POST", "capture", asked(func(ctx context.Context, s captureStep) (any, error) { return c.captureHere(ctx, s) }))
 	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {
 		return c.snapshotsHere(name)
 	})

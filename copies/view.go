@@ -119,6 +119,7 @@ func (c *Copier) view() *lifecycle.View {
 		v.Pods = append(v.Pods, lifecycle.Pod{Name: "(one that starts)", Peer: c.cfg.Peer, Volumes: []string{name}})
 	}
 	c.work.pinBases(s)
+	c.work.pinCaptured(s, v.Now)
 	return v
 }
 

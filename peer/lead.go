@@ -10,6 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
@@ -83,11 +84,13 @@ func (p *Peer) controllerConfig(grants *fence.Grants) controller.Config {
 	return controller.Config{
 		ClientConfig: p.api.ClientConfig, Informers: p.api.Informers(), StartInformers: p.api.StartInformers,
 		Kinds: p.api, Members: p.roster, Leases: grants, Copies: p.volumes.Copier, Answers: p.rollouts.Total,
-		RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
+		Captures: p.volumes.Copier,
+		RootCA:   p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
 		Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed,
 		LoadBalancerAddresses: p.cfg.LoadBalancer, RebalanceAfter: p.cfg.Rebalance,
 		Definitions: []controller.Definition{
 			{Name: delivery.Resource().GroupResource().String(), Serial: delivery.DefinitionSerial, YAML: delivery.Definition},
+			{Name: checkpoint.Resource().GroupResource().String(), Serial: checkpoint.DefinitionSerial, YAML: checkpoint.Definition},
 		},
 		GatewayClass: controller.GatewayClass{Name: gateway.Class, Controller: gateway.Controller},
 		Logger:       p.log.With("component", "controller"),

@@ -18,6 +18,11 @@ const (
 	// how many bytes there was room.
 	WantedAnnotation = "rookery.io/volume-copies-wanted"
 	SizeAnnotation   = "rookery.io/volume-size"
+	// CapturedAnnotation of a VolumeSnapshot has the ID of a snapshot that the claim's primary has taken already, at one
+	// moment with others. The VolumeSnapshot gets that one, and is deleted with its data whatever the default class says.
+	CapturedAnnotation = "rookery.io/captured"
+	// RestoringFinalizer keeps the data of a VolumeSnapshot that a volume is about to go back to.
+	RestoringFinalizer = "rookery.io/restoring"
 )
 
 // OfContent is the PersistentVolume that a VolumeSnapshotContent would be; nil if it is not ours. A snapshot that a

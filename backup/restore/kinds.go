@@ -67,7 +67,7 @@ func derived(obj *unstructured.Unstructured, all []*unstructured.Unstructured) b
 func whyNot(obj *unstructured.Unstructured) string {
 	const finished = "it had finished, and would run again"
 	switch kindOf(obj) {
-	case "VolumeSnapshot.snapshot.storage.k8s.io":
+	case "VolumeSnapshot.snapshot.storage.k8s.io", "Checkpoint.rookery.io":
 		return "the files of snapshots are not in backups"
 	case kindPod:
 		if phase := field(obj, "status", "phase"); phase == string(v1.PodSucceeded) || phase == string(v1.PodFailed) {

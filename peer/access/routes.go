@@ -110,6 +110,7 @@ func peerRoutes() []route {
 		{"POST " + v1 + "volumes/started", peers, quiet},
 		{"POST " + v1 + "volumes/heads", peers, quiet},
 		{"POST " + v1 + "volumes/inventory", peers, quiet},
+		{"POST " + v1 + "volumes/capture", peers, quiet}, // the Checkpoint is in the log
 		{"POST " + v1 + "volumes/discard", peers, audited},
 		{"GET " + v1 + "volumes/{name}/snapshots", peers, quiet},
 		{"GET " + v1 + "volumes/{name}/copies", peers, quiet},

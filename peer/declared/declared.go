@@ -26,6 +26,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -110,7 +111,7 @@ func (r *Reader) list(ctx context.Context, o *status.Objects) error {
 		listed(ctx, &o.StatefulSets, apps.StatefulSets("").List), listed(ctx, &o.DaemonSets, apps.DaemonSets("").List),
 		listed(ctx, &o.Jobs, batch.Jobs("").List), listed(ctx, &o.CronJobs, batch.CronJobs("").List),
 		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List),
-		r.listOthers(ctx, o), r.listSources(o), r.getRebalancing(ctx, o),
+		r.listOthers(ctx, o), r.listSources(o), r.listCheckpoints(ctx, o), r.getRebalancing(ctx, o),
 	)
 }
 
@@ -177,6 +178,25 @@ func (r *Reader) listOthers(ctx context.Context, o *status.Objects) error {
 		delete(obj.Object, "spec")
 	}
 	o.Others = all
+	return nil
+}
+
+// listCheckpoints asks the API only if there are some.
+func (r *Reader) listCheckpoints(ctx context.Context, o *status.Objects) error {
+	var objects []*unstructured.Unstructured
+	if kind := checkpoint.Resource(); r.api.Used(kind.GroupResource()) {
+		if err := listed(ctx, &objects, r.dynamic.Resource(kind).List); err != nil {
+			return fmt.Errorf("%s: %w", kind.Resource, err)
+		}
+	}
+	all := make([]*checkpoint.Checkpoint, len(objects))
+	for i, obj := range objects {
+		var err error
+		if all[i], err = checkpoint.Decode(obj); err != nil {
+			return err
+		}
+	}
+	o.Checkpoints = all
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -51,6 +52,7 @@ type Objects struct {
 	Claims       []*corev1.PersistentVolumeClaim
 	Volumes      []*corev1.PersistentVolume
 	Sources      []*delivery.Source
+	Checkpoints  []*checkpoint.Checkpoint
 	// Others are objects that say by their conditions whether they work: Gateways, routes, VolumeSnapshots, APIServices.
 	Others []*unstructured.Unstructured
 	// Faults are what the Ingress controller has found.
@@ -75,7 +77,7 @@ func (o Objects) Problems() []admin.Problem {
 	}
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
-		c.conditions(), c.sources(), c.storage(), c.undeleted(), c.survival(sets), c.moves(sets), c.strategies(), c.outdatedPeers())
+		c.conditions(), c.sources(), c.storage(), c.checkpoints(), c.undeleted(), c.survival(sets), c.moves(sets), c.strategies(), c.outdatedPeers())
 }
 
 // comparison is one look at the objects.

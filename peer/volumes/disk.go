@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -65,6 +66,7 @@ func (v *Volumes) openReplicated(dir string) (volume.Snapshotter, error) {
 	if err != nil {
 		return nil, err
 	}
+	v.frozen.Store(pods)
 	if !plain.Used(dir) {
 		if err := os.MkdirAll(dir, 0o700); err != nil { // it may be on a disk of its own
 			return nil, err
@@ -81,6 +83,15 @@ func (v *Volumes) openReplicated(dir string) (volume.Snapshotter, error) {
 			err)
 	}
 	return plain.Open(plain.Config{Dir: dir, Freeze: v.Files.Guard(pods.Freeze)})
+}
+
+// freeze implements copies.Config. It shares the count of who wants a pod frozen with the store.
+func (v *Volumes) freeze(ctx context.Context, name string) (thaw func() error, any bool, err error) {
+	pods := v.frozen.Load()
+	if pods == nil {
+		return nil, false, errors.New("the replicated volumes are not open yet")
+	}
+	return pods.Freeze(ctx, name)
 }
 
 // Opened is the store of a volume's kind, nil if that is not open yet, and whether it walks the files to tell their

@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
@@ -34,6 +35,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/directory"
 	"github.com/rundigitalplatform/rookery/volume/files"
+	"github.com/rundigitalplatform/rookery/volume/freeze"
 	"github.com/rundigitalplatform/rookery/volume/keeper"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -101,6 +103,7 @@ type Volumes struct {
 	log    *slog.Logger
 	local  *directory.Store
 	events record.EventBroadcaster
+	frozen atomic.Pointer[freeze.Pods] // nil until the replicated store is opened
 }
 
 // New makes the parts; none touches the disk before it runs.
@@ -148,7 +151,7 @@ func (v *Volumes) newCopier() (*copies.Copier, error) {
 	return copies.New(copies.Config{
 		Peer: v.cfg.Self, Client: v.Client, Snapshots: kept, Current: v.cfg.Sync, Log: v.log,
 		Volumes: core.PersistentVolumes(), Claims: core.PersistentVolumeClaims(),
-		Dir: replicated, Ledger: filepath.Join(v.cfg.Dir, "ledger.json"), Local: v.local,
+		Dir: replicated, Ledger: filepath.Join(v.cfg.Dir, "ledger.json"), Local: v.local, Freeze: v.freeze,
 		Users: v.claimUsers, Unleased: v.cfg.Unleased, Peers: v.cfg.Peers, Do: v.send, Limit: v.cfg.CopyLimit,
 
 		Store:     func() (volume.Snapshotter, error) { return v.openReplicated(replicated) },

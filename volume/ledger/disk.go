@@ -151,8 +151,8 @@ func (d Disk) activate(ctx context.Context, a lifecycle.Action, local []lifecycl
 	})
 }
 
-// take takes snapshots of the volumes that have files, at one moment, and returns the heads that follow.
-func (d Disk) take(ctx context.Context, names []string, local []lifecycle.Local) (ids []string, err error) {
+// Take takes snapshots of the volumes that have files, at one moment, and returns the heads that would follow.
+func (d Disk) Take(ctx context.Context, names []string, local []lifecycle.Local) (ids []string, err error) {
 	var written []string
 	for i, name := range names {
 		if ids = append(ids, local[i].Head.Snapshot); local[i].Files {
@@ -179,7 +179,7 @@ func (d Disk) take(ctx context.Context, names []string, local []lifecycle.Local)
 }
 
 func (d Disk) snapshot(ctx context.Context, a lifecycle.Action, local []lifecycle.Local) error {
-	ids, err := d.take(ctx, a.Volumes, local)
+	ids, err := d.Take(ctx, a.Volumes, local)
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (d Disk) snapshot(ctx context.Context, a lifecycle.Action, local []lifecycl
 }
 
 func (d Disk) retire(ctx context.Context, a lifecycle.Action, local []lifecycle.Local) error {
-	ids, err := d.take(ctx, a.Volumes, local)
+	ids, err := d.Take(ctx, a.Volumes, local)
 	if err != nil {
 		return err
 	}

@@ -129,6 +129,8 @@ func managedKeys() []key {
 		annotation("rookery.io/volume-copies-wanted", content),
 		annotation("rookery.io/volume-size", content),
 		label("rookery.io/snapshots-of", "VolumeSnapshot"),
+		label("rookery.io/checkpoint-of", "VolumeSnapshot"),
+		annotation("rookery.io/captured", "VolumeSnapshot"),
 		label("delivery.rookery.io/source"),
 		annotation("delivery.rookery.io/release"),
 		label("delivery.rookery.io/digest", "Secret"),

@@ -1,0 +1,55 @@
+package controller
+
+import (
+	"context"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"k8s.io/client-go/tools/record"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
+)
+
+// runCheckpoints takes, restores and expires the data of Checkpoints, once there is one.
+func runCheckpoints(ctx context.Context, e *env) error {
+	if e.cfg.Captures == nil {
+		<-ctx.Done()
+		return nil
+	}
+	if err := e.cfg.Kinds.AwaitObject(ctx, checkpoint.Group); err != nil {
+		return err
+	}
+	checkpoints, err := checkpoint.NewClient(e.cfg.ClientConfig("system:rookery-controller", "system:masters"))
+	if err != nil {
+		return err
+	}
+	snapshots, err := snapshotClient(e.cfg)
+	if err != nil {
+		return err
+	}
+	client, err := e.adminClient()
+	if err != nil {
+		return err
+	}
+	events := record.NewBroadcaster()
+	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
+	defer events.Shutdown()
+	return reconcile.Run(ctx, reconcile.Config{
+		Checkpoints: checkpoints, API: client, Snapshots: snapshots, Peers: e.cfg.Captures, Alive: e.livingPeers,
+		Events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "checkpoints"}), Log: e.logger,
+	})
+}
+
+// livingPeers are those that can have volumes, sorted.
+func (e *env) livingPeers() (names []string) {
+	for name, m := range e.cfg.Members.Snapshot() {
+		if m.Liveness == Alive && !m.Witness {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}

@@ -1,0 +1,69 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// checkpoints are updates that cannot be taken back with their data, and applications that a restore keeps down.
+func (c comparison) checkpoints() (all []admin.Problem) {
+	for _, cp := range c.Checkpoints {
+		if p := c.ofCheckpoint(cp); p.What != "" {
+			all = append(all, c.about(checkpoint.Kind, cp, p))
+		}
+	}
+	return all
+}
+
+func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
+	command := func(verb string) string {
+		return fmt.Sprintf("rookery -n %s %s checkpoint %s", cp.Namespace, verb, cp.Name)
+	}
+	switch status := cp.Status; {
+	case status.Phase == checkpoint.Skipped && len(status.Volumes) > 0 && !c.superseded(cp):
+		return admin.Problem{
+			ID: "skipped", What: reasoned("was not taken, so its update cannot be undone with its data", status.Message),
+			Do: "correct that before the next update; `" + command("delete") + "` ends this warning, as a day does",
+		}
+	case status.Phase == checkpoint.Restoring:
+		return admin.Problem{
+			ID: "restore", Severity: admin.Critical, Early: admin.Remark, Patience: busyTime,
+			What: reasoned("is being restored, and its pods wait", status.Message),
+			Do: "correct that, and it goes on by itself. `" + command("delete") + "` gives it up, " +
+				"with some claims back and others not",
+		}
+	case status.Phase == checkpoint.Held:
+		return admin.Problem{
+			ID: "held", Severity: admin.Critical, Early: admin.Remark, Patience: busyTime,
+			What: reasoned("is restored, and its pods wait until the version from before the update is back", status.Message),
+			Do: "run the undo again; or put that version back, and run `" + command("patch") +
+				` --type merge -p '{"spec":{"restore":{"release":true}}}'` + "`",
+		}
+	case cp.Asks():
+		return admin.Problem{
+			ID: "restore", Early: admin.Hidden, Patience: settleTime,
+			What: "is asked to be restored, and that has not begun",
+			Do: "run the undo again; or withdraw the request: `" + command("patch") +
+				` --type merge -p '{"spec":{"restore":null}}'` + "`",
+		}
+	case status.Phase == checkpoint.Armed && cp.Pending() && status.Message != "":
+		return admin.Problem{
+			ID: "armed", Early: admin.Hidden, Patience: settleTime, What: reasoned("could not be taken now", status.Message),
+			Do: "correct that, or its update goes on without it",
+		}
+	}
+	return admin.Problem{}
+}
+
+// superseded tells whether later Checkpoints were taken of all volumes of one that was skipped.
+func (c comparison) superseded(skipped *checkpoint.Checkpoint) bool {
+	return !slices.ContainsFunc(skipped.Status.Volumes, func(v checkpoint.Volume) bool {
+		return !slices.ContainsFunc(c.Checkpoints, func(later *checkpoint.Checkpoint) bool {
+			return later.Status.Phase == checkpoint.Taken && skipped.Status.Since.Before(&later.Status.TakenAt) &&
+				slices.ContainsFunc(later.Status.Volumes, func(w checkpoint.Volume) bool { return w.Name == v.Name })
+		})
+	})
+}
