@@ -50,6 +50,8 @@ type Revision struct {
 	Version `json:",inline"`
 	// Digest covers the files that rendering reads and all else that it depends on. Equal digests are the same revision.
 	Digest string `json:"digest"`
+	// Warnings say what of its files was left out, or is doubtful.
+	Warnings []string `json:"warnings,omitempty"`
 	// Applied is when its update began, and Checkpoints have the data of that moment.
 	Applied     metav1.Time  `json:"applied,omitzero"`
 	Checkpoints []Checkpoint `json:"checkpoints,omitempty"`

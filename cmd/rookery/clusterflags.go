@@ -25,17 +25,7 @@ type clusterFlags struct {
 
 func newClusterFlags() *clusterFlags {
 	f := &clusterFlags{}
-	names := clientcmd.RecommendedConfigOverrideFlags("")
-	names.ClusterOverrideFlags.APIServer.ShortName = "s"
-	// A verb that names objects has its own -n, and Rookery has no basic authentication.
-	names.ContextOverrideFlags.Namespace.LongName = ""
-	names.AuthOverrideFlags.Username.LongName, names.AuthOverrideFlags.Password.LongName = "", ""
-	clientcmd.BindOverrideFlags(&f.overrides, &f.flags, names)
-	f.flags.StringVar(&f.kubeconfig, "kubeconfig", "",
-		"The kubeconfig file (default: KUBECONFIG, else the local peer's, else ~/.kube/config)")
-	var all []string
-	f.flags.VisitAll(func(flag *pflag.Flag) { all = append(all, flag.Name) })
-	cli.Group(&f.flags, cli.ClusterGroup, all...)
+	cli.ClusterFlags(&f.flags, &f.kubeconfig, &f.overrides)
 	return f
 }
 

@@ -5,7 +5,6 @@ package pipeline
 
 import (
 	"context"
-	"errors"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
@@ -28,8 +27,8 @@ type Revisions interface {
 	Latest(context.Context) (string, error)
 	// Fetch fetches, verifies and renders. Its error is a *StepError, unless the origin was not reached.
 	Fetch(context.Context) (delivery.Revision, error)
-	// Store puts the files of a fetched revision into the cluster.
-	Store(ctx context.Context, digest string) error
+	// Store puts the files of the revision that was fetched last into the cluster, unless they are there.
+	Store(context.Context) error
 	// Retain deletes the files of all other revisions.
 	Retain(ctx context.Context, digests []string) error
 }
@@ -54,13 +53,19 @@ type Data interface {
 	Arm(ctx context.Context, name string, workloads []delivery.Item) ([]delivery.Checkpoint, error)
 	Outcomes(context.Context, []delivery.Checkpoint) ([]plan.Outcome, error)
 	Close(context.Context, []delivery.Checkpoint) error
-	// Restore takes the data back, and holds the workloads' pods until Release. It fails with ErrGone if it never can.
+	// Restore takes the data back, and holds the workloads' pods until Release.
+	// After an error other than a *NotRestoredError, the restore may go on.
 	Restore(context.Context, []delivery.Checkpoint) (kept []string, _ error)
 	Release(context.Context, []delivery.Checkpoint) error
 }
 
-// ErrGone says that a checkpoint's data does not exist any more. Nothing was changed.
-var ErrGone = errors.New("its snapshots are gone")
+// NotRestoredError says that a restore has changed nothing, and never will. Later is true if one may succeed later.
+type NotRestoredError struct {
+	Later bool
+	Err   error
+}
+
+func (e *NotRestoredError) Error() string { return e.Err.Error() }
 
 // StepError says that a version of the origin cannot be used.
 type StepError struct {

@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -43,16 +44,24 @@ func (r *run) fetch(ctx context.Context) error {
 
 func (r *run) stage(ctx context.Context) error {
 	fetched, err := r.Fetch(ctx)
-	if err != nil || plan.Known(r.source, fetched) {
+	if err != nil {
 		return err
 	}
-	if _, err := r.Preview(ctx, fetched.Digest); err != nil {
+	if plan.Known(r.source, fetched) {
+		if slices.Contains(plan.Digests(*r.status), fetched.Digest) {
+			return r.Store(ctx) // somebody may have deleted them
+		}
+		return nil
+	}
+	preview, err := r.Preview(ctx, fetched.Digest)
+	if err == nil {
+		r.memo.Retained = nil
+		err = r.Store(ctx)
+	}
+	if err != nil {
 		return &StepError{delivery.StepCheck, fetched.Name, err}
 	}
-	r.memo.Retained = nil
-	if err := r.Store(ctx, fetched.Digest); err != nil {
-		return &StepError{delivery.StepCheck, fetched.Name, err}
-	}
+	fetched.Warnings = plan.Few(preview.Warnings)
 	plan.Stage(r.source, fetched, time.Now())
 	delete(r.memo.Done, plan.Pull)
 	delete(r.memo.Done, plan.Begin)

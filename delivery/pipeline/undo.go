@@ -26,18 +26,23 @@ func (r *run) giveUp(ctx context.Context, reason string) error {
 	return nil
 }
 
-// restore takes the data back. It tries for as long as it takes: the pods are held, and nothing else may happen to them.
+// restore takes the data back. One that has begun is waited for as long as it takes, one that cannot for the timeout.
 func (r *run) restore(ctx context.Context) error {
 	update := r.status.Update
 	kept, err := r.Restore(ctx, update.Restore)
-	if err == nil || errors.Is(err, ErrGone) {
-		plan.Restored(r.status, kept, err, time.Now())
-		r.follow()
-	} else if ctx.Err() == nil {
+	r.mayRetry()
+	patient := time.Duration(r.memo.Attempts)*retryPause < plan.Timeout(r.source.Spec)
+	switch not, unchanged := errors.AsType[*NotRestoredError](err); {
+	case ctx.Err() != nil:
+	case err == nil:
+		plan.Restored(r.status, kept, time.Now())
+	case unchanged && !(not.Later && patient):
+		plan.NotRestored(r.source, err, not.Later, time.Now())
+	default:
 		r.record(delivery.StepUndo, update.Name, err)
-		r.mayRetry()
 		backoff.Sleep(ctx, retryPause)
 	}
+	r.follow()
 	return ctx.Err()
 }
 

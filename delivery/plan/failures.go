@@ -39,6 +39,18 @@ func Fails(status delivery.Status, step delivery.Step) bool {
 	return slices.ContainsFunc(status.Failures, func(f delivery.Failure) bool { return f.Step == step })
 }
 
+// Few are the first of many warnings.
+func Few(warnings []string) (few []string) {
+	const most = 10
+	for _, warning := range warnings[:min(most, len(warnings))] {
+		few = append(few, shorten(warning))
+	}
+	if len(warnings) > most {
+		few = append(few, "there are more warnings: `rookery sync diff` shows all")
+	}
+	return few
+}
+
 func shorten(message string) string {
 	if len(message) > maxMessage {
 		message = message[:maxMessage] + "…"

@@ -24,7 +24,7 @@ func Of(source *delivery.Source) string {
 func Known(source *delivery.Source, fetched delivery.Revision) bool {
 	status := &source.Status
 	head := status.Current
-	if status.Update != nil && !undoing(*status) {
+	if Forward(*status) {
 		head = &status.Update.Revision
 	}
 	switch {

@@ -90,6 +90,9 @@ func PhaseOf(status delivery.Status) delivery.Phase {
 	return status.Update.Phase
 }
 
+// Forward reports whether the cluster has, or is getting, the revision of Status.Update.
+func Forward(status delivery.Status) bool { return status.Update != nil && !undoing(status) }
+
 // undoing reports whether the site is on its way back to Status.Current.
 func undoing(status delivery.Status) bool {
 	phase := PhaseOf(status)

@@ -85,24 +85,35 @@ func goBack(status *delivery.Status, restore []delivery.Checkpoint, now time.Tim
 	}
 }
 
-// Restored records that the data is back, and names what it has replaced. If lost is not nil, nothing was restored.
-func Restored(status *delivery.Status, kept []string, lost error, now time.Time) {
+// Restored records that the data is back. Kept are the IDs of what it has replaced.
+func Restored(status *delivery.Status, kept []string, now time.Time) {
+	note := "is back as it was before the update. `rookery volumes kept` has what it replaced"
+	if len(kept) > 0 {
+		note += ": " + strings.Join(kept, ", ")
+	}
+	status.Rejected.Checkpoints = slices.DeleteFunc(slices.Clone(status.Rejected.Checkpoints), func(c delivery.Checkpoint) bool {
+		return slices.Contains(status.Update.Restore, c)
+	})
+	afterRestore(status, note, now)
+}
+
+// NotRestored lets the version alone go back. Later is true if the data can still follow.
+func NotRestored(source *delivery.Source, why error, later bool, now time.Time) {
+	note := "could not be taken back: " + shorten(why.Error())
+	if later {
+		note += fmt.Sprintf(". `rookery sync undo %s --with-data` tries again", Ref(source))
+	}
+	afterRestore(&source.Status, note, now)
+	source.Status.Update.Restore = nil
+}
+
+func afterRestore(status *delivery.Status, note string, now time.Time) {
 	var namespaces []string
 	for _, c := range status.Update.Restore {
 		namespaces = append(namespaces, c.Namespace)
 	}
-	in, rejected := strings.Join(namespaces, ", "), status.Rejected
-	note := fmt.Sprintf("The data in %s is back as it was before the update. `rookery volumes kept` has what it replaced", in)
-	switch {
-	case lost != nil:
-		note = fmt.Sprintf("The data in %s could not be taken back: %v", in, lost)
-	case len(kept) > 0:
-		note += ": " + strings.Join(kept, ", ")
-	}
-	rejected.Data = strings.TrimSpace(note + ". " + rejected.Data)
-	rejected.Checkpoints = slices.DeleteFunc(slices.Clone(rejected.Checkpoints), func(c delivery.Checkpoint) bool {
-		return slices.Contains(status.Update.Restore, c)
-	})
+	note = fmt.Sprintf("The data in %s %s. %s", strings.Join(namespaces, ", "), note, status.Rejected.Data)
+	status.Rejected.Data = strings.TrimSpace(note)
 	Clear(status, delivery.StepUndo)
 	Enter(status, delivery.Reverting, now)
 }
@@ -127,11 +138,10 @@ type Undoable struct {
 
 // WouldUndo says what `rookery sync undo` does now, or why it cannot.
 func WouldUndo(status delivery.Status, withData bool) (u Undoable, _ error) {
-	forward := status.Update != nil && !undoing(status)
 	switch {
 	case status.Current == nil:
 		return u, errors.New("no revision has been good yet, so there is none to go back to")
-	case forward:
+	case Forward(status):
 		u = Undoable{From: status.Update.Revision, To: *status.Current}
 	case withData && status.Rejected != nil:
 		u = Undoable{From: status.Rejected.Revision, To: *status.Current, DataOnly: true}

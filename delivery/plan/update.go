@@ -18,6 +18,7 @@ type Preview struct {
 	Items, Changed []delivery.Item
 	// Workloads include those inside releases and projects.
 	Workloads []delivery.Item
+	Warnings  []string
 }
 
 // Ailment is an item that is not healthy.

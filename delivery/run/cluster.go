@@ -1,0 +1,90 @@
+package run
+
+import (
+	"context"
+	"slices"
+
+	"k8s.io/client-go/rest"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/apply"
+	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/delivery/prepull"
+)
+
+// cluster is a pipeline.Cluster.
+type cluster struct {
+	*apply.Applier
+	files *files
+	own   *rest.Config
+
+	// previewed is the last dry run, of the revision with that digest. The steps before an update share it.
+	previewed *apply.Preview
+	digest    string
+}
+
+func (c *cluster) dryRun(ctx context.Context, digest string) (*apply.Preview, error) {
+	if c.digest == digest {
+		return c.previewed, nil
+	}
+	contents, err := c.files.contents(ctx, digest)
+	if err != nil {
+		return nil, err
+	}
+	preview, err := c.Applier.Preview(ctx, contents)
+	if err != nil {
+		return nil, err
+	}
+	preview.Warnings = slices.Concat(contents.Warnings, preview.Warnings)
+	c.previewed, c.digest = preview, digest
+	return preview, nil
+}
+
+func (c *cluster) Preview(ctx context.Context, digest string) (plan.Preview, error) {
+	preview, err := c.dryRun(ctx, digest)
+	if err != nil {
+		return plan.Preview{}, err
+	}
+	result := plan.Preview{Items: preview.Items, Workloads: preview.Workloads, Warnings: preview.Warnings}
+	for _, change := range preview.Changes {
+		result.Changed = append(result.Changed, change.Item)
+	}
+	return result, nil
+}
+
+func (c *cluster) Pull(ctx context.Context, digest string) error {
+	preview, err := c.dryRun(ctx, digest)
+	if err != nil {
+		return err
+	}
+	source := c.files.source
+	return prepull.Images(ctx, prepull.Config{REST: c.own, Owner: source.Namespace + "/" + source.Name, Revision: digest}, preview.Pods)
+}
+
+func (c *cluster) Apply(ctx context.Context, digest string, revert bool) error {
+	c.previewed, c.digest = nil, ""
+	contents, err := c.files.contents(ctx, digest)
+	switch {
+	case err != nil:
+		return err
+	case revert:
+		return c.Revert(ctx, contents)
+	}
+	return c.Applier.Apply(ctx, contents)
+}
+
+func (c *cluster) Items(ctx context.Context, digest string) ([]delivery.Item, error) {
+	contents, err := c.files.contents(ctx, digest)
+	if err != nil {
+		return nil, err
+	}
+	return c.Applier.Items(ctx, contents)
+}
+
+func (c *cluster) Health(ctx context.Context, items []delivery.Item) (ailing []plan.Ailment, _ error) {
+	found, err := c.Applier.Health(ctx, items)
+	for _, a := range found {
+		ailing = append(ailing, plan.Ailment{Item: a.Item, Why: a.Why, Failed: a.Failed, Progressing: a.Progressing})
+	}
+	return ailing, err
+}
