@@ -11,6 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
+	"github.com/rundigitalplatform/rookery/cmd/delivery/jail"
+	"github.com/rundigitalplatform/rookery/cmd/delivery/synccmd"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/run"
 )
 
 func main() { os.Exit(dispatch(os.Args[1:])) }
@@ -28,6 +33,10 @@ func dispatch(args []string) (exitCode int) {
 		role, rest = rest[0], rest[1:]
 	}
 	switch role {
+	case delivery.JobRole:
+		return jail.Main(run.Once)
+	case "sync":
+		return execute(synccmd.Command(os.Getenv(handover.Peer), os.Getenv(handover.NoCluster)), args)
 	case "helm":
 		return helmcmd.Main(append(completion, rest...))
 	}
