@@ -22,6 +22,7 @@ func TestAuditDefaults(t *testing.T) {
 	}
 	admin := user.DefaultInfo{Name: "admin", Groups: []string{"system:masters"}}
 	node := user.DefaultInfo{Name: "system:node:h1", Groups: []string{"system:nodes"}}
+	run := user.DefaultInfo{Name: "system:rookery-delivery", Groups: admin.Groups}
 	operator := user.DefaultInfo{Name: "system:serviceaccount:kube-system:operator", Groups: []string{"system:serviceaccounts:kube-system"}}
 	for _, tt := range []struct {
 		who    user.DefaultInfo
@@ -44,6 +45,9 @@ func TestAuditDefaults(t *testing.T) {
 		{admin, "get", "/healthz", false},
 		{node, "get", "/exec/default/web/web", true},
 		{node, "get", "secrets", true},
+		{run, "get", "secrets", false},
+		{run, "patch", "secrets", true},
+		{user.DefaultInfo{Name: run.Name}, "get", "secrets", true},
 		{operator, "update", "deployments", true},
 	} {
 		resource, subresource, _ := strings.Cut(tt.where, "/")

@@ -1,0 +1,42 @@
+package status
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+)
+
+func TestSources(t *testing.T) {
+	const current, offline = "current: {name: v1}, ", "failures: [{step: Fetch, message: no route}]"
+	for text, want := range map[string]string{
+		"status: {" + current + "}":                           "",
+		"status: {rejected: {name: v2, byHand: true}}":        "",
+		"status: {" + offline + "}":                           "fetch|||0s|cannot be fetched: no route",
+		"status: {" + current + offline + "}":                 "fetch||remark|30m0s|cannot be fetched: no route",
+		"status: {failures: [{step: Undo, revision: v2}]}":    "undo|critical||0s|cannot undo v2",
+		"status: {failures: [{step: New, message: why}]}":     "new|||0s|fails at the step New: why",
+		"status: {rejected: {name: v2, reason: r, data: d}}":  "rejected|||0s|has undone v2: r; d",
+		"status: {update: {name: v2, phase: Watching}}":       "update||remark|22m0s|is in the phase Watching of v2",
+		"status: {next: {name: v2}}":                          "next||remark|2h0m0s|is getting the images of v2",
+		"status: {next: {name: v2, pulled: true}}":            "next||hidden|10m0s|has v2 ready, and does not apply it",
+		"spec: {hold: stocktaking}, status: {next: {}}":       "hold|remark||0s|is on hold: stocktaking",
+		"status: {retained: [{kind: Namespace, name: shop}]}": "retained|remark||0s|has not pruned what it no longer has: Namespace shop",
+		"metadata: {generation: 1}":                           "observed||hidden|10m0s|was created or edited, and no run has taken that up",
+
+		"spec: {window: 02:00-03:00 UTC}, status: {next: {name: v2, pulled: true}}": "window|remark||0s|has v2 ready for its window, 02:00-03:00 UTC",
+		"status: {update: {name: v2, phase: Failed}, rejected: {reason: r}}":        "failed|||0s|has applied v2, which has failed and is still in place: r",
+	} {
+		source := parse[delivery.Source]("{%s}", text)
+		source.Namespace, source.Name = "shop", "app"
+		got := ""
+		for _, p := range (comparison{Objects: Objects{Now: noon, Sources: []*delivery.Source{source}}}).sources() {
+			got += fmt.Sprintf("%s|%s|%s|%s|%s", strings.TrimPrefix(p.ID, "source/shop/app/"), p.Severity, p.Early, p.Patience,
+				strings.TrimPrefix(p.What, "Source shop/app "))
+		}
+		if got != want {
+			t.Errorf("%s:\n got %s\nwant %s", text, got, want)
+		}
+	}
+}
