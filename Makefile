@@ -59,8 +59,10 @@ cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard
 	$(GO) build -ldflags '$(STAMP)' -o bin/.kubectl ./cmd/kubectl
 	zstd -q -12 -f bin/.kubectl -o $@ && rm bin/.kubectl
 
+DAEMON_ONLY := apiserver controller scheduler ingress dnsserver copies rebalance fence console test peer/status delivery/supervise
+
 # So is the program for Sources, bundles and Helm.
-cmd/rookery/delivery/delivery.zst: go.mod go.sum delivery/sources.yaml $(filter $(addprefix ./,$(addsuffix /%,cmd/delivery cmd/rookery/cli cmd/rookery/kubectl/handover delivery checkpoint compose machines/bundle window duration podoptions published peer/admin rollout volume)),$(SOURCES))
+cmd/rookery/delivery/delivery.zst: delivery/sources.yaml $(filter-out $(DAEMON_ONLY:%=./%/%),$(SOURCES))
 	$(GO) build -ldflags '$(STAMP)' -o bin/.delivery ./cmd/delivery
 	zstd -q -12 -f bin/.delivery -o $@ && rm bin/.delivery
 

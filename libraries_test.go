@@ -41,6 +41,14 @@ func TestSmallProgramsStaySmall(t *testing.T) {
 	}
 }
 
+func TestOnlyDeliveryLinksHelmAndGit(t *testing.T) {
+	for _, path := range goList(t, "-deps", "./cmd/rookery", "./cmd/kubectl") {
+		if strings.HasPrefix(path, "helm.sh/") || strings.HasPrefix(path, "github.com/go-git/") || strings.HasPrefix(path, "oras.land/") {
+			t.Errorf("rookery or its kubectl links %s; that is for cmd/delivery", path)
+		}
+	}
+}
+
 // A template that can be executed makes the linker keep every exported method.
 func TestTagsKeepTemplatesOut(t *testing.T) {
 	for _, path := range goList(t, "-f", `{{join .Imports " "}}`, "google.golang.org/grpc", "github.com/wneessen/go-mail") {
