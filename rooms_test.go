@@ -36,10 +36,10 @@ var rooms = map[string][]string{
 	"apiserver":  {"raftstore", "sharing"},                              // every object is a key in the store
 	"node":       {"runtime", "volume", "fence", "follow", "placement"}, // talks to the API as any client, to containers through runtime
 	"rollout":    {},                                                    // how a new version gets its connections
-	"checkpoint": {"volume"},                                            // the data of an application before an update
+	"checkpoint": {"rollout", "volume"},                                 // the data of an application before an update
 	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
 	"scheduler":  {"volume", "rebalance", "placement"},                  // talks to the API as any client
-	"controller": {"checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
+	"controller": {"delivery", "checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
 	"compose":    {"checkpoint", "rollout", "volume"},              // a client of the API, never in the daemon
 	"delivery":   {"prefetch", "compose", "checkpoint", "rollout"}, // follows Sources, in a program apart from the daemon
 	"prefetch":   {"compose", "placement"},                         // images of pods to come; of compose, only the peers' routes

@@ -68,6 +68,16 @@ func (c *Client) draft(ctx context.Context, name, by string, workloads []Workloa
 		if len(spec.Claims) == 0 {
 			continue
 		}
+		if spec.Workloads, err = c.withRevisions(ctx, namespace, spec.Workloads); err != nil {
+			return nil, err
+		}
+		if len(spec.Workloads) < len(byNamespace[namespace]) { // some have opted out
+			if spec.Claims, err = Claims(ctx, c.api, namespace, spec.Workloads); err != nil {
+				return nil, err
+			} else if len(spec.Claims) == 0 {
+				continue
+			}
+		}
 		namespaces = append(namespaces, namespace)
 		all = append(all, &Checkpoint{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: spec})
 	}

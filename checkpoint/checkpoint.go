@@ -68,6 +68,8 @@ type Spec struct {
 	Take bool `json:"take,omitempty"`
 	// Restore asks for the volumes to go back.
 	Restore *Request `json:"restore,omitempty"`
+	// Undo asks for the workloads to go back.
+	Undo *Undo `json:"undo,omitempty"`
 	// Keep is how long the Checkpoint is kept whatever newer ones there are, as package duration reads it.
 	Keep string `json:"keep,omitempty"`
 }

@@ -56,6 +56,13 @@ spec:
                 type: string
                 description: How long it is kept whatever newer ones there are, such as 30d.
                 pattern: '^[1-9][0-9]{0,3}[hdw]$'
+              undo:
+                type: object
+                description: Asks for the workloads to go back, after the volumes if restore has the same id.
+                required: [id]
+                properties:
+                  id: {type: string, minLength: 1, maxLength: 100}
+                  reason: {type: string, maxLength: 4000}
               restore:
                 type: object
                 description: Asks for the volumes to go back.

@@ -24,7 +24,7 @@ import (
 func runDeployment(ctx context.Context, e *env) error {
 	u := newUpdates(e)
 	c, err := deployment.NewDeploymentController(ctx, viewed{e.Apps().V1().Deployments(), u}, e.Apps().V1().ReplicaSets(),
-		withoutLost(e), reporting{e.client, u})
+		withoutLost(e), reporting{armingDeployments(e), u})
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}

@@ -18,10 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/record"
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/rollout/reload"
@@ -44,7 +41,6 @@ func reloads(obj any) bool {
 type reloader struct {
 	*env
 	writer    kubernetes.Interface
-	events    record.EventRecorder
 	timer     *time.Timer
 	informers []cache.SharedIndexInformer
 	objects   *summaries
@@ -62,12 +58,9 @@ func runReloader(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	w, events := newWaker(), record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	w := newWaker()
 	r := &reloader{
 		env: e, writer: client, timer: time.AfterFunc(time.Hour, w.wake),
-		events:    events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "reloader"}),
 		informers: []cache.SharedIndexInformer{deploymentsOf(e), statefulSetsOf(e), daemonSetsOf(e)},
 		objects:   &summaries{client: client, waker: w, watches: map[watched]*summaryWatch{}},
 		noticed:   map[types.UID]time.Time{}, told: map[types.UID]string{},
@@ -160,7 +153,7 @@ func (r *reloader) look(ctx context.Context, w workload) ([]byte, error) {
 	rules, wrong := reload.Parse(w.GetAnnotations(), w.template)
 	if wrong != nil && r.told[uid] != wrong.Error() {
 		r.told[uid] = wrong.Error()
-		r.events.Event(w.object, corev1.EventTypeWarning, "ReloadNotPossible", wrong.Error())
+		w.tell(ctx, r.writer, r.logger, corev1.EventTypeWarning, "ReloadNotPossible", "%v", wrong)
 	}
 	var objects []reload.Object
 	for _, kind := range slices.DeleteFunc([]string{reload.ConfigMap, reload.Secret}, func(k string) bool { return !rules.Need(k) }) {
@@ -205,7 +198,8 @@ func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Dura
 		return false, err
 	}
 	delete(r.noticed, w.GetUID())
-	r.events.Eventf(w.object, corev1.EventTypeNormal, "Reloaded", "It is restarted for a change of %.500s", strings.Join(changed, ", "))
+	w.tell(ctx, r.writer, r.logger, corev1.EventTypeNormal, "Reloaded", "It is restarted for a change of %.500s",
+		strings.Join(changed, ", "))
 	return true, nil
 }
 

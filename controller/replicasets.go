@@ -30,7 +30,7 @@ func runReplicaSet(ctx context.Context, e *env) error {
 	if _, err := pods.AddEventHandler(s.handler()); err != nil {
 		return fmt.Errorf("watch pods: %w", err)
 	}
-	client := pacedClient{resumingClient{e.client, s}, p}
+	client := pacedClient{resumingClient{withGates(e, e.client), s}, p}
 	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus(e), client, replicaset.BurstReplicas)
 	e.Start(ctx.Done())
 	c.Run(ctx, workers)

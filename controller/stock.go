@@ -72,7 +72,7 @@ func stock() []controller {
 
 func runDaemonSet(ctx context.Context, e *env) error {
 	c, err := daemon.NewDaemonSetsController(ctx, e.Apps().V1().DaemonSets(), e.Apps().V1().ControllerRevisions(), e.Core().V1().Pods(),
-		e.Core().V1().Nodes(), e.client, flowcontrol.NewBackOff(time.Second, 15*time.Minute))
+		e.Core().V1().Nodes(), withGates(e, e.client), flowcontrol.NewBackOff(time.Second, 15*time.Minute))
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
@@ -83,7 +83,7 @@ func runDaemonSet(ctx context.Context, e *env) error {
 
 func runStatefulSet(ctx context.Context, e *env) error {
 	c := statefulset.NewStatefulSetController(ctx, e.Core().V1().Pods(), e.Apps().V1().StatefulSets(), e.Core().V1().PersistentVolumeClaims(),
-		e.Apps().V1().ControllerRevisions(), e.client)
+		e.Apps().V1().ControllerRevisions(), withGates(e, armingStatefulSets(e)))
 	e.Start(ctx.Done())
 	c.Run(ctx, workers)
 	return nil
@@ -91,7 +91,7 @@ func runStatefulSet(ctx context.Context, e *env) error {
 
 func runJob(ctx context.Context, e *env) error {
 	// Workloads and pod groups are for gang scheduling, which is off.
-	c, err := job.NewController(ctx, e.client, e.Core().V1().Pods(), e.Batch().V1().Jobs(), nil, nil)
+	c, err := job.NewController(ctx, withGates(e, e.client), e.Core().V1().Pods(), e.Batch().V1().Jobs(), nil, nil)
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}

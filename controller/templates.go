@@ -2,11 +2,12 @@ package controller
 
 import (
 	"context"
+	"fmt"
+	"log/slog"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 )
@@ -14,7 +15,6 @@ import (
 // workload is a Deployment, StatefulSet or DaemonSet.
 type workload struct {
 	metav1.Object
-	object   runtime.Object
 	kind     string
 	template *corev1.PodTemplateSpec
 }
@@ -22,11 +22,11 @@ type workload struct {
 func templated(obj any) (workload, bool) {
 	switch o := obj.(type) {
 	case *appsv1.Deployment:
-		return workload{o, o, "Deployment", &o.Spec.Template}, true
+		return workload{o, "Deployment", &o.Spec.Template}, true
 	case *appsv1.StatefulSet:
-		return workload{o, o, "StatefulSet", &o.Spec.Template}, true
+		return workload{o, "StatefulSet", &o.Spec.Template}, true
 	case *appsv1.DaemonSet:
-		return workload{o, o, "DaemonSet", &o.Spec.Template}, true
+		return workload{o, "DaemonSet", &o.Spec.Template}, true
 	}
 	return workload{}, false
 }
@@ -37,4 +37,20 @@ func (w workload) patch(ctx context.Context, api kubernetes.Interface, how types
 	resource := map[string]string{"Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets"}[w.kind]
 	return api.AppsV1().RESTClient().Patch(how).Namespace(w.GetNamespace()).Resource(resource).Name(w.GetName()).
 		Param("fieldManager", manager).Body(patch).Do(ctx).Error()
+}
+
+// tell records an event of the workload. One that cannot be written is only logged.
+func (w workload) tell(ctx context.Context, api kubernetes.Interface, log *slog.Logger, kind, reason, format string, args ...any) {
+	now := metav1.Now()
+	event := &corev1.Event{
+		ObjectMeta: metav1.ObjectMeta{GenerateName: string(w.GetUID()) + "-"},
+		InvolvedObject: corev1.ObjectReference{
+			APIVersion: "apps/v1", Kind: w.kind, Namespace: w.GetNamespace(), Name: w.GetName(), UID: w.GetUID(),
+		},
+		Type: kind, Reason: reason, Message: fmt.Sprintf(format, args...), Source: corev1.EventSource{Component: "rollout"},
+		FirstTimestamp: now, LastTimestamp: now, Count: 1,
+	}
+	if _, err := api.CoreV1().Events(w.GetNamespace()).Create(ctx, event, metav1.CreateOptions{}); err != nil {
+		log.Warn("event could not be written", "workload", w.String(), "reason", reason, "message", event.Message, "err", err)
+	}
 }

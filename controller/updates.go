@@ -45,6 +45,7 @@ func hasUpdate(obj any) bool {
 type updater struct {
 	*env
 	updates
+	data     *checkpointAccess
 	pods     corelisters.PodLister
 	services corelisters.ServiceLister
 	slices   discoverylisters.EndpointSliceLister
@@ -77,7 +78,7 @@ func runUpdates(ctx context.Context, e *env) error {
 	u := &updater{
 		env: e, updates: newUpdates(e), pods: pods.Lister(), services: services.Lister(), slices: slices.Lister(), told: map[string]string{},
 		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "rollout"}),
-		timer:  time.AfterFunc(time.Hour, w.wake),
+		timer:  time.AfterFunc(time.Hour, w.wake), data: newCheckpointAccess(e),
 	}
 	defer u.timer.Stop()
 	e.loop(ctx, w, nil, rareTick, u.reconcile)
@@ -144,11 +145,18 @@ func (u *updater) update(ctx context.Context, d *appsv1.Deployment, now time.Tim
 	if err != nil {
 		return next, err
 	}
-	todo := rollout.Plan(rollout.Facts{Deployment: d, Sets: sets, Way: way, Now: now, Pods: u.podsOf, Listed: u.listed, Answers: u.answersOf})
+	w, _ := templated(d)
+	todo := rollout.Plan(rollout.Facts{
+		Deployment: d, Sets: sets, Way: way, Now: now, Pods: u.podsOf, Listed: u.listed, Answers: u.answersOf,
+		Deferred: func() bool { return u.data.decides(ctx, w) },
+	})
 	for _, c := range todo.Sets {
 		set, changed := c.Apply(d)
 		if !changed {
 			continue
+		}
+		if err := u.data.armForSet(ctx, d, c.Set, set); err != nil {
+			return next, err
 		}
 		if _, err := u.client.AppsV1().ReplicaSets(set.Namespace).Update(ctx, set, metav1.UpdateOptions{}); err != nil {
 			return next, fmt.Errorf("write replica set %s: %w", set.Name, err)

@@ -23,13 +23,9 @@ func (u *update) failure() string {
 	if !u.Way.Undo {
 		return ""
 	}
-	pods := slices.DeleteFunc(slices.Clone(u.Pods(u.next)), func(pod *corev1.Pod) bool {
-		return pod.DeletionTimestamp != nil // it may be of an attempt before this one
-	})
-	for _, pod := range pods {
-		if why := broken(pod); why != "" {
-			return why
-		}
+	pods := living(u.Pods(u.next))
+	if why := anyBroken(pods); why != "" {
+		return why
 	}
 	if u.mark.Weight > 0 {
 		if why := u.Answers(u.next).worse(); why != "" {
@@ -37,26 +33,63 @@ func (u *update) failure() string {
 		}
 		u.again(u.Now.Add(look))
 	}
-	// Pods that have done their work are never ready.
-	done := len(pods) > 0 && !slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return !podoptions.Done(pod) })
-	if done || !u.overdue(pods) {
+	if done(pods) || !u.overdue(pods) {
 		return ""
 	}
-	why := fmt.Sprintf("its pods were not ready within %v", deadline(u.Deployment))
-	if obstacle := obstacle(u.next, pods); obstacle != "" {
-		return fmt.Sprintf("%s: %.500s", why, obstacle)
+	return withObstacle(notReady(u.Deployment), obstacle(u.next, pods))
+}
+
+// Failure says why the version of a Deployment that has these pods has to go, by the rules of a rolling update; "": it
+// need not.
+func Failure(d *appsv1.Deployment, pods []*corev1.Pod) string {
+	pods = living(pods)
+	if why := anyBroken(pods); why != "" || len(pods) == 0 || done(pods) || !timedOut(d) {
+		return why
 	}
-	return why
+	return withObstacle(notReady(d), obstacle(&appsv1.ReplicaSet{}, pods))
+}
+
+// living leaves out the pods that end. They may be of an attempt before this one.
+func living(pods []*corev1.Pod) []*corev1.Pod {
+	return slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.DeletionTimestamp != nil })
+}
+
+// done tells whether all pods have done their work. Such pods are never ready.
+func done(pods []*corev1.Pod) bool {
+	return len(pods) > 0 && !slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return !podoptions.Done(pod) })
+}
+
+func anyBroken(pods []*corev1.Pod) string {
+	for _, pod := range pods {
+		if why := broken(pod); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+func notReady(d *appsv1.Deployment) string {
+	return fmt.Sprintf("its pods were not ready within %v", deadline(d))
+}
+
+func withObstacle(why, obstacle string) string {
+	if obstacle == "" {
+		return why
+	}
+	return fmt.Sprintf("%s: %.500s", why, obstacle)
+}
+
+// timedOut tells whether Kubernetes says that the progress deadline of the current template has passed.
+func timedOut(d *appsv1.Deployment) bool {
+	c := util.GetDeploymentCondition(d.Status, appsv1.DeploymentProgressing)
+	return c != nil && c.Reason == util.TimedOutReason && TakenBack(d.Status) == "" && d.Status.ObservedGeneration >= d.Generation
 }
 
 // overdue tells whether the progress deadline has passed.
 func (u *update) overdue(pods []*corev1.Pod) bool {
-	d := u.Deployment
 	switch {
 	case u.mark.Passed || len(u.Way.Steps) == 0: // Kubernetes looks at the time itself
-		c := util.GetDeploymentCondition(d.Status, appsv1.DeploymentProgressing)
-		return c != nil && c.Reason == util.TimedOutReason && TakenBack(d.Status) == "" &&
-			d.Status.ObservedGeneration >= d.Generation && available(u.next) < scale(u.next)
+		return timedOut(u.Deployment) && available(u.next) < scale(u.next)
 	case u.mark.Since == nil:
 		return u.expired(u.mark.Began)
 	}

@@ -22,7 +22,10 @@ type Facts struct {
 	Listed func(*appsv1.ReplicaSet) int32
 	// Answers are those of the new version, and of the old one meanwhile.
 	Answers func(*appsv1.ReplicaSet) Answers
-	Now     time.Time
+	// Deferred tells whether the data may still have to go back with the version, which others decide. Until then the
+	// version is neither rolled back nor the stable one. It is asked only when one of these is due. nil: never.
+	Deferred func() bool
+	Now      time.Time
 }
 
 // Decision is what is to be done.

@@ -39,7 +39,7 @@ func (u *update) decide() {
 	u.mark.Stable = hashOf(u.stable)
 	role, replicas := TrafficNew, scale(u.next)
 	if u.mark.Undone == "" {
-		if why := u.failure(); why != "" {
+		if why := u.failure(); why != "" && !u.deferred() {
 			u.mark.TakeBack(why, u.Now)
 			u.out.tell(true, "UpdateUndone", "Version %s is taken back: %s. Version %s has all connections. "+
 				"`rookery -n %s rollout retry %s` tries it again", hashOf(u.next), why, hashOf(u.stable), u.Deployment.Namespace, u.Deployment.Name)
@@ -54,7 +54,7 @@ func (u *update) decide() {
 		}
 	case len(u.Way.Steps) == 0:
 		role = "" // each pod is as good as the others
-		u.mark.Passed = available(u.next) >= u.total() && scale(u.stable) == 0
+		u.mark.Passed = available(u.next) >= u.total() && scale(u.stable) == 0 && !u.deferred()
 	case u.mark.Passed:
 		u.mark.Weight = max(u.mark.Weight, u.ready())
 	default:
@@ -67,6 +67,14 @@ func (u *update) decide() {
 	}
 	u.out.Sets = append(u.out.Sets, Change{Set: u.next, Mark: u.mark, Role: role, Scale: replicas, Most: u.most})
 	u.rest()
+}
+
+func (u *update) deferred() bool {
+	if u.Deferred == nil || !u.Deferred() {
+		return false
+	}
+	u.again(u.Now.Add(look))
+	return true
 }
 
 // total is how many pods the user wants.

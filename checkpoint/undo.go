@@ -1,0 +1,114 @@
+package checkpoint
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+)
+
+// ByCompose begins [Spec.By] for `rookery compose up`.
+const ByCompose = "compose "
+
+// Undo asks the leader to take an update back: its workloads, and its data if [Spec.Restore] has the same ID.
+type Undo struct {
+	ID string `json:"id"`
+	// Reason is how the update has failed. It is empty if a user has asked.
+	Reason string `json:"reason,omitempty"`
+}
+
+// Undone says that the leader is through with an [Undo].
+type Undone struct {
+	ID string      `json:"id"`
+	At metav1.Time `json:"at"`
+	// Refused is why nothing was changed.
+	Refused string `json:"refused,omitempty"`
+	// Workloads have gone back or were stopped, and Left could not. Each is a few words that begin with KIND/NAME.
+	Workloads []string `json:"workloads,omitempty"`
+	Left      []string `json:"left,omitempty"`
+}
+
+// LeaderUndoes tells whether an [Undo] is carried out. A Source takes its updates back by itself.
+func (c *Checkpoint) LeaderUndoes() bool {
+	return c.Spec.By == "" || strings.HasPrefix(c.Spec.By, ByCompose)
+}
+
+// Undoing tells whether the leader has an [Undo] to carry out.
+func (c *Checkpoint) Undoing() bool {
+	undone := c.Status.Outcome.Undone
+	return c.LeaderUndoes() && c.Spec.Undo != nil && (undone == nil || undone.ID != c.Spec.Undo.ID)
+}
+
+// AskForUndo changes the spec so that one write asks for all of it.
+func (c *Checkpoint) AskForUndo(reason string, withData bool) {
+	c.Spec.Armed, c.Spec.Undo = false, &Undo{ID: rand.Text(), Reason: reason}
+	if withData {
+		c.Spec.Restore = &Request{ID: c.Spec.Undo.ID}
+	}
+}
+
+// Step is what an undo does to one workload.
+type Step struct {
+	Workload
+	History History
+	// To is the version to go back to. nil: the workload came with the update, and is stopped.
+	To *Version
+}
+
+// ErrNoHistory is that Kubernetes has deleted the version that the data belongs to.
+var ErrNoHistory = errors.New("the version from before the update is not in its history any more")
+
+// Steps are those for the workloads that do not have the version of the data. With [ErrNoHistory] it returns the others.
+func (c *Client) Steps(ctx context.Context, cp *Checkpoint) (steps []Step, lacks error) {
+	for _, w := range cp.Spec.Workloads {
+		w.Namespace = cp.Namespace
+		h, err := c.History(ctx, w)
+		switch to := h.Version(w.Revision); {
+		case err != nil:
+			return nil, err
+		case h.Object == nil, w.Revision != "" && h.Current() == w.Revision:
+		case w.Revision != "" && to == nil:
+			lacks = errors.Join(lacks, fmt.Errorf("%s/%s: %w (see revisionHistoryLimit)", w.Kind, w.Name, ErrNoHistory))
+		default:
+			steps = append(steps, Step{Workload: w, History: h, To: to})
+		}
+	}
+	return steps, lacks
+}
+
+// UndoWithData has the leader take back the workloads and the volumes of a Checkpoint, and returns it when both are
+// back. An undo that is under way is waited for instead. If ctx ends, the leader goes on.
+func (c *Client) UndoWithData(ctx context.Context, ref Ref) (*Checkpoint, error) {
+	err := c.Change(ctx, ref, func(cp *Checkpoint) bool {
+		asks := cp.Status.Phase == Taken && !cp.Undoing() && cp.LeaderUndoes()
+		if asks {
+			cp.AskForUndo("", true)
+		}
+		return asks
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ask for the undo of Checkpoint %s: %w", ref, err)
+	}
+	for {
+		cp, err := c.Get(ctx, ref)
+		switch {
+		case err != nil:
+		case cp.Undoing() && backoff.Sleep(ctx, poll):
+			continue
+		case cp.Undoing():
+			err = ctx.Err()
+		case cp.Restored():
+			return cp, nil
+		case cp.Status.Outcome.Undone != nil && cp.Status.Outcome.Undone.Refused != "":
+			return nil, fmt.Errorf("nothing was changed: %s", cp.Status.Outcome.Undone.Refused)
+		default:
+			return nil, fmt.Errorf("the data of Checkpoint %s was not restored: try again", ref)
+		}
+		return nil, fmt.Errorf("follow the undo of Checkpoint %s, which goes on without this command: %w", ref, err)
+	}
+}

@@ -1,0 +1,137 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	batchlisters "k8s.io/client-go/listers/batch/v1"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/workloads"
+)
+
+// straggling is for how long after a restore a controller may still make pods of the version that was taken back.
+const straggling = 10 * time.Minute
+
+// gateRules tell for which Checkpoints a pod waits.
+type gateRules struct {
+	*checkpointAccess
+	jobs batchlisters.JobLister
+}
+
+func newGateRules(e *env) gateRules {
+	return gateRules{newCheckpointAccess(e), e.Batch().V1().Jobs().Lister()}
+}
+
+// cameWith tells whether a Job is a part of an update, as a migration or a Helm hook is.
+func cameWith(cp *checkpoint.Checkpoint, job *batchv1.Job) bool {
+	owner := metav1.GetControllerOfNoCopy(job)
+	return cp.Spec.Armed && cp.Spec.By != "" && cp.Spec.Restore == nil && (owner == nil || owner.Kind != "CronJob") &&
+		!job.CreationTimestamp.Before(&cp.CreationTimestamp)
+}
+
+// awaitsSnapshots tells whether a pod must not start before a Checkpoint is taken.
+func (g gateRules) awaitsSnapshots(cp *checkpoint.Checkpoint, pod *corev1.Pod) bool {
+	if kind, name := workloads.Of(pod); kind == "Job" && cp.Pending() {
+		job, err := g.jobs.Jobs(cp.Namespace).Get(name)
+		return err != nil || cameWith(cp, job) // the cache is behind only for a new one
+	}
+	return cp.Pending() && cp.IsNew(pod)
+}
+
+func (g gateRules) waits(all []*checkpoint.Checkpoint, pod *corev1.Pod) bool {
+	return slices.ContainsFunc(all, func(cp *checkpoint.Checkpoint) bool {
+		return g.awaitsSnapshots(cp, pod) || cp.Holding() && cp.Stops(pod)
+	})
+}
+
+// restoredUnder returns the Checkpoint whose restored data a pod would get although it is of another version, or nil.
+func restoredUnder(all []*checkpoint.Checkpoint, pod *corev1.Pod) *checkpoint.Checkpoint {
+	kind, name := workloads.Of(pod)
+	if last := checkpoint.Last(all, kind, name); kind != "Job" && last != nil && last.Restored() && last.IsNew(pod) {
+		return last
+	}
+	return nil
+}
+
+// gating is the client of a controller that makes pods. It gives them [checkpoint.Gate] where that is needed.
+type gating struct {
+	kubernetes.Interface
+	rules gateRules
+}
+
+func withGates(e *env, client kubernetes.Interface) kubernetes.Interface {
+	return gating{client, newGateRules(e)}
+}
+
+func (c gating) CoreV1() typedcorev1.CoreV1Interface {
+	return gatingCore{c.Interface.CoreV1(), c.rules}
+}
+
+type gatingCore struct {
+	typedcorev1.CoreV1Interface
+	rules gateRules
+}
+
+func (c gatingCore) Pods(namespace string) typedcorev1.PodInterface {
+	return gatingPods{c.CoreV1Interface.Pods(namespace), c.rules, namespace}
+}
+
+type gatingPods struct {
+	typedcorev1.PodInterface
+	rules     gateRules
+	namespace string
+}
+
+func (c gatingPods) Create(ctx context.Context, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
+	all, err := c.rules.in(ctx, c.namespace)
+	switch {
+	case err == nil || apierrors.IsNotFound(err):
+	case mountsClaim(&pod.Spec):
+		return nil, err
+	default:
+		c.rules.logger.Warn("pod is created without a look at the checkpoints", "err", err)
+	}
+	restored := restoredUnder(all, pod)
+	gate := c.rules.waits(all, pod) || restored != nil && time.Since(restored.Status.Since.Time) < straggling
+	if pod.Spec.NodeName != "" && c.rules.waits(all, pod) { // a pod that names its node cannot have a gate
+		return nil, c.rules.holdBack(ctx, all, pod)
+	}
+	if gate && pod.Spec.NodeName == "" && !checkpoint.Gated(pod) {
+		pod = pod.DeepCopy()
+		pod.Spec.SchedulingGates = append(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: checkpoint.Gate})
+	}
+	return c.PodInterface.Create(ctx, pod, o)
+}
+
+// holdBack is for a pod that has to wait and cannot be gated. Its controller tries again after the error.
+func (g gateRules) holdBack(ctx context.Context, all []*checkpoint.Checkpoint, pod *corev1.Pod) error {
+	errs := []error{errors.New("the pod waits for a checkpoint of its volumes")}
+	for _, cp := range all {
+		if g.awaitsSnapshots(cp, pod) {
+			errs = append(errs, g.take(ctx, cp))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (g gateRules) take(ctx context.Context, cp *checkpoint.Checkpoint) error {
+	admin, err := g.connect()
+	if err != nil || cp.Spec.Take {
+		return err
+	}
+	cp.Spec.Take = true
+	if _, err := admin.checkpoints.Update(ctx, cp); err != nil {
+		return fmt.Errorf("ask for the snapshots of Checkpoint %s: %w", cp.Ref(), err)
+	}
+	return nil
+}
