@@ -44,6 +44,7 @@ func knowUpdates(kubectl *cobra.Command, config *genericclioptions.ConfigFlags, 
 
 	parent.Args = nearestVerb
 	subcommand(parent, "undo").Long += undoHelp
+	undoDataToo(subcommand(parent, "undo"), config, streams)
 	for _, name := range []string{"history", "restart", "status", "undo"} {
 		verb := subcommand(parent, name)
 		run := verb.Run

@@ -13,6 +13,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
 	"github.com/rundigitalplatform/rookery/compose/images"
@@ -46,6 +47,8 @@ type upgrade struct {
 	planned map[key]bool
 	// leaving are the workloads that are removed, and others those that are left alone.
 	leaving, others []*workload
+	// armed are the Checkpoints of this update.
+	armed []checkpoint.Ref
 }
 
 // Survey asks the peers what a translation of the project has to know. It also pulls and builds, on request. The

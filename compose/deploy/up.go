@@ -65,7 +65,9 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 		return err
 	}
 	u.tellNotes()
+	u.arm(ctx)
 	if err := u.carryOut(ctx); err != nil {
+		u.disarm(ctx, true)
 		return err
 	}
 	return u.finish(ctx)
@@ -180,7 +182,11 @@ func (u *upgrade) finish(ctx context.Context) error {
 	starter := u.starter(u.before, keys, u.options.Wait)
 	starter.alone = u.options.NoDeps
 	group, running := errgroup.WithContext(ctx)
-	group.Go(func() error { return starter.run(running) })
+	group.Go(func() error {
+		err := starter.run(running)
+		u.disarm(ctx, err == nil && len(keys) > 0)
+		return err
+	})
 	if u.options.Attach != nil && !u.client.DryRun && len(keys) > 0 {
 		group.Go(func() error { return u.followLogs(running, *u.options.Attach, starter.before) })
 	}

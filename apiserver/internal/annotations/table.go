@@ -71,7 +71,8 @@ func table() []key {
 func userKeys() []key {
 	return []key{
 		annotation("rookery.io/update", "Deployment"),
-		annotation("rookery.io/undo", "Deployment"),
+		annotation("rookery.io/undo", "Deployment", "StatefulSet"),
+		annotation("rookery.io/checkpoints", "Deployment", "StatefulSet", "DaemonSet").oneOf("on", "off"),
 		label("rookery.io/version", "Service").oneOf("new", "stable").copied("Endpoints", "EndpointSlice"),
 		annotation(rebalance, "Deployment", "StatefulSet", "Pod").oneOf("on", "off"),
 		annotation("rookery.io/image-updates", "Deployment", "StatefulSet", "DaemonSet"),
@@ -104,6 +105,9 @@ func managedKeys() []key {
 	return []key{
 		annotation("rookery.io/rollout", "ReplicaSet").copied("Deployment"), // by kubectl rollout undo
 		label("rookery.io/traffic", "ReplicaSet"),
+		annotation("rookery.io/undone", "StatefulSet"),
+		annotation("rookery.io/suspended-by", "Job"),
+		annotation("rookery.io/reloaded", "Pod"),
 		annotation("rookery.io/replaces", "Pod"),
 		annotation("rookery.io/resumes", "Pod"),
 		annotation("rookery.io/image-digests", "Pod"),
