@@ -102,8 +102,12 @@ func newSource(t *testing.T, name string, spec delivery.Spec) source {
 
 // get reads the Source, as h1 has it.
 func (s source) get() (*delivery.Source, error) {
-	data, err := cluster.On(s.t, "h1").CoreV1().RESTClient().Get().AbsPath("/apis", delivery.APIVersion).
-		Namespace(delivery.SiteNamespace).Resource("sources").Name(s.name).DoRaw(s.t.Context())
+	return getSource(s.t, delivery.SiteNamespace, s.name)
+}
+
+func getSource(t *testing.T, namespace, name string) (*delivery.Source, error) {
+	data, err := cluster.On(t, "h1").CoreV1().RESTClient().Get().AbsPath("/apis", delivery.APIVersion).
+		Namespace(namespace).Resource("sources").Name(name).DoRaw(t.Context())
 	if err != nil {
 		return nil, err
 	}

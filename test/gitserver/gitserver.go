@@ -58,6 +58,19 @@ func Start(ctx context.Context, l *lab.Lab) (*Server, error) {
 	return s, nil
 }
 
+// Mirror serves the same repositories by HTTPS in another lab, with logins of its own.
+func (s *Server) Mirror(ctx context.Context, l *lab.Lab) (*Server, error) {
+	host, err := l.Host(lab.Client)
+	if err != nil {
+		return nil, err
+	}
+	mirror := &Server{dir: s.dir, Secret: map[string][]byte{}}
+	return mirror, mirror.startHTTPS(ctx, l, host.IP)
+}
+
+// URL is that of a repository by HTTPS.
+func (s *Server) URL(name string) string { return s.https + "/" + name + ".git" }
+
 func (s *Server) startHTTPS(ctx context.Context, l *lab.Lab, ip string) error {
 	git, err := exec.LookPath("git")
 	if err != nil {
