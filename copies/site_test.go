@@ -54,6 +54,9 @@ type site struct {
 	user   string // the peer with a pod
 	behind error  // why the API may not be up to date
 	room   int64
+
+	freezes     []string // what was done to pods
+	unfreezable string   // a volume
 }
 
 type peer struct {
@@ -132,7 +135,7 @@ func (s *site) start(name string) {
 	p := &peer{events: record.NewFakeRecorder(1000)}
 	p.Copier = New(Config{
 		Peer: name, Client: s.client, Volumes: s.factory.Core().V1().PersistentVolumes(), Snapshots: s.kept, Dir: s.dirs[name],
-		Log: slog.New(slog.NewTextHandler(s.t.Output(), nil)).With("on", name), Events: p.events,
+		Log: slog.New(slog.NewTextHandler(s.t.Output(), nil)).With("on", name), Events: p.events, Freeze: s.freeze,
 		Current: func(context.Context) (err error) { s.with(func() { err = s.behind }); return err },
 		Room:    func() (room int64, _ error) { s.with(func() { room = s.room }); return room, nil },
 		Used:    func() bool { _, err := os.Stat(filepath.Join(s.dirs[name], "pool")); return err == nil },

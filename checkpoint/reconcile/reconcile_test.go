@@ -1,0 +1,267 @@
+package reconcile
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// Wherever a leader dies, the namespaces are taken at one moment, and each volume goes back exactly once.
+func TestLeaderDiesAtEachWrite(t *testing.T) {
+	for at := 1; ; at++ {
+		w := newWorld(t, "db", "shop")
+		w.dieAt = at
+		w.change("shop", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
+		captured := 0
+		w.settle(func() {
+			if captured == 0 && !(w.get("db").Pending() && w.get("shop").Pending()) {
+				captured = w.captured // the new version starts
+			}
+		})
+		w.allAre(checkpoint.Taken)
+		for _, v := range w.snapshots() {
+			taken, err := volume.ParseSnapshot(v.Annotations[volume.CapturedAnnotation])
+			if err != nil || taken.Taken.Unix() != int64(captured) || len(w.snapshots()) != 4 {
+				t.Fatalf("death at %d: %s is not one of the four snapshots of capture %d: %v", at, v.Name, captured, err)
+			}
+		}
+
+		w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+		w.settle()
+		w.allAre(checkpoint.Held)
+		kept, err := w.Checkpoints.Restore(w.ctx, w.refs())
+		if err != nil || !slices.Equal(kept, []string{"kept-on-h1", "kept-on-h2"}) {
+			t.Fatalf("death at %d: kept is %v: %v", at, kept, err)
+		}
+		w.must(nil, w.Checkpoints.Release(w.ctx, w.refs()))
+		w.settle()
+		w.pod("db", "db-0", true)
+		w.must(w.Checkpoints.Restore(w.ctx, w.refs()))
+		w.settle()
+		w.allAre(checkpoint.Released)
+		for _, name := range []string{"db-data", "db-log", "shop-data", "shop-log"} {
+			if w.restored[name] != 1 || w.pods("db") != 1 {
+				t.Fatalf("death at %d: volumes went back %v times, and %d pods run", at, w.restored, w.pods("db"))
+			}
+		}
+		w.unprotected()
+		if w.dieAt != 0 {
+			if at < 30 {
+				t.Fatalf("there were only %d writes", at)
+			}
+			return
+		}
+	}
+}
+
+func (w *world) unprotected() {
+	w.t.Helper()
+	for _, v := range w.snapshots() {
+		if finalizers := slices.Concat(v.Finalizers, w.get(v.Namespace).Finalizers); len(finalizers) > 0 {
+			w.t.Fatalf("%s or its Checkpoint keeps the finalizers %v", v.Name, finalizers)
+		}
+	}
+}
+
+// What one namespace lacks keeps all from being restored, also when it is there later.
+func TestRefusals(t *testing.T) {
+	for name, c := range map[string]struct {
+		do   func(w *world) error
+		says string
+		gone bool
+	}{
+		"a snapshot is deleted": {func(w *world) error {
+			name := w.get("shop").Status.Volumes[1].Snapshot
+			return w.Snapshots.SnapshotV1().VolumeSnapshots("shop").Delete(w.ctx, name, metav1.DeleteOptions{})
+		}, "with the data of claim log, was deleted", true},
+		"a claim is deleted": {func(w *world) error {
+			return w.API.CoreV1().PersistentVolumeClaims("shop").Delete(w.ctx, "log", metav1.DeleteOptions{})
+		}, "claim shop/log was deleted", true},
+		"a Checkpoint is deleted": {func(w *world) error {
+			return w.Checkpoints.Delete(w.ctx, w.get("shop"))
+		}, "not in all of the namespaces", true},
+		"a primary is away":  {func(w *world) error { w.alive = []string{"h1", "h3"}; return nil }, "peer h2", false},
+		"a pod has no owner": {func(w *world) error { w.pod("shop", "debug", false); return nil }, "pod shop/debug", false},
+		"it is withdrawn":    {func(w *world) error { return w.Checkpoints.Release(w.ctx, w.refs()[1:]) }, "withdrawn", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, "db", "shop")
+			w.take()
+			w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+			w.must(nil, c.do(w))
+			w.settle()
+			w.alive = []string{"h1", "h2", "h3"}
+			w.settle()
+			status := w.get("db").Status
+			if a := status.Restore; status.Phase != checkpoint.Taken || !strings.Contains(a.Refused, c.says) || a.Gone != c.gone {
+				t.Errorf("it is %s, and the answer is %+v", status.Phase, a)
+			}
+			if len(w.restored) > 0 || w.pods("db") != 1 {
+				t.Errorf("%v went back, and %d pods run", w.restored, w.pods("db"))
+			}
+		})
+	}
+}
+
+func TestRefusedRestoreIsAskedForAgain(t *testing.T) {
+	w := newWorld(t, "db", "shop")
+	w.take()
+	w.alive = []string{"h1"}
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.settle()
+	w.alive = []string{"h1", "h2", "h3"}
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.settle()
+	w.allAre(checkpoint.Held)
+}
+
+func TestRestoreNeedsTheWordOfEachNamespace(t *testing.T) {
+	w := newWorld(t, "db", "shop")
+	w.take()
+	w.change("db", func(cp *checkpoint.Checkpoint) {
+		cp.Spec.Restore = &checkpoint.Request{ID: "1", Namespaces: w.namespaces}
+	})
+	w.settle()
+	w.allAre(checkpoint.Taken)
+
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()[:1]))
+	w.settle()
+	if w.get("db").Status.Phase != checkpoint.Held || w.restored["shop-data"] > 0 || w.pods("shop") != 1 {
+		t.Errorf("db is %s, and %v went back", w.get("db").Status.Phase, w.restored)
+	}
+}
+
+func TestCheckpointThatIsNotNamedStaysOut(t *testing.T) {
+	w := newWorld(t, "db", "shop")
+	w.change("shop", func(cp *checkpoint.Checkpoint) { cp.Spec.Namespaces = nil })
+	w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
+	w.settle()
+	if db, shop := w.get("db").Status.Phase, w.get("shop").Status.Phase; db != checkpoint.Taken || shop != "" {
+		t.Errorf("db is %q, and shop %q", db, shop)
+	}
+}
+
+// A claim can name any volume. It gets no snapshot of one that is not bound to it.
+func TestVolumeOfAnotherClaimIsNotCovered(t *testing.T) {
+	w := newWorld(t, "db")
+	w.claim("bank", "data", "h2")
+	claim, err := w.API.CoreV1().PersistentVolumeClaims("db").Get(w.ctx, "log", metav1.GetOptions{})
+	w.must(nil, err)
+	claim.Spec.VolumeName = "bank-data"
+	w.must(w.API.CoreV1().PersistentVolumeClaims("db").Update(w.ctx, claim, metav1.UpdateOptions{}))
+	w.take()
+	if got := w.get("db").Status.Volumes; len(got) != 1 || got[0].Name != "db-data" {
+		t.Errorf("it covers %+v", got)
+	}
+}
+
+func TestPeerDiesWithTheRestoredVolume(t *testing.T) {
+	w := newWorld(t, "db")
+	w.take()
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.settle(func() {
+		if len(w.restored) > 0 {
+			return
+		} else if w.obeyOrders(); len(w.restored) > 0 {
+			w.alive = []string{"h2", "h3"}
+		}
+	})
+	w.allAre(checkpoint.Held)
+	if home := w.record("db-data").Primary(); home != "h3" {
+		t.Errorf("the volume is on %s", home)
+	}
+}
+
+func TestHoldStopsPodsThatSlipThrough(t *testing.T) {
+	w := newWorld(t, "db")
+	w.take()
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.settle()
+	w.pod("db", "db-0", true)
+	if w.settle(); w.pods("db") > 0 {
+		t.Error("a pod runs during the hold")
+	}
+}
+
+func TestDeletionWaitsForTheRestore(t *testing.T) {
+	w := newWorld(t, "db")
+	w.take()
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.lead()
+	w.lead() // the volumes have their orders
+	w.alive = nil
+	w.change("db", func(cp *checkpoint.Checkpoint) { cp.DeletionTimestamp = new(metav1.Now()) })
+	w.settle()
+	w.allAre(checkpoint.Restoring)
+	if w.record("db-data").Restore.Name == "" {
+		t.Fatal("there is no order")
+	}
+	w.memoryOf(w.key()).first["deletion "+string(w.get("db").UID)] = time.Now().Add(-2 * abandonAfter)
+	w.settle()
+	if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
+		t.Errorf("the Checkpoint is still there: %v", err)
+	}
+	if order := w.record("db-data").Restore; order != (lifecycle.Source{}) {
+		t.Errorf("the order %v stays", order)
+	}
+}
+
+func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
+	t.Run("they fail", func(t *testing.T) {
+		w := newWorld(t, "db", "shop")
+		w.captureErr = errors.New("the disk is full")
+		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
+		w.settle()
+		w.allAre(checkpoint.Skipped)
+		if why := w.get("shop").Status.Message; why != "the disk is full" || w.captured != captures {
+			t.Errorf("after %d captures it says %q", w.captured, why)
+		}
+		if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
+			t.Errorf("its restore ends with %v", err)
+		}
+	})
+	t.Run("a peer stays away", func(t *testing.T) {
+		w := newWorld(t, "db", "shop")
+		w.alive = []string{"h1"}
+		w.settle()
+		if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
+			t.Errorf("its restore ends with %v", err)
+		}
+		if why := w.get("shop").Status.Message; !strings.Contains(why, "peer h2") {
+			t.Errorf("armed, it says %q", why)
+		}
+		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
+		w.settle()
+		w.allAre(checkpoint.Taking)
+		w.memoryOf(w.key()).taking.began = time.Now().Add(-takeTime)
+		w.settle()
+		w.allAre(checkpoint.Skipped)
+		if why := w.get("db").Status.Message; !strings.Contains(why, "peer h2") {
+			t.Errorf("skipped, it says %q", why)
+		}
+	})
+}
+
+func TestGroupGoesBackOnOnePeer(t *testing.T) {
+	of := func(name, group string, holders ...string) *target {
+		return &target{record: lifecycle.Record{Name: name}, group: group, holders: holders}
+	}
+	pending := []*target{
+		of("a", "a", "h1", "h2"), of("b", "a", "h2"), of("c", "c", "h1", "h2"), of("d", "d", "h1"), of("e", "d", "h3"),
+	}
+	var got []string
+	for _, t := range pending {
+		got = append(got, sources(pending)[t].Peer+" "+sources(pending)[t].With)
+	}
+	if want := []string{"h2 a,b", "h2 a,b", "h1 c", "h1 d", "h3 e"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
