@@ -1,33 +1,30 @@
 // Package bundle is the file that a site is packed in: the program, packages, images and manifests, with which a machine
-// without any network becomes a peer that runs them. It packs the file and installs from it; cmd/rookery starts
-// the peer.
+// without any network becomes a peer that runs them, and by which it gets later versions. It packs, signs, reads and
+// installs the file. Package apply below it brings one to a running site. docs/design/bundles.md describes the whole.
 //
 // A bundle is a tar file, compressed with zstd. Its first part lists the others, so that one that was cut off is known
-// for what it is.
+// for what it is. In format 2 the list has their digests, so that its signature covers all.
 package bundle
 
 import (
-	"archive/tar"
-	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
-	"os"
-	"path/filepath"
-	"syscall"
+	"regexp"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/klauspost/compress/zstd"
-
-	"github.com/rundigitalplatform/rookery/machines"
+	"k8s.io/apimachinery/pkg/util/validation"
 )
 
 const (
-	format   = 1
-	infoPart = "bundle.json"
-	// maxInfo is room for thousands of parts and images, in bytes.
-	maxInfo = 1 << 20
+	// plainFormat has manifests for kubectl and one archive of images. namedFormat is that of a bundle with a name.
+	plainFormat, namedFormat = 1, 2
+
+	infoPart      = "bundle.json"
+	signaturePart = infoPart + ".minisig"
+	// maxInfo is room for thousands of parts and layers, in bytes.
+	maxInfo = 2 << 20
 	// maxWindow is what zstd's own program takes without being asked for more. Bundles are written with 8 MiB.
 	maxWindow = 128 << 20
 )
@@ -38,10 +35,14 @@ const (
 	Packages  = "packages"
 	Images    = "images"
 	Manifests = "manifests"
+	programs  = "programs" // for the other architectures
 )
 
-// ImageArchive is the name of the part that has all images. A bundle without images lacks it.
+// ImageArchive is the name of the part that has all images in format 1. A bundle without images lacks it.
 const ImageArchive = Images + "/images.tar"
+
+// Files is the name of the part that is a tar file of what a named bundle's Source renders. It may be missing.
+const Files = "files.tar"
 
 // Info says what is in a bundle.
 type Info struct {
@@ -52,167 +53,97 @@ type Info struct {
 	Parts   []Part    `json:"parts"`
 	// Digests are the names by digest of its images, by id, which their archive does not have. Earlier bundles have none.
 	Digests map[string][]string `json:"digests,omitempty"`
+
+	// Name is that of a series of bundles, and of their Source. Only format 2 has it, and the fields below.
+	Name string `json:"name,omitempty"`
+	// Serial grows in the series. Since is that of the bundle whose layers were left out, or 0.
+	Serial int64 `json:"serial,omitempty"`
+	Since  int64 `json:"since,omitempty"`
+	// Key is the public key that has signed it, if any. Whether it is trusted is for the site to say.
+	Key string `json:"key,omitempty"`
+	// Architectures are all that it is for. Arch is the first.
+	Architectures []string `json:"architectures,omitempty"`
+	// Path is what to render of Files; empty: all.
+	Path string `json:"path,omitempty"`
+	// Images are all that the site needs, also those whose layers were left out.
+	Images []Image `json:"images,omitempty"`
 }
 
 // Part is a file of the bundle.
 type Part struct {
-	Name string `json:"name"` // in the bundle, such as packages/x.deb
-	Size int64  `json:"size"`
-	Path string `json:"-"` // of what Write reads
+	Name   string `json:"name"` // in the bundle, such as packages/x.deb
+	Size   int64  `json:"size"`
+	Digest string `json:"digest,omitempty"` // sha256:…; format 1 has none
+	Path   string `json:"-"`                // of what Write reads
 }
 
-// Write writes a bundle of these parts. It sets what of info follows from them.
-func Write(to io.Writer, info Info, parts []Part) error { return writeMetered(to, info, parts, nil) }
-
-func writeMetered(to io.Writer, info Info, parts []Part, meter machines.Meter) error {
-	info.Format, info.Parts = format, parts
-	var total int64
-	for i := range parts {
-		stat, err := os.Stat(parts[i].Path)
-		if err != nil {
-			return err
-		}
-		parts[i].Size = stat.Size()
-		total += stat.Size()
-	}
-	count, done := meter.Start("compressing", total)
-	defer done()
-	listed, err := json.MarshalIndent(info, "", "  ")
-	if err != nil {
-		return err
-	}
-	z, err := zstd.NewWriter(to, zstd.WithEncoderCRC(true))
-	if err != nil {
-		return err
-	}
-	t := tar.NewWriter(z)
-	if err := t.WriteHeader(&tar.Header{Name: infoPart, Mode: 0o644, Size: int64(len(listed)), ModTime: info.Made}); err != nil {
-		return err
-	}
-	if _, err := t.Write(listed); err != nil {
-		return err
-	}
-	for _, part := range parts {
-		if err := add(t, part, info.Made, count); err != nil {
-			return fmt.Errorf("pack %s: %w", part.Path, err)
-		}
-	}
-	return errors.Join(t.Close(), z.Close())
+// Image is a container image for one architecture.
+type Image struct {
+	ID      string   `json:"id"` // the digest of its configuration
+	Arch    string   `json:"arch"`
+	Names   []string `json:"names,omitempty"`   // with registry and tag
+	Digests []string `json:"digests,omitempty"` // its names by digest
+	Layers  []string `json:"layers"`            // their digests without compression, the lowest first
 }
 
-func add(t *tar.Writer, part Part, made time.Time, count io.Writer) error {
-	f, err := os.Open(part.Path)
-	if err != nil {
-		return err
+// String is the name that a person knows the image by.
+func (i Image) String() string { return slices.Concat(i.Names, i.Digests, []string{i.ID})[0] }
+
+// BlobPart is the name of the part that has a layer or a configuration.
+func BlobPart(digest string) string { return Images + "/" + strings.TrimPrefix(digest, "sha256:") }
+
+// Part finds one by its name.
+func (i Info) Part(name string) (Part, bool) {
+	at := slices.IndexFunc(i.Parts, func(p Part) bool { return p.Name == name })
+	if at < 0 {
+		return Part{}, false
 	}
-	defer f.Close()
-	mode := int64(0o644)
-	if part.Name == Program {
-		mode = 0o755
-	}
-	if err := t.WriteHeader(&tar.Header{Name: part.Name, Mode: mode, Size: part.Size, ModTime: made}); err != nil {
-		return err
-	}
-	_, err = io.Copy(t, io.TeeReader(f, count))
-	return err
+	return i.Parts[at], true
 }
 
-// Unpack writes the parts of a bundle into a directory. It fails unless the bundle is whole.
-func Unpack(from io.Reader, dir string) (Info, error) {
-	info, err := unpack(from, dir)
-	if errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, io.EOF) {
-		err = errors.New("the bundle is cut off: copy it again")
+// ProgramFor finds the part that is rookery for an architecture.
+func (i Info) ProgramFor(arch string) (Part, bool) { return i.Part(i.programPart(arch)) }
+
+func (i Info) programPart(arch string) string {
+	if arch == i.Arch {
+		return Program
 	}
-	if errors.Is(err, zstd.ErrCRCMismatch) {
-		err = errors.New("the bundle is damaged: copy it again")
-	}
-	return info, err
+	return programs + "/" + arch
 }
 
-func unpack(from io.Reader, dir string) (info Info, err error) {
-	in := bufio.NewReader(from)
-	if head, err := in.Peek(4); err != nil || string(head) != "\x28\xb5\x2f\xfd" {
-		return info, errors.New("this is no bundle: `rookery bundle` makes one")
-	}
-	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow))
-	if err != nil {
-		return info, err
-	}
-	defer z.Close()
-	t := tar.NewReader(z)
-	if info, err = readInfo(t); err != nil {
-		return info, err
-	}
-	if err := hasRoom(dir, info.Parts); err != nil {
-		return info, err
-	}
-	files, err := os.OpenRoot(dir)
-	if err != nil {
-		return info, err
-	}
-	defer files.Close()
-	for _, part := range info.Parts {
-		head, err := t.Next()
-		if err != nil {
-			return info, fmt.Errorf("read %s of the bundle: %w", part.Name, err)
-		}
-		if head.Name != part.Name || head.Size != part.Size {
-			return info, fmt.Errorf("the bundle is damaged: %s is where %s should be", head.Name, part.Name)
-		}
-		if err := write(files, part.Name, t); err != nil {
-			return info, fmt.Errorf("unpack %s: %w", part.Name, err)
-		}
-	}
-	if _, err := io.Copy(io.Discard, z); err != nil { // the checksum is at the end
-		return info, fmt.Errorf("the bundle is damaged: %w", err)
-	}
-	return info, nil
-}
-
-func readInfo(t *tar.Reader) (info Info, err error) {
-	head, err := t.Next()
-	if err != nil {
-		return info, fmt.Errorf("read the bundle: %w", err)
-	}
-	if head.Name != infoPart || head.Size > maxInfo {
-		return info, errors.New("this is no bundle: `rookery bundle` makes one")
-	}
-	if err := json.NewDecoder(t).Decode(&info); err != nil {
-		return info, fmt.Errorf("the bundle is damaged: %w", err)
-	}
-	if info.Format > format {
-		return info, fmt.Errorf("the bundle was made by a newer program (%s): use that one", info.Version)
-	}
-	return info, nil
-}
-
-// hasRoom keeps a bundle from filling the disk, whatever it unpacks to.
-func hasRoom(dir string, parts []Part) error {
-	var disk syscall.Statfs_t
-	if err := syscall.Statfs(dir, &disk); err != nil {
-		return fmt.Errorf("measure the disk of %s: %w", dir, err)
-	}
-	free := disk.Bfree * uint64(disk.Bsize)
-	left := free
-	for _, part := range parts {
-		if uint64(part.Size) > left {
-			return fmt.Errorf("the bundle unpacks to more than the %d MiB that are free in %s: make room, or set data-dir to a larger disk", free>>20, dir)
-		}
-		left -= uint64(part.Size)
+// ValidName is an error unless a bundle, and so a Source and its ServiceAccount, may be called so.
+func ValidName(name string) error {
+	if len(validation.IsDNS1123Label(name)) > 0 {
+		return fmt.Errorf("%q is no name for a bundle: use at most 63 lower-case letters, digits and hyphens", name)
 	}
 	return nil
 }
 
-func write(files *os.Root, name string, from io.Reader) error {
-	if dir := filepath.Dir(name); dir != "." {
-		if err := files.Mkdir(dir, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-			return err
+// validate lets pass only what is safe as a file name and on a terminal, and has a digest.
+func (i Info) validate() error {
+	if i.Format < namedFormat {
+		if i.Name != "" || i.Key != "" || len(i.Images) > 0 {
+			return errors.New("its list has fields of another format")
+		}
+		return nil
+	}
+	words := slices.Concat([]string{i.Version, i.Arch}, i.Architectures)
+	var digests []string
+	for _, part := range i.Parts {
+		words, digests = append(words, part.Name), append(digests, part.Digest)
+	}
+	for _, image := range i.Images {
+		words = append(append(append(words, image.Arch), image.Names...), image.Digests...)
+		digests = append(append(digests, image.ID), image.Layers...)
+	}
+	for pattern, all := range map[string][]string{`^[!-~]+$`: words, `^sha256:[0-9a-f]{64}$`: digests} {
+		valid := regexp.MustCompile(pattern)
+		if at := slices.IndexFunc(all, func(s string) bool { return !valid.MatchString(s) }); at >= 0 {
+			return fmt.Errorf("its list has %q where a name or a digest should be", all[at])
 		}
 	}
-	f, err := files.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o755)
-	if err != nil {
-		return err
+	if i.Serial < 1 {
+		return fmt.Errorf("its serial number is %d", i.Serial)
 	}
-	_, err = io.Copy(f, from)
-	return errors.Join(err, f.Close())
+	return ValidName(i.Name)
 }

@@ -47,14 +47,7 @@ func (s Site) saveImages(ctx context.Context, dir string) (path string, digests 
 
 // image finds an image in the engine, or pulls it.
 func (s Site) image(ctx context.Context, ref string) (runtime.Image, error) {
-	image, err := s.Engine.Image(ctx, ref)
-	_, digest, pinned := strings.Cut(ref, "@")
-	for id, names := range s.Digests {
-		has := func(name string) bool { return strings.HasSuffix(name, "@"+digest) }
-		if pinned && errors.Is(err, runtime.ErrNotFound) && slices.ContainsFunc(names, has) {
-			image, err = s.Engine.Image(ctx, id)
-		}
-	}
+	image, err := s.local(ctx, ref)
 	if errors.Is(err, runtime.ErrNotFound) {
 		fmt.Fprintf(s.Out, "pulling %s\n", ref)
 		return s.Engine.PullImage(ctx, ref, nil)
@@ -73,4 +66,16 @@ func packedName(ref string, image runtime.Image) string {
 		}
 	}
 	return ref
+}
+
+// obtainable returns those of the found images that the engine has or can pull, and tells of the others.
+func (s Site) obtainable(ctx context.Context) (refs []string) {
+	for _, ref := range s.Found {
+		if _, err := s.image(ctx, ref); err != nil {
+			fmt.Fprintf(s.Out, "Warning: the manifests name the image %s, which is not packed: %v\n", ref, err)
+			continue
+		}
+		refs = append(refs, ref)
+	}
+	return refs
 }

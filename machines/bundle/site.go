@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/google/renameio/v2"
@@ -25,6 +26,11 @@ type Site struct {
 	Engine    Engine         // needed only for images
 	// Digests are names by digest, by image id, that the engine lacks: those of images that it has loaded from an archive.
 	Digests map[string][]string
+	// Found are the images that the manifests name. Without a Name, one that cannot be had is only a warning.
+	Found []string
+
+	// Series is for a bundle that a running site can take, too. Its zero value is for a bundle of format 1.
+	Series
 
 	Out   io.Writer      // is told each step, a line each
 	Meter machines.Meter // may be nil
@@ -36,7 +42,11 @@ func (s Site) Pack(ctx context.Context, path string) error {
 	if err := mayReplace(path); err != nil {
 		return err
 	}
-	manifests, err := manifestFiles(s.Manifests)
+	if s.Name != "" {
+		return s.packNamed(ctx, path)
+	}
+	s.Images = distinct(s.Images, s.obtainable(ctx))
+	manifests, err := ManifestFiles(s.Manifests)
 	if err != nil {
 		return err
 	}
@@ -58,7 +68,7 @@ func (s Site) Pack(ctx context.Context, path string) error {
 		}
 		parts = append(parts, Part{Name: ImageArchive, Path: archive})
 	}
-	if err := writeMetered(file, info, parts, s.Meter); err != nil {
+	if err := writeSigned(file, info, parts, nil, s.Meter); err != nil {
 		return err
 	}
 	if err := file.CloseAtomicallyReplace(); err != nil {
@@ -68,6 +78,8 @@ func (s Site) Pack(ctx context.Context, path string) error {
 		path, info.Version, info.Arch, len(s.Images), len(manifests))
 	return nil
 }
+
+func distinct(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
 
 func mayReplace(path string) error {
 	taken := fmt.Errorf("%s exists already, and is no bundle: name another file", path)
@@ -109,8 +121,8 @@ func (s Site) parts(manifests []string) []Part {
 	return parts
 }
 
-// manifestFiles are the files that kubectl would read of these, in its order.
-func manifestFiles(named []string) (files []string, err error) {
+// ManifestFiles are the files that kubectl would read of these, in its order.
+func ManifestFiles(named []string) (files []string, err error) {
 	for _, path := range named {
 		info, err := os.Stat(path)
 		if err != nil {

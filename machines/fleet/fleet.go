@@ -51,15 +51,18 @@ func (o Operator) Add(ctx context.Context, destinations []string, identity strin
 // inTurn does something with one machine after the other, and stops at the first trouble.
 func inTurn(names []string, do func(name string) error) error {
 	for i, name := range names {
-		err := do(name)
-		if err == nil {
-			continue
+		if err := do(name); err != nil {
+			return stoppedAt(names[i:], err)
 		}
-		err = fmt.Errorf("%s: %w", name, err)
-		if rest := names[i+1:]; len(rest) > 0 {
-			err = fmt.Errorf("%w\nnot begun: %s", err, strings.Join(rest, " "))
-		}
-		return err
 	}
 	return nil
+}
+
+// stoppedAt is the error of the first of the machines, with the names of the others.
+func stoppedAt(names []string, err error) error {
+	err = fmt.Errorf("%s: %w", names[0], err)
+	if rest := names[1:]; len(rest) > 0 {
+		err = fmt.Errorf("%w\nnot begun: %s", err, strings.Join(rest, " "))
+	}
+	return err
 }

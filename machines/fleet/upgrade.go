@@ -80,7 +80,7 @@ func (u Upgrade) one(ctx context.Context, name string) error {
 	}
 	if err == nil {
 		fmt.Fprintf(u.Out, "%s: waiting until it is well\n", name)
-		err = u.well(ctx, name, before)
+		err = well(ctx, u.Cluster.Status, name, u.Offer.Version, before)
 	}
 	if drain { // its pods can come back also if something failed: then it still has the earlier version
 		err = errors.Join(err, u.Cluster.Uncordon(context.WithoutCancel(ctx), name))
@@ -111,13 +111,13 @@ func (u Upgrade) targets(ctx context.Context, p Peer) (all []machines.Target) {
 }
 
 // well waits until a peer runs the version, and as many pods are ready as before.
-func (u Upgrade) well(ctx context.Context, name string, before Status) error {
+func well(ctx context.Context, status func(context.Context) (Status, error), name, version string, before Status) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	for {
-		now, err := u.Cluster.Status(ctx)
+		now, err := status(ctx)
 		if err == nil {
-			err = notYet(now, name, u.Offer.Version, before)
+			err = notYet(now, name, version, before)
 		}
 		if err == nil {
 			return nil

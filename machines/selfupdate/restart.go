@@ -1,0 +1,44 @@
+package selfupdate
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// restarted is set in the environment by [Program.Exec]. It is no setting, so it does not begin with ROOKERY_.
+const restarted = "ROOKERYRESTARTED"
+
+// Exec makes this process the program that is in the file now. It keeps its ID, environment and output, so systemd,
+// any other supervisor, or none, sees no change. args lack the program's name. It returns only on failure.
+func (p *Program) Exec(args []string) error {
+	err := syscall.Exec(p.Path, append([]string{os.Args[0]}, args...), append(os.Environ(), restarted+"=1"))
+	return fmt.Errorf("start the updated %s: %w", p.Path, err)
+}
+
+// Resumed reports whether this process has come from [Program.Exec]. If so, it waits in the background for the children
+// that it has inherited, such as the fencing guard, which would otherwise stay as zombies when they end. Call it once,
+// before any child is started.
+func Resumed() bool {
+	if os.Getenv(restarted) == "" {
+		return false
+	}
+	os.Unsetenv(restarted)
+	stats, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
+	for _, path := range stats {
+		text, err := os.ReadFile(path)
+		// After the name, which may have any characters, come the state and the parent.
+		fields := strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
+		if err != nil || len(fields) < 2 || fields[1] != strconv.Itoa(os.Getpid()) {
+			continue
+		}
+		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path))) // the pattern has matched a process
+		if child, err := os.FindProcess(pid); err == nil {
+			go child.Wait() // its outcome is for the parts that watch it by their own means
+		}
+	}
+	return true
+}
