@@ -67,7 +67,7 @@ cmd/rookery/delivery/delivery.zst: delivery/sources.yaml $(filter-out $(DAEMON_O
 	zstd -q -12 -f bin/.delivery -o $@ && rm bin/.delivery
 
 # So is the witness, for machines that have little.
-cmd/rookery/witness/witness.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/witness/*.go cmd/rookery/daemon/*.go peer/witness/*.go peer/memory/*.go raftstore/*.go spare/*.go backoff/*.go durable/*.go cluster/*.go cluster/*/*.go))
+cmd/rookery/witness/witness.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/witness/*.go cmd/rookery/daemon/*.go machines/*.go machines/bundle/*.go machines/selfupdate/*.go peer/witness/*.go peer/memory/*.go raftstore/*.go spare/*.go backoff/*.go durable/*.go cluster/*.go cluster/*/*.go))
 	$(GO) build -ldflags '-s -w' -o bin/.witness ./cmd/witness
 	zstd -q -12 -f bin/.witness -o $@ && rm bin/.witness
 

@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/node/images"
@@ -54,6 +55,8 @@ type Config struct {
 
 	Engine  *podman.Runtime
 	Storage node.Storage // Podman's
+	// Program is the daemon's own file, which a signed bundle replaces. nil: none does.
+	Program *selfupdate.Program
 	// Diagnosis is the daemon's settings, versions and log, for a report.
 	Diagnosis func(context.Context) admin.Diagnosis
 	// WireGuard is the command that carries packets where the kernel has no WireGuard.

@@ -8,8 +8,10 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/console"
 	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
 	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/bundles"
 	"github.com/rundigitalplatform/rookery/peer/front"
 	"github.com/rundigitalplatform/rookery/peer/images"
 )
@@ -43,6 +45,14 @@ func (p *Peer) serve(ctx context.Context) error {
 			return p.remote.Endpoint(context.Background(), name)
 		},
 	}
+	client, err := clientFor(p.api, "bundles")
+	if err != nil {
+		return err
+	}
+	own.Bundles = (&bundles.Server{
+		Self: p.id.Name(), Remote: p.remote.Endpoint, Images: p.agent, OpenLayer: p.cfg.Engine.OpenLayer,
+		Program: p.cfg.Program, Keys: trust.New(client).Keys, Log: own.Log,
+	}).Handler()
 	to := front.Routes{
 		Guard: access.Config{
 			Peer: func(r *http.Request) (string, error) { return p.remote.Verify(r.TLS) },

@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd"
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/helmcmd"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/jail"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/synccmd"
@@ -37,6 +39,8 @@ func dispatch(args []string) (exitCode int) {
 		return jail.Main(run.Once)
 	case "sync":
 		return execute(synccmd.Command(os.Getenv(handover.Peer), os.Getenv(handover.NoCluster)), args)
+	case request.Role:
+		return execute(bundlecmd.Command(), args)
 	case "helm":
 		return helmcmd.Main(append(completion, rest...))
 	}

@@ -1,67 +1,215 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/machines"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
-	"github.com/rundigitalplatform/rookery/node"
-	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/machines/bundle/registry"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
+// defaultBundleName is that of a bundle that needs one, and of its Source.
+const defaultBundleName = "site"
+
+// packOptions are the flags of `rookery bundle`.
+type packOptions struct {
+	site                                   bundle.Site
+	to, socket, since, key, passphraseFile string
+	variables                              map[string]string
+}
+
 func bundleCommand() *cobra.Command {
-	var s bundle.Site
-	var to, packages, socket string
+	var o packOptions
 	c := &cobra.Command{
 		Use: "bundle", Short: "Pack a site in one file, for machines without a network", Args: cobra.NoArgs,
-		Long: `Packs this program, packages, images and manifests. On a machine without any
-network, 'rookery up --bundle FILE' starts from that file.
+		Long: `Packs this program, packages, the files of -f, and the images that these name. The files may be manifests,
+Kustomize directories, Helm charts and Compose projects. An image that is not on this machine is pulled.
 
-Packages are those that the machine lacks: Podman, and what that needs. An image
-that is not on this machine is pulled.`,
-		Example: `  rookery bundle -o site.tar.zst --packages ./packages --images nginx:1.27 -f site.yaml
+On a machine without any network, 'rookery up --bundle FILE' starts from that file. At a running site,
+'rookery bundle apply FILE' updates Rookery and the applications. Packages are those that a new machine lacks:
+Podman, and what that needs.
+
+A bundle with a name has a serial number, and its files become a Source, which is pruned, watched and undone.
+Without any flag of the group Series, plain manifests are only applied once.`,
+		Example: `  rookery bundle -o site-1.tar.zst -f ./site --key fleet.key --packages ./packages
   # On the other machine, which has no rookery yet
-  tar --zstd -xf site.tar.zst rookery
-  sudo ./rookery up --bundle site.tar.zst`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if slices.Contains([]string{"json", "yaml", "table", "wide", "-"}, to) {
-				return fmt.Errorf("-o %s: here -o names the file to write, as in -o site.tar.zst", to)
-			}
-			op, err := operator(c, packages)
-			if err != nil {
-				return err
-			}
-			s.Offer, s.Out, s.Meter = op.Offer, op.Out, op.Meter
-			if len(s.Images) > 0 {
-				if s.Engine, err = podman.New(podman.Config{Socket: socket, Owner: "rookery"}); err != nil {
-					return err
-				}
-				// A machine that packs a bundle need not have a cluster, unless one was named.
-				if s.Digests, err = clusterDigests(c.Context()); err != nil && len(target.args()) > 0 {
-					return err
-				}
-			}
-			return s.Pack(c.Context(), to)
-		},
+  tar --zstd -xf site-1.tar.zst rookery
+  sudo ./rookery up --bundle site-1.tar.zst
+  # The next version, without the layers that the site has
+  rookery bundle -o site-2.tar.zst -f ./site --key fleet.key --since site-1.tar.zst`,
+		RunE: func(c *cobra.Command, _ []string) error { return o.pack(c) },
 	}
-	c.Flags().StringVarP(&to, "output", "o", "", "the file to write; it replaces an earlier bundle, but no other file")
-	c.Flags().StringSliceVar(&s.Images, "images", nil, "images to pack, as pods name them")
-	c.Flags().StringVar(&packages, "packages", "", "directory with .deb or .rpm files to install there")
-	c.Flags().StringArrayVarP(&s.Manifests, "filename", "f", nil, "file or directory of manifests to apply there")
-	c.Flags().StringVar(&socket, "podman-socket", podman.DefaultSocket, "Podman's API, for the images")
+	s, f := &o.site, c.Flags()
+	f.StringVarP(&o.to, "output", "o", "", "the file to write; it replaces an earlier bundle, but no other file")
+	f.StringArrayVarP(&s.Manifests, "filename", "f", nil, "file or directory to apply there")
+	f.StringSliceVar(&s.Images, "images", nil, "further images to pack, as pods name them")
+	f.StringToStringVar(&o.variables, "var", nil, "NAME=VALUE of a site's variable in the name of an image; it is not packed")
+	f.StringVar(&s.ProgramsIn, "packages", "", "directory with .deb or .rpm files to install there")
+	f.StringVar(&o.socket, "podman-socket", podman.DefaultSocket, "Podman's API, for the images")
+	f.StringVar(&s.Name, "name", "", "name of the bundle and its Source (default: the earlier bundle's, or site)")
+	f.Int64Var(&s.Serial, "serial", 0, "its serial number (default: the next after that of --since or of the replaced file, or 1)")
+	f.StringVar(&o.since, "since", "", "the bundle that the sites have; what it has brought is left out")
+	f.StringVar(&o.key, "key", "", "sign with this private key of 'rookery bundle keygen' or minisign")
+	f.StringVar(&o.passphraseFile, "passphrase-file", "", "file with the passphrase of the key (default: it is asked for)")
+	f.StringSliceVar(&s.Architectures, "arch", nil, "amd64, arm64 or arm; rookery for others than this one's comes from --packages")
+	f.StringVar(&s.Path, "path", "", "render only this directory or file below that of -f, such as an overlay")
+	cli.Group(f, "Series", seriesFlags()...)
 	if err := c.MarkFlagRequired("output"); err != nil {
 		panic(err) // it is defined above
 	}
+	c.AddCommand(bundleApplyCommand(), bundleInspectCommand(), bundleKeygenCommand(), bundleKeysCommand(),
+		bundleTrustCommand(), bundleDistrustCommand())
 	return c
+}
+
+func seriesFlags() []string {
+	return []string{"name", "serial", "since", "key", "passphrase-file", "arch", "path"}
+}
+
+func (o *packOptions) pack(c *cobra.Command) error {
+	if slices.Contains([]string{"json", "yaml", "table", "wide", "-"}, o.to) {
+		return fmt.Errorf("-o %s: here -o names the file to write, as in -o site.tar.zst", o.to)
+	}
+	s := &o.site
+	if err := o.offer(c); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(seriesFlags(), c.Flags().Changed) || slices.ContainsFunc(s.Manifests, needsRendering) {
+		if err := o.series(c); err != nil {
+			return err
+		}
+	}
+	work, err := os.MkdirTemp("", "rookery-bundle-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(work)
+	if err := o.render(c.Context(), work, c.ErrOrStderr()); err != nil {
+		return err
+	}
+	if len(s.Images)+len(s.Found) > 0 {
+		if s.Engine, err = podman.New(podman.Config{Socket: o.socket, Owner: "rookery"}); err != nil {
+			return err
+		}
+		s.Registry = registry.Client{Registries: os.Getenv("CONTAINERS_REGISTRIES_CONF"), Meter: s.Meter}
+		// A machine that packs a bundle need not have a cluster, unless one was named.
+		if s.Digests, err = clusterDigests(c.Context()); err != nil && len(target.args()) > 0 {
+			return err
+		}
+	}
+	if err := s.Pack(c.Context(), o.to); err != nil || s.Name == "" {
+		return err
+	}
+	info, err := bundleInfo(o.to)
+	if err != nil {
+		return err
+	}
+	return describeBundle(s.Out, info)
+}
+
+// offer sets the program and the packages. A directory may have only the archives that programs are taken from.
+func (o *packOptions) offer(c *cobra.Command) error {
+	s := &o.site
+	op, err := operator(c, "")
+	s.Offer, s.Out, s.Meter = op.Offer, op.Out, op.Meter
+	if err != nil || s.ProgramsIn == "" {
+		return err
+	}
+	s.Offer.Packages, err = machines.Packages(s.ProgramsIn)
+	if archives, _ := fs.Glob(os.DirFS(s.ProgramsIn), "rookery-*.tar.gz"); len(archives) > 0 && len(s.Architectures) > 0 {
+		return nil
+	}
+	return err
+}
+
+// needsRendering tells whether kubectl would not apply a file or directory as it is meant.
+func needsRendering(path string) bool {
+	files, err := bundle.ManifestFiles([]string{path})
+	special := []string{
+		"kustomization.yaml", "kustomization.yml", "Chart.yaml",
+		"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml",
+	}
+	return err == nil && (len(files) == 0 ||
+		slices.ContainsFunc(files, func(file string) bool { return slices.Contains(special, filepath.Base(file)) }))
+}
+
+// series completes what the flags of that group say.
+func (o *packOptions) series(c *cobra.Command) (err error) {
+	s := &o.site
+	var earlier bundle.Info
+	if o.since != "" {
+		if earlier, err = bundleInfo(o.since); err != nil {
+			return fmt.Errorf("--since: %w", err)
+		}
+		s.Since = &earlier
+	}
+	replaced, _ := bundleInfo(o.to) // as a rule there is none, and Pack refuses any other file
+	s.Name = cmp.Or(s.Name, earlier.Name, replaced.Name, defaultBundleName)
+	if !c.Flags().Changed("serial") {
+		if s.Serial = earlier.Serial + 1; replaced.Name == s.Name {
+			s.Serial = max(s.Serial, replaced.Serial+1)
+		}
+	}
+	if len(s.Architectures) == 0 {
+		s.Architectures = earlier.Architectures
+	}
+	s.Architectures = slices.Compact(slices.Sorted(slices.Values(s.Architectures)))
+	if s.Path != "" && (!filepath.IsLocal(s.Path) || len(s.Manifests) == 0) {
+		return fmt.Errorf("--path %s: it has to be a relative path below the directory of -f", s.Path)
+	}
+	if o.key != "" {
+		if s.Key, err = readBundleKey(c, o.key, o.passphraseFile); err != nil {
+			return fmt.Errorf("--key: %w", err)
+		}
+	}
+	return s.Validate()
+}
+
+// render finds the images, and for a named bundle writes its files into work. Plain manifests are for kubectl, so they
+// are packed also if they do not render.
+func (o *packOptions) render(ctx context.Context, work string, stderr io.Writer) (err error) {
+	s := &o.site
+	if len(s.Manifests) == 0 {
+		return nil
+	}
+	r := request.Request{Step: request.Pack, Name: cmp.Or(s.Name, defaultBundleName), Path: s.Path, Variables: o.variables}
+	if s.Name != "" {
+		s.Files = filepath.Join(work, bundle.Files)
+		r.Inputs, r.Archive = s.Manifests, s.Files
+	} else if r.Inputs, err = bundle.ManifestFiles(s.Manifests); err != nil {
+		return err
+	}
+	var answer bytes.Buffer
+	var packed request.Packed
+	if err = askCarried(ctx, s.Offer.Program, r, nil, &answer); err == nil {
+		err = json.Unmarshal(answer.Bytes(), &packed)
+	}
+	if packed.Unknown != "" {
+		err = errors.New(packed.Unknown + "; give the variable with --var, or name the images of all sites with --images")
+	}
+	if err != nil && (s.Name == "" || packed.Unknown != "" && len(s.Images) > 0) && ctx.Err() == nil {
+		packed.Warnings, err = append(packed.Warnings, "not all images were found: "+err.Error()), nil
+	}
+	for _, warning := range packed.Warnings {
+		fmt.Fprintln(stderr, "Warning:", cli.Printable(warning))
+	}
+	s.Found = packed.Images
+	return err
 }
 
 // clusterDigests are the names by digest that the cluster knows and this machine's Podman may not, by id: those of
@@ -80,85 +228,4 @@ func clusterDigests(ctx context.Context) (map[string][]string, error) {
 		digests[image.ID] = image.Digests
 	}
 	return digests, nil
-}
-
-// upFrom starts a peer from a bundle.
-func upFrom(ctx context.Context, path string, cfg config, detach bool, out io.Writer) error {
-	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
-		return fmt.Errorf("make data directory: %w", err)
-	}
-	dir := filepath.Join(cfg.DataDir, "bundle")                                  // there is room for images
-	if err := errors.Join(os.RemoveAll(dir), os.Mkdir(dir, 0o700)); err != nil { // the last try may have been cut off
-		return err
-	}
-	defer os.RemoveAll(dir)
-	if err := unpackSite(ctx, path, dir, cfg, out); err != nil {
-		return err
-	}
-	for _, done := range []string{bundle.Program, bundle.Packages, bundle.Images} { // a peer runs for long
-		if err := os.RemoveAll(filepath.Join(dir, done)); err != nil {
-			return err
-		}
-	}
-	manifests := filepath.Join(dir, bundle.Manifests)
-	if _, err := os.Stat(manifests); err != nil || len(cfg.Join) > 0 { // the cluster that is joined has its own
-		manifests = ""
-	}
-	apply := func() error {
-		if manifests == "" {
-			return nil
-		}
-		self, err := os.Executable()
-		if err != nil {
-			return err
-		}
-		cmd := exec.CommandContext(ctx, self, "apply", "-f", manifests)
-		cmd.Env = append(os.Environ(), "KUBECONFIG="+filepath.Join(cfg.DataDir, "admin.kubeconfig"))
-		cmd.Stdout, cmd.Stderr = out, os.Stderr
-		if err := cmd.Run(); err != nil {
-			return fmt.Errorf("apply the bundle's manifests: %w; the peer runs: apply them again with `rookery apply`", err)
-		}
-		return nil
-	}
-	if detach {
-		if err := upDetached(ctx, cfg); err != nil {
-			return err
-		}
-		return apply()
-	}
-	return up(ctx, cfg, func() {
-		go func() {
-			if err := apply(); err != nil && ctx.Err() == nil {
-				fmt.Fprintln(os.Stderr, err)
-			}
-		}()
-	})
-}
-
-// unpackSite reads the whole bundle, then installs what this machine lacks, and loads the images.
-func unpackSite(ctx context.Context, path, dir string, cfg config, out io.Writer) error {
-	info, err := bundle.Install(ctx, path, dir, out, meterOn(os.Stderr))
-	if err != nil {
-		return err
-	}
-	archive, err := os.Open(filepath.Join(dir, bundle.ImageArchive))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	defer archive.Close()
-	fmt.Fprintln(out, "loading images")
-	engine, err := podman.New(podman.Config{Socket: cfg.PodmanSocket, Owner: "rookery"})
-	if err != nil {
-		return err
-	}
-	if _, err = engine.LoadImage(ctx, archive); err != nil || len(info.Digests) == 0 {
-		return err
-	}
-	if err := images.NoteLoaded(node.ImagesFile(filepath.Join(cfg.DataDir, "pods")), info.Digests); err != nil {
-		return fmt.Errorf("note the digests of the bundle's images: %w", err)
-	}
-	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )
@@ -18,6 +19,9 @@ import (
 func run(ctx context.Context, program string, args []string) error {
 	if strings.HasPrefix(program, "kubectl") {
 		return asKubectl(args)
+	}
+	if slices.Equal(args, []string{request.Verb}) {
+		return runDelivery(request.Role, nil)
 	}
 	return dispatch(ctx, rootCommand(), args)
 }

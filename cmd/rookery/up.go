@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/peer/idle"
@@ -81,8 +82,10 @@ func (o *upOptions) run(c *cobra.Command, allowed func() error) (err error) {
 	if err := o.cfg.read(c.Flags()); err != nil {
 		return err
 	}
-	if err := allowed(); err != nil {
-		return slowly(c.Context(), err, 0)
+	if !selfupdate.Resumed() { // else `init` or `join` has done its work before the update
+		if err := allowed(); err != nil {
+			return slowly(c.Context(), err, 0)
+		}
 	}
 	if o.bundle != "" {
 		return upFrom(c.Context(), o.bundle, o.cfg, o.detach, c.OutOrStdout())
@@ -95,8 +98,18 @@ func (o *upOptions) run(c *cobra.Command, allowed func() error) (err error) {
 	return slowly(c.Context(), err, time.Since(began))
 }
 
-// up is the daemon: it looks before it leaps, becomes somebody, and runs. It calls ready when it serves, nil: nothing.
+// up is the daemon. It calls ready when it serves, nil: nothing. If a bundle updates the program, it becomes the new one.
 func up(ctx context.Context, cfg config, ready func()) error {
+	path, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	program := &selfupdate.Program{Path: path, Version: version, Args: inForeground(os.Args[1:])}
+	return program.Run(ctx, func(ctx context.Context) error { return runPeer(ctx, cfg, program, ready) })
+}
+
+// runPeer looks before it leaps, becomes somebody, and runs.
+func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready func()) error {
 	level, err := cfg.level()
 	if err != nil {
 		return err
@@ -105,7 +118,7 @@ func up(ctx context.Context, cfg config, ready func()) error {
 	if votes, err := cfg.witnesses(); err != nil {
 		return err
 	} else if votes {
-		return upWitness(ctx, cfg, log)
+		return upWitness(ctx, cfg, program, log)
 	}
 	memory.Tune()
 	idle.Tune(ctx, log)
@@ -145,6 +158,7 @@ func up(ctx context.Context, cfg config, ready func()) error {
 	if err != nil {
 		return err
 	}
+	settled.Program = program
 	p, err := peer.New(settled)
 	if err != nil {
 		return err

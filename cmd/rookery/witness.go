@@ -8,6 +8,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	small "github.com/rundigitalplatform/rookery/cmd/rookery/witness"
+	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/peer/witness"
 )
@@ -27,7 +28,7 @@ func (c *config) witnesses() (bool, error) {
 }
 
 // upWitness joins if it has to, and then becomes the small program that only votes. As a rule it returns only on failure.
-func upWitness(ctx context.Context, cfg config, log *slog.Logger) error {
+func upWitness(ctx context.Context, cfg config, program *selfupdate.Program, log *slog.Logger) error {
 	found, addr := preflight(ctx, cfg, nil)
 	if err := check.FirstFatal(found); err != nil {
 		return err
@@ -50,5 +51,6 @@ func upWitness(ctx context.Context, cfg config, log *slog.Logger) error {
 	}
 	unlock() // for what this process is next
 	return small.Run(ctx, witness.Config{Version: version, DataDir: cfg.DataDir, Address: addr, Chosen: cfg.AdvertiseAddress != "",
-		Port: cfg.Port, GossipPort: cfg.GossipPort, Seeds: cfg.seeds(), LogLevel: level}, log)
+		Port: cfg.Port, GossipPort: cfg.GossipPort, Seeds: cfg.seeds(), LogLevel: level,
+		Program: program.Path, Args: program.Args}, log)
 }

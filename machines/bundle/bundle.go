@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"k8s.io/apimachinery/pkg/util/validation"
 )
 
 const (
@@ -104,6 +102,14 @@ func (i Info) Part(name string) (Part, bool) {
 // ProgramFor finds the part that is rookery for an architecture.
 func (i Info) ProgramFor(arch string) (Part, bool) { return i.Part(i.programPart(arch)) }
 
+// Programs are the architectures for which the bundle has rookery.
+func (i Info) Programs() []string {
+	return slices.DeleteFunc(i.AllArchitectures(), func(arch string) bool { _, ok := i.ProgramFor(arch); return !ok })
+}
+
+// AllArchitectures are those that it is for, in any format.
+func (i Info) AllArchitectures() []string { return distinct([]string{i.Arch}, i.Architectures) }
+
 func (i Info) programPart(arch string) string {
 	if arch == i.Arch {
 		return Program
@@ -113,7 +119,7 @@ func (i Info) programPart(arch string) string {
 
 // ValidName is an error unless a bundle, and so a Source and its ServiceAccount, may be called so.
 func ValidName(name string) error {
-	if len(validation.IsDNS1123Label(name)) > 0 {
+	if !regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`).MatchString(name) {
 		return fmt.Errorf("%q is no name for a bundle: use at most 63 lower-case letters, digits and hyphens", name)
 	}
 	return nil
@@ -122,8 +128,11 @@ func ValidName(name string) error {
 // validate lets pass only what is safe as a file name and on a terminal, and has a digest.
 func (i Info) validate() error {
 	if i.Format < namedFormat {
-		if i.Name != "" || i.Key != "" || len(i.Images) > 0 {
+		if i.Name != "" || i.Key != "" || len(i.Images)+len(i.Architectures) > 0 {
 			return errors.New("its list has fields of another format")
+		}
+		if strings.ContainsFunc(i.Version+i.Arch, func(r rune) bool { return r < ' ' || r > '~' }) {
+			return fmt.Errorf("its list has the version %q for %q", i.Version, i.Arch)
 		}
 		return nil
 	}

@@ -11,6 +11,9 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
+// ErrOtherArchitecture is that an image exists, but not for the architecture that was asked for.
+var ErrOtherArchitecture = errors.New("it is for other architectures")
+
 // Registry fetches images of any architecture, and leaves this machine's own images as they are.
 type Registry interface {
 	// Fetch stores the configuration of an image, and those of its layers for which skip is false.
@@ -19,11 +22,17 @@ type Registry interface {
 
 // collectImages gets each image for each architecture into blobs, and returns them with the parts to pack.
 func (s Site) collectImages(ctx context.Context, blobs Blobs) (images []Image, parts []Part, err error) {
-	packed := map[string]bool{}
+	packed, lacking := map[string]bool{}, map[string]int{}
 	for _, arch := range s.Architectures {
 		atSite := s.layersAtSite(arch)
 		for _, ref := range s.Images {
 			image, err := s.collect(ctx, ref, arch, blobs, func(layer string) bool { return atSite[layer] || blobs.Has(layer) })
+			if errors.Is(err, ErrOtherArchitecture) {
+				if lacking[ref]++; lacking[ref] < len(s.Architectures) { // a node selector may keep its pods from there
+					fmt.Fprintf(s.Out, "Warning: pods with the image %s cannot run on %s: %v\n", ref, arch, err)
+					continue
+				}
+			}
 			if err != nil {
 				return nil, nil, fmt.Errorf("get the image %s for %s: %w", ref, arch, err)
 			}
@@ -66,27 +75,26 @@ func merged(all []Image, image Image) []Image {
 // collect takes this machine's image, or else the registry's. For several architectures it is the other way round,
 // because the local one may be older than those that the registry has for the others.
 func (s Site) collect(ctx context.Context, ref, arch string, blobs Blobs, skip func(string) bool) (Image, error) {
-	local := func() (Image, error) { return s.collectLocal(ctx, ref, arch, blobs) }
-	remote := func() (Image, error) {
-		fmt.Fprintf(s.Out, "pulling %s for %s\n", ref, arch)
-		return s.Registry.Fetch(ctx, ref, arch, blobs, skip)
+	if strings.HasPrefix(ref, "localhost/") || s.Registry == nil {
+		return s.collectLocal(ctx, ref, arch, blobs)
 	}
-	ways := []func() (Image, error){local, remote}
-	switch {
-	case strings.HasPrefix(ref, "localhost/"), s.Registry == nil:
-		ways = ways[:1]
-	case len(s.Architectures) > 1:
-		slices.Reverse(ways)
-	}
-	var errs []error
-	for _, way := range ways {
-		image, err := way()
-		if err == nil || ctx.Err() != nil {
-			return image, err
+	var image Image
+	var local, remote error
+	if len(s.Architectures) == 1 {
+		if image, local = s.collectLocal(ctx, ref, arch, blobs); local == nil {
+			return image, nil
 		}
-		errs = append(errs, err)
 	}
-	return Image{}, errors.Join(errs...)
+	fmt.Fprintf(s.Out, "pulling %s for %s\n", ref, arch)
+	if image, remote = s.Registry.Fetch(ctx, ref, arch, blobs, skip); remote == nil || ctx.Err() != nil {
+		return image, remote
+	}
+	if local == nil {
+		if image, local = s.collectLocal(ctx, ref, arch, blobs); local == nil {
+			return image, nil
+		}
+	}
+	return Image{}, fmt.Errorf("%w; %v", remote, local) // only the registry knows for which architectures it exists
 }
 
 func (s Site) collectLocal(ctx context.Context, ref, arch string, blobs Blobs) (Image, error) {
@@ -95,15 +103,17 @@ func (s Site) collectLocal(ctx context.Context, ref, arch string, blobs Blobs) (
 		return Image{}, fmt.Errorf("this machine's Podman: %w", err)
 	}
 	if found.Architecture != arch {
-		return Image{}, fmt.Errorf("this machine's Podman has it for %s only: push it to a registry for each architecture",
-			found.Architecture)
+		return Image{}, fmt.Errorf("this machine's Podman: %w (%s); push it to a registry for each",
+			ErrOtherArchitecture, found.Architecture)
 	}
 	fmt.Fprintf(s.Out, "packing %s for %s\n", ref, arch)
 	count, done := s.Meter.Start("image", 0)
 	defer done()
 	r, w := io.Pipe()
 	defer r.Close()
-	go func() { w.CloseWithError(s.Engine.SaveImages(ctx, []string{strings.TrimPrefix(found.ID, "sha256:")}, w)) }()
+	go func() {
+		w.CloseWithError(s.Engine.SaveImages(ctx, []string{strings.TrimPrefix(found.ID, "sha256:")}, w))
+	}()
 	id, err := blobs.addArchive(io.TeeReader(r, count))
 	if err != nil {
 		return Image{}, err

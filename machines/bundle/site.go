@@ -79,7 +79,9 @@ func (s Site) Pack(ctx context.Context, path string) error {
 	return nil
 }
 
-func distinct(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+func distinct(a, b []string) []string {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
 
 func mayReplace(path string) error {
 	taken := fmt.Errorf("%s exists already, and is no bundle: name another file", path)

@@ -1,6 +1,7 @@
 package selfupdate
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -9,17 +10,27 @@ import (
 	"syscall"
 )
 
-// restarted is set in the environment by [Program.Exec]. It is no setting, so it does not begin with ROOKERY_.
+// restarted is set in the environment by [Program.Run]. It is no setting, so it does not begin with ROOKERY_.
 const restarted = "ROOKERYRESTARTED"
 
-// Exec makes this process the program that is in the file now. It keeps its ID, environment and output, so systemd,
-// any other supervisor, or none, sees no change. args lack the program's name. It returns only on failure.
-func (p *Program) Exec(args []string) error {
-	err := syscall.Exec(p.Path, append([]string{os.Args[0]}, args...), append(os.Environ(), restarted+"=1"))
+// Run calls daemon, and ends its context when the program was replaced. This process then becomes the new program. It
+// keeps its ID, environment and output, so systemd, any other supervisor, or none, sees no change.
+func (p *Program) Run(ctx context.Context, daemon func(context.Context) error) error {
+	running, stop := context.WithCancel(ctx)
+	defer stop()
+	p.stop = stop
+	err := daemon(running)
+	if !p.replaced.Load() || ctx.Err() != nil {
+		return err
+	}
+	if err != nil { // a failure to stop cleanly is no reason to stay down
+		fmt.Fprintln(os.Stderr, "rookery:", err)
+	}
+	err = syscall.Exec(p.Path, append([]string{p.Path}, p.Args...), append(os.Environ(), restarted+"=1"))
 	return fmt.Errorf("start the updated %s: %w", p.Path, err)
 }
 
-// Resumed reports whether this process has come from [Program.Exec]. If so, it waits in the background for the children
+// Resumed reports whether this process has come from [Program.Run]. If so, it waits in the background for the children
 // that it has inherited, such as the fencing guard, which would otherwise stay as zombies when they end. Call it once,
 // before any child is started.
 func Resumed() bool {

@@ -1,5 +1,5 @@
 // Package selfupdate replaces the daemon's own program by that of a signed bundle, and starts it in the daemon's place.
-// Package peer/bundles receives the program; cmd/rookery ends the daemon in between.
+// Peers and witnesses use it alike, so it knows nothing of Kubernetes.
 package selfupdate
 
 import (
@@ -11,10 +11,15 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/machines"
@@ -24,29 +29,46 @@ import (
 // trialTimeout is for `rookery version`, on a small board that reads the program from its SD card.
 const trialTimeout = time.Minute
 
-// Program is the file that this process was started from. Its methods may be called concurrently.
+// Program is the file that the daemon was started from. Its methods may be called concurrently.
 type Program struct {
-	Path, Version, Arch string
+	Path, Version string
+	// Args start the daemon again. They lack the program's name.
+	Args []string
 
 	replacing sync.Mutex
+	replaced  atomic.Bool
+	stop      func() // ends the daemon
 }
 
-// Replace puts content in the place of the file, if one of the keys has signed a bundle with that content, its version
-// is newer, and it runs here. Otherwise, and if it is interrupted, the file is as it was. It returns the new version.
-func (p *Program) Replace(ctx context.Context, header bundle.Header, keys []bundle.PublicKey, content io.Reader) (string, error) {
+// Accepts finds the program of a bundle that may take the place of this one: one of the keys has signed it, and its
+// version is newer.
+func (p *Program) Accepts(header bundle.Header, keys []bundle.PublicKey) (version string, part bundle.Part, err error) {
 	info, err := header.Parse()
 	if err == nil {
 		err = info.Trusted(keys)
 	}
 	if err != nil {
-		return "", err
+		return "", part, err
 	}
-	part, carried := info.ProgramFor(p.Arch)
+	part, carried := info.ProgramFor(runtime.GOARCH)
 	switch {
 	case !machines.Newer(info.Version, p.Version):
-		return "", fmt.Errorf("the bundle's version, %s, is not newer than this peer's, %s", info.Version, p.Version)
+		err = fmt.Errorf("the bundle's version, %s, is not newer than this peer's, %s", info.Version, p.Version)
 	case !carried:
-		return "", fmt.Errorf("the bundle has no program for %s: pack it with --arch", p.Arch)
+		err = fmt.Errorf("the bundle has no program for %s: pack it with that among --arch, and without --since", runtime.GOARCH)
+	case unix.Access(filepath.Dir(p.Path), unix.W_OK) != nil:
+		err = fmt.Errorf("%s cannot be written: update this machine as it was installed", filepath.Dir(p.Path))
+	}
+	return info.Version, part, err
+}
+
+// Replace puts content in the place of the file, if it is what [Program.Accepts] finds, and runs here. Otherwise, and
+// if it is interrupted, the file is as it was. It returns the new version.
+func (p *Program) Replace(ctx context.Context, h bundle.Header, keys []bundle.PublicKey, content io.Reader) (string, error) {
+	version, part, err := p.Accepts(h, keys)
+	switch {
+	case err != nil:
+		return "", err
 	case !p.replacing.TryLock():
 		return "", errors.New("this peer is being updated by another command: try again when that has ended")
 	}
@@ -56,10 +78,14 @@ func (p *Program) Replace(ctx context.Context, header bundle.Header, keys []bund
 	if err := receive(next, part, content); err != nil {
 		return "", fmt.Errorf("receive the program, so %s is as it was: %w", p.Path, err)
 	}
-	if err := runs(ctx, next, info.Version); err != nil {
+	if err := runs(ctx, next, version); err != nil {
 		return "", fmt.Errorf("the new program does not run on this machine, so %s is as it was: %w", p.Path, err)
 	}
-	return info.Version, durable.Rename(next, p.Path)
+	if err := durable.Rename(next, p.Path); err != nil {
+		return "", err
+	}
+	p.replaced.Store(true)
+	return version, nil
 }
 
 // receive writes the file, and makes it executable only when it is what was signed.

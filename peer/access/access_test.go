@@ -18,8 +18,10 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/node/images/exchange"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/bundles"
 	"github.com/rundigitalplatform/rookery/peer/monitor"
 )
 
@@ -98,6 +100,7 @@ func TestEveryRouteIsListed(t *testing.T) {
 	muxes := map[string]http.Handler{
 		admin.Prefix: new(admin.Server).Handler(), admin.Prefix + "problems/": new(monitor.Monitor).Handler(),
 		copies.Prefix: new(copies.Copier).Handler(), exchange.Prefix: new(exchange.Exchange).Handler(nil),
+		selfupdate.Prefix: new(bundles.Server).Handler(),
 	}
 	served := slices.DeleteFunc(pathsInSource(t), func(path string) bool { return muxes[path] != nil })
 	for _, mux := range muxes {

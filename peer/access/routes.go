@@ -55,6 +55,8 @@ func commandRoutes() []route {
 		{v1 + "debug/pprof/{name}", admins, audited},
 		{"POST " + v1 + "images", both, audited},
 		{"POST " + v1 + "site/pulls", both, audited},
+		{"POST " + v1 + "bundles/{peer}/{step}", both, audited},
+		{"GET " + v1 + "bundles/{peer}/layers/{digest}", both, audited},
 		{"GET " + v1 + "archives/{volume}", both, audited},
 		{"PUT " + v1 + "archives/{volume}", both, audited},
 		{"POST " + v1 + "restic/repository", admins, audited},

@@ -56,7 +56,9 @@ type Server struct {
 	TryPod func(context.Context) (trial.Result, error)
 	// Problems answers what is under problems/.
 	Problems http.Handler
-	Log      *slog.Logger
+	// Bundles answers what is under bundles/.
+	Bundles http.Handler
+	Log     *slog.Logger
 }
 
 // Handler returns the HTTP handler of s.
@@ -104,6 +106,9 @@ func (s *Server) Handler() http.Handler {
 	s.handleSite(mux)
 	if s.Problems != nil {
 		mux.Handle(Prefix+"problems/", s.Problems)
+	}
+	if s.Bundles != nil {
+		mux.Handle(Prefix+"bundles/", s.Bundles)
 	}
 	s.handleHistory(mux)
 	mux.HandleFunc("GET "+Prefix+"archives/{volume}", s.readVolume)

@@ -5,11 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/cluster/lobby"
+	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 )
 
 // refusal is a metav1.Status for clients of the Kubernetes API, and to a joiner what cluster.Join expects.
@@ -26,7 +29,12 @@ type refusal struct {
 func (w *witness) serve(ctx context.Context) error {
 	srv := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 10 * time.Second, MaxHeaderBytes: 16 << 10,
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
 		Handler: http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+			if w.isUpdate(r) {
+				w.program.Serve(out, r, selfupdate.KeyFile(w.cfg.DataDir).Required, w.log)
+				return
+			}
 			no := refusal{Kind: "Status", APIVersion: "v1", Status: "Failure", Reason: "ServiceUnavailable", Message: w.elsewhere(), Code: http.StatusServiceUnavailable}
 			if r.URL.Path == cluster.JoinPath {
 				no = refusal{Message: w.elsewhere(), Code: "witness"}
@@ -45,6 +53,22 @@ func (w *witness) serve(ctx context.Context) error {
 	}
 	return nil
 }
+
+// isUpdate tells whether a peer that runs pods offers this one a program.
+func (w *witness) isUpdate(r *http.Request) bool {
+	if w.cfg.Program == "" || r.Method != http.MethodPost || r.URL.Path != selfupdate.Path(w.id.Name()) {
+		return false
+	}
+	from, err := w.port.VerifyPeer(r.TLS)
+	if err != nil || w.votesOnly(from) {
+		return false
+	}
+	lobby.Admit(r.Context().Value(connKey{}).(net.Conn), func() bool { return true })
+	return true
+}
+
+// connKey is where a request's context has its connection.
+type connKey struct{}
 
 // elsewhere says who can do what this peer cannot.
 func (w *witness) elsewhere() string {

@@ -24,6 +24,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
+	"github.com/rundigitalplatform/rookery/machines/selfupdate"
 	"github.com/rundigitalplatform/rookery/peer/memory"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -39,6 +40,9 @@ type Config struct {
 	GossipPort uint16     `json:"gossipPort"`
 	Seeds      []string   `json:"seeds,omitempty"` // as in cluster.MembersConfig
 	LogLevel   slog.Level `json:"logLevel"`
+	// Program is the path of rookery, which a signed bundle replaces, and Args start it again. Empty: none does.
+	Program string   `json:"program,omitempty"`
+	Args    []string `json:"args,omitempty"`
 }
 
 // memoryLimit is where the garbage collector begins to work harder; the program itself and the pages of its files come on top.
@@ -53,11 +57,17 @@ type witness struct {
 	members  *cluster.Members
 	store    *raftstore.Replicated
 	registry *cluster.Registry
+	program  *selfupdate.Program
 }
 
 // Run is the life of a witness: it calls ready when it takes part in the cluster, and returns when ctx ends, or when something
 // that it cannot do without fails.
 func Run(ctx context.Context, cfg Config, log *slog.Logger, ready func()) error {
+	program := &selfupdate.Program{Path: cfg.Program, Version: cfg.Version, Args: cfg.Args}
+	return program.Run(ctx, func(ctx context.Context) error { return run(ctx, cfg, program, log, ready) })
+}
+
+func run(ctx context.Context, cfg Config, program *selfupdate.Program, log *slog.Logger, ready func()) error {
 	if os.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(memoryLimit)
 	}
@@ -65,6 +75,7 @@ func Run(ctx context.Context, cfg Config, log *slog.Logger, ready func()) error 
 	if err != nil {
 		return err
 	}
+	w.program = program
 	keepers := cluster.NewKeepers(w.port, w.members, log.With("component", "cluster"))
 	parts, ctx := errgroup.WithContext(ctx)
 	for name, run := range map[string]func(context.Context) error{

@@ -58,7 +58,7 @@ func (c Client) Fetch(ctx context.Context, ref, arch string, into bundle.Blobs, 
 		return image, err
 	}
 	if image.Arch != arch {
-		return image, fmt.Errorf("its registry has it for %s only", image.Arch)
+		return image, fmt.Errorf("%w (%s)", bundle.ErrOtherArchitecture, image.Arch)
 	}
 	if _, tagged := named.(reference.Tagged); tagged {
 		image.Names = []string{named.String()}
@@ -98,7 +98,7 @@ func manifestOf(ctx context.Context, source types.ImageSource, sys *types.System
 		}
 		chosen, err := index.ChooseInstance(sys)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, fmt.Errorf("%w: %w", bundle.ErrOtherArchitecture, err)
 		}
 		if blob, kind, err = source.GetManifest(ctx, &chosen); err != nil {
 			return nil, nil, err

@@ -1,0 +1,36 @@
+// Package bundlecmd is the half of `rookery bundle` that renders: it finds the files and images to pack, and hands a
+// bundle's files to their Source. Only cmd/rookery calls it, as package request says.
+package bundlecmd
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+)
+
+// Command takes the step that its standard input asks for.
+func Command() *cobra.Command {
+	return &cobra.Command{Use: request.Role, RunE: func(c *cobra.Command, _ []string) error {
+		var r request.Request
+		if err := json.NewDecoder(c.InOrStdin()).Decode(&r); err != nil {
+			return fmt.Errorf("read the request: %w", err)
+		}
+		dir, err := os.MkdirTemp("", "rookery-bundle-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		if r.Step != request.Pack {
+			return atSite(c.Context(), r, dir, c.OutOrStdout())
+		}
+		packed, err := pack(c.Context(), r, dir)
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(c.OutOrStdout()).Encode(packed)
+	}}
+}

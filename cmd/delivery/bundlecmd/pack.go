@@ -1,0 +1,119 @@
+package bundlecmd
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/delivery/render"
+)
+
+// pack renders a copy of the inputs in dir, so that charts are not downloaded into the user's directory.
+func pack(ctx context.Context, r request.Request, dir string) (packed request.Packed, err error) {
+	if err := copyInputs(r.Inputs, dir); err != nil {
+		return packed, err
+	}
+	contents, err := render.Render(ctx, render.Options{
+		Root: dir, Path: r.Path, Name: r.Name, Namespace: metav1.NamespaceDefault, Variables: r.Variables,
+		Download: true, AnySite: true,
+	})
+	if err != nil {
+		return packed, err
+	}
+	packed.Warnings = contents.Warnings
+	if packed.Images, err = render.Images(contents); err != nil {
+		packed.Unknown = err.Error()
+	}
+	if err := contents.Close(); err != nil || r.Archive == "" {
+		return packed, err
+	}
+	return packed, writeArchive(r.Archive, dir, contents.Used)
+}
+
+// copyInputs makes one directory the top. Of several inputs, each is below the top by its own name, with a number
+// before it if an earlier one has that name.
+func copyInputs(inputs []string, dir string) error {
+	for i, input := range inputs {
+		whole, err := filepath.Abs(input)
+		if err != nil {
+			return err
+		}
+		stat, err := os.Stat(input)
+		if err != nil {
+			return err
+		}
+		to := filepath.Join(dir, filepath.Base(whole))
+		if _, err := os.Lstat(to); err == nil {
+			to = filepath.Join(dir, fmt.Sprintf("%d-%s", i, filepath.Base(whole)))
+		}
+		switch {
+		case !stat.IsDir():
+			err = copyFile(input, to)
+		case len(inputs) == 1:
+			err = os.CopyFS(dir, filtered{os.DirFS(input), worthCopying})
+		default:
+			err = os.CopyFS(to, filtered{os.DirFS(input), worthCopying})
+		}
+		if err != nil {
+			return fmt.Errorf("copy %s: %w", input, err)
+		}
+	}
+	return nil
+}
+
+func copyFile(from, to string) error {
+	data, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(to, data, 0o644)
+}
+
+// worthCopying is false for Git's files, for bundles and what is left of making one, and for sockets and devices.
+func worthCopying(_ string, e fs.DirEntry) bool {
+	name := e.Name()
+	return name != ".git" && !strings.HasPrefix(name, ".rookery-") && !strings.HasSuffix(name, ".tar.zst") &&
+		e.Type()&^(fs.ModeDir|fs.ModeSymlink) == 0
+}
+
+// writeArchive writes only what rendering has read: a key that lies beside the manifests must not travel to the sites.
+func writeArchive(to, dir string, used []string) error {
+	within := func(name, top string) bool { return top == "." || name == top || strings.HasPrefix(name, top+"/") }
+	needed := func(name string, _ fs.DirEntry) bool {
+		return slices.ContainsFunc(used, func(u string) bool { u = path.Clean(u); return within(name, u) || within(u, name) })
+	}
+	f, err := os.Create(to)
+	if err != nil {
+		return err
+	}
+	archive := tar.NewWriter(f)
+	return errors.Join(archive.AddFS(filtered{os.DirFS(dir), needed}), archive.Close(), f.Close())
+}
+
+// filtered is a file system whose directories list only some of their entries.
+type filtered struct {
+	fs.FS
+	keep func(path string, e fs.DirEntry) bool
+}
+
+// ReadDir implements fs.ReadDirFS.
+func (f filtered) ReadDir(dir string) ([]fs.DirEntry, error) {
+	entries, err := fs.ReadDir(f.FS, dir)
+	return slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !f.keep(path.Join(dir, e.Name()), e) }), err
+}
+
+// ReadLink implements fs.ReadLinkFS.
+func (f filtered) ReadLink(name string) (string, error) { return fs.ReadLink(f.FS, name) }
+
+// Lstat implements fs.ReadLinkFS.
+func (f filtered) Lstat(name string) (fs.FileInfo, error) { return fs.Lstat(f.FS, name) }

@@ -1,0 +1,108 @@
+package bundlecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+
+	"github.com/spf13/pflag"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/client"
+	"github.com/rundigitalplatform/rookery/delivery/fetch"
+)
+
+// atSite takes a step with the bundle's Source. dir is empty.
+func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) error {
+	c, err := connect(r.ClusterFlags)
+	if err != nil {
+		return err
+	}
+	source, exists, err := sourceOf(ctx, c, r)
+	if err != nil {
+		return err
+	}
+	if r.Step == request.Follow {
+		return c.Follow(ctx, source, out)
+	}
+	if err := untar(r.Archive, dir); err != nil {
+		return fmt.Errorf("unpack the bundle's files: %w", err)
+	}
+	switch r.Step {
+	case request.Diff:
+		changed, err := c.Diff(ctx, source, dir, out)
+		if err == nil && !changed {
+			fmt.Fprintln(out, "its files change no object")
+		}
+		return err
+	case request.Offer:
+		if !exists {
+			err = c.Add(ctx, source)
+		} else if r.Secret != "" {
+			spec := source.Spec
+			err = c.Patch(ctx, source, map[string]any{"spec": map[string]any{"secretName": r.Secret}})
+			source.Spec.Path, source.Spec.Variables = spec.Path, spec.Variables // they change with the files
+		}
+		if err != nil {
+			return err
+		}
+		return c.Offer(ctx, source, dir, delivery.Bundle{Serial: r.Serial, Signer: r.Signer})
+	}
+	return fmt.Errorf("this version has no step %q", r.Step)
+}
+
+func connect(clusterFlags []string) (*client.Client, error) {
+	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	clientcmd.BindOverrideFlags(overrides, flags, clientcmd.RecommendedConfigOverrideFlags(""))
+	flags.StringVar(&rules.ExplicitPath, "kubeconfig", "", "")
+	if err := flags.Parse(clusterFlags); err != nil {
+		return nil, err
+	}
+	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
+	if err != nil {
+		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	return client.New(config)
+}
+
+// sourceOf is the bundle's Source as it is to be, also if it does not exist yet.
+func sourceOf(ctx context.Context, c *client.Client, r request.Request) (source *delivery.Source, exists bool, err error) {
+	source, err = c.Get(ctx, delivery.SiteNamespace, r.Name)
+	switch exists = err == nil; {
+	case apierrors.IsNotFound(err):
+		source = &delivery.Source{ObjectMeta: metav1.ObjectMeta{Namespace: delivery.SiteNamespace, Name: r.Name}}
+		source.Spec.Bundle = &delivery.Bundle{}
+	case err != nil:
+		return nil, false, err
+	case source.Spec.Bundle == nil:
+		return nil, true, fmt.Errorf("the source %s does not follow bundles: remove it, or pack the bundle with another --name", r.Name)
+	case source.Spec.Bundle.Serial > r.Serial:
+		return nil, true, fmt.Errorf("bundle %d is older than bundle %d, which the source %s has",
+			r.Serial, source.Spec.Bundle.Serial, r.Name)
+	}
+	source.Spec.Path = r.Path
+	if r.Secret != "" {
+		source.Spec.SecretName = r.Secret
+	}
+	if source.Spec.Variables == nil {
+		source.Spec.Variables = map[string]string{}
+	}
+	maps.Copy(source.Spec.Variables, r.Variables)
+	return source, exists, nil
+}
+
+func untar(archive, dir string) error {
+	f, err := os.Open(archive)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return fetch.Untar(f, dir)
+}

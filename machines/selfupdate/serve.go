@@ -1,0 +1,139 @@
+package selfupdate
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/machines/bundle"
+)
+
+// Prefix begins the paths by which a bundle reaches a peer. The peer's name follows.
+const Prefix = "/rookery/v1/bundles/"
+
+// Path is where a peer takes a program. With the query dry-run, it only says whether it would,
+// by its architecture in JSON.
+func Path(peer string) string { return Prefix + peer + "/program" }
+
+// maxLine is room for the largest list of a bundle, in base64.
+const maxLine = 4 << 20
+
+// Body is that of a request under [Prefix]: a line of JSON, and then a file, which may be nil.
+func Body(line any, file io.Reader) (io.Reader, error) {
+	text, err := json.Marshal(line)
+	if file == nil {
+		file = http.NoBody
+	}
+	return io.MultiReader(bytes.NewReader(append(text, '\n')), file), err
+}
+
+// ReadBody decodes the line of a [Body], and returns its file.
+func ReadBody(body io.Reader, line any) (file io.Reader, err error) {
+	limited := &io.LimitedReader{R: body, N: maxLine}
+	in := bufio.NewReader(limited)
+	text, err := in.ReadBytes('\n')
+	if err == nil {
+		err = json.Unmarshal(text, line)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the request: %w", err)
+	}
+	limited.N = 1<<63 - 1
+	return in, nil
+}
+
+// Serve answers a request to [Path] of an administrator or a peer. After a replacement it ends the daemon, which has to
+// be within [Program.Run].
+func (p *Program) Serve(w http.ResponseWriter, r *http.Request, keys func(context.Context) ([]bundle.PublicKey, error), log *slog.Logger) {
+	var header bundle.Header
+	content, err := ReadBody(r.Body, &header)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	trusted, err := keys(r.Context())
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	if r.URL.Query().Has("dry-run") {
+		if _, _, err := p.Accepts(header, trusted); err != nil {
+			http.Error(w, err.Error(), http.StatusConflict)
+			return
+		}
+		fmt.Fprintf(w, "%q\n", runtime.GOARCH)
+		return
+	}
+	version, err := p.Replace(r.Context(), header, trusted, content)
+	if err != nil {
+		log.Warn("a bundle's program is refused", "err", err)
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	log.Info("a bundle has replaced the program, which starts now", "version", version, "path", p.Path)
+	w.WriteHeader(http.StatusNoContent)
+	if err := http.NewResponseController(w).Flush(); err != nil {
+		log.Debug("answer was not flushed", "err", err)
+	}
+	p.stop()
+}
+
+// KeyFile is the data directory of a witness, which has its trusted keys in a file. Nothing of the cluster runs on a
+// witness's machine, so the cluster's administrators must not be able to choose them.
+type KeyFile string
+
+func (f KeyFile) path() string { return filepath.Join(string(f), "bundle-keys") }
+
+// Required is [KeyFile.Keys], and an error with the cure if there are none.
+func (f KeyFile) Required(ctx context.Context) ([]bundle.PublicKey, error) {
+	keys, err := f.Keys(ctx)
+	if err == nil && len(keys) == 0 {
+		err = errors.New("a witness has trusted keys of its own, and this one has none: run `rookery bundle trust` there")
+	}
+	return keys, err
+}
+
+// Keys returns the trusted keys.
+func (f KeyFile) Keys(context.Context) (keys []bundle.PublicKey, err error) {
+	text, err := os.ReadFile(f.path())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, line := range strings.Fields(string(text)) {
+		key, err := bundle.ParsePublicKey(line)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", f.path(), err)
+		}
+		keys = append(keys, key)
+	}
+	return keys, nil
+}
+
+// Set trusts a key, or ends that.
+func (f KeyFile) Set(ctx context.Context, key bundle.PublicKey, trusted bool) error {
+	keys, err := f.Keys(ctx)
+	if err != nil {
+		return err
+	}
+	if keys = slices.DeleteFunc(keys, key.Equal); trusted {
+		keys = append(keys, key)
+	}
+	var text []byte
+	for _, key := range keys {
+		text = fmt.Appendln(text, key)
+	}
+	return durable.Replace(f.path(), text)
+}
