@@ -44,15 +44,7 @@ func (f *bundleFiles) show(ctx context.Context, plan *apply.Plan) error {
 	if !f.Has(bundle.Files) {
 		return nil
 	}
-	// The program of a bundle does not run before somebody has agreed, so the present one has to do.
-	present := *f
-	present.program = ""
-	err := present.ask(ctx, request.Diff)
-	if err != nil && len(plan.Updates) > 0 && ctx.Err() == nil {
-		fmt.Fprintf(f.out, "Note: the present version cannot tell what the files change, and the new one may: %v\n", err)
-		return nil
-	}
-	return err
+	return f.ask(ctx, request.Diff)
 }
 
 func (f *bundleFiles) offer(ctx context.Context) error {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
 	"github.com/rundigitalplatform/rookery/delivery/render"
+	"github.com/rundigitalplatform/rookery/delivery/revisions"
 )
 
 // pack renders a copy of the inputs in dir, so that charts are not downloaded into the user's directory.
@@ -35,6 +36,9 @@ func pack(ctx context.Context, r request.Request, dir string) (packed request.Pa
 		packed.Unknown = err.Error()
 	}
 	if err := contents.Close(); err != nil || r.Archive == "" {
+		return packed, err
+	}
+	if _, err := revisions.Pack(dir, contents.Used, revisions.Recipe{}); err != nil { // a site could not store them
 		return packed, err
 	}
 	return packed, writeArchive(r.Archive, dir, contents.Used)
