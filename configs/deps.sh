@@ -24,7 +24,7 @@ fi
 # Of use to one test each. As they come they are off, Postgres if no database is made for it. firewalld,
 # which has a test too, is not installed here, since it starts at once and closes the machine.
 extra=()
-for p in ufw postgresql redis-tools swtpm chromium restic; do
+for p in ufw postgresql redis-tools swtpm minisign chromium restic; do
   [ -z "${2:-}" ] || installed "$p" || extra+=("$p")
 done
 if [ ${#extra[@]} -gt 0 ] && [ "$(id -u)" = 0 ]; then

@@ -22,6 +22,9 @@ import (
 const (
 	keysName    = "rookery-bundle-keys" // each value is a public key
 	recordsName = "rookery-bundles"     // each value is a Record in JSON, by the bundle's name
+
+	// pruneAnnotation is delivery.PruneAnnotation. A Source that has brought a key must not take all keys along.
+	pruneAnnotation = "delivery.rookery.io/prune"
 )
 
 // Store reads and writes them.
@@ -108,7 +111,7 @@ func decode(data map[string]string) (Records, error) {
 func (s Store) read(ctx context.Context, name string) (*v1.ConfigMap, error) {
 	object, err := s.maps.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, nil
+		return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{pruneAnnotation: "false"}}}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the ConfigMap kube-system/%s: %w", name, err)
