@@ -13,7 +13,9 @@ type Replace struct {
 	Status  func(ctx context.Context) (Status, error)
 	// Send returns when the peer has accepted the program.
 	Send func(ctx context.Context, peer string) error
-	Out  io.Writer // is told each step, a line each
+	// Serves is nil when a peer that runs pods answers. Its record has the new version before that.
+	Serves func(ctx context.Context, peer string) error
+	Out    io.Writer // is told each step, a line each
 }
 
 // Run upgrades the named peers one after the other, whichever leads last. It waits until each is well again, and stops
@@ -45,5 +47,16 @@ func (r Replace) one(ctx context.Context, name string, before Status) error {
 		return err
 	}
 	fmt.Fprintf(r.Out, "%s: waiting until it is well\n", name)
-	return well(ctx, r.Status, name, r.Version, before)
+	if err := well(ctx, r.Status, name, r.Version, before); err != nil {
+		return err
+	}
+	if slices.ContainsFunc(before.Peers, func(p Peer) bool { return p.Name == name && p.Witness }) {
+		return nil
+	}
+	return well(ctx, func(ctx context.Context) (Status, error) {
+		if err := r.Serves(ctx, name); err != nil {
+			return Status{}, err
+		}
+		return r.Status(ctx)
+	}, name, r.Version, before)
 }

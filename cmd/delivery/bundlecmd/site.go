@@ -6,12 +6,14 @@ import (
 	"io"
 	"maps"
 	"os"
+	"time"
 
 	"github.com/spf13/pflag"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/client"
@@ -23,6 +25,9 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 	c, err := connect(r.ClusterFlags)
 	if err != nil {
 		return err
+	}
+	if r.Step == request.Offer {
+		awaitKind(ctx, c)
 	}
 	source, exists, err := sourceOf(ctx, c, r)
 	if err != nil {
@@ -55,6 +60,18 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 		return c.Offer(ctx, source, dir, delivery.Bundle{Serial: r.Serial, Signer: r.Signer})
 	}
 	return fmt.Errorf("this version has no step %q", r.Step)
+}
+
+// awaitKind gives a cluster that has just been made, or updated, a minute to serve Sources. If it does not, the next
+// request says so.
+func awaitKind(ctx context.Context, c *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		if _, err := c.List(ctx, delivery.SiteNamespace); !apierrors.IsNotFound(err) || !backoff.Sleep(ctx, time.Second/4) {
+			return
+		}
+	}
 }
 
 func connect(clusterFlags []string) (*client.Client, error) {

@@ -212,5 +212,9 @@ func (s Site) updatePeers(ctx context.Context, p *Plan) error {
 		defer done()
 		return s.Peers.Update(ctx, peer, p.Header, io.TeeReader(program, count))
 	}
-	return fleet.Replace{Version: p.Version, Status: s.Status, Send: send, Out: s.Out}.Run(ctx, names)
+	serves := func(ctx context.Context, peer string) error {
+		_, err := s.Peers.Survey(ctx, peer, Question{})
+		return err
+	}
+	return fleet.Replace{Version: p.Version, Status: s.Status, Send: send, Serves: serves, Out: s.Out}.Run(ctx, names)
 }
