@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/client"
 	"github.com/rundigitalplatform/rookery/delivery/fetch"
@@ -77,14 +78,16 @@ func awaitKind(ctx context.Context, c *client.Client) {
 func connect(clusterFlags []string) (*client.Client, error) {
 	rules, overrides := clientcmd.NewDefaultClientConfigLoadingRules(), &clientcmd.ConfigOverrides{}
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	clientcmd.BindOverrideFlags(overrides, flags, clientcmd.RecommendedConfigOverrideFlags(""))
-	flags.StringVar(&rules.ExplicitPath, "kubeconfig", "", "")
+	cli.ClusterFlags(flags, &rules.ExplicitPath, overrides)
 	if err := flags.Parse(clusterFlags); err != nil {
 		return nil, err
 	}
 	config, err := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(rules, overrides).ClientConfig()
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
+	}
+	if auth := overrides.AuthInfo; auth.Token != "" && auth.ClientCertificate == "" { // a server takes a certificate first
+		config.CertFile, config.CertData, config.KeyFile, config.KeyData = "", nil, "", nil
 	}
 	return client.New(config)
 }
