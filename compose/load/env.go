@@ -29,16 +29,16 @@ func withPWD(o *cli.ProjectOptions) (err error) {
 }
 
 // withDotEnv is cli.WithDotEnv for files in any encoding. A variable that is set already keeps its value.
-func withDotEnv(o *cli.ProjectOptions) error {
+func (o Options) withDotEnv(found *cli.ProjectOptions) error {
 	variables := types.Mapping{}
 	lookup := func(name string) (string, bool) {
-		if value, set := o.Environment[name]; set {
+		if value, set := found.Environment[name]; set {
 			return value, true
 		}
 		return variables.Resolve(name)
 	}
-	for _, path := range o.EnvFiles {
-		content, err := os.ReadFile(path)
+	for _, path := range found.EnvFiles {
+		content, err := o.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("read the env file: %w", err)
 		}
@@ -46,14 +46,21 @@ func withDotEnv(o *cli.ProjectOptions) error {
 			return err
 		}
 	}
-	o.Environment.Merge(variables)
+	found.Environment.Merge(variables)
 	return nil
 }
 
+// Variables parses the content of a .env file. It can refer to the environment, and then to its own variables.
+func Variables(path string, content []byte, environment types.Mapping) (_ types.Mapping, warnings []string, err error) {
+	variables := types.Mapping{}
+	warnings = collectWarnings(func() { err = parseText(bytes.NewReader(content), path, variables, environment.Resolve) })
+	return variables, warnings, err
+}
+
 // withEnvFiles adds the variables of each service's env_file to its environment.
-func withEnvFiles(project *types.Project) (*types.Project, error) {
-	dotenv.RegisterFormat(rawFormat, parseRaw)
-	dotenv.RegisterFormat(textFormat, parseText)
+func (o Options) withEnvFiles(project *types.Project) (*types.Project, error) {
+	dotenv.RegisterFormat(rawFormat, o.rereading(parseRaw))
+	dotenv.RegisterFormat(textFormat, o.rereading(parseText))
 	replaceFormat(project, "", textFormat)
 	project, err := project.WithServicesEnvironmentResolved(false)
 	if err != nil {
@@ -61,6 +68,17 @@ func withEnvFiles(project *types.Project) (*types.Project, error) {
 	}
 	replaceFormat(project, textFormat, "")
 	return project, nil
+}
+
+// rereading gives a parser what ReadFile returns, in place of the file that the library has opened.
+func (o Options) rereading(parse dotenv.Parser) dotenv.Parser {
+	return func(_ io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
+		content, err := o.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("read the env file: %w", err)
+		}
+		return parse(bytes.NewReader(content), path, variables, lookup)
+	}
 }
 
 func replaceFormat(project *types.Project, from, to string) {

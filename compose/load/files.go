@@ -22,7 +22,7 @@ import (
 )
 
 // readFiles reads the Compose files that were named or found, and names them by their absolute paths.
-func readFiles(paths []string, stdin io.Reader) ([]types.ConfigFile, error) {
+func (o Options) readFiles(paths []string) ([]types.ConfigFile, error) {
 	files := make([]types.ConfigFile, len(paths))
 	for i, path := range paths {
 		var content []byte
@@ -30,13 +30,13 @@ func readFiles(paths []string, stdin io.Reader) ([]types.ConfigFile, error) {
 		switch {
 		case (noRemotes{}).Accept(path):
 			return nil, remoteError(path)
-		case path == "-" && stdin == nil:
+		case path == "-" && o.Stdin == nil:
 			err = errors.New("this command does not read standard input")
 		case path == "-":
-			content, err = io.ReadAll(stdin)
+			content, err = io.ReadAll(o.Stdin)
 		default:
 			if path, err = filepath.Abs(path); err == nil {
-				content, err = os.ReadFile(path)
+				content, err = o.ReadFile(path)
 			}
 		}
 		if err == nil {

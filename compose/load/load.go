@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/consts"
 	"github.com/compose-spec/compose-go/v2/loader"
 	"github.com/compose-spec/compose-go/v2/paths"
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
@@ -40,6 +42,13 @@ type Options struct {
 	// NoInterpolation leaves variables as they are written, and NoEnvFiles does not read the services' env_file.
 	// They are for `config`, and the latter for verbs that only need the names in a project.
 	NoInterpolation, NoEnvFiles bool
+
+	// DefaultName stands in for the directory's name, where neither the files nor a variable name the project.
+	DefaultName string
+	// ReadFile, if not nil, reads Files and the env files. What they include and extend is read by the library.
+	ReadFile func(path string) ([]byte, error)
+	// Substitute, if not nil, fills in the variables of each string in place of [template.Substitute].
+	Substitute func(string, template.Mapping) (string, error)
 }
 
 // Project reads the project. The warnings are for the user, and are also returned with an error.
@@ -58,6 +67,9 @@ func Project(ctx context.Context, o Options) (project *types.Project, warnings [
 }
 
 func read(ctx context.Context, o Options) (*types.Project, error) {
+	if o.ReadFile == nil {
+		o.ReadFile = os.ReadFile
+	}
 	found, err := discover(o)
 	if err != nil {
 		return nil, err
@@ -66,7 +78,7 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	if details.WorkingDir, err = found.GetWorkingDir(); err != nil {
 		return nil, err
 	}
-	if details.ConfigFiles, err = readFiles(found.ConfigPaths, o.Stdin); err != nil {
+	if details.ConfigFiles, err = o.readFiles(found.ConfigPaths); err != nil {
 		return nil, err
 	}
 	model, options, err := merge(ctx, o, details)
@@ -89,7 +101,7 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	if o.NoEnvFiles {
 		return project, nil
 	}
-	return withEnvFiles(project)
+	return o.withEnvFiles(project)
 }
 
 // discover finds the Compose files and the variables. A .env here may name the files, and the one beside them is read
@@ -103,7 +115,7 @@ func discover(o Options) (*cli.ProjectOptions, error) {
 	}
 	found, err := cli.NewProjectOptions(o.Files,
 		cli.WithWorkingDirectory(o.Directory), cli.WithName(o.Name), cli.WithEnv(o.Environment), withPWD,
-		envFiles, withDotEnv, cli.WithConfigFileEnv, cli.WithDefaultConfigPath, envFiles, withDotEnv)
+		envFiles, o.withDotEnv, cli.WithConfigFileEnv, cli.WithDefaultConfigPath, envFiles, o.withDotEnv)
 	if err == nil && len(found.ConfigPaths) == 0 {
 		return nil, ErrNoFile
 	}
@@ -118,10 +130,13 @@ func merge(ctx context.Context, o Options, details types.ConfigDetails) (map[str
 		options = set
 		set.ResolvePaths, set.SkipResolveEnvironment, set.SkipInterpolation = false, true, o.NoInterpolation
 		set.ResourceLoaders = []loader.ResourceLoader{noRemotes{}}
+		if o.Substitute != nil {
+			set.Interpolate.Substitute = o.Substitute
+		}
 		if name := cmp.Or(o.Name, details.Environment[consts.ComposeProjectName]); name != "" {
 			set.SetProjectName(name, true)
 		} else { // a name in the files replaces this one
-			set.SetProjectName(loader.NormalizeProjectName(filepath.Base(details.WorkingDir)), false)
+			set.SetProjectName(loader.NormalizeProjectName(cmp.Or(o.DefaultName, filepath.Base(details.WorkingDir))), false)
 		}
 	})
 	if name, _ := options.GetProjectName(); err != nil && name == "" {

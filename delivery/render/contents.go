@@ -1,11 +1,9 @@
 // Package render turns the files of a revision into what is applied: objects, Helm releases and Compose projects.
 // It needs no cluster, and reads nothing outside of the files that it is given.
+// docs/reference/source-files.md has the rules.
 package render
 
 import (
-	"errors"
-	"os"
-
 	"github.com/compose-spec/compose-go/v2/types"
 	"helm.sh/helm/v4/pkg/chart"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -35,22 +33,16 @@ type Contents struct {
 	Objects  []*unstructured.Unstructured
 	Releases []Release
 	Projects []*types.Project
-	// Used are the files and whole directories, relative to Root, from which the same Contents render again.
+	// Used are the files, links and whole directories, relative to Root, from which the same Contents render again.
 	Used []string
 	// Warnings say what was left out or is doubtful.
 	Warnings []string
 
-	decrypted []string // files that Compose projects mount
+	secrets secrets
 }
 
-// Close removes the decrypted files that Projects refer to. Call it when they have been applied.
-func (c *Contents) Close() error {
-	var errs []error
-	for _, path := range c.decrypted {
-		errs = append(errs, os.RemoveAll(path))
-	}
-	return errors.Join(errs...)
-}
+// Conceal replaces what was decrypted in a message about c.
+func (c *Contents) Conceal(message string) string { return c.secrets.conceal(message) }
 
 // Release is a Helm release to install or upgrade.
 type Release struct {

@@ -1,0 +1,192 @@
+package render
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/compose-spec/compose-go/v2/cli"
+	"github.com/compose-spec/compose-go/v2/consts"
+	"github.com/compose-spec/compose-go/v2/template"
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose/load"
+	"github.com/rundigitalplatform/rookery/delivery/document"
+)
+
+// project is a Compose project while it is read.
+type project struct {
+	*unit
+	dir     string
+	scanned map[string]bool
+}
+
+func (u *unit) buildProject(ctx context.Context) error {
+	p := &project{unit: u, dir: path.Dir(u.file), scanned: map[string]bool{}}
+	model, err := p.model(ctx)
+	if err == nil {
+		err = p.confine(model)
+	}
+	if err != nil && !strings.Contains(err.Error(), u.file) {
+		return fmt.Errorf("%s: %w", u.file, err)
+	} else if err != nil {
+		return err
+	}
+	if len(model.Services) == 0 {
+		u.warn("%s is left out, since none of its services is enabled: set the variable %s", u.file, consts.ComposeProfiles)
+		return nil
+	}
+	if disabled := model.DisabledServiceNames(); u.AnySite && len(disabled) > 0 {
+		u.warn("%s: %s have profiles, so their files and images are left out: set the variable %s to have them",
+			u.file, strings.Join(disabled, ", "), consts.ComposeProfiles)
+	}
+	u.project = model
+	return nil
+}
+
+func (p *project) model(ctx context.Context) (*types.Project, error) {
+	environment := types.Mapping{"PWD": "."} // so that ${PWD}/data is the project's, and no path of a peer
+	maps.Copy(environment, p.Variables)
+	if err := p.mergeEnvFile(environment, path.Join(p.dir, ".env"), false); err != nil {
+		return nil, err
+	}
+	files := p.composeFiles(environment)
+	options := load.Options{Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment), Substitute: p.substitute}
+	for _, file := range files {
+		if err := p.scan(file, p.dir, environment, mainFile); err != nil {
+			return nil, err
+		}
+		options.Files = append(options.Files, p.absolute(file))
+	}
+	if environment["COMPOSE_ENV_FILES"] != "" {
+		return nil, errors.New("COMPOSE_ENV_FILES is not supported: use .env, or the site's variables")
+	}
+	if options.Environment = environment.Values(); p.dir == "." {
+		options.DefaultName = p.Name
+	}
+	model, warnings, err := load.Project(ctx, options)
+	for _, warning := range warnings {
+		p.warn("%s: %s", p.file, warning)
+	}
+	return model, err
+}
+
+// composeFiles are those that `docker compose` takes in the directory, or the one file that is the source's path.
+func (p *project) composeFiles(environment types.Mapping) (files []string) {
+	if !slices.Contains(cli.DefaultFileNames, path.Base(p.file)) {
+		return []string{p.file}
+	}
+	if named := environment[consts.ComposeFilePath]; named != "" {
+		p.used[p.file] = true // the walk has to find it again
+		for name := range strings.SplitSeq(named, cmp.Or(environment[consts.ComposePathSeparator], ":")) {
+			files = append(files, joinUnlessAbsolute(p.dir, name))
+		}
+		return files
+	}
+	if override := p.firstOf(p.dir, cli.DefaultOverrideFileNames...); override != "" {
+		return []string{p.file, override}
+	}
+	return []string{p.file}
+}
+
+// joinUnlessAbsolute keeps an absolute path, which resolve refuses.
+func joinUnlessAbsolute(dir, name string) string {
+	if path.IsAbs(name) {
+		return name
+	}
+	return path.Join(dir, name)
+}
+
+// readForLibrary reads the Compose files, and any other as an env file.
+func (p *project) readForLibrary(files []string, environment types.Mapping) func(string) ([]byte, error) {
+	return func(absolute string) ([]byte, error) {
+		name := p.relative(absolute)
+		if !slices.Contains(files, name) {
+			in, err := p.envFile(name)
+			return in.content, err
+		}
+		in, err := p.load(name)
+		if err != nil || !p.AnySite {
+			return in.content, err
+		}
+		return p.withoutUnknown(in, environment)
+	}
+}
+
+func (p *project) envFile(name string) (input, error) {
+	in, err := p.load(name)
+	if in.locked {
+		in.content = nil
+	}
+	for line := range bytes.Lines(document.Text(in.content)) {
+		if bytes.Contains(line, []byte(variablePrefix)) && !bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
+			return in, fmt.Errorf("%s: in an env file, write ${NAME} for ${site.NAME}", name)
+		}
+	}
+	return in, err
+}
+
+// mergeEnvFile adds the variables of a file, if it exists, to those that are set already.
+func (p *project) mergeEnvFile(environment types.Mapping, name string, ofInclude bool) error {
+	if _, info, err := p.resolve(name); errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() {
+		return nil
+	}
+	in, err := p.envFile(name)
+	if err != nil {
+		return err
+	} else if in.encrypted && ofInclude {
+		return fmt.Errorf("%s is encrypted, which the env file of an include cannot be: move its variables to %s",
+			name, path.Join(p.dir, ".env"))
+	}
+	variables, warnings, err := load.Variables(name, in.content, environment)
+	for _, warning := range warnings {
+		p.warn("%s: %s", p.file, warning)
+	}
+	environment.Merge(variables)
+	return err
+}
+
+// substitute is Compose's interpolation with ${site.NAME}. Values reach the library as variables, so they stay text.
+func (p *project) substitute(text string, lookup template.Mapping) (string, error) {
+	return p.interpolate(text, lookup)
+}
+
+// bareVariable matches $$, and a variable that has no default.
+var bareVariable = regexp.MustCompile(`\$\$|\$\{([A-Za-z_]\w*)(:?\?[^}]*)?\}|\$([A-Za-z_]\w*)`)
+
+func (p *project) interpolate(text string, lookup template.Mapping, options ...template.Option) (string, error) {
+	if p.AnySite { // one that is not set here may be set at the site
+		text = bareVariable.ReplaceAllStringFunc(text, func(match string) string {
+			parts := bareVariable.FindStringSubmatch(match)
+			if _, set := lookup(parts[1] + parts[3]); set || match == "$$" {
+				return match
+			}
+			return variablePrefix + parts[1] + parts[3] + "}"
+		})
+	}
+	values := map[string]string{}
+	text, err := eachReference(text, func(pairs int, ref string) (_ string, err error) {
+		if name := fmt.Sprintf("_rookery_site_%d", len(values)); ref[0] == '$' {
+			values[name], err = p.value(ref)
+			ref = "${" + name + "}"
+		}
+		return strings.Repeat("$$", pairs) + ref, err
+	})
+	if err != nil {
+		return "", err
+	}
+	return template.SubstituteWithOptions(text, func(name string) (string, bool) {
+		if value, is := values[name]; is {
+			return value, true
+		}
+		return lookup(name)
+	}, options...)
+}
