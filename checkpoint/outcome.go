@@ -27,7 +27,8 @@ type Observed struct {
 	// Started: a container of the new version has run. Served: a pod of it has been ready for 10 s, or may have been.
 	Started bool `json:"started,omitempty"`
 	Served  bool `json:"served,omitempty"`
-	// OldServed: the old version was ready beside the new one, 10 s or more after the snapshots.
+	// OldServed: the old version was ready beside the new one, 10 s or more after the snapshots. It is also set
+	// when they are too old to be restored without being asked for: after a day, or after a further update.
 	OldServed bool `json:"oldServed,omitempty"`
 	// Changed are the workloads that had a version before and have got a pod of another, as KIND/NAME.
 	Changed []string `json:"changed,omitempty"`
@@ -108,7 +109,7 @@ func (c *Checkpoint) IsNew(pod *corev1.Pod) bool {
 // Observe adds what the pods of its namespace show now to what was observed before. It does not change c.
 func (c *Checkpoint) Observe(pods []*corev1.Pod, now time.Time) (Observed, Outcome) {
 	seen, oldServes := c.Status.Outcome, false
-	if c.Undecided() {
+	if c.Status.Phase == Taken && !seen.Served {
 		seen.Changed, seen.Pods = slices.Clone(seen.Changed), nil
 		for _, pod := range pods {
 			if c.IsNew(pod) {
@@ -117,9 +118,9 @@ func (c *Checkpoint) Observe(pods []*corev1.Pod, now time.Time) (Observed, Outco
 		}
 		beside, untouched := c.oldPods(seen.Changed, pods)
 		age := now.Sub(c.Status.TakenAt.Time)
-		seen.OldServed, seen.Served = beside && age >= servedAfter, seen.Served || age > undecidedFor
+		seen.OldServed = seen.OldServed || beside && age >= servedAfter || age > undecidedFor
 		oldServes = beside || untouched
-		if seen.Served || seen.OldServed {
+		if seen.Served {
 			seen.Pods = nil
 		}
 	}

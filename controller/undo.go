@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -99,7 +100,7 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 	if cp.Spec.Undo != nil && cp.Status.Phase == checkpoint.Held && cp.Status.Restore.ID == cp.Spec.Undo.ID {
 		return u.checkpoints.Release(ctx, []checkpoint.Ref{cp.Ref()})
 	}
-	if !cp.Spec.Armed && !cp.Undecided() {
+	if !cp.Spec.Armed && (cp.Status.Phase != checkpoint.Taken || cp.Status.Outcome.Served) {
 		return nil
 	}
 	pods, err := u.pods.Pods(cp.Namespace).List(labels.Everything())
@@ -112,7 +113,8 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 		_, err := u.checkpoints.UpdateStatus(ctx, cp)
 		return err
 	}
-	if cp.Undecided() {
+	isReady := func(s checkpoint.Sighting) bool { return s.Ready }
+	if cp.Undecided() || slices.ContainsFunc(slices.Collect(maps.Values(seen.Pods)), isReady) {
 		u.timer.Reset(outcomePoll)
 	}
 	why, err := u.failure(ctx, cp, outcome, pods)
@@ -139,8 +141,8 @@ func (u *undoer) observe(cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint
 			seen.Jobs = append(slices.Clip(seen.Jobs), job.Name)
 		}
 	}
-	if cp.Undecided() && superseded(cp, all) { // its outcome stays open, and is not to be acted on
-		seen.OldServed, seen.Pods = true, nil
+	if cp.Undecided() && superseded(cp, all) {
+		seen.OldServed = true
 	}
 	return seen, outcome
 }
@@ -183,7 +185,7 @@ func (u *undoer) workload(namespace, kind, name string) (workload, bool) {
 func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, outcome checkpoint.Outcome, pods []*corev1.Pod) (string, error) {
 	undone := cp.Status.Outcome.Undone
 	if !cp.Undecided() || !cp.LeaderUndoes() || outcome.OldServes || cp.DeletionTimestamp != nil ||
-		undone != nil && undone.Refused != "" && time.Since(undone.At.Time) < undoRetry {
+		undone != nil && (undone.Refused == "" || time.Since(undone.At.Time) < undoRetry) {
 		return "", nil
 	}
 	for _, of := range cp.Spec.Workloads {
@@ -201,7 +203,8 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, outcome
 			return "", err
 		}
 		current := history.Current()
-		if w, exists = templated(history.Object); !exists || current == "" || current == of.Revision {
+		if w, exists = templated(history.Object); !exists || current == "" || current == of.Revision ||
+			history.Version(of.Revision) == nil {
 			continue
 		}
 		if why := u.failureOf(cp, w, pods, func(pod *corev1.Pod) bool { return checkpoint.RevisionOf(pod) == current }); why != "" {
@@ -231,14 +234,14 @@ func (u *undoer) failureOf(cp *checkpoint.Checkpoint, w workload, pods []*corev1
 	}
 	for _, name := range cp.Status.Outcome.Jobs {
 		job, err := u.jobs.Jobs(cp.Namespace).Get(name)
-		if err == nil && jobutil.IsJobFinished(job) && !jobutil.IsJobSucceeded(job) && slices.ContainsFunc(own, isUnscheduled) {
+		if err == nil && jobutil.IsJobFinished(job) && !jobutil.IsJobSucceeded(job) && slices.ContainsFunc(own, awaitsDependency) {
 			return "it does not start, and the Job " + name + " has failed"
 		}
 	}
 	return ""
 }
 
-func isUnscheduled(pod *corev1.Pod) bool { return len(pod.Spec.SchedulingGates) > 0 }
+func awaitsDependency(pod *corev1.Pod) bool { return isGated(pod) }
 
 // decides tells whether a workload's automatic rollback has to wait, because the data may have to go back first.
 func (a *checkpointAccess) decides(ctx context.Context, w workload) bool {

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -45,12 +46,14 @@ func awaiting(pods ...*corev1.Pod) string {
 	return ""
 }
 
-// gatedByUs tells whether the condition says no more than that the pod waits for a dependency, or just did.
+// gatedByUs tells whether the condition says no more than that the pod waits for a dependency, or just did,
+// or for a Checkpoint, which has problems of its own.
 func gatedByUs(pod *corev1.Pod, scheduled corev1.PodCondition) bool {
 	others := slices.ContainsFunc(pod.Spec.SchedulingGates, func(g corev1.PodSchedulingGate) bool {
-		return g.Name != podoptions.Gate
+		return g.Name != podoptions.Gate && g.Name != checkpoint.Gate
 	})
-	return scheduled.Reason == corev1.PodReasonSchedulingGated && !others && pod.Annotations[podoptions.Annotation] != ""
+	return scheduled.Reason == corev1.PodReasonSchedulingGated && !others &&
+		(pod.Annotations[podoptions.Annotation] != "" || checkpoint.Gated(pod))
 }
 
 // pinnedAway says that a pod with options has no peer because all to which it is pinned are away; empty: it is not so.

@@ -71,7 +71,7 @@ func table() []key {
 func userKeys() []key {
 	return []key{
 		annotation("rookery.io/update", "Deployment"),
-		annotation("rookery.io/undo", "Deployment", "StatefulSet"),
+		annotation("rookery.io/undo", "Deployment", "StatefulSet").oneOf("auto"),
 		annotation("rookery.io/checkpoints", "Deployment", "StatefulSet", "DaemonSet").oneOf("on", "off"),
 		label("rookery.io/version", "Service").oneOf("new", "stable").copied("Endpoints", "EndpointSlice"),
 		annotation(rebalance, "Deployment", "StatefulSet", "Pod").oneOf("on", "off"),

@@ -1,0 +1,92 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/rollout"
+)
+
+// undoneNews is for how long an automatic undo is a warning. It is a remark afterwards, until the next update.
+const undoneNews = 24 * time.Hour
+
+// undone are the updates that were taken back without being asked for, and what became of their data.
+func (c comparison) undone() (all []admin.Problem) {
+	for _, set := range c.StatefulSets {
+		if why := rollout.StatefulTakenBack(set); why != "" && set.DeletionTimestamp == nil {
+			all = append(all, c.about("StatefulSet", set, admin.Problem{
+				ID: "undone", What: reasoned("was rolled back", why),
+				Do: fmt.Sprintf("correct that and update it again, or give the version up: `rookery -n %s annotate statefulset %s %s-`",
+					set.Namespace, set.Name, rollout.UndoneAnnotation),
+			}))
+		}
+	}
+	for _, cp := range c.Checkpoints {
+		if p := c.undoOf(cp); p.What != "" && cp.LeaderUndoes() && c.isLast(cp) {
+			p.ID = "undone"
+			all = append(all, c.about(checkpoint.Kind, cp, p))
+		}
+	}
+	return all
+}
+
+func (c comparison) isLast(cp *checkpoint.Checkpoint) bool {
+	near := slices.DeleteFunc(slices.Clone(c.Checkpoints), func(o *checkpoint.Checkpoint) bool { return o.Namespace != cp.Namespace })
+	return slices.ContainsFunc(cp.Spec.Workloads, func(w checkpoint.Workload) bool {
+		return checkpoint.Last(near, w.Kind, w.Name) == cp
+	})
+}
+
+func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
+	undone, taken := cp.Status.Outcome.Undone, cp.Status.TakenAt.UTC().Format(time.RFC3339)
+	switch automatic := cp.Spec.Undo != nil && cp.Spec.Undo.Reason != "" && undone != nil && !cp.Undoing(); {
+	case automatic && undone.Refused != "" && cp.Undecided():
+		return admin.Problem{
+			Severity: admin.Critical,
+			What:     reasoned("cannot be restored, so its failed update is not undone", undone.Refused),
+			Do:       "correct that, and it goes on by itself; `rollout undo` takes the version back without the data",
+		}
+	case automatic && cp.Restored():
+		p := admin.Problem{
+			What: reasoned("was restored, and its claims have the data of "+taken+" again, because the update failed",
+				cp.Spec.Undo.Reason, strings.Join(undone.Left, "; ")),
+			Do: "correct the new version; what it wrote is in `rookery volumes kept`. Deleting the Checkpoint ends this warning",
+		}
+		if c.Now.Sub(undone.At.Time) > undoneNews && len(undone.Left) == 0 {
+			p.Severity = admin.Remark
+		}
+		return p
+	case automatic && undone.Refused == "" && cp.Status.Outcome.Started && cp.Status.Restore != nil:
+		return admin.Problem{
+			What: reasoned("could not be restored, so the old version has the data that the failed one left", cp.Status.Restore.Refused),
+			Do:   "check the application, and restore its claims from a backup if need be. Deleting the Checkpoint ends this warning",
+		}
+	}
+	if name := c.rolledBack(cp); name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started {
+		return admin.Problem{
+			Severity: admin.Remark,
+			What:     "has the data of " + taken + ", from before the failed update of " + name + ", which was rolled back without it",
+			Do:       fmt.Sprintf("if the new version has damaged the data: `rookery -n %s rollout undo --with-data %s`", cp.Namespace, name),
+		}
+	}
+	return admin.Problem{}
+}
+
+// rolledBack names a workload of a Checkpoint that was rolled back automatically; "": none was.
+func (c comparison) rolledBack(cp *checkpoint.Checkpoint) string {
+	for _, d := range c.Deployments {
+		if _, has := cp.Workload("Deployment", d.Name); has && d.Namespace == cp.Namespace && rollout.TakenBack(d.Status) != "" {
+			return "deployment/" + d.Name
+		}
+	}
+	for _, s := range c.StatefulSets {
+		if _, has := cp.Workload("StatefulSet", s.Name); has && s.Namespace == cp.Namespace && rollout.StatefulTakenBack(s) != "" {
+			return "statefulset/" + s.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,177 @@
+package delivery
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+)
+
+// The versions of an application. Each but the first changes the file that the first has written.
+const (
+	firstVersion    = `test -f /data/state || echo precious >/data/state; trap 'exit 0' TERM; sleep 9999 & wait`
+	migratedVersion = `echo migrated >/data/state; trap 'exit 0' TERM; sleep 9999 & wait`
+	ruinousVersion  = `echo ruined >/data/state; sleep 1; exit 1`
+)
+
+// application is a workload "app" with a replicated claim and Reloader's annotation, in a namespace of its own.
+type application struct {
+	t               *testing.T
+	namespace, kind string
+}
+
+func newApplication(t *testing.T, namespace, kind, annotations string) application {
+	t.Helper()
+	a := inNamespace(t, namespace, kind)
+	particular := "strategy: {type: Recreate}"
+	if kind == "StatefulSet" {
+		particular = "serviceName: app"
+	}
+	cluster.Apply(t, "h1", fmt.Sprintf(`
+{apiVersion: v1, kind: Namespace, metadata: {name: %[1]s}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: settings, namespace: %[1]s}, data: {COLOR: red}}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, namespace: %[1]s}
+spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}
+---
+apiVersion: apps/v1
+kind: %[2]s
+metadata: {name: app, namespace: %[1]s, annotations: {reloader.stakater.com/auto: "true", %[3]s}}
+spec:
+  %[4]s
+  selector: {matchLabels: {app: app}}
+  template:
+    metadata: {labels: {app: app}}
+    spec:
+      volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]
+      containers:
+      - name: app
+        image: localhost/busybox:1
+        command: [sh, -c, %[5]q]
+        envFrom: [{configMapRef: {name: settings}}]
+        volumeMounts: [{name: data, mountPath: /data}]
+`, namespace, kind, annotations, particular, firstVersion))
+	a.has("precious")
+	return a
+}
+
+func inNamespace(t *testing.T, namespace, kind string) application {
+	a := application{t, namespace, kind}
+	t.Cleanup(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), labtest.Patience)
+		defer cancel()
+		if t.Failed() {
+			out, err := cluster.Run(ctx, "h1", "sh", "-c", a.line("get checkpoints -o yaml")+"; "+a.line("get all,events -o wide"))
+			t.Log(out, err)
+		}
+		if _, err := cluster.Run(ctx, "h1", "rookery", "delete", "--wait=false", "namespace", namespace); err != nil {
+			t.Error(err)
+		}
+	})
+	return a
+}
+
+func (a application) line(args string) string { return "rookery -n " + a.namespace + " " + args }
+
+func (a application) run(args ...string) string {
+	a.t.Helper()
+	return cluster.Must(a.t, "h1", append([]string{"rookery", "-n", a.namespace}, args...)...)
+}
+
+func (a application) shows(line string, want ...string) {
+	a.t.Helper()
+	labtest.Shows(a.t, cluster.Lab, 2*labtest.Patience+time.Minute, "h1", line, want...)
+}
+
+// has waits until a pod runs that finds this in its file.
+func (a application) has(state string) {
+	a.t.Helper()
+	a.shows(a.line("exec "+strings.ToLower(a.kind)+"/app --pod-running-timeout 2s -- cat /data/state"), state)
+}
+
+func (a application) update(script string) {
+	a.t.Helper()
+	a.run("patch", a.kind, "app", "-p",
+		fmt.Sprintf(`{"spec":{"template":{"spec":{"containers":[{"name":"app","command":["sh","-c",%q]}]}}}}`, script))
+}
+
+func TestUndoWithData(t *testing.T) {
+	t.Parallel()
+	a := newApplication(t, "undo-by-hand", "Deployment", "")
+	contains(t, cluster.Refused(t, "h1", "rookery", "-n", a.namespace, "rollout", "undo", "--with-data", "app"), "has no Checkpoint")
+	a.update(migratedVersion)
+	a.has("migrated")
+
+	asked := cluster.Refused(t, "h1", "sh", "-c", "echo no | "+a.line("rollout undo --with-data app"))
+	contains(t, asked, "deployment/app goes back to revision 1", "claim data loses", "nothing was changed")
+	a.has("migrated")
+
+	contains(t, a.run("rollout", "undo", "--with-data", "--yes", "app"), "is back at revision 1", "is kept as")
+	a.has("precious")
+	contains(t, a.run("get", "deployment", "app", "-o", "jsonpath={..command}"), "precious")
+	contains(t, cluster.Refused(t, "h1", "rookery", "-n", a.namespace, "rollout", "undo", "--with-data", "app"), "already")
+
+	a.run("patch", "configmap", "settings", "-p", `{"data":{"COLOR":"green"}}`)
+	a.shows(a.line("exec deployment/app --pod-running-timeout 2s -- env"), "COLOR=green")
+	a.shows(a.line("get checkpoints"), "Released", "Taken")
+}
+
+// A version that ruins its data while it starts is taken back with it, unattended, and again when it is retried.
+func TestAutomaticUndoWithData(t *testing.T) {
+	labtest.Soak(t) // three crashes take 40 s
+	t.Parallel()
+	for _, kind := range []string{"Deployment", "StatefulSet"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			a := newApplication(t, "undo-"+strings.ToLower(kind), kind, "rookery.io/undo: auto")
+			a.update(ruinousVersion)
+			a.shows(a.line("get checkpoints"), "Released")
+			a.has("precious")
+			a.shows("rookery status || true", "Checkpoint "+a.namespace, "was restored", "has crashed 3 times")
+			contains(t, cluster.Must(t, "h1", "rookery", "volumes", "kept", "-A"), a.namespace)
+
+			if kind == "Deployment" {
+				a.run("rollout", "retry", "app")
+			} else {
+				a.update(ruinousVersion)
+			}
+			a.shows(a.line("get checkpoints -o jsonpath={..phase}"), "Released Released")
+			a.has("precious")
+		})
+	}
+}
+
+// The migration and the service that waits for it have one Checkpoint, and the migration does not run again after it.
+func TestComposeUndoWithData(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a, dir := inNamespace(t, "undo-project", "Deployment"), t.TempDir()
+	up := func(migration, script string) {
+		writeFiles(t, dir, map[string]string{"compose.yaml": fmt.Sprintf(`
+name: undo-project
+services:
+  migrate: {image: "localhost/busybox:1", command: [sh, -c, %q], volumes: ["data:/data"]}
+  app:
+    image: localhost/busybox:1
+    command: [sh, -c, %q]
+    restart: always
+    volumes: ["data:/data"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    deploy: {update_config: {failure_action: rollback}}
+volumes: {data: {}}
+`, migration, script)})
+		cluster.Must(t, "h1", "rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d")
+	}
+	up("true", firstVersion)
+	a.has("precious")
+	up("echo ruined >/data/state", "sleep 1; exit 1")
+	a.shows(a.line("get checkpoints"), "Released", "compose undo-project")
+	a.has("precious")
+}
