@@ -1,0 +1,42 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+)
+
+// Which changes of a template get no Checkpoint of their own, after one from v1.
+func TestCovered(t *testing.T) {
+	type cp = checkpoint.Checkpoint
+	now, web := time.Now(), checkpoint.Workload{Kind: "Deployment", Name: "web", Revision: "v1"}
+	for _, tt := range []struct {
+		name, to string
+		change   func(*cp)
+		want     bool
+	}{
+		{"it is still to be taken", "v3", func(c *cp) { c.Spec.Armed, c.Status.Phase = true, checkpoint.Armed }, true},
+		{"a Source's update goes on", "v3", func(c *cp) { c.Spec.Armed, c.Spec.By, c.Status.Outcome.Served = true, "source a/b", true }, true},
+		{"a Source's update is over", "v3", func(c *cp) { c.Spec.By = "source a/b" }, false},
+		{"it is held", "v1", func(c *cp) { c.Status.Phase = checkpoint.Held }, true},
+		{"it was restored", "v2", func(c *cp) { c.Status.Phase = checkpoint.Released }, false},
+		{"a failed update is mended", "v3", func(*cp) {}, true},
+		{"much later", "v3", func(c *cp) { c.Status.TakenAt = metav1.NewTime(now.Add(-2 * time.Hour)) }, false},
+		{"the old version has served since", "v3", func(c *cp) { c.Status.Outcome.OldServed = true }, false},
+		{"a failed update is given up", "v1", func(c *cp) { c.Status.Outcome.OldServed = true }, true},
+		{"going back from a version that has served", "v1", func(c *cp) { c.Status.Outcome.Served = true }, false},
+		{"it was not taken", "v3", func(c *cp) { c.Status.Phase = checkpoint.Skipped }, false},
+		{"it is another workload's", "v3", func(c *cp) { c.Spec.Workloads = nil }, false},
+	} {
+		c := &cp{
+			Spec:   checkpoint.Spec{Workloads: []checkpoint.Workload{web}},
+			Status: checkpoint.Status{Phase: checkpoint.Taken, TakenAt: metav1.NewTime(now.Add(-time.Minute))},
+		}
+		if tt.change(c); covered([]*cp{c}, web, tt.to, now) != tt.want {
+			t.Errorf("%s: want %v", tt.name, tt.want)
+		}
+	}
+}
