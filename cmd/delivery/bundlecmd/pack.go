@@ -35,8 +35,8 @@ func pack(ctx context.Context, r request.Request, dir string) (packed request.Pa
 	if packed.Images, err = render.Images(contents); err != nil {
 		packed.Unknown = err.Error()
 	}
-	if err := contents.Close(); err != nil || r.Archive == "" {
-		return packed, err
+	if r.Archive == "" {
+		return packed, nil
 	}
 	if _, err := revisions.Pack(dir, contents.Used, revisions.Recipe{}); err != nil { // a site could not store them
 		return packed, err
