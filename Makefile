@@ -50,7 +50,7 @@ build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 SOURCES := go.mod go.sum $(shell find . -path ./bin -prune -o -name '*.go' -not -name '*_test.go' -not -path './internal_seed/*' -print) $(shell find apiserver -name '*.gz' 2>/dev/null)
 PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard,cmd/rookery/$p/$p.zst)
 
-bin/rookery: $(SOURCES) delivery/sources.yaml $(PACKED)
+bin/rookery: $(SOURCES) delivery/sources.yaml checkpoint/definition.yaml $(PACKED)
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
 

@@ -31,7 +31,20 @@ func (l *Lab) Watcher(host string) (kubernetes.Interface, error) {
 	return l.client(host, filepath.Join(l.HostDir(host), "rookery", "admin.kubeconfig"), 0)
 }
 
+// ConfigOn is what the client of APIOn is made of.
+func (l *Lab) ConfigOn(host string) (*rest.Config, error) {
+	return l.restConfig(host, filepath.Join(l.HostDir(host), "rookery", "admin.kubeconfig"), time.Minute)
+}
+
 func (l *Lab) client(from, kubeconfig string, timeout time.Duration) (kubernetes.Interface, error) {
+	cfg, err := l.restConfig(from, kubeconfig, timeout)
+	if err != nil {
+		return nil, err
+	}
+	return kubernetes.NewForConfig(cfg)
+}
+
+func (l *Lab) restConfig(from, kubeconfig string, timeout time.Duration) (*rest.Config, error) {
 	cfg, err := clientcmd.BuildConfigFromFlags("", kubeconfig)
 	if err != nil {
 		return nil, fmt.Errorf("read the kubeconfig of %s: %w", from, err)
@@ -41,7 +54,7 @@ func (l *Lab) client(from, kubeconfig string, timeout time.Duration) (kubernetes
 	cfg.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		return l.DialFrom(ctx, from, network, address)
 	}
-	return kubernetes.NewForConfig(cfg)
+	return cfg, nil
 }
 
 // warnedKey is where [WithWarnings] has its function.
