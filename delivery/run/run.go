@@ -22,7 +22,7 @@ import (
 
 // Once works on the job's Source until it rests, or has had its turn. What fails for the Source is in its status; an
 // error means that the cluster could not be read or told.
-func Once(ctx context.Context, job delivery.Job) (delivery.Result, error) {
+func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Result, error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(job.Kubeconfig)
 	if err != nil {
 		return delivery.Result{}, fmt.Errorf("read kubeconfig: %w", err)
