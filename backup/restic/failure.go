@@ -39,11 +39,7 @@ type lastLines []string
 const keptLines = 6
 
 func (l *lastLines) add(raw []byte) {
-	line := string(raw)
-	var message struct{ Message string } // a fatal error with --json, since 0.18
-	if json.Unmarshal(raw, &message) == nil {
-		line = cmp.Or(message.Message, line)
-	}
+	line := inWords(raw)
 	if strings.HasPrefix(line, "github.com/") || strings.HasPrefix(line, "runtime.") || strings.HasPrefix(line, "main.") ||
 		strings.Contains(line, ".go:") || strings.Contains(line, ".s:") {
 		return
@@ -55,6 +51,25 @@ func (l *lastLines) add(raw []byte) {
 	if !slices.Contains(*l, line) {
 		*l = append((*l)[max(0, len(*l)+1-keptLines):], line)
 	}
+}
+
+// inWords is the text of a line that may be a message of --json.
+func inWords(line []byte) string {
+	var m struct {
+		Message string // of a fatal error, since 0.18
+		Item    string
+		Error   struct {
+			Message string
+			Err     syscall.Errno // instead, before 0.17
+		}
+	}
+	switch err := json.Unmarshal(line, &m); {
+	case err != nil || m.Item == "":
+		return cmp.Or(m.Message, string(line))
+	case m.Error.Err != 0:
+		return m.Item + ": " + m.Error.Err.Error()
+	}
+	return m.Item + ": " + cmp.Or(m.Error.Message, "it cannot be read")
 }
 
 // explain says why restic has failed, and what to do. Before 0.17 all failures have the same exit status, so only

@@ -264,7 +264,7 @@ func TestOnlyFilesThatVanishFromALiveVolumeMayBeMissing(t *testing.T) {
 		said := fmt.Sprintf(`SAID={"message_type":"error","error":%s,"during":"archival","item":"%s/shop/data/%s"}`,
 			c.cause, at.top, c.item)
 		_, err := r.save(t.Context(), call{args: []string{"backup"}, env: []string{said}, mount: at}, Source{Live: c.live})
-		if (err == nil) != c.ok {
+		if (err == nil) != c.ok || strings.Contains(fmt.Sprint(err), "message_type") {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}

@@ -92,7 +92,7 @@ func (r Repository) command(ctx context.Context, c call) (*exec.Cmd, error) {
 	if c.mount != nil {
 		cmd.Dir = c.mount.top
 	}
-	// At SIGINT restic removes its lock. Without a terminal, ssh fails instead of asking.
+	// At SIGINT restic removes its lock. In a daemon it gets no terminal, so ssh fails instead of asking.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGINT, Setsid: r.Dir != ""}
 	cmd.Cancel, cmd.WaitDelay = func() error { return cmd.Process.Signal(syscall.SIGINT) }, stopTime
 	return cmd, nil
