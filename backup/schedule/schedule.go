@@ -110,7 +110,9 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if err != nil {
 		return 0, err
 	}
-	return to.Every, s.maintainRestic(ctx, b, names, deleted)
+	stored := time.Now()
+	err = s.maintainRestic(ctx, b, names, deleted) // which may take hours
+	return max(0, to.Every-time.Since(stored)), err
 }
 
 // save takes a backup and stores it.
