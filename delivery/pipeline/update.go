@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -29,17 +30,24 @@ func (r *run) begin(ctx context.Context) error {
 	if !r.record(delivery.StepCheck, next.Name, err) || !r.record(delivery.StepImages, next.Name, r.Pull(ctx, next.Digest)) {
 		return ctx.Err()
 	}
-	ailing, err := r.Health(ctx, r.status.Inventory)
-	if !r.record(delivery.StepCheck, next.Name, err) {
-		return ctx.Err()
-	}
+	ailing := r.ailing(ctx)
 	if update := r.status.Update; update != nil {
 		if err := r.Close(ctx, update.Checkpoints); err != nil {
 			return err
 		}
 	}
 	plan.Started(r.status, preview, ailing, time.Now())
-	return nil
+	return ctx.Err()
+}
+
+// ailing takes health that cannot be read for bad health: an update may have broken the server of a kind, and has to
+// be undone or replaced all the same. That is never excused.
+func (r *run) ailing(ctx context.Context) []plan.Ailment {
+	ailing, err := r.Health(ctx, r.status.Inventory)
+	if err != nil {
+		return []plan.Ailment{{Why: "its health cannot be read: " + err.Error()}}
+	}
+	return ailing
 }
 
 // prepare arms the checkpoints. If the data that an undo would need cannot be saved, the revision waits.
@@ -122,12 +130,9 @@ func (r *run) watch(ctx context.Context) error {
 	if !r.looked.IsZero() && update.Phase != delivery.Failed {
 		backoff.Sleep(ctx, watchPause)
 	}
-	ailing, err := r.Health(ctx, r.status.Inventory)
-	if err != nil {
-		return err
-	}
+	ailing := r.ailing(ctx)
 	outcomes, err := r.Outcomes(ctx, update.Checkpoints)
-	if err != nil {
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
 	if update.Phase == delivery.Failed {

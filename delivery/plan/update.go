@@ -21,7 +21,7 @@ type Preview struct {
 	Warnings  []string
 }
 
-// Ailment is an item that is not healthy.
+// Ailment is an item that is not healthy, or without an item the whole Source.
 type Ailment struct {
 	Item delivery.Item
 	Why  string
@@ -36,7 +36,9 @@ func Started(status *delivery.Status, preview Preview, ailing []Ailment, now tim
 		excused = status.Update.Excused
 	} else {
 		for _, a := range ailing {
-			excused = append(excused, a.Item)
+			if a.Item != (delivery.Item{}) {
+				excused = append(excused, a.Item)
+			}
 		}
 	}
 	revision := status.Next.Revision
@@ -133,7 +135,7 @@ func describe(ailing []Ailment) string {
 	const most = 3
 	var parts []string
 	for _, a := range ailing[:min(most, len(ailing))] {
-		parts = append(parts, a.Item.String()+": "+a.Why)
+		parts = append(parts, strings.TrimLeft(a.Item.String()+": "+a.Why, " :"))
 	}
 	if len(ailing) > most {
 		parts = append(parts, fmt.Sprintf("and %d more", len(ailing)-most))
