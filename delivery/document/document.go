@@ -53,7 +53,7 @@ func Parse(content []byte) ([]*yaml.Node, error) {
 	if documents, notYAML := parseYAML(text); notYAML == nil { // YAML's flow style begins alike
 		return documents, nil
 	}
-	return nil, err
+	return nil, fmt.Errorf("%w%s", err, likelyCause(text))
 }
 
 // IsJSON tells whether a text begins as a JSON object does.
@@ -84,8 +84,10 @@ func parseYAML(text []byte) (documents []*yaml.Node, _ error) {
 func likelyCause(text []byte) string {
 	for _, cause := range []struct{ pattern, advice string }{
 		{`(?m)^<{7} `, "begins a merge conflict: resolve it"},
-		{`(?m)^ *[\t\x{A0}]+ *[^\s#]|[:-]\x{A0}`, "has a tab or a no-break space: replace it with spaces"},
-		{`(?m)(: |- )[\[{].*[ \[]\$\{`, "has a variable between brackets or braces: put quotes around it"},
+		{`(?m)(: |- )[\[{](.*[ \[])?\$\{`, "has a variable between brackets or braces: put quotes around it"},
+		{"(?m)^```", "is a fence of Markdown: remove it"},
+		{`(?m)^\s*//`, "is a comment, which JSON cannot have and YAML begins with #"},
+		{`(?m)^ *[\t\x{A0}]+ *[^\s#"}\]]|[:-]\x{A0}`, "has a tab or a no-break space: replace it with spaces"},
 		{`(?m)(^ *|: )\{\{`, "is a template, which only a chart can have"},
 	} {
 		if at := regexp.MustCompile(cause.pattern).FindIndex(text); at != nil {

@@ -2,7 +2,6 @@ package render
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -15,11 +14,13 @@ import (
 	"helm.sh/helm/v4/pkg/chart/loader/archive"
 	chart "helm.sh/helm/v4/pkg/chart/v2"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
-	chartutil "helm.sh/helm/v4/pkg/chart/v2/util"
 	"helm.sh/helm/v4/pkg/ignore"
 
 	"github.com/rundigitalplatform/rookery/delivery/document"
 )
+
+// chartTree has all files of a chart, by their paths in it.
+type chartTree = []*archive.BufferedFile
 
 // buildChart makes a release of a chart that no HelmRelease names.
 func (u *unit) buildChart(ctx context.Context) error {
@@ -44,7 +45,7 @@ func (u *unit) buildChart(ctx context.Context) error {
 }
 
 // chartFiles reads a chart's directory or archive, with its dependencies. The parents are those that depend on it.
-func (u *unit) chartFiles(ctx context.Context, place string, parents []string) ([]*archive.BufferedFile, error) {
+func (u *unit) chartFiles(ctx context.Context, place string, parents []string) (chartTree, error) {
 	dir, info, err := u.resolve(place)
 	if err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ type chartReader struct {
 	top    string
 	rules  *ignore.Rules
 	budget int64
-	files  []*archive.BufferedFile
+	files  chartTree
 }
 
 func (c *chartReader) readAll() error {
@@ -137,6 +138,9 @@ func (c *chartReader) file(name string) error {
 			return err
 		}
 	}
+	if strings.HasPrefix(name, "templates/") && bytes.Contains(in.content, []byte(variablePrefix)) {
+		c.warn("%s: variables are not filled into templates: pass them through values.yaml", in.name)
+	}
 	c.files = append(c.files, &archive.BufferedFile{Name: name, Data: in.content})
 	return nil
 }
@@ -153,58 +157,7 @@ func (r *renderer) expandFile(in input) ([]byte, error) {
 	return document.Encode(documents)
 }
 
-// withDependencies adds those that are not in charts/, as `helm dependency build` does.
-func (u *unit) withDependencies(ctx context.Context, files []*archive.BufferedFile, chain []string) ([]*archive.BufferedFile, error) {
-	c, err := loadChart(files)
-	if err != nil {
-		return nil, err
-	}
-	added := map[string]bool{}
-	for _, d := range c.Metadata.Dependencies {
-		version := lockedVersion(c, d)
-		present := func(sub *chart.Chart) bool { return sub.Name() == d.Name }
-		if added[d.Name+" "+version] || slices.ContainsFunc(c.Dependencies(), present) {
-			continue
-		}
-		added[d.Name+" "+version] = true
-		sub, err := u.dependency(ctx, d, version, chain)
-		if err != nil {
-			return nil, fmt.Errorf("the dependency %s: %w", d.Name, err)
-		}
-		for _, file := range sub {
-			name := fmt.Sprintf("charts/%s-%d/%s", path.Base(d.Name), len(added), file.Name)
-			files = append(files, &archive.BufferedFile{Name: name, Data: file.Data})
-		}
-	}
-	return files, nil
-}
-
-func (u *unit) dependency(ctx context.Context, d *chart.Dependency, version string, chain []string) ([]*archive.BufferedFile, error) {
-	if place, local := strings.CutPrefix(d.Repository, "file://"); local && path.IsAbs(place) {
-		return nil, fmt.Errorf("%s %w", place, errOutside)
-	} else if local {
-		return u.chartFiles(ctx, path.Join(chain[len(chain)-1], place), chain)
-	} else if !strings.Contains(d.Repository, "://") {
-		return nil, errors.New("it is not in charts/, and its repository is not a URL: write https://…, oci://… or file://…")
-	}
-	content, err := u.remoteChart(ctx, d.Repository, d.Name, version)
-	if err != nil {
-		return nil, err
-	}
-	return unpack(content)
-}
-
-// lockedVersion is that of Chart.lock, unless Chart.yaml has moved on.
-func lockedVersion(c *chart.Chart, d *chart.Dependency) string {
-	for _, locked := range cmp.Or(c.Lock, &chart.Lock{}).Dependencies {
-		if locked.Name == d.Name && locked.Repository == d.Repository && chartutil.IsCompatibleRange(d.Version, locked.Version) {
-			return locked.Version
-		}
-	}
-	return d.Version
-}
-
-func unpack(content []byte) ([]*archive.BufferedFile, error) {
+func unpack(content []byte) (chartTree, error) {
 	files, err := archive.LoadArchiveFiles(bytes.NewReader(content))
 	if err != nil {
 		return nil, fmt.Errorf("the chart is not an archive that `helm package` has made: %w", err)
@@ -213,7 +166,7 @@ func unpack(content []byte) ([]*archive.BufferedFile, error) {
 }
 
 // loadChart leaves the files as they are. The chart's Raw has all of them.
-func loadChart(files []*archive.BufferedFile) (*chart.Chart, error) {
+func loadChart(files chartTree) (*chart.Chart, error) {
 	copies := make([]*archive.BufferedFile, len(files))
 	for i, file := range files {
 		copies[i] = &archive.BufferedFile{Name: file.Name, Data: file.Data}

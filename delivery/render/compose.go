@@ -59,7 +59,10 @@ func (p *project) model(ctx context.Context) (*types.Project, error) {
 		return nil, err
 	}
 	files := p.composeFiles(environment)
-	options := load.Options{Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment), Substitute: p.substitute}
+	options := load.Options{
+		Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment),
+		Substitute: func(text string, lookup template.Mapping) (string, error) { return p.interpolate(text, lookup) },
+	}
 	for _, file := range files {
 		if err := p.scan(file, p.dir, environment, mainFile); err != nil {
 			return nil, err
@@ -154,14 +157,10 @@ func (p *project) mergeEnvFile(environment types.Mapping, name string, ofInclude
 	return err
 }
 
-// substitute is Compose's interpolation with ${site.NAME}. Values reach the library as variables, so they stay text.
-func (p *project) substitute(text string, lookup template.Mapping) (string, error) {
-	return p.interpolate(text, lookup)
-}
-
 // bareVariable matches $$, and a variable that has no default.
 var bareVariable = regexp.MustCompile(`\$\$|\$\{([A-Za-z_]\w*)(:?\?[^}]*)?\}|\$([A-Za-z_]\w*)`)
 
+// interpolate is Compose's, with ${site.NAME}. Those values reach the library as variables, so they stay text.
 func (p *project) interpolate(text string, lookup template.Mapping, options ...template.Option) (string, error) {
 	if p.AnySite { // one that is not set here may be set at the site
 		text = bareVariable.ReplaceAllStringFunc(text, func(match string) string {

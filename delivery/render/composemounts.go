@@ -7,9 +7,10 @@ import (
 	"io/fs"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
-	"strings"
 
+	"github.com/compose-spec/compose-go/v2/cli"
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
@@ -94,20 +95,24 @@ func (p *project) mountSecret(model *types.Project, service *types.ServiceConfig
 	service.Secrets = append(service.Secrets, types.ServiceSecretConfig(use))
 }
 
+var seccompOption = regexp.MustCompile(`^seccomp[:=](.+)`)
+
 // confineProfile uses the file of a seccomp profile.
 func (p *project) confineProfile(service types.ServiceConfig) error {
 	for _, option := range service.SecurityOpt {
-		if file, is := strings.CutPrefix(option, "seccomp"); is && len(file) > 1 && file[1:] != "unconfined" && file[1:] != "builtin" {
-			if err := p.useFile(joinUnlessAbsolute(p.dir, file[1:])); err != nil {
-				return fmt.Errorf("security_opt: %w", err)
-			}
+		match := seccompOption.FindStringSubmatch(option)
+		if match == nil || match[1] == "unconfined" || match[1] == "builtin" {
+			continue
+		}
+		if err := p.useFile(joinUnlessAbsolute(p.dir, match[1])); err != nil {
+			return fmt.Errorf("security_opt: %w", err)
 		}
 	}
 	return nil
 }
 
 func (p *project) useFile(name string) error {
-	_, err := p.unit.read(name)
+	_, err := p.read(name)
 	return err
 }
 
@@ -159,7 +164,9 @@ func (p *project) mountedDirectory(dir string) error {
 		case entry.IsDir():
 			return nil
 		case below(dir, p.dir):
-			p.claims[name] = true
+			if p.claims[name] = true; slices.Contains(cli.DefaultFileNames, entry.Name()) {
+				p.warn("%s is no project of its own, since %s mounts it", name, p.file)
+			}
 		}
 		if p.isEncrypted(name) {
 			p.warn("%s stays encrypted in the mount of %s: mount the file itself to have it decrypted", name, shownPath(dir))

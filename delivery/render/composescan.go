@@ -115,6 +115,9 @@ func (s scanner) include(entry any) error {
 	if err := cmp.Or(badFiles, badDir, badEnvFiles); err != nil || len(files) == 0 {
 		return err
 	}
+	if _, _, err := s.resolve(files[0]); err != nil {
+		return err
+	}
 	dir := append(dirs, path.Dir(files[0]))[0]
 	if fields["env_file"] == nil {
 		envFiles = []string{path.Join(dir, ".env")}

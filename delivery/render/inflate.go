@@ -8,7 +8,6 @@ import (
 	"path"
 	"slices"
 
-	"helm.sh/helm/v4/pkg/chart/loader/archive"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"sigs.k8s.io/kustomize/api/types"
 	"sigs.k8s.io/yaml"
@@ -90,7 +89,7 @@ func (k *kustomizeFiles) inflationValues(entry types.HelmChart, dir string) (map
 	return asHelmReads(loader.MergeMaps(first, additional))
 }
 
-func (k *kustomizeFiles) inflationChart(entry types.HelmChart, home string) ([]*archive.BufferedFile, error) {
+func (k *kustomizeFiles) inflationChart(entry types.HelmChart, home string) (chartTree, error) {
 	if entry.Repo != "" && entry.Version != "" {
 		home = path.Join(home, entry.Name+"-"+entry.Version)
 	}

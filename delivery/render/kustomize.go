@@ -62,8 +62,9 @@ func isComponent(content []byte) bool {
 	return len(documents) > 0 && document.String(documents[0], "kind") == types.ComponentKind
 }
 
-var accumulation = regexp.MustCompile(`accumulating resources: (accumulation err='accumulating resources from '[^']*': ` +
-	`[^']* is not a file': )?|recursed accumulation of path '[^']*': `)
+// accumulation matches what Kustomize says of trying each entry as a file and then as a directory.
+var accumulation = regexp.MustCompile(`accumulating (resources|components): |recursed accumulation of path '[^']*': |` +
+	`accumulation err='(accumulating resources from '[^']*': [^']* is not a file': )?|': must build at directory.*`)
 
 // innermost drops what Kustomize says of each base on the way to an error.
 func innermost(err error) string {

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"path"
@@ -12,7 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/rundigitalplatform/rookery/delivery/document"
-	"github.com/rundigitalplatform/rookery/delivery/sops"
 )
 
 // buildManifest reads a file that the walk has found. One that is no manifest is not used. One that may be a broken
@@ -22,7 +22,9 @@ func (u *unit) buildManifest() error {
 	if err != nil {
 		return err
 	}
-	if !isManifest(content) { // SOPS leaves keys as they are
+	if bytes.HasPrefix(content, []byte("\x00GITCRYPT")) {
+		return fmt.Errorf("%s is encrypted by git-crypt: use SOPS with age, or list it in %s", u.file, ignoreFile)
+	} else if !isManifest(content) { // SOPS leaves keys as they are
 		u.leaveOut(content)
 		return nil
 	}
@@ -53,15 +55,12 @@ func (u *unit) buildManifest() error {
 const ciphertextPrefix = "ENC["
 
 func (u *unit) leaveOut(content []byte) {
-	const cure = "list it in " + ignoreFile + " if that is right"
 	switch documents, err := document.Parse(content); {
 	case err == nil && len(documents) == 0:
 	case looksLikeCompose(content):
 		u.warn("%s is left out: name it compose.yaml, include it in one, or make it the source's path", u.file)
-	case sops.Encrypted(content):
-		u.warn("%s is left out, since it is no manifest that SOPS has encrypted as YAML or JSON: "+cure, u.file)
 	default:
-		u.warn("%s is left out, since it is no manifest: "+cure, u.file)
+		u.foreign = true
 	}
 }
 
@@ -102,6 +101,8 @@ func isManifest(content []byte) bool {
 		switch {
 		case ofAnotherTool.MatchString(apiVersion + " " + kind):
 		case has("apiVersion") && has("kind"), has("metadata") && (has("apiVersion") || has("kind") || has("spec")):
+			return true
+		case document.String(document.Field(top, "metadata"), "name") != "" && (has("data") || has("stringData")):
 			return true
 		case len(top.Content) <= 2 && strings.Contains(apiVersion, "v"): // cut off
 			return true

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-	"helm.sh/helm/v4/pkg/chart/loader/archive"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	chartutil "helm.sh/helm/v4/pkg/chart/v2/util"
 	"k8s.io/apimachinery/pkg/util/json"
@@ -115,7 +114,7 @@ func parseRelease(o object) (spec releaseSpec, _ error) {
 	return spec, nil
 }
 
-func (u *unit) chartOf(ctx context.Context, spec releaseSpec) ([]*archive.BufferedFile, error) {
+func (u *unit) chartOf(ctx context.Context, spec releaseSpec) (chartTree, error) {
 	if strings.HasPrefix(spec.Chart, "oci://") && spec.Repository == "" {
 		spec.Repository, spec.Chart = path.Split(spec.Chart)
 	}
@@ -170,7 +169,7 @@ func (r *renderer) mergeValues(merged map[string]any, in input) (map[string]any,
 }
 
 // addRelease takes the name of the chart if the name is empty.
-func (u *unit) addRelease(namespace, name string, files []*archive.BufferedFile, values map[string]any) error {
+func (u *unit) addRelease(namespace, name string, files chartTree, values map[string]any) error {
 	chart, err := loadChart(files)
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ type unit struct {
 	declared []object // HelmRelease documents, until they are releases
 	releases []Release
 	project  *types.Project
+	foreign  bool // the file is YAML or JSON of another tool
 	warnings []string
 	err      error
 
@@ -65,7 +66,7 @@ func Render(ctx context.Context, o Options) (*Contents, error) {
 	defer r.root.Close()
 	contents, err := r.render(ctx)
 	if err != nil {
-		return nil, &shownError{error: err, text: r.shown(err.Error())}
+		return nil, &shownError{cause: err, text: r.shown(err.Error())}
 	}
 	for i, warning := range contents.Warnings {
 		contents.Warnings[i] = r.shown(warning)
@@ -139,11 +140,8 @@ func unclaimed(units []*unit) []*unit {
 	})
 }
 
-// maxMessages is how many errors or warnings are told, since they end up in an object's status.
-const maxMessages = 10
-
 func (r *renderer) collect(units []*unit) (*Contents, error) {
-	c := &Contents{secrets: r.secrets}
+	c := &Contents{Warnings: warningsOf(units), secrets: r.secrets}
 	used, names := map[string]bool{}, newInventory(r.Namespace)
 	var errs []error
 	for _, u := range units {
@@ -153,12 +151,7 @@ func (r *renderer) collect(units []*unit) (*Contents, error) {
 		if u.err != nil && !slices.ContainsFunc(errs, func(told error) bool { return told.Error() == u.err.Error() }) {
 			errs = append(errs, u.err)
 		}
-		c.Warnings = append(c.Warnings, u.warnings...)
 		maps.Copy(used, u.used)
-	}
-	slices.Sort(c.Warnings)
-	if c.Warnings = slices.Compact(c.Warnings); len(c.Warnings) > maxMessages+1 {
-		c.Warnings = append(c.Warnings[:maxMessages], fmt.Sprintf("and %d more warnings", len(c.Warnings)-maxMessages))
 	}
 	if len(errs) > maxMessages+1 {
 		errs = append(errs[:maxMessages], fmt.Errorf("and %d more errors", len(errs)-maxMessages))
@@ -174,23 +167,3 @@ func (r *renderer) collect(units []*unit) (*Contents, error) {
 	c.Used = outermost(used)
 	return c, nil
 }
-
-func (u *unit) warn(format string, args ...any) {
-	u.warnings = append(u.warnings, fmt.Sprintf(format, args...))
-}
-
-// shown makes a library's message fit for the user.
-func (r *renderer) shown(message string) string {
-	if r.Root != "/" {
-		message = strings.NewReplacer(r.Root+"/", "", "'"+r.Root+"'", "'.'").Replace(message)
-	}
-	return r.secrets.conceal(message)
-}
-
-type shownError struct {
-	error
-	text string
-}
-
-func (e *shownError) Error() string { return e.text }
-func (e *shownError) Unwrap() error { return e.error }

@@ -1,0 +1,82 @@
+package render
+
+import (
+	"os"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/translate"
+)
+
+func service(keys string) string { return "services:\n  a: {image: a, " + keys + "}\n" }
+
+func TestCompose(t *testing.T) {
+	const c = "compose.yaml"
+	checkAll(t, []example{
+		{name: "names", items: "project/named project/site project/wiki",
+			files: files{c: service(""), "Wiki/docker-compose.yml": service(""), "x/" + c: "name: named\n" + service("")}},
+		{name: "a file of another name", options: Options{Path: "x/prod.yml"}, items: "project/x", used: "x/prod.yml",
+			files: files{"x/prod.yml": service(""), "x/" + c: "broken"}},
+		{name: "one of another name is told of", items: "project/site", warning: "prod.yml is left out: name it compose.yaml",
+			files: files{c: service(""), "prod.yml": service("")}},
+		{name: "variables", options: variables("A", "site", "a.b", "$B}"), items: "project/site",
+			has: []string{`"W":"site","X":"file-site","Y":"$B} d","Z":"${site.A}"`}, files: files{
+				".env": "A=file\nB=file-${A}\n",
+				c:      service("environment: {W: $A, X: '${B}', Y: '${U:-${site.a.b}} ${site.U:-d}', Z: '$${site.A}'}"),
+			}},
+		{name: "what a project reads is used, and is no manifest", items: "Ingress/a project/app",
+			has:     []string{`"source":"ROOT/app/conf"`, `"user":"base"`, `"hostname":"override"`, `"image":"b:2"`},
+			used:    "app/a.env app/compose.override.yaml app/compose.yaml app/conf app/db/.env app/db/compose.yaml app/ingress.yaml app/p.json base.yml",
+			options: Options{Path: "app"}, files: files{
+				"app/" + c: "include: [db/compose.yaml]\n" + service("env_file: a.env, security_opt: ['seccomp=p.json'], "+
+					"extends: {file: ../base.yml, service: a}, volumes: ['${PWD}/conf:/c:ro', './data:/d', '/srv:/s']"),
+				"app/compose.override.yaml": service("hostname: override"), "app/a.env": "", "app/p.json": "{}",
+				"app/conf/x.yaml": configMap("x"), "app/db/" + c: "services: {b: {image: 'b:$V'}}", "app/db/.env": "V=2",
+				"base.yml": service("user: base"), "app/notes.txt": "", "app/ingress.yaml": "apiVersion: a/v1\nkind: Ingress\nmetadata: {name: a}",
+			}},
+		{name: "a project that another mounts or extends stays", items: "project/a project/backup", files: files{
+			"a/" + c: service(""), "backup/" + c: service("volumes: ['..:/all'], extends: {file: ../a/compose.yaml, service: a}"),
+		}},
+		{name: "COMPOSE_FILE and profiles", options: variables("COMPOSE_PROFILES", "p"), items: "project/site", has: []string{`"b":{`},
+			files: files{c: service(""), ".env": "COMPOSE_FILE=compose.yaml:b.yml", "b.yml": "services: {b: {image: b, profiles: [p]}}"}},
+		{name: "a build with an image", files: files{c: service("build: ., pull_policy: build")}, items: "project/site", lacks: []string{"build"}},
+		{name: "for any site", options: Options{AnySite: true}, items: "project/site", used: ".env compose.yaml conf/one sites/a.env",
+			files: files{
+				".env": encrypted(t, "app.env"), "sites/a.env": "", "conf/one/x": "", "README.md": "",
+				c: service("ports: ['${site.PORT}:80'], cpus: $CPUS, user: '${PASSWORD:?}', env_file: 'sites/${NAME}.env', " +
+					"volumes: ['${DATA}/a:/a', './conf/$NAME:/c']"),
+			}},
+		{name: "a build alone", files: files{c: "services: {a: {build: .}}"}, fails: "compose.yaml: services.a: a source builds no images"},
+		{name: "an unknown variable", files: files{c: service("user: '${site.U}'")}, fails: "the site has no variable U"},
+		{name: "a mount outside", files: files{c: service("volumes: ['../x:/x']")}, fails: "../x is outside"},
+		{name: "the home directory", files: files{c: service("volumes: ['~/x:/x']")}, fails: "write ~/x as an absolute path"},
+		{name: "an include outside", files: files{c: "include: [../x.yaml]"}, fails: "../x.yaml is outside"},
+		{name: "a secret outside", files: files{c: service("") + "secrets: {s: {file: /x}}"}, fails: "is outside"},
+		{name: "an env file outside", files: files{"x/" + c: service("env_file: ../../"), "x/a": ""}, fails: "is outside"},
+		{name: "an encrypted file in a mounted directory", items: "project/site", warning: "conf/key stays encrypted",
+			files: files{c: service("volumes: ['./conf:/c']"), "conf/key": encrypted(t, "key.bin")}},
+	})
+}
+
+func TestEncryptedFilesOfAProjectBecomeSecrets(t *testing.T) {
+	key := encrypted(t, "key.bin")
+	c := example{options: withKey(t), items: "project/site", has: []string{`"PASSWORD":"battery-staple"`}, files: files{
+		"compose.yaml": service("env_file: a.env, secrets: [s], configs: [c], volumes: ['./mounted:/m:ro']") +
+			"secrets: {s: {file: secret}}\nconfigs: {c: {file: config}}",
+		"a.env": encrypted(t, "app.env"), "secret": key, "config": key, "mounted": key,
+	}}.check(t)
+	decrypted := 0
+	plan := translate.Translate(c.Projects[0], compose.Site{Files: os.DirFS("/")})
+	for _, o := range plan.Objects {
+		if secret, is := o.(*v1.Secret); is && string(secret.Data["content"]) == "key\x00\xff\r\nmaterial" {
+			decrypted++
+		} else if _, is := o.(*v1.ConfigMap); is {
+			t.Errorf("a ConfigMap: %v", o)
+		}
+	}
+	if decrypted != 3 {
+		t.Errorf("%d Secrets have the content, want 3; the findings are %v", decrypted, plan.Findings)
+	}
+}
