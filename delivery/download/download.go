@@ -52,7 +52,7 @@ func New(secret map[string][]byte) (*Client, error) {
 	c := &Client{http: &http.Client{Transport: onlyHTTPS{transport}, Timeout: timeout}, logins: credentials.NewMemoryStore()}
 	if config := secret[delivery.SecretRegistries]; len(config) > 0 {
 		if c.logins, err = credentials.NewMemoryStoreFromDockerConfig(config); err != nil {
-			return nil, fmt.Errorf("%s of the Source's Secret is not a Docker configuration with auths", delivery.SecretRegistries)
+			return nil, fmt.Errorf("%s of the Source's Secret is not a Docker configuration", delivery.SecretRegistries)
 		}
 	}
 	return c, nil

@@ -62,7 +62,8 @@ entries:
 `, digest.FromString("1.10.0").Encoded()),
 		"/json/index.yaml":      `{"entries": {"web": [{"version": "v1.9.0", "urls": ["../charts/web-1.9.0.tgz"]}]}}`,
 		"/page/index.yaml":      "<html>",
-		"/files/web-1.10.0.tgz": "1.10.0", "/charts/web-1.9.0.tgz": "1.9.0", "/charts/moved.tgz": "-> http://127.0.0.1:1/web.tgz",
+		"/files/web-1.10.0.tgz": "1.10.0", "/charts/web-1.9.0.tgz": "1.9.0",
+		"/charts/moved.tgz":        "-> http://127.0.0.1:1/web.tgz",
 		"/v2/charts/web/tags/list": `{"tags": ["latest", "1.0.0", "1.1.0_b", "2.0.0"]}`,
 	}
 	for tag, mediaType := range map[string]string{"1.0.0": chartLayer, "1.1.0_b": chartLayer, "2.0.0": ocispec.MediaTypeImageLayer} {

@@ -34,7 +34,8 @@ func (c *Client) registryChart(ctx context.Context, reference, version string) (
 	refusal, refused := errors.AsType[*errcode.ErrorResponse](err)
 	if errors.Is(err, auth.ErrBasicCredentialNotFound) ||
 		refused && (refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode == http.StatusForbidden) {
-		return nil, fmt.Errorf("%s denies access, or has no such chart: %s", reference, loginCure(repository.Reference.Registry))
+		return nil, fmt.Errorf("%s denies access, or has no such chart: %s",
+			reference, loginCure(repository.Reference.Registry))
 	} else if err != nil {
 		return nil, withCure(err)
 	}

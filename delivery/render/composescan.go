@@ -98,7 +98,7 @@ func (s scanner) follow(references composeReferences, how reach) error {
 	for _, name := range slices.Sorted(maps.Keys(references.Volumes)) {
 		if device := s.text(references.Volumes[name].Options.Device); strings.HasPrefix(device, ".") ||
 			strings.HasPrefix(device, "~") {
-			errs = append(errs, fmt.Errorf("volumes.%s: the device %s is no path of a peer: write an absolute one", name, device))
+			errs = append(errs, fmt.Errorf("volumes.%s: write the device %s as an absolute path of the peers", name, device))
 		}
 	}
 	return cmp.Or(errs...)
@@ -167,7 +167,8 @@ func (s scanner) checkHome(service string, mounts []any) error {
 			mount = long["source"]
 		}
 		if source, _, _ := strings.Cut(s.text(mount), ":"); strings.HasPrefix(source, "~") {
-			return fmt.Errorf("services.%s.volumes: a source has no home directory: write %s as an absolute path", service, source)
+			return fmt.Errorf("services.%s.volumes: a source has no home directory: write %s as an absolute path",
+				service, source)
 		}
 	}
 	return nil

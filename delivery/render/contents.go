@@ -41,8 +41,13 @@ type Contents struct {
 	secrets secrets
 }
 
-// Conceal replaces what was decrypted in a message about c.
-func (c *Contents) Conceal(message string) string { return c.secrets.conceal(message) }
+// Conceal hides what was decrypted in the text of an error about c. Nil stays nil.
+func (c *Contents) Conceal(err error) error {
+	if err == nil {
+		return nil
+	}
+	return &shownError{cause: err, text: c.secrets.conceal(err.Error())}
+}
 
 // Release is a Helm release to install or upgrade.
 type Release struct {

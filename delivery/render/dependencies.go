@@ -40,13 +40,15 @@ func (u *unit) withDependencies(ctx context.Context, files chartTree, chain []st
 	return files, nil
 }
 
-func (u *unit) dependency(ctx context.Context, d *chart.Dependency, version string, chain []string) (chartTree, error) {
+func (u *unit) dependency(ctx context.Context, d *chart.Dependency, version string,
+	chain []string) (chartTree, error) {
 	if place, local := strings.CutPrefix(d.Repository, "file://"); local && path.IsAbs(place) {
 		return nil, fmt.Errorf("%s %w", place, errOutside)
 	} else if local {
 		return u.chartFiles(ctx, path.Join(chain[len(chain)-1], place), chain)
 	} else if !strings.Contains(d.Repository, "://") {
-		return nil, errors.New("it is not in charts/, and its repository is not a URL: write https://…, oci://… or file://…")
+		return nil, errors.New("it is not in charts/, and its repository is not a URL: " +
+			"write https://…, oci://… or file://…")
 	}
 	content, err := u.remoteChart(ctx, d.Repository, d.Name, version)
 	if err != nil {

@@ -22,7 +22,8 @@ func Images(c *Contents) ([]string, error) {
 	for _, release := range c.Releases {
 		objects, err := templateRelease(context.Background(), release, templateOptions{})
 		if err != nil {
-			found.errs = append(found.errs, fmt.Errorf("the release %s does not render without its site: %w", release.Name, err))
+			err = fmt.Errorf("the release %s does not render without its site: %w", release.Name, err)
+			found.errs = append(found.errs, err)
 		}
 		for _, o := range objects {
 			found.object(o, " of the release "+release.Name)
@@ -37,11 +38,7 @@ func Images(c *Contents) ([]string, error) {
 			}
 		}
 	}
-	images := slices.Sorted(maps.Keys(found.images))
-	if err := errors.Join(found.errs...); err != nil {
-		return images, errors.New(c.Conceal(err.Error()))
-	}
-	return images, nil
+	return slices.Sorted(maps.Keys(found.images)), c.Conceal(errors.Join(found.errs...))
 }
 
 type imageSet struct {

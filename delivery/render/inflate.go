@@ -45,7 +45,8 @@ func (k *kustomizeFiles) inflate(entry types.HelmChart, dir, home string) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	release := Release{Namespace: entry.Namespace, Name: cmp.Or(entry.ReleaseName, "release-name"), Chart: chart, Values: values}
+	name := cmp.Or(entry.ReleaseName, "release-name") // the default of `helm template`
+	release := Release{Namespace: entry.Namespace, Name: name, Chart: chart, Values: values}
 	options := templateOptions{crds: entry.IncludeCRDs, noHooks: entry.SkipHooks, apiVersions: entry.ApiVersions}
 	var outputs [2][]byte
 	for i := range outputs {

@@ -23,19 +23,20 @@ type entry struct {
 // add puts what a unit has rendered into c.
 func (v inventory) add(c *Contents, u *unit) error {
 	for _, o := range u.objects {
-		id := delivery.Item{Group: o.GroupVersionKind().Group, Kind: o.GetKind(), Namespace: o.GetNamespace(), Name: o.GetName()}
+		kind := o.GroupVersionKind()
+		id := delivery.Item{Group: kind.Group, Kind: kind.Kind, Namespace: o.GetNamespace(), Name: o.GetName()}
 		if first, err := v.claim(id, entry{o.place, o.Object}); err != nil {
 			return err
 		} else if first {
 			c.Objects = append(c.Objects, o.Unstructured)
 		}
 	}
-	for _, release := range u.releases {
-		id := delivery.Item{Group: delivery.Group, Kind: delivery.KindHelmRelease, Namespace: release.Namespace, Name: release.Name}
+	for _, r := range u.releases {
+		id := delivery.Item{Group: delivery.Group, Kind: delivery.KindHelmRelease, Namespace: r.Namespace, Name: r.Name}
 		if _, err := v.claim(id, entry{place: u.file}); err != nil {
 			return err
 		}
-		c.Releases = append(c.Releases, release)
+		c.Releases = append(c.Releases, r)
 	}
 	if u.project != nil {
 		id := delivery.Item{Group: delivery.Group, Kind: delivery.KindComposeProject, Name: translate.Namespace(u.project.Name)}

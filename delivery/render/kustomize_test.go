@@ -32,20 +32,25 @@ func TestKustomize(t *testing.T) {
 			files: files{
 				k: "generatorOptions: {disableNameSuffixHash: true}\nconfigMapGenerator: [{name: c, files: [a.conf], envs: [a.env]}]\n" +
 					"secretGenerator: [{name: s, files: [key=key.bin], envs: [s.env]}]",
-				"a.conf": "n ${site.N};\r\n", "a.env": "A=${site.N}\r\n", "s.env": encrypted(t, "app.env"), "key.bin": encrypted(t, "key.bin"),
+				"a.conf": "n ${site.N};\r\n", "a.env": "A=${site.N}\r\n", "s.env": encrypted(t, "app.env"),
+				"key.bin": encrypted(t, "key.bin"),
 			}},
-		{name: "an encrypted resource", options: withKey(t), items: "Secret/x/db Secret/x/mail", has: []string{"correct-horse"},
+		{name: "an encrypted resource", options: withKey(t), items: "Secret/x/db Secret/x/mail",
+			has:   []string{"correct-horse"},
 			files: files{k: "namespace: x\nresources: [s.yaml]", "s.yaml": encrypted(t, "secret.yaml")}},
-		{name: "components", items: "ConfigMap/a", warning: "off/kustomization.yaml is a component that no kustomization uses",
+		{name: "components", items: "ConfigMap/a",
+			warning: "off/kustomization.yaml is a component that no kustomization uses",
 			files: files{
-				"site/" + k: "components: [../on]", "on/" + k: "kind: Component\nresources: [a.yaml]", "on/a.yaml": configMap("a"),
-				"off/" + k: "kind: Component\nresources: [b.yaml]", "off/b.yaml": configMap("b"),
+				"site/" + k: "components: [../on]", "on/" + k: "kind: Component\nresources: [a.yaml]",
+				"on/a.yaml": configMap("a"),
+				"off/" + k:  "kind: Component\nresources: [b.yaml]", "off/b.yaml": configMap("b"),
 			}},
 		{name: "all is commented out", items: "ConfigMap/a",
 			files: files{"a.yaml": configMap("a"), "x/" + k: "resources:\n# - b.yaml\n", "x/b.yaml": configMap("b")}},
 		{name: "helmCharts", items: "Deployment/x-web", has: []string{`"image":"web:2"`}, files: files{
-			k:                       "namePrefix: x-\nhelmCharts: [{name: web, releaseName: w, valuesInline: {tag: 2}}]",
-			"charts/web/Chart.yaml": chartYAML("web"), "charts/web/templates/web.yaml": deployment("1", "web:{{ .Values.tag }}"),
+			k:                               "namePrefix: x-\nhelmCharts: [{name: web, releaseName: w, valuesInline: {tag: 2}}]",
+			"charts/web/Chart.yaml":         chartYAML("web"),
+			"charts/web/templates/web.yaml": deployment("1", "web:{{ .Values.tag }}"),
 		}},
 		{name: "helmCharts with a random password", fails: "the chart makes random values", files: files{
 			k: "helmCharts: [{name: web}]", "charts/web/Chart.yaml": chartYAML("web"),

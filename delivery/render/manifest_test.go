@@ -1,6 +1,8 @@
 package render
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
 )
@@ -9,7 +11,8 @@ func TestWalk(t *testing.T) {
 	a, b := configMap("a"), configMap("b")
 	checkAll(t, []example{
 		{name: "all depths, and no hidden files", items: "ConfigMap/a ConfigMap/b", used: "a.yaml x/y/b.YML",
-			files: files{"a.yaml": a, "x/y/b.YML": b, ".github/c.yaml": configMap("c"), "README.md": "", "empty.yaml": "# off\n"}},
+			files: files{"a.yaml": a, "x/y/b.YML": b, ".github/c.yaml": configMap("c"), "README.md": "",
+				"empty.yaml": "# off\n"}},
 		{name: "a path", options: Options{Path: "/x/"}, items: "ConfigMap/b", files: files{"a.yaml": a, "x/b.yaml": b}},
 		{name: "a file", options: Options{Path: "a.txt"}, items: "ConfigMap/a", files: files{"a.txt": a, "b.yaml": b}},
 		{name: "ignore files above and below", options: Options{Path: "x"}, items: "ConfigMap/a",
@@ -19,14 +22,16 @@ func TestWalk(t *testing.T) {
 			}},
 		{name: "links", options: Options{Path: "sites/one"}, items: "ConfigMap/a", used: "apps/a/a.yaml sites/one/a",
 			files: files{"apps/a/a.yaml": a, "apps/a/loop": "-> .", "apps/b/b.yaml": b, "sites/one/a": "-> ../../apps/a"}},
-		{name: "files of other tools", items: "ConfigMap/a", used: "a.yaml", warning: "right): grafana.yaml, kind.yaml, mkdocs.yml, play.yml, renovate.json",
+		{name: "files of other tools", items: "ConfigMap/a", used: "a.yaml",
+			warning: "right): grafana.yaml, kind.yaml, mkdocs.yml, play.yml, renovate.json",
 			files: files{
 				"a.yaml": a, "renovate.json": `{"extends": []} // x`, "mkdocs.yml": "emoji: !!python/name:x.y\n",
 				"play.yml": "- hosts: {{ all }}\n", "grafana.yaml": "apiVersion: 1\ndatasources: []\n",
 				"kind.yaml": "kind: Cluster\napiVersion: kind.x-k8s.io/v1alpha4\n",
 			}},
 		{name: "the same object twice", items: "ConfigMap/a", files: files{"a.yaml": a, "b.yaml": a}},
-		{name: "two objects of one name", fails: "ConfigMap default/a is defined twice, by a.yaml: line 1 and by b.yaml: line 1",
+		{name: "two objects of one name",
+			fails: "ConfigMap default/a is defined twice, by a.yaml: line 1 and by b.yaml: line 1",
 			files: files{"a.yaml": a, "b.yaml": configMap("a", "  namespace: default")}},
 		{name: "nothing", files: files{"a.yaml": "---\n"}, fails: "the source has no manifest"},
 		{name: "no such path", options: Options{Path: "x"}, files: files{"a.yaml": a}, fails: "x does not exist"},
@@ -42,7 +47,8 @@ func TestManifests(t *testing.T) {
 	one := func(content string) files { return files{"a.yaml": content, "z.yaml": configMap("z")} }
 	utf16 := "\xff\xfe" + strings.Join(strings.Split(a, ""), "\x00") + "\x00"
 	checkAll(t, []example{
-		{name: "documents", files: one("\ufeff---\r\n" + strings.ReplaceAll(a, "\n", "\r\n") + "---\n# x\n---\n" + configMap("b")),
+		{name: "documents",
+			files: one("\ufeff---\r\n" + strings.ReplaceAll(a, "\n", "\r\n") + "---\n# x\n---\n" + configMap("b")),
 			items: "ConfigMap/a ConfigMap/b ConfigMap/z"},
 		{name: "UTF-16", files: one(utf16), items: "ConfigMap/a ConfigMap/z"},
 		{name: "a list in JSON", items: "Secret/a", has: []string{`"x":"😀/"`}, files: files{"a.json": "{\n\t" +
@@ -56,9 +62,11 @@ func TestManifests(t *testing.T) {
 		{name: "a misspelt apiVersion", files: one(strings.Replace(a, "apiV", "apiv", 1)), fails: "has no apiVersion"},
 		{name: "a misspelt metadata", files: one(strings.Replace(a, "meta", "mta", 1)), fails: "has no metadata.name"},
 		{name: "cut off", files: one("apiVersion: apps/v1\n"), fails: "has no kind"},
-		{name: "a stray separator", files: one(a + "---\ndata: {}\n"), fails: "a.yaml: line 6: the document has no apiVersion"},
+		{name: "a stray separator", files: one(a + "---\ndata: {}\n"),
+			fails: "a.yaml: line 6: the document has no apiVersion"},
 		{name: "a template", files: one(configMap("{{ name }}")), fails: "line 4: a key is not a string"},
-		{name: "a number as a label", files: one(configMap("a", "  labels: {v: 1}")), fails: "metadata.labels of ConfigMap a"},
+		{name: "a number as a label", files: one(configMap("a", "  labels: {v: 1}")),
+			fails: "metadata.labels of ConfigMap a"},
 		{name: "not UTF-8", files: one(configMap("a", "# caf\xe9")), fails: "line 5 is not UTF-8"},
 		{name: "broken JSON", files: one("{\"apiVersion\": \"v1\",\n\"kind\": \"x\"\n\"a\": 1}"), fails: "a.yaml: line 3"},
 		{name: "a misnamed kustomization", fails: "named kustomization.yaml",
@@ -83,7 +91,8 @@ func TestVariables(t *testing.T) {
 		"env:\n- value: ${site.N}":                `"value":"3"`,
 		"x: >\n  a\n   ${site.N}\n  b":            `"x":"a\n 3\nb\n"`,
 	} {
-		plain := example{options: site, files: files{"a.yaml": configMap("a", written)}, items: "ConfigMap/a", has: []string{want}}
+		plain := example{options: site, files: files{"a.yaml": configMap("a", written)}, items: "ConfigMap/a",
+			has: []string{want}}
 		t.Run(written, func(t *testing.T) {
 			plain.check(t)
 			plain.files["kustomization.yaml"] = "resources: [a.yaml]"
@@ -120,4 +129,12 @@ func TestEncryptedManifests(t *testing.T) {
 		{name: "an error of a library has no plaintext", options: withKey(t), fails: "***", lacks: []string{"battery-staple"},
 			files: files{".env": encrypted(t, "app.env"), "compose.yaml": "services: {a: {image: a, ports: ['$PASSWORD']}}"}},
 	})
+}
+
+func TestConceal(t *testing.T) {
+	c := example{options: withKey(t), files: files{"s.yaml": encrypted(t, "secret.yaml")}, items: "Secret/db Secret/mail"}.check(t)
+	cause := fmt.Errorf("invalid %s, %q, Y29ycmVjdC1ob3JzZQ==", "correct-horse", "first line\nsecond line\n")
+	if err := c.Conceal(cause); err.Error() != `invalid ***, "***", ***` || !errors.Is(err, cause) || c.Conceal(nil) != nil {
+		t.Errorf("got %v", err)
+	}
 }

@@ -25,31 +25,38 @@ func TestReleases(t *testing.T) {
 				"Chart.yaml": web, "values.yaml": "'n': ${site.N}", "templates/a.yaml": configMap("{{ .Release.Name }}"),
 				".helmignore": "*.md", "README.md": "", ".git/HEAD": "",
 			}},
-		{name: "dependencies and libraries are no releases", items: "release/default/web", has: []string{`,2,1]`}, files: files{
-			"a/Chart.yaml":  chartYAML("web", "dependencies: [{name: db, version: 1.0.0, repository: 'file://../db'}]"),
-			"db/Chart.yaml": chartYAML("db"), "lib/Chart.yaml": chartYAML("lib", "type: library"),
-		}},
+		{name: "dependencies and libraries are no releases", items: "release/default/web", has: []string{`,2,1]`},
+			files: files{
+				"a/Chart.yaml":  chartYAML("web", "dependencies: [{name: db, version: 1.0.0, repository: 'file://../db'}]"),
+				"db/Chart.yaml": chartYAML("db"), "lib/Chart.yaml": chartYAML("lib", "type: library"),
+			}},
 		{name: "a HelmRelease with values", options: withKey(t), items: "release/default/one release/default/two",
 			has: []string{`"one",{"count":3,`, `"m":{"a":1,"b":2,"c":3}`}, files: files{
-				"charts/web/Chart.yaml": web, "apps/v.yaml": "count: 1\nm: {a: 1, b: 1}", "s.yaml": encrypted(t, "types.yaml"),
+				"charts/web/Chart.yaml": web, "apps/v.yaml": "count: 1\nm: {a: 1, b: 1}",
+				"s.yaml": encrypted(t, "types.yaml"),
 				"apps/r.yaml": helmRelease("one", "chart: ../charts/web", "valuesFiles: [v.yaml, /s.yaml]", "values: {m: {b: 2, c: 3}}") +
 					"---\n" + helmRelease("two", "chart: /charts/web"),
 			}},
-		{name: "paths are relative to the file that has them", items: "release/shop/web", has: []string{`{"at":"site"}`}, files: files{
-			"base/kustomization.yaml": "resources: [r.yaml]", "base/r.yaml": helmRelease("web", "chart: ./chart"),
-			"base/chart/Chart.yaml": web, "site/v.yaml": "at: site", "site/p.yaml": helmRelease("web", "valuesFiles: [v.yaml]"),
-			"site/kustomization.yaml": "namespace: shop\nresources: [../base]\npatches: [{path: p.yaml}]",
-		}},
+		{name: "paths are relative to the file that has them", items: "release/shop/web",
+			has: []string{`{"at":"site"}`}, files: files{
+				"base/kustomization.yaml": "resources: [r.yaml]", "base/r.yaml": helmRelease("web", "chart: ./chart"),
+				"base/chart/Chart.yaml": web, "site/v.yaml": "at: site",
+				"site/p.yaml":             helmRelease("web", "valuesFiles: [v.yaml]"),
+				"site/kustomization.yaml": "namespace: shop\nresources: [../base]\npatches: [{path: p.yaml}]",
+			}},
 		{name: "the values of every site", options: Options{AnySite: true}, items: "release/default/web",
 			warning: "differs between sites", used: "c/Chart.yaml r.yaml sites/a.yaml sites/b.yaml", files: files{
 				"c/Chart.yaml": web, "sites/a.yaml": "x: 1", "sites/b.yaml": "x: 2",
 				"r.yaml": helmRelease("web", "chart: ./c", "valuesFiles: ['sites/${site.NAME}.yaml']"),
 			}},
-		{name: "an unknown field", files: files{"r.yaml": helmRelease("web", "chart: ./c", "value: {}")}, fails: `unknown field "value"`},
+		{name: "an unknown field", files: files{"r.yaml": helmRelease("web", "chart: ./c", "value: {}")},
+			fails: `unknown field "value"`},
 		{name: "no repository", files: files{"r.yaml": helmRelease("web", "chart: c")}, fails: "write ./c"},
 		{name: "a chart outside", files: files{"r.yaml": helmRelease("web", "chart: ../c")}, fails: "../c is outside"},
-		{name: "a link out of a chart", files: files{"Chart.yaml": web, "files/x": "-> ../../x"}, fails: "files/x is outside"},
-		{name: "one name twice", files: files{"a/Chart.yaml": web, "b/Chart.yaml": web}, fails: "HelmRelease default/web is defined twice"},
+		{name: "a link out of a chart", files: files{"Chart.yaml": web, "files/x": "-> ../../x"},
+			fails: "files/x is outside"},
+		{name: "one name twice", files: files{"a/Chart.yaml": web, "b/Chart.yaml": web},
+			fails: "HelmRelease default/web is defined twice"},
 		{name: "a chart that needs itself", fails: "depends on itself",
 			files: files{"Chart.yaml": chartYAML("a", "dependencies: [{name: a, repository: 'file://.'}]")}},
 	})
@@ -84,7 +91,8 @@ func TestDownloadsRenderAgainWithoutTheServer(t *testing.T) {
 		return fmt.Sprintf("dependencies: [{name: db, version: %s, repository: '%s'}]", version, url)
 	}
 	checkAll(t, []example{
-		{name: "a range", options: online, files: files{"r.yaml": release("~1.0")}, items: "release/default/db", warning: "no exact version"},
+		{name: "a range", options: online, files: files{"r.yaml": release("~1.0")}, items: "release/default/db",
+			warning: "no exact version"},
 		{name: "a locked dependency", options: online, items: "release/default/site", has: []string{",1]"},
 			files: files{"Chart.yaml": chartYAML("web", dependency("1.x")), "Chart.lock": dependency("1.0.0")}},
 		{name: "only the patched version", options: online, items: "ConfigMap/remote release/default/db", files: files{
@@ -106,17 +114,18 @@ func TestImages(t *testing.T) {
 	hook := func(kind, image string) string {
 		return "kind: Pod\nmetadata: {annotations: {helm.sh/hook: " + kind + "}}\nspec: {containers: [{image: " + image + "}]}"
 	}
-	c := example{options: Options{AnySite: true}, items: "Cluster/db Deployment/web Rollout/r project/p release/default/c", files: files{
-		"web.yaml": deployment("${site.N}", "web:${site.TAG}"),
-		"db.yaml":  "apiVersion: a.b/v1\nkind: Cluster\nmetadata: {name: db}\nspec: {imageName: 'operated:1', image: ubuntu}",
-		"r.yaml": "apiVersion: a.b/v1\nkind: Rollout\nmetadata: {name: r}\n" +
-			"spec: {x: [{initContainers: [{image: init}], volumes: [{image: {reference: volume}}]}]}",
-		"c/Chart.yaml":  chartYAML("c", "dependencies: [{name: sub, version: 1.0.0, condition: sub.enabled}]"),
-		"c/values.yaml": "tag: 1\nsub: {enabled: false}", "c/templates/NOTES.txt": "a: b: c",
-		"c/templates/a.yaml":      deployment("1", "chart:{{ .Values.tag }}") + "---\n" + hook("pre-upgrade", "hook") + "\n---\n" + hook("test", "test"),
-		"c/charts/sub/Chart.yaml": chartYAML("sub"), "c/charts/sub/templates/a.yaml": deployment("1", "disabled"),
-		"p/compose.yaml": "services: {a: {image: 'service:${V:-1}'}, b: {image: 'b:$V'}}",
-	}}.check(t)
+	c := example{options: Options{AnySite: true},
+		items: "Cluster/db Deployment/web Rollout/r project/p release/default/c", files: files{
+			"web.yaml": deployment("${site.N}", "web:${site.TAG}"),
+			"db.yaml":  "apiVersion: a.b/v1\nkind: Cluster\nmetadata: {name: db}\nspec: {imageName: 'operated:1', image: ubuntu}",
+			"r.yaml": "apiVersion: a.b/v1\nkind: Rollout\nmetadata: {name: r}\n" +
+				"spec: {x: [{initContainers: [{image: init}], volumes: [{image: {reference: volume}}]}]}",
+			"c/Chart.yaml":  chartYAML("c", "dependencies: [{name: sub, version: 1.0.0, condition: sub.enabled}]"),
+			"c/values.yaml": "tag: 1\nsub: {enabled: false}", "c/templates/NOTES.txt": "a: b: c",
+			"c/templates/a.yaml":      deployment("1", "chart:{{ .Values.tag }}") + "---\n" + hook("pre-upgrade", "hook") + "\n---\n" + hook("test", "test"),
+			"c/charts/sub/Chart.yaml": chartYAML("sub"), "c/charts/sub/templates/a.yaml": deployment("1", "disabled"),
+			"p/compose.yaml": "services: {a: {image: 'service:${V:-1}'}, b: {image: 'b:$V'}}",
+		}}.check(t)
 	before := describe(c, "/root")
 	images, err := Images(c)
 	if want := []string{"chart:1", "hook", "init", "operated:1", "service:1", "volume"}; !slices.Equal(images, want) {

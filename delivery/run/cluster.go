@@ -33,7 +33,7 @@ func (c *cluster) dryRun(ctx context.Context, digest string) (*apply.Preview, er
 	}
 	preview, err := c.Applier.Preview(ctx, contents)
 	if err != nil {
-		return nil, err
+		return nil, contents.Conceal(err)
 	}
 	preview.Warnings = slices.Concat(contents.Warnings, preview.Warnings)
 	c.previewed, c.digest = preview, digest
@@ -68,9 +68,9 @@ func (c *cluster) Apply(ctx context.Context, digest string, revert bool) error {
 	case err != nil:
 		return err
 	case revert:
-		return c.Revert(ctx, contents)
+		return contents.Conceal(c.Revert(ctx, contents))
 	}
-	return c.Applier.Apply(ctx, contents)
+	return contents.Conceal(c.Applier.Apply(ctx, contents))
 }
 
 func (c *cluster) Items(ctx context.Context, digest string) ([]delivery.Item, error) {
