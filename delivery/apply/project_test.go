@@ -1,0 +1,72 @@
+package apply
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose/load"
+	"github.com/rundigitalplatform/rookery/delivery/render"
+)
+
+// project is unpacked into a new directory each time.
+func (s *site) project(file string) *render.Contents {
+	s.t.Helper()
+	dir := s.t.TempDir()
+	s.must(os.WriteFile(filepath.Join(dir, "compose.yaml"), []byte(file), 0o644))
+	s.must(os.WriteFile(filepath.Join(dir, "app.conf"), []byte("a=b"), 0o644))
+	model, _, err := load.Project(s.t.Context(), load.Options{Files: []string{filepath.Join(dir, "compose.yaml")}, Name: s.source.Name})
+	s.must(err)
+	return &render.Contents{Projects: []*types.Project{model}}
+}
+
+func TestAProjectLivesItsLife(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "project")
+	const v1 = `{volumes: {data: {}}, services: {once: {image: "done:1"},
+  web: {image: "web:1", restart: always, volumes: ["data:/data", "./app.conf:/app.conf:ro"]}}}`
+	preview := s.preview(s.project(v1))
+	s.equal(preview.Items, "[ComposeProject project/project]")
+	s.says(preview.Workloads, "Deployment project/web")
+	s.update(s.project(v1))
+	s.await()
+	s.settled(s.project(v1))
+
+	before := s.fingerprint()
+	s.edit(kindDeployment, "web", `{"spec":{"replicas":0}}`)
+	s.equal(s.fingerprint() != before, true)
+	s.must(s.Apply(t.Context(), s.project(v1)))
+	s.equal(s.live(kindDeployment, "web", "spec", "replicas"), 1)
+
+	v2 := s.project(`{volumes: {data: {}}, services: {web: {image: "crash:2", restart: always, volumes: ["data:/data"]}}}`)
+	s.says(s.preview(v2).Changes[0].Diff, "crash:2", "--- Deployment project/once")
+	s.update(v2)
+	s.await("ComposeProject project/project failed=true")
+	s.equal(s.uid(kindDeployment, "once"), nil)
+	s.must(s.Revert(t.Context(), s.project(v1)))
+	s.await()
+
+	retained := s.pruneAllBut(nil)
+	s.equal(retained, "[PersistentVolumeClaim project/data]")
+	s.equal(s.uid(kindDeployment, "web"), nil)
+	retained, err := s.Prune(t.Context(), retained, true)
+	s.must(err)
+	s.equal(retained, "[]")
+}
+
+func TestALoginIsForOneRepository(t *testing.T) {
+	logins := []byte(`{"auths": {"ghcr.io": {"auth": "all"}, "ghcr.io/shop": {"auth": "shop"},
+		"https://index.docker.io/v1/": {"auth": "hub"}}}`)
+	for repository, want := range map[string]string{
+		"ghcr.io/shop/web":     `{"auths":{"ghcr.io/shop/web":{"auth":"shop"}}}`,
+		"ghcr.io/shopping/web": `{"auths":{"ghcr.io/shopping/web":{"auth":"all"}}}`,
+		"docker.io/shop/web":   `{"auths":{"docker.io/shop/web":{"auth":"hub"}}}`,
+		"ghcr.io.example/web":  "",
+	} {
+		if got, err := loginFor(logins, repository); string(got) != want || err != nil {
+			t.Errorf("%s: got %s, %v, want %s", repository, got, err, want)
+		}
+	}
+}
