@@ -14,7 +14,8 @@ export GOFLAGS := -trimpath -buildvcs=false -gcflags=all=-dwarf=false -tags=$(TA
 GO         := GOGC=300 go
 VERSION    := $(shell configs/version.sh)
 KUBERNETES := $(shell sed -n 's/^\tk8s.io\/kubernetes \(v[0-9.]*\).*/\1/p' go.mod)
-STAMP      := -s -w -X main.version=$(VERSION) \
+HELM       := $(shell sed -n 's/^\thelm.sh\/helm\/v4 \(v[0-9.]*\).*/\1/p' go.mod)
+STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/version.version=$(HELM) \
   -X k8s.io/component-base/version.gitVersion=$(KUBERNETES)+rookery \
   -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES)))
 BENCH      ?= .
@@ -29,7 +30,7 @@ LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/pro
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
-HELMS       = bin/helm4 $(if $(SHORT),,bin/helm3)
+HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
 DOCKER      = $(if $(SHORT),,bin/docker-compose bin/systems/debian13)
 GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
@@ -131,8 +132,8 @@ unit: deps-go bin/gotestsum
 unit-race:
 	$(MAKE) race RACE='$(UNIT)'
 
-# Helm is a module of its own: nothing of it is in the binary or its go.mod.
-bin/helm3 bin/helm4: bin/helm%: test/helm/go.mod test/helm/go.sum
+# Helm 4 is `rookery helm`. Helm 3 is in a module of its own: nothing of it is in the binary or its go.mod.
+bin/helm3: bin/helm%: test/helm/go.mod test/helm/go.sum
 	cd test/helm && $(GO) build -ldflags '-s -w' -o ../../$@ helm.sh/helm/v$*/cmd/helm
 
 # The ACME server of the tests, too.

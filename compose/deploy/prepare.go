@@ -59,7 +59,7 @@ func (c Client) Survey(ctx context.Context, model *types.Project, progress io.Wr
 		Local: c.LocalPeer, Podman: c.Podman, Progress: progress,
 	}
 	if u := c.Unattended; u != nil {
-		o.Peers, o.Files, o.Login = u.Admin, unpackedFiles{os.DirFS("/")}, u.Login
+		o.Peers, o.Unasked, o.Files, o.Login = u.Admin, u.Admin == nil, unpackedFiles{os.DirFS("/")}, u.Login
 	}
 	return survey.Take(ctx, model, o)
 }

@@ -31,8 +31,10 @@ type Options struct {
 	// Progress gets the output of pulls and builds; nil: nobody.
 	Progress io.Writer
 
-	// Peers, if not nil, asks the peers in place of Config. Files and Login, if not nil, replace this machine's.
-	Peers *facts.Client
+	// Peers, if not nil, asks the peers in place of Config. With Unasked, nobody does.
+	Peers   *facts.Client
+	Unasked bool
+	// Files and Login, if not nil, replace this machine's.
 	Files fs.FS
 	Login func(repository string) ([]byte, error)
 }
@@ -75,7 +77,7 @@ func Take(ctx context.Context, project *types.Project, o Options) (*Survey, erro
 	if o.Peers != nil {
 		return take(ctx, project, o, api, o.Peers)
 	}
-	if o.Config.Impersonate.UserName != "" { // /rookery/v1 would act with the caller's own rights
+	if o.Unasked || o.Config.Impersonate.UserName != "" { // /rookery/v1 would act with the caller's own rights
 		return take(ctx, project, o, api, nil)
 	}
 	return take(ctx, project, o, api, &facts.Client{Base: base.String(), HTTP: client})

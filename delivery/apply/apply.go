@@ -123,6 +123,9 @@ type pass struct {
 	// since is when the phase of the update began; zero without one. What failed earlier is not its failure.
 	since time.Time
 
+	// declared are the objects of the revision that is read, but for those of Compose projects.
+	declared map[delivery.Item]*object
+
 	sources     memo[[]delivery.Source]
 	autoscalers memo[[]delivery.Item]
 	holders     memo[map[string]delivery.Item]

@@ -30,7 +30,7 @@ import (
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
-const patience = 2 * time.Minute
+const patience = time.Minute
 
 // server is the real API with the real controllers, shared by all tests. Its one node is played by agent.
 var (
@@ -85,6 +85,7 @@ func startCluster(ctx context.Context) error {
 			Tokens: keys.Generator(serviceaccount.LegacyIssuer),
 		}))
 	}()
+	go func() { panic(server.RunDefinitions(ctx)) }()
 	go agent(ctx)
 	a, err := New(Config{REST: config, Source: &delivery.Source{}})
 	if err != nil {

@@ -116,7 +116,8 @@ func (c *helmClient) Update(_, target kube.ResourceList, _ ...kube.ClientUpdateO
 	}
 	_, err := c.drop(filter(c.before, func(item delivery.Item) bool {
 		// What holds data is an Item of its own, and is pruned when the update is good.
-		return !HoldsData(item) && !slices.ContainsFunc(objects, func(o *object) bool { return itemOf(o) == item })
+		return !HoldsData(item) && c.pruning.declared[item] == nil &&
+			!slices.ContainsFunc(objects, func(o *object) bool { return itemOf(o) == item })
 	}))
 	return &kube.Result{}, err
 }

@@ -95,7 +95,7 @@ func (h *rehearsal) pod(ctx context.Context, namespace string, fields map[string
 
 // future is an object as the revision has it, or else the cluster. It is empty if there is none that the account may read.
 func future[T any](ctx context.Context, h *rehearsal, item delivery.Item) (_ *T, err error) {
-	o := h.has[item]
+	o := h.declared[item]
 	if o == nil && item.Name != "" {
 		if o, err = h.get(ctx, item); err != nil && !apierrors.IsForbidden(err) {
 			return nil, h.about(item, err)

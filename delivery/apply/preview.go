@@ -53,8 +53,6 @@ const standIn = metav1.NamespacePublic
 type rehearsal struct {
 	*pass
 	*revision
-	// has are the revision's objects.
-	has map[delivery.Item]*object
 	// lacking tells, by name, whether a namespace is one that the revision creates.
 	lacking memo[bool]
 	// redefined tells, by the name of its CustomResourceDefinition, whether the revision changes a kind.
@@ -68,13 +66,12 @@ func (a *Applier) Preview(ctx context.Context, contents *render.Contents) (*Prev
 	if err != nil {
 		return nil, err
 	}
-	h := &rehearsal{pass: p, revision: r, has: map[delivery.Item]*object{}}
+	h := &rehearsal{pass: p, revision: r}
 	everything := r.all()
 	for _, rel := range r.releases {
-		everything = append(everything, rel.hooks...)
-	}
-	for _, o := range everything {
-		h.has[itemOf(o)] = o
+		for _, hook := range rel.hooks {
+			everything, p.declared[itemOf(hook)] = append(everything, hook), hook
+		}
 	}
 	preview := &Preview{Items: r.items(contents)}
 	preview.Changes, err = h.changes(ctx, r.objects)
@@ -137,7 +134,7 @@ func (h *rehearsal) try(ctx context.Context, want *object) (trial, error) {
 func (h *rehearsal) tryNew(ctx context.Context, want *object) error {
 	namespace := want.GetNamespace()
 	lacking, err := h.lacking.get(namespace, func() (bool, error) {
-		if h.has[newItem(kindNamespace, "", namespace)] == nil && !slices.Contains(h.implied, namespace) {
+		if h.declared[newItem(kindNamespace, "", namespace)] == nil && !slices.Contains(h.implied, namespace) {
 			return false, nil
 		}
 		return h.lacksNamespace(ctx, namespace)
@@ -191,7 +188,7 @@ func (h *rehearsal) excuses(ctx context.Context, want *object, err error) (bool,
 		if role.Kind == "Role" {
 			role.Namespace = want.GetNamespace()
 		}
-		return h.has[role] != nil, nil
+		return h.declared[role] != nil, nil
 	}
 	return kindOf(want) == kindPod && lacksAccount(err), nil
 }

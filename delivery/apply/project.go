@@ -132,7 +132,7 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 		preview.Changes = append(preview.Changes, change)
 	}
 	for _, o := range objects {
-		h.has[itemOf(o)] = o
+		h.declared[itemOf(o)] = o
 	}
 	return h.addWorkloads(ctx, preview, objects, h.cfg.Logins)
 }

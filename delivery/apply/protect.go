@@ -49,7 +49,7 @@ func (x *pruning) keeps(ctx context.Context, live *object) (bool, error) {
 		return true, nil
 	}
 	withData := x.withData || x.asksToGo(live.GetAnnotations())
-	if HoldsData(itemOf(live)) && !withData {
+	if (HoldsData(itemOf(live)) || deletesClaims(live)) && !withData {
 		return true, nil
 	}
 	if held, err := x.containsOthers(ctx, live); held || err != nil {
@@ -64,6 +64,12 @@ func (x *pruning) keeps(ctx context.Context, live *object) (bool, error) {
 		holds = holds || kindOf(live) == kindNamespace && data.Namespace == live.GetName()
 	}
 	return holds, err
+}
+
+// deletesClaims is true also before the StatefulSet's controller has given its claims their owner references.
+func deletesClaims(live *object) bool {
+	return kindOf(live) == kindStatefulSet && field(live, "spec", "volumeClaimTemplates") != nil &&
+		text(live, "spec", "persistentVolumeClaimRetentionPolicy", "whenDeleted") == "Delete"
 }
 
 // needs tells whether a Source cannot go on without an object.
@@ -108,7 +114,7 @@ func (x *pruning) containsOthers(ctx context.Context, live *object) (bool, error
 }
 
 // findHolders returns, by UID, the data that has to stay and all objects whose deletion would take it along by owner
-// references, as a StatefulSet's does with the retention policy Delete. The values are the data.
+// references, as that of an operator's database does. The values are the data.
 func (x *pruning) findHolders(ctx context.Context, namespace string, withData bool) (map[string]delivery.Item, error) {
 	kinds := []string{kindClaim, kindSnapshot}
 	if namespace == "" {

@@ -193,9 +193,9 @@ func (h *rehearsal) dropped(ctx context.Context, rel *release) (all string, _ er
 		return "", err
 	}
 	x := &pruning{pass: h.pass}
-	for _, item := range filter(before, func(item delivery.Item) bool { return h.has[item] == nil }) {
+	for _, item := range filter(before, func(item delivery.Item) bool { return h.declared[item] == nil }) {
 		live, err := h.get(ctx, item)
-		if live == nil && err == nil {
+		if err == nil && (live == nil || releaseOf(live) != releaseName(rel.item)) {
 			continue
 		}
 		var keeps bool

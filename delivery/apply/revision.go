@@ -80,6 +80,10 @@ func (p *pass) read(ctx context.Context, contents *render.Contents) (*revision, 
 			r.implied = append(r.implied, o.GetNamespace())
 		}
 	}
+	p.declared = map[delivery.Item]*object{}
+	for _, o := range r.all() {
+		p.declared[itemOf(o)] = o
+	}
 	slices.Sort(r.implied)
 	r.implied = slices.Compact(r.implied)
 	return r, errors.Join(errors.Join(errs...), r.checkNames())

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,6 +33,8 @@ type site struct {
 	writes []string
 	// budget is how many writes get through before the process dies; negative: all.
 	budget int
+	// die ends the context of the dying process, if it is not nil.
+	die context.CancelFunc
 }
 
 func newSite(t *testing.T, name string, identity ...string) *site {
@@ -57,6 +60,9 @@ func (s *site) RoundTrip(r *http.Request) (*http.Response, error) {
 	dead := s.budget == 0
 	if !dead && r.Method != http.MethodGet && !r.URL.Query().Has("dryRun") && !strings.HasSuffix(r.URL.Path, "reviews") {
 		s.budget, s.writes = s.budget-1, append(s.writes, r.Method+" "+r.URL.Path)
+	}
+	if dead && s.die != nil {
+		s.die()
 	}
 	if s.mu.Unlock(); dead {
 		return nil, errors.New("killed")

@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,11 @@ func (h helm) argv(t *testing.T, line string) []string {
 	}
 	// In the host's mounts this directory has to be entered anew: Helm asks for its name.
 	enter := []string{"sh", "-c", `cd "$0" && exec "$@"`, here}
-	return append(append(enter, filepath.Join(here, "../../bin", h.program), "--namespace", h.namespace), strings.Fields(line)...)
+	program := []string{"rookery", "helm"}
+	if h.program != "helm4" {
+		program = []string{filepath.Join(here, "../../bin", h.program)}
+	}
+	return slices.Concat(enter, program, []string{"--namespace", h.namespace}, strings.Fields(line))
 }
 
 func (h helm) run(t *testing.T, line string) string {
