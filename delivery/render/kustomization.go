@@ -23,7 +23,7 @@ func (k *kustomizeFiles) kustomization(in input) ([]byte, error) {
 	dir := path.Dir(in.name)
 	spec, err := k.parseKustomization(in, dir)
 	if err == nil {
-		err = cmp.Or(k.checkPaths(spec, dir), k.castGeneratorInputs(spec, dir))
+		err = cmp.Or(k.checkPaths(spec, dir), k.prepareGenerators(spec, dir))
 	}
 	if err == nil {
 		err = k.localize(spec, dir)
@@ -133,64 +133,20 @@ func (k *kustomizeFiles) checkPaths(spec *types.Kustomization, dir string) error
 		if entry == "" || isInline(entry) && !remote.MatchString(entry) {
 			continue
 		}
-		if err := k.cast(dir, entry, yamlRole); err != nil {
+		if remote.MatchString(entry) {
+			return errOnlyResources
+		} else if _, isDir, err := k.locate(dir, entry); err != nil {
 			return err
+		} else if isDir {
+			return fmt.Errorf("%s is a directory, which only resources and components can be: list its files", entry)
 		}
 	}
 	return nil
 }
 
-func (k *kustomizeFiles) castGeneratorInputs(spec *types.Kustomization, dir string) error {
-	var sources []types.KvPairSources
-	for _, generator := range spec.ConfigMapGenerator {
-		sources = append(sources, generator.KvPairSources)
-	}
-	for _, generator := range spec.SecretGenerator {
-		sources = append(sources, generator.KvPairSources)
-	}
-	var errs []error
-	for _, source := range sources {
-		for i, entry := range source.FileSources {
-			key, file, hasKey := strings.Cut(entry, "=")
-			if !hasKey {
-				key, file = "file", entry
-			}
-			if k.unknown(file) {
-				k.useAlternatives(path.Join(dir, file))
-				source.FileSources[i] = fmt.Sprintf("%s%d=%s", key, i, k.generate(dir, nil))
-			} else {
-				errs = append(errs, k.cast(dir, file, textRole))
-			}
-		}
-		for i, file := range source.EnvSources {
-			if k.unknown(file) {
-				k.useAlternatives(path.Join(dir, file))
-				source.EnvSources[i] = k.generate(dir, nil)
-			} else {
-				errs = append(errs, k.cast(dir, file, envRole))
-			}
-		}
-	}
-	return cmp.Or(errs...)
-}
-
-// cast checks that a file is among the source's, and notes its role.
-func (k *kustomizeFiles) cast(dir, entry string, as role) error {
-	if remote.MatchString(entry) && !k.has(path.Join(dir, entry)) || remoteURL.MatchString(entry) {
-		return errOnlyResources
-	}
-	real, isDir, err := k.locate(dir, entry)
-	if err != nil {
-		return err
-	} else if isDir {
-		return fmt.Errorf("%s is a directory, which only resources and components can be: list its files", entry)
-	}
-	k.roles[real] = as
-	return nil
-}
-
+// locate finds an entry of a kustomization among the source's files.
 func (k *kustomizeFiles) locate(dir, entry string) (real string, isDir bool, _ error) {
-	if path.IsAbs(entry) {
+	if path.IsAbs(entry) || strings.Contains(entry, generatedPrefix) {
 		return "", false, fmt.Errorf("%s %w", entry, errOutside)
 	} else if k.unknown(entry) {
 		return "", false, fmt.Errorf("%s depends on a variable, so it cannot be built for every site: give it a value", entry)
@@ -226,9 +182,11 @@ func (k *kustomizeFiles) localize(spec *types.Kustomization, dir string) error {
 	return nil
 }
 
+const generatedPrefix = ".rookery-generated-"
+
 // generate makes a file for Kustomize alone, and returns its name in the directory.
 func (k *kustomizeFiles) generate(dir string, content []byte) string {
-	name := fmt.Sprintf(".generated-%d.yaml", len(k.generated))
+	name := fmt.Sprintf("%s%d.yaml", generatedPrefix, len(k.generated))
 	k.generated[path.Join(dir, name)] = content
 	return name
 }

@@ -32,9 +32,7 @@ func (u *unit) buildKustomization(ctx context.Context) error {
 		_, err := u.read(u.file) // without it, its directory would be walked
 		return err
 	}
-	files := &kustomizeFiles{
-		FileSystem: filesys.MakeFsInMemory(), unit: u, ctx: ctx, roles: map[string]role{}, generated: map[string][]byte{},
-	}
+	files := &kustomizeFiles{FileSystem: filesys.MakeFsInMemory(), unit: u, ctx: ctx, generated: map[string][]byte{}}
 	built, err := files.run(u.absolute(path.Dir(u.file)))
 	if files.failure != nil { // the library would bury it, or take a broken kustomization for none
 		return files.failure
@@ -81,19 +79,9 @@ type kustomizeFiles struct {
 	filesys.FileSystem
 	*unit
 	ctx       context.Context
-	roles     map[string]role   // by real path
 	generated map[string][]byte // files that only Kustomize sees
 	failure   error
 }
-
-// role is what a file is to the kustomization that has last named it.
-type role int
-
-const (
-	yamlRole role = iota
-	textRole      // of a generator's files
-	envRole       // of a generator's envs
-)
 
 func (k *kustomizeFiles) run(dir string) (built resmap.ResMap, err error) {
 	kustomizeSchema.Lock()
@@ -123,7 +111,7 @@ func (k *kustomizeFiles) ReadFile(absolute string) ([]byte, error) {
 	if content, is := k.generated[name]; is {
 		return content, nil
 	}
-	real, info, err := k.resolve(name)
+	_, info, err := k.resolve(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	} else if err == nil && info.IsDir() {
@@ -131,7 +119,7 @@ func (k *kustomizeFiles) ReadFile(absolute string) ([]byte, error) {
 	}
 	var content []byte
 	if err == nil {
-		content, err = k.prepare(name, k.roles[real])
+		content, err = k.prepare(name)
 	}
 	if k.failure == nil {
 		k.failure = err
@@ -139,13 +127,11 @@ func (k *kustomizeFiles) ReadFile(absolute string) ([]byte, error) {
 	return content, err
 }
 
-func (k *kustomizeFiles) prepare(name string, as role) ([]byte, error) {
+func (k *kustomizeFiles) prepare(name string) ([]byte, error) {
 	in, err := k.load(name)
 	switch {
 	case err != nil:
 		return nil, err
-	case as == textRole, as == envRole:
-		return k.generatorInput(in, as)
 	case slices.Contains(konfig.RecognizedKustomizationFileNames(), path.Base(name)):
 		return k.kustomization(in)
 	}
@@ -207,28 +193,4 @@ func namesURL(value any, key string, inBuiltin bool) (found bool) {
 		}
 	}
 	return found
-}
-
-// generatorInput fills in variables as text, which becomes one value of a ConfigMap or Secret, or one for each line.
-func (k *kustomizeFiles) generatorInput(in input, as role) ([]byte, error) {
-	if in.locked {
-		return nil, nil
-	} else if as == envRole {
-		in.content = document.Text(in.content)
-	}
-	var content []byte
-	for i, line := range slices.Collect(bytes.Lines(in.content)) {
-		if as == envRole && bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
-			continue
-		}
-		expanded, err := k.expand(string(line))
-		if err == nil && as == envRole && strings.Count(expanded, "\n") != bytes.Count(line, []byte("\n")) {
-			err = errors.New("a variable has several lines, which an env file cannot hold: use literals")
-		}
-		if err != nil {
-			return nil, fmt.Errorf("%s: line %d: %w", in.name, i+1, err)
-		}
-		content = append(content, expanded...)
-	}
-	return content, nil
 }

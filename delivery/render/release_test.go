@@ -103,6 +103,11 @@ func TestDownloadsRenderAgainWithoutTheServer(t *testing.T) {
 		{name: "offline", files: files{"r.yaml": release("1.0.0")}, fails: "is not among the files of this revision"},
 		{name: "a generator's URL", options: online, fails: "only resources and components can be URLs",
 			files: files{"kustomization.yaml": "configMapGenerator: [{name: a, files: ['a=" + url + "/all.yaml']}]"}},
+		{name: "a base that is also a generator's input", options: online, fails: "only resources and components can be URLs",
+			files: files{
+				"kustomization.yaml":   "resources: [b]\nconfigMapGenerator: [{name: a, files: [b/kustomization.yaml]}]",
+				"b/kustomization.yaml": "configMapGenerator: [{name: b, files: ['" + url + "/all.yaml']}]",
+			}},
 		{name: "a transformer's URL", options: online, fails: "only resources and components can be URLs", files: files{
 			"kustomization.yaml": "transformers: [t.yaml]",
 			"t.yaml":             "apiVersion: builtin\nkind: PatchTransformer\nmetadata: {name: a}\npath: " + url + "/all.yaml",
