@@ -54,6 +54,7 @@ type run struct {
 func Run(ctx context.Context, site Site, source *delivery.Source, memo *Memo, log *slog.Logger) (again time.Duration, _ error) {
 	r := &run{Site: site, source: source, status: &source.Status, memo: memo, log: log}
 	r.saved = r.text()
+	plan.Clear(r.status, delivery.StepRun) // a run that gets as far as saving has disproved it
 	steps := map[plan.Action]func(context.Context) error{
 		plan.Answer: r.answer, plan.Fetch: r.fetch, plan.Pull: r.pull, plan.Begin: r.begin, plan.Prepare: r.prepare,
 		plan.Apply: r.apply, plan.Watch: r.watch, plan.Restore: r.restore, plan.Revert: r.revert, plan.Mend: r.mend,

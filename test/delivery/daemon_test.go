@@ -28,6 +28,11 @@ func TestDirectoryOfAnotherPeer(t *testing.T) {
 	shows("rookery -n directory get configmap settings -o yaml", "colour: blue")
 	shows("rookery -n kube-system get source directory", "True", "UpToDate")
 
+	// What the daemon reports of runs that died is taken back by one that works.
+	cluster.Sh(t, "h1", `rookery -n kube-system patch source directory --subresource status --type merge `+
+		`-p {"status":{"failures":[{"step":"Run","message":"killed","since":null}]}}`)
+	s.await("the end of the failure", func(status delivery.Status) bool { return len(status.Failures) == 0 })
+
 	if err := os.Rename(dir, dir+".unmounted"); err != nil {
 		t.Fatal(err)
 	}
