@@ -80,8 +80,8 @@ func endure(t *testing.T, seed uint64) {
 	}
 }
 
-// workloads are two pods of StatefulSets, one of them with a volume, and one of a Deployment with a volume.
-func workloads() []*corev1.Pod {
+// fencedPods are two pods of StatefulSets, one of them with a volume, and one of a Deployment with a volume.
+func fencedPods() []*corev1.Pod {
 	pod := func(name, owner, claim string) *corev1.Pod {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "default", OwnerReferences: []metav1.OwnerReference{{Kind: owner, Controller: ptr.To(true)}}}}
 		if claim != "" {
@@ -100,7 +100,7 @@ func newWorld(seed uint64) *world {
 		w.tell("%s: has a clock that runs %.3f s in a second", m.name, m.rate)
 		w.machines = append(w.machines, m)
 	}
-	for _, pod := range workloads() {
+	for _, pod := range fencedPods() {
 		for _, v := range pod.Spec.Volumes {
 			claim := claimOf(v.PersistentVolumeClaim.ClaimName)
 			pv, err := volume.Provision(claim, volume.Classes()[0], w.machines[w.chance(claim.Name, 3)].name, nil)
@@ -153,7 +153,7 @@ func (w *world) fail(format string, args ...any) {
 func (w *world) missing(lost *machine) (names []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, pod := range workloads() {
+	for _, pod := range fencedPods() {
 		if !slices.ContainsFunc(w.holds, func(h *hold) bool { return h.on != lost && strings.HasPrefix(h.pod.Name, pod.Name) }) {
 			names = append(names, pod.Name)
 		}

@@ -109,7 +109,7 @@ func (m *machine) lead(ctx context.Context, term int) {
 		writer: client, claims: corelisters.NewPersistentVolumeClaimLister(claims), volumes: corelisters.NewPersistentVolumeLister(volumes),
 		events: &record.FakeRecorder{}, owed: map[string]bool{}, told: map[string]lifecycle.Event{},
 	}
-	for _, pod := range workloads() {
+	for _, pod := range fencedPods() {
 		for _, v := range pod.Spec.Volumes {
 			_ = claims.Add(claimOf(v.PersistentVolumeClaim.ClaimName)) // it has a name
 		}
@@ -187,7 +187,7 @@ func (m *machine) schedule(next *state, dead map[string]time.Time) {
 		set := pod.OwnerReferences[0].Kind == "StatefulSet"
 		there[strings.TrimRight(name, ".0123456789")] = there[strings.TrimRight(name, ".0123456789")] || set || pod.DeletionTimestamp == nil
 	}
-	for _, pod := range workloads() {
+	for _, pod := range fencedPods() {
 		if there[strings.TrimRight(pod.Name, ".0123456789")] || len(alive) == 0 {
 			continue
 		}

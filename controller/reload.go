@@ -164,7 +164,7 @@ func (r *reloader) look(ctx context.Context, w workload) ([]byte, error) {
 		objects = append(objects, some...)
 	}
 	var was reload.Baseline
-	if stored != nil && json.Unmarshal(stored, &was) != nil {
+	if len(stored) > 0 && json.Unmarshal(stored, &was) != nil {
 		r.logger.Warn("baseline cannot be read, taking a new one", "workload", w.String())
 	}
 	revision, _ := r.restarted.LoadOrStore(uid, int64(0))
@@ -194,7 +194,7 @@ func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Dura
 	}
 	patch := fmt.Appendf(nil, `{"metadata":{"resourceVersion":%q},"spec":{"template":{"metadata":{"annotations":{%q:%q}}}}}`,
 		w.GetResourceVersion(), reload.Annotation, stamp)
-	if err := w.patch(ctx, r.writer, types.MergePatchType, patch, "rookery-reloader"); err != nil {
+	if err := w.patch(ctx, r.writer, types.MergePatchType, patch, reload.Manager); err != nil {
 		return false, err
 	}
 	delete(r.noticed, w.GetUID())

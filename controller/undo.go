@@ -232,16 +232,17 @@ func (u *undoer) failureOf(cp *checkpoint.Checkpoint, w workload, pods []*corev1
 	} else if why := rollout.StatefulFailure(own, time.Now()); why != "" {
 		return why
 	}
+	if !slices.ContainsFunc(own, func(pod *corev1.Pod) bool { return isGated(pod) }) { // by a dependency
+		return ""
+	}
 	for _, name := range cp.Status.Outcome.Jobs {
 		job, err := u.jobs.Jobs(cp.Namespace).Get(name)
-		if err == nil && jobutil.IsJobFinished(job) && !jobutil.IsJobSucceeded(job) && slices.ContainsFunc(own, awaitsDependency) {
+		if err == nil && jobutil.IsJobFinished(job) && !jobutil.IsJobSucceeded(job) {
 			return "it does not start, and the Job " + name + " has failed"
 		}
 	}
 	return ""
 }
-
-func awaitsDependency(pod *corev1.Pod) bool { return isGated(pod) }
 
 // decides tells whether a workload's automatic rollback has to wait, because the data may have to go back first.
 func (a *checkpointAccess) decides(ctx context.Context, w workload) bool {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+	clientretry "k8s.io/client-go/util/retry"
 	jobutil "k8s.io/kubernetes/pkg/controller/job/util"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
@@ -36,11 +38,12 @@ func (u *undoer) undo(ctx context.Context, cached *checkpoint.Checkpoint) error 
 	}
 	request, answer := cp.Spec.Undo, cp.Status.Restore
 	undone := &checkpoint.Undone{ID: request.ID, At: metav1.Now()}
-	withData := cp.Spec.Restore != nil && cp.Spec.Restore.ID == request.ID
+	asked := cp.Spec.Restore != nil && cp.Spec.Restore.ID == request.ID && !cp.Spec.Restore.Release
 	answered := answer != nil && answer.ID == request.ID
+	withData := request.Reason == "" || answered || cp.Spec.Restore != nil && cp.Spec.Restore.ID == request.ID
 	switch {
 	case !withData || cp.Status.Phase == checkpoint.Held || cp.Status.Phase == checkpoint.Released:
-	case cp.Status.Phase == checkpoint.Restoring, cp.Status.Phase == checkpoint.Taken && !answered && !cp.Spec.Restore.Release:
+	case cp.Status.Phase == checkpoint.Restoring, cp.Status.Phase == checkpoint.Taken && asked && !answered:
 		return nil
 	case !answered:
 		undone.Refused = "the restore was withdrawn, or the Checkpoint has no data"
@@ -52,13 +55,24 @@ func (u *undoer) undo(ctx context.Context, cached *checkpoint.Checkpoint) error 
 			return err
 		}
 	}
-	cp.Status.Outcome.Undone = undone
-	if _, err := u.checkpoints.UpdateStatus(ctx, cp); err != nil {
+	if err := u.answer(ctx, cp.Ref(), undone); err != nil {
 		return err
 	}
 	u.env.logger.Info("update is undone", "checkpoint", cp.Ref().String(), "reason", request.Reason, "data", cp.Restored(),
 		"refused", undone.Refused)
 	return nil
+}
+
+// answer outlasts conflicts, because a second pass would find nothing to take back, and so have nothing to report.
+func (u *undoer) answer(ctx context.Context, ref checkpoint.Ref, undone *checkpoint.Undone) error {
+	return clientretry.RetryOnConflict(clientretry.DefaultRetry, func() error {
+		cp, err := u.checkpoints.Get(ctx, ref)
+		if err == nil {
+			cp.Status.Outcome.Undone = undone
+			_, err = u.checkpoints.UpdateStatus(ctx, cp)
+		}
+		return err
+	})
 }
 
 func (u *undoer) takeBack(ctx context.Context, cp *checkpoint.Checkpoint, undone *checkpoint.Undone) error {
@@ -73,7 +87,7 @@ func (u *undoer) takeBack(ctx context.Context, cp *checkpoint.Checkpoint, undone
 		if !cp.Restored() && (step.To == nil || !undoesItself(w)) { // without the data, the others have no reason to
 			continue
 		}
-		did, err := u.carryOut(ctx, w, step, cp.Spec.Undo.Reason)
+		did, err := u.carryOut(ctx, w, step, strings.TrimPrefix(cp.Spec.Undo.Reason, step.Kind+" "+step.Name+": "))
 		if refusedForGood(err) {
 			undone.Left = append(undone.Left, fmt.Sprintf("%s/%s: %.300v", step.Kind, step.Name, err))
 			continue

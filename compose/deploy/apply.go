@@ -12,6 +12,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 	"k8s.io/client-go/util/csaupgrade"
 	"k8s.io/client-go/util/retry"
+
+	"github.com/rundigitalplatform/rookery/rollout/reload"
 )
 
 // apply is a server-side apply that wins conflicts: the Compose file says what is to be.
@@ -60,6 +62,7 @@ func templateEditors(o *object) (managers []string) {
 			} `json:"f:spec"`
 		}
 		if entry.Operation != metav1.ManagedFieldsOperationUpdate || entry.Subresource != "" || entry.FieldsV1 == nil ||
+			entry.Manager == reload.Manager ||
 			json.Unmarshal([]byte(jsonOf(entry.FieldsV1)), &fields) != nil {
 			continue
 		}

@@ -12,8 +12,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// Annotation of a pod template is changed to restart the workload.
-const Annotation = "rookery.io/reloaded"
+const (
+	// Annotation of a pod template is changed to restart the workload.
+	Annotation = "rookery.io/reloaded"
+	// Manager is the field manager that does it.
+	Manager = "rookery-reloader"
+)
 
 // Object is all that is kept in memory of a ConfigMap or Secret.
 type Object struct {

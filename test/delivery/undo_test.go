@@ -6,7 +6,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
@@ -87,7 +86,7 @@ func (a application) run(args ...string) string {
 
 func (a application) shows(line string, want ...string) {
 	a.t.Helper()
-	labtest.Shows(a.t, cluster.Lab, 2*labtest.Patience+time.Minute, "h1", line, want...)
+	labtest.Shows(a.t, cluster.Lab, labtest.Patience, "h1", line, want...)
 }
 
 // has waits until a pod runs that finds this in its file.
@@ -134,7 +133,11 @@ func TestAutomaticUndoWithData(t *testing.T) {
 			a.update(ruinousVersion)
 			a.shows(a.line("get checkpoints"), "Released")
 			a.has("precious")
-			a.shows("rookery status || true", "Checkpoint "+a.namespace, "was restored", "has crashed 3 times")
+			labtest.Eventually(t, labtest.Patience, func() error {
+				_, err := cluster.Run(t.Context(), "h1", "sh", "-c",
+					"rookery status | grep 'Checkpoint "+a.namespace+"/.* was restored.* has crashed'")
+				return err
+			})
 			contains(t, cluster.Must(t, "h1", "rookery", "volumes", "kept", "-A"), a.namespace)
 
 			if kind == "Deployment" {
