@@ -69,7 +69,7 @@ func (s *set) goBack(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		status.Phase, status.Message, status.Restore = checkpoint.Held, "", &answer
 	})
 	if err == nil {
-		message := "The claims " + claimsOf(cp.Status.Volumes) + " have the data from before the update again"
+		message := "These claims have the data from before the update again: " + claimsOf(cp.Status.Volumes)
 		if len(kept) > 0 {
 			message += ". What they had is kept as " + strings.Join(kept, ", ") + ": `rookery volumes kept`"
 		}
@@ -176,7 +176,7 @@ func (s *set) confirm(ctx context.Context, t *target) error {
 	if err != nil {
 		return notNow("peer %s, which has claim %s, does not answer", t.record.Primary(), t.Claim)
 	}
-	if head := report.Heads[t.record.Name]; head.Snapshot == "" || !t.record.Recent(head) || head.Epoch == 0 && head.Snapshot != t.ID {
+	if head := report.Heads[t.record.Name]; !t.record.Recent(head) || head.Epoch == 0 && head.Snapshot != t.ID {
 		return notNow("claim %s is not back yet", t.Claim)
 	}
 	return nil
@@ -211,7 +211,7 @@ func (s *set) abandon(ctx context.Context, cp *checkpoint.Checkpoint) error {
 			return fmt.Errorf("withdraw the restore of volume %s: %w", v.Name, err)
 		}
 	}
-	s.tell(cp, corev1.EventTypeWarning, "RestoreAbandoned", "The Checkpoint was deleted while "+cp.Status.Message+
-		". Some claims may be back and others not: `rookery volumes kept` lists what was replaced")
+	s.tell(cp, corev1.EventTypeWarning, "RestoreAbandoned", "The Checkpoint was deleted during its restore ("+cp.Status.Message+
+		"). Some claims may be back and others not: `rookery volumes kept` lists what was replaced")
 	return s.unprotect(ctx, cp)
 }

@@ -159,7 +159,7 @@ func (s *set) settle(ctx context.Context, pending []*checkpoint.Checkpoint) erro
 		if len(cp.Status.Volumes) == 0 {
 			continue
 		}
-		message := "The claims " + claimsOf(cp.Status.Volumes) + " are snapshotted"
+		message := "These claims are snapshotted: " + claimsOf(cp.Status.Volumes)
 		if len(cp.Status.Uncovered) > 0 {
 			message += ". Not covered, since they are not replicated: " + strings.Join(cp.Status.Uncovered, ", ")
 		}
