@@ -126,7 +126,11 @@ func (f following) atRest(ctx context.Context) ([]figure, error) {
 func (f following) reach(ctx context.Context, commit string) error {
 	_, err := f.lab.Run(ctx, "h1", "rookery", "-n", delivery.SiteNamespace, "wait", "source/"+syncName, "--timeout=3m",
 		"--for=jsonpath={.status.current.id}="+commit)
-	return err
+	if err != nil {
+		state, unknown := f.lab.Run(ctx, "h1", "rookery", "sync", "show", syncName)
+		return errors.Join(fmt.Errorf("%w%s", err, state), unknown)
+	}
+	return nil
 }
 
 // timePushes pushes just after the repository was asked, which is the worst moment.
