@@ -10,6 +10,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// ImageDigestsAnnotation of a pod template has the digest of each image that was updated within its tag, as a JSON
+// object. Whoever writes templates leaves it as it is.
+const ImageDigestsAnnotation = "rookery.io/image-digests"
+
 // Of is the kind and name of a pod's Deployment, else of its controller, else "Pod" and its own name. A Deployment
 // shows in the name of its ReplicaSet, which ends in the pod's template hash. Whether a Job is a CronJob's does not
 // show in the pod, and is left to the caller.

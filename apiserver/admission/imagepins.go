@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"cmp"
 	"context"
 	"io"
 
@@ -41,7 +40,14 @@ func (p *imagePins) Admit(ctx context.Context, a admission.Attributes, _ admissi
 	}
 	for _, list := range [][]core.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
 		for i := range list {
-			list[i].Image = cmp.Or(images[list[i].Image], list[i].Image)
+			c := &list[i]
+			if images[c.Image] == "" {
+				continue
+			}
+			// A digest cannot move, and after an undo the registry may have deleted it.
+			if c.Image = images[c.Image]; c.ImagePullPolicy == core.PullAlways {
+				c.ImagePullPolicy = core.PullIfNotPresent
+			}
 		}
 	}
 	return nil

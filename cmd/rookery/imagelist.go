@@ -60,8 +60,9 @@ func printImages(out io.Writer, list admin.ImageList) error {
 		notes = append(notes, fmt.Sprintf("The images of %s are not shown: %s", peer, list.Silent[peer]))
 	}
 	for _, n := range list.Newer {
+		tagged, _, _ := strings.Cut(n.Ref, "@")
 		notes = append(notes, fmt.Sprintf("%s of %s has a newer image, %.19s: %s",
-			n.Ref, n.Workload, n.Digest, cmp.Or(n.Waits, "the annotation rookery.io/image-updates takes it")))
+			tagged, n.Workload, n.Digest, cmp.Or(n.Waits, "the annotation rookery.io/image-updates takes it")))
 	}
 	if len(notes) > 0 {
 		fmt.Fprintln(w)

@@ -49,16 +49,14 @@ func (u *upgrade) write(ctx context.Context, c *change) error {
 	return nil
 }
 
-// templateEditors are those who have written to a workload's template beside `up`, other than to restart it: a
+// templateEditors are those who have written to a workload's template beside `up`, other than what is [inherited]: a
 // rollback, `stop`, `rookery edit`. An apply alone would leave what they have added, such as a variable that a rollback
 // has brought back and the file no longer has.
 func templateEditors(o *object) (managers []string) {
-	const restartOnly = `{"f:metadata":{"f:annotations":{"f:` + restartedAnnotation + `":{}}}}`
-	const restartFirst = `{"f:metadata":{"f:annotations":{".":{},"f:` + restartedAnnotation + `":{}}}}`
 	for _, entry := range o.GetManagedFields() {
 		var fields struct {
 			Spec struct {
-				Template any `json:"f:template"`
+				Template map[string]map[string]any `json:"f:template"`
 			} `json:"f:spec"`
 		}
 		if entry.Operation != metav1.ManagedFieldsOperationUpdate || entry.Subresource != "" || entry.FieldsV1 == nil ||
@@ -66,7 +64,12 @@ func templateEditors(o *object) (managers []string) {
 			json.Unmarshal([]byte(jsonOf(entry.FieldsV1)), &fields) != nil {
 			continue
 		}
-		if !slices.Contains([]string{"null", restartOnly, restartFirst}, jsonOf(fields.Spec.Template)) {
+		annotations, _ := fields.Spec.Template["f:metadata"]["f:annotations"].(map[string]any)
+		for _, name := range inherited() {
+			delete(annotations, "f:"+name)
+		}
+		harmless := []string{"null", `{"f:metadata":{"f:annotations":{}}}`, `{"f:metadata":{"f:annotations":{".":{}}}}`}
+		if !slices.Contains(harmless, jsonOf(fields.Spec.Template)) {
 			managers = append(managers, entry.Manager)
 		}
 	}

@@ -5,6 +5,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 // action is what `up` does with an object.
@@ -41,13 +43,21 @@ func templatePath(fields ...string) []string { return append([]string{"spec", "t
 
 func restartedPath() []string { return templatePath("metadata", "annotations", restartedAnnotation) }
 
-// inherit keeps the time of a workload's last restart, so that the plan does not restart it again.
+// inherited are the annotations of a template that others write: the time of the last restart, and newer images.
+func inherited() []string { return []string{restartedAnnotation, workloads.ImageDigestsAnnotation} }
+
+// inherit keeps these, so that the plan neither restarts a workload again nor returns it to an older image.
 func (c *change) inherit() error {
 	if kind := c.want.GetKind(); c.live == nil || kind != kindDeployment && kind != kindDaemonSet {
 		return nil
 	}
-	if value := field(c.live, restartedPath()...); value != nil {
-		return unstructured.SetNestedField(c.want.Object, value, restartedPath()...)
+	for _, name := range inherited() {
+		path := templatePath("metadata", "annotations", name)
+		if value := field(c.live, path...); value != nil {
+			if err := unstructured.SetNestedField(c.want.Object, value, path...); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -89,10 +89,15 @@ func TestUpUndoesEditsButNotRestarts(t *testing.T) {
 	edit(`{"spec": {"template": {"metadata": {"annotations": {"` + restartedAnnotation + `": "now"}}}}}`)
 	u.must(u.up(file, UpOptions{}))
 	u.wantNoWrites()
+	edit(`{"spec": {"template": {"metadata": {"annotations": {"rookery.io/image-digests": "{}"}}}}}`)
+	u.must(u.up(file, UpOptions{}))
+	u.wantNoWrites()
 	edit(`{"spec": {"template": {"spec": {"containers": [{"name": "a", "env": [{"name": "STRAY", "value": "1"}]}]}}}}`)
 	u.must(u.up(file, UpOptions{}))
 	if template := jsonOf(u.look().running("a").template); strings.Contains(template, "STRAY") {
 		t.Errorf("a variable that the file lacks has stayed: %s", template)
+	} else if !strings.Contains(template, "image-digests") {
+		t.Errorf("a newer image was undone: %s", template)
 	}
 	u.must(u.up(file, UpOptions{}))
 	u.wantNoWrites()

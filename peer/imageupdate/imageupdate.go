@@ -22,13 +22,14 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/window"
+	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 const (
 	// Annotation of a Deployment, StatefulSet or DaemonSet asks for newer images: "always", or in a window.
 	Annotation = "rookery.io/image-updates"
-	// DigestsAnnotation of a pod template has the digest for each updated image, as a JSON object.
-	DigestsAnnotation = "rookery.io/image-digests"
+	// DigestsAnnotation is what an update changes.
+	DigestsAnnotation = workloads.ImageDigestsAnnotation
 )
 
 // CheckAnnotation says what is wrong with the value of [Annotation]. It is nil for other keys.
