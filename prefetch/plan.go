@@ -115,10 +115,11 @@ func (n *need) rank(node *corev1.Node) int {
 		return strings.HasPrefix(t.Key, "node.kubernetes.io/")
 	})
 	named := func(name string) bool { return name == n.Ref || strings.HasSuffix(name, "/"+n.Ref) }
+	isIt := func(i corev1.ContainerImage) bool { return slices.ContainsFunc(i.Names, named) }
 	switch {
 	case !suits(&steady):
 		return unsuited
-	case slices.ContainsFunc(node.Status.Images, func(i corev1.ContainerImage) bool { return slices.ContainsFunc(i.Names, named) }):
+	case slices.ContainsFunc(node.Status.Images, isIt):
 		return hasImage
 	case suits(node):
 		return suitsNow

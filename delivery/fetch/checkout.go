@@ -24,7 +24,9 @@ var errObject = errors.New("a Git object cannot be read")
 const lfsPointer = "version https://git-lfs.github.com/spec/"
 
 // checkOut verifies a target, and only then writes its files.
-func checkOut(ctx context.Context, objects storer.EncodedObjectStorer, t target, keys keyring, into *tree) (delivery.Version, error) {
+func checkOut(
+	ctx context.Context, objects storer.EncodedObjectStorer, t target, keys keyring, into *tree,
+) (delivery.Version, error) {
 	version := delivery.Version{ID: t.commit.String(), Name: t.commit.String()[:7]}
 	if t.label != "" {
 		version.Name = t.label + "@" + version.Name

@@ -58,7 +58,9 @@ func (a *artifact) signer(ctx context.Context, signed ocispec.Descriptor, keys k
 }
 
 // signerIn looks for a good signature in a manifest, which may be missing, and counts those that it has seen.
-func (a *artifact) signerIn(ctx context.Context, reference string, signed digest.Digest, keys keyring) (name string, seen int, err error) {
+func (a *artifact) signerIn(
+	ctx context.Context, reference string, signed digest.Digest, keys keyring,
+) (name string, seen int, err error) {
 	_, manifest, err := a.manifest(ctx, reference)
 	if errors.Is(err, errdef.ErrNotFound) {
 		return "", 0, nil
@@ -115,10 +117,10 @@ func (keys keyring) verifyBundle(text []byte, signed digest.Digest) string {
 		PredicateType string
 		Subject       []subject
 	}
+	isSigned := func(s subject) bool { return s.Digest[signed.Algorithm()] == signed.Encoded() }
 	envelope := &bundle.DSSEEnvelope
 	if json.Unmarshal(text, &bundle) != nil || json.Unmarshal(envelope.Payload, &statement) != nil ||
-		statement.PredicateType != signPredicate ||
-		!slices.ContainsFunc(statement.Subject, func(s subject) bool { return s.Digest[signed.Algorithm()] == signed.Encoded() }) {
+		statement.PredicateType != signPredicate || !slices.ContainsFunc(statement.Subject, isSigned) {
 		return ""
 	}
 	message := fmt.Appendf(nil, "DSSEv1 %d %s %d %s",

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 
 	ocispec "github.com/opencontainers/image-spec/specs-go/v1"
@@ -109,7 +108,8 @@ func (a *artifact) files(ctx context.Context, keys keyring, into *tree) (version
 			return version, fmt.Errorf("%s is %w", version.Name, err)
 		}
 	}
-	if len(manifest.Layers) == 0 || slices.Contains([]string{ocispec.MediaTypeImageConfig, dockerConfigType}, manifest.Config.MediaType) {
+	config := manifest.Config.MediaType
+	if len(manifest.Layers) == 0 || config == ocispec.MediaTypeImageConfig || config == dockerConfigType {
 		return version, errors.New("this is a container image, an index or empty: " +
 			"push the files with `flux push artifact` or `oras push`")
 	}
@@ -150,7 +150,7 @@ func (a *artifact) unpack(ctx context.Context, layer ocispec.Descriptor, only bo
 	defer body.Close()
 	verified := content.NewVerifyReader(body, layer)
 	title := layer.Annotations[ocispec.AnnotationTitle]
-	archive := slices.ContainsFunc([]string{".tar", ".tar.gz", ".tgz"}, func(s string) bool { return strings.HasSuffix(title, s) })
+	archive := strings.HasSuffix(title, ".tar") || strings.HasSuffix(title, ".tar.gz") || strings.HasSuffix(title, ".tgz")
 	if title == "" || layer.Annotations[unpackAnnotation] == "true" || only && archive {
 		err = into.untar(verified)
 	} else {

@@ -132,7 +132,9 @@ func (l *leader) tend(ctx context.Context, w workload, own []*entry, now map[use
 }
 
 // obstacle gets the newer images, and says what else keeps a workload from them; empty if nothing does.
-func (l *leader) obstacle(ctx context.Context, clients Clients, o *object, wanted []*entry, pod *corev1.Pod, due bool) (waits string, stuck bool, err error) {
+func (l *leader) obstacle(
+	ctx context.Context, clients Clients, o *object, wanted []*entry, pod *corev1.Pod, due bool,
+) (waits string, stuck bool, err error) {
 	if err := l.fetch(ctx, clients, o, wanted, pod); err != nil {
 		return err.Error(), true, ctx.Err()
 	}
@@ -197,7 +199,8 @@ func (l *leader) update(ctx context.Context, clients Clients, o *object, wanted 
 	}
 	for _, e := range wanted {
 		e.took(e.Newer)
-		l.Log.Info("a workload is updated to a newer image", "workload", w.String(), "image", e.Ref, "from", e.Current, "to", e.Newer)
+		l.Log.Info("a workload is updated to a newer image",
+			"workload", w.String(), "image", e.Ref, "from", e.Current, "to", e.Newer)
 	}
 	return nil
 }
