@@ -29,7 +29,7 @@ func TestABundleUpdatesEveryPeer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	pod := "apiVersion: v1\nkind: Pod\nmetadata: {name: pinned}\nspec: {nodeName: h2, containers: " +
+	pod := "apiVersion: v1\nkind: Pod\nmetadata: {name: pinned}\nspec: {nodeSelector: {kubernetes.io/hostname: h2}, containers: " +
 		"[{name: a, image: '" + serveBusybox(t, c.Lab) + "', command: [sleep, '3600']}]}\n"
 	if err := errors.Join(os.Mkdir(dir+"/site", 0o755), os.WriteFile(dir+"/site/pod.yaml", []byte(pod), 0o644)); err != nil {
 		t.Fatal(err)
@@ -46,7 +46,7 @@ func TestABundleUpdatesEveryPeer(t *testing.T) {
 	sh("h2", join)
 	sh("h3", join+" --witness")
 	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery get pod pinned", "Running")
-	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery sync list", "Ready")
+	sh("h1", "rookery -n kube-system wait --for=condition=Ready --timeout=4m source/site")
 	running := func() (state string) {
 		for _, host := range hosts {
 			state += sh(host, "cat ~/rookery/rookery.pid") + " "
