@@ -32,7 +32,7 @@ spec:
     metadata: {labels: {app: web, push: "%d"}}
     spec:
       terminationGracePeriodSeconds: 1
-      containers: [{name: web, image: "localhost/hello:1"}]
+      containers: [{name: web, image: "localhost/busybox:1", command: [sleep, "100000"]}]
 `
 )
 
