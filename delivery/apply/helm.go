@@ -58,6 +58,7 @@ func (p *pass) dryRunRelease(ctx context.Context, rel *release) (*releasev1.Rele
 	return p.installOrUpgrade(ctx, cfg, rel, action.DryRunServer)
 }
 
+// installOrUpgrade leaves it to the client to end with the context: Helm would return, and go on writing the history.
 func (p *pass) installOrUpgrade(ctx context.Context, cfg *action.Configuration, rel *release,
 	dryRun action.DryRunStrategy) (*releasev1.Release, error) {
 	cfg.Capabilities = rel.capabilities
@@ -67,13 +68,13 @@ func (p *pass) installOrUpgrade(ctx context.Context, cfg *action.Configuration, 
 		i.WaitStrategy, i.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
 		i.Replace, i.SkipCRDs, i.TakeOwnership = true, true, true
 		cfg.Releases.MaxHistory = maxHistory
-		return asRelease(i.RunWithContext(ctx, cloneChart(rel.chart), rel.values))
+		return asRelease(i.RunWithContext(context.WithoutCancel(ctx), cloneChart(rel.chart), rel.values))
 	}
 	u := action.NewUpgrade(cfg)
 	u.Namespace, u.Labels, u.DryRunStrategy, u.MaxHistory = rel.item.Namespace, p.labelsFor(rel), dryRun, maxHistory
 	u.WaitStrategy, u.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
 	u.ResetValues, u.TakeOwnership, u.ServerSideApply = true, true, "true"
-	return asRelease(u.RunWithContext(ctx, rel.item.Name, cloneChart(rel.chart), rel.values))
+	return asRelease(u.RunWithContext(context.WithoutCancel(ctx), rel.item.Name, cloneChart(rel.chart), rel.values))
 }
 
 // applyRelease makes a new revision only if the chart or the values differ from the deployed one.

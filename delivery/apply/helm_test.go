@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"strings"
@@ -110,12 +111,12 @@ func TestAReleaseSurvivesAKillAfterEachWrite(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "killed")
 	v1, v2 := s.shop(""), s.shop("{image: 'web:2', extra: true}")
-	survive := func(step func() error) {
+	survive := func(step func(context.Context) error) {
 		t.Helper()
 		for budget := 1; ; budget++ {
-			s.budget = budget
-			err := step()
-			if survived := s.budget > 0; survived || budget == 50 {
+			ctx, die := context.WithCancel(t.Context())
+			s.budget, s.die = budget, die
+			if err := step(ctx); ctx.Err() == nil {
 				s.budget = -1
 				s.must(err)
 				return
@@ -123,16 +124,16 @@ func TestAReleaseSurvivesAKillAfterEachWrite(t *testing.T) {
 		}
 	}
 	for _, contents := range []*render.Contents{v1, v2} {
-		survive(func() error {
-			return s.during(delivery.Applying, func() error { return s.Apply(t.Context(), contents) })
+		survive(func(ctx context.Context) error {
+			return s.during(delivery.Applying, func() error { return s.Apply(ctx, contents) })
 		})
 		s.settled(contents)
 	}
-	survive(func() error { return s.Revert(t.Context(), v1) })
+	survive(func(ctx context.Context) error { return s.Revert(ctx, v1) })
 	s.settled(v1)
 	s.equal(s.uid(kindConfigMap, "extra"), nil)
-	survive(func() error {
-		_, err := s.Prune(t.Context(), []delivery.Item{s.item(kindRelease, "shop")}, false)
+	survive(func(ctx context.Context) error {
+		_, err := s.Prune(ctx, []delivery.Item{s.item(kindRelease, "shop")}, false)
 		return err
 	})
 	s.equal([]any{s.revisions("shop"), s.uid(kindDeployment, "web"), s.uid(kindClaim, "data") != nil}, "[[] <nil> true]")
