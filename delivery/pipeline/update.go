@@ -121,7 +121,8 @@ func (r *run) prune(ctx context.Context, revision delivery.Revision, withData bo
 		retained, err = r.Prune(ctx, r.status.Retained, withData)
 	}
 	if r.record(delivery.StepPrune, revision.Name, err) {
-		r.status.Retained = plan.Without(r.status.Retained, plan.Without(r.status.Retained, retained)) // in the same order
+		// In the same order, and then what stays of a release or a project.
+		r.status.Retained = plan.Union(plan.Without(r.status.Retained, plan.Without(r.status.Retained, retained)), retained)
 	}
 }
 
