@@ -38,6 +38,11 @@ func Resumed() bool {
 		return false
 	}
 	os.Unsetenv(restarted)
+	if socket := os.Getenv("NOTIFY_SOCKET"); filepath.IsAbs(socket) {
+		if _, err := os.Stat(socket); err != nil { // it was that of `rookery up --detach`, which has ended long ago
+			os.Unsetenv("NOTIFY_SOCKET")
+		}
+	}
 	stats, _ := filepath.Glob("/proc/[0-9]*/stat") // the pattern is valid
 	for _, path := range stats {
 		text, err := os.ReadFile(path)

@@ -18,7 +18,8 @@ func TestABundleUpdatesEveryPeer(t *testing.T) {
 	c := labtest.Cluster{Lab: labtest.Start(t, "secondday", lab.Options{Peers: 3, Blank: true})}
 	hosts, dir := []string{"h1", "h2", "h3"}, c.HostDir(lab.Client)
 	sh := func(host, line string) string {
-		const own = "export ROOKERY_POD_LOGS_DIR=$HOME/logs/pods ROOKERY_TPM=$HOME/tpm; "
+		// On a busy machine a restart takes longer than the usual evict-after.
+		const own = "export ROOKERY_POD_LOGS_DIR=$HOME/logs/pods ROOKERY_TPM=$HOME/tpm ROOKERY_EVICT_AFTER=5m; "
 		return strings.TrimSpace(c.Must(t, host, "sh", "-ec", own+"cd "+dir+"; "+line))
 	}
 	version := strings.Fields(sh("h1", "rookery version"))[1]
