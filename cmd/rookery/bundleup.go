@@ -103,7 +103,8 @@ func loadBundleImages(ctx context.Context, b apply.Bundle, cfg config, out io.Wr
 			return err
 		}
 		_, err = engine.LoadImage(ctx, archive)
-		if err := errors.Join(err, archive.Close()); err != nil {
+		archive.Close() // the engine's HTTP client may have closed it already
+		if err != nil {
 			return err
 		}
 		if len(digests) == 0 {
