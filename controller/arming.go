@@ -103,7 +103,8 @@ func mountsClaim(spec *corev1.PodSpec) bool {
 }
 
 // draft returns the Checkpoint to create, or nil.
-func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w workload, revision string) (*checkpoint.Checkpoint, error) {
+func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w workload, revision string) (
+	*checkpoint.Checkpoint, error) {
 	of := checkpoint.Workload{Namespace: w.GetNamespace(), Kind: w.kind, Name: w.GetName()}
 	history, err := admin.checkpoints.History(ctx, of)
 	if err != nil || !slices.ContainsFunc(history.Versions, func(v checkpoint.Version) bool { return v.Revision != revision }) {

@@ -89,7 +89,8 @@ type armingRevisions struct {
 	namespace string
 }
 
-func (c armingRevisions) Create(ctx context.Context, r *appsv1.ControllerRevision, o metav1.CreateOptions) (*appsv1.ControllerRevision, error) {
+func (c armingRevisions) Create(ctx context.Context, r *appsv1.ControllerRevision, o metav1.CreateOptions) (
+	*appsv1.ControllerRevision, error) {
 	if err := c.before(ctx, r); err != nil {
 		return nil, err
 	}
@@ -97,7 +98,8 @@ func (c armingRevisions) Create(ctx context.Context, r *appsv1.ControllerRevisio
 }
 
 // Update is how an earlier revision becomes the newest.
-func (c armingRevisions) Update(ctx context.Context, r *appsv1.ControllerRevision, o metav1.UpdateOptions) (*appsv1.ControllerRevision, error) {
+func (c armingRevisions) Update(ctx context.Context, r *appsv1.ControllerRevision, o metav1.UpdateOptions) (
+	*appsv1.ControllerRevision, error) {
 	if err := c.before(ctx, r); err != nil {
 		return nil, err
 	}

@@ -156,7 +156,10 @@ func (r *reloader) look(ctx context.Context, w workload) ([]byte, error) {
 		w.tell(ctx, r.writer, r.logger, corev1.EventTypeWarning, "ReloadNotPossible", "%v", wrong)
 	}
 	var objects []reload.Object
-	for _, kind := range slices.DeleteFunc([]string{reload.ConfigMap, reload.Secret}, func(k string) bool { return !rules.Need(k) }) {
+	for _, kind := range []string{reload.ConfigMap, reload.Secret} {
+		if !rules.Need(kind) {
+			continue
+		}
 		some, err := r.objects.list(ctx, watched{w.GetNamespace(), kind})
 		if err != nil {
 			return stored, err
@@ -179,7 +182,8 @@ func (r *reloader) look(ctx context.Context, w workload) ([]byte, error) {
 	return json.Marshal(next)
 }
 
-func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Duration, stamp string, changed []string) (bool, error) {
+func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Duration, stamp string, changed []string) (
+	bool, error) {
 	if r.noticed[w.GetUID()].IsZero() {
 		r.noticed[w.GetUID()] = time.Now()
 	}

@@ -99,7 +99,8 @@ func (d *dataUndo) target(c *cobra.Command, f util.Factory, args []string) (w ch
 		return w, err
 	}
 	if len(infos) != 1 {
-		return w, fmt.Errorf("--with-data takes one workload, and this names %d: the others of its update go back with it", len(infos))
+		return w, fmt.Errorf("--with-data takes one workload, and this names %d: the others of its update go back with it",
+			len(infos))
 	}
 	config, err := f.ToRESTConfig()
 	if err != nil {
@@ -109,7 +110,8 @@ func (d *dataUndo) target(c *cobra.Command, f util.Factory, args []string) (w ch
 		return w, err
 	}
 	d.checkpoints, err = checkpoint.NewClient(config)
-	return checkpoint.Workload{Namespace: infos[0].Namespace, Kind: infos[0].Mapping.GroupVersionKind.Kind, Name: infos[0].Name}, err
+	w.Namespace, w.Kind, w.Name = infos[0].Namespace, infos[0].Mapping.GroupVersionKind.Kind, infos[0].Name
+	return w, err
 }
 
 // choose finds the Checkpoint to go back to. number is that of --to-revision, or 0.

@@ -20,7 +20,8 @@ func (c comparison) undone() (all []admin.Problem) {
 		if why := rollout.StatefulTakenBack(set); why != "" && set.DeletionTimestamp == nil {
 			all = append(all, c.about("StatefulSet", set, admin.Problem{
 				ID: "undone", What: reasoned("was rolled back", why),
-				Do: fmt.Sprintf("correct that and update it again, or give the version up: `rookery -n %s annotate statefulset %s %s-`",
+				Do: fmt.Sprintf("correct that and update it again, or give the version up: "+
+					"`rookery -n %s annotate statefulset %s %s-`",
 					set.Namespace, set.Name, rollout.UndoneAnnotation),
 			}))
 		}
@@ -35,7 +36,9 @@ func (c comparison) undone() (all []admin.Problem) {
 }
 
 func (c comparison) isLast(cp *checkpoint.Checkpoint) bool {
-	near := slices.DeleteFunc(slices.Clone(c.Checkpoints), func(o *checkpoint.Checkpoint) bool { return o.Namespace != cp.Namespace })
+	near := slices.DeleteFunc(slices.Clone(c.Checkpoints), func(o *checkpoint.Checkpoint) bool {
+		return o.Namespace != cp.Namespace
+	})
 	return slices.ContainsFunc(cp.Spec.Workloads, func(w checkpoint.Workload) bool {
 		return checkpoint.Last(near, w.Kind, w.Name) == cp
 	})
@@ -62,15 +65,19 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 		return p
 	case automatic && undone.Refused == "" && cp.Status.Outcome.Started && cp.Status.Restore != nil:
 		return admin.Problem{
-			What: reasoned("could not be restored, so the old version has the data that the failed one left", cp.Status.Restore.Refused),
-			Do:   "check the application, and restore its claims from a backup if need be. Deleting the Checkpoint ends this warning",
+			What: reasoned("could not be restored, so the old version has the data that the failed one left",
+				cp.Status.Restore.Refused),
+			Do: "check the application, and restore its claims from a backup if need be. " +
+				"Deleting the Checkpoint ends this warning",
 		}
 	}
 	if name := c.rolledBack(cp); name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started {
 		return admin.Problem{
 			Severity: admin.Remark,
-			What:     "has the data of " + taken + ", from before the failed update of " + name + ", which was rolled back without it",
-			Do:       fmt.Sprintf("if the new version has damaged the data: `rookery -n %s rollout undo --with-data %s`", cp.Namespace, name),
+			What: "has the data of " + taken + ", from before the failed update of " + name +
+				", which was rolled back without it",
+			Do: fmt.Sprintf("if the new version has damaged the data: `rookery -n %s rollout undo --with-data %s`",
+				cp.Namespace, name),
 		}
 	}
 	return admin.Problem{}
