@@ -146,6 +146,8 @@ type Failure struct {
 	Revision string      `json:"revision,omitempty"`
 	Message  string      `json:"message"`
 	Since    metav1.Time `json:"since"`
+	// Final is true if the step is not tried again by itself, since that could do harm: a migration has failed.
+	Final bool `json:"final,omitempty"`
 }
 
 // Item is something that a Source manages: an object, a Helm release or a Compose project.

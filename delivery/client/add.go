@@ -12,8 +12,10 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/util/retry"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/plan"
 	"github.com/rundigitalplatform/rookery/delivery/revisions"
 )
 
@@ -151,7 +153,19 @@ func (c *Client) Change(ctx context.Context, source *delivery.Source, spec deliv
 
 // Remove deletes a Source and what Add has made for it. What the Source has applied stays.
 func (c *Client) Remove(ctx context.Context, source *delivery.Source) error {
-	if err := c.sources.Namespace(source.Namespace).Delete(ctx, source.Name, metav1.DeleteOptions{}); err != nil {
+	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		latest, err := c.Get(ctx, source.Namespace, source.Name)
+		if err != nil {
+			return err
+		}
+		if phase := plan.PhaseOf(latest.Status); phase == delivery.Restoring || phase == delivery.Reverting {
+			_, message := plan.State(latest)
+			return fmt.Errorf("the source is %s; remove it when that is done, or its pods would stay stopped", message)
+		}
+		unchanged := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &latest.ResourceVersion}}
+		return c.sources.Namespace(source.Namespace).Delete(ctx, source.Name, unchanged)
+	})
+	if err != nil {
 		return err
 	}
 	ours := metav1.ListOptions{LabelSelector: managedBy + "=" + manager, FieldSelector: "metadata.name=" + ownName(source)}

@@ -11,6 +11,7 @@ import (
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/apply"
@@ -103,22 +104,27 @@ func (c *Client) Contents(ctx context.Context, source *delivery.Source, digest, 
 }
 
 // Applier applies with the rights of the Source's ServiceAccount.
-func (c *Client) Applier(source *delivery.Source, log *slog.Logger) (*apply.Applier, error) {
-	return apply.New(apply.Config{REST: c.As(source), Own: c.config, Source: source, Log: log})
+func (c *Client) Applier(ctx context.Context, source *delivery.Source, log *slog.Logger) (*apply.Applier, error) {
+	return c.applier(ctx, source, c.As(source), log)
+}
+
+func (c *Client) applier(ctx context.Context, source *delivery.Source, as *rest.Config, log *slog.Logger) (*apply.Applier, error) {
+	secret, _ := c.Secret(ctx, source) // rendering reports that it cannot be read
+	return apply.New(apply.Config{REST: as, Own: c.config, Source: source, Logins: secret[delivery.SecretRegistries], Log: log})
 }
 
 func (c *Client) diff(ctx context.Context, source *delivery.Source, contents *render.Contents, out io.Writer) (bool, error) {
-	config := apply.Config{REST: c.config, Own: c.config, Source: source}
+	as := c.config
 	if source.UID != "" && c.mayImpersonate(ctx, source) {
-		config.REST = c.As(source)
+		as = c.As(source)
 	}
-	applier, err := apply.New(config)
+	applier, err := c.applier(ctx, source, as, nil)
 	if err != nil {
 		return false, err
 	}
 	preview, err := applier.Preview(ctx, contents)
 	if err != nil {
-		return false, err
+		return false, contents.Conceal(err)
 	}
 	var text strings.Builder
 	for _, warning := range append(contents.Warnings, preview.Warnings...) {

@@ -67,7 +67,8 @@ func (s httpSession) explain(err error) error {
 	refused := errors.Is(err, transport.ErrAuthenticationRequired) || errors.Is(err, transport.ErrAuthorizationFailed)
 	switch {
 	case refused && s.anonymous:
-		return fmt.Errorf("the server wants a login: put %q and %q (an access token) into the Secret, or check the URL",
+		return fmt.Errorf("the server wants a login: put %q and %q (an access token) into the Secret "+
+			"(`rookery sync set --username --password-file`), or check the URL",
 			delivery.SecretUsername, delivery.SecretPassword)
 	case refused:
 		return errors.New("the server refuses the login of the Secret: check that it has not expired, and may read")

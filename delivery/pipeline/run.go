@@ -3,6 +3,7 @@ package pipeline
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -152,5 +153,8 @@ func (r *run) record(step delivery.Step, revision string, err error) bool {
 }
 
 func failure(step delivery.Step, revision string, err error) delivery.Failure {
-	return delivery.Failure{Step: step, Revision: revision, Message: err.Error(), Since: metav1.Now()}
+	_, final := errors.AsType[*FinalError](err)
+	return delivery.Failure{
+		Step: step, Revision: revision, Message: err.Error(), Since: metav1.Now(), Final: final && step == delivery.StepApply,
+	}
 }

@@ -67,6 +67,11 @@ type NotRestoredError struct {
 
 func (e *NotRestoredError) Error() string { return e.Err.Error() }
 
+// FinalError is an error of Cluster.Apply after which another attempt would not help, and might repeat a hook.
+type FinalError struct{ Err error }
+
+func (e *FinalError) Error() string { return e.Err.Error() }
+
 // StepError says that a version of the origin cannot be used.
 type StepError struct {
 	Step delivery.Step

@@ -87,7 +87,7 @@ func (r *run) apply(ctx context.Context) error {
 	case r.record(delivery.StepApply, update.Name, err):
 		r.enter(delivery.Watching)
 	case ctx.Err() != nil || update.Phase == delivery.Failed:
-	case !errors.Is(err, context.DeadlineExceeded) && r.mayRetry():
+	case !plan.Final(*r.status) && r.mayRetry():
 		backoff.Sleep(ctx, retryPause)
 	default:
 		return r.giveUp(ctx, "it could not be applied: "+err.Error())

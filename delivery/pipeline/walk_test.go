@@ -81,6 +81,18 @@ func TestKilledAtEachStep(t *testing.T) {
 	}
 }
 
+func TestFailedHookRunsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		for i, kind := range []string{hookFails, good, hookFails} { // as the first revision, and as an update
+			w.push(kind)
+			if w.pass(10 * time.Minute); w.hooks != 1+i/2 {
+				w.fatalf("the hook has run %d times", w.hooks)
+			}
+		}
+	})
+}
+
 func TestOffline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)

@@ -27,6 +27,7 @@ const (
 	broken    = "broken"    // does not render
 	refused   = "refused"   // by the dry run
 	noImage   = "noimage"   // cannot be pulled
+	hookFails = "hookfails" // like halfApply, and must not be applied again
 	halfApply = "halfapply" // applies extra-N, and fails before web
 )
 
@@ -70,6 +71,7 @@ type world struct {
 	checkpoints map[string]*snapshot
 	edits       int
 	writes      int
+	hooks       int
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -267,6 +269,9 @@ func (w *world) Apply(ctx context.Context, digest string, revert bool) error {
 			}
 			if item.Name == "web" && kindOf(digest) == halfApply {
 				return errors.New("a webhook says no")
+			} else if item.Name == "web" && kindOf(digest) == hookFails {
+				w.hooks++
+				return &FinalError{errors.New("the migration has failed")}
 			}
 			w.objects[item] = true
 		}

@@ -16,11 +16,16 @@ const maxMessage = 2000
 func Record(status *delivery.Status, failure delivery.Failure) {
 	failure.Message = shorten(failure.Message)
 	at := slices.IndexFunc(status.Failures, func(f delivery.Failure) bool { return f.Step == failure.Step })
-	if at < 0 {
+	switch {
+	case at < 0 && failure.Step == delivery.StepFetch: // first, since all others are of what the origin had before
+		status.Failures = slices.Insert(status.Failures, 0, failure)
+		return
+	case at < 0:
 		status.Failures = append(status.Failures, failure)
 		return
 	}
 	known, numbers := &status.Failures[at], regexp.MustCompile(`[0-9]{4,}`)
+	known.Final = failure.Final
 	if known.Revision != failure.Revision ||
 		numbers.ReplaceAllString(known.Message, "") != numbers.ReplaceAllString(failure.Message, "") {
 		known.Revision, known.Message = failure.Revision, failure.Message
@@ -39,6 +44,11 @@ func Fails(status delivery.Status, step delivery.Step) bool {
 	return slices.ContainsFunc(status.Failures, func(f delivery.Failure) bool { return f.Step == step })
 }
 
+// Final reports whether applying has failed in a way that is not tried again by itself.
+func Final(status delivery.Status) bool {
+	return slices.ContainsFunc(status.Failures, func(f delivery.Failure) bool { return f.Final })
+}
+
 // Few are the first of many warnings.
 func Few(warnings []string) (few []string) {
 	const most = 10
@@ -51,7 +61,9 @@ func Few(warnings []string) (few []string) {
 	return few
 }
 
+// shorten also makes one line of joined errors.
 func shorten(message string) string {
+	message = strings.ReplaceAll(strings.TrimSpace(message), "\n", "; ")
 	if len(message) > maxMessage {
 		message = message[:maxMessage] + "…"
 	}

@@ -59,9 +59,9 @@ func Stage(source *delivery.Source, fetched delivery.Revision, now time.Time) {
 // and is dropped: the broken one may have been meant to withdraw it.
 func NotFetched(source *delivery.Source, failure delivery.Failure) {
 	status := &source.Status
-	answered := failure.Step != delivery.StepFetch
+	answered, edited := failure.Step != delivery.StepFetch, source.Generation != status.ObservedGeneration
 	for _, step := range []delivery.Step{delivery.StepFetch, delivery.StepVerify, delivery.StepRender, delivery.StepCheck} {
-		if answered && step != failure.Step {
+		if (answered || edited) && step != failure.Step {
 			Clear(status, step)
 		}
 	}

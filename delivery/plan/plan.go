@@ -69,7 +69,7 @@ func Next(source *delivery.Source, seen Seen, now time.Time) Action {
 	case phase == delivery.Watching || phase == delivery.Recovering:
 		return Watch
 	case phase == delivery.Failed && Fails(status, delivery.StepApply):
-		if !seen.Done[Apply] && source.Spec.Hold == "" {
+		if !seen.Done[Apply] && source.Spec.Hold == "" && !Final(status) {
 			return Apply
 		}
 	case phase == delivery.Failed:

@@ -61,8 +61,10 @@ func State(source *delivery.Source) (state, message string) {
 		return Waiting, fmt.Sprintf("%s waits for the window %s", next.Name, spec.Window)
 	case next != nil:
 		return Updating, next.Name + " is next"
+	case update != nil && status.Current == nil:
+		return Failed, fmt.Sprintf("%s has failed, and there is no revision to go back to: %s", update.Name, update.Waiting)
 	case update != nil:
-		return Failed, fmt.Sprintf("%s has failed, and was not undone: %s", update.Name, update.Waiting)
+		return Failed, fmt.Sprintf("%s has failed, and the policy is not to undo it: %s", update.Name, update.Waiting)
 	case status.Rejected != nil && status.Rejected.Reason == byHand:
 		return Undone, fmt.Sprintf("%s was undone on request", status.Rejected.Name)
 	case status.Rejected != nil:

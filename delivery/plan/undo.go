@@ -87,7 +87,8 @@ func goBack(status *delivery.Status, restore []delivery.Checkpoint, now time.Tim
 
 // Restored records that the data is back. Kept are the IDs of what it has replaced.
 func Restored(status *delivery.Status, kept []string, now time.Time) {
-	note := "is back as it was before the update. `rookery volumes kept` has what it replaced"
+	note := fmt.Sprintf("is back as it was at %s, before the update. What any of the source's workloads there wrote "+
+		"since, updated or not, is only in `rookery volumes kept`", status.Update.Applied.UTC().Format("2006-01-02 15:04:05 MST"))
 	if len(kept) > 0 {
 		note += ": " + strings.Join(kept, ", ")
 	}

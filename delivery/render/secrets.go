@@ -60,7 +60,8 @@ func (r *renderer) decrypt(name string, content []byte) (input, error) {
 	case in.locked && r.AnySite:
 		return in, nil
 	case in.locked:
-		return in, fmt.Errorf("%s: %w. Put the key into the Source's Secret, under a name that ends in %s",
+		return in, fmt.Errorf("%s: %w. Put the key into the Source's Secret, under a name that ends in %s "+
+			"(`rookery sync set --age-key`)",
 			name, err, delivery.SecretAgeSuffix)
 	case err != nil:
 		return in, fmt.Errorf("%s: %w", name, err)

@@ -66,7 +66,7 @@ func (r *renderer) value(ref string) (string, error) {
 	if near := compose.Nearest(name, lower); near != "" {
 		return "", fmt.Errorf("the site has no variable %s; did you mean %s?", name, names[slices.Index(lower, near)])
 	}
-	return "", fmt.Errorf("the site has no variable %s: set it in the Source, or write ${site.%[1]s:-default}", name)
+	return "", fmt.Errorf("the site has no variable %s: set it (`rookery sync set --var`), or write ${site.%[1]s:-default}", name)
 }
 
 // unknown tells whether an expanded text has a variable that only the site knows.

@@ -2,12 +2,16 @@ package run
 
 import (
 	"context"
+	"errors"
 	"slices"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/apply"
+	"github.com/rundigitalplatform/rookery/delivery/pipeline"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
 	"github.com/rundigitalplatform/rookery/delivery/prepull"
 )
@@ -70,7 +74,13 @@ func (c *cluster) Apply(ctx context.Context, digest string, revert bool) error {
 	case revert:
 		return contents.Conceal(c.Revert(ctx, contents))
 	}
-	return contents.Conceal(c.Applier.Apply(ctx, contents))
+	err = c.Applier.Apply(ctx, contents)
+	// What the API refuses may be for a webhook or a kind that is still starting. All else is a hook's or a wait's end.
+	_, refused := errors.AsType[*apierrors.StatusError](err)
+	if err != nil && (ctx.Err() != nil || !refused && !meta.IsNoMatchError(err) && !apply.Temporary(err)) {
+		return &pipeline.FinalError{Err: contents.Conceal(err)}
+	}
+	return contents.Conceal(err)
 }
 
 func (c *cluster) Items(ctx context.Context, digest string) ([]delivery.Item, error) {

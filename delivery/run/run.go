@@ -43,7 +43,7 @@ func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Resul
 		return delivery.Result{}, err
 	}
 	defer os.RemoveAll(scratch)
-	site, err := newSite(&files{sources: sources, source: source, job: job, scratch: scratch}, config)
+	site, err := newSite(ctx, &files{sources: sources, source: source, job: job, scratch: scratch}, config)
 	if err != nil {
 		return delivery.Result{}, err
 	}
@@ -60,8 +60,8 @@ func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Resul
 	return delivery.Result{Again: again, Memo: text}, err
 }
 
-func newSite(f *files, own *rest.Config) (pipeline.Site, error) {
-	applier, err := f.sources.Applier(f.source, slog.Default())
+func newSite(ctx context.Context, f *files, own *rest.Config) (pipeline.Site, error) {
+	applier, err := f.sources.Applier(ctx, f.source, slog.Default())
 	if err != nil {
 		return pipeline.Site{}, err
 	}

@@ -59,6 +59,10 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 			}
 		case delivery.StepUndo:
 			p.Severity = admin.Critical
+		case delivery.StepApply:
+			if f.Final {
+				p.Do = "publish a revision that works, or try this one again with " + syncCommand("now --retry", s)
+			}
 		case delivery.StepRun:
 			p.Do = "the leader's log has more; `rookery peers` names the leader"
 		}
@@ -98,10 +102,14 @@ func slowUpdate(s *delivery.Source) []admin.Problem {
 		if r := s.Status.Rejected; why == "" && r != nil && r.Digest == u.Digest {
 			why = r.Reason
 		}
-		return []admin.Problem{{
+		p := admin.Problem{
 			ID: "failed", What: reasoned("has applied "+u.Name+", which has failed and is still in place", why),
-			Do: "publish a revision that works, or go back with " + syncCommand("undo", s),
-		}}
+			Do: "publish a revision that works",
+		}
+		if s.Status.Current != nil {
+			p.Do += ", or go back with " + syncCommand("undo", s)
+		}
+		return []admin.Problem{p}
 	}
 	// An update and its undo may each take the timeout. Beyond that, as for a canary that waits, a person should look.
 	patience := 2*cmp.Or(s.Spec.Timeout.Duration, delivery.DefaultTimeout) + busyTime

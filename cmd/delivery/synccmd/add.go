@@ -73,7 +73,10 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 			sayDeployKey(c, source, deployKey)
 			return nil
 		}
-		return follow(source)
+		if err = follow(source); err != nil && c.Context().Err() == nil {
+			say(c, "The source stays, and goes on following. `rookery sync set %s` changes it.", plan.Ref(source))
+		}
+		return err
 	}
 	return c
 }
@@ -163,10 +166,6 @@ func removeCommand(s *session) *cobra.Command {
 	}
 	yes := c.Flags().BoolP("yes", "y", false, "Do not ask")
 	return s.onSource(c, func(c *cobra.Command, source *delivery.Source) error {
-		if phase := plan.PhaseOf(source.Status); phase == delivery.Restoring || phase == delivery.Reverting {
-			_, message := plan.State(source)
-			return fmt.Errorf("the source is %s; remove it when that is done, or its pods would stay stopped", message)
-		}
 		if err := cli.Confirm(c, *yes, "Stop following "+plan.Ref(source)+", and forget its logins and revisions?"); err != nil {
 			return err
 		}

@@ -61,6 +61,9 @@ func table(c *cobra.Command, all []*delivery.Source) error {
 		if state != plan.UpToDate {
 			notes = append(notes, cli.Printable(plan.Ref(source)+": "+message))
 		}
+		if rejected := source.Status.Rejected; rejected != nil && rejected.Data != "" {
+			notes = append(notes, cli.Printable(plan.Ref(source)+": "+rejected.Data))
+		}
 	}
 	if len(notes) > 0 {
 		fmt.Fprintf(w, "\n%s\n", strings.Join(notes, "\n"))
@@ -149,7 +152,10 @@ func (d details) spec(source *delivery.Source) {
 func (d details) status(source *delivery.Source) {
 	status := source.Status
 	state, message := plan.State(source)
-	d.row("State", state+": "+message)
+	if state != plan.Failing || len(status.Failures) == 0 { // else it is among the failures below
+		state += ": " + message
+	}
+	d.row("State", state)
 	d.revision("Current", status.Current)
 	d.revision("Previous", status.Previous)
 	if plan.Forward(status) {

@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,7 +13,7 @@ import (
 	"github.com/spf13/pflag"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
 )
 
 const referencePage = "../../../docs/reference/compose-commands.md"
@@ -57,33 +55,17 @@ func composeCommand() *cobra.Command {
 	return newRoot(genericiooptions.IOStreams{Out: io.Discard, ErrOut: io.Discard}).Commands()[0]
 }
 
-func TestReference(t *testing.T) {
-	want := reference(composeCommand())
-	if os.Getenv("UPDATE") != "" {
-		if err := os.WriteFile(referencePage, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if have, err := os.ReadFile(referencePage); err != nil || string(have) != want {
-		t.Errorf("%s is out of date (%v): UPDATE=1 go test -run TestReference ./cmd/kubectl/compose writes it anew", referencePage, err)
-	}
-}
+func TestReference(t *testing.T) { clitest.Page(t, referencePage, reference(composeCommand())) }
 
 func reference(compose *cobra.Command) string {
 	var b strings.Builder
-	b.WriteString(strings.ReplaceAll(referenceHead, "´", "`") + flagTable(compose))
-	quoted := regexp.MustCompile(`'(rookery [^']*)'`)
+	b.WriteString(strings.ReplaceAll(referenceHead, "´", "`") + clitest.FlagTable(compose))
 	var lacked []string
 	for _, c := range compose.Commands() {
 		if c.Hidden {
 			continue
 		}
-		fmt.Fprintf(&b, "\n## %s\n\n%s. Usage: `rookery compose %s`.\n", c.Name(), c.Short, c.Use)
-		fmt.Fprintf(&b, "\n```sh\n%s\n```\n", strings.ReplaceAll("\n"+c.Example, "\n  ", "\n")[1:])
-		if c.Long != "" {
-			fmt.Fprintf(&b, "\n%s\n", quoted.ReplaceAllString(cli.Paragraphs(c.Long, 1<<20), "`$1`"))
-		}
-		b.WriteString("\n" + flagTable(c))
+		b.WriteString(clitest.Section(c, "dry-run"))
 		c.Flags().VisitAll(func(f *pflag.Flag) {
 			if err, ok := errors.AsType[missing](lackOf(f)); ok {
 				lacked = append(lacked, fmt.Sprintf("| `%s --%s` | %s |\n", c.Name(), f.Name, err.instead))
@@ -104,40 +86,4 @@ func lackOf(f *pflag.Flag) error {
 	return f.Value.Set("true")
 }
 
-func flagTable(c *cobra.Command) string {
-	table := "| flag | meaning |\n|---|---|\n"
-	for _, group := range cli.FlagGroups(c) {
-		for _, f := range group.Flags {
-			if group.Title != cli.ClusterGroup && (f.Name != "dry-run" || c.HasSubCommands()) {
-				spelling, meaning := cli.Describe(f)
-				table += fmt.Sprintf("| `%s` | %s |\n", spelling, meaning)
-			}
-		}
-	}
-	return table
-}
-
-// Help fits a screen, and its examples parse.
-func TestHelp(t *testing.T) {
-	errRan := errors.New("it has run")
-	for c := range cli.All(composeCommand()) {
-		if c.Hidden {
-			continue
-		}
-		for line := range strings.Lines(cli.Help(c, 100)) {
-			if len(line) > 101 {
-				t.Errorf("a line of the help of %s is wider than 100 columns: %s", c.Name(), line)
-			}
-		}
-		for _, example := range regexp.MustCompile(`rookery (compose[^&>\n]*)`).FindAllStringSubmatch(c.Example, -1) {
-			root := composeCommand().Root()
-			for each := range cli.All(root) {
-				each.RunE = func(*cobra.Command, []string) error { return errRan }
-			}
-			root.SetArgs(strings.Fields(example[1]))
-			if err := root.Execute(); !errors.Is(err, errRan) {
-				t.Errorf("the example %q: %v", example[0], err)
-			}
-		}
-	}
-}
+func TestHelp(t *testing.T) { clitest.Help(t, composeCommand) }

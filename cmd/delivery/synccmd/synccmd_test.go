@@ -1,0 +1,61 @@
+package synccmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+)
+
+func command() *cobra.Command {
+	root, sync := &cobra.Command{Use: "rookery"}, Command("h1", "")
+	root.AddCommand(sync)
+	cli.Finish(root)
+	return sync
+}
+
+func TestHelp(t *testing.T) { clitest.Help(t, command) }
+
+func TestReference(t *testing.T) {
+	cobra.EnableCommandSorting = false
+	page := "# Sync commands\n\nThe verbs of `rookery sync`. All take the [cluster flags](commands.md#cluster-flags). " +
+		"[The guide](../guides/sync.md) shows their use.\n\nThe page is generated with " +
+		"`UPDATE=1 go test -run TestReference ./cmd/delivery/synccmd`; a test compares it with the program.\n"
+	for _, c := range command().Commands() {
+		page += clitest.Section(c)
+	}
+	clitest.Page(t, "../../../docs/reference/sync-commands.md", page)
+}
+
+func TestAdd(t *testing.T) {
+	for line, want := range map[string]string{
+		"s https://h/r.git --tag v1 --var a=b=c,d --min-ready 0 --undo DATA": "tag: v1|a: b=c,d|minReady: 0s|undo: Data|namespace: kube-system",
+		"shop/s oci://h/r:1 --plain-http --interval 1d":                      "reference: h/r:1|plainHTTP: true|interval: 24h|namespace: shop",
+		"s /srv/site --variables-from secret/v":                              "peer: h1|path: /srv/site|secret: v",
+		"s site":                                                             "./site for a directory",
+		"s /srv/site --branch main":                                          "--branch does not apply",
+		"s /srv/site -n shop":                                                "only a Source in kube-system",
+		"shop/s /srv/site -n other":                                          "leave out one of the two",
+		"s https://h/r.git --branch a --tag b":                               "at most one",
+		"s https://me:secret@h/r.git":                                        "has a password",
+		"s https://h/r.git --var city":                                       "NAME=VALUE",
+		"s https://h/r.git --prune yes":                                      "safe all never",
+		"s https://h/r.git --window Sunday":                                  "no times",
+	} {
+		var out strings.Builder
+		root := command().Root()
+		root.SetOut(&out)
+		root.SetArgs(strings.Fields("sync add --dry-run " + line))
+		if err := root.Execute(); err != nil {
+			out.WriteString(err.Error())
+		}
+		for part := range strings.SplitSeq(want, "|") {
+			if !strings.Contains(out.String(), part) {
+				t.Errorf("add %s: %q is missing in:\n%s", line, part, &out)
+			}
+		}
+	}
+}
