@@ -146,11 +146,12 @@ func (c *chartReader) file(name string) error {
 }
 
 // expandFile returns a YAML file with its variables filled in.
-func (r *renderer) expandFile(in input) ([]byte, error) {
+func (u *unit) expandFile(in input) ([]byte, error) {
 	if text := document.Text(in.content); !bytes.Contains(text, []byte(variablePrefix)) {
+		u.warnOfNearMisses(in)
 		return text, nil
 	}
-	documents, err := r.documents(in)
+	documents, err := u.documents(in)
 	if err != nil {
 		return nil, err
 	}

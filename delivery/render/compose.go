@@ -11,6 +11,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/cli"
@@ -27,10 +28,13 @@ type project struct {
 	*unit
 	dir     string
 	scanned map[string]bool
+	// decrypted are its encrypted env files, and hidden the values of such a .env.
+	decrypted []input
+	hidden    secrets
 }
 
 func (u *unit) buildProject(ctx context.Context) error {
-	p := &project{unit: u, dir: path.Dir(u.file), scanned: map[string]bool{}}
+	p := &project{unit: u, dir: path.Dir(u.file), scanned: map[string]bool{}, hidden: secrets{}}
 	model, err := p.model(ctx)
 	if err == nil {
 		err = p.confine(model)
@@ -76,11 +80,31 @@ func (p *project) model(ctx context.Context) (*types.Project, error) {
 		options.DefaultName = p.Name
 	}
 	model, warnings, err := load.Project(ctx, options)
+	return model, cmp.Or(p.tell(warnings), err)
+}
+
+// tell passes the library's warnings on. One that a variable is not set is an error if an encrypted file has that: it
+// is the rest of a password with a dollar sign, which must be neither shown nor cut off.
+func (p *project) tell(warnings []string) error {
+	for _, in := range p.decrypted {
+		for line := range strings.Lines(string(in.content)) {
+			for _, match := range bareVariable.FindAllStringSubmatch(line, -1) {
+				name := strconv.Quote(match[1] + match[3])
+				if slices.ContainsFunc(warnings, func(warning string) bool { return strings.Contains(warning, name) }) {
+					return fmt.Errorf("%s: %s has a $ before a name that is no variable: put single quotes around the value",
+						in.name, cmp.Or(strings.TrimSuffix(assignment.FindString(line), "="), "a line"))
+				}
+			}
+		}
+	}
 	for _, warning := range warnings {
 		p.warn("%s: %s", p.file, warning)
 	}
-	return model, err
+	return nil
 }
+
+// assignment matches the name in a line of an env file.
+var assignment = regexp.MustCompile(`^\w+=`)
 
 // composeFiles are those that `docker compose` takes in the directory, or the one file that is the source's path.
 func (p *project) composeFiles(environment types.Mapping) (files []string) {
@@ -128,6 +152,8 @@ func (p *project) envFile(name string) (input, error) {
 	in, err := p.load(name)
 	if in.locked {
 		in.content = nil
+	} else if in.encrypted {
+		p.decrypted = append(p.decrypted, in)
 	}
 	for line := range bytes.Lines(document.Text(in.content)) {
 		if bytes.Contains(line, []byte(variablePrefix)) && !bytes.HasPrefix(bytes.TrimSpace(line), []byte("#")) {
@@ -150,11 +176,14 @@ func (p *project) mergeEnvFile(environment types.Mapping, name string, ofInclude
 			name, path.Join(p.dir, ".env"))
 	}
 	variables, warnings, err := load.Variables(name, in.content, environment)
-	for _, warning := range warnings {
-		p.warn("%s: %s", p.file, warning)
+	for _, value := range variables {
+		if in.encrypted {
+			p.hidden.add(value)
+			p.secrets.add(value) // without its quotes and escapes
+		}
 	}
 	environment.Merge(variables)
-	return err
+	return cmp.Or(p.tell(warnings), err)
 }
 
 // bareVariable matches $$, and a variable that has no default.

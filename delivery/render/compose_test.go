@@ -1,7 +1,9 @@
 package render
 
 import (
+	"fmt"
 	"os"
+	"strings"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -54,6 +56,12 @@ func TestCompose(t *testing.T) {
 				c: service("ports: ['${site.PORT}:80'], cpus: $CPUS, user: '${PASSWORD:?}', env_file: 'sites/${NAME}.env', " +
 					"volumes: ['${DATA}/a:/a', './conf/$NAME:/c']"),
 			}},
+		{name: "a dollar sign in an encrypted env file", options: withKey(t), lacks: []string{"ecretTail"},
+			files: files{c: service("env_file: a.env"), "a.env": encrypted(t, "dollar.env")}, fails: "a.env: DBPASS has a $"},
+		{name: "a dollar sign in an encrypted .env", options: withKey(t), lacks: []string{"ecretTail"},
+			files: files{c: service(""), ".env": encrypted(t, "dollar.env")}, fails: ".env: DBPASS has a $"},
+		{name: "a dollar sign in a raw env file", options: withKey(t), items: "project/site", has: []string{"Tr0ub$ecretTail9"},
+			files: files{c: service("env_file: [{path: a.env, format: raw}]"), "a.env": encrypted(t, "dollar.env")}},
 		{name: "a build alone", files: files{c: "services: {a: {build: .}}"},
 			fails: "compose.yaml: services.a: a source builds no images"},
 		{name: "an unknown variable", files: files{c: service("user: '${site.U}'")}, fails: "the site has no variable U"},
@@ -85,5 +93,23 @@ func TestEncryptedFilesOfAProjectBecomeSecrets(t *testing.T) {
 	}
 	if decrypted != 3 {
 		t.Errorf("%d Secrets have the content, want 3; the findings are %v", decrypted, plan.Findings)
+	}
+}
+
+func TestValuesOfAnEncryptedDotEnvAreOnlyInSecrets(t *testing.T) {
+	c := example{options: withKey(t), items: "project/site", files: files{
+		"compose.yaml": service("environment: {DB: 'x $PASSWORD'}, configs: [c]") + "configs: {c: {content: 'y $PASSWORD'}}",
+		".env":         encrypted(t, "app.env"),
+	}}.check(t)
+	secrets := 0
+	for _, o := range translate.Translate(c.Projects[0], compose.Site{}).Objects {
+		if secret, is := o.(*v1.Secret); is && strings.Contains(fmt.Sprintf("%s", secret.Data), "battery-staple") {
+			secrets++
+		} else {
+			checkLacks(t, fmt.Sprint(o), []string{"battery-staple"})
+		}
+	}
+	if secrets != 2 {
+		t.Errorf("%d Secrets have the value, want 2", secrets)
 	}
 }

@@ -37,9 +37,19 @@ func (p *project) confine(model *types.Project) error {
 			p.confineProfile(service)); err != nil {
 			return fmt.Errorf("services.%s: %w", name, err)
 		}
+		p.hideEnvironment(&service)
 		model.Services[name] = service
 	}
 	return nil
+}
+
+// hideEnvironment keeps values of an encrypted .env out of the pod template: a service with an env file has a Secret.
+func (p *project) hideEnvironment(service *types.ServiceConfig) {
+	for _, value := range service.Environment {
+		if value != nil && len(service.EnvFiles) == 0 && p.hidden.within(*value) {
+			service.EnvFiles = []types.EnvFile{{Path: p.absolute(path.Join(p.dir, ".env"))}}
+		}
+	}
 }
 
 func (p *project) dropBuild(service *types.ServiceConfig) error {
@@ -60,7 +70,7 @@ func (p *project) confineMounts(model *types.Project, service *types.ServiceConf
 			if err != nil {
 				return fmt.Errorf("%w: to mount a path of the peers, write it absolute", err)
 			} else if encrypted {
-				p.mountSecret(model, service, mount.Source, content, types.FileReferenceConfig{Target: mount.Target})
+				mountSecret(model, service, p.relative(mount.Source), content, types.FileReferenceConfig{Target: mount.Target})
 				continue
 			}
 		}
@@ -73,8 +83,12 @@ func (p *project) confineMounts(model *types.Project, service *types.ServiceConf
 func (p *project) confineConfigs(model *types.Project, service *types.ServiceConfig) error {
 	var kept []types.ServiceConfigObjConfig
 	for _, use := range service.Configs {
-		file := model.Configs[use.Source].File
-		content, encrypted, err := p.mounted(file)
+		config := model.Configs[use.Source]
+		name := p.relative(config.File)
+		content, encrypted, err := p.mounted(config.File)
+		if p.hidden.within(config.Content) {
+			name, content, encrypted = use.Source, []byte(config.Content), true
+		}
 		if err != nil {
 			return fmt.Errorf("configs.%s: %w", use.Source, err)
 		} else if !encrypted {
@@ -82,15 +96,15 @@ func (p *project) confineConfigs(model *types.Project, service *types.ServiceCon
 			continue
 		}
 		use.Target = path.Join("/", cmp.Or(use.Target, use.Source))
-		p.mountSecret(model, service, file, content, types.FileReferenceConfig(use))
+		mountSecret(model, service, name, content, types.FileReferenceConfig(use))
 	}
 	service.Configs = kept
 	return nil
 }
 
-func (p *project) mountSecret(model *types.Project, service *types.ServiceConfig, file string, content []byte,
+func mountSecret(model *types.Project, service *types.ServiceConfig, name string, content []byte,
 	use types.FileReferenceConfig) {
-	use.Source = "./" + p.relative(file) // no secret of the files can have this name
+	use.Source = "./" + name // no secret of the files can have this name
 	model.Secrets[use.Source] = types.SecretConfig{Content: string(content)}
 	service.Secrets = append(service.Secrets, types.ServiceSecretConfig(use))
 }

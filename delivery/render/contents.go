@@ -4,6 +4,8 @@
 package render
 
 import (
+	"strings"
+
 	"github.com/compose-spec/compose-go/v2/types"
 	"helm.sh/helm/v4/pkg/chart"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -38,15 +40,28 @@ type Contents struct {
 	// Warnings say what was left out or is doubtful.
 	Warnings []string
 
+	root    string
 	secrets secrets
+	places  map[*unstructured.Unstructured]string
 }
 
-// Conceal hides what was decrypted in the text of an error about c. Nil stays nil.
+// Place is the file that one of Objects comes from, with its line if that is known.
+func (c *Contents) Place(o *unstructured.Unstructured) string { return c.places[o] }
+
+// Shown makes a text about c fit for the user: it has no decrypted values, and its paths begin at the top of the files.
+func (c *Contents) Shown(text string) string {
+	if len(c.root) > 1 {
+		text = strings.NewReplacer(c.root+"/", "", "'"+c.root+"'", "'.'").Replace(text)
+	}
+	return c.secrets.conceal(text)
+}
+
+// Conceal gives an error about c the text of Shown. Nil stays nil.
 func (c *Contents) Conceal(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &shownError{cause: err, text: c.secrets.conceal(err.Error())}
+	return &shownError{cause: err, text: c.Shown(err.Error())}
 }
 
 // Release is a Helm release to install or upgrade.

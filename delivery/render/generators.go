@@ -59,6 +59,7 @@ func (k *kustomizeFiles) generatorInput(dir, file string, isEnv bool) ([]byte, e
 	} else if isEnv {
 		in.content = document.Text(in.content)
 	}
+	k.warnOfNearMisses(in)
 	return k.expandLines(in, isEnv)
 }
 

@@ -19,8 +19,9 @@ func Images(c *Contents) ([]string, error) {
 	for _, o := range c.Objects {
 		found.object(o, "")
 	}
+	options := templateOptions{hooks: []string{"install", "upgrade", "rollback", "delete"}}
 	for _, release := range c.Releases {
-		objects, err := templateRelease(context.Background(), release, templateOptions{})
+		objects, err := templateRelease(context.Background(), release, options)
 		if err != nil {
 			err = fmt.Errorf("the release %s does not render without its site: %w", release.Name, err)
 			found.errs = append(found.errs, err)

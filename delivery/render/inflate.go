@@ -47,7 +47,10 @@ func (k *kustomizeFiles) inflate(entry types.HelmChart, dir, home string) ([]byt
 	}
 	name := cmp.Or(entry.ReleaseName, "release-name") // the default of `helm template`
 	release := Release{Namespace: entry.Namespace, Name: name, Chart: chart, Values: values}
-	options := templateOptions{crds: entry.IncludeCRDs, noHooks: entry.SkipHooks, apiVersions: entry.ApiVersions}
+	options := templateOptions{crds: entry.IncludeCRDs, apiVersions: entry.ApiVersions}
+	if !entry.SkipHooks { // as a plain Job, a hook for deleting would uninstall at once
+		options.hooks = []string{"install", "upgrade"}
+	}
 	var outputs [2][]byte
 	for i := range outputs {
 		objects, err := templateRelease(k.ctx, release, options)

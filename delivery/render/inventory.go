@@ -28,7 +28,7 @@ func (v inventory) add(c *Contents, u *unit) error {
 		if first, err := v.claim(id, entry{o.place, o.Object}); err != nil {
 			return err
 		} else if first {
-			c.Objects = append(c.Objects, o.Unstructured)
+			c.Objects, c.places[o.Unstructured] = append(c.Objects, o.Unstructured), o.place
 		}
 	}
 	for _, r := range u.releases {

@@ -48,6 +48,7 @@ func (k *kustomizeFiles) parseKustomization(in input, dir string) (*types.Kustom
 		return nil, fmt.Errorf("it has %d documents, and needs one", len(documents))
 	}
 	top := documents[0]
+	k.warnOfNearMisses(in)
 	// What is inline is YAML in a string. It is taken out, to be parsed before its variables are filled in.
 	inline := map[*yaml.Node]string{}
 	for _, node := range inlineDocuments(top) {
@@ -57,7 +58,8 @@ func (k *kustomizeFiles) parseKustomization(in input, dir string) (*types.Kustom
 		return nil, err
 	}
 	for node, text := range inline {
-		content, err := k.resources(input{name: fmt.Sprintf("the text at line %d", node.Line), content: []byte(text)}, dir)
+		name := fmt.Sprintf("the text at line %d", node.Line)
+		content, err := k.resources(input{name: name, content: []byte(text), inline: true}, dir)
 		if err != nil {
 			return nil, err
 		}

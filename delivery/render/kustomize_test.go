@@ -51,6 +51,7 @@ func TestKustomize(t *testing.T) {
 			k:                               "namePrefix: x-\nhelmCharts: [{name: web, releaseName: w, valuesInline: {tag: 2}}]",
 			"charts/web/Chart.yaml":         chartYAML("web"),
 			"charts/web/templates/web.yaml": deployment("1", "web:{{ .Values.tag }}"),
+			"charts/web/templates/end.yaml": configMap("uninstall", "  annotations: {helm.sh/hook: pre-delete}"),
 		}},
 		{name: "helmCharts with a random password", fails: "the chart makes random values", files: files{
 			k: "helmCharts: [{name: web}]", "charts/web/Chart.yaml": chartYAML("web"),

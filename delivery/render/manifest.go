@@ -65,11 +65,12 @@ func (u *unit) leaveOut(content []byte) {
 }
 
 // documents parses a file and fills in its variables. SOPS keeps no quotes, so in its files they are always strings.
-func (r *renderer) documents(in input) ([]*yaml.Node, error) {
+func (u *unit) documents(in input) ([]*yaml.Node, error) {
+	u.warnOfNearMisses(in)
 	documents, err := document.Parse(in.content)
 	for _, top := range documents {
 		if err == nil {
-			err = r.expandNode(top, !in.encrypted, "", "")
+			err = u.expandNode(top, !in.encrypted, "", "")
 		}
 	}
 	if err != nil {

@@ -33,6 +33,8 @@ func TestWalk(t *testing.T) {
 		{name: "two objects of one name",
 			fails: "ConfigMap default/a is defined twice, by a.yaml: line 1 and by b.yaml: line 1",
 			files: files{"a.yaml": a, "b.yaml": configMap("a", "  namespace: default")}},
+		{name: "saved by Notepad", items: "ConfigMap/a", files: files{"a.yaml": a, "b.yaml.txt": b, "c.txt": ""},
+			warning: "b.yaml.txt is left out: remove .txt"},
 		{name: "nothing", files: files{"a.yaml": "---\n"}, fails: "the source has no manifest"},
 		{name: "no such path", options: Options{Path: "x"}, files: files{"a.yaml": a}, fails: "x does not exist"},
 		{name: "a path outside", options: Options{Path: "../x"}, fails: "../x is outside"},
@@ -112,6 +114,19 @@ func TestVariables(t *testing.T) {
 	}
 }
 
+func TestNearMissesOfVariables(t *testing.T) {
+	for written, want := range map[string]string{
+		"x: ${city}": "a.yaml: ${city} stays as it is", "x: ${city:=a}": "write ${site.city}",
+		"x: ${ site.town }": "write ${site.town}", "x: ${Site.town}": "write ${site.town}",
+		"x: $${city} ${town} ${site.city}\n# ${city}": "",
+	} {
+		t.Run(written, func(t *testing.T) {
+			example{options: variables("city", "Oslo"), files: files{"a.yaml": configMap("a", written)}, items: "ConfigMap/a",
+				warning: want}.check(t)
+		})
+	}
+}
+
 func TestEncryptedManifests(t *testing.T) {
 	secret, whole := encrypted(t, "secret.yaml"), encrypted(t, "whole.secret.yaml")
 	checkAll(t, []example{
@@ -124,6 +139,8 @@ func TestEncryptedManifests(t *testing.T) {
 			fails: "a.agekey of the Source's Secret is not an age identity", lacks: []string{"XYZ"}},
 		{name: "changed", options: withKey(t), files: files{"s.yaml": strings.Replace(secret, "name: db", "name: x", 1)},
 			fails: "s.yaml: it was changed"},
+		{name: "without its metadata", options: withKey(t), files: files{"s.yaml": secret[:strings.Index(secret, "sops:")]},
+			fails: "s.yaml: it has values that SOPS has encrypted, and has lost"},
 		{name: "for any site", options: Options{AnySite: true}, items: "Secret/db Secret/mail", used: "s.yaml w.yaml",
 			files: files{"s.yaml": secret, "w.yaml": whole}},
 		{name: "an error of a library has no plaintext", options: withKey(t), fails: "***", lacks: []string{"battery-staple"},
@@ -132,9 +149,10 @@ func TestEncryptedManifests(t *testing.T) {
 }
 
 func TestConceal(t *testing.T) {
-	c := example{options: withKey(t), files: files{"s.yaml": encrypted(t, "secret.yaml")}, items: "Secret/db Secret/mail"}.check(t)
-	cause := fmt.Errorf("invalid %s, %q, Y29ycmVjdC1ob3JzZQ==", "correct-horse", "first line\nsecond line\n")
-	if err := c.Conceal(cause); err.Error() != `invalid ***, "***", ***` || !errors.Is(err, cause) || c.Conceal(nil) != nil {
+	f := files{"s.yaml": encrypted(t, "whole.secret.yaml")}
+	c := example{options: withKey(t), files: f, items: "Secret/db Secret/mail"}.check(t)
+	cause := fmt.Errorf("Secret mail in %s/a: %s, %q, Y29ycmVjdC1ob3JzZQ==", c.root, "correct-horse", "first line\nsecond line\n")
+	if err := c.Conceal(cause); err.Error() != `Secret mail in a: ***, "***", ***` || !errors.Is(err, cause) || c.Conceal(nil) != nil {
 		t.Errorf("got %v", err)
 	}
 }

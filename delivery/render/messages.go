@@ -37,15 +37,7 @@ func abridged(list []string, what string) []string {
 	return append(list[:maxMessages], fmt.Sprintf("and %d more %s", len(list)-maxMessages, what))
 }
 
-// shown makes a library's message fit for the user.
-func (r *renderer) shown(message string) string {
-	if r.Root != "/" {
-		message = strings.NewReplacer(r.Root+"/", "", "'"+r.Root+"'", "'.'").Replace(message)
-	}
-	return r.secrets.conceal(message)
-}
-
-// shownError is an error in the words of shown.
+// shownError is an error in the words of Contents.Shown.
 type shownError struct {
 	cause error
 	text  string

@@ -153,8 +153,8 @@ func (u *unit) values(files []string, inline map[string]any) (map[string]any, er
 	return loader.MergeMaps(merged, inline), nil
 }
 
-func (r *renderer) mergeValues(merged map[string]any, in input) (map[string]any, error) {
-	documents, err := r.documents(in)
+func (u *unit) mergeValues(merged map[string]any, in input) (map[string]any, error) {
+	documents, err := u.documents(in)
 	for _, top := range documents {
 		values, err := document.Map(top)
 		if err != nil {

@@ -64,14 +64,14 @@ func Render(ctx context.Context, o Options) (*Contents, error) {
 		return nil, err
 	}
 	defer r.root.Close()
-	contents, err := r.render(ctx)
-	if err != nil {
-		return nil, &shownError{cause: err, text: r.shown(err.Error())}
+	c := &Contents{root: r.Root, secrets: r.secrets, places: map[*unstructured.Unstructured]string{}}
+	if err := r.render(ctx, c); err != nil {
+		return nil, c.Conceal(err)
 	}
-	for i, warning := range contents.Warnings {
-		contents.Warnings[i] = r.shown(warning)
+	for i, warning := range c.Warnings {
+		c.Warnings[i] = c.Shown(warning)
 	}
-	return contents, nil
+	return c, nil
 }
 
 func open(o Options) (r *renderer, err error) {
@@ -93,24 +93,24 @@ func (r *renderer) newUnit(kind unitKind, file string) *unit {
 	return &unit{renderer: r, kind: kind, file: file, used: map[string]bool{}, claims: map[string]bool{}}
 }
 
-func (r *renderer) render(ctx context.Context) (*Contents, error) {
+func (r *renderer) render(ctx context.Context, c *Contents) error {
 	w := &walk{unit: r.newUnit(manifestUnit, ""), seen: map[string]bool{}}
 	if err := w.start(); err != nil {
-		return nil, err
+		return err
 	}
 	// What a step claims is dropped before the next, so that no chart is downloaded for a base that is patched.
 	units := w.found
 	for _, step := range []func(*unit, context.Context) error{(*unit).build, (*unit).resolveReleases, (*unit).buildChart} {
 		for _, u := range units {
 			if err := ctx.Err(); err != nil {
-				return nil, err
+				return err
 			} else if u.err == nil {
 				u.err = step(u, ctx)
 			}
 		}
 		units = unclaimed(units)
 	}
-	return r.collect(append(units, w.unit))
+	return r.collect(c, append(units, w.unit))
 }
 
 func (u *unit) build(ctx context.Context) error {
@@ -140,8 +140,8 @@ func unclaimed(units []*unit) []*unit {
 	})
 }
 
-func (r *renderer) collect(units []*unit) (*Contents, error) {
-	c := &Contents{Warnings: warningsOf(units), secrets: r.secrets}
+func (r *renderer) collect(c *Contents, units []*unit) error {
+	c.Warnings = warningsOf(units)
 	used, names := map[string]bool{}, newInventory(r.Namespace)
 	var errs []error
 	for _, u := range units {
@@ -152,18 +152,19 @@ func (r *renderer) collect(units []*unit) (*Contents, error) {
 			errs = append(errs, u.err)
 		}
 		maps.Copy(used, u.used)
+		r.secrets.remove(u.names())
 	}
 	if len(errs) > maxMessages+1 {
 		errs = append(errs[:maxMessages], fmt.Errorf("and %d more errors", len(errs)-maxMessages))
 	}
 	if len(errs) > 0 {
-		return nil, errors.Join(errs...)
+		return errors.Join(errs...)
 	}
 	if len(c.Objects)+len(c.Releases)+len(c.Projects) == 0 {
 		empty := fmt.Sprintf("%s has no manifest, kustomization, chart or Compose file with anything to apply: "+
 			"check the path and %s", shownPath(r.Path), ignoreFile)
-		return nil, errors.New(strings.Join(append([]string{empty}, c.Warnings...), "\n"))
+		return errors.New(strings.Join(append([]string{empty}, c.Warnings...), "\n"))
 	}
 	c.Used = outermost(used)
-	return c, nil
+	return nil
 }

@@ -39,6 +39,7 @@ type input struct {
 	content []byte
 	// encrypted is true if it is stored so, and locked if content still is, which only Options.AnySite allows.
 	encrypted, locked bool
+	inline            bool // it is a part of a kustomization
 }
 
 // load reads a file and decrypts it.
@@ -61,8 +62,7 @@ func (r *renderer) decrypt(name string, content []byte) (input, error) {
 		return in, nil
 	case in.locked:
 		return in, fmt.Errorf("%s: %w. Put the key into the Source's Secret, under a name that ends in %s "+
-			"(`rookery sync set --age-key`)",
-			name, err, delivery.SecretAgeSuffix)
+			"(`rookery sync set --age-key`)", name, err, delivery.SecretAgeSuffix)
 	case err != nil:
 		return in, fmt.Errorf("%s: %w", name, err)
 	}
@@ -86,11 +86,44 @@ func (s secrets) add(value string) {
 		forms = append(forms, strings.TrimSpace(line), strings.Trim(assigned, "\"' \r\n"))
 	}
 	for _, form := range forms {
-		if len(form) >= minSecret {
+		if len(form) >= minSecret && !strings.EqualFold(form, "true") && !strings.EqualFold(form, "false") {
 			quoted := strconv.Quote(form)
-			s[form], s[quoted[1:len(quoted)-1]] = true, true
+			s[form], s[quoted[1:len(quoted)-1]], s[strings.ReplaceAll(form, "'", "''")] = true, true, true
 		}
 	}
+}
+
+func (s secrets) remove(values []string) {
+	for _, value := range values {
+		delete(s, value)
+	}
+}
+
+// names are no secrets, also if an encrypted file has them too, as a database's user: messages need them.
+func (u *unit) names() (names []string) {
+	for file := range u.used {
+		names = append(names, strings.Split(file, "/")...)
+	}
+	for _, o := range u.objects {
+		names = append(names, o.GetAPIVersion(), o.GetKind(), o.GetNamespace(), o.GetName())
+	}
+	for _, r := range u.releases {
+		names = append(names, r.Namespace, r.Name)
+	}
+	if u.project != nil {
+		names = append(append(names, u.project.Name), u.project.ServiceNames()...)
+	}
+	return names
+}
+
+// within tells whether a text has any of them.
+func (s secrets) within(text string) bool {
+	for value := range s {
+		if strings.Contains(text, value) {
+			return true
+		}
+	}
+	return false
 }
 
 func (s secrets) conceal(message string) string {

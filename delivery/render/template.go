@@ -22,8 +22,9 @@ import (
 )
 
 type templateOptions struct {
-	crds, noHooks bool
-	apiVersions   []string // besides those of Kubernetes
+	crds        bool
+	hooks       []string // the events whose hooks are wanted
+	apiVersions []string // besides those of Kubernetes
 }
 
 // templateRelease is `helm template --skip-tests`. It leaves the release's chart as it is.
@@ -73,8 +74,8 @@ func parseTemplates(texts map[string]string, o templateOptions) (objects []*unst
 		}
 	}
 	return slices.DeleteFunc(objects, func(object *unstructured.Unstructured) bool {
-		hook := object.GetAnnotations()["helm.sh/hook"]
-		return strings.HasPrefix(hook, "test") || hook != "" && o.noHooks
+		events := object.GetAnnotations()["helm.sh/hook"]
+		return events != "" && !slices.ContainsFunc(o.hooks, func(event string) bool { return strings.Contains(events, event) })
 	}), nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/delivery/document"
 )
 
 const variablePrefix = "${site."
@@ -66,7 +67,20 @@ func (r *renderer) value(ref string) (string, error) {
 	if near := compose.Nearest(name, lower); near != "" {
 		return "", fmt.Errorf("the site has no variable %s; did you mean %s?", name, names[slices.Index(lower, near)])
 	}
-	return "", fmt.Errorf("the site has no variable %s: set it (`rookery sync set --var`), or write ${site.%[1]s:-default}", name)
+	return "", fmt.Errorf("the site has no variable %s: set it (`rookery sync set --var`), "+
+		"or write ${site.%[1]s:-default}", name)
+}
+
+// nearMiss matches what may be meant as a reference, outside of comments. Flux writes ${NAME}.
+var nearMiss = regexp.MustCompile(`(?m)^\s*#.*|(\$+)\{(\s*(?i:site)\.)?([-.\w]+)`)
+
+func (u *unit) warnOfNearMisses(in input) {
+	for _, match := range nearMiss.FindAllStringSubmatch(string(document.Text(in.content)), -1) {
+		dollars, prefix, name := match[1], match[2], match[3]
+		if _, set := u.Variables[name]; dollars == "$" && prefix != "site." && (set || prefix != "") && !in.inline {
+			u.warn("%s: ${%s%s} stays as it is: for the site's variable, write ${site.%[3]s}", in.name, prefix, name)
+		}
+	}
 }
 
 // unknown tells whether an expanded text has a variable that only the site knows.

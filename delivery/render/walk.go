@@ -133,6 +133,9 @@ func (w *walk) entry(name string, rules []gitignore.Pattern) error {
 		w.warn("%v, and is left out", err)
 		return nil
 	case !info.IsDir() && !isManifest:
+		if hasManifestName(strings.TrimSuffix(name, ".txt")) { // as Notepad saves it
+			w.warn("%s is left out: remove .txt from its name, or list it in %s", name, ignoreFile)
+		}
 		return nil
 	}
 	before := len(w.found)

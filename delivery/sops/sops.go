@@ -30,15 +30,17 @@ var (
 	dotenvMAC = regexp.MustCompile(`(?m)^sops_mac=ENC\[`)
 	iniMAC    = regexp.MustCompile(`(?ms)^\[sops\]$.*^mac *= *ENC\[`)
 	treeMAC   = regexp.MustCompile(`(?ms)(^sops|"sops")\s*:.*\bmac"?\s*:\s*["']?ENC\[`)
+	anyMAC    = regexp.MustCompile(`mac\\?"?\s*[:=]\s*\\?["']?ENC\[`)
+	anyValue  = regexp.MustCompile(`(?m)^[^#\n]*ENC\[AES256_GCM,data:\S*,iv:\S+,tag:\S+,type:\w+\]`)
 )
 
-// Encrypted tells whether content has the metadata of SOPS.
+// Encrypted tells whether content has the metadata of SOPS, or its values although that was lost.
 func Encrypted(content []byte) bool {
 	text := document.Text(content)
 	if !bytes.Contains(text, []byte(valuePrefix)) {
 		return false
 	}
-	if dotenvMAC.Match(text) || iniMAC.Match(text) {
+	if dotenvMAC.Match(text) || iniMAC.Match(text) || !anyMAC.Match(text) && anyValue.Match(text) {
 		return true
 	}
 	if !treeMAC.Match(text) {
@@ -57,6 +59,9 @@ func Encrypted(content []byte) bool {
 // No error has any of the plaintext.
 func Decrypt(name string, content []byte, identities []age.Identity) (*File, error) {
 	switch text := document.Text(content); {
+	case !anyMAC.Match(text):
+		return nil, errors.New("it has values that SOPS has encrypted, and has lost the metadata that decrypts them: " +
+			"take the change back, or encrypt it anew")
 	case dotenvMAC.Match(text):
 		return decryptDotenv(string(text), identities)
 	case iniMAC.Match(text):

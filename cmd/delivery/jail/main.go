@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log"
 	"log/slog"
 	"os"
 
@@ -26,6 +27,7 @@ func Main(once Once) (exitCode int) {
 	answer := os.Stdout
 	os.Stdout = os.Stderr // what a library prints is no part of the Result
 	slog.SetDefault(slog.New(slog.NewJSONHandler(os.Stderr, nil)))
+	log.SetOutput(io.Discard)                         // Helm warns there, with values that may be decrypted ones
 	klog.SetSlogLogger(slog.New(slog.DiscardHandler)) // client-go logs what it also returns
 	if err := serve(once, os.Stdin, answer); err != nil {
 		slog.Error(delivery.JobFailed, "err", err)

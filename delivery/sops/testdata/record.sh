@@ -4,7 +4,7 @@ set -eu
 cd "$(dirname "$0")"
 SOPS_AGE_RECIPIENTS=$(sed -n 's/^# public key: //p' test.agekey)
 export SOPS_AGE_RECIPIENTS
-for name in types.yaml values.json data.json app.env key.bin app.ini; do
+for name in types.yaml values.json data.json app.env dollar.env key.bin app.ini; do
   sops encrypt "plain/$name" >"encrypted/$name"
 done
 sops encrypt --encrypted-regex '^(data|stringData)$' plain/secret.yaml >encrypted/secret.yaml
