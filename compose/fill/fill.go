@@ -32,7 +32,7 @@ type Filler struct {
 	// Directory is the project's. Down: the project has no workloads.
 	Directory string
 	Down      bool
-	// Unpacked: the sources are unpacked anew for each run, so their times do not say whether they have changed.
+	// Unpacked: the sources are unpacked anew for each run, so their owners and times mean nothing.
 	Unpacked bool
 	// Tell gets what a person should know of a copy: that it takes long, or may be torn. It is called concurrently.
 	Tell func(compose.Finding)
@@ -134,7 +134,11 @@ func (f Filler) send(ctx context.Context, claim *v1.PersistentVolumeClaim, fill 
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
-		in.CloseWithError(packOwned(ctx, in, fill))
+		if f.Unpacked {
+			in.CloseWithError(packUnpacked(ctx, in, fill.Source))
+		} else {
+			in.CloseWithError(packOwned(ctx, in, fill))
+		}
 	}()
 	_, err := transfer.Transfer{API: f.API, Peers: f.Peers}.Import(ctx, files, claim.Namespace, claim.Name, peer)
 	files.Close()

@@ -20,8 +20,8 @@ func TestChartAndProject(t *testing.T) {
   spec: {template: {spec: {restartPolicy: Never, containers: [{name: hook, image: "localhost/busybox:1", command: ["true"]}]}}}}`,
 		"notes/compose.yaml": `{name: parts-notes, services: {app: {image: "localhost/busybox:1", command: sleep 1000,
   stop_grace_period: 1s, volumes: ["./data:/data", "./app.conf:/app.conf:ro"]}}}`,
-		"notes/app.conf":  "from Git\n",
-		"notes/data/seed": "first note\n",
+		"notes/app.conf":    "from Git\n",
+		"notes/data/a/seed": "first note\n",
 	}
 	repo := newRepository(t, "parts", map[string]string{"keep.yaml": files["keep.yaml"]})
 	commit := repo.push("main", files)
@@ -29,7 +29,7 @@ func TestChartAndProject(t *testing.T) {
 	defer cluster.Sh(t, "h1", "rookery delete namespace --wait=false --ignore-not-found parts-notes")
 	s.reaches(commit)
 	contains(t, cluster.Sh(t, "h1", "rookery helm list -n parts"), "shop-1.0.0", "deployed")
-	contains(t, cluster.Sh(t, "h1", "rookery -n parts-notes exec deployment/app -- cat /app.conf /data/seed"), "from Git", "first note")
+	contains(t, cluster.Sh(t, "h1", "rookery -n parts-notes exec deployment/app -- cat /app.conf /data/a/seed"), "from Git", "first note")
 
 	const pods = "rookery -n parts-notes get pods -o name"
 	before := cluster.Sh(t, "h1", pods)
