@@ -88,7 +88,7 @@ func printAlerts(out io.Writer, s alert.Status) error {
 		if s.Sender != "" && s.Sender != s.Peer {
 			sender += ", which does not answer; this is what " + s.Peer + " knows"
 		}
-		fmt.Fprintf(out, "Site      %s\nSettings  %s\nSender    %s\n\n", printable(s.Site), printable(s.Source), printable(sender))
+		fmt.Fprintf(out, "Site      %s\nSettings  %s\nSender    %s\n\n", cli.Printable(s.Site), cli.Printable(s.Source), cli.Printable(sender))
 		w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 		fmt.Fprintln(w, "RECEIVER\tKIND\tHOST\tTOLD\tWAITING\tLAST SENT\tLAST ERROR")
 		for _, o := range s.Receivers {
@@ -102,7 +102,7 @@ func printAlerts(out io.Writer, s alert.Status) error {
 		}
 	}
 	for _, p := range s.Problems {
-		fmt.Fprintf(out, "\n  ! %s\n    %s\n", printable(p.What), printable(p.Do))
+		fmt.Fprintf(out, "\n  ! %s\n    %s\n", cli.Printable(p.What), cli.Printable(p.Do))
 	}
 	return nil
 }
@@ -115,8 +115,8 @@ func printOutlet(w io.Writer, o alert.Outlet, told string) {
 			sent += " via " + o.Via
 		}
 	}
-	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", printable(cmp.Or(o.Name, "-")), printable(o.Kind), printable(o.Host),
-		printable(told), o.Waiting, printable(sent), printable(cmp.Or(o.Error, "-")))
+	fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\t%s\n", cli.Printable(cmp.Or(o.Name, "-")), cli.Printable(o.Kind), cli.Printable(o.Host),
+		cli.Printable(told), o.Waiting, cli.Printable(sent), cli.Printable(cmp.Or(o.Error, "-")))
 }
 
 // printAlertResults returns an error unless there are results and all are good.
@@ -134,7 +134,7 @@ func printAlertResults(out io.Writer, results []alert.Result) error {
 			result = "FAILED: " + r.Error
 			failed++
 		}
-		fmt.Fprintln(out, printable(name+": "+result))
+		fmt.Fprintln(out, cli.Printable(name+": "+result))
 	}
 	if failed > 0 {
 		return fmt.Errorf("%d of %d failed", failed, len(results))

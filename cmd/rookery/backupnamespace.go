@@ -23,6 +23,7 @@ import (
 	"k8s.io/client-go/restmapper"
 
 	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/ingress"
 )
 
@@ -121,7 +122,7 @@ func (o *restoreOptions) consent(in io.Reader, out io.Writer, plan *restore.Plan
 		return false, err
 	case plan.Changes() > 0 && !o.yes:
 		fmt.Fprint(out, "Type yes to restore it: ")
-		if !agreed(in) {
+		if !cli.Agreed(in) {
 			return false, errors.New("nothing was changed: type yes, or give --yes")
 		}
 	}

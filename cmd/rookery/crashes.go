@@ -77,7 +77,7 @@ func printCrashes(out io.Writer, all []admin.Crash, now time.Time) error {
 	fmt.Fprintln(w, "ID\tAGE\tNAMESPACE\tWORKLOAD\tPOD\tCONTAINER\tPEER\tREASON\tEXIT\tCOUNT")
 	for _, c := range all {
 		for _, cell := range []string{c.ID, crashAge(c, now), c.Namespace, strings.ToLower(c.Kind) + "/" + c.Workload, c.Pod, c.Container, c.Peer, c.Reason} {
-			fmt.Fprint(w, printable(cell), "\t")
+			fmt.Fprint(w, cli.Printable(cell), "\t")
 		}
 		fmt.Fprintf(w, "%d\t%d\n", c.ExitCode, c.Count)
 	}
@@ -95,7 +95,7 @@ func crashAge(c admin.Crash, now time.Time) string {
 // printCrash prints the first of all with its lines, and lists the others.
 func printCrash(out io.Writer, all []admin.Crash, now time.Time) error {
 	c := all[0]
-	line := func(format string, args ...any) { fmt.Fprintln(out, printable(fmt.Sprintf(format, args...))) }
+	line := func(format string, args ...any) { fmt.Fprintln(out, cli.Printable(fmt.Sprintf(format, args...))) }
 	if len(all) > 1 {
 		if err := printCrashes(out, all, now); err != nil {
 			return err

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 )
 
 // typed runs a command line, and returns what it printed, followed by its error.
@@ -169,7 +170,7 @@ func TestADrainReachesTheSameCluster(t *testing.T) {
 
 func TestYIsYes(t *testing.T) {
 	for answer, want := range map[string]bool{"yes\n": true, "Y\r\n": true, "y": true, "no\n": false, "\n": false, "": false} {
-		if agreed(strings.NewReader(answer)) != want {
+		if cli.Agreed(strings.NewReader(answer)) != want {
 			t.Errorf("%q is not %t", answer, want)
 		}
 	}

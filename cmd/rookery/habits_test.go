@@ -8,6 +8,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 )
 
 // onPretendPeer has commands reach a [pretendPeer], and returns a directory for their files.
@@ -117,7 +119,7 @@ func TestRotatingTheLANCAAsksAtATerminal(t *testing.T) {
 		root := rootCommand()
 		root.SetIn(terminal)
 		root.SetErr(new(strings.Builder))
-		if err := dispatch(interrupted, root, strings.Fields(line)); errors.Is(err, errNotAgreed) != asks {
+		if err := dispatch(interrupted, root, strings.Fields(line)); errors.Is(err, cli.ErrNotAgreed) != asks {
 			t.Errorf("%s: %v", line, err)
 		}
 	}

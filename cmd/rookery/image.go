@@ -100,7 +100,7 @@ func loadImage(c *cobra.Command, path, peer string, each func(admin.ImageResult)
 		defer file.Close()
 		in, name = file, path
 	}
-	if isTerminal(in) {
+	if cli.IsTerminal(in) {
 		return errors.New("name an image archive, or pipe one in: podman save IMAGE | rookery image load -")
 	}
 	fault := func() error { return nil } // a pipe cannot be read again

@@ -37,7 +37,7 @@ func imageListCommand() *cobra.Command {
 
 // printImages prints a table, and below it why images are missing.
 func printImages(out io.Writer, list admin.ImageList) error {
-	cell := func(items []string) string { return cmp.Or(printable(strings.Join(items, ",")), "-") }
+	cell := func(items []string) string { return cmp.Or(cli.Printable(strings.Join(items, ",")), "-") }
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "IMAGE\tID\tSIZE\tON\tMISSING ON\tUSED BY")
 	var notes []string
@@ -51,7 +51,7 @@ func printImages(out io.Writer, list admin.ImageList) error {
 			users = append(users, use.Workload)
 		}
 		missing := slices.Sorted(maps.Keys(image.Missing))
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", title, printable(id), size, cell(image.Peers), cell(missing), cell(slices.Compact(users)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", title, cli.Printable(id), size, cell(image.Peers), cell(missing), cell(slices.Compact(users)))
 		for _, peer := range missing {
 			notes = append(notes, fmt.Sprintf("%s is not on %s: %s", title, peer, image.Missing[peer]))
 		}
@@ -68,7 +68,7 @@ func printImages(out io.Writer, list admin.ImageList) error {
 		fmt.Fprintln(w)
 	}
 	for _, note := range slices.Compact(notes) {
-		fmt.Fprintln(w, printable(note))
+		fmt.Fprintln(w, cli.Printable(note))
 	}
 	return w.Flush()
 }

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/cert"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/ingress/lanca"
 )
 
@@ -40,7 +41,7 @@ At a terminal it asks first.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			const question = "Every device will warn until it has imported the new CA; " +
 				"`rookery lan-ca` prints the present one.\nReplace it?"
-			if err := confirm(c, yes || !isTerminal(c.InOrStdin()), question); err != nil {
+			if err := cli.Confirm(c, yes || !cli.IsTerminal(c.InOrStdin()), question); err != nil {
 				return err
 			}
 			return printLANCA(c, true)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/removal"
 )
@@ -26,7 +27,7 @@ would be left behind, it asks first when it is run at a terminal.`,
 				return err
 			}
 			r := peerRemoval{client: client, name: peerArgument(args[0]), out: c.OutOrStdout(), errOut: c.ErrOrStderr()}
-			if in := c.InOrStdin(); !yes && isTerminal(in) {
+			if in := c.InOrStdin(); !yes && cli.IsTerminal(in) {
 				r.answers = in
 			}
 			return r.run(c.Context())
@@ -72,7 +73,7 @@ func (r peerRemoval) run(ctx context.Context) error {
 // confirm is an error unless the answer is yes. Ctrl-C ends it, although it does not end the read.
 func (r peerRemoval) confirm(ctx context.Context) error {
 	answer := make(chan bool, 1)
-	go func() { answer <- agreed(r.answers) }()
+	go func() { answer <- cli.Agreed(r.answers) }()
 	select {
 	case yes := <-answer:
 		if yes {

@@ -46,7 +46,7 @@ func printHistory(out io.Writer, all []admin.Problem) error {
 		if !p.Ended.IsZero() {
 			lasted = duration.HumanDuration(max(p.Ended.Sub(p.Since), 0))
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, printable(p.Severity), printable(p.What))
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, cli.Printable(p.Severity), cli.Printable(p.What))
 	}
 	return table.Flush()
 }

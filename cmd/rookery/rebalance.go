@@ -85,7 +85,7 @@ func runRebalance(c *cobra.Command, output *cli.Output, yes, dryRun bool) error 
 	if err != nil {
 		return fmt.Errorf("read kubeconfig: %w", err)
 	}
-	r := request.New(client, func(line string) { fmt.Fprintln(out, printable(line)) })
+	r := request.New(client, func(line string) { fmt.Fprintln(out, cli.Printable(line)) })
 	state, err := r.State(ctx)
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func runRebalance(c *cobra.Command, output *cli.Output, yes, dryRun bool) error 
 	if err != nil || dryRun || len(moves) == 0 {
 		return err
 	}
-	if err := confirm(c, yes, "Move these pods?"); err != nil {
+	if err := cli.Confirm(c, yes, "Move these pods?"); err != nil {
 		return err
 	}
 	return r.Run(ctx, moves)
@@ -112,7 +112,7 @@ func runRebalance(c *cobra.Command, output *cli.Output, yes, dryRun bool) error 
 func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.Move, stays []rebalance.Stay) error {
 	w := tabwriter.NewWriter(out, 0, 0, 3, ' ', 0)
 	if a := state.Active; a != nil {
-		fmt.Fprintln(w, printable(fmt.Sprintf("Pod %s/%s is moving from %s to %s now.", a.Namespace, a.Pod, a.From, a.To)))
+		fmt.Fprintln(w, cli.Printable(fmt.Sprintf("Pod %s/%s is moving from %s to %s now.", a.Namespace, a.Pod, a.From, a.To)))
 	}
 	switch {
 	case len(moves) > 0:
@@ -133,16 +133,16 @@ func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.
 		if m.Scratch != "" {
 			stops += "; its volume " + m.Scratch + " starts empty"
 		}
-		fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", m.Namespace, m.Pod, m.From, m.To, printable(stops))
+		fmt.Fprintf(w, "%s/%s\t%s\t%s\t%s\n", m.Namespace, m.Pod, m.From, m.To, cli.Printable(stops))
 	}
 	if len(stays) > 0 {
 		fmt.Fprintln(w, "\nSTAYS\tON\tWHY")
 	}
 	for _, s := range stays {
-		fmt.Fprintf(w, "%s/%s\t%s\t%s\n", s.Namespace, s.Pod, s.Node, printable(s.Why))
+		fmt.Fprintf(w, "%s/%s\t%s\t%s\n", s.Namespace, s.Pod, s.Node, cli.Printable(s.Why))
 	}
 	for _, f := range state.Failures {
-		fmt.Fprintf(w, "\n%s\n", printable(fmt.Sprintf("A move of %s in %s to %s has failed lately: %s", f.Workload, f.Namespace, f.To, f.Why)))
+		fmt.Fprintf(w, "\n%s\n", cli.Printable(fmt.Sprintf("A move of %s in %s to %s has failed lately: %s", f.Workload, f.Namespace, f.To, f.Why)))
 	}
 	return w.Flush()
 }

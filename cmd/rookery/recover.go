@@ -35,7 +35,7 @@ that comes back. What only others had is gone, so choose the survivor with the h
 				if !yes {
 					fmt.Fprint(c.OutOrStdout(), "Are the missing peers off or destroyed, and not only out of reach? (yes/no) ")
 				}
-				return yes || agreed(c.InOrStdin())
+				return yes || cli.Agreed(c.InOrStdin())
 			})
 		}}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
@@ -69,7 +69,7 @@ func recoverCluster(cfg config, out io.Writer, ask func() bool) error {
 		return true
 	})
 	if err != nil || recovered == "" {
-		return cmp.Or(err, errNotAgreed)
+		return cmp.Or(err, cli.ErrNotAgreed)
 	}
 	_, err = io.WriteString(out, recovered+` has the cluster now.
   Start it:                                systemctl start rookery   (or: rookery up)

@@ -46,7 +46,7 @@ func makeReport(ctx context.Context, path string, out, notes io.Writer) error {
 	write := func(to io.Writer) (err error) {
 		meter := cli.NewProgress(notes, "collecting", 0) // nobody knows beforehand how long the logs are
 		cluster.Wrap(func(next http.RoundTripper) http.RoundTripper { return meteredTransport{next, meter} })
-		made, err = report.Collect(ctx, report.Config{Cluster: cluster, Version: version, Line: printable, Status: statusText})
+		made, err = report.Collect(ctx, report.Config{Cluster: cluster, Version: version, Line: cli.Printable, Status: statusText})
 		meter.Done()
 		if err != nil {
 			return err
@@ -54,7 +54,7 @@ func makeReport(ctx context.Context, path string, out, notes io.Writer) error {
 		return made.Write(to)
 	}
 	switch {
-	case path == "-" && isTerminal(out):
+	case path == "-" && cli.IsTerminal(out):
 		return errors.New("a report is a tar.gz, not for a terminal: name a file, or redirect the output")
 	case path == "-":
 		err = write(out)

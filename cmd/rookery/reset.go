@@ -59,7 +59,7 @@ takes the machine out of the cluster.`,
 					return err
 				}
 			}
-			if err := confirm(c, yes, "Do you want that?"); err != nil {
+			if err := cli.Confirm(c, yes, "Do you want that?"); err != nil {
 				return err
 			}
 			if err := reset.Run(c.Context(), settings); err != nil {

@@ -52,8 +52,8 @@ If a machine was stolen, take it out first: rookery peers remove NAME.`,
 			}
 			if !yes && (!running || finish) {
 				fmt.Fprint(out, caWarning(now, until))
-				if !agreed(c.InOrStdin()) {
-					return errNotAgreed
+				if !cli.Agreed(c.InOrStdin()) {
+					return cli.ErrNotAgreed
 				}
 			}
 			if err := client.RotateCA(c.Context(), until); err != nil {

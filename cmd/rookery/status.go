@@ -50,7 +50,7 @@ func printStatus(out io.Writer, s admin.Status) error {
 			quorum += ". Missing: " + strings.Join(s.Missing, ", ")
 		}
 	}
-	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, printable(s.Engine))
+	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, cli.Printable(s.Engine))
 	fmt.Fprintf(out, "Quorum       %s\n", quorum)
 	fmt.Fprintf(out, "State        revision %d, term %d, digest %.12s\n", s.Revision, s.Term, s.Digest)
 	network := s.Network
@@ -85,9 +85,9 @@ func printProblems(out io.Writer, heading string, problems []admin.Problem) {
 		if p.Severity == admin.Remark {
 			mark = "-"
 		} else if !p.Since.IsZero() {
-			when = fmt.Sprintf(" [%s, since %s]", printable(p.Severity), p.Since.Local().Format(time.DateTime))
+			when = fmt.Sprintf(" [%s, since %s]", cli.Printable(p.Severity), p.Since.Local().Format(time.DateTime))
 		}
-		fmt.Fprintf(out, "  %s %s%s\n    %s\n", mark, printable(p.What), when, printable(p.Do))
+		fmt.Fprintf(out, "  %s %s%s\n    %s\n", mark, cli.Printable(p.What), when, cli.Printable(p.Do))
 	}
 }
 

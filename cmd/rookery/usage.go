@@ -58,7 +58,7 @@ memory: a daemon that restarts begins anew.`,
 
 func printSilent(out io.Writer, all []admin.Silent) {
 	for _, s := range all {
-		fmt.Fprintln(out, printable("The part of "+s.Peer+" is missing: "+s.Why))
+		fmt.Fprintln(out, cli.Printable("The part of "+s.Peer+" is missing: "+s.Why))
 	}
 }
 
@@ -80,11 +80,11 @@ func printUsage(out io.Writer, u admin.Usage, q admin.UsageQuery) error {
 			fmt.Fprintln(w)
 		}
 	}
-	table(admin.UsageOfNodes, "NODE", u.Nodes, func(s admin.Series) { printSeries(w, printable(s.Name), s) })
+	table(admin.UsageOfNodes, "NODE", u.Nodes, func(s admin.Series) { printSeries(w, cli.Printable(s.Name), s) })
 	table(admin.UsageOfWorkloads, "NAMESPACE\tWORKLOAD", u.Workloads, func(s admin.Series) {
-		printSeries(w, printable(s.Namespace)+"\t"+printable(strings.ToLower(s.Kind)+"/"+s.Name), s)
+		printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(strings.ToLower(s.Kind)+"/"+s.Name), s)
 	})
-	table(admin.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s admin.Series) { printSeries(w, printable(s.Namespace)+"\t"+printable(s.Name), s) })
+	table(admin.UsageOfVolumes, "NAMESPACE\tCLAIM", u.Volumes, func(s admin.Series) { printSeries(w, cli.Printable(s.Namespace)+"\t"+cli.Printable(s.Name), s) })
 	return w.Flush()
 }
 

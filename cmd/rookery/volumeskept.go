@@ -105,7 +105,7 @@ func volumesDiscardCommand() *cobra.Command {
 			if err := printKept(c.OutOrStdout(), items); err != nil {
 				return err
 			}
-			if err := confirm(c, yes, "Delete this for good?"); err != nil {
+			if err := cli.Confirm(c, yes, "Delete this for good?"); err != nil {
 				return err
 			}
 			if err := client.Discard(c.Context(), args[0]); err != nil {

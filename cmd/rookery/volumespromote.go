@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/promote"
 )
@@ -38,7 +39,7 @@ if the peer comes back: see "rookery volumes kept".`,
 			return err
 		}
 		describePromotion(c.OutOrStdout(), plan, time.Now())
-		if err := confirm(c, yes, "Go on without that?"); err != nil {
+		if err := cli.Confirm(c, yes, "Go on without that?"); err != nil {
 			return err
 		}
 		return promoter.Run(c.Context(), plan)

@@ -44,7 +44,7 @@ and what it has now is kept in turn. With --as it becomes a new claim instead.`,
 			return err
 		}
 		r.Mention(others)
-		if err := confirm(c, yes || !r.Replaces(), "Go back to the kept data?"); err != nil {
+		if err := cli.Confirm(c, yes || !r.Replaces(), "Go back to the kept data?"); err != nil {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(c.Context(), timeout)

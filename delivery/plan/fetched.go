@@ -20,10 +20,10 @@ func Of(source *delivery.Source) string {
 }
 
 // Known records a fetched revision that the site has, or has rejected, and reports whether it is one. It may have come
-// with a commit that changes nothing for this site, so it gets that commit's name.
+// with a commit that changes nothing for this site: what is applied gets that commit's name.
 func Known(source *delivery.Source, fetched delivery.Revision) bool {
 	status := &source.Status
-	head := status.Current
+	head, rejected := status.Current, status.Rejected
 	if Forward(*status) {
 		head = &status.Update.Revision
 	}
@@ -33,9 +33,7 @@ func Known(source *delivery.Source, fetched delivery.Revision) bool {
 		if status.Update == nil { // the origin has taken back what was rejected
 			status.Rejected = nil
 		}
-	case status.Rejected != nil && status.Rejected.Digest == fetched.Digest:
-		status.Rejected.Version = fetched.Version
-	case status.Rejected == nil || !slices.Contains(status.Rejected.Earlier, fetched.Digest):
+	case rejected == nil || rejected.Digest != fetched.Digest && !slices.Contains(rejected.Earlier, fetched.Digest):
 		return false
 	}
 	status.Next = nil

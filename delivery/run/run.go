@@ -22,7 +22,7 @@ import (
 
 // Once works on the job's Source until it rests, or has had its turn. What fails for the Source is in its status; an
 // error means that the cluster could not be read or told.
-func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Result, error) {
+func Once(ctx context.Context, job delivery.Job, log *slog.Logger) (delivery.Result, error) {
 	config, err := clientcmd.RESTConfigFromKubeConfig(job.Kubeconfig)
 	if err != nil {
 		return delivery.Result{}, fmt.Errorf("read kubeconfig: %w", err)
@@ -43,7 +43,7 @@ func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Resul
 		return delivery.Result{}, err
 	}
 	defer os.RemoveAll(scratch)
-	site, err := newSite(ctx, &files{sources: sources, source: source, job: job, scratch: scratch}, config)
+	site, err := newSite(ctx, &files{sources: sources, source: source, job: job, scratch: scratch}, config, log)
 	if err != nil {
 		return delivery.Result{}, err
 	}
@@ -52,7 +52,7 @@ func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Resul
 	if json.Unmarshal(job.Memo, &memo) != nil { // there is none
 		memo = pipeline.Memo{}
 	}
-	again, err := pipeline.Run(ctx, site, source, &memo, slog.Default())
+	again, err := pipeline.Run(ctx, site, source, &memo, log)
 	if err != nil && !apierrors.IsConflict(err) { // else the Source was edited: the next run reads it anew
 		return delivery.Result{}, err
 	}
@@ -60,8 +60,8 @@ func Once(ctx context.Context, job delivery.Job, _ *slog.Logger) (delivery.Resul
 	return delivery.Result{Again: again, Memo: text}, err
 }
 
-func newSite(ctx context.Context, f *files, own *rest.Config) (pipeline.Site, error) {
-	applier, err := f.sources.Applier(ctx, f.source, slog.Default())
+func newSite(ctx context.Context, f *files, own *rest.Config, log *slog.Logger) (pipeline.Site, error) {
+	applier, err := f.sources.Applier(ctx, f.source, log)
 	if err != nil {
 		return pipeline.Site{}, err
 	}
