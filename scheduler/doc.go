@@ -9,7 +9,7 @@
 //
 // Kinds of resource.k8s.io are not served by our API,
 // and the scheduler cannot be built without them any more: it sees them as
-// empty ([emptyResources]).
+// empty ([emptyResources]). Finished pods are hidden from it ([withoutFinished]).
 //
 // It exists only while pods wait for a peer ([demand]): idle, it would wake three times a second.
 //

@@ -103,7 +103,7 @@ func scheduleWith(
 	if err != nil {
 		return err
 	}
-	resources := newEmptyResources(view)
+	resources := newEmptyResources(withoutFinished{view})
 	sched, err := scheduler.New(ctx, client, resources, nil, profile.NewRecorderFactory(broadcaster),
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
