@@ -78,8 +78,8 @@ func hostKeysOf(knownHosts []byte, address string) (known hostKeys, err error) {
 		}
 	}
 	if len(known.keys)+len(known.authorities) == 0 {
-		return known, fmt.Errorf("the host key of %s is not known: put the output of `ssh-keyscan` into the Secret as %s",
-			host, delivery.SecretKnownHosts)
+		return known, fmt.Errorf("the host key of %s %w: put the output of `ssh-keyscan` into the Secret as %s",
+			host, ErrUnknownHost, delivery.SecretKnownHosts)
 	}
 	return known, nil
 }

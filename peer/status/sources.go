@@ -134,7 +134,7 @@ func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
 	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {
 		return []admin.Problem{{
 			ID: "window", Severity: admin.Remark, What: fmt.Sprintf("has %s ready for its window, %s", next.Name, s.Spec.Window),
-			Do: "nothing, or see what will change with " + syncCommand("diff", s),
+			Do: syncCommand("diff", s) + " shows what will change",
 		}}
 	}
 	return []admin.Problem{{ID: "next", Patience: longTime, Early: admin.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -111,28 +110,30 @@ func sayDeployKey(c *cobra.Command, source *delivery.Source, key string) {
 func setCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "set [NAMESPACE/]NAME", Short: "Change the origin, the settings or the logins of a source",
-		Long: `What no flag names stays. --var adds to the variables; --key and --variables-from replace their lists.`,
+		Long: `What no flag names stays. --var adds to the variables; --key and --variables-from replace their lists, so name
+all keys that are to count.`,
 		Example: `  rookery sync set site --branch canary
-  rookery sync set site --var replicas=3 --window always
+  rookery sync set site --var replicas=3 --unset window --unset var/city
   rookery sync set site --username bot --password-file token.txt`,
 	}
 	newOrigin := c.Flags().String("origin", "", "Another origin, as for 'rookery sync add'")
-	unset := c.Flags().StringArray("unset-var", nil, "A variable to remove")
+	unsets := c.Flags().StringArray("unset", nil, "What to take back: "+unsettable)
 	spec, logins, follow := specFlags(c), loginFlags(c), s.waitFlag(c)
 	s.onSource(c, func(c *cobra.Command, source *delivery.Source) error {
 		ctx, changed := c.Context(), *source
-		changed.Spec.Variables = maps.Clone(source.Spec.Variables)
-		for _, name := range *unset {
-			if _, is := changed.Spec.Variables[name]; !is {
-				return fmt.Errorf("the source has no variable %q of its own: `rookery sync show` lists them", name)
-			}
-			delete(changed.Spec.Variables, name)
+		if err := unset(&changed.Spec, *unsets); err != nil {
+			return err
 		}
 		if err := spec.apply(&changed.Spec, *newOrigin, s.peer); err != nil {
 			return err
 		}
 		if err := changed.Validate().ToAggregate(); err != nil {
 			return err
+		}
+		if spec.flags.Changed("service-account") {
+			if err := s.CheckAccount(ctx, &changed); err != nil {
+				return err
+			}
 		}
 		had, err := s.Secret(ctx, &changed)
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -145,6 +146,7 @@ func setCommand(s *session) *cobra.Command {
 		if err := s.Change(ctx, source, changed.Spec, secret); err != nil {
 			return err
 		}
+		say(c, "The source %s is changed.", plan.Ref(source))
 		if deployKey != "" {
 			sayDeployKey(c, source, deployKey)
 			return nil

@@ -136,7 +136,11 @@ func (d details) spec(source *delivery.Source) {
 		cmp.Or(spec.Undo, delivery.UndoAuto), cli.FormatDuration(plan.Timeout(spec))))
 	var variables, keys []string
 	for _, from := range spec.VariablesFrom {
-		variables = append(variables, "those of "+cmp.Or(from.ConfigMap, from.Secret))
+		if from.Secret != "" {
+			variables = append(variables, "from secret/"+from.Secret)
+		} else {
+			variables = append(variables, "from configmap/"+from.ConfigMap)
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(spec.Variables)) {
 		variables = append(variables, name+"="+spec.Variables[name])

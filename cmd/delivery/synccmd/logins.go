@@ -1,8 +1,11 @@
 package synccmd
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -73,27 +76,39 @@ func (o *loginOptions) read(c *cobra.Command, spec delivery.Spec, had map[string
 	if data[delivery.SecretIdentity] != nil && had[publicIdentity] != nil {
 		data[publicIdentity] = []byte{} // it is of the key before
 	}
-	if spec.Git == nil || strings.HasPrefix(spec.Git.URL, "http") || c.Flags().Changed("secret") {
+	if c.Flags().Changed("secret") {
 		return data, "", nil
 	}
-	if !has(delivery.SecretKnownHosts) {
-		known, fingerprints, err := fetch.ScanHost(c.Context(), spec.Git.URL)
-		if err != nil {
-			return nil, "", fmt.Errorf("%w; --known-hosts names the host key without asking the server", err)
-		}
-		say(c, "The server's host key is %s.", strings.Join(fingerprints, ", "))
-		if err := cli.Confirm(c, o.yes, "Is that the right one?"); err != nil {
-			return nil, "", err
-		}
-		data[delivery.SecretKnownHosts] = known
+	request := fetch.Request{Origin: spec.Origin, Secret: map[string][]byte{}}
+	maps.Copy(request.Secret, had)
+	maps.Copy(request.Secret, data)
+	err := fetch.Check(request)
+	if errors.Is(err, fetch.ErrUnknownHost) && data[delivery.SecretKnownHosts] == nil {
+		var known []byte
+		known, err = o.scan(c, spec.Git.URL)
+		data[delivery.SecretKnownHosts] = bytes.TrimLeft(slices.Concat(had[delivery.SecretKnownHosts], []byte("\n"), known), "\n")
 	}
-	if !has(delivery.SecretIdentity) {
-		private, public, err := fetch.NewIdentity()
-		if err != nil {
+	switch {
+	case err != nil:
+		return nil, "", err
+	case spec.Git == nil:
+	case strings.HasPrefix(spec.Git.URL, "http://") && data[delivery.SecretPassword] != nil:
+		say(c, "Warning: by http://, the password travels unencrypted.")
+	case !strings.HasPrefix(spec.Git.URL, "http") && !has(delivery.SecretIdentity):
+		if data[delivery.SecretIdentity], data[publicIdentity], err = fetch.NewIdentity(); err != nil {
 			return nil, "", err
 		}
-		data[delivery.SecretIdentity], data[publicIdentity] = private, public
-		deployKey = strings.TrimSpace(string(public))
+		deployKey = strings.TrimSpace(string(data[publicIdentity]))
 	}
 	return data, deployKey, nil
+}
+
+// scan returns the server's line for known_hosts, if the user trusts it.
+func (o *loginOptions) scan(c *cobra.Command, url string) ([]byte, error) {
+	known, fingerprints, err := fetch.ScanHost(c.Context(), url)
+	if err != nil {
+		return nil, fmt.Errorf("%w; --known-hosts names the host key without asking the server", err)
+	}
+	say(c, "The server's host key is %s.", strings.Join(fingerprints, ", "))
+	return known, cli.Confirm(c, o.yes, "Is that the right one?")
 }

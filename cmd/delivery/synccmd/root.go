@@ -8,10 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
@@ -143,6 +145,9 @@ func (s *session) waitFlag(c *cobra.Command) (follow func(*delivery.Source) erro
 		err := s.Follow(c.Context(), source, c.OutOrStdout())
 		if c.Context().Err() != nil {
 			say(c, "The cluster goes on: rookery sync show %s", plan.Ref(source))
+		} else if state, _ := plan.State(source); state == plan.Waiting && err == nil {
+			say(c, "It opens in %s. Not to wait: rookery sync now %s --ignore-window",
+				duration.HumanDuration(time.Until(plan.Opens(source, time.Now()))), plan.Ref(source))
 		}
 		return err
 	}

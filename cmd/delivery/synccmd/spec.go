@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -104,6 +105,40 @@ func (o *specOptions) apply(spec *delivery.Spec, origin, peer string) (err error
 	)
 }
 
+// unset takes settings back, by the names of their flags, and variables, as var/NAME.
+func unset(spec *delivery.Spec, names []string) error {
+	spec.Variables, spec.Git = maps.Clone(spec.Variables), clone(spec.Git)
+	for _, name := range names {
+		variable, isVariable := strings.CutPrefix(name, "var/")
+		_, isSet := spec.Variables[variable]
+		switch {
+		case isVariable && isSet:
+			delete(spec.Variables, variable)
+		case isVariable:
+			return fmt.Errorf("the source has no variable %q of its own: `rookery sync show` lists them", variable)
+		case (name == "branch" || name == "tag" || name == "commit") && spec.Git != nil:
+			spec.Git = &delivery.Git{URL: spec.Git.URL}
+		case name == "path":
+			spec.Path = ""
+		case name == "key":
+			spec.Keys = nil
+		case name == "secret":
+			spec.SecretName = ""
+		case name == "variables-from":
+			spec.VariablesFrom = nil
+		case name == "target-namespace":
+			spec.TargetNamespace = ""
+		case name == "window":
+			spec.Window = ""
+		default:
+			return fmt.Errorf("--unset %s: it takes %s", name, unsettable)
+		}
+	}
+	return nil
+}
+
+const unsettable = "var/NAME, branch, tag, commit, path, key, secret, variables-from, target-namespace or window"
+
 func choose[T ~string](field *T, flag, word string, choices ...T) error {
 	at := slices.IndexFunc(choices, func(choice T) bool { return strings.EqualFold(string(choice), word) })
 	switch {
@@ -130,7 +165,10 @@ func (o *specOptions) origin(was delivery.Origin, text, peer string) (is deliver
 		}
 	case strings.Contains(text, ":"):
 		is.Git = cmp.Or(clone(was.Git), &delivery.Git{})
-		is.Git.URL = text
+		url, branch, named := strings.Cut(text, "#") // as `list` prints it
+		if is.Git.URL = url; named {
+			is.Git = &delivery.Git{URL: url, Branch: branch}
+		}
 	default:
 		return is, fmt.Errorf("%q is no origin: write https://HOST/PATH, USER@HOST:PATH, oci://HOST/REPOSITORY:TAG, "+
 			"or ./%[1]s for a directory", text)

@@ -1,6 +1,8 @@
 package synccmd
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -8,6 +10,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/fetch"
 )
 
 func command() *cobra.Command {
@@ -30,11 +34,34 @@ func TestReference(t *testing.T) {
 	clitest.Page(t, "../../../docs/reference/sync-commands.md", page)
 }
 
+// A wrong file must not take the place of a key that works.
+func TestLoginsAreChecked(t *testing.T) {
+	private, public, err := fetch.NewIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	path := filepath.Join(t.TempDir(), "key.pub")
+	if err := os.WriteFile(path, public, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	spec := delivery.Spec{Origin: delivery.Origin{Git: &delivery.Git{URL: "git@git.example:r.git"}}}
+	had := map[string][]byte{delivery.SecretIdentity: private, delivery.SecretKnownHosts: append([]byte("git.example "), public...)}
+	for flag, fails := range map[string]bool{"ssh-key": true, "known-hosts": true, "ca-file": true, "age-key": true, "password-file": false} {
+		c := &cobra.Command{}
+		logins := loginFlags(c)
+		c.Flags().Set(flag, path)
+		if _, _, err := logins.read(c, spec, had); (err != nil) != fails {
+			t.Errorf("--%s with a public key: %v", flag, err)
+		}
+	}
+}
+
 func TestAdd(t *testing.T) {
 	for line, want := range map[string]string{
 		"s https://h/r.git --tag v1 --var a=b=c,d --min-ready 0 --undo DATA": "tag: v1|a: b=c,d|minReady: 0s|undo: Data|namespace: kube-system",
 		"shop/s oci://h/r:1 --plain-http --interval 1d":                      "reference: h/r:1|plainHTTP: true|interval: 24h|namespace: shop",
 		"s /srv/site --variables-from secret/v":                              "peer: h1|path: /srv/site|secret: v",
+		"s https://h/r.git#stable":                                           "url: https://h/r.git\n|branch: stable",
 		"s site":                                                             "./site for a directory",
 		"s /srv/site --branch main":                                          "--branch does not apply",
 		"s /srv/site -n shop":                                                "only a Source in kube-system",
