@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/machines"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
 	"github.com/rundigitalplatform/rookery/machines/bundle/trust"
@@ -42,18 +43,19 @@ func upFrom(ctx context.Context, path string, cfg config, detach bool, out io.Wr
 	if err == nil {
 		err = installBundle(ctx, b, cfg, out)
 	}
+	if err == nil {
+		cfg.installed, err = installedCopy(ctx)
+	}
 	if err != nil {
 		return err
 	}
 	finish := func() error {
-		defer remove()         // a peer runs for long
-		if len(cfg.Join) > 0 { // the cluster that is joined has its own keys and files
-			return nil
-		}
+		defer remove() // a peer runs for long
 		return applyAtStart(ctx, b, cfg, out)
 	}
-	if len(cfg.Join) > 0 {
-		remove() // a witness becomes another program
+	if votes, _ := identity.IsWitness(cfg.DataDir); votes || len(cfg.Join) > 0 { // it fails on a new machine
+		remove() // the cluster that is joined has its own keys and files
+		finish = func() error { return nil }
 	}
 	if detach {
 		if err := upDetached(ctx, cfg); err != nil {
@@ -70,22 +72,41 @@ func upFrom(ctx context.Context, path string, cfg config, detach bool, out io.Wr
 	})
 }
 
+// installedCopy is the path of the machine's rookery, if that has this one's version. This one may be on a stick: an
+// update of it would be lost at the next boot.
+func installedCopy(ctx context.Context) (string, error) {
+	machine, err := machines.Here().Look(ctx)
+	if err != nil || machine.Rookery != version {
+		return "", err
+	}
+	return machine.Program, nil
+}
+
 // installBundle installs what this machine lacks, and loads the images. A machine that is a peer already takes nothing
 // of a named bundle before its site has admitted that.
 func installBundle(ctx context.Context, b apply.Bundle, cfg config, out io.Writer) error {
-	if isPeer, err := identity.Exists(cfg.DataDir); err != nil || isPeer && b.Name != "" {
+	isPeer, err := identity.Exists(cfg.DataDir)
+	if err != nil || isPeer && b.Name != "" {
 		return err
 	}
-	if err := bundle.InstallUnpacked(ctx, b.Info, b.Dir, out); err != nil {
-		return err
-	}
-	if !cfg.Witness {
-		return loadBundleImages(ctx, b, cfg, out)
-	}
+	own := selfupdate.KeyFile(cfg.DataDir)
 	if b.Key == "" {
-		return nil
+		err = own.TakesUnsigned(ctx)
 	}
-	return trustSigner(ctx, b, selfupdate.KeyFile(cfg.DataDir), out)
+	if err == nil {
+		err = bundle.InstallUnpacked(ctx, b.Info, b.Dir, out)
+	}
+	if err == nil && !cfg.Witness {
+		err = loadBundleImages(ctx, b, cfg, out)
+	}
+	if err != nil || b.Key == "" {
+		return err
+	}
+	key, err := bundle.ParsePublicKey(b.Key)
+	if err != nil {
+		return err
+	}
+	return own.Set(ctx, key, true)
 }
 
 func loadBundleImages(ctx context.Context, b apply.Bundle, cfg config, out io.Writer) error {
@@ -117,8 +138,7 @@ func loadBundleImages(ctx context.Context, b apply.Bundle, cfg config, out io.Wr
 	return nil
 }
 
-// applyAtStart is `rookery bundle apply` at this machine's peer, which has just started. A site without a key trusts
-// the bundle's.
+// applyAtStart is `rookery bundle apply` at this machine's peer, which has just started.
 func applyAtStart(ctx context.Context, b apply.Bundle, cfg config, out io.Writer) error {
 	kubeconfig := filepath.Join(cfg.DataDir, "admin.kubeconfig")
 	files := bundleFiles{Bundle: b, env: []string{"KUBECONFIG=" + kubeconfig}, out: out}
@@ -154,27 +174,14 @@ func offerAtStart(ctx context.Context, files *bundleFiles, kubeconfig string) er
 	}
 	site := newBundleSite(own, api, files.out, os.Stderr)
 	site.KeepVersion = true
-	keys, err := site.Trust.Keys(ctx)
-	if err == nil && len(keys) == 0 && files.Key != "" {
-		err = trustSigner(ctx, files.Bundle, site.Trust, files.out)
-	}
-	if err != nil {
+	if trusted, err := site.Trust.Adopt(ctx, files.Info); err != nil {
 		return err
+	} else if trusted {
+		fmt.Fprintf(files.out, "from now on only bundles are taken that the key %s has signed\n", files.Signer())
 	}
 	plan, err := site.Plan(ctx, files.Bundle)
 	if err != nil {
 		return err
 	}
 	return site.Run(ctx, plan, files.offer)
-}
-
-func trustSigner(ctx context.Context, b apply.Bundle, keys keyStore, out io.Writer) error {
-	key, err := bundle.ParsePublicKey(b.Key)
-	if err == nil {
-		err = keys.Set(ctx, key, true)
-	}
-	if err == nil {
-		fmt.Fprintf(out, "from now on only bundles are taken that the key %s has signed\n", key.ID())
-	}
-	return err
 }

@@ -52,6 +52,8 @@ type config struct {
 
 	mended []string // no setting: the files that were put back before all this was read
 
+	installed string // no setting: the path of this very program where a bundle has installed it; empty: none has
+
 	given map[string]string // no setting: those that were set, as text, for a report
 
 	typed    map[string]string // no setting: those of given that are flags

@@ -40,7 +40,7 @@ func upDetached(ctx context.Context, cfg config) error {
 	if err != nil {
 		return err
 	}
-	self, err := os.Executable()
+	self, err := cfg.program()
 	if err != nil {
 		return err
 	}
@@ -70,6 +70,14 @@ func upDetached(ctx context.Context, cfg config) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// program is the file that the daemon is started from, and that a bundle updates.
+func (c *config) program() (string, error) {
+	if c.installed != "" {
+		return c.installed, nil
+	}
+	return os.Executable()
 }
 
 // inForeground are the arguments of the daemon: those that were given, without what is done before it starts.

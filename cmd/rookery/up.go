@@ -100,7 +100,7 @@ func (o *upOptions) run(c *cobra.Command, allowed func() error) (err error) {
 
 // up is the daemon. It calls ready when it serves, nil: nothing. If a bundle updates the program, it becomes the new one.
 func up(ctx context.Context, cfg config, ready func()) error {
-	path, err := os.Executable()
+	path, err := cfg.program()
 	if err != nil {
 		return err
 	}

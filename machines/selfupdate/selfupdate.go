@@ -73,6 +73,9 @@ func (p *Program) Replace(ctx context.Context, h bundle.Header, keys []bundle.Pu
 		return "", errors.New("this peer is being updated by another command: try again when that has ended")
 	}
 	defer p.replacing.Unlock()
+	if p.replaced.Load() { // Version is no longer the file's
+		return "", errors.New("this peer has just been updated by another command, and restarts")
+	}
 	next := p.Path + ".bundle"
 	defer os.Remove(next) // it is gone if all went well
 	if err := receive(next, part, content); err != nil {

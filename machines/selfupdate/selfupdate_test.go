@@ -85,6 +85,17 @@ func TestReplace(t *testing.T) {
 	}
 }
 
+func TestASecondUpdateCannotGoBack(t *testing.T) {
+	key, p := newKey(t), &Program{Path: script(t, "old"), Version: "1.0.0"}
+	for i, version := range []string{"3.0.0", "2.0.0"} {
+		text := "#!/bin/sh\necho rookery " + version
+		_, err := p.Replace(t.Context(), headerOf(t, text, version, key), []bundle.PublicKey{key.Public()}, strings.NewReader(text))
+		if (err == nil) != (i == 0) {
+			t.Errorf("%s: %v", version, err)
+		}
+	}
+}
+
 func TestKeyFile(t *testing.T) {
 	file, a, b := KeyFile(t.TempDir()), newKey(t).Public(), newKey(t).Public()
 	if _, err := file.Required(t.Context()); err == nil {

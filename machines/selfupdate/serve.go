@@ -5,19 +5,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
 	"net/http"
-	"os"
-	"path/filepath"
 	"runtime"
-	"slices"
-	"strings"
 
-	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 )
 
@@ -57,7 +50,9 @@ func ReadBody(body io.Reader, line any) (file io.Reader, err error) {
 
 // Serve answers a request to [Path] of an administrator or a peer. After a replacement it ends the daemon, which has to
 // be within [Program.Run].
-func (p *Program) Serve(w http.ResponseWriter, r *http.Request, keys func(context.Context) ([]bundle.PublicKey, error), log *slog.Logger) {
+func (p *Program) Serve(
+	w http.ResponseWriter, r *http.Request, keys func(context.Context) ([]bundle.PublicKey, error), log *slog.Logger,
+) {
 	var header bundle.Header
 	content, err := ReadBody(r.Body, &header)
 	if err != nil {
@@ -89,51 +84,4 @@ func (p *Program) Serve(w http.ResponseWriter, r *http.Request, keys func(contex
 		log.Debug("answer was not flushed", "err", err)
 	}
 	p.stop()
-}
-
-// KeyFile is the data directory of a witness, which has its trusted keys in a file. Nothing of the cluster runs on a
-// witness's machine, so the cluster's administrators must not be able to choose them.
-type KeyFile string
-
-func (f KeyFile) path() string { return filepath.Join(string(f), "bundle-keys") }
-
-// Required is [KeyFile.Keys], and an error with the cure if there are none.
-func (f KeyFile) Required(ctx context.Context) ([]bundle.PublicKey, error) {
-	keys, err := f.Keys(ctx)
-	if err == nil && len(keys) == 0 {
-		err = errors.New("a witness has trusted keys of its own, and this one has none: run `rookery bundle trust` there")
-	}
-	return keys, err
-}
-
-// Keys returns the trusted keys.
-func (f KeyFile) Keys(context.Context) (keys []bundle.PublicKey, err error) {
-	text, err := os.ReadFile(f.path())
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
-	for _, line := range strings.Fields(string(text)) {
-		key, err := bundle.ParsePublicKey(line)
-		if err != nil {
-			return nil, fmt.Errorf("read %s: %w", f.path(), err)
-		}
-		keys = append(keys, key)
-	}
-	return keys, nil
-}
-
-// Set trusts a key, or ends that.
-func (f KeyFile) Set(ctx context.Context, key bundle.PublicKey, trusted bool) error {
-	keys, err := f.Keys(ctx)
-	if err != nil {
-		return err
-	}
-	if keys = slices.DeleteFunc(keys, key.Equal); trusted {
-		keys = append(keys, key)
-	}
-	var text []byte
-	for _, key := range keys {
-		text = fmt.Appendln(text, key)
-	}
-	return durable.Replace(f.path(), text)
 }

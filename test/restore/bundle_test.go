@@ -25,6 +25,7 @@ func TestSiteFromABundle(t *testing.T) {
 	// What it installs stays in the host, and the machine's systemd is not asked.
 	c.Must(t, "h2", "sh", "-ec", "for d in /usr/local/bin /run/systemd; do [ ! -d $d ] || mount -t tmpfs tmpfs $d; done")
 	c.Must(t, "h2", "sh", "-ec", "mkdir ~/usb; cd ~/usb; tar --zstd -xf ../site.tar.zst rookery; ./rookery up --bundle ../site.tar.zst --detach")
+	c.Must(t, "h2", "sh", "-ec", "[ ! /proc/$(cat ~/rookery/rookery.pid)/exe -ef ~/usb/rookery ]") // but the installed one
 	labtest.Shows(t, c.Lab, labtest.Patience, "h2", c.Bin+"/hello get http://hello.hello.svc.cluster.local/", "Hello from pod")
 	c.Sh(t, "h2", "rookery -n hello run pinned --restart=Never --image="+pinned+" --command -- echo by-digest")
 	labtest.Shows(t, c.Lab, labtest.Patience, "h2", "rookery -n hello logs pinned", "by-digest")

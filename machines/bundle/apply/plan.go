@@ -58,6 +58,10 @@ func (s Site) Plan(ctx context.Context, b Bundle) (p *Plan, err error) {
 	if err := s.planUpdates(ctx, p, status.Peers); err != nil {
 		return nil, err
 	}
+	if len(p.Updates) > 0 {
+		p.note("the peers restart now, whatever a Source's window or hold says; --keep-version leaves that for later")
+		p.note("the pods of a peer that takes longer than evict-after to restart are moved to others")
+	}
 	if len(b.Archives()) == 0 {
 		return p, nil
 	}

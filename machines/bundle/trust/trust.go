@@ -69,6 +69,23 @@ func (s Store) Set(ctx context.Context, key bundle.PublicKey, trusted bool) erro
 	})
 }
 
+// Adopt trusts the key that has signed a bundle, if the site has no key and has had no bundle. So a bundle that a
+// service names at each start does not bring back a key that was distrusted.
+func (s Store) Adopt(ctx context.Context, info bundle.Info) (trusted bool, err error) {
+	keys, err := s.Keys(ctx)
+	if err != nil || len(keys) > 0 || info.Key == "" {
+		return false, err
+	}
+	if records, err := s.Records(ctx); err != nil || len(records) > 0 {
+		return false, err
+	}
+	key, err := bundle.ParsePublicKey(info.Key)
+	if err == nil {
+		err = s.Set(ctx, key, true)
+	}
+	return err == nil, err
+}
+
 // Records are by the bundles' names.
 func (s Store) Records(ctx context.Context) (Records, error) {
 	object, err := s.read(ctx, recordsName)
@@ -111,7 +128,8 @@ func decode(data map[string]string) (Records, error) {
 func (s Store) read(ctx context.Context, name string) (*v1.ConfigMap, error) {
 	object, err := s.maps.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{pruneAnnotation: "false"}}}, nil
+		kept := map[string]string{pruneAnnotation: "false"}
+		return &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: kept}}, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the ConfigMap kube-system/%s: %w", name, err)

@@ -1,10 +1,13 @@
 package trust
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
+
+	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 )
@@ -37,7 +40,7 @@ func TestAdmit(t *testing.T) {
 func TestImagesAreSpentTwoBundlesLater(t *testing.T) {
 	all := Records{"other": {Images: []string{"shared"}}}
 	for i, step := range []struct{ images, spent string }{
-		{"a db shared", ""}, {"b db", ""}, {"c db", "a"}, {"d", "a b"}, {"a", "b c db"},
+		{"a db shared", ""}, {"b db", ""}, {"", ""}, {"c db", "a"}, {"d", "a b"}, {"a", "b c db"},
 	} {
 		info := bundle.Info{Name: "site", Serial: int64(i + 1)}
 		for _, id := range strings.Fields(step.images) {
@@ -48,5 +51,24 @@ func TestImagesAreSpentTwoBundlesLater(t *testing.T) {
 				t.Errorf("at bundle %d, %q are spent, want %q", i+1, all["site"].Spent, step.spent)
 			}
 		}
+	}
+}
+
+func TestOnlyTheFirstBundleBringsAKey(t *testing.T) {
+	_, public, err := bundle.GenerateKey("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := bundle.ParsePublicKey(string(public))
+	site, info := New(fake.NewSimpleClientset()), bundle.Info{Name: "site", Key: key.String()}
+	if trusted, failed := site.Adopt(t.Context(), info); err != nil || failed != nil || !trusted {
+		t.Fatalf("a new site: %v, %v, %v", trusted, err, failed)
+	}
+	applied := func(Records) (Record, error) { return Record{Serial: 1}, nil }
+	if err := errors.Join(site.Update(t.Context(), "site", applied), site.Set(t.Context(), key, false)); err != nil {
+		t.Fatal(err)
+	}
+	if trusted, err := site.Adopt(t.Context(), info); err != nil || trusted {
+		t.Errorf("after it was distrusted: %v, %v", trusted, err)
 	}
 }
