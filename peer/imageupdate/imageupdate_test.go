@@ -225,6 +225,12 @@ func TestAnUpdateWaits(t *testing.T) {
 	})
 }
 
+func TestAnImageThatAWebhookSetsIsExplained(t *testing.T) {
+	w := newWorld(t, "always")
+	w.pod.Spec.Containers[0].Image, w.tag = "mirror.test/app:1", "2"
+	w.expect(true, "", "a webhook sets it")
+}
+
 func TestMovable(t *testing.T) {
 	for ref, want := range map[string]bool{
 		"app": true, "app:1": true, "reg:5000/app:1@sha256:a": true, "reg:5000/app@sha256:a": false, "localhost/app:1": false,

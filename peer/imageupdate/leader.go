@@ -99,6 +99,9 @@ func (l *leader) tend(ctx context.Context, w workload, own []*entry, now map[use
 	for _, e := range own {
 		if o == nil || !o.names(e.Ref) || e.UID != "" && e.UID != o.UID {
 			*e = entry{use: e.use, Running: e.Running, Current: e.Current, Newer: e.Newer} // its past is another's
+			if o != nil && !o.names(e.Ref) && e.Newer != "" && o.asks() {
+				e.Waits = "its pod template does not name that image: a webhook sets it, or an update is under way"
+			}
 			continue
 		}
 		e.UID = o.UID

@@ -58,6 +58,12 @@ func (o *object) names(ref string) bool {
 	return slices.ContainsFunc(containers(&o.template.Spec), func(c corev1.Container) bool { return c.Image == ref })
 }
 
+// asks tells whether it wants newer images. A malformed annotation asks for nothing.
+func (o *object) asks() bool {
+	_, asks, _ := parsePolicy(o.Annotations[Annotation])
+	return asks
+}
+
 func containers(spec *corev1.PodSpec) []corev1.Container {
 	return slices.Concat(spec.InitContainers, spec.Containers)
 }

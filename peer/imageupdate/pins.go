@@ -25,7 +25,7 @@ func pinsOf(annotations map[string]string) pins {
 	if !ok || json.Unmarshal([]byte(text), &all) != nil || all == nil {
 		return pins{}
 	}
-	maps.DeleteFunc(all, func(_, value string) bool { return !digest.DigestRegexp.MatchString(value) })
+	maps.DeleteFunc(all, func(_, value string) bool { return !digest.DigestRegexpAnchored.MatchString(value) })
 	return all
 }
 
@@ -98,10 +98,7 @@ func (u *Updater) Pin(ctx context.Context, pod *metav1.ObjectMeta) (map[string]s
 // fallback is the digest for a pod whose template has none, of a workload that has been updated. The tag would give it
 // the very image that was undone. Empty: the tag decides.
 func (e entry) fallback(of *object, revision string) string {
-	if of == nil || of.UID != e.UID {
-		return ""
-	}
-	if _, asks, _ := parsePolicy(of.Annotations[Annotation]); !asks { // a malformed one asks for nothing
+	if of == nil || of.UID != e.UID || !of.asks() {
 		return ""
 	}
 	if revision == e.BaseRevision {
