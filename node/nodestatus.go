@@ -14,6 +14,9 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
+// SourcesFeature is declared by the Node of a peer that follows Sources while it leads.
+const SourcesFeature = "RookerySources"
+
 const arch = goruntime.GOARCH
 
 // status sets this peer's own conditions and facts; conditions of others stay.
@@ -40,6 +43,7 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	// What the API or the scheduler would keep from a node that does not say that it can.
 	s.DeclaredFeatures = []string{ // sorted
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits", placement.OptionsFeature,
+		SourcesFeature,
 	}
 	short := r.pressure()
 	setNodeCondition(s, now, v1.NodeMemoryPressure, slices.Contains(short, v1.NodeMemoryPressure), "KubeletHasInsufficientMemory", "KubeletHasSufficientMemory",

@@ -3,12 +3,16 @@ package peer
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"k8s.io/apiserver/pkg/authentication/user"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery/supervise"
+	"github.com/rundigitalplatform/rookery/node"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 // newSupervisor makes what follows Sources.
@@ -25,4 +29,17 @@ func newSupervisor(p *Peer) (*supervise.Supervisor, error) {
 			return p.id.Kubeconfig(server, name, []string{user.SystemPrivilegedGroup}, ttl)
 		},
 	}), nil
+}
+
+// unfollowedSources is asked on every peer, since the leader that it is about knows nothing of Sources.
+func unfollowedSources(p *Peer) func() []admin.Problem {
+	nodes := p.api.Informers().Core().V1().Nodes().Lister()
+	return func() []admin.Problem {
+		leader, err := nodes.Get(p.store.Leader())
+		if err != nil || slices.Contains(leader.Status.DeclaredFeatures, node.SourcesFeature) {
+			return nil
+		}
+		sources, _ := p.sources.Sources() // the leader reports what cannot be read
+		return status.Unfollowed(leader.Name, len(sources))
+	}
 }

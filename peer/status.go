@@ -82,7 +82,9 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 		},
-		More:       []func() []admin.Problem{p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems},
+		More: []func() []admin.Problem{
+			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p),
+		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {
 			return network.CheckFirewall(ctx, pods, cfg.openPorts(p.network.Backend())...)

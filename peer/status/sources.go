@@ -29,6 +29,18 @@ func (c comparison) sources() (all []admin.Problem) {
 	return all
 }
 
+// Unfollowed is the problem of a leader whose version has no Sources, in a cluster that has so many.
+func Unfollowed(leader string, sources int) []admin.Problem {
+	if sources == 0 {
+		return nil
+	}
+	return []admin.Problem{{
+		ID:   admin.PeerID(leader, "sources"),
+		What: "peer " + leader + " leads, and is too old for Sources: none is followed, and no update goes on",
+		Do:   "install the version of the other peers on " + leader + " (`rookery peers` lists them)",
+	}}
+}
+
 // syncCommand is a verb of `rookery sync` for a Source.
 func syncCommand(verb string, s *delivery.Source) string {
 	if s.Namespace == delivery.SiteNamespace {
