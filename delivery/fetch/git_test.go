@@ -209,6 +209,9 @@ func TestLoginsAndHostKeys(t *testing.T) {
 	fails(t, withSecret(web, delivery.SecretPassword, ""), "wants a login")
 	fails(t, withSecret(web, delivery.SecretPassword, "s3cret-wrong"), "refuses the login")
 	fails(t, withSecret(web, delivery.SecretCA, ""), "unknown CA")
+	plain := httptest.NewServer(http.NotFoundHandler())
+	defer plain.Close()
+	fails(t, at(web, delivery.Git{URL: "https://" + plain.Listener.Addr().String() + "/r"}), "has no TLS")
 	for _, url := range []string{"https://u:s3cret@127.0.0.1/r", "https://u:s3cret@127.0.0.1:x/r", s.dir, "file://" + s.dir} {
 		fails(t, at(web, delivery.Git{URL: url}), "Git URL")
 	}

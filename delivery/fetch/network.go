@@ -90,6 +90,7 @@ func explainNetwork(err error) error {
 	var (
 		authority x509.UnknownAuthorityError
 		invalid   x509.CertificateInvalidError
+		plain     tls.RecordHeaderError
 		dns       *net.DNSError
 		op        *net.OpError
 	)
@@ -101,6 +102,8 @@ func explainNetwork(err error) error {
 			delivery.SecretCA)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return errors.New("the server's certificate has expired or is not valid yet: check it, and this machine's clock")
+	case errors.As(err, &plain), errors.Is(err, http.ErrSchemeMismatch):
+		return errors.New("the server has no TLS at that port: check the port, or use plain HTTP if that is intended")
 	case errors.As(err, &dns):
 		return fmt.Errorf("cannot look up %s (%s): check the name, DNS and the uplink", dns.Name, dns.Err)
 	case errors.As(err, &op) && op.Op == "proxyconnect":
