@@ -10,14 +10,14 @@ import (
 const (
 	// SourceLabel has [Source.Owner]. It is on each object that a Source applies, also in a Helm release. Of a Compose
 	// project, only the ConfigMap compose-project has it.
-	SourceLabel = Group + "/source"
+	SourceLabel = "delivery.rookery.io/source"
 	// ReleaseAnnotation has the Helm release as part of which a Source has applied the object, as NAMESPACE/NAME. It is
 	// empty for a plain manifest.
-	ReleaseAnnotation = Group + "/release"
+	ReleaseAnnotation = "delivery.rookery.io/release"
 	// DigestLabel of a Helm release's Secret stands for the chart and the values.
-	DigestLabel = Group + "/digest"
+	DigestLabel = "delivery.rookery.io/digest"
 	// PruneAnnotation is "false" on an object that is never pruned, and "true" on one that is although it holds data.
-	PruneAnnotation = Group + "/prune"
+	PruneAnnotation = "delivery.rookery.io/prune"
 )
 
 // Owner is NAMESPACE.NAME. If that is too long for a label, it ends in a hash.

@@ -173,7 +173,7 @@ func (i Item) String() string {
 }
 
 // RequestAnnotation has a Request as JSON. Each is answered once.
-const RequestAnnotation = Group + "/request"
+const RequestAnnotation = "delivery.rookery.io/request"
 
 // Request is what `rookery sync now` and `rookery sync undo` ask for.
 type Request struct {

@@ -138,6 +138,7 @@ func managedKeys() []key {
 		label("delivery.rookery.io/source"),
 		annotation("delivery.rookery.io/release"),
 		label("delivery.rookery.io/digest", "Secret"),
+		annotation("delivery.rookery.io/request", "Source"),
 		label("compose.rookery.io/project"),
 		label("compose.rookery.io/service"),
 		annotation("compose.rookery.io/images", "Pod"),
