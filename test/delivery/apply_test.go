@@ -33,7 +33,8 @@ func TestChartAndProject(t *testing.T) {
 
 	const pods = "rookery -n parts-notes get pods -o name"
 	before := cluster.Sh(t, "h1", pods)
-	cluster.Sh(t, "h1", "rookery -n parts delete configmap shop && rookery -n parts wait --for=create --timeout=2m configmap/shop")
+	cluster.Sh(t, "h1", "rookery -n parts delete --wait=false configmap shop")
+	cluster.Sh(t, "h1", "rookery -n parts wait --for=create --timeout=2m configmap/shop")
 	s.reaches(repo.push("main", map[string]string{"shop/values.yaml": "greeting: again"}))
 	contains(t, cluster.Sh(t, "h1", "rookery helm get values --all -n parts shop"), "again")
 	if after := cluster.Sh(t, "h1", pods); after != before {
@@ -48,7 +49,7 @@ func TestChartAndProject(t *testing.T) {
 	s.await("the project's claim to be retained", func(status delivery.Status) bool {
 		return len(status.Retained) == 1 && status.Retained[0].Kind == "PersistentVolumeClaim"
 	})
-	left := cluster.Sh(t, "h1", "rookery helm list -n parts -q; rookery -n parts-notes get deployments -o name")
+	left := cluster.Sh(t, "h1", "rookery helm list -n parts -q") + cluster.Sh(t, "h1", "rookery -n parts-notes get deployments -o name")
 	if strings.TrimSpace(left) != "" {
 		t.Errorf("not pruned: %s", left)
 	}
