@@ -16,6 +16,8 @@ const (
 	ReleaseAnnotation = "delivery.rookery.io/release"
 	// DigestLabel of a Helm release's Secret stands for the chart and the values.
 	DigestLabel = "delivery.rookery.io/digest"
+	// HookAnnotation of a Helm hook stands for the update that has started it, so that this does not start it again.
+	HookAnnotation = "delivery.rookery.io/hook-run"
 	// PruneAnnotation is "false" on an object that is never pruned, and "true" on one that is although it holds data.
 	PruneAnnotation = "delivery.rookery.io/prune"
 )

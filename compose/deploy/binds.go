@@ -85,7 +85,10 @@ func (u *upgrade) lacking(c *change) (found []compose.Finding) {
 			if had == "" || had == c.planned.contentAt(m.Container, mount.Target) {
 				continue
 			}
-			if _, err := os.Stat(mount.Source); errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Stat(mount.Source); errors.Is(err, fs.ErrNotExist) && u.client.Unattended != nil {
+				found = append(found, refusal(servicePath(m.Service)+".volumes", "%s is not among the files, and the service "+
+					"has files at %s now: correct the path, or add it (Git keeps no empty directory)", mount.Source, mount.Target))
+			} else if errors.Is(err, fs.ErrNotExist) {
 				found = append(found, refusal(servicePath(m.Service)+".volumes", "%s does not exist here, and the service has "+
 					"its files from an earlier `up`. Get them with `rookery compose cp %s:%s %[1]s`, or create it empty",
 					mount.Source, m.Service, mount.Target))

@@ -28,6 +28,7 @@ type site struct {
 	late          error // follows one that has succeeded
 	imports       int
 	down          bool
+	unpacked      bool
 }
 
 func newSite(t *testing.T, await func(*v1.PersistentVolume)) *site {
@@ -77,7 +78,7 @@ func (s *site) write(name, text string) {
 func (s *site) up() ([]compose.Finding, error) {
 	s.t.Helper()
 	plan := &compose.Plan{Namespace: "app", Fills: []compose.Fill{{Claim: "data", Source: s.source, Path: "services.a.volumes"}}}
-	f := Filler{API: s.api, Peers: s, Directory: filepath.Dir(s.source), Down: s.down}
+	f := Filler{API: s.api, Peers: s, Directory: filepath.Dir(s.source), Down: s.down, Unpacked: s.unpacked}
 	claims, err := Claims(s.t.Context(), s.api, "app")
 	if err := errors.Join(err, f.Prepare(s.t.Context(), plan, claims)); err != nil {
 		s.t.Fatal(err)
@@ -115,6 +116,20 @@ func TestADirectoryIsCopiedOnce(t *testing.T) {
 	}
 	if text, err := os.ReadFile(s.files + "/a"); string(text) != "first" || s.imports != 2 {
 		t.Errorf("after %d imports the volume has %q, %v", s.imports, text, err)
+	}
+}
+
+func TestUnpackedFilesChangeOnlyByTheirContents(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	s.unpacked = true
+	for i, text := range []string{"first", "first", "other"} {
+		s.write("a", text)
+		if err := os.Chown(s.source+"/a", i, i); err != nil {
+			t.Fatal(err)
+		}
+		if findings, err := s.up(); err != nil || (len(findings) > 0) != (text == "other") {
+			t.Errorf("%s gives %v, %v", text, findings, err)
+		}
 	}
 }
 

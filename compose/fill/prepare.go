@@ -133,10 +133,7 @@ func (f Filler) Awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bo
 // changed warns of a source that is not what its claim was filled from. One that was emptied counts only while the
 // project is down: that is how Docker's users begin anew. Otherwise the stale original was tidied away.
 func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding {
-	if f.Unpacked {
-		return compose.Finding{}
-	}
-	now, err := look(fill.Source)
+	now, err := f.look(fill.Source)
 	if err != nil {
 		return compose.Finding{Severity: compose.Note,
 			Message: fmt.Sprintf("the data is in the claim %s, and was not compared with its source: %v", claim.Name, err)}
@@ -149,6 +146,11 @@ func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) comp
 			"goes on with its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
 	case emptied, now.fingerprint == was, now.fingerprint == empty, now.entries == 0 && was == "":
 		return compose.Finding{}
+	case f.Unpacked:
+		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s has changed since it was copied into the "+
+			"claim %s, which does not follow it. If it is configuration, mount its files one by one, or give it another "+
+			"name and :ro. To end this warning: `rookery -n %s annotate --overwrite pvc %[2]s %[4]s=%s`",
+			fill.Source, claim.Name, claim.Namespace, compose.FilledAnnotation, now.fingerprint)}
 	case fill.ReadOnly:
 		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s has changed, and the service still reads "+
 			"the copy in the claim %s. To send it again: %s. Up to 256 MiB, it then follows each `up`",

@@ -3,7 +3,9 @@ package fill
 import (
 	"archive/tar"
 	"context"
+	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -66,4 +68,25 @@ func packEntry(out *tar.Writer, path, name string, info fs.FileInfo) (err error)
 	defer file.Close()
 	_, err = io.Copy(out, file)
 	return err
+}
+
+// look has a fingerprint of names and contents for files that are unpacked.
+func (f Filler) look(source string) (summary, error) {
+	s, err := look(source)
+	if err != nil || !f.Unpacked {
+		return s, err
+	} else if s.entries == 0 {
+		return summary{fingerprint: empty}, nil
+	}
+	hash := sha256.New()
+	err = walk(source, func(path, relative string, entry fs.DirEntry) (err error) {
+		var content []byte
+		if entry.Type().IsRegular() {
+			content, err = os.ReadFile(path)
+		}
+		fmt.Fprintf(hash, "%q %x\n", relative, sha256.Sum256(content))
+		return err
+	})
+	s.fingerprint = fmt.Sprintf("%x", hash.Sum(nil)[:8])
+	return s, err
 }

@@ -1,6 +1,7 @@
 // Package apply makes the cluster hold a rendered revision: objects by server-side apply, charts as Helm releases,
 // and Compose projects through compose/deploy. It also previews, prunes, and judges health. It acts with the rights
 // of the Source's ServiceAccount, keeps no state of its own, and each method may be interrupted and repeated.
+// What a method returns about a revision has none of its decrypted values.
 // docs/reference/source-objects.md has the rules.
 package apply
 
@@ -95,7 +96,7 @@ func (a *Applier) Apply(ctx context.Context, contents *render.Contents) error {
 	if update := a.cfg.Source.Status.Update; update != nil && update.Phase == delivery.Applying {
 		p.mode = updating
 	}
-	return p.apply(ctx, contents)
+	return contents.Conceal(p.apply(ctx, contents))
 }
 
 // Revert is Apply for an undo, during which new pods may be gated. It runs no hook and waits for no pod to start,
@@ -103,7 +104,7 @@ func (a *Applier) Apply(ctx context.Context, contents *render.Contents) error {
 func (a *Applier) Revert(ctx context.Context, contents *render.Contents) error {
 	p := a.begin()
 	p.mode = reverting
-	return p.apply(ctx, contents)
+	return contents.Conceal(p.apply(ctx, contents))
 }
 
 // mode is why a revision is applied.
@@ -125,10 +126,13 @@ type pass struct {
 
 	// declared are the objects of the revision that is read, but for those of Compose projects.
 	declared map[delivery.Item]*object
+	// places are the files of its plain manifests.
+	places map[delivery.Item]string
 
 	sources     memo[[]delivery.Source]
 	autoscalers memo[[]delivery.Item]
 	holders     memo[map[string]delivery.Item]
+	podSpecs    memo[string]
 
 	mu       sync.Mutex
 	warnings []string

@@ -2,12 +2,15 @@ package apply
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/render"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -64,6 +67,53 @@ func TestPreviewNamesAllThatIsWrong(t *testing.T) {
 	s.equal(Temporary(err), true)
 }
 
+// rendered has these files, and the key of the encrypted ones in package sops.
+func (s *site) rendered(files map[string]string) *render.Contents {
+	s.t.Helper()
+	root := s.t.TempDir()
+	for name, text := range files {
+		s.must(os.MkdirAll(filepath.Dir(filepath.Join(root, name)), 0o755))
+		s.must(os.WriteFile(filepath.Join(root, name), []byte(text), 0o644))
+	}
+	contents, err := render.Render(s.t.Context(), render.Options{
+		Root: root, Name: s.source.Name, Secret: map[string][]byte{"a.agekey": []byte(s.sopsFile("test.agekey"))},
+	})
+	s.must(err)
+	return contents
+}
+
+func (s *site) sopsFile(name string) string {
+	content, err := os.ReadFile("../sops/testdata/" + name)
+	s.must(err)
+	return string(content)
+}
+
+func TestErrorsNameTheFileAndTheField(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "typos")
+	s.update(s.manifests(workload("Deployment", "web", "web:1", ""), claim("name: data", "1Gi")))
+	_, err := s.Preview(t.Context(), s.rendered(map[string]string{
+		"a.yaml": workload("Deployment", "web", "web:1", "replikas: 1,") + "\n---\n" + claim("name: data", "100MB"),
+		"b.yaml": workload("Deployment", "new", "web:1", "replikas: 1,") + "\n---\n" + claim("name: new", "1Gb"),
+	}))
+	s.says(err, "a.yaml: line 1: Deployment typos/web: .spec.replikas: field not declared",
+		`a.yaml: line 4: PersistentVolumeClaim typos/data: spec.resources.requests.storage is "100MB", which is no quantity`,
+		`b.yaml: line 1: Deployment typos/new: unknown field "spec.replikas"`, `typos/new: spec.resources.requests.storage is "1Gb"`)
+	_, err = s.Preview(t.Context(), s.rendered(map[string]string{
+		"s.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: s}, data: {pin: a-b}}",
+	}))
+	s.says(err, "s.yaml: line 1: Secret typos/s: data.pin is not base64")
+}
+
+func TestADiffHasNoDecryptedValue(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "conceal")
+	preview := s.preview(s.rendered(map[string]string{
+		"kustomization.yaml": "configMapGenerator: [{name: c, envs: [a.env]}]", "a.env": s.sopsFile("encrypted/app.env"),
+	}))
+	s.says(preview.Changes[0].Diff, "PASSWORD: ***")
+}
+
 func TestDriftIsCorrected(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "drift")
@@ -118,7 +168,8 @@ func TestAnAccountHasOnlyItsRights(t *testing.T) {
 	s := newSite(t, "tenant", "tenant")
 	s.byHand(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: tenant},
   roleRef: {kind: ClusterRole, name: admin}, subjects: [{kind: User, name: tenant}]}`)
-	v1 := s.manifests(workload("Deployment", "web", "web:1", ""), claim("name: data", "1Gi"))
+	v1 := s.manifests(workload("Deployment", "web", "web:1", ""), claim("name: data", "1Gi"),
+		"{apiVersion: v1, kind: Namespace, metadata: {name: tenant}}")
 	v1.Releases = s.chart("shop", "", map[string]string{"crds/none.yaml": "", "templates/a.yaml": configMap("name: a", "")}).Releases
 	poll.NoError(t, patience, func() error { // until the binding counts
 		_, err := s.Preview(t.Context(), v1)
@@ -129,12 +180,39 @@ func TestAnAccountHasOnlyItsRights(t *testing.T) {
 	s.equal(s.update(s.manifests(configMap("name: c", ""))), "[PersistentVolumeClaim tenant/data]")
 	_, err := s.Preview(t.Context(), s.manifests(configMap("name: c, namespace: default", "")))
 	s.says(err, "ConfigMap default/c", "forbidden")
+	_, err = s.Preview(t.Context(), s.rendered(map[string]string{"blog/compose.yaml": "services: {a: {image: a}}"}))
+	s.says(err, "write `name: tenant`")
+}
+
+func TestPodSecurityRefusesARevision(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "baseline")
+	const namespace = "{apiVersion: v1, kind: Namespace, metadata: {name: baseline, labels: {pod-security.kubernetes.io/enforce: %s}}}"
+	s.update(s.manifests(fmt.Sprintf(namespace, "baseline")))
+	db := strings.Replace(workload("StatefulSet", "db", "db:1", "volumeClaimTemplates: ["+claim("name: d", "1Gi")+"],"),
+		"containers: [{", "hostPID: true, serviceAccountName: new, containers: [{volumeMounts: [{name: d, mountPath: /d}], ", 1)
+	poll.Until(t, patience, "the revision is refused", func() bool { // once the namespace has its ServiceAccount
+		_, err := s.Preview(t.Context(), s.manifests(db))
+		return strings.Contains(fmt.Sprint(err), `StatefulSet baseline/db: its pods would violate PodSecurity "baseline`)
+	})
+	s.preview(s.manifests(db, fmt.Sprintf(namespace, "privileged")))
+}
+
+func TestAServiceWithANodePortIsRenamed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "nodeport")
+	const service = "{apiVersion: v1, kind: Service, metadata: {name: %s}, spec: {type: NodePort, ports: [{port: 80, nodePort: 30080}]}}"
+	front, frontend := fmt.Sprintf(service, "front"), fmt.Sprintf(service, "frontend")
+	s.update(s.manifests(front))
+	s.says(s.Apply(t.Context(), s.manifests(front, frontend)), "already allocated")
+	s.update(s.manifests(frontend))
+	s.equal([]any{s.uid(kindService, "front"), s.uid(kindService, "frontend") != nil}, "[<nil> true]")
 }
 
 func TestJobsRunOncePerSpec(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "jobs")
-	v1 := s.manifests(job("name: migrate", "migrate:1"))
+	v1 := s.manifests(job("name: migrate, annotations: {helm.sh/hook: pre-install}", "migrate:1")) // as Kustomize has it
 	s.update(v1)
 	s.await()
 	first := s.uid(kindJob, "migrate")

@@ -1,14 +1,18 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
+	"regexp"
 	"slices"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -19,6 +23,9 @@ import (
 func Temporary(err error) bool {
 	if joined, is := err.(interface{ Unwrap() []error }); is {
 		return slices.ContainsFunc(joined.Unwrap(), Temporary)
+	}
+	if cause := errors.Unwrap(err); cause != nil && Temporary(cause) { // errors.As stops at the first of several
+		return true
 	}
 	_, unreached := errors.AsType[*url.Error](err)
 	return unreached && !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
@@ -36,18 +43,65 @@ func unanswered(err error) bool {
 
 // about says which item an error is of, and what to do if that is known. It is nil for nil.
 func (p *pass) about(item delivery.Item, err error) error {
-	status, _ := errors.AsType[*apierrors.StatusError](err)
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
+	}
+	text := item.String() + ": " + serverWords.ReplaceAllString(err.Error(), "")
+	if place := p.places[item]; place != "" {
+		text = place + ": " + text
+	}
+	status, _ := errors.AsType[*apierrors.StatusError](err)
+	switch o := p.declared[item]; {
+	case meta.IsNoMatchError(err) && item.Group == "helm.toolkit.fluxcd.io":
+		text += ": this is Flux's kind; a Source has its own, with the apiVersion " + delivery.APIVersion
 	case meta.IsNoMatchError(err):
-		return fmt.Errorf("%s: %w: correct its apiVersion and kind, or add the CustomResourceDefinition", item, err)
+		text += ": correct its apiVersion and kind, or add the CustomResourceDefinition"
 	case apierrors.IsNotFound(err) && status != nil && status.ErrStatus.Details != nil &&
 		status.ErrStatus.Details.Kind == "namespaces":
-		return fmt.Errorf("%s: %w: add the Namespace to the files", item, err)
+		text += ": add the Namespace to the files"
+	case o != nil && quantityWords.MatchString(text): // the API names no field
+		if bad := badQuantity(o.Object, ""); bad != "" {
+			text = quantityWords.ReplaceAllLiteralString(text, bad+", which is no quantity: write it like 100Mi, 2G or 500m")
+		}
 	}
-	return fmt.Errorf("%s: %w", item, err)
+	return &rewordedError{err, text}
 }
+
+var (
+	// serverWords are the API server's account of the step at which it has found a mistake.
+	serverWords = regexp.MustCompile(`failed to create typed patch object \([^)]*\): (errors:\s*)?|` +
+		`failed to convert new object \([^)]*\) to proper version: |unable to convert unstructured object to \S+, Kind=\w+: |` +
+		`\w+ in version "\w+" cannot be handled as an? \w+: (strict decoding error: )?`)
+	quantityWords = regexp.MustCompile(`quantities must match the regular expression.*|unable to parse quantity's suffix`)
+	quantityPath  = regexp.MustCompile(`\.((requests|limits|hard|capacity)\..+|sizeLimit)$`)
+)
+
+// badQuantity says which field below path should be a quantity and is none; "" if there is no such field.
+func badQuantity(value any, path string) (found string) {
+	switch value := value.(type) {
+	case string:
+		if _, err := resource.ParseQuantity(value); err != nil && quantityPath.MatchString(path) {
+			return fmt.Sprintf("%s is %q", path[1:], value)
+		}
+	case []any:
+		for i, item := range value {
+			found = cmp.Or(found, badQuantity(item, fmt.Sprintf("%s[%d]", path, i)))
+		}
+	case map[string]any:
+		for _, key := range slices.Sorted(maps.Keys(value)) {
+			found = cmp.Or(found, badQuantity(value[key], path+"."+key))
+		}
+	}
+	return found
+}
+
+type rewordedError struct {
+	cause error
+	text  string
+}
+
+func (e *rewordedError) Error() string { return e.text }
+func (e *rewordedError) Unwrap() error { return e.cause }
 
 // warn records a doubt for the Preview.
 func (p *pass) warn(item delivery.Item, format string, args ...any) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"time"
 
 	"helm.sh/helm/v4/pkg/action"
@@ -27,7 +28,7 @@ const (
 
 // helm is Helm's configuration for a release, with a client of ours.
 func (p *pass) helm(client *helmClient) *action.Configuration {
-	cfg := action.NewConfiguration(action.ConfigurationSetLogger(p.cfg.Log.Handler()))
+	cfg := action.NewConfiguration(action.ConfigurationSetLogger(slog.DiscardHandler)) // it logs unconcealed errors
 	cfg.RESTClientGetter, cfg.KubeClient, cfg.Releases = client, client, p.store(client.release.Namespace)
 	cfg.HookOutputFunc = func(_, _, _ string) io.Writer { return io.Discard }
 	return cfg
@@ -83,7 +84,7 @@ func (p *pass) applyRelease(ctx context.Context, rel *release) (err error) {
 	if rel.upToDate() {
 		return p.writeStages(ctx, rel.objects, namespaces, customResources)
 	}
-	client := &helmClient{ctx: ctx, pruning: &pruning{pass: p}, release: rel.item}
+	client := (&pruning{pass: p}).newHelmClient(ctx, rel.item, rel.digest)
 	if client.before, err = p.storedItems(rel.item, rel.history.present()); err != nil {
 		return err
 	}
@@ -91,10 +92,10 @@ func (p *pass) applyRelease(ctx context.Context, rel *release) (err error) {
 		return err
 	}
 	if rel.same != 0 {
-		return p.rollBack(p.helm(client), rel)
+		return client.end(p.rollBack(p.helm(client), rel))
 	}
 	_, err = p.installOrUpgrade(ctx, p.helm(client), rel, action.DryRunNone)
-	return err
+	return client.end(err)
 }
 
 // endPending marks the revision of a killed run as failed. Helm refuses to go on from one that is pending.
@@ -147,7 +148,7 @@ func (x *pruning) pruneRelease(ctx context.Context, item delivery.Item) ([]deliv
 	if x.source.Spec.Prune == delivery.PruneNever {
 		return []delivery.Item{item}, nil
 	}
-	client := &helmClient{ctx: ctx, pruning: x, release: item}
+	client := x.newHelmClient(ctx, item, "")
 	if client.before, err = x.storedItems(item, h.present()); err != nil {
 		return nil, err
 	}
@@ -157,8 +158,9 @@ func (x *pruning) pruneRelease(ctx context.Context, item delivery.Item) ([]deliv
 	u.DisableHooks = !h.installed() || update != nil && len(update.Restore) > 0 // new pods are gated meanwhile
 	u.KeepHistory = true                                                        // until all objects are dealt with
 	if h.last().status != common.StatusUninstalled {
-		if _, err := u.Run(item.Name); err != nil {
-			return nil, errors.Join(err, client.failure)
+		_, err := u.Run(item.Name)
+		if err := client.end(errors.Join(err, client.failure)); err != nil {
+			return nil, err
 		}
 	} else if client.before, err = x.storedItems(item, h[len(h)-1:]); err != nil {
 		return nil, err

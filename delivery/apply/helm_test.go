@@ -11,6 +11,7 @@ import (
 	"helm.sh/helm/v4/pkg/chart/loader/archive"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/kube"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -83,12 +84,14 @@ func TestAReleaseLivesItsLife(t *testing.T) {
 
 	hook = s.uid(kindJob, "migrate")
 	s.must(s.Revert(t.Context(), v1))
+	s.source.Status.Inventory = preview.Items
 	s.equal(s.revisions("shop"), "[1:superseded 2:superseded 3:deployed]")
 	s.equal([]any{s.uid(kindJob, "migrate"), s.uid(kindConfigMap, "extra"), s.live(kindSecret, "key", "data")}, []any{hook, nil, key})
 	s.await()
 	s.settled(v1)
 
-	s.equal(s.pruneAllBut(nil), "[PersistentVolumeClaim helm/data]")
+	s.equal(s.removals(), "[Delete HelmRelease helm/shop Leave behind Secret helm/key Leave behind PersistentVolumeClaim helm/data]")
+	s.equal(s.pruneAllBut(nil), "[PersistentVolumeClaim helm/data Secret helm/key]")
 	s.equal([]any{s.revisions("shop"), s.uid(kindDeployment, "web"), s.uid(kindClaim, "data") != nil}, "[[] <nil> true]")
 }
 
@@ -106,27 +109,26 @@ func TestAFailedHookChangesNoWorkload(t *testing.T) {
 	s.equal(s.revisions("shop"), "[1:failed 2:superseded 3:failed 4:deployed]")
 }
 
-// Each attempt dies one write later than the one before, and the next goes on from there.
+// survive repeats a step until it ends by itself. Each attempt dies one write later than the one before.
+func (s *site) survive(step func(context.Context) error) error {
+	defer func() { s.budget = -1 }()
+	for budget := 1; ; budget++ {
+		ctx, die := context.WithCancel(s.t.Context())
+		s.budget, s.die = budget, die
+		if err := step(ctx); ctx.Err() == nil {
+			return err
+		}
+	}
+}
+
 func TestAReleaseSurvivesAKillAfterEachWrite(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, "killed")
 	v1, v2 := s.shop(""), s.shop("{image: 'web:2', extra: true}")
-	survive := func(step func(context.Context) error) {
-		t.Helper()
-		for budget := 1; ; budget++ {
-			ctx, die := context.WithCancel(t.Context())
-			s.budget, s.die = budget, die
-			if err := step(ctx); ctx.Err() == nil {
-				s.budget = -1
-				s.must(err)
-				return
-			}
-		}
-	}
+	s.source.Status.Update = &delivery.Update{Phase: delivery.Applying, Since: metav1.Now()}
+	survive := func(step func(context.Context) error) { s.must(s.survive(step)) }
 	for _, contents := range []*render.Contents{v1, v2} {
-		survive(func(ctx context.Context) error {
-			return s.during(delivery.Applying, func() error { return s.Apply(ctx, contents) })
-		})
+		survive(func(ctx context.Context) error { return s.Apply(ctx, contents) })
 		s.settled(contents)
 	}
 	survive(func(ctx context.Context) error { return s.Revert(ctx, v1) })
@@ -137,6 +139,38 @@ func TestAReleaseSurvivesAKillAfterEachWrite(t *testing.T) {
 		return err
 	})
 	s.equal([]any{s.revisions("shop"), s.uid(kindDeployment, "web"), s.uid(kindClaim, "data") != nil}, "[[] <nil> true]")
+}
+
+func TestHooksRunOnceHoweverOftenAnUpdateIsKilled(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "once")
+	hook := func(name, events, policy, image string) string {
+		return job(fmt.Sprintf(`%s, annotations: {helm.sh/hook: "%s", helm.sh/hook-delete-policy: "%s"}`, name, events, policy), image)
+	}
+	for _, last := range []string{"migrate:1", "crash:2"} {
+		contents := s.chart("shop", "", map[string]string{
+			"templates/a.yaml": hook("name: a", "pre-install,pre-upgrade", "before-hook-creation,hook-succeeded", "migrate:1"),
+			"templates/b.yaml": hook("generateName: b-", "pre-install,pre-upgrade", "hook-succeeded", "migrate:1"),
+			"templates/c.yaml": configMap("name: c", ""),
+			"templates/d.yaml": hook("name: d", "post-install,post-upgrade", "before-hook-creation", last),
+		})
+		s.source.Status.Update, s.writes = &delivery.Update{Phase: delivery.Applying, Since: metav1.Now()}, nil
+		err := s.survive(func(ctx context.Context) error { return s.Apply(ctx, contents) })
+		s.equal(err != nil, last == "crash:2")
+		created := filter(s.writes, func(w string) bool { return strings.HasPrefix(w, "PATCH") && strings.Contains(w, "/jobs/") })
+		s.equal(len(created), 3)
+	}
+}
+
+func TestSpentHooksAreDeleted(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "spent")
+	const hook = `name: %s, annotations: {helm.sh/hook: pre-install, helm.sh/hook-delete-policy: hook-succeeded}`
+	s.update(s.chart("shop", "", map[string]string{
+		"templates/a.yaml": job(fmt.Sprintf(hook, "a"), "migrate:1"), "templates/b.yaml": configMap(fmt.Sprintf(hook, "b"), ""),
+		"templates/c.yaml": configMap("name: b", ""),
+	}))
+	s.equal([]any{s.uid(kindJob, "a"), s.uid(kindConfigMap, "b") != nil}, "[<nil> true]")
 }
 
 func TestAnUpgradeByHandIsDrift(t *testing.T) {

@@ -34,6 +34,12 @@ type helmClient struct {
 	before []delivery.Item
 	// failure is that of a Delete, which Helm only logs.
 	failure error
+	hooks   hookRun
+}
+
+// newHelmClient is for one install, upgrade, rollback or uninstall. The digest is that of the chart and values, if any.
+func (x *pruning) newHelmClient(ctx context.Context, release delivery.Item, digest string) *helmClient {
+	return &helmClient{ctx: ctx, pruning: x, release: release, hooks: hookRun{id: x.runID(digest)}}
 }
 
 func (c *helmClient) ToRESTConfig() (*rest.Config, error) {
@@ -59,7 +65,7 @@ func (c *helmClient) Build(manifest io.Reader, _ bool) (list kube.ResourceList, 
 	p := c.pruning.pass
 	r := &revision{kinds: map[schema.GroupKind]*object{}}
 	r.define(objects)
-	if err := p.prepare(objects, r.kinds, c.release); err != nil {
+	if err := p.prepareAll(objects, r.kinds, c.release); err != nil {
 		return nil, err
 	}
 	for _, o := range objects {
@@ -105,12 +111,13 @@ func (c *helmClient) Create(list kube.ResourceList, _ ...kube.ClientCreateOption
 	if !isHooks(list) {
 		return c.Update(nil, list)
 	}
-	return &kube.Result{}, c.pruning.writeStages(c.ctx, objectsOf(list), namespaces, customResources)
+	return &kube.Result{}, c.eachHook(list, c.createHook)
 }
 
 // Update also prunes what only a failed revision had, which Helm would leave.
 func (c *helmClient) Update(_, target kube.ResourceList, _ ...kube.ClientUpdateOption) (*kube.Result, error) {
 	objects := objectsOf(target)
+	c.hooks.beginPost()
 	if err := c.pruning.writeStages(c.ctx, objects, namespaces, customResources); err != nil {
 		return &kube.Result{}, err
 	}
@@ -135,8 +142,9 @@ func (c *helmClient) drop(items []delivery.Item) (retained []delivery.Item, _ er
 // Delete is called for a hook, by its policy, and to uninstall.
 func (c *helmClient) Delete(list kube.ResourceList, _ metav1.DeletionPropagation) (*kube.Result, []error) {
 	if isHooks(list) {
-		c.failure = each(objectsOf(list), func(_ int, o *object) error { return c.deleteHook(o) })
+		c.failure = c.eachHook(list, c.deleteHook)
 	} else {
+		c.hooks.beginPost()
 		_, c.failure = c.drop(c.before)
 	}
 	if c.failure != nil {
@@ -145,58 +153,7 @@ func (c *helmClient) Delete(list kube.ResourceList, _ metav1.DeletionPropagation
 	return &kube.Result{}, nil
 }
 
-// deleteHook returns when the hook is gone, with its pods. One that holds data stays.
-func (c *helmClient) deleteHook(hook *object) error {
-	p, item := c.pruning.pass, itemOf(hook)
-	if item.Name == "" || HoldsData(item) && hook.GetAnnotations()[delivery.PruneAnnotation] != "true" {
-		return nil
-	}
-	return p.about(item, until(c.ctx, p.timeout(c.ctx), func() (bool, error) {
-		live, err := p.get(c.ctx, item)
-		switch {
-		case live == nil:
-			return true, err
-		case live.GetDeletionTimestamp() != nil:
-			return false, errTerminating
-		}
-		resource, err := p.resourceOf(live)
-		if err = errors.Join(err, p.checkOwner(c.ctx, item, live)); err != nil {
-			return true, err
-		}
-		if err := deleteObject(c.ctx, resource, live, propagationFor(live)); err != nil {
-			return true, err
-		}
-		return false, errTerminating
-	}))
-}
-
-// WatchUntilReady waits for the Jobs and Pods among hooks to complete.
-func (c *helmClient) WatchUntilReady(hooks kube.ResourceList, _ time.Duration) error {
-	p := c.pruning.pass
-	return each(objectsOf(hooks), func(_ int, hook *object) error {
-		if kindOf(hook) != kindJob && kindOf(hook) != kindPod {
-			return nil
-		}
-		return p.about(itemOf(hook), until(c.ctx, p.timeout(c.ctx), func() (bool, error) {
-			v, err := p.judge(c.ctx, itemOf(hook))
-			if err == nil && v.grade == healthy && kindOf(hook) == kindPod {
-				var live *object
-				if live, err = p.get(c.ctx, itemOf(hook)); live == nil || text(live, "status", "phase") != "Succeeded" {
-					v = verdict{waiting, "has not completed"}
-				}
-			}
-			switch {
-			case err != nil:
-				return !Temporary(err), err
-			case v.grade == healthy:
-				return true, nil
-			}
-			return v.grade == failed, errors.New(v.why)
-		}))
-	})
-}
-
-// Health waits for a release's objects, and deleteHook for a hook's end.
+// Health waits for a release's objects, and removeHook for a hook's end.
 func (*helmClient) Wait(kube.ResourceList, time.Duration) error          { return nil }
 func (*helmClient) WaitWithJobs(kube.ResourceList, time.Duration) error  { return nil }
 func (*helmClient) WaitForDelete(kube.ResourceList, time.Duration) error { return nil }

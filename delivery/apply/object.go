@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -31,6 +33,7 @@ const (
 	kindClaim       = "PersistentVolumeClaim"
 	kindVolume      = "PersistentVolume"
 	kindPod         = "Pod"
+	kindService     = "Service"
 	kindDeployment  = "Deployment.apps"
 	kindStatefulSet = "StatefulSet.apps"
 	kindDaemonSet   = "DaemonSet.apps"
@@ -125,7 +128,7 @@ func decode(manifest io.Reader) (objects []*object, _ error) {
 }
 
 // normalize removes what is the server's or a controller's to write, such as that of an exported object.
-func normalize(o *object) error {
+func normalize(o *object, inRelease bool) error {
 	delete(o.Object, "status")
 	for _, name := range []string{"uid", "resourceVersion", "generation", "creationTimestamp", "managedFields"} {
 		unstructured.RemoveNestedField(o.Object, "metadata", name)
@@ -139,18 +142,30 @@ func normalize(o *object) error {
 	}
 	switch kindOf(o) {
 	case kindSecret:
-		return encodeStringData(o)
+		return errors.Join(checkData(o), encodeStringData(o))
 	case "ClusterRole." + rbacGroup:
 		if field(o, "aggregationRule") != nil {
 			delete(o.Object, "rules")
 		}
 	case kindJob:
-		// A finished Job is the only record that it has run. A hook only has to last until its end was seen.
-		const ttl, seen = "ttlSecondsAfterFinished", int64(60)
-		if seconds, has := field(o, "spec", ttl).(int64); has && isHook(o) {
+		// A finished Job is the only record that it has run. A hook only has to outlast an interrupted update.
+		const ttl, seen = "ttlSecondsAfterFinished", int64(3600)
+		if seconds, has := field(o, "spec", ttl).(int64); has && inRelease && isHook(o) {
 			set(o, max(seconds, seen), "spec", ttl)
 		} else {
 			unstructured.RemoveNestedField(o.Object, "spec", ttl)
+		}
+	}
+	return nil
+}
+
+// checkData names the key, which the API would not.
+func checkData(secret *object) error {
+	values, _ := secret.Object["data"].(map[string]any)
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		encoded, _ := values[key].(string)
+		if _, err := base64.StdEncoding.DecodeString(encoded); err != nil {
+			return fmt.Errorf("data.%s is not base64: encode it, or move it to stringData", key)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	authorizationv1 "k8s.io/api/authorization/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -81,6 +82,17 @@ func (p *pass) otherSources(ctx context.Context) ([]delivery.Source, error) {
 		}
 		return others, nil
 	})
+}
+
+// may tells whether the account has a right.
+func (p *pass) may(ctx context.Context, right authorizationv1.ResourceAttributes) (bool, error) {
+	review := &authorizationv1.SelfSubjectAccessReview{}
+	review.Spec.ResourceAttributes = &right
+	review, err := p.api.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+	if err != nil {
+		return false, fmt.Errorf("ask for the account's rights: %w", err)
+	}
+	return review.Status.Allowed, nil
 }
 
 // adopt takes over the fields of those who have applied an object before, so that what the files do not have is removed.

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 )
@@ -58,6 +60,42 @@ func (h *rehearsal) addWorkloads(ctx context.Context, preview *Preview, objects 
 			}
 			preview.Pods = append(preview.Pods, pod)
 		}
+	}
+	return nil
+}
+
+// tryPod fails if Pod Security will refuse the pods of a workload, of which the workload's own dry run only warns.
+// Other refusals, such as a quota's, may end when the revision is applied.
+func (h *rehearsal) tryPod(ctx context.Context, workload *object) error {
+	const enforce = "pod-security.kubernetes.io/enforce"
+	fields, namespace := podSpecOf(workload), newItem(kindNamespace, "", workload.GetNamespace())
+	if fields == nil || kindOf(workload) == kindPod {
+		return nil
+	}
+	live, err := h.get(ctx, namespace)
+	if apierrors.IsForbidden(err) {
+		return nil
+	} else if live == nil || live.GetLabels()[enforce] == "" {
+		return err
+	} else if next := h.declared[namespace]; next != nil && next.GetLabels()[enforce] != live.GetLabels()[enforce] {
+		return nil
+	}
+	spec, err := typed[corev1.PodSpec](fields)
+	if err != nil {
+		return fmt.Errorf("read its pod template: %w", err)
+	}
+	spec.ServiceAccountName, spec.DeprecatedServiceAccount, spec.PriorityClassName = "", "", "" // they may be new
+	templates, _ := field(workload, "spec", "volumeClaimTemplates").([]any)
+	for _, template := range templates {
+		claim, _ := template.(map[string]any)
+		spec.Volumes = append(spec.Volumes, corev1.Volume{Name: text(&object{Object: claim}, "metadata", "name")})
+	}
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{GenerateName: workload.GetName() + "-"}, Spec: *spec}
+	_, err = h.api.CoreV1().Pods(namespace.Name).Create(ctx, pod, metav1.CreateOptions{DryRun: dryRunAll()})
+	if !apierrors.IsForbidden(err) {
+		return nil
+	} else if _, why, is := strings.Cut(err.Error(), "violates PodSecurity"); is { // only the message says so
+		return fmt.Errorf("its pods would violate PodSecurity%s", why)
 	}
 	return nil
 }

@@ -26,6 +26,8 @@ type Preview struct {
 	Workloads []delivery.Item
 	// Warnings are doubts of the API server and of the translation of Compose projects.
 	Warnings []string
+
+	pass *pass
 }
 
 // Action is what happens to an Item.
@@ -35,6 +37,8 @@ type Action string
 const (
 	Create Action = "Create"
 	Update Action = "Update"
+	Delete Action = "Delete"
+	Leave  Action = "Leave behind"
 )
 
 // Change is an Item that differs from the cluster's.
@@ -61,7 +65,20 @@ type rehearsal struct {
 
 // Preview is a server-side dry run of all objects. It changes nothing, and fails with all that the API would refuse.
 func (a *Applier) Preview(ctx context.Context, contents *render.Contents) (*Preview, error) {
-	p := a.begin()
+	preview, err := a.begin().preview(ctx, contents)
+	if err != nil {
+		return nil, contents.Conceal(err)
+	}
+	for i, warning := range preview.Warnings {
+		preview.Warnings[i] = contents.Shown(warning)
+	}
+	for i, change := range preview.Changes {
+		preview.Changes[i].Diff = contents.Shown(change.Diff)
+	}
+	return preview, nil
+}
+
+func (p *pass) preview(ctx context.Context, contents *render.Contents) (*Preview, error) {
 	r, err := p.read(ctx, contents)
 	if err != nil {
 		return nil, err
@@ -73,7 +90,7 @@ func (a *Applier) Preview(ctx context.Context, contents *render.Contents) (*Prev
 			everything, p.declared[itemOf(hook)] = append(everything, hook), hook
 		}
 	}
-	preview := &Preview{Items: r.items(contents)}
+	preview := &Preview{Items: r.items(contents), pass: p}
 	preview.Changes, err = h.changes(ctx, r.objects)
 	errs := []error{p.createNamespaces(ctx, r.implied, metav1.DryRunAll), err}
 	for _, rel := range r.releases {
@@ -98,6 +115,7 @@ func (h *rehearsal) changes(ctx context.Context, objects []*object) ([]Change, e
 		if err == nil && t.step != keep {
 			changes[i] = Change{Item: itemOf(o), Action: actionFor(t.live != nil)}
 			changes[i].Diff, err = diff(t.live, t.after)
+			err = errors.Join(err, h.tryPod(ctx, o))
 		}
 		return h.about(itemOf(o), err)
 	})
@@ -150,10 +168,6 @@ func (h *rehearsal) tryNew(ctx context.Context, want *object) error {
 	if err != nil {
 		return err
 	}
-	if want.GetName() == "" {
-		_, err = tryRenamed(ctx, resource, want)
-		return err
-	}
 	options := metav1.CreateOptions{DryRun: dryRunAll(), FieldValidation: metav1.FieldValidationStrict}
 	_, err = resource.Create(ctx, want, options)
 	switch status, _ := errors.AsType[*apierrors.StatusError](err); {
@@ -183,6 +197,9 @@ func (h *rehearsal) excuses(ctx context.Context, want *object, err error) (bool,
 			t, err := h.compare(ctx, resource, crd)
 			return err == nil && t.step != keep, nil // its own dry run reports an error
 		})
+	case kindOf(want) == kindService:
+		predecessors, err := h.predecessors(ctx, want, err)
+		return len(predecessors) > 0, err
 	case want.GroupVersionKind().Group == rbacGroup && apierrors.IsNotFound(err):
 		role := newItem(text(want, "roleRef", "kind")+"."+rbacGroup, "", text(want, "roleRef", "name"))
 		if role.Kind == "Role" {

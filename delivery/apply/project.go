@@ -4,10 +4,12 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	authorizationv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
@@ -48,20 +50,16 @@ func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool)
 	if err != nil {
 		return nil, err
 	}
-	review, err := p.api.AuthorizationV1().SelfSubjectAccessReviews().Create(ctx, &authorizationv1.SelfSubjectAccessReview{
-		Spec: authorizationv1.SelfSubjectAccessReviewSpec{
-			ResourceAttributes: &authorizationv1.ResourceAttributes{Verb: "*", Group: "*", Resource: "*"},
-		},
-	}, metav1.CreateOptions{})
+	isAdmin, err := p.may(ctx, authorizationv1.ResourceAttributes{Verb: "*", Group: "*", Resource: "*"})
 	if err != nil {
-		return nil, fmt.Errorf("ask for the account's rights: %w", err)
+		return nil, err
 	}
 	unattended := &deploy.Unattended{
 		Origin: fmt.Sprintf("Source %s/%s", p.source.Namespace, p.source.Name),
 		Labels: map[string]string{delivery.SourceLabel: p.source.Owner()},
 		Login:  func(repository string) ([]byte, error) { return loginFor(p.cfg.Logins, repository) },
 	}
-	if review.Status.Allowed && p.cfg.Own != nil {
+	if isAdmin && p.cfg.Own != nil {
 		own, err := rest.HTTPClientFor(p.cfg.Own)
 		if err != nil {
 			return nil, fmt.Errorf("read kubeconfig: %w", err)
@@ -110,7 +108,10 @@ func (p *pass) applyProject(ctx context.Context, model *types.Project) error {
 func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *types.Project) error {
 	item := projectItem(model)
 	record, err := h.projectRecord(ctx, item)
-	if err != nil {
+	if apierrors.IsForbidden(err) && item.Namespace != h.source.Target() {
+		return fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s: write `name: %s` "+
+			"into its file, or give it a Source of its own", item.Namespace, h.source.Target())
+	} else if err != nil {
 		return err
 	}
 	project, err := h.openProject(ctx, item, true)
@@ -118,6 +119,9 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 		return err
 	}
 	objects, differences, err := project.Differences(ctx, model)
+	if !slices.Contains(h.source.Status.Inventory, item) && record == nil {
+		err = h.checkRename(ctx, preview, objects, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -147,7 +151,7 @@ func (p *pass) projectMembers(ctx context.Context, item delivery.Item) (members 
 	if record, err := p.projectRecord(ctx, item); record == nil || ownerOf(record) != p.source.Owner() {
 		return nil, "", err
 	}
-	for _, kind := range []string{kindDeployment, kindDaemonSet, kindJob, kindClaim, kindConfigMap, kindSecret, "Service",
+	for _, kind := range []string{kindDeployment, kindDaemonSet, kindJob, kindClaim, kindConfigMap, kindSecret, kindService,
 		"NetworkPolicy.networking.k8s.io", "Ingress.networking.k8s.io"} {
 		all, err := p.list(ctx, kind, item.Namespace, compose.ProjectLabel+"="+item.Namespace)
 		if err != nil {

@@ -48,10 +48,15 @@ func TestAProjectLivesItsLife(t *testing.T) {
 	s.must(s.Revert(t.Context(), s.project(v1)))
 	s.await()
 
+	renamed := s.project(v1)
+	renamed.Projects[0].Name, renamed.Projects[0].Volumes["data"] = "renamed", types.VolumeConfig{Name: "renamed_data"}
+	_, err := s.Preview(t.Context(), renamed)
+	s.says(err, "write `name: project`")
+	s.equal(s.removals(), "[Delete ComposeProject project/project Leave behind PersistentVolumeClaim project/data]")
 	retained := s.pruneAllBut(nil)
 	s.equal(retained, "[PersistentVolumeClaim project/data]")
 	s.equal(s.uid(kindDeployment, "web"), nil)
-	retained, err := s.Prune(t.Context(), retained, true)
+	retained, err = s.Prune(t.Context(), retained, true)
 	s.must(err)
 	s.equal(retained, "[]")
 }

@@ -2,8 +2,10 @@ package apply
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -61,9 +63,59 @@ func (x *pruning) keeps(ctx context.Context, live *object) (bool, error) {
 	})
 	_, holds := holders[string(live.GetUID())]
 	for _, data := range holders {
-		holds = holds || kindOf(live) == kindNamespace && data.Namespace == live.GetName()
+		holds = holds || kindOf(live) == kindNamespace && data.Namespace == live.GetName() || x.mayUnlock(live, data)
 	}
 	return holds, err
+}
+
+// mayUnlock tells whether an object is a Secret of an uninstalled release, beside a claim that stays. It may be the only
+// copy of a password or a key that the chart has generated for that data.
+func (x *pruning) mayUnlock(live *object, data delivery.Item) bool {
+	return !x.upgrading() && kindOf(live) == kindSecret && releaseOf(live) != "" && is(data, kindClaim)
+}
+
+// isMounted tells whether a workload or a pod still needs an object: data at any time, and configuration until the
+// update has ended, since the pods of the former template may have to start again.
+func (x *pruning) isMounted(ctx context.Context, live *object) (bool, error) {
+	reference := strconv.Quote(live.GetName())
+	switch kindOf(live) {
+	case kindVolume:
+		return text(live, "status", "phase") == "Bound", nil
+	case kindClaim:
+		reference = `"claimName":` + reference
+	case kindConfigMap, kindSecret, kindAccount:
+		if x.source.Status.Update == nil || x.upgrading() {
+			return false, nil
+		}
+	default:
+		return false, nil
+	}
+	specs, err := x.podSpecs.get(live.GetNamespace(), func() (string, error) { return x.readPodSpecs(ctx, live.GetNamespace()) })
+	return strings.Contains(specs, reference), err
+}
+
+// readPodSpecs returns those of a namespace's workloads and of its pods that have not ended, as JSON.
+func (p *pass) readPodSpecs(ctx context.Context, namespace string) (string, error) {
+	var specs []map[string]any
+	for _, kind := range []string{kindDeployment, kindStatefulSet, kindDaemonSet, kindCronJob, kindPod} {
+		resource, err := p.resource(newItem(kind, namespace, ""))
+		if err != nil {
+			return "", err
+		}
+		list, err := resource.List(ctx, metav1.ListOptions{})
+		if apierrors.IsForbidden(err) {
+			continue
+		} else if err != nil {
+			return "", fmt.Errorf("look for pods that need it: %w", err)
+		}
+		for _, o := range list.Items {
+			if phase := text(&o, "status", "phase"); o.GetDeletionTimestamp() == nil && phase != "Succeeded" && phase != "Failed" {
+				specs = append(specs, podSpecOf(&o))
+			}
+		}
+	}
+	all, err := json.Marshal(specs)
+	return string(all), err
 }
 
 // deletesClaims is true also before the StatefulSet's controller has given its claims their owner references.
@@ -98,6 +150,12 @@ func (x *pruning) containsOthers(ctx context.Context, live *object) (bool, error
 		return false, nil
 	}
 	staying := filter(x.source.Status.Inventory, func(item delivery.Item) bool { return !slices.Contains(x.gone, item) })
+	for _, item := range filter(staying, func(item delivery.Item) bool { return is(item, kindRelease) }) {
+		members, _, err := x.members(ctx, item)
+		if staying = append(staying, members...); err != nil {
+			return false, x.about(item, err)
+		}
+	}
 	others, err := x.otherSources(ctx)
 	if err != nil && !absent(err) && !apierrors.IsForbidden(err) {
 		return false, err

@@ -17,9 +17,12 @@ type pruning struct {
 	withData bool
 }
 
+// upgrading is true for the objects that a new revision of a release drops. No inventory would remember those that stay.
+func (x *pruning) upgrading() bool { return len(x.gone) == 0 }
+
 // Prune deletes those of the items that still are this Source's, and returns those that it keeps: what holds data,
-// unless withData is set, what an annotation or the Source's policy keeps, and what the Source itself needs. These may
-// be objects from inside a release or a project, and may be given to Prune again.
+// unless withData is set, what an annotation or the Source's policy keeps, and what the Source or a pod needs. These
+// may be objects from inside a release or a project, and may be given to Prune again.
 func (a *Applier) Prune(ctx context.Context, gone []delivery.Item, withData bool) (retained []delivery.Item, _ error) {
 	x := &pruning{pass: a.begin(), gone: gone, withData: withData}
 	return x.inStages(gone, func(item delivery.Item) ([]delivery.Item, error) {
@@ -66,14 +69,21 @@ func (x *pruning) pruneObject(ctx context.Context, item delivery.Item, moved fun
 	if keeps, err := x.keeps(ctx, live); keeps || err != nil {
 		return []delivery.Item{item}, err
 	}
-	resource, err := x.resourceOf(live)
+	if mounted, err := x.isMounted(ctx, live); mounted || err != nil {
+		return []delivery.Item{item}, err
+	}
+	return nil, x.delete(ctx, live)
+}
+
+func (p *pass) delete(ctx context.Context, live *object) error {
+	resource, err := p.resourceOf(live)
 	if err == nil {
 		err = deleteObject(ctx, resource, live, metav1.DeletePropagationBackground)
 	}
 	if err == nil {
-		x.cfg.Log.Info("pruned", "object", item.String())
+		p.cfg.Log.Info("pruned", "object", itemOf(live).String())
 	}
-	return nil, err
+	return err
 }
 
 // isInUse tells whether an object is part of one of the Source's releases or projects.

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -49,4 +50,33 @@ func TestDataOutlastsAnUpdateThatMayBeUndone(t *testing.T) {
 	s.update(s.manifests(claim(`name: cache, annotations: {delivery.rookery.io/prune: "true"}`, "1Gi")))
 	s.source.Status.Update = &delivery.Update{Phase: delivery.Applying}
 	s.equal(s.pruneAllBut(nil), "[PersistentVolumeClaim undecided/cache]")
+}
+
+func TestPruneKeepsWhatPodsNeed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "needed")
+	web := strings.Replace(workload("Deployment", "web", "web:1", ""), "containers:",
+		"volumes: [{name: a, configMap: {name: conf}}, {name: b, persistentVolumeClaim: {claimName: data}}], containers:", 1)
+	s.update(s.manifests(web, configMap("name: conf", ""), configMap("name: unused", ""), claim("name: data", "1Gi")))
+	s.source.Status.Update = &delivery.Update{Phase: delivery.Applying}
+	retained := s.pruneAllBut([]delivery.Item{s.item(kindDeployment, "web")})
+	s.equal(retained, "[ConfigMap needed/conf PersistentVolumeClaim needed/data]")
+	s.source.Status.Update = nil
+	retained, err := s.Prune(t.Context(), retained, true)
+	s.must(err)
+	s.equal(retained, "[PersistentVolumeClaim needed/data]")
+}
+
+func TestAKindStaysWhileAReleaseHasIt(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "inside")
+	contents := s.chart("shop", "", map[string]string{
+		"templates/a.yaml": `{apiVersion: inside.example.com/v1, kind: Widget, metadata: {name: w}}`,
+	})
+	contents.Objects = s.manifests(definition("inside.example.com", "")).Objects
+	s.update(contents)
+	contents.Objects = nil
+	retained, err := s.Prune(t.Context(), s.update(contents), true)
+	s.must(err)
+	s.equal(retained, "[CustomResourceDefinition widgets.inside.example.com]")
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -65,9 +66,16 @@ func (p *pass) read(ctx context.Context, contents *render.Contents) (*revision, 
 	if err := p.readReleases(ctx, r, contents.Releases); err != nil {
 		return nil, err
 	}
-	errs := []error{p.prepare(r.objects, r.kinds, delivery.Item{})}
+	var errs []error
+	p.places = map[delivery.Item]string{}
+	for i, o := range r.objects {
+		err := p.prepare(o, r.kinds, delivery.Item{})
+		p.places[itemOf(o)] = contents.Place(contents.Objects[i])
+		errs = append(errs, p.about(itemOf(o), err))
+	}
+	errs = append(errs, p.leaveTarget(ctx, r))
 	for _, rel := range r.releases {
-		err := p.prepare(slices.Concat(rel.objects, rel.hooks, rel.definitions), r.kinds, rel.item)
+		err := p.prepareAll(slices.Concat(rel.objects, rel.hooks, rel.definitions), r.kinds, rel.item)
 		errs = append(errs, p.about(rel.item, err))
 		r.implied = append(r.implied, rel.item.Namespace)
 	}
@@ -89,16 +97,37 @@ func (p *pass) read(ctx context.Context, contents *render.Contents) (*revision, 
 	return r, errors.Join(errors.Join(errs...), r.checkNames())
 }
 
-// prepare makes objects ready to be applied, as part of a release or, with the zero Item, as plain manifests.
-func (p *pass) prepare(objects []*object, kinds map[schema.GroupKind]*object, release delivery.Item) error {
-	var errs []error
-	for _, o := range objects {
-		err := errors.Join(p.place(o, kinds, cmp.Or(release.Namespace, p.source.Target())), normalize(o))
-		set(o, p.source.Owner(), "metadata", "labels", delivery.SourceLabel)
-		set(o, releaseName(release), "metadata", "annotations", delivery.ReleaseAnnotation)
-		errs = append(errs, p.about(itemOf(o), err))
+// leaveTarget takes the manifest of the target namespace out of a revision, if the account has rights only inside that.
+func (p *pass) leaveTarget(ctx context.Context, r *revision) error {
+	target := newItem(kindNamespace, "", p.source.Target())
+	i := slices.IndexFunc(r.objects, func(o *object) bool { return itemOf(o) == target })
+	if i < 0 {
+		return nil
 	}
-	return errors.Join(errs...)
+	may, err := p.may(ctx, authorizationv1.ResourceAttributes{
+		Verb: "patch", Resource: "namespaces", Namespace: target.Name, Name: target.Name,
+	})
+	if err == nil && !may {
+		p.warn(target, "is left as it is, since only an administrator may change it")
+		r.objects = slices.Delete(r.objects, i, i+1)
+	}
+	return err
+}
+
+// prepare makes an object ready to be applied, as part of a release or, with the zero Item, as a plain manifest.
+func (p *pass) prepare(o *object, kinds map[schema.GroupKind]*object, release delivery.Item) error {
+	err := errors.Join(p.place(o, kinds, cmp.Or(release.Namespace, p.source.Target())), normalize(o, release.Name != ""))
+	set(o, p.source.Owner(), "metadata", "labels", delivery.SourceLabel)
+	set(o, releaseName(release), "metadata", "annotations", delivery.ReleaseAnnotation)
+	return err
+}
+
+func (p *pass) prepareAll(objects []*object, kinds map[schema.GroupKind]*object, release delivery.Item) (all error) {
+	for _, o := range objects {
+		err := p.prepare(o, kinds, release)
+		all = errors.Join(all, p.about(itemOf(o), err))
+	}
+	return all
 }
 
 // place gives an object a namespace if its kind has one, and else takes it away. An unknown kind is taken to have one;
@@ -165,7 +194,7 @@ func (r *revision) items(contents *render.Contents) (items []delivery.Item) {
 func (a *Applier) Items(ctx context.Context, contents *render.Contents) ([]delivery.Item, error) {
 	r, err := a.begin().read(ctx, contents)
 	if err != nil {
-		return nil, err
+		return nil, contents.Conceal(err)
 	}
 	return r.items(contents), nil
 }

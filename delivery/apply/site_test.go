@@ -133,6 +133,17 @@ func (s *site) pruneAllBut(items []delivery.Item) []delivery.Item {
 	return retained
 }
 
+// removals say what an empty revision would do.
+func (s *site) removals() (all []string) {
+	s.t.Helper()
+	changes, err := s.preview(&render.Contents{}).Removals(s.t.Context())
+	s.must(err)
+	for _, c := range changes {
+		all = append(all, fmt.Sprint(c.Action, " ", c.Item))
+	}
+	return all
+}
+
 // settled checks that neither a preview nor an Apply finds anything to do.
 func (s *site) settled(contents *render.Contents) {
 	s.t.Helper()

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
@@ -182,6 +183,8 @@ func (p *pass) judgePod(pod *corev1.Pod) (v verdict) {
 		return v
 	case pod.Status.Phase == corev1.PodFailed:
 		return verdict{failed, strings.TrimSuffix("has failed: "+pod.Status.Message, ": ")}
+	case slices.Contains(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: checkpoint.Gate}):
+		return verdict{waiting, "waits for the snapshot or the restore of its volumes"}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		v = worst(v, p.judgeContainer(pod, c))
@@ -216,8 +219,8 @@ func (p *pass) judgeContainer(pod *corev1.Pod, c corev1.ContainerStatus) verdict
 	case c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > settling:
 		return verdict{}
 	}
-	v := verdict{waiting, fmt.Sprintf("container %s exits with code %d: see `rookery -n %s logs %s -c %[1]s`",
-		c.Name, end.ExitCode, pod.Namespace, pod.Name)}
+	v := verdict{waiting, fmt.Sprintf("container %s exits with code %d: see `rookery crashes -n %s`", // it outlasts the pod
+		c.Name, end.ExitCode, pod.Namespace)}
 	if c.State.Running == nil && (stays || c.RestartCount >= crashLoop) && !end.FinishedAt.Time.Before(p.since) {
 		v.grade = failed
 	}

@@ -42,9 +42,6 @@ func serverApply(ctx context.Context, resource dynamic.ResourceInterface, o *obj
 func (p *pass) compare(ctx context.Context, resource dynamic.ResourceInterface, want *object) (t trial, err error) {
 	for range 5 {
 		t = trial{step: create, want: want.DeepCopy(), after: want}
-		if want.GetName() == "" { // a hook with generateName
-			return t, nil
-		}
 		if t.live, err = resource.Get(ctx, want.GetName(), metav1.GetOptions{}); apierrors.IsNotFound(err) {
 			return t, nil
 		} else if err != nil {
@@ -76,10 +73,10 @@ func (p *pass) compare(ctx context.Context, resource dynamic.ResourceInterface, 
 
 // tryOtherwise is for a change that server-side apply has refused.
 func tryOtherwise(ctx context.Context, resource dynamic.ResourceInterface, t trial, refusal error) (trial, error) {
-	switch kind := kindOf(t.want); {
-	case kind == kindJob || kind == kindPod: // their specs are immutable
+	switch {
+	case runsToCompletion(t.want): // their specs are immutable
 		t.step = replace
-	case kind == kindDeployment && text(t.want, "spec", "strategy", "type") == "Recreate" &&
+	case kindOf(t.want) == kindDeployment && text(t.want, "spec", "strategy", "type") == "Recreate" &&
 		field(t.live, "spec", "strategy", "rollingUpdate") != nil && // a default, which no apply removes
 		equality.Semantic.DeepEqual(field(t.want, "spec", "selector"), field(t.live, "spec", "selector")):
 		t.step = toRecreate
@@ -94,7 +91,7 @@ func tryOtherwise(ctx context.Context, resource dynamic.ResourceInterface, t tri
 // tryRenamed is the dry run of creating an object whose name may be taken.
 func tryRenamed(ctx context.Context, resource dynamic.ResourceInterface, want *object) (*object, error) {
 	renamed := want.DeepCopy()
-	renamed.SetGenerateName(want.GetGenerateName() + want.GetName())
+	renamed.SetGenerateName(want.GetName())
 	renamed.SetName("")
 	options := metav1.CreateOptions{DryRun: dryRunAll(), FieldValidation: metav1.FieldValidationStrict}
 	after, err := resource.Create(ctx, renamed, options)
@@ -108,11 +105,8 @@ func tryRenamed(ctx context.Context, resource dynamic.ResourceInterface, want *o
 
 // runsAgain tells whether a Job has failed before this update, which may bring what it lacked.
 func (p *pass) runsAgain(live *object) bool {
-	if kindOf(live) != kindJob {
-		return false
-	}
-	earlier := p.mode == updating && live.GetCreationTimestamp().Time.Before(p.since)
-	return (earlier || isHook(live)) && condition(live, "Failed") != nil
+	return kindOf(live) == kindJob && p.mode == updating && live.GetCreationTimestamp().Time.Before(p.since) &&
+		condition(live, "Failed") != nil
 }
 
 // condition returns that of a type if it is true, and else nil.
@@ -146,6 +140,9 @@ func (p *pass) write(ctx context.Context, want *object) error {
 	}
 	return until(ctx, patience, func() (bool, error) {
 		err := p.writeOnce(ctx, want)
+		if freed, failure := p.succeed(ctx, want, err); freed || failure != nil {
+			return failure != nil, errors.Join(err, failure)
+		}
 		return err == nil || !mayPass(want, err), err
 	})
 }
@@ -181,12 +178,6 @@ func (p *pass) writeOnce(ctx context.Context, want *object) error {
 		_, err = resource.Patch(ctx, want.GetName(), types.MergePatchType, patch, metav1.PatchOptions{})
 	case t.step == update:
 		err = adopt(ctx, resource, t.want, t.live)
-	case want.GetName() == "":
-		created, err := resource.Create(ctx, want, metav1.CreateOptions{FieldManager: managerOf(want)})
-		if err == nil {
-			want.SetName(created.GetName())
-		}
-		return err
 	}
 	if err != nil {
 		return err

@@ -124,29 +124,36 @@ func (c *Client) diff(ctx context.Context, source *delivery.Source, contents *re
 	}
 	preview, err := applier.Preview(ctx, contents)
 	if err != nil {
-		return false, contents.Conceal(err)
+		return false, err
+	}
+	removals, err := preview.Removals(ctx)
+	if err != nil {
+		return false, err
 	}
 	var text strings.Builder
 	for _, warning := range append(contents.Warnings, preview.Warnings...) {
 		fmt.Fprintln(&text, "# warning:", warning)
 	}
-	for _, change := range preview.Changes {
-		fmt.Fprintf(&text, "%s %s\n%s", strings.ToLower(string(change.Action)), change.Item, change.Diff)
-	}
-	gone := plan.Without(source.Status.Inventory, preview.Items)
-	for _, item := range gone {
-		fmt.Fprintln(&text, fate(source.Spec.Prune, item), item)
+	current := c.current(ctx, source)
+	for _, change := range append(preview.Changes, removals...) {
+		fmt.Fprintf(&text, "%s %s\n%s", strings.ToLower(string(change.Action)), change.Item, current.Shown(change.Diff))
 	}
 	_, err = io.WriteString(out, printable(text.String()))
-	return len(preview.Changes)+len(gone) > 0, err
+	return len(preview.Changes)+len(removals) > 0, err
 }
 
-// fate says what becomes of an item that has left the Source.
-func fate(policy delivery.PrunePolicy, item delivery.Item) string {
-	if policy == delivery.PruneNever || policy != delivery.PruneAll && apply.HoldsData(item) {
-		return "leave behind"
+// current is the good revision, whose decrypted values a diff has on its old side. It is empty if that no longer
+// renders, as after a change of the age key: the diff is then needed all the more.
+func (c *Client) current(ctx context.Context, source *delivery.Source) *render.Contents {
+	if dir, err := os.MkdirTemp("", "rookery-diff-"); err == nil {
+		defer os.RemoveAll(dir)
+		if revision := source.Status.Current; revision != nil {
+			if contents, err := c.Contents(ctx, source, revision.Digest, dir); err == nil {
+				return contents
+			}
+		}
 	}
-	return "delete"
+	return &render.Contents{}
 }
 
 // mayImpersonate is false when in doubt: the dry run is then the user's own.

@@ -37,7 +37,7 @@ func (c *cluster) dryRun(ctx context.Context, digest string) (*apply.Preview, er
 	}
 	preview, err := c.Applier.Preview(ctx, contents)
 	if err != nil {
-		return nil, contents.Conceal(err)
+		return nil, err
 	}
 	preview.Warnings = slices.Concat(contents.Warnings, preview.Warnings)
 	c.previewed, c.digest = preview, digest
@@ -72,15 +72,15 @@ func (c *cluster) Apply(ctx context.Context, digest string, revert bool) error {
 	case err != nil:
 		return err
 	case revert:
-		return contents.Conceal(c.Revert(ctx, contents))
+		return c.Revert(ctx, contents)
 	}
 	err = c.Applier.Apply(ctx, contents)
 	// What the API refuses may be for a webhook or a kind that is still starting. All else is a hook's or a wait's end.
 	_, refused := errors.AsType[*apierrors.StatusError](err)
 	if err != nil && (ctx.Err() != nil || !refused && !meta.IsNoMatchError(err) && !apply.Temporary(err)) {
-		return &pipeline.FinalError{Err: contents.Conceal(err)}
+		return &pipeline.FinalError{Err: err}
 	}
-	return contents.Conceal(err)
+	return err
 }
 
 func (c *cluster) Items(ctx context.Context, digest string) ([]delivery.Item, error) {

@@ -163,7 +163,7 @@ func leftAlone(s *delivery.Source) (all []admin.Problem) {
 			Do: "end the hold with " + syncCommand("resume", s),
 		})
 	}
-	if retained := s.Status.Retained; len(retained) > 0 {
+	if retained := s.Status.Retained; len(retained) > 0 && s.Status.Update == nil { // an update may still need them
 		var names []string
 		for _, item := range retained[:min(len(retained), maxRetained)] {
 			names = append(names, item.String())

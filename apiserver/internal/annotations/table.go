@@ -137,6 +137,7 @@ func managedKeys() []key {
 		annotation("rookery.io/captured", "VolumeSnapshot"),
 		label("delivery.rookery.io/source"),
 		annotation("delivery.rookery.io/release"),
+		annotation("delivery.rookery.io/hook-run"),
 		label("delivery.rookery.io/digest", "Secret"),
 		annotation("delivery.rookery.io/request", "Source"),
 		label("compose.rookery.io/project"),
