@@ -55,6 +55,8 @@ type Revision struct {
 	// Applied is when its update began, and Checkpoints have the data of that moment.
 	Applied     metav1.Time  `json:"applied,omitzero"`
 	Checkpoints []Checkpoint `json:"checkpoints,omitempty"`
+	// Changed are the namespaces in which its update created or changed something.
+	Changed []string `json:"changed,omitempty"`
 }
 
 // Checkpoint names an object of that kind.
@@ -103,6 +105,8 @@ type Update struct {
 	Waiting string `json:"waiting,omitempty"`
 	// Replaces is the update that was under way, for as long as this one is being prepared.
 	Replaces *Update `json:"replaces,omitempty"`
+	// Before is the status before an undo by hand, until its data is back. If it cannot be, nothing else is undone.
+	Before *Status `json:"before,omitempty"`
 	// Restore are the checkpoints whose data an undo takes back.
 	Restore []Checkpoint `json:"restore,omitempty"`
 }
@@ -182,6 +186,8 @@ type Request struct {
 	// Undo goes back to the revision before, and WithData takes the data back too. Without Undo, the origin is asked now.
 	Undo     bool `json:"undo,omitempty"`
 	WithData bool `json:"withData,omitempty"`
+	// DataIn are the namespaces whose data goes back. Without any, they are those that the update has changed.
+	DataIn []string `json:"dataIn,omitempty"`
 	// From is the digest of the revision to undo. If the site has gone on since, the request is refused.
 	From string `json:"from,omitempty"`
 	// IgnoreWindow does not wait for the window, and Retry tries a rejected revision again.

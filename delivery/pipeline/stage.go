@@ -94,7 +94,7 @@ func (r *run) answer(ctx context.Context) error {
 	request, _ := plan.Pending(r.source)
 	answer := &delivery.Answer{ID: request.ID}
 	if request.Undo {
-		u, _ := plan.WouldUndo(*r.status, request.WithData) // Undo says why not
+		u, _ := plan.WouldUndo(*r.status, request) // Undo says why not
 		outcomes, err := r.Outcomes(ctx, u.From.Checkpoints)
 		if err != nil {
 			return err

@@ -36,6 +36,9 @@ func (r *run) restore(ctx context.Context) error {
 	case ctx.Err() != nil:
 	case err == nil:
 		plan.Restored(r.status, kept, time.Now())
+	case unchanged && plan.Refuse(r.status, err):
+		r.memo.Of, r.memo.Attempts = "", 0
+		return nil
 	case unchanged && !(not.Later && patient):
 		plan.NotRestored(r.source, err, not.Later, time.Now())
 	default:

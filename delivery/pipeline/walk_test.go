@@ -93,6 +93,24 @@ func TestFailedHookRunsOnce(t *testing.T) {
 	})
 }
 
+func TestNoUndoWithoutTheDataThatWasAskedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		first := w.push(good)
+		w.pass(2 * time.Minute)
+		second := w.push(good)
+		w.pass(2 * time.Minute)
+		w.busy = true
+		w.ask(delivery.Request{Undo: true, WithData: true})
+		if w.settled(second, plan.UpToDate); !strings.Contains(w.source.Status.Answer.Refused, "a pod uses") {
+			w.fatalf("the answer does not say why")
+		}
+		w.busy = false
+		w.ask(delivery.Request{Undo: true, WithData: true})
+		w.settled(first, plan.Undone)
+	})
+}
+
 func TestOffline(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, 0)

@@ -34,7 +34,7 @@ const (
 func kindOf(commit string) string { return strings.Split(commit, "-")[0] }
 
 func itemsOf(commit string) []delivery.Item {
-	items := []delivery.Item{{Kind: "ConfigMap", Name: "extra-" + commit}, {Kind: "Deployment", Name: "web"}}
+	items := []delivery.Item{{Kind: "ConfigMap", Name: "extra-" + commit}, {Kind: "Deployment", Namespace: "shop", Name: "web"}}
 	if commit[len(commit)-1]%2 == 0 {
 		items = append(items, delivery.Item{Kind: "Claim", Name: commit})
 	}
@@ -57,6 +57,7 @@ type world struct {
 	head     string
 	offline  bool
 	stateful bool
+	busy     bool // a restore is refused
 	// deadly is the chance of a call to end the run, and calls how many there are until one does, if positive.
 	deadly float64
 	calls  int
@@ -362,6 +363,9 @@ func (w *world) Close(ctx context.Context, all []delivery.Checkpoint) error {
 }
 
 func (w *world) Restore(ctx context.Context, all []delivery.Checkpoint) ([]string, error) {
+	if w.busy && !w.held() {
+		return nil, &NotRestoredError{Later: true, Err: errors.New("a pod uses the volume")}
+	}
 	return []string{"kept"}, w.each(ctx, "restore", all, func(_ delivery.Checkpoint, s *snapshot) {
 		request, _ := plan.Pending(&w.source)
 		asked := slices.ContainsFunc(w.trace, func(line string) bool { return strings.Contains(line, "withData") })

@@ -117,6 +117,22 @@ func TestGiveUp(t *testing.T) {
 	}
 }
 
+func TestWhoseDataGoesBack(t *testing.T) {
+	status := sourceOf("current Watching").Status
+	status.Update.Changed = []string{"notes", "web"}
+	status.Update.Checkpoints = []delivery.Checkpoint{{Namespace: "notes"}, {Namespace: "wiki"}}
+	for asked, want := range map[string]string{"": "notes", "wiki": "wiki", "notes wiki": "notes wiki", "notes web": ""} {
+		u, err := WouldUndo(status, delivery.Request{WithData: true, DataIn: strings.Fields(asked)})
+		var got []string
+		for _, c := range u.Restore {
+			got = append(got, c.Namespace)
+		}
+		if strings.Join(got, " ") != want || (err != nil) != (want == "") {
+			t.Errorf("%q: %v, %v; want %q", asked, got, err, want)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	web, other := delivery.Item{Name: "web"}, delivery.Item{Name: "other"}
 	for name, c := range map[string]struct {

@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -115,6 +114,7 @@ func afterRestore(status *delivery.Status, note string, now time.Time) {
 	}
 	note = fmt.Sprintf("The data in %s %s. %s", strings.Join(namespaces, ", "), note, status.Rejected.Data)
 	status.Rejected.Data = strings.TrimSpace(note)
+	status.Update.Before = nil
 	Clear(status, delivery.StepUndo)
 	Enter(status, delivery.Reverting, now)
 }
@@ -124,76 +124,5 @@ func Recovered(status *delivery.Status, why string) {
 	if status.Update = nil; why != "" && status.Rejected != nil {
 		status.Rejected.ByHand = false // now it is a problem of the site
 		status.Rejected.Reason += fmt.Sprintf(". After the undo, %s was %s", status.Current.Name, why)
-	}
-}
-
-// byHand is the reason of an undo on request.
-const byHand = "undone on request"
-
-// Undoable is what an undo by hand would do: go from one revision back to another. If the site is at that one already,
-// only the data of From is taken back.
-type Undoable struct {
-	From, To delivery.Revision
-	DataOnly bool
-}
-
-// WouldUndo says what `rookery sync undo` does now, or why it cannot.
-func WouldUndo(status delivery.Status, withData bool) (u Undoable, _ error) {
-	switch {
-	case status.Current == nil:
-		return u, errors.New("no revision has been good yet, so there is none to go back to")
-	case Forward(status):
-		u = Undoable{From: status.Update.Revision, To: *status.Current}
-	case withData && status.Rejected != nil:
-		u = Undoable{From: status.Rejected.Revision, To: *status.Current, DataOnly: true}
-	case status.Update != nil:
-		return u, fmt.Errorf("%s is being undone already", status.Update.Name)
-	case status.Previous == nil:
-		return u, fmt.Errorf("no revision before %s is kept: revert it at the origin", status.Current.Name)
-	default:
-		u = Undoable{From: *status.Current, To: *status.Previous}
-	}
-	if withData && len(u.From.Checkpoints) == 0 {
-		return u, fmt.Errorf("there is no data from before %s to go back to: that update restarted no pod beside a "+
-			"replicated volume, or its data is back already", u.From.Name)
-	}
-	return u, nil
-}
-
-// Undo begins an undo by hand, or says why not. The outcomes are those of the checkpoints of WouldUndo's From.
-func Undo(status *delivery.Status, request delivery.Request, outcomes []Outcome, now time.Time) error {
-	u, err := WouldUndo(*status, request.WithData)
-	if err != nil {
-		return err
-	}
-	if request.From != "" && request.From != u.From.Digest {
-		return fmt.Errorf("the site has gone on to %s meanwhile: look at it, and ask again", u.From.Name)
-	}
-	var restore []delivery.Checkpoint
-	if request.WithData {
-		if restore = taken(outcomes); len(restore) == 0 {
-			return fmt.Errorf("the data from before %s is not kept: without --with-data, the version alone goes back", u.From.Name)
-		}
-	}
-	update := &delivery.Update{Revision: u.From}
-	if status.Update != nil {
-		update.Excused = status.Update.Excused
-	} else if !u.DataOnly {
-		status.Current, status.Previous = status.Previous, nil
-	}
-	if status.Update = update; u.DataOnly {
-		status.Rejected.Data = ""
-		goBack(status, restore, now)
-		return nil
-	}
-	reject(status, restore, now)
-	status.Rejected.ByHand, status.Rejected.Reason, status.Rejected.Checkpoints = true, byHand, taken(outcomes)
-	return nil
-}
-
-// Retry lets a revision that was rejected, or has failed, be tried again.
-func Retry(status *delivery.Status, now time.Time) {
-	if status.Rejected = nil; PhaseOf(*status) == delivery.Failed {
-		Enter(status, delivery.Applying, now)
 	}
 }

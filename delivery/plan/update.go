@@ -43,6 +43,11 @@ func Started(status *delivery.Status, preview Preview, ailing []Ailment, now tim
 	}
 	revision := status.Next.Revision
 	revision.Applied = metav1.NewTime(now)
+	for _, item := range preview.Changed {
+		if item.Namespace != "" && !slices.Contains(revision.Changed, item.Namespace) {
+			revision.Changed = append(revision.Changed, item.Namespace)
+		}
+	}
 	update := &delivery.Update{Revision: revision, Excused: Without(excused, preview.Changed), Replaces: status.Update}
 	status.Update = update
 	Enter(status, delivery.Preparing, now)

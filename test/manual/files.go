@@ -26,7 +26,7 @@ func Files(checkout fs.FS) (all []string, err error) {
 // ForUsers tells whether a file of the checkout is a page whose commands have to be run by a test. The reference of
 // the commands is not: it is their help text, which shows usage with placeholders.
 func ForUsers(name string) bool {
-	if name == "docs/lab.md" || name == "docs/reference/commands.md" || name == "docs/reference/compose-commands.md" {
+	if name == "docs/lab.md" || strings.HasSuffix(name, "commands.md") {
 		return false
 	}
 	return name == "README.md" ||

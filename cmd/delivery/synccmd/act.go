@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -86,42 +87,45 @@ next one is.
 30 days: see 'rookery volumes kept'. If the update was undone already, only its data goes back.`,
 		Example: "  rookery sync undo site\n  rookery sync undo site --with-data",
 	}
-	withData := c.Flags().Bool("with-data", false, "Take the data back too")
+	withData := c.Flags().Bool("with-data", false, "Take the data back too, in the namespaces that the update has changed")
+	dataIn := c.Flags().StringSlice("data-in", nil, "Take the data of these namespaces back, and of no others")
 	yes := c.Flags().BoolP("yes", "y", false, "Do not ask before data is taken back")
 	var dryRun bool
 	cli.DryRunFlag(c, &dryRun, "Only say what would be undone")
 	follow := s.waitFlag(c)
 	return s.onSource(c, func(c *cobra.Command, source *delivery.Source) error {
-		u, err := plan.WouldUndo(source.Status, *withData)
+		request := delivery.Request{Undo: true, WithData: *withData || len(*dataIn) > 0, DataIn: *dataIn}
+		u, err := plan.WouldUndo(source.Status, request)
 		if err != nil {
 			return err
 		}
-		describeUndo(c, u, *withData)
+		describeUndo(c, u)
 		if dryRun {
 			return nil
 		}
-		if err := cli.Confirm(c, *yes || !*withData, "Take the data back?"); err != nil {
+		if err := cli.Confirm(c, *yes || !request.WithData, "Take the data back?"); err != nil {
 			return err
 		}
-		if err := s.Ask(c.Context(), source, delivery.Request{Undo: true, WithData: *withData, From: u.From.Digest}); err != nil {
+		request.From = u.From.Digest
+		if err := s.Ask(c.Context(), source, request); err != nil {
 			return err
 		}
 		return follow(source)
 	})
 }
 
-func describeUndo(c *cobra.Command, u plan.Undoable, withData bool) {
+func describeUndo(c *cobra.Command, u plan.Undoable) {
 	if u.DataOnly {
 		say(c, "%s was undone, and the site stays at %s.", u.From.Name, u.To.Name)
 	} else {
 		say(c, "The site goes back from %s to %s.", u.From.Name, u.To.Name)
 	}
 	for _, checkpoint := range u.From.Checkpoints {
-		if withData {
+		if slices.Contains(u.Restore, checkpoint) {
 			say(c, "The source's pods in %s stop, and their volumes go back to %s (%s).", checkpoint.Namespace,
 				u.From.Applied.Local().Format(time.DateTime), ago(u.From.Applied.Time))
 		} else {
-			say(c, "The data in %s stays as it is; --with-data takes it back too.", checkpoint.Namespace)
+			say(c, "The data in %s stays as it is; --data-in %[1]s takes it back.", checkpoint.Namespace)
 		}
 	}
 }
