@@ -81,7 +81,12 @@ func makeRoot(dir string) error {
 	if err := unix.Mount(fmt.Sprintf("/proc/self/fd/%d", work.Fd()), inside, "", unix.MS_BIND, ""); err != nil {
 		return fmt.Errorf("mount %s: %w", dir, err)
 	}
-	if err := unix.Mount("", inside, "", unix.MS_REMOUNT|unix.MS_BIND|unix.MS_NOATIME|inert, ""); err != nil {
+	const remount = unix.MS_REMOUNT | unix.MS_BIND | inert
+	err = unix.Mount("", inside, "", remount|unix.MS_NOATIME, "")
+	if errors.Is(err, unix.EPERM) { // in a user namespace, as of LXC, atime flags are locked
+		err = unix.Mount("", inside, "", remount, "")
+	}
+	if err != nil {
 		return fmt.Errorf("mount %s without programs and devices: %w", dir, err)
 	}
 	for _, name := range []string{"/etc/resolv.conf", "/etc/hosts"} {

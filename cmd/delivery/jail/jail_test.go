@@ -53,6 +53,11 @@ func start(t *testing.T, job delivery.Job) (cmd *exec.Cmd, input io.Closer, stdo
 	t.Helper()
 	cmd, stdout, stderr = exec.CommandContext(t.Context(), os.Args[0], delivery.JobRole), &strings.Builder{}, &strings.Builder{}
 	cmd.SysProcAttr, cmd.Stdout, cmd.Stderr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}, stdout, stderr
+	if job.Name == "in a container" {
+		ids := []syscall.SysProcIDMap{{Size: 1 << 16}}
+		a := cmd.SysProcAttr
+		a.Cloneflags, a.UidMappings, a.GidMappings, a.GidMappingsEnableSetgroups = syscall.CLONE_NEWUSER, ids, ids, true
+	}
 	in, err := cmd.StdinPipe()
 	if err := errors.Join(err, cmd.Start(), json.NewEncoder(in).Encode(job)); err != nil {
 		t.Fatal(err)
@@ -72,6 +77,14 @@ func TestARunSeesOnlyItsOwnFiles(t *testing.T) {
 	}
 	if left, err := filepath.Glob(dir + "/*"); err != nil || len(left) != 1 || filepath.Base(left[0]) != "kept" {
 		t.Errorf("on the disk are %v: %v", left, err)
+	}
+}
+
+// In a user namespace, as in LXC, the atime flags of the machine's mounts are locked.
+func TestARunStartsInAContainer(t *testing.T) {
+	cmd, _, _, stderr := start(t, delivery.Job{Dir: t.TempDir(), Name: "in a container"})
+	if err := cmd.Wait(); err != nil {
+		t.Errorf("%v: %s", err, stderr)
 	}
 }
 
