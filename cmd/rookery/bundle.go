@@ -62,11 +62,13 @@ Without any flag of the group Series, plain manifests are only applied once.`,
 	f.StringVar(&s.ProgramsIn, "packages", "", "directory with .deb or .rpm files to install there")
 	f.StringVar(&o.socket, "podman-socket", podman.DefaultSocket, "Podman's API, for the images")
 	f.StringVar(&s.Name, "name", "", "name of the bundle and its Source (default: the earlier bundle's, or site)")
-	f.Int64Var(&s.Serial, "serial", 0, "its serial number (default: the next after that of --since or of the replaced file, or 1)")
+	f.Int64Var(&s.Serial, "serial", 0,
+		"its serial number (default: the next after that of --since or of the replaced file, or 1)")
 	f.StringVar(&o.since, "since", "", "the bundle that the sites have; what it has brought is left out")
 	f.StringVar(&o.key, "key", "", "sign with this private key of 'rookery bundle keygen' or minisign")
 	f.StringVar(&o.passphraseFile, "passphrase-file", "", "file with the passphrase of the key (default: it is asked for)")
-	f.StringSliceVar(&s.Architectures, "arch", nil, "amd64, arm64 or arm; rookery for others than this one's comes from --packages")
+	f.StringSliceVar(&s.Architectures, "arch", nil,
+		"amd64, arm64 or arm; rookery for others than this one's comes from --packages")
 	f.StringVar(&s.Path, "path", "", "render only this directory or file below that of -f, such as an overlay")
 	cli.Group(f, "Series", seriesFlags()...)
 	if err := c.MarkFlagRequired("output"); err != nil {
@@ -152,6 +154,9 @@ func needsRendering(path string) bool {
 func (o *packOptions) series(c *cobra.Command) (err error) {
 	s := &o.site
 	var earlier bundle.Info
+	if sameFile(o.since, o.to) {
+		return errors.New("-o would replace the bundle of --since, which the new one needs: name another file")
+	}
 	if o.since != "" {
 		if earlier, err = bundleInfo(o.since); err != nil {
 			return fmt.Errorf("--since: %w", err)
@@ -178,6 +183,12 @@ func (o *packOptions) series(c *cobra.Command) (err error) {
 		}
 	}
 	return s.Validate()
+}
+
+func sameFile(a, b string) bool {
+	x, noA := os.Stat(a)
+	y, noB := os.Stat(b)
+	return noA == nil && noB == nil && os.SameFile(x, y)
 }
 
 // render finds the images, and for a named bundle writes its files into work. Plain manifests are for kubectl, so they

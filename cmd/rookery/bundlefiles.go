@@ -35,7 +35,8 @@ type bundleFiles struct {
 func (f *bundleFiles) show(ctx context.Context, plan *apply.Plan) error {
 	fmt.Fprintln(f.out, bundleTitle(f.Info))
 	plan.Show(f.out)
-	if part, ok := f.ProgramFor(runtime.GOARCH); ok && plan.Verified && machines.Newer(f.Version, version) && len(plan.Updates) > 0 {
+	part, carried := f.ProgramFor(runtime.GOARCH)
+	if carried && plan.Verified && machines.Newer(f.Version, version) && len(plan.Updates) > 0 {
 		f.program = filepath.Join(f.Dir, part.Name)
 	}
 	if f.hasManifests() {

@@ -74,7 +74,7 @@ func describeBundle(out io.Writer, info bundle.Info) error {
 		fmt.Fprintf(w, "needs:\tbundle %d; layers left out: %d\n", info.Since, info.LeftOut())
 	}
 	for _, image := range info.Images {
-		fmt.Fprintf(w, "image:\t%s (%s)\n", image, image.Arch)
+		fmt.Fprintf(w, "image:\t%s (%s)\n", cmp.Or(strings.Join(image.Names, ", "), image.String()), image.Arch)
 	}
 	var size int64
 	for _, part := range info.Parts {

@@ -43,7 +43,8 @@ NAME.key can pack a bundle that runs as root on every peer: keep it away from th
 			if err := writeNew(args[0]+".pub", public, 0o644); err != nil {
 				return errors.Join(err, os.Remove(args[0]+".key"))
 			}
-			fmt.Fprintf(c.OutOrStdout(), "%[1]s.key signs bundles; give %[1]s.pub to `rookery bundle trust` at each site\n", args[0])
+			fmt.Fprintf(c.OutOrStdout(),
+				"%[1]s.key signs bundles; give %[1]s.pub to `rookery bundle trust` at each site\n", args[0])
 			return nil
 		},
 	})

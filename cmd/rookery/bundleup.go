@@ -9,10 +9,14 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/machines"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
@@ -152,7 +156,8 @@ func applyAtStart(ctx context.Context, b apply.Bundle, cfg config, out io.Writer
 	case errors.Is(err, trust.ErrApplied): // a service has --bundle in its command line for good
 		fmt.Fprintln(out, err)
 	case err != nil:
-		return fmt.Errorf("the peer runs, and the bundle is not applied: %w; try again with `rookery bundle apply`", err)
+		return fmt.Errorf("the peer runs, and the bundle is not applied: %w; "+
+			"try again with `rookery up --detach --bundle FILE`", err)
 	case b.Has(bundle.Files):
 		fmt.Fprintln(out, "the bundle's files are being applied: `rookery sync list` shows how that goes")
 	}
@@ -172,6 +177,9 @@ func offerAtStart(ctx context.Context, files *bundleFiles, kubeconfig string) er
 	if err != nil {
 		return err
 	}
+	if err := awaitSystemNamespace(ctx, api); err != nil {
+		return err
+	}
 	site := newBundleSite(own, api, files.out, os.Stderr)
 	site.KeepVersion = true
 	if trusted, err := site.Trust.Adopt(ctx, files.Info); err != nil {
@@ -184,4 +192,16 @@ func offerAtStart(ctx context.Context, files *bundleFiles, kubeconfig string) er
 		return err
 	}
 	return site.Run(ctx, plan, files.offer)
+}
+
+// awaitSystemNamespace is for a new cluster, whose API is ready before its leader has made kube-system.
+func awaitSystemNamespace(ctx context.Context, api kubernetes.Interface) error {
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	for {
+		_, err := api.CoreV1().Namespaces().Get(ctx, metav1.NamespaceSystem, metav1.GetOptions{})
+		if !apierrors.IsNotFound(err) || !backoff.Sleep(ctx, time.Second/4) {
+			return err
+		}
+	}
 }

@@ -6,6 +6,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
@@ -42,5 +48,30 @@ func TestTheDaemonIsTheInstalledCopy(t *testing.T) {
 		if got, err := installedCopy(t.Context()); err != nil || got != want {
 			t.Errorf("with %s installed: %q, %v", has, got, err)
 		}
+	}
+}
+
+func TestTheFirstBundleWaitsForKubeSystem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := fake.NewSimpleClientset()
+		time.AfterFunc(time.Minute, func() {
+			if err := api.Tracker().Add(&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "kube-system"}}); err != nil {
+				t.Error(err)
+			}
+		})
+		if err := awaitSystemNamespace(t.Context(), api); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+func TestABundleDoesNotReplaceTheOneThatItNeeds(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "site-1.tar.zst")
+	if err := os.WriteFile(path, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o := packOptions{to: path, since: filepath.Dir(path) + "/./site-1.tar.zst"}
+	if err := o.series(bundleCommand()); err == nil || !strings.Contains(err.Error(), "name another file") {
+		t.Errorf("got %v", err)
 	}
 }

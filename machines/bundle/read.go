@@ -165,7 +165,8 @@ func hasRoom(dir string, parts []Part) error {
 	left := free
 	for _, part := range parts {
 		if uint64(part.Size) > left {
-			return fmt.Errorf("the bundle unpacks to more than the %d MiB that are free in %s: make room, or set data-dir to a larger disk", free>>20, dir)
+			return fmt.Errorf("the bundle unpacks to more than the %d MiB that are free in %s: "+
+				"make room, or set data-dir to a larger disk", free>>20, dir)
 		}
 		left -= uint64(part.Size)
 	}

@@ -73,7 +73,8 @@ func headerOf(info Info, key *PrivateKey) (h Header, err error) {
 		return h, err
 	}
 	if len(h.Info) > maxInfo {
-		return h, fmt.Errorf("%d images are too many for one bundle: divide them among bundles of several names", len(info.Images))
+		return h, fmt.Errorf("%d images are too many for one bundle: divide them among bundles of several names",
+			len(info.Images))
 	}
 	if key != nil {
 		h.Signature, err = key.sign(h.Info, fmt.Sprintf("rookery bundle %s %d", info.Name, info.Serial))

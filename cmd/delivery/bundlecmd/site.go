@@ -46,6 +46,10 @@ func atSite(ctx context.Context, r request.Request, dir string, out io.Writer) e
 		if err == nil && !changed {
 			fmt.Fprintln(out, "its files change no object")
 		}
+		if err != nil && !exists {
+			return fmt.Errorf("%w\nThere is no source %s yet. Give variables with --var, and age keys with --secret age, after "+
+				"`rookery -n kube-system create secret generic age --from-file=sops.agekey=FILE`", err, r.Name)
+		}
 		return err
 	case request.Offer:
 		if !exists {
@@ -102,7 +106,7 @@ func sourceOf(ctx context.Context, c *client.Client, r request.Request) (source 
 	case err != nil:
 		return nil, false, err
 	case source.Spec.Bundle == nil:
-		return nil, true, fmt.Errorf("the source %s does not follow bundles: remove it, or pack the bundle with another --name", r.Name)
+		return nil, true, fmt.Errorf("the source %s does not follow bundles: remove it, or pack with another --name", r.Name)
 	case source.Spec.Bundle.Serial > r.Serial:
 		return nil, true, fmt.Errorf("bundle %d is older than bundle %d, which the source %s has",
 			r.Serial, source.Spec.Bundle.Serial, r.Name)

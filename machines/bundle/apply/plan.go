@@ -110,7 +110,8 @@ func (s Site) planUpdates(ctx context.Context, p *Plan, peers []fleet.Peer) erro
 			p.Partial = p.Partial || carried
 			p.note("%s keeps rookery %s instead of %s: %v", peer.Name, peer.Version, p.Version, why)
 		default:
-			return fmt.Errorf("%s cannot be updated to rookery %s: %w. --keep-version applies the rest", peer.Name, p.Version, why)
+			return fmt.Errorf("%s cannot be updated to rookery %s: %w. --keep-version applies the rest",
+				peer.Name, p.Version, why)
 		}
 	}
 	return nil
@@ -186,8 +187,9 @@ func (s Site) fetchLeftOut(ctx context.Context, p *Plan, stocks map[string]Stock
 				}
 			}
 			if !blobs.Has(layer) {
-				return errors.Join(append(errs, fmt.Errorf("the bundle leaves out the layer %.19s of %s, and no peer can supply it: "+
-					"apply bundle %d first, or pack this one without --since", layer, load.Image, p.Since))...)
+				lacks := fmt.Errorf("the bundle leaves out the layer %.19s of %s, and no peer can supply it: "+
+					"apply bundle %d first, or pack this one without --since", layer, load.Image, p.Since)
+				return errors.Join(append(errs, lacks)...)
 			}
 		}
 	}

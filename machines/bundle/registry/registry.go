@@ -137,7 +137,9 @@ func configOf(ctx context.Context, source types.ImageSource, of manifest.Manifes
 	return image, err
 }
 
-func (c Client) fetchLayer(ctx context.Context, from types.ImageSource, layer types.BlobInfo, want string, into bundle.Blobs) error {
+func (c Client) fetchLayer(
+	ctx context.Context, from types.ImageSource, layer types.BlobInfo, want string, into bundle.Blobs,
+) error {
 	blob, size, err := from.GetBlob(ctx, layer, none.NoCache)
 	if err != nil {
 		return err
