@@ -26,7 +26,7 @@ RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/packages ./test/release ./test/restore)
+LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/operators ./test/packages ./test/release ./test/restore)
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -34,6 +34,7 @@ HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
 DOCKER      = $(if $(SHORT),,bin/docker-compose bin/systems/debian13)
 GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
+OPERATORS   = $(if $(SHORT),,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
 
@@ -155,6 +156,27 @@ bin/gateway-echo.tar: bin/lab test/conformance/go.mod test/conformance/go.sum
 	cd test/conformance && $(GO) build -ldflags '-s -w' -o ../../bin/gateway-echo sigs.k8s.io/gateway-api/conformance/echo-basic
 	bin/lab image $(GATEWAY_IMAGES:%=--name registry.k8s.io/%) --entrypoint /gateway-echo --file /gateway-echo=bin/gateway-echo $@
 
+# The operators of test/operators, each from a module of its own (docs/reference/operators.md). Users and paths in the
+# images are those of the projects' own.
+bin/cert-manager: $(wildcard test/operators/certmanager/*)
+	cd test/operators/certmanager && $(GO) build -ldflags '-s -w' -o ../../../$@ .
+
+bin/flux/source-controller bin/flux/kustomize-controller &: $(wildcard test/operators/flux/*)
+	cd test/operators/flux && GOTOOLCHAIN=go1.27.3 $(GO) build -ldflags '-s -w' -o ../../../bin/flux/ tool
+
+bin/cnpg-manager: $(wildcard test/operators/cnpg/*)
+	cd test/operators/cnpg && $(GO) build -ldflags '-s -w' -o ../../../$@ tool
+
+$(patsubst %,bin/operators/%.tar,controller webhook cainjector): bin/operators/%.tar: bin/cert-manager bin/lab
+	mkdir -p $(@D) && bin/lab image --name localhost/jetstack/cert-manager-$*:v0.0.0 --user 1000 --entrypoint /$* --file /$*=$< $@
+
+bin/operators/%-controller.tar: bin/flux/%-controller bin/lab
+	mkdir -p $(@D) && bin/lab image --name localhost/fluxcd/$(<F):1 --user 65534:65534 --entrypoint /$(<F) --file /$(<F)=$< $@
+
+bin/operators/cnpg.tar: bin/cnpg-manager bin/lab
+	mkdir -p $(@D) && bin/lab image --name localhost/cloudnative-pg:1 --user 65532:65532 --entrypoint /manager \
+	  --file /manager=$< --file /operator/manager_$(shell go env GOARCH)=$< $@
+
 # The yardstick of `rookery compose`: conda-forge's build, or the one on PATH.
 bin/docker-compose:
 	if command -v micromamba >/dev/null; then \
@@ -173,12 +195,12 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum bin/browser $(HELMS) $(GATEWAY) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum bin/browser $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
 # The runtime's tests and the labs on newer systems: with -short on Debian 13, and those that lean most on Podman and systemd.
-# test/packages boots machines of its own.
+# test/packages boots machines of its own; test/operators reads Go's module cache, which those systems do not see.
 SYSTEMS      = debian13 $(if $(SHORT),,podman6)
 SYSTEM_TESTS := TestNamesAnswerWhereverTheyAreAsked|TestPodLifecycle|TestPodFields|TestPodFieldsOwnUsers|TestPodSecurity|TestRuntimeClass
 SYSTEM_TESTS := $(SYSTEM_TESTS)|TestSubresourcesThroughAnotherPeer|TestTrialPod|TestPodmanServiceRestarts|TestListsTornByPowerLoss|TestReboot
@@ -187,7 +209,7 @@ system-test: build bin/gotestsum bin/guest $(SYSTEMS:%=bin/systems/%)
 	code=0; for system in $(SYSTEMS); do \
 	  FORMAT=pkgname test/run.sh runtime-$$system ./runtime/podman -- $(SHORT) -parallel 6 -count=1 $(TIMEOUT) \
 	    -exec "'$(CURDIR)/bin/lab' run --system $$system --env 'ROOKERY_GUEST=$(CURDIR)/bin/guest' --" || code=1; \
-	  $(MAKE) lab-test ROOKERY_LAB_SYSTEM=$$system LABS='$(filter-out ./test/packages,$(LABS))' DEBIAN= RUN='$(if $(SHORT),$(SYSTEM_TESTS))' || code=1; \
+	  $(MAKE) lab-test ROOKERY_LAB_SYSTEM=$$system LABS='$(filter-out ./test/packages ./test/operators,$(LABS))' DEBIAN= OPERATORS= RUN='$(if $(SHORT),$(SYSTEM_TESTS))' || code=1; \
 	done; exit $$code
 
 # What runs in the containers of the runtime's tests: those systems have no Go to build it.
@@ -220,6 +242,7 @@ check: deps-go
 	cd test/browser && go mod tidy -diff
 	cd test/pebble && go mod tidy -diff
 	cd test/conformance && go mod tidy -diff
+	cd test/operators/certmanager && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard # numbers of 32 bits

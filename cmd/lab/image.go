@@ -34,6 +34,7 @@ func imageCommand() *cobra.Command {
 	c.Flags().StringArrayVar(&spec.Names, "name", nil, "a name of the image (repeatable)")
 	c.Flags().StringArrayVar(&spec.Entrypoint, "entrypoint", nil, "a word of the entrypoint (repeatable)")
 	c.Flags().StringToStringVar(&files, "file", nil, "TARGET=SOURCE, an executable file in the image (repeatable)")
+	c.Flags().StringVar(&spec.User, "user", "", "UID:GID of its containers (default: root)")
 	c.Flags().StringVar(&spec.Arch, "arch", "", "the programs' architecture, as Go names it (default: this machine's)")
 	c.Flags().StringVar(&applets, "applets", "", "a busybox, here and in the image, whose applets become links")
 	return c

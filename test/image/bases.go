@@ -34,18 +34,19 @@ func Busybox(name string) (Spec, error) {
 	return Spec{Names: []string{name}, Files: files, Env: []string{"PATH=/bin"}}, errors.Join(unread, err)
 }
 
-// Postgres is [Busybox] with this machine's Postgres on its PATH, and the user postgres, 999.
-func Postgres(name string) (Spec, error) {
+// Postgres is [Busybox] with this machine's Postgres on its PATH, and the user postgres, 999. more are further
+// programs and libraries of it, such as bin/pg_ctl.
+func Postgres(name string, more ...string) (Spec, error) {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres") // the pattern is valid
 	if len(found) == 0 {
 		return Spec{}, errors.New("there is no Postgres on this machine: run `make deps-test` as root")
 	}
 	top := filepath.Dir(filepath.Dir(found[len(found)-1]))
 	var paths []string
-	for _, file := range []string{
+	for _, file := range append([]string{
 		"bin/postgres", "bin/initdb", "bin/psql", "bin/pg_isready",
 		"lib/plpgsql.so", "lib/dict_snowball.so", "lib/amcheck.so",
-	} {
+	}, more...) {
 		paths = append(paths, filepath.Join(top, file))
 	}
 	programs, noPrograms := Programs(paths...)
