@@ -25,10 +25,11 @@ func nodePortsOf(service *object) (numbers []string) {
 // predecessors are the Services that have left the Source and have a node port of a Service that the API has refused.
 // They have to be pruned first, or a Service could never be renamed.
 func (p *pass) predecessors(ctx context.Context, want *object, refusal error) (all []*object, _ error) {
-	wanted := nodePortsOf(want)
-	if kindOf(want) != kindService || len(wanted) == 0 || !apierrors.IsInvalid(refusal) || p.source.Spec.Prune == delivery.PruneNever {
+	prunes := p.declared != nil && p.source.Spec.Prune != delivery.PruneNever
+	if !prunes || kindOf(want) != kindService || !apierrors.IsInvalid(refusal) {
 		return nil, nil
 	}
+	wanted := nodePortsOf(want)
 	resource, err := p.resourceOf(want)
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package apply
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -48,9 +49,11 @@ func TestAProjectLivesItsLife(t *testing.T) {
 	s.must(s.Revert(t.Context(), s.project(v1)))
 	s.await()
 
+	_, err := s.Preview(t.Context(), s.rendered(map[string]string{"compose.yaml": strings.Replace(v1, "./app", "./typo", 1)}))
+	s.says(err, "volumes: typo.conf is not among the files")
 	renamed := s.project(v1)
 	renamed.Projects[0].Name, renamed.Projects[0].Volumes["data"] = "renamed", types.VolumeConfig{Name: "renamed_data"}
-	_, err := s.Preview(t.Context(), renamed)
+	_, err = s.Preview(t.Context(), renamed)
 	s.says(err, "write `name: project`")
 	s.equal(s.removals(), "[Delete ComposeProject project/project Leave behind PersistentVolumeClaim project/data]")
 	retained := s.pruneAllBut(nil)

@@ -180,7 +180,8 @@ func (h *rehearsal) releaseChanges(ctx context.Context, rel *release) ([]Change,
 			return nil, err
 		}
 		if text.WriteString(dropped); text.Len() == 0 {
-			fmt.Fprintf(&text, "A new revision of the chart %s %s changes no object.\n", rel.chart.Name(), rel.chart.Metadata.Version)
+			fmt.Fprintf(&text, "A new revision of the chart %s %s changes no object.\n",
+				rel.chart.Name(), rel.chart.Metadata.Version)
 		}
 	}
 	return []Change{{Item: rel.item, Action: actionFor(rel.history.installed()), Diff: text.String()}}, nil

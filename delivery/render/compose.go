@@ -40,7 +40,10 @@ func (u *unit) buildProject(ctx context.Context) error {
 		err = p.confine(model)
 	}
 	if err != nil && !strings.Contains(err.Error(), u.file) {
-		return fmt.Errorf("%s: %w", u.file, err)
+		err = fmt.Errorf("%s: %w", u.file, err)
+	}
+	if err != nil && len(u.warnings) > 0 { // a variable that is not set is often the cause
+		return fmt.Errorf("%w\n%s", err, strings.Join(abridged(u.warnings, "warnings"), "\n"))
 	} else if err != nil {
 		return err
 	}

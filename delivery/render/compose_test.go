@@ -62,6 +62,8 @@ func TestCompose(t *testing.T) {
 			files: files{c: service(""), ".env": encrypted(t, "dollar.env")}, fails: ".env: DBPASS has a $"},
 		{name: "a dollar sign in a raw env file", options: withKey(t), items: "project/site", has: []string{"Tr0ub$ecretTail9"},
 			files: files{c: service("env_file: [{path: a.env, format: raw}]"), "a.env": encrypted(t, "dollar.env")}},
+		{name: "a variable of a .env that is not in Git", files: files{c: service("volumes: ['$DATA:/data']")},
+			fails: `The "DATA" variable is not set`},
 		{name: "a build alone", files: files{c: "services: {a: {build: .}}"},
 			fails: "compose.yaml: services.a: a source builds no images"},
 		{name: "an unknown variable", files: files{c: service("user: '${site.U}'")}, fails: "the site has no variable U"},
