@@ -18,10 +18,12 @@ import (
 const answerTime = 30 * time.Second
 
 // Arm arms a Checkpoint of one name in each namespace in which the workloads have replicated volumes, and returns
-// these. It is called before anything is changed, and may be repeated until [Client.Close]. After that, another update
-// needs another name. If a volume cannot be snapshotted now, that is the error, and what this call has armed is deleted.
-func (c *Client) Arm(ctx context.Context, name, by string, workloads []Workload) ([]Ref, error) {
-	wanted, err := c.draft(ctx, name, by, workloads)
+// these. claims are those that the new version mounts: a workload that does not exist yet may take one over.
+//
+// It is called before anything is changed, and may be repeated until [Client.Close]. After that, another update needs
+// another name. If a volume cannot be snapshotted now, that is the error, and what this call has armed is deleted.
+func (c *Client) Arm(ctx context.Context, name, by string, workloads []Workload, claims ...Ref) ([]Ref, error) {
+	wanted, err := c.draft(ctx, name, by, workloads, claims)
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +53,9 @@ func (c *Client) Arm(ctx context.Context, name, by string, workloads []Workload)
 	return armed, c.Close(ctx, empty)
 }
 
-// draft returns a Checkpoint for each namespace with bound claims. Only the leader may read which are replicated.
-func (c *Client) draft(ctx context.Context, name, by string, workloads []Workload) (all []*Checkpoint, err error) {
+// draft returns a Checkpoint for each namespace that may have replicated volumes.
+func (c *Client) draft(ctx context.Context, name, by string, workloads []Workload, claims []Ref) (
+	all []*Checkpoint, err error) {
 	byNamespace := map[string][]Workload{}
 	for _, w := range workloads {
 		if !slices.Contains(byNamespace[w.Namespace], w) {
@@ -61,22 +64,17 @@ func (c *Client) draft(ctx context.Context, name, by string, workloads []Workloa
 	}
 	var namespaces []string
 	for _, namespace := range slices.Sorted(maps.Keys(byNamespace)) {
-		spec := Spec{Workloads: byNamespace[namespace], By: by, Armed: true}
-		if spec.Claims, err = Claims(ctx, c.api, namespace, spec.Workloads); err != nil {
-			return nil, err
-		}
-		if len(spec.Claims) == 0 {
-			continue
-		}
-		if spec.Workloads, err = c.withRevisions(ctx, namespace, spec.Workloads); err != nil {
-			return nil, err
-		}
-		if len(spec.Workloads) < len(byNamespace[namespace]) { // some have opted out
-			if spec.Claims, err = Claims(ctx, c.api, namespace, spec.Workloads); err != nil {
-				return nil, err
-			} else if len(spec.Claims) == 0 {
-				continue
+		var mounted []string
+		for _, claim := range claims {
+			if claim.Namespace == namespace {
+				mounted = append(mounted, claim.Name)
 			}
+		}
+		spec, err := c.specOf(ctx, namespace, byNamespace[namespace], mounted)
+		if err != nil {
+			return nil, err
+		} else if spec.By, spec.Armed = by, true; len(spec.Claims) == 0 {
+			continue
 		}
 		namespaces = append(namespaces, namespace)
 		all = append(all, &Checkpoint{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: spec})
@@ -85,6 +83,23 @@ func (c *Client) draft(ctx context.Context, name, by string, workloads []Workloa
 		all[i].Spec.Namespaces = namespaces
 	}
 	return all, nil
+}
+
+// specOf returns the workloads of a namespace that have not opted out, with their revisions and claims.
+func (c *Client) specOf(ctx context.Context, namespace string, of []Workload, mounted []string) (spec Spec, err error) {
+	if spec.Claims, err = c.Coverable(ctx, namespace, of, mounted...); err != nil || len(spec.Claims) == 0 {
+		return spec, err
+	}
+	var optedOut []Workload
+	if spec.Workloads, optedOut, err = c.withRevisions(ctx, namespace, of); err != nil || len(optedOut) == 0 {
+		return spec, err
+	}
+	theirs, err := Claims(ctx, c.api, namespace, optedOut)
+	if err == nil {
+		mounted = slices.DeleteFunc(mounted, func(claim string) bool { return slices.Contains(theirs, claim) })
+		spec.Claims, err = c.Coverable(ctx, namespace, spec.Workloads, mounted...)
+	}
+	return spec, err
 }
 
 // awaitArmed waits until the leader has seen a Checkpoint, and tells whether that covers a volume.

@@ -122,6 +122,9 @@ type Status struct {
 	Volumes []Volume    `json:"volumes,omitempty"`
 	// Uncovered are the claims of the workloads whose volumes are not replicated. A restore leaves them as they are.
 	Uncovered []string `json:"uncovered,omitempty"`
+	// Deleted are the claims that went between the arming and the snapshots, as those of a StatefulSet may when it is
+	// scaled down. A restore does not bring them back.
+	Deleted []string `json:"deleted,omitempty"`
 
 	// Restore answers the last [Request] that the leader has decided on.
 	Restore *Answer `json:"restore,omitempty"`
@@ -149,7 +152,7 @@ type Answer struct {
 	Kept []string `json:"kept,omitempty"`
 }
 
-// Ref names a Checkpoint.
+// Ref names a Checkpoint, or a claim.
 type Ref struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
@@ -174,7 +177,7 @@ func (c *Checkpoint) Holding() bool { return c.Status.Phase == Restoring || c.St
 // Asks tells whether it has a request for a restore that has no answer yet.
 func (c *Checkpoint) Asks() bool {
 	request, answer := c.Spec.Restore, c.Status.Restore
-	return request != nil && !c.Holding() && c.Status.Phase != Released && (answer == nil || answer.ID != request.ID)
+	return request != nil && !c.Restored() && (answer == nil || answer.ID != request.ID)
 }
 
 // Stops tells whether a pod of its namespace must not run during a restore: it is of one of the workloads, of a Job of

@@ -10,8 +10,13 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	definitionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	fakedynamic "k8s.io/client-go/dynamic/fake"
 	"k8s.io/client-go/kubernetes/fake"
 	"sigs.k8s.io/yaml"
+
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // The API drops a field that the schema lacks.
@@ -75,6 +80,33 @@ func TestClaims(t *testing.T) {
 	})
 	if want := []string{"data-db-0", "data-db-7", "dropped", "uploads"}; err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v: %v", got, want, err)
+	}
+}
+
+// A workload that does not exist yet covers the claims that it will mount, unless they are local or another has opted out.
+func TestClaimsOfANewWorkload(t *testing.T) {
+	out := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+		Namespace: "shop", Name: "out", Annotations: map[string]string{OptOutAnnotation: "off"},
+	}}
+	out.Spec.Template.Spec = mounting("large")
+	objects := []runtime.Object{out}
+	for name, kind := range map[string]string{"data": "replicated", "large": "replicated", "cache": "local"} {
+		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
+		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
+			Driver: volume.Driver, VolumeHandle: name, VolumeAttributes: map[string]string{"kind": kind},
+		}
+		objects = append(objects, pv, &corev1.PersistentVolumeClaim{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.PersistentVolumeClaimSpec{VolumeName: name},
+		})
+	}
+	c := ClientOf(fake.NewSimpleClientset(objects...), fakedynamic.NewSimpleDynamicClientWithCustomListKinds(
+		runtime.NewScheme(), map[schema.GroupVersionResource]string{Resource(): "CheckpointList"}))
+	of := []Workload{{"shop", "Deployment", "renamed", ""}, {"shop", "Deployment", "out", ""}}
+	for mounted, want := range map[string]string{"cache data large": "cache data", "cache large": ""} {
+		spec, err := c.specOf(t.Context(), "shop", of, strings.Fields(mounted))
+		if got := strings.Join(spec.Claims, " "); err != nil || got != want {
+			t.Errorf("of %s it covers %q, want %q: %v", mounted, got, want, err)
+		}
 	}
 }
 

@@ -11,11 +11,15 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // Claims returns the bound claims that workloads of a namespace use now, sorted: those of their templates and of their
 // pods, and all that a StatefulSet has made. A workload that does not exist has none. Ephemeral volumes are left out.
-func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload) ([]string, error) {
+// Those of more that are bound are added.
+func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload, more ...string) (
+	[]string, error) {
 	all, err := api.CoreV1().PersistentVolumeClaims(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list the claims of namespace %s: %w", namespace, err)
@@ -27,6 +31,7 @@ func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of 
 	if err != nil {
 		return nil, err
 	}
+	named = append(named, more...)
 	var bound []string
 	for _, claim := range all.Items {
 		made := slices.ContainsFunc(prefixes, func(prefix string) bool { return numbered(claim.Name, prefix) })
@@ -36,6 +41,25 @@ func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of 
 	}
 	slices.Sort(bound)
 	return bound, nil
+}
+
+// Coverable is [Claims], or none if it is certain that none has a replicated volume. Then no Checkpoint is worth making.
+// Who may not read PersistentVolumes leaves that to the leader.
+func (c *Client) Coverable(ctx context.Context, namespace string, of []Workload, more ...string) ([]string, error) {
+	claims, err := Claims(ctx, c.api, namespace, of, more...)
+	for _, name := range claims {
+		claim, err := c.api.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
+		var pv *corev1.PersistentVolume
+		if err == nil {
+			pv, err = c.api.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+		}
+		if apierrors.IsForbidden(err) || err == nil && volume.Kind(pv) == volume.KindReplicated {
+			return claims, nil
+		} else if err != nil && !apierrors.IsNotFound(err) {
+			return nil, fmt.Errorf("read the volume of claim %s: %w", name, err)
+		}
+	}
+	return nil, err
 }
 
 // usedBy returns the claims that workloads and their pods name, and how the names of StatefulSets' claims begin.

@@ -98,6 +98,10 @@ spec:
                 type: array
                 description: Claims whose volumes are not replicated. A restore leaves them as they are.
                 items: {type: string}
+              deleted:
+                type: array
+                description: Claims that were deleted before the snapshots. A restore does not bring them back.
+                items: {type: string}
               restore:
                 type: object
                 required: [id, at]

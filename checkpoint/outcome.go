@@ -27,11 +27,14 @@ type Observed struct {
 	// Started: a container of the new version has run. Served: a pod of it has been ready for 10 s, or may have been.
 	Started bool `json:"started,omitempty"`
 	Served  bool `json:"served,omitempty"`
-	// OldServed: the old version was ready beside the new one, 10 s or more after the snapshots. It is also set
+	// OldServed: the old version of a changed workload was ready 10 s or more after the snapshots. It is also set
 	// when they are too old to be restored without being asked for: after a day, or after a further update.
 	OldServed bool `json:"oldServed,omitempty"`
 	// Changed are the workloads that had a version before and have got a pod of another, as KIND/NAME.
+	// So is a new one that has taken over a volume, as after a rename.
 	Changed []string `json:"changed,omitempty"`
+	// Stayed are those, sorted, whose version from before was ready 10 s or more after the snapshots.
+	Stayed []string `json:"stayed,omitempty"`
 	// Jobs are those that came with the update. A restore stops their pods.
 	Jobs []string `json:"jobs,omitempty"`
 	// Pods are the new ones as they were last seen, so that a new leader knows what it has missed.
@@ -42,12 +45,13 @@ type Observed struct {
 
 // Outcome is how an update has gone so far.
 type Outcome struct {
-	// Taken tells whether the snapshots were taken, and At when.
+	// Taken tells whether the snapshots were taken.
 	Taken bool
-	At    time.Time
 	// Started and Served are as in [Observed]. OldServes: the old version is ready, or was for long enough, so the
 	// volumes have acknowledged writes that the snapshots lack.
 	Started, Served, OldServes bool
+	// Deleted is as in [Status].
+	Deleted []string
 }
 
 // Disposable tells whether all that was written since the snapshots is from a version that has never served.
@@ -111,32 +115,43 @@ func (c *Checkpoint) Observe(pods []*corev1.Pod, now time.Time) (Observed, Outco
 	seen, oldServes := c.Status.Outcome, false
 	if c.Status.Phase == Taken && !seen.Served {
 		seen.Changed, seen.Pods = slices.Clone(seen.Changed), nil
+		old := c.oldPods(pods)
 		for _, pod := range pods {
 			if c.IsNew(pod) {
-				c.observeNew(&seen, pod, now)
+				c.observeNew(&seen, pod, old.claims, now)
 			}
 		}
-		beside, untouched := c.oldPods(seen.Changed, pods)
+		changed := func(w string) bool { return slices.Contains(seen.Changed, w) }
 		age := now.Sub(c.Status.TakenAt.Time)
-		seen.OldServed = seen.OldServed || beside && age >= servedAfter || age > undecidedFor
-		oldServes = beside || untouched
+		if age >= servedAfter { // a workload may be replaced long after the snapshots, as after a migration
+			seen.Stayed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(seen.Stayed, old.ready))))
+			seen.OldServed = seen.OldServed || old.others || slices.ContainsFunc(seen.Stayed, changed) || age > undecidedFor
+		}
+		stopped := func(w string) bool { return !slices.Contains(old.there, w) }
+		// If the update has replaced no workload, as when only a Job has run, all that is ready is the old version.
+		oldServes = old.others || slices.ContainsFunc(old.ready, changed) || slices.ContainsFunc(seen.Stayed, stopped) ||
+			len(old.ready) > 0 && len(seen.Changed) == 0
 		if seen.Served {
 			seen.Pods = nil
 		}
 	}
 	return seen, Outcome{
-		Taken: !c.Status.TakenAt.IsZero() && c.Status.Phase != Skipped && c.Status.Phase != Taking, At: c.Status.TakenAt.Time,
+		Taken: c.Status.Phase == Taken || c.Restored(), Deleted: c.Status.Deleted,
 		Started: seen.Started, Served: seen.Served, OldServes: oldServes || seen.OldServed,
 	}
 }
 
-func (c *Checkpoint) observeNew(seen *Observed, pod *corev1.Pod, now time.Time) {
+// observeNew adds a pod of the new version. shared are the claims that old pods have.
+func (c *Checkpoint) observeNew(seen *Observed, pod *corev1.Pod, shared []string, now time.Time) {
 	seen.Started = seen.Started || hasRun(pod)
 	kind, name := workloads.Of(pod)
 	if kind == "Job" { // its pod is ready while it runs, and serves nobody
 		return
 	}
-	if w, _ := c.Workload(kind, name); w.Revision != "" && !slices.Contains(seen.Changed, kind+"/"+name) {
+	inherits := slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool {
+		return slices.Contains(claimsOf(&pod.Spec), v.Claim) && !slices.Contains(shared, v.Claim)
+	})
+	if w, _ := c.Workload(kind, name); (w.Revision != "" || inherits) && !slices.Contains(seen.Changed, kind+"/"+name) {
 		seen.Changed = append(seen.Changed, kind+"/"+name)
 	}
 	if sighting, runs := sight(pod); runs {
@@ -148,17 +163,23 @@ func (c *Checkpoint) observeNew(seen *Observed, pod *corev1.Pod, now time.Time) 
 	}
 }
 
-// oldPods looks for ready pods that are not new. beside: one is of a changed workload, or uses the volumes and is no
-// part of the update. untouched: there is one, and the update has replaced no workload, as when only a Job has run.
-func (c *Checkpoint) oldPods(changed []string, pods []*corev1.Pod) (beside, untouched bool) {
+// oldPods sums up the pods that a restore would stop, and that are neither new, nor of a Job, nor being deleted.
+type oldPods struct {
+	there, ready []string // their workloads
+	claims       []string
+	others       bool // one is ready that uses the volumes, and is no part of the update
+}
+
+func (c *Checkpoint) oldPods(pods []*corev1.Pod) (old oldPods) {
 	for _, pod := range pods {
-		if !serves(pod) || c.IsNew(pod) || !c.Stops(pod) {
+		kind, name := workloads.Of(pod)
+		if kind == "Job" || pod.DeletionTimestamp != nil || c.IsNew(pod) || !c.Stops(pod) {
 			continue
 		}
-		kind, name := workloads.Of(pod)
-		_, listed := c.Workload(kind, name)
-		beside = beside || slices.Contains(changed, kind+"/"+name) || !listed && kind != "Job"
-		untouched = untouched || len(changed) == 0
+		old.there, old.claims = append(old.there, kind+"/"+name), append(old.claims, claimsOf(&pod.Spec)...)
+		if _, listed := c.Workload(kind, name); serves(pod) {
+			old.ready, old.others = append(old.ready, kind+"/"+name), old.others || !listed
+		}
 	}
-	return beside, untouched
+	return old
 }

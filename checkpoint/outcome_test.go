@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"reflect"
 	"strconv"
 	"strings"
 	"testing"
@@ -103,6 +104,12 @@ func TestOutcome(t *testing.T) {
 		{"another user of the volume", "started old", []look{{5, "web v2 unready@0 0-1, other v1 ready@0 0-"}}},
 		{"a long migration is not serving", "started", []look{{60, "migrate job ready@0 0-, web v2"}}},
 		{"a migration beside the old version", "started old", []look{{60, "migrate job unready@5 0-5, web v1 ready@0 0-"}}},
+		{"the old version that has served during a migration", "started old", []look{
+			{60, "migrate job ready@0 0-, web v1 ready@0 0-"}, {70, "web v2 unready@0 65-66"},
+		}},
+		{"and is stopped for a new one that never comes", "started old", []look{
+			{60, "migrate job ready@0 0-, web v1 ready@0 0-"}, {70, "migrate job unready@0 0-65"},
+		}},
 		{"an added workload that fails", "started old", []look{{60, "added v1 unready@0 0-1, web v1 ready@0 0-"}}},
 		{"after a day", "started old", []look{{90_000, "web v2 unready@0 0-1"}}},
 	} {
@@ -115,12 +122,22 @@ func TestOutcome(t *testing.T) {
 			cp.Status.Outcome, o = cp.Observe(pods, second(l.at).Time)
 		}
 		want := Outcome{
-			Taken: true, At: second(0).Time, Started: strings.Contains(tt.want, "started"),
+			Taken: true, Started: strings.Contains(tt.want, "started"),
 			Served: strings.Contains(tt.want, "served"), OldServes: strings.Contains(tt.want, "old"),
 		}
-		if o != want || o.Disposable() != (tt.want == "started") {
+		if !reflect.DeepEqual(o, want) || o.Disposable() != (tt.want == "started") {
 			t.Errorf("%s: %+v, want %q", tt.name, o, tt.want)
 		}
+	}
+}
+
+// A renamed workload is a changed one, so that the database beside it is not taken for the old version.
+func TestOutcomeOfARename(t *testing.T) {
+	db := podOf(t, "db v1 ready@0 0-")
+	db.Spec.Volumes = nil
+	pods := []*corev1.Pod{podOf(t, "added v1 unready@0 0-1"), db}
+	if _, o := takenCheckpoint().Observe(pods, second(30).Time); !o.Disposable() {
+		t.Errorf("it is %+v", o)
 	}
 }
 

@@ -75,7 +75,7 @@ func (c *Client) request(ctx context.Context, refs []Ref) (Request, error) {
 			return fresh, fmt.Errorf("read Checkpoint %s: %w", ref, err)
 		case ref.Name != refs[0].Name:
 			return fresh, fmt.Errorf("the Checkpoints %s and %s are of different updates", refs[0], ref)
-		case cp.Holding() || cp.Status.Phase == Released:
+		case cp.Restored():
 			return Request{ID: cp.Status.Restore.ID}, nil // the others follow by themselves
 		case cp.Status.Phase != Taken:
 			lacks = fmt.Errorf("%w: Checkpoint %s was not taken", ErrGone, ref)

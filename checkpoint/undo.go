@@ -12,8 +12,9 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 )
 
-// ByCompose begins [Spec.By] for `rookery compose up`.
-const ByCompose = "compose "
+// ByCompose begins [Spec.By] for `rookery compose up`, and BySource for a Source. The name follows; that of a Source
+// outside kube-system is NAMESPACE/NAME.
+const ByCompose, BySource = "compose ", "source "
 
 // Undo asks the leader to take an update back: its workloads, and its data if [Spec.Restore] has the same ID.
 type Undo struct {

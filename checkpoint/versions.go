@@ -203,25 +203,26 @@ func Last(all []*Checkpoint, kind, name string) *Checkpoint {
 	return nil
 }
 
-// withRevisions returns the workloads of a namespace with their revisions, and without those that have opted out.
-func (c *Client) withRevisions(ctx context.Context, namespace string, of []Workload) (all []Workload, err error) {
+// withRevisions returns the workloads of a namespace with their revisions, and apart from them those that opt out.
+func (c *Client) withRevisions(ctx context.Context, namespace string, of []Workload) (in, out []Workload, err error) {
 	pods, err := c.pods(ctx, namespace)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	earlier, err := c.List(ctx, namespace)
 	if err != nil && !apierrors.IsNotFound(err) {
-		return nil, fmt.Errorf("list the Checkpoints of namespace %s: %w", namespace, err)
+		return nil, nil, fmt.Errorf("list the Checkpoints of namespace %s: %w", namespace, err)
 	}
 	for _, w := range of {
-		h, err := c.History(ctx, w)
-		if err != nil {
-			return nil, err
-		}
-		if h.Object == nil || !OptedOut(h.Object) {
+		switch h, err := c.History(ctx, w); {
+		case err != nil:
+			return nil, nil, err
+		case h.Object != nil && OptedOut(h.Object):
+			out = append(out, w)
+		default:
 			w.Revision = h.DataRevision(w, Last(earlier, w.Kind, w.Name), pods)
-			all = append(all, w)
+			in = append(in, w)
 		}
 	}
-	return all, nil
+	return in, out, nil
 }

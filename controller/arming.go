@@ -21,7 +21,6 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // sameAttempt is for how long further changes of a template count as mending an update that has not served. They get no
@@ -110,11 +109,8 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 	if err != nil || !slices.ContainsFunc(history.Versions, func(v checkpoint.Version) bool { return v.Revision != revision }) {
 		return nil, err
 	}
-	claims, err := checkpoint.Claims(ctx, admin.api, of.Namespace, []checkpoint.Workload{of})
-	if err != nil {
-		return nil, err
-	}
-	if some, err := anyReplicated(ctx, admin.api, of.Namespace, claims); err != nil || !some {
+	claims, err := admin.checkpoints.Coverable(ctx, of.Namespace, []checkpoint.Workload{of})
+	if err != nil || len(claims) == 0 {
 		return nil, err
 	}
 	all, err := a.in(ctx, of.Namespace)
@@ -154,23 +150,8 @@ func covered(all []*checkpoint.Checkpoint, w checkpoint.Workload, revision strin
 		return false
 	}
 	was, _ := last.Workload(w.Kind, w.Name)
-	return was.Revision == revision || last.Undecided() && last.LeaderUndoes() && last.Spec.Undo == nil
-}
-
-func anyReplicated(ctx context.Context, api kubernetes.Interface, namespace string, claims []string) (bool, error) {
-	for _, name := range claims {
-		claim, err := api.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
-		var pv *corev1.PersistentVolume
-		if err == nil {
-			pv, err = api.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
-		}
-		if err != nil && !apierrors.IsNotFound(err) {
-			return false, fmt.Errorf("read the volume of claim %s: %w", name, err)
-		} else if err == nil && volume.Kind(pv) == volume.KindReplicated {
-			return true, nil
-		}
-	}
-	return false, nil
+	mends := last.Undecided() && slices.Contains(last.Status.Outcome.Changed, w.Kind+"/"+w.Name)
+	return was.Revision == revision || mends && last.LeaderUndoes() && last.Spec.Undo == nil
 }
 
 // armForSet is armFor if a write makes a ReplicaSet the newest, or gives it its first pods. stored is nil for a new one.

@@ -24,6 +24,7 @@ func TestCovered(t *testing.T) {
 		{"it is held", "v1", func(c *cp) { c.Status.Phase = checkpoint.Held }, true},
 		{"it was restored", "v2", func(c *cp) { c.Status.Phase = checkpoint.Released }, false},
 		{"a failed update is mended", "v3", func(*cp) {}, true},
+		{"that update has left it alone", "v3", func(c *cp) { c.Status.Outcome.Changed = nil }, false},
 		{"much later", "v3", func(c *cp) { c.Status.TakenAt = metav1.NewTime(now.Add(-2 * time.Hour)) }, false},
 		{"the old version has served since", "v3", func(c *cp) { c.Status.Outcome.OldServed = true }, false},
 		{"a failed update is given up", "v1", func(c *cp) { c.Status.Outcome.OldServed = true }, true},
@@ -35,6 +36,7 @@ func TestCovered(t *testing.T) {
 			Spec:   checkpoint.Spec{Workloads: []checkpoint.Workload{web}},
 			Status: checkpoint.Status{Phase: checkpoint.Taken, TakenAt: metav1.NewTime(now.Add(-time.Minute))},
 		}
+		c.Status.Outcome.Changed = []string{"Deployment/web"}
 		if tt.change(c); covered([]*cp{c}, web, tt.to, now) != tt.want {
 			t.Errorf("%s: want %v", tt.name, tt.want)
 		}

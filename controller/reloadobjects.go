@@ -4,19 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/client-go/dynamic"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/cache"
 
-	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/rollout/reload"
 )
 
@@ -98,33 +93,4 @@ func (s *summaries) sweep() {
 		}
 		w.used = false
 	}
-}
-
-// sourceApplies tells whether a Source is changing objects in a workload's namespace.
-func (r *reloader) sourceApplies(ctx context.Context, w workload) (bool, error) {
-	if r.cfg.Kinds.Unused(delivery.Resource().GroupResource()) {
-		return false, nil
-	}
-	objects, err := dynamic.NewForConfig(r.cfg.ClientConfig("system:rookery-controller", "system:masters"))
-	if err != nil {
-		return false, fmt.Errorf("make client: %w", err)
-	}
-	list, err := objects.Resource(delivery.Resource()).List(ctx, metav1.ListOptions{})
-	if apierrors.IsNotFound(err) {
-		return false, nil
-	} else if err != nil {
-		return false, fmt.Errorf("list Sources: %w", err)
-	}
-	changing := []delivery.Phase{delivery.Applying, delivery.Restoring, delivery.Reverting}
-	for _, item := range list.Items {
-		var s delivery.Source
-		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(item.Object, &s); err != nil {
-			return false, fmt.Errorf("read Source %s: %w", item.GetName(), err)
-		}
-		if s.Status.Update != nil && slices.Contains(changing, s.Status.Update.Phase) &&
-			slices.ContainsFunc(s.Status.Inventory, func(i delivery.Item) bool { return i.Namespace == w.GetNamespace() }) {
-			return true, nil
-		}
-	}
-	return false, nil
 }

@@ -35,6 +35,8 @@ type undoer struct {
 	adminClients
 	informer cache.SharedIndexInformer
 	timer    *time.Timer
+	// sourcesRead is when it last looked for Checkpoints without a Source.
+	sourcesRead time.Time
 }
 
 func runUndo(ctx context.Context, e *env) error {
@@ -68,13 +70,15 @@ func runUndo(ctx context.Context, e *env) error {
 
 func (u *undoer) reconcile(ctx context.Context) error {
 	var errs []error
+	var decoded []*checkpoint.Checkpoint
 	byNamespace := map[string][]*checkpoint.Checkpoint{}
 	for _, obj := range u.informer.GetStore().List() {
 		cp, err := checkpoint.Decode(obj)
 		if errs = append(errs, err); err == nil {
-			byNamespace[cp.Namespace] = append(byNamespace[cp.Namespace], cp)
+			decoded, byNamespace[cp.Namespace] = append(decoded, cp), append(byNamespace[cp.Namespace], cp)
 		}
 	}
+	errs = append(errs, u.adoptOrphans(ctx, decoded))
 	for _, all := range byNamespace {
 		for _, cp := range all {
 			if err := u.step(ctx, cp, all); err != nil && !stale(err) {
@@ -110,7 +114,9 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 		return err
 	}
 	isReady := func(s checkpoint.Sighting) bool { return s.Ready }
-	if cp.Undecided() || slices.ContainsFunc(slices.Collect(maps.Values(seen.Pods)), isReady) {
+	someReady := slices.ContainsFunc(slices.Collect(maps.Values(seen.Pods)), isReady)
+	fresh := time.Since(cp.Status.TakenAt.Time) < time.Minute // else only a Job has run, and nothing is due by time
+	if cp.Undecided() && (fresh || len(seen.Changed) > 0) || someReady {
 		u.timer.Reset(outcomePoll)
 	}
 	why, err := u.failure(ctx, cp, outcome, pods)

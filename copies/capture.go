@@ -29,6 +29,7 @@ type captureStep struct {
 }
 
 // Capturable says why a peer could not take part in a [Copier.Capture] of its volumes now; nil: it could.
+// That is an [errors.ErrUnsupported] for a peer of an earlier version.
 func (c *Copier) Capturable(ctx context.Context, peer string, volumes []string) error {
 	_, err := c.everywhere(ctx, map[string][]string{peer: volumes}, captureStep{Step: stepCheck})
 	return err
@@ -99,7 +100,7 @@ func (c *Copier) stepAt(ctx context.Context, peer string, step captureStep) (ids
 		return nil, err
 	}
 	if err = c.ask(ctx, peer, http.MethodPost, "capture", body, &ids); unknown(err) {
-		err = errors.New("it runs an earlier version of Rookery, which takes no checkpoints: upgrade it")
+		err = fmt.Errorf("%w: it runs an earlier version of Rookery, so upgrade it", errors.ErrUnsupported)
 	}
 	return ids, err
 }

@@ -101,6 +101,9 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 		if kv = keyring.Restored(kv, keys); kv == nil {
 			return nil, nil
 		}
+		if kv, err = withoutCheckpoints(kv); kv == nil || err != nil {
+			return nil, err
+		}
 		if kv, err = awaiting(kv, b.Volumes, name); err != nil {
 			return nil, err
 		}

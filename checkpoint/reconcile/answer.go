@@ -84,7 +84,7 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 		switch {
 		case has && request.Release:
 			return false, notNow("the request was withdrawn")
-		case cp.Holding() || cp.Status.Phase == checkpoint.Released:
+		case cp.Restored():
 			return false, gone("Checkpoint %s was restored before", cp.Ref())
 		case cp.Status.Phase != checkpoint.Taken:
 			return false, gone("Checkpoint %s was not taken", cp.Ref())
@@ -136,7 +136,7 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if err != nil {
 		return err
 	}
-	return unowned(pods)
+	return foreign(pods)
 }
 
 func shareVolume(a, b *checkpoint.Checkpoint) bool {

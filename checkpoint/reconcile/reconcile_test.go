@@ -5,9 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	fakesnapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned/fake"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	clienttesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -43,7 +49,7 @@ func TestLeaderDiesAtEachWrite(t *testing.T) {
 		}
 		w.must(nil, w.Checkpoints.Release(w.ctx, w.refs()))
 		w.settle()
-		w.pod("db", "db-0", true)
+		w.pod("db", "db-0", "apps/v1")
 		w.must(w.Checkpoints.Restore(w.ctx, w.refs()))
 		w.settle()
 		w.allAre(checkpoint.Released)
@@ -88,8 +94,12 @@ func TestRefusals(t *testing.T) {
 		"a Checkpoint is deleted": {func(w *world) error {
 			return w.Checkpoints.Delete(w.ctx, w.get("shop"))
 		}, "not in all of the namespaces", true},
+		"a pod is an operator's": {func(w *world) error {
+			w.pod("shop", "pg-1", "example.org/v1")
+			return nil
+		}, "would start it again", false},
 		"a primary is away":  {func(w *world) error { w.alive = []string{"h1", "h3"}; return nil }, "peer h2", false},
-		"a pod has no owner": {func(w *world) error { w.pod("shop", "debug", false); return nil }, "pod shop/debug", false},
+		"a pod has no owner": {func(w *world) error { w.pod("shop", "debug", ""); return nil }, "pod shop/debug", false},
 		"it is withdrawn":    {func(w *world) error { return w.Checkpoints.Release(w.ctx, w.refs()[1:]) }, "withdrawn", false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -163,6 +173,16 @@ func TestVolumeOfAnotherClaimIsNotCovered(t *testing.T) {
 	}
 }
 
+func TestClaimThatTheUpdateDeletesIsNamed(t *testing.T) {
+	w := newWorld(t, "db")
+	w.settle()
+	w.must(nil, w.API.CoreV1().PersistentVolumeClaims("db").Delete(w.ctx, "log", metav1.DeleteOptions{}))
+	w.take()
+	if o, err := w.Checkpoints.Outcome(w.ctx, w.refs()[0]); err != nil || !slices.Equal(o.Deleted, []string{"log"}) {
+		t.Errorf("the outcome is %+v, %v", o, err)
+	}
+}
+
 func TestPeerDiesWithTheRestoredVolume(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()
@@ -185,9 +205,41 @@ func TestHoldStopsPodsThatSlipThrough(t *testing.T) {
 	w.take()
 	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
 	w.settle()
-	w.pod("db", "db-0", true)
+	w.pod("db", "db-0", "apps/v1")
 	if w.settle(); w.pods("db") > 0 {
 		t.Error("a pod runs during the hold")
+	}
+}
+
+func TestHoldLeavesAnOperatorsPodAlone(t *testing.T) {
+	w := newWorld(t, "db")
+	w.take()
+	w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+	w.settle()
+	w.pod("db", "pg-1", "example.org/v1")
+	w.pod("db", "debug", "")
+	w.must(nil, w.Checkpoints.Release(w.ctx, w.refs()))
+	w.settle()
+	if w.allAre(checkpoint.Released); w.pods("db") != 2 {
+		t.Errorf("%d pods are left", w.pods("db"))
+	}
+}
+
+func TestFullDiskCostsTheCheckpoint(t *testing.T) {
+	for peer, left := range map[string]int{"h1": 0, "h2": 1, "h3": 0} { // its primary, another peer, its copy
+		w := newWorld(t, "db")
+		w.take()
+		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Armed, cp.Status.Outcome.Served = false, true })
+		fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(w.get("db"))
+		w.must(nil, err)
+		w.cache, w.full = cache.NewStore(cache.MetaNamespaceKeyFunc), []string{peer}
+		w.must(nil, w.cache.Add(&unstructured.Unstructured{Object: fields}))
+		s := &set{reconciler: w.reconciler, memory: w.memoryOf(key{})}
+		s.first["room"] = time.Now().Add(-roomEvery)
+		w.must(nil, s.expire(w.ctx))
+		if all, err := w.Checkpoints.List(w.ctx, "db"); err != nil || len(all) != left {
+			t.Errorf("%s is full, and %d are left: %v", peer, len(all), err)
+		}
 	}
 }
 
@@ -227,6 +279,26 @@ func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
 		if _, err := w.Checkpoints.Restore(w.ctx, w.refs()); !errors.Is(err, checkpoint.ErrGone) {
 			t.Errorf("its restore ends with %v", err)
 		}
+	})
+	t.Run("a peer is too old", func(t *testing.T) {
+		w := newWorld(t, "db")
+		w.checkErr = errors.ErrUnsupported
+		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
+		w.lead()
+		w.allAre(checkpoint.Skipped)
+	})
+	t.Run("a quota refuses the VolumeSnapshots", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "db")
+			refuse := func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("quota") }
+			w.Snapshots.(*fakesnapshots.Clientset).PrependReactor("create", "*", refuse)
+			w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
+			for range 20 {
+				w.lead()
+				time.Sleep(time.Second)
+			}
+			w.allAre(checkpoint.Skipped)
+		})
 	})
 	t.Run("a peer stays away", func(t *testing.T) {
 		w := newWorld(t, "db", "shop")

@@ -90,24 +90,38 @@ func (s *set) running(ctx context.Context, cp *checkpoint.Checkpoint) ([]corev1.
 	}), nil
 }
 
-// unowned is an obstacle if there is a pod that nothing would create again. Only its user deletes that.
-func unowned(pods []corev1.Pod) error {
+// gateable tells whether a pod would be created again, and then wait at the gate. An operator's would start at once.
+func gateable(pod *corev1.Pod) bool {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	return owner != nil && (owner.APIVersion == "apps/v1" || owner.APIVersion == "batch/v1")
+}
+
+// foreign is an obstacle if there is a pod that only its user can stop.
+func foreign(pods []corev1.Pod) error {
 	for _, pod := range pods {
-		if metav1.GetControllerOfNoCopy(&pod) == nil && pod.DeletionTimestamp == nil {
+		switch owner := metav1.GetControllerOfNoCopy(&pod); {
+		case gateable(&pod) || pod.DeletionTimestamp != nil:
+		case owner == nil:
 			return notNow("pod %s/%s uses a volume, and nothing would create it again: delete it", pod.Namespace, pod.Name)
+		default:
+			return notNow("pod %s/%s uses a volume, and the %s %s would start it again at once: have that stop it",
+				pod.Namespace, pod.Name, owner.Kind, owner.Name)
 		}
 	}
 	return nil
 }
 
-// stopPods deletes pods, as an update does: without regard to PodDisruptionBudgets. Each is an obstacle until it is gone.
+// stopPods deletes pods as an update does, without regard to PodDisruptionBudgets. Each is an obstacle until it is gone.
 func (s *set) stopPods(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	pods, err := s.running(ctx, cp)
+	if cp.Status.Phase == checkpoint.Held { // one that has come since has the restored data, and holds up nothing
+		pods = slices.DeleteFunc(pods, func(pod corev1.Pod) bool { return !gateable(&pod) })
+	}
 	if err != nil || len(pods) == 0 {
 		return err
 	}
 	for _, pod := range pods {
-		if pod.DeletionTimestamp != nil || metav1.GetControllerOfNoCopy(&pod) == nil {
+		if pod.DeletionTimestamp != nil || !gateable(&pod) {
 			continue
 		}
 		err := s.API.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID)))
@@ -115,7 +129,7 @@ func (s *set) stopPods(ctx context.Context, cp *checkpoint.Checkpoint) error {
 			return notNow("pod %s cannot be deleted: %v", pod.Name, err)
 		}
 	}
-	if err := unowned(pods); err != nil {
+	if err := foreign(pods); err != nil {
 		return err
 	}
 	return notNow("pod %s has not ended yet", pods[0].Name)

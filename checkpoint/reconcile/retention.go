@@ -57,8 +57,9 @@ func retention(all []*checkpoint.Checkpoint, age func(*checkpoint.Checkpoint, ti
 		for _, cp := range m {
 			old := age(cp, cp.Status.TakenAt.Time)
 			asked, _ := duration.Parse(cp.Spec.Keep) // the API has checked it; without one it is 0
-			needed = needed || cp.Holding() || cp.Asks() || old < asked || (good[cp] || cp.Spec.Armed) && old < neededFor
-			wanted = wanted || recent[cp] && old < keptFor
+			needed = needed || cp.Holding() || cp.Asks() || old < asked || cp.Spec.Armed && old < neededFor ||
+				good[cp] && old < keptFor
+			wanted = wanted || recent[cp] && old < keptFor || good[cp] && old < neededFor
 		}
 		if !needed && !wanted {
 			expired = append(expired, m)
@@ -70,7 +71,7 @@ func retention(all []*checkpoint.Checkpoint, age func(*checkpoint.Checkpoint, ti
 }
 
 func hasData(cp *checkpoint.Checkpoint) bool {
-	return cp.Status.Phase == checkpoint.Taken || cp.Holding() || cp.Status.Phase == checkpoint.Released
+	return cp.Status.Phase == checkpoint.Taken || cp.Restored()
 }
 
 // rank finds, among the Checkpoints of each volume, oldest first, the [newest], and the last good one: that from before

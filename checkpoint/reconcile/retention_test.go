@@ -45,7 +45,7 @@ func TestRetention(t *testing.T) {
 		"a week":                          {"a 7 x, b 6 x", "a", "b"},
 		"the last good one while updates fail": {
 			"a 6 x, b 5 x failed, c 4 x failed, d 3 x failed, e 2 x failed, f 1 x failed", "a c", "d e f"},
-		"that for a month":            {"a 29 x failed, b 30 y failed", "b", ""},
+		"that for a month":            {"a 29 x failed, b 30 y failed", "b", "a"},
 		"until an update has served":  {"a 9 x failed, b 1 x", "a", "b"},
 		"or it was restored":          {"a 9 x failed Released", "a", ""},
 		"namespaces go together":      {"a1 5 x, a2 5 y, b 3 x, c 2 x, d 1 x", "", "a1 a2 b c d"},

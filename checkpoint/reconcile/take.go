@@ -22,6 +22,8 @@ const (
 	takeTime = 2 * time.Minute
 	// readyTime is how long captured snapshots may take to become VolumeSnapshots. Then their peer has lost them.
 	readyTime = 40 * time.Second
+	// refusedTime is that if there is an error, as from a quota. The application may be down meanwhile.
+	refusedTime = 4 * time.Second
 	// captures is how often snapshots are tried. Each time, pods may be frozen for some seconds.
 	captures = 3
 )
@@ -64,12 +66,12 @@ func (s *set) take(ctx context.Context) error {
 		s.taking.failure = err
 	}
 	switch {
-	case limited.Err() != nil || errors.Is(err, errTriedEnough):
+	case limited.Err() != nil || errors.Is(err, errTriedEnough) || errors.Is(err, errors.ErrUnsupported):
 		return s.skip(ctx, pending)
 	case errors.Is(err, errNotReady):
 		s.within(50 * time.Millisecond)
 	default:
-		s.within(time.Second << s.taking.captures)
+		s.within(2 * time.Second)
 	}
 	return nil
 }
@@ -80,7 +82,9 @@ var errTriedEnough = errors.New("the snapshots have failed too often")
 func (s *set) attempt(ctx context.Context, pending []*checkpoint.Checkpoint) error {
 	id := pending[0].Status.Capture
 	if id != "" && !slices.ContainsFunc(pending, func(cp *checkpoint.Checkpoint) bool { return cp.Status.Capture != id }) {
-		if err := s.keepAll(ctx, pending); err == nil || s.since("capture "+id) < readyTime {
+		err := s.keepAll(ctx, pending)
+		if err == nil || s.since("capture "+id) < readyTime &&
+			(errors.Is(err, errNotReady) || s.since("refusal "+id) < refusedTime) {
 			return err
 		}
 	}
@@ -120,6 +124,11 @@ func (s *set) capture(ctx context.Context, pending []*checkpoint.Checkpoint) (er
 			}
 		}
 		err := s.writeCaptured(ctx, cp, func(status *checkpoint.Status) {
+			for _, v := range status.Volumes { // those of the arming
+				if !slices.ContainsFunc(c.volumes, func(w checkpoint.Volume) bool { return w.Name == v.Name }) {
+					status.Deleted = append(slices.Clip(status.Deleted), v.Claim)
+				}
+			}
 			status.Capture, status.TakenAt, status.Volumes, status.Uncovered = id, now, c.volumes, c.uncovered
 		})
 		if err != nil {

@@ -44,6 +44,8 @@ type world struct {
 
 	captureErr error
 	captured   int
+	checkErr   error
+	full       []string       // peers
 	restored   map[string]int // how often, by volume
 }
 
@@ -66,7 +68,7 @@ func newWorld(t *testing.T, namespaces ...string) *world {
 	for i, namespace := range namespaces {
 		w.claim(namespace, "data", w.alive[i])
 		w.claim(namespace, "log", w.alive[i])
-		w.pod(namespace, "db-0", true)
+		w.pod(namespace, "db-0", "apps/v1")
 		w.must(w.Checkpoints.Create(w.ctx, &checkpoint.Checkpoint{
 			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "v2"},
 			Spec:       checkpoint.Spec{Armed: true, Claims: []string{"data", "log"}, Namespaces: namespaces},
@@ -129,13 +131,14 @@ func (w *world) claim(namespace, name, home string) {
 	w.must(w.API.CoreV1().PersistentVolumes().Create(w.ctx, pv, metav1.CreateOptions{}))
 }
 
-func (w *world) pod(namespace, name string, owned bool) {
+// pod makes one with the claim data. owner is the API version of its controller, if it has one.
+func (w *world) pod(namespace, name, owner string) {
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}}
 	pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{
 		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "data"},
 	}}}
-	if owned {
-		pod.OwnerReferences = []metav1.OwnerReference{{Kind: "StatefulSet", Name: "db", Controller: new(true)}}
+	if owner != "" {
+		pod.OwnerReferences = []metav1.OwnerReference{{APIVersion: owner, Kind: "StatefulSet", Name: "db", Controller: new(true)}}
 	}
 	w.must(w.API.CoreV1().Pods(namespace).Create(w.ctx, pod, metav1.CreateOptions{}))
 }
@@ -275,7 +278,7 @@ func (w *world) obeyOrders() {
 	}
 }
 
-func (w *world) Capturable(context.Context, string, []string) error { return nil }
+func (w *world) Capturable(context.Context, string, []string) error { return w.checkErr }
 
 func (w *world) Capture(_ context.Context, volumes map[string][]string) (map[string]string, error) {
 	w.captured++
@@ -307,4 +310,9 @@ func (w *world) KeptAs(_ context.Context, peer, _, _ string) (string, error) {
 	return "kept-on-" + peer, nil
 }
 
-func (w *world) Room(context.Context, string) (int64, error) { return 1 << 40, nil }
+func (w *world) Room(_ context.Context, peer string) (int64, error) {
+	if slices.Contains(w.full, peer) {
+		return scarce - 1, nil
+	}
+	return 1 << 40, nil
+}

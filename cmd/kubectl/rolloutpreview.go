@@ -47,6 +47,9 @@ func (d *dataUndo) preview(ctx context.Context, cp *checkpoint.Checkpoint) error
 	for _, claim := range cp.Status.Uncovered {
 		d.say("  claim %s is not replicated, and stays as it is", claim)
 	}
+	for _, claim := range cp.Status.Deleted {
+		d.say("  claim %s was deleted by the update, and does not come back: see `rookery volumes kept`", claim)
+	}
 	slices.Sort(notes)
 	for _, note := range slices.Compact(notes) {
 		d.say("  %s", note)

@@ -59,6 +59,11 @@ func (h *rehearsal) addWorkloads(ctx context.Context, preview *Preview, objects 
 				pod.Logins = append(pod.Logins, login)
 			}
 			preview.Pods = append(preview.Pods, pod)
+			for _, v := range pod.Spec.Volumes {
+				if claim := v.PersistentVolumeClaim; claim != nil && isWorkload(itemOf(o)) {
+					preview.Claims = append(preview.Claims, newItem(kindClaim, o.GetNamespace(), claim.ClaimName))
+				}
+			}
 		}
 	}
 	return nil

@@ -24,6 +24,8 @@ type Preview struct {
 	Pods []Pod
 	// Workloads are its Deployments, StatefulSets, DaemonSets, Jobs and CronJobs, also those in releases and projects.
 	Workloads []delivery.Item
+	// Claims are those that their templates mount.
+	Claims []delivery.Item
 	// Warnings are doubts of the API server and of the translation of Compose projects.
 	Warnings []string
 

@@ -19,6 +19,8 @@ type Outcome struct {
 	// Started is true if a container of the new version has run, Served if a pod of it was ready, and OldServes if one
 	// of the old version still is, so that the data may have acknowledged writes that the snapshot lacks.
 	Started, Served, OldServes bool
+	// Deleted are the claims that the update has deleted before the snapshot.
+	Deleted []string
 }
 
 func taken(outcomes []Outcome) (checkpoints []delivery.Checkpoint) {
@@ -59,6 +61,12 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 	}
 	if len(notes) > 0 {
 		notes = append(notes, fmt.Sprintf("`rookery sync undo %s --with-data` takes it back.", Ref(source)))
+	}
+	for _, o := range outcomes {
+		for _, claim := range o.Deleted {
+			notes = append(notes, fmt.Sprintf("The update has deleted the claim %s/%s, which does not come back: "+
+				"`rookery volumes kept` has its data for a day.", o.Checkpoint.Namespace, claim))
+		}
 	}
 	reject(status, restore, now)
 	status.Rejected.Checkpoints = taken(outcomes)

@@ -16,7 +16,7 @@ import (
 type Preview struct {
 	// Items are all that it has, and Changed those that it would create or update.
 	Items, Changed []delivery.Item
-	// Workloads include those inside releases and projects.
+	// Workloads include those inside releases and projects, and the claims that they mount.
 	Workloads []delivery.Item
 	Warnings  []string
 }

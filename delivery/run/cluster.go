@@ -49,7 +49,8 @@ func (c *cluster) Preview(ctx context.Context, digest string) (plan.Preview, err
 	if err != nil {
 		return plan.Preview{}, err
 	}
-	result := plan.Preview{Items: preview.Items, Workloads: preview.Workloads, Warnings: preview.Warnings}
+	result := plan.Preview{Items: preview.Items, Warnings: preview.Warnings}
+	result.Workloads = slices.Concat(preview.Workloads, preview.Claims)
 	for _, change := range preview.Changes {
 		result.Changed = append(result.Changed, change.Item)
 	}

@@ -25,10 +25,15 @@ func refs(checkpoints []delivery.Checkpoint) (all []checkpoint.Ref) {
 
 func (d data) Arm(ctx context.Context, name string, items []delivery.Item) (armed []delivery.Checkpoint, _ error) {
 	var workloads []checkpoint.Workload
+	var claims []checkpoint.Ref
 	for _, item := range items {
-		workloads = append(workloads, checkpoint.Workload{Namespace: item.Namespace, Kind: item.Kind, Name: item.Name})
+		if item.Kind == "PersistentVolumeClaim" {
+			claims = append(claims, checkpoint.Ref{Namespace: item.Namespace, Name: item.Name})
+		} else {
+			workloads = append(workloads, checkpoint.Workload{Namespace: item.Namespace, Kind: item.Kind, Name: item.Name})
+		}
 	}
-	all, err := d.client.Arm(ctx, name, d.by, workloads)
+	all, err := d.client.Arm(ctx, name, d.by, workloads, claims...)
 	for _, ref := range all {
 		armed = append(armed, delivery.Checkpoint(ref))
 	}
@@ -41,7 +46,9 @@ func (d data) Outcomes(ctx context.Context, checkpoints []delivery.Checkpoint) (
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, plan.Outcome{Checkpoint: c, Taken: o.Taken, Started: o.Started, Served: o.Served, OldServes: o.OldServes})
+		all = append(all, plan.Outcome{
+			Checkpoint: c, Taken: o.Taken, Started: o.Started, Served: o.Served, OldServes: o.OldServes, Deleted: o.Deleted,
+		})
 	}
 	return all, nil
 }

@@ -72,7 +72,7 @@ func newSite(ctx context.Context, f *files, own *rest.Config, log *slog.Logger) 
 	return pipeline.Site{
 		Revisions: f,
 		Cluster:   &cluster{Applier: applier, files: f, own: own},
-		Data:      data{checkpoints, "source " + plan.Ref(f.source)},
+		Data:      data{checkpoints, checkpoint.BySource + plan.Ref(f.source)},
 		Save:      f.sources.SaveStatus,
 		Edited: func(ctx context.Context, source *delivery.Source) bool {
 			latest, err := f.sources.Get(ctx, source.Namespace, source.Name)

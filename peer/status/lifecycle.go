@@ -30,10 +30,13 @@ func lifecycleReason(pod *corev1.Pod) string {
 	return ""
 }
 
-// awaiting names a pod that waits for a dependency, or for its health check to pass for the first time; empty: there is
-// none. Neither has a bound that the pod's spec tells.
+// awaiting names a pod that waits for a Checkpoint, a dependency, or for its health check to pass for the first time;
+// empty: there is none. None has a bound that the pod's spec tells.
 func awaiting(pods ...*corev1.Pod) string {
 	for _, pod := range pods {
+		if checkpoint.Gated(pod) {
+			return fmt.Sprintf("pod %s waits for a snapshot or a restore: `rookery -n %s get checkpoints`", pod.Name, pod.Namespace)
+		}
 		if waits := podoptions.Waits(pod); waits != "" {
 			return "pod " + pod.Name + " " + waits
 		}

@@ -180,6 +180,10 @@ func TestObjects(t *testing.T) {
 			unready(o, time.Hour).OwnerReferences[0] = metav1.OwnerReference{Kind: "DaemonSet", Name: "web", Controller: new(true)}
 			o.DaemonSets = []*appsv1.DaemonSet{parse[appsv1.DaemonSet](`{metadata: {namespace: shop, name: web}, status: {desiredNumberScheduled: 1}}`)}
 		}, ""},
+		"a pod that a Checkpoint holds": {func(o *Objects) {
+			unready(o, time.Hour).Spec.SchedulingGates = []corev1.PodSchedulingGate{{Name: "rookery.io/checkpoint"}}
+			o.Deployments = nil
+		}, ""},
 		"a pod of nobody": {func(o *Objects) { o.Deployments, unready(o, time.Hour).OwnerReferences = nil, nil },
 			"pod/shop/web-1-x warning : nothing says why"},
 		"a pod that does not go": {func(o *Objects) {

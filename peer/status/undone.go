@@ -56,7 +56,7 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 	case automatic && cp.Restored():
 		p := admin.Problem{
 			What: reasoned("was restored, and its claims have the data of "+taken+" again, because the update failed",
-				cp.Spec.Undo.Reason, strings.Join(undone.Left, "; ")),
+				cp.Spec.Undo.Reason, strings.Join(slices.Concat(undone.Left, losses(cp)), "; ")),
 			Do: "correct the new version; what it wrote is in `rookery volumes kept`. Deleting the Checkpoint ends this warning",
 		}
 		if c.Now.Sub(undone.At.Time) > undoneNews && len(undone.Left) == 0 {
@@ -81,6 +81,17 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 		}
 	}
 	return admin.Problem{}
+}
+
+// losses are what a restore has cost beside the writes of the failed version.
+func losses(cp *checkpoint.Checkpoint) (all []string) {
+	for _, w := range cp.Status.Outcome.Stayed {
+		all = append(all, w+" had gone on serving, and its writes went back too")
+	}
+	for _, claim := range cp.Status.Deleted {
+		all = append(all, "claim "+claim+" was deleted by the update, and has not come back")
+	}
+	return all
 }
 
 // rolledBack names a workload of a Checkpoint that was rolled back automatically; "": none was.

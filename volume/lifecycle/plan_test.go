@@ -113,3 +113,18 @@ func TestThePartOfAFillThatDidNotCountIsNotKept(t *testing.T) {
 	v.Local["data"] = Local{Files: true, Entry: Entry{Head: Position{1, "data-b"}, About: About{Together: "data,log"}}}
 	only(t, Plan(v), Retire) // it has been the primary since
 }
+
+func TestRestoreKeepsAnUnchangedVolumeWithItsGroup(t *testing.T) {
+	v := pair("h1")
+	for i, back := range []string{"data-a", "log-b"} {
+		r, l := v.Records[i], v.Local[v.Records[i].Name]
+		l.Writable, l.Files = false, false
+		v.Local[r.Name], v.Records[i] = l, r.Promoted(Promotion{Copies: r.Copies, Epoch: Epoch{
+			Number: 2, Primary: "h1", Source: "snapshot-of-" + r.Name, From: Position{Snapshot: back}, Replaced: l.Head,
+		}})
+	}
+	a := only(t, Plan(v), Salvage)
+	if !slices.Equal(a.Volumes, []string{"data", "log"}) || a.Kept == nil || a.Kept.Reason != Replaced {
+		t.Errorf("it does %+v", a)
+	}
+}

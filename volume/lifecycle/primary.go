@@ -83,6 +83,13 @@ func (p *planner) primary(g group) {
 	}
 }
 
+// unchangedByRestore tells whether a volume goes back to the very snapshot that it has. It is kept with the others of
+// its group all the same, since their kept data is of one moment only with it.
+func (p *planner) unchangedByRestore(r *Record) bool {
+	e, head := r.Epoch(), p.Local[r.Name].Head
+	return p.role(r) == pending && e.Source != "" && head == e.Replaced
+}
+
 // mend gets a group going of which the primary does not have all, or does not know it yet.
 func (p *planner) mend(g group) {
 	if p.Broken {
@@ -100,7 +107,7 @@ func (p *planner) mend(g group) {
 	case len(later) > 0:
 		p.promote(later, promotion{to: p.Self, from: each(later, func(r *Record) Position { return p.Local[r.Name].Head })})
 	case len(other) > 0:
-		p.leave(other)
+		p.leave(g.only(func(r *Record) bool { return p.role(r) == stale || p.unchangedByRestore(r) }))
 	default:
 		for _, r := range g.only(p.is(lost)) {
 			e := r.Epoch()
