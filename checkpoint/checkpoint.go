@@ -188,7 +188,13 @@ func (c *Checkpoint) Stops(pod *corev1.Pod) bool {
 		return w.Kind == kind && w.Name == name || w.Kind == "CronJob" && kind == "Job" && scheduledBy(name, w.Name)
 	}
 	return slices.ContainsFunc(c.Spec.Workloads, owns) || kind == "Job" && slices.Contains(c.Status.Outcome.Jobs, name) ||
-		slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool { return slices.Contains(claimsOf(&pod.Spec), v.Claim) })
+		c.Mounts(pod)
+}
+
+// Mounts tells whether a pod of its namespace uses one of the volumes.
+func (c *Checkpoint) Mounts(pod *corev1.Pod) bool {
+	claims := claimsOf(&pod.Spec)
+	return slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool { return slices.Contains(claims, v.Claim) })
 }
 
 // Gated tells whether a pod has the [Gate].

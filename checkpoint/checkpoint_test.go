@@ -89,6 +89,7 @@ func TestClaimsOfANewWorkload(t *testing.T) {
 		Namespace: "shop", Name: "out", Annotations: map[string]string{OptOutAnnotation: "off"},
 	}}
 	out.Spec.Template.Spec = mounting("large")
+	out.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": "out"}}
 	objects := []runtime.Object{out}
 	for name, kind := range map[string]string{"data": "replicated", "large": "replicated", "cache": "local"} {
 		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}

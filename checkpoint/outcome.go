@@ -1,6 +1,7 @@
 package checkpoint
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,6 +36,8 @@ type Observed struct {
 	Changed []string `json:"changed,omitempty"`
 	// Stayed are those, sorted, whose version from before was ready 10 s or more after the snapshots.
 	Stayed []string `json:"stayed,omitempty"`
+	// Other is a pod that was ready with one of the volumes, and is no part of the update. It counts as the old version.
+	Other string `json:"other,omitempty"`
 	// Jobs are those that came with the update. A restore stops their pods.
 	Jobs []string `json:"jobs,omitempty"`
 	// Pods are the new ones as they were last seen, so that a new leader knows what it has missed.
@@ -50,7 +53,8 @@ type Outcome struct {
 	// Started and Served are as in [Observed]. OldServes: the old version is ready, or was for long enough, so the
 	// volumes have acknowledged writes that the snapshots lack.
 	Started, Served, OldServes bool
-	// Deleted is as in [Status].
+	// Other is as in [Observed], and Deleted as in [Status].
+	Other   string
 	Deleted []string
 }
 
@@ -112,7 +116,7 @@ func (c *Checkpoint) IsNew(pod *corev1.Pod) bool {
 
 // Observe adds what the pods of its namespace show now to what was observed before. It does not change c.
 func (c *Checkpoint) Observe(pods []*corev1.Pod, now time.Time) (Observed, Outcome) {
-	seen, oldServes := c.Status.Outcome, false
+	seen, oldServes, other := c.Status.Outcome, false, c.Status.Outcome.Other
 	if c.Status.Phase == Taken && !seen.Served {
 		seen.Changed, seen.Pods = slices.Clone(seen.Changed), nil
 		old := c.oldPods(pods)
@@ -125,18 +129,21 @@ func (c *Checkpoint) Observe(pods []*corev1.Pod, now time.Time) (Observed, Outco
 		age := now.Sub(c.Status.TakenAt.Time)
 		if age >= servedAfter { // a workload may be replaced long after the snapshots, as after a migration
 			seen.Stayed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(seen.Stayed, old.ready))))
-			seen.OldServed = seen.OldServed || old.others || slices.ContainsFunc(seen.Stayed, changed) || age > undecidedFor
+			seen.OldServed = seen.OldServed || old.other != "" || slices.ContainsFunc(seen.Stayed, changed) ||
+				age > undecidedFor
+			seen.Other = cmp.Or(seen.Other, old.other)
 		}
 		stopped := func(w string) bool { return !slices.Contains(old.there, w) }
 		// If the update has replaced no workload, as when only a Job has run, all that is ready is the old version.
-		oldServes = old.others || slices.ContainsFunc(old.ready, changed) || slices.ContainsFunc(seen.Stayed, stopped) ||
+		other = cmp.Or(other, old.other)
+		oldServes = other != "" || slices.ContainsFunc(old.ready, changed) || slices.ContainsFunc(seen.Stayed, stopped) ||
 			len(old.ready) > 0 && len(seen.Changed) == 0
 		if seen.Served {
 			seen.Pods = nil
 		}
 	}
 	return seen, Outcome{
-		Taken: c.Status.Phase == Taken || c.Restored(), Deleted: c.Status.Deleted,
+		Taken: c.Status.Phase == Taken || c.Restored(), Deleted: c.Status.Deleted, Other: other,
 		Started: seen.Started, Served: seen.Served, OldServes: oldServes || seen.OldServed,
 	}
 }
@@ -167,7 +174,7 @@ func (c *Checkpoint) observeNew(seen *Observed, pod *corev1.Pod, shared []string
 type oldPods struct {
 	there, ready []string // their workloads
 	claims       []string
-	others       bool // one is ready that uses the volumes, and is no part of the update
+	other        string // see [Observed.Other]
 }
 
 func (c *Checkpoint) oldPods(pods []*corev1.Pod) (old oldPods) {
@@ -177,8 +184,10 @@ func (c *Checkpoint) oldPods(pods []*corev1.Pod) (old oldPods) {
 			continue
 		}
 		old.there, old.claims = append(old.there, kind+"/"+name), append(old.claims, claimsOf(&pod.Spec)...)
-		if _, listed := c.Workload(kind, name); serves(pod) {
-			old.ready, old.others = append(old.ready, kind+"/"+name), old.others || !listed
+		if _, listed := c.Workload(kind, name); serves(pod) && listed {
+			old.ready = append(old.ready, kind+"/"+name)
+		} else if serves(pod) {
+			old.other = pod.Name
 		}
 	}
 	return old

@@ -43,7 +43,7 @@ func podOf(t *testing.T, text string) *corev1.Pod {
 		owner.Kind, owner.Name = "Job", words[0]
 	}
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-		UID: types.UID(owner.Name), OwnerReferences: []metav1.OwnerReference{owner}, CreationTimestamp: second(0),
+		Name: words[0], UID: types.UID(owner.Name), OwnerReferences: []metav1.OwnerReference{owner}, CreationTimestamp: second(0),
 		Labels: map[string]string{appsv1.DefaultDeploymentUniqueLabelKey: words[1]},
 	}}
 	pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{
@@ -101,7 +101,7 @@ func TestOutcome(t *testing.T) {
 		{"the old version that has served for a while", "started old", []look{
 			{12, "web v2 unready@0 0-, web v1 ready@0 0-"}, {30, "web v2 unready@0 0-20"},
 		}},
-		{"another user of the volume", "started old", []look{{5, "web v2 unready@0 0-1, other v1 ready@0 0-"}}},
+		{"another user of the volume", "started old other", []look{{5, "web v2 unready@0 0-1, other v1 ready@0 0-"}}},
 		{"a long migration is not serving", "started", []look{{60, "migrate job ready@0 0-, web v2"}}},
 		{"a migration beside the old version", "started old", []look{{60, "migrate job unready@5 0-5, web v1 ready@0 0-"}}},
 		{"the old version that has served during a migration", "started old", []look{
@@ -124,6 +124,9 @@ func TestOutcome(t *testing.T) {
 		want := Outcome{
 			Taken: true, Started: strings.Contains(tt.want, "started"),
 			Served: strings.Contains(tt.want, "served"), OldServes: strings.Contains(tt.want, "old"),
+		}
+		if strings.Contains(tt.want, "other") {
+			want.Other = "other"
 		}
 		if !reflect.DeepEqual(o, want) || o.Disposable() != (tt.want == "started") {
 			t.Errorf("%s: %+v, want %q", tt.name, o, tt.want)

@@ -72,6 +72,12 @@ func (a *checkpointAccess) in(ctx context.Context, namespace string) ([]*checkpo
 	return all, nil
 }
 
+// holds tells whether a restore keeps the pods of a workload from starting.
+func (a *checkpointAccess) holds(ctx context.Context, w workload) (bool, error) {
+	all, err := a.in(ctx, w.GetNamespace())
+	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), (*checkpoint.Checkpoint).Holding), err
+}
+
 // armFor arms a Checkpoint before a workload gets pods of a revision, if that is an update of one with replicated
 // volumes. Only an error that a retry may mend holds the update up.
 func (a *checkpointAccess) armFor(ctx context.Context, w workload, revision string) error {

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
@@ -113,7 +114,7 @@ func (l *lifter) look(ctx context.Context, all []*checkpoint.Checkpoint, pod *co
 func due(cp *checkpoint.Checkpoint, pods []*corev1.Pod, waited time.Duration) bool {
 	stopping := slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
 		return pod.Namespace == cp.Namespace && pod.DeletionTimestamp != nil && pod.Status.Phase == corev1.PodRunning &&
-			cp.Stops(pod)
+			cp.Stops(pod) && !podoptions.Lost(pod)
 	})
 	return (cp.Spec.By == "" || waited >= gathering) && (!stopping || waited >= stopPatience)
 }

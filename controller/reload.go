@@ -44,6 +44,7 @@ type reloader struct {
 	timer     *time.Timer
 	informers []cache.SharedIndexInformer
 	objects   *summaries
+	data      *checkpointAccess
 	// stored is the Secret baselinesName as it was last read or written; nil: it has to be read.
 	stored *corev1.Secret
 	// noticed is when a change was first seen that has not restarted its workload yet.
@@ -60,7 +61,7 @@ func runReloader(ctx context.Context, e *env) error {
 	}
 	w := newWaker()
 	r := &reloader{
-		env: e, writer: client, timer: time.AfterFunc(time.Hour, w.wake),
+		env: e, writer: client, data: newCheckpointAccess(e), timer: time.AfterFunc(time.Hour, w.wake),
 		informers: []cache.SharedIndexInformer{deploymentsOf(e), statefulSetsOf(e), daemonSetsOf(e)},
 		objects:   &summaries{client: client, waker: w, watches: map[watched]*summaryWatch{}},
 		noticed:   map[types.UID]time.Time{}, told: map[types.UID]string{},
@@ -184,6 +185,10 @@ func (r *reloader) look(ctx context.Context, w workload) ([]byte, error) {
 
 func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Duration, stamp string, changed []string) (
 	bool, error) {
+	if held, err := r.data.holds(ctx, w); held || err != nil { // its pods are yet to start, and get the new data
+		delete(r.noticed, w.GetUID())
+		return held, err
+	}
 	if r.noticed[w.GetUID()].IsZero() {
 		r.noticed[w.GetUID()] = time.Now()
 	}

@@ -137,7 +137,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	})
 	p.backups = schedule.New(schedule.Config{
 		Settings: cfg.Backups, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
-		Restoring: p.volumes.Restoring, Restic: p.volumes,
+		Restoring: p.volumes.Restoring, Restic: p.volumes, Updating: func() (bool, error) { return updating(p.store) },
 	})
 	return nil
 }

@@ -37,8 +37,8 @@ func ClaimOf(pv *v1.PersistentVolume, claims corelisters.PersistentVolumeClaimLi
 // readClaim notes in a record what a claim asks for. What cannot be read is left at its default: see [CheckClaim].
 func readClaim(r *lifecycle.Record, claim *v1.PersistentVolumeClaim) {
 	r.Wait, r.Manifest = claim.Annotations[FailoverAnnotation] == FailoverWait, manifest(claim)
-	if owner := metav1.GetControllerOf(claim); owner != nil && owner.Kind == "Pod" {
-		r.KeepDeleted = 0 // it is ephemeral
+	if ephemeralClaim(claim) {
+		r.KeepDeleted = 0
 	}
 	if d, err := atLeast(claim.Annotations[MaxLagAnnotation], lifecycle.MinMaxLag); err == nil {
 		r.MaxLag = d
@@ -46,6 +46,13 @@ func readClaim(r *lifecycle.Record, claim *v1.PersistentVolumeClaim) {
 	if d, err := atLeast(claim.Annotations[KeepDeletedAnnotation], 0); err == nil {
 		r.KeepDeleted = d
 	}
+}
+
+// ephemeralClaim tells whether a claim is of a generic ephemeral volume, and so named POD-VOLUME. A StatefulSet that is
+// scaled down gives its claims to their pods too, if they are to be deleted. These are named TEMPLATE-POD.
+func ephemeralClaim(claim *v1.PersistentVolumeClaim) bool {
+	owner := metav1.GetControllerOfNoCopy(claim)
+	return owner != nil && owner.Kind == "Pod" && !strings.HasSuffix(claim.Name, "-"+owner.Name)
 }
 
 // CheckClaim says which of a claim's annotations are not understood, and so have no effect.

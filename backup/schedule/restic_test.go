@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restic"
@@ -86,5 +87,20 @@ func TestSnapshotsGoWithTheirBackups(t *testing.T) {
 			r.prune == nil && strings.Contains(problems, "backup/restic") {
 			t.Errorf("step %d: %s", i, problems)
 		}
+	}
+}
+
+func TestBackupOfVolumesWaitsForAnUpdate(t *testing.T) {
+	s := newScheduler(t, &taker{})
+	s.cfg.Settings.Every, s.cfg.Updating = 24*time.Hour, func() (bool, error) { return true, nil }
+	if s.postpone() {
+		t.Error("a backup without volumes waits")
+	}
+	s.cfg.Settings.Volumes = true
+	if next, err := s.backUp(t.Context()); next != updatePoll || err != nil {
+		t.Errorf("the next one is in %v: %v", next, err)
+	}
+	if s.postponed = time.Now().Add(-updatePatience); s.postpone() {
+		t.Error("it waits for ever")
 	}
 }

@@ -29,7 +29,7 @@ type Taker interface {
 type ReadBack func(ctx context.Context, store blobstore.Store, name string, key *backup.Key) (
 	volumes []backup.Volume, verified bool, err error)
 
-// Config is what a [Scheduler] needs; all but Settings, Restoring and Restic is required.
+// Config is what a [Scheduler] needs; all but Settings, Restoring, Updating and Restic is required.
 type Config struct {
 	Settings Settings
 	Taker    Taker
@@ -38,11 +38,17 @@ type Config struct {
 	Restic   Restic // is needed if the settings name a repository
 	// Restoring tells whether the files of a volume are still in a backup: then none is deleted.
 	Restoring func(context.Context) (bool, error)
-	Log       *slog.Logger // without a component
+	// Updating tells whether the data of an update may still be taken back: a backup of volumes waits for that.
+	Updating func() (bool, error)
+	Log      *slog.Logger // without a component
 }
 
 // Scheduler makes the backups of the schedule. [Scheduler.Problems] may be called on any peer, at any time.
-type Scheduler struct{ cfg Config }
+type Scheduler struct {
+	cfg Config
+	// postponed is since when the backup that is due waits for an update. Only [Scheduler.Lead] uses it.
+	postponed time.Time
+}
 
 // New returns a scheduler that does not run yet.
 func New(cfg Config) *Scheduler { return &Scheduler{cfg: cfg} }
@@ -102,6 +108,9 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 		})
 		return left, err
 	}
+	if s.postpone() {
+		return updatePoll, nil
+	}
 	b, err := s.save(ctx, store)
 	if err != nil {
 		return 0, err
@@ -113,6 +122,29 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	stored := time.Now()
 	err = s.maintainRestic(ctx, b, names, deleted) // which may take hours
 	return max(0, to.Every-time.Since(stored)), err
+}
+
+// A backup waits so long for an update, a Source's default timeout and an undo, and looks so often.
+const updatePatience, updatePoll = 15 * time.Minute, 10 * time.Second
+
+// postpone tells whether a backup of volumes has to wait. It would have the files that a failing version has ruined.
+func (s *Scheduler) postpone() bool {
+	to := s.cfg.Settings
+	if s.cfg.Updating == nil || !to.Volumes && to.Restic.Address == "" {
+		return false
+	}
+	updating, err := s.cfg.Updating()
+	if err != nil {
+		s.cfg.Log.Warn("it is not known whether an update is under way", "component", "backup", "err", err)
+	}
+	if s.postponed.IsZero() {
+		s.postponed = time.Now()
+	}
+	if updating && time.Since(s.postponed) < min(updatePatience, to.Every/4) {
+		return true
+	}
+	s.postponed = time.Time{}
+	return false
 }
 
 // save takes a backup and stores it.

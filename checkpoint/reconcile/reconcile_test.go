@@ -211,6 +211,25 @@ func TestHoldStopsPodsThatSlipThrough(t *testing.T) {
 	}
 }
 
+func TestRestoreWaitsForAPodOnADeadPeerOnlyIfThatHasAVolume(t *testing.T) {
+	w := newWorld(t, "db")
+	w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Workloads = []checkpoint.Workload{{Kind: "Job", Name: "j"}} })
+	w.take()
+	pod, err := w.API.CoreV1().Pods("db").Get(w.ctx, "db-0", metav1.GetOptions{})
+	w.must(nil, err)
+	pod.DeletionTimestamp, pod.Spec.NodeName = new(metav1.Now()), "h9"
+	pod.Finalizers, pod.OwnerReferences[0].Kind, pod.OwnerReferences[0].Name = []string{"stays"}, "Job", "j"
+	s := &set{reconciler: w.reconciler}
+	for _, waits := range []bool{true, false} {
+		pod, err = w.API.CoreV1().Pods("db").Update(w.ctx, pod, metav1.UpdateOptions{})
+		w.must(nil, err)
+		if err := s.stopPods(w.ctx, w.get("db")); (err != nil) != waits {
+			t.Errorf("with the volumes %v it says %v", pod.Spec.Volumes, err)
+		}
+		pod.Spec.Volumes = nil
+	}
+}
+
 func TestHoldLeavesAnOperatorsPodAlone(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()

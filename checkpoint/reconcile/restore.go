@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,7 +85,11 @@ func (s *set) running(ctx context.Context, cp *checkpoint.Checkpoint) ([]corev1.
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of namespace %s: %w", cp.Namespace, err)
 	}
+	alive := s.Alive()
 	return slices.DeleteFunc(pods.Items, func(pod corev1.Pod) bool {
+		if pod.DeletionTimestamp != nil && !slices.Contains(alive, pod.Spec.NodeName) && !cp.Mounts(&pod) {
+			return true // it ends only when its peer is back. One with a volume is fenced, and then deleted by force
+		}
 		ended := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
 		return ended || checkpoint.Gated(&pod) || !cp.Stops(&pod)
 	}), nil
@@ -132,7 +137,7 @@ func (s *set) stopPods(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if err := foreign(pods); err != nil {
 		return err
 	}
-	return notNow("pod %s has not ended yet", pods[0].Name)
+	return notNow("pod %s on %s has not ended yet", pods[0].Name, cmp.Or(pods[0].Spec.NodeName, "no peer"))
 }
 
 // restoreVolumes orders the volumes back. Each is an obstacle until its primary has the snapshot in its place.

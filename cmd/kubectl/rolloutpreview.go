@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/rollout/reload"
 )
 
@@ -74,6 +75,9 @@ func imagesOf(spec *corev1.PodSpec) string {
 func (d *dataUndo) configuration(ctx context.Context, step checkpoint.Step, began time.Time) (notes []string, err error) {
 	if release := step.History.Object.GetAnnotations()["meta.helm.sh/release-name"]; release != "" {
 		notes = append(notes, fmt.Sprintf("the rest of the Helm release stays: run `helm rollback %s` afterwards", release))
+	}
+	if source := step.History.Object.GetLabels()[delivery.SourceLabel]; source != "" {
+		notes = append(notes, "the Source "+source+" applies its own revision again, unless it is on hold or deleted")
 	}
 	if step.To == nil {
 		return notes, nil

@@ -19,6 +19,8 @@ type Outcome struct {
 	// Started is true if a container of the new version has run, Served if a pod of it was ready, and OldServes if one
 	// of the old version still is, so that the data may have acknowledged writes that the snapshot lacks.
 	Started, Served, OldServes bool
+	// Other is a pod that is not the Source's and uses a volume, if that is why OldServes is true.
+	Other string
 	// Deleted are the claims that the update has deleted before the snapshot.
 	Deleted []string
 }
@@ -51,6 +53,8 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 			stays = "the policy is Version"
 		case o.Served:
 			stays = "the new version was ready"
+		case o.Other != "" && policy != delivery.UndoData:
+			stays = "the pod " + o.Other + ", which is no part of the update, has used a volume and has to be stopped first"
 		case o.OldServes && policy != delivery.UndoData:
 			stays = "the old version has gone on serving"
 		default:
@@ -65,7 +69,7 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 	for _, o := range outcomes {
 		for _, claim := range o.Deleted {
 			notes = append(notes, fmt.Sprintf("The update has deleted the claim %s/%s, which does not come back: "+
-				"`rookery volumes kept` has its data for a day.", o.Checkpoint.Namespace, claim))
+				"look for its data in `rookery volumes kept` today.", o.Checkpoint.Namespace, claim))
 		}
 	}
 	reject(status, restore, now)

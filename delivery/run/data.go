@@ -47,7 +47,8 @@ func (d data) Outcomes(ctx context.Context, checkpoints []delivery.Checkpoint) (
 			return nil, err
 		}
 		all = append(all, plan.Outcome{
-			Checkpoint: c, Taken: o.Taken, Started: o.Started, Served: o.Served, OldServes: o.OldServes, Deleted: o.Deleted,
+			Checkpoint: c, Taken: o.Taken, Started: o.Started, Served: o.Served, OldServes: o.OldServes,
+			Other: o.Other, Deleted: o.Deleted,
 		})
 	}
 	return all, nil
