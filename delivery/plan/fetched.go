@@ -33,7 +33,10 @@ func Known(source *delivery.Source, fetched delivery.Revision) bool {
 		if status.Update == nil { // the origin has taken back what was rejected
 			status.Rejected = nil
 		}
-	case rejected == nil || rejected.Digest != fetched.Digest && !slices.Contains(rejected.Earlier, fetched.Digest):
+	case rejected == nil:
+		return false
+	case rejected.ID == fetched.ID && status.Current.ID != fetched.ID: // another variable does not bring a commit back
+	case rejected.Digest != fetched.Digest && !slices.Contains(rejected.Earlier, fetched.Digest):
 		return false
 	}
 	status.Next = nil

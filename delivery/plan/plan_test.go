@@ -133,6 +133,27 @@ func TestWhoseDataGoesBack(t *testing.T) {
 	}
 }
 
+func TestKnown(t *testing.T) {
+	revision := func(commit, variable string) delivery.Revision {
+		return delivery.Revision{Version: delivery.Version{ID: commit}, Digest: commit + variable}
+	}
+	for _, c := range []struct {
+		rejected, fetched delivery.Revision
+		known             bool
+	}{
+		{revision("b", "1"), revision("b", "1"), true},
+		{revision("b", "1"), revision("b", "2"), true},
+		{revision("b", "1"), revision("c", "1"), false},
+		{revision("a", "2"), revision("a", "2"), true},
+		{revision("a", "2"), revision("a", "3"), false}, // it was the variable that failed
+	} {
+		source := &delivery.Source{Status: delivery.Status{Current: new(revision("a", "1")), Rejected: &delivery.Rejected{Revision: c.rejected}}}
+		if got := Known(source, c.fetched); got != c.known {
+			t.Errorf("%s after %s was rejected: known %v", c.fetched.Digest, c.rejected.Digest, got)
+		}
+	}
+}
+
 func TestJudge(t *testing.T) {
 	web, other := delivery.Item{Name: "web"}, delivery.Item{Name: "other"}
 	for name, c := range map[string]struct {

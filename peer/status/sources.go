@@ -88,20 +88,17 @@ func rejection(s *delivery.Source) []admin.Problem {
 	if r == nil || r.ByHand {
 		return nil
 	}
-	what := "has undone " + r.Name
+	what, do := "has undone "+r.Name, "publish a revision that works, or try this one again with "+syncCommand("now --retry", s)
 	if u := s.Status.Update; u != nil && u.Digest == r.Digest {
 		if u.Phase == delivery.Failed {
 			return nil // slowUpdate says it
 		}
-		what = "is undoing " + r.Name
+		what, do = "is undoing "+r.Name, "publish a revision that works; "+syncCommand("show", s)+" says how far the undo is"
 	}
 	if what = reasoned(what, r.Reason); r.Data != "" {
 		what += "; " + r.Data
 	}
-	return []admin.Problem{{
-		ID: "rejected", What: what,
-		Do: "publish a revision that works, or try this one again with " + syncCommand("now --retry", s),
-	}}
+	return []admin.Problem{{ID: "rejected", What: what, Do: do}}
 }
 
 func slowUpdate(s *delivery.Source) []admin.Problem {

@@ -89,7 +89,7 @@ next one is.
 	}
 	withData := c.Flags().Bool("with-data", false, "Take the data back too, in the namespaces that the update has changed")
 	dataIn := c.Flags().StringSlice("data-in", nil, "Take the data of these namespaces back, and of no others")
-	yes := c.Flags().BoolP("yes", "y", false, "Do not ask before data is taken back")
+	yes := c.Flags().BoolP("yes", "y", false, "Do not ask where data is at stake")
 	var dryRun bool
 	cli.DryRunFlag(c, &dryRun, "Only say what would be undone")
 	follow := s.waitFlag(c)
@@ -100,10 +100,15 @@ next one is.
 			return err
 		}
 		describeUndo(c, u)
+		pruned := source.Spec.Prune == delivery.PruneAll && source.Status.Update == nil && !u.DataOnly
+		if pruned {
+			say(c, "A claim that the update has pruned comes back EMPTY. To prevent that, first hold the source and "+
+				"restore the claim: see `rookery volumes kept`.")
+		}
 		if dryRun {
 			return nil
 		}
-		if err := cli.Confirm(c, *yes || !request.WithData, "Take the data back?"); err != nil {
+		if err := cli.Confirm(c, *yes || !request.WithData && !pruned, "Undo it?"); err != nil {
 			return err
 		}
 		request.From = u.From.Digest

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
@@ -40,11 +41,18 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 		if err != nil {
 			return err
 		}
+		if len(validation.IsDNS1123Label(name)) > 0 {
+			return fmt.Errorf("%q is no name for a source: use at most 63 lower-case letters, digits and dashes", name)
+		}
 		source := &delivery.Source{Spec: delivery.Spec{Hold: *hold}}
 		source.APIVersion, source.Kind = delivery.APIVersion, delivery.Kind
 		source.Namespace, source.Name = cmp.Or(namespace, delivery.SiteNamespace), name
 		if err := spec.apply(&source.Spec, args[1], s.peer); err != nil {
 			return err
+		}
+		if source.Spec.Directory != nil && source.Namespace != delivery.SiteNamespace {
+			return errors.New("only a source of the site may read a directory: leave out the namespace, and limit its " +
+				"rights with --service-account")
 		}
 		if dryRun {
 			return printSource(c, source)
@@ -174,7 +182,7 @@ func removeCommand(s *session) *cobra.Command {
 		if err := s.Remove(c.Context(), source); err != nil {
 			return err
 		}
-		say(c, "The source %s is removed. Its %d objects stay as they are.", plan.Ref(source), len(source.Status.Inventory))
+		say(c, "The source %s is removed. What it has applied stays.", plan.Ref(source))
 		return nil
 	})
 }

@@ -64,7 +64,7 @@ func TestAdd(t *testing.T) {
 		"s https://h/r.git#stable":                                           "url: https://h/r.git\n|branch: stable",
 		"s site":                                                             "./site for a directory",
 		"s /srv/site --branch main":                                          "--branch does not apply",
-		"s /srv/site -n shop":                                                "only a Source in kube-system",
+		"s /srv/site -n shop":                                                "leave out the namespace",
 		"shop/s /srv/site -n other":                                          "leave out one of the two",
 		"s https://h/r.git --branch a --tag b":                               "at most one",
 		"s https://me:secret@h/r.git":                                        "has a password",
