@@ -62,7 +62,7 @@ func printImages(out io.Writer, list admin.ImageList) error {
 	for _, n := range list.Newer {
 		tagged, _, _ := strings.Cut(n.Ref, "@")
 		notes = append(notes, fmt.Sprintf("%s of %s has a newer image, %.19s: %s",
-			tagged, n.Workload, n.Digest, cmp.Or(n.Waits, "the annotation rookery.io/image-updates takes it")))
+			tagged, n.Workload, n.Digest, cmp.Or(n.Waits, "annotate it with rookery.io/image-updates to take that")))
 	}
 	if len(notes) > 0 {
 		fmt.Fprintln(w)

@@ -96,6 +96,8 @@ func (e *entry) learn(ids []string, a answer, known catalog) {
 		if changed { // what runs now may be newer still
 			e.Newer = ""
 		}
+	case slices.ContainsFunc(ids, known.loaded):
+		e.Newer, e.Failure = "", "its image was loaded by hand or from a bundle, so no registry is asked"
 	case a.name != "" && slices.ContainsFunc(ids, func(id string) bool { return !known.same(id, a.name) }):
 		e.Newer = digestOf(a.name)
 	default:

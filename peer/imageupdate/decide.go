@@ -15,6 +15,8 @@ const (
 	take
 )
 
+const rollingOut = "it is in the pod template, and not all pods run it"
+
 // decide says what to do about an image of a workload now, and notes in the entry why its newer one is not taken.
 // r is nil if the workload has no pod.
 func (e *entry) decide(o *object, r *running, now time.Time) step {
@@ -30,7 +32,7 @@ func (e *entry) decide(o *object, r *running, now time.Time) step {
 	case e.Newer == "":
 		e.Waits = e.Failure
 	case e.Newer == pin:
-		e.Waits = "it is in the pod template, and not all pods run it"
+		e.Waits = rollingOut
 	case slices.Contains(e.Taken, e.Newer):
 		e.Waits = "it was undone, and is not taken again"
 	case !when.Open(now):

@@ -231,6 +231,12 @@ func TestAnImageThatAWebhookSetsIsExplained(t *testing.T) {
 	w.expect(true, "", "a webhook sets it")
 }
 
+func TestALoadedImageIsExplained(t *testing.T) {
+	w := newWorld(t, "always")
+	w.loaded, w.tag = true, "2"
+	w.expect(true, "", "loaded by hand")
+}
+
 func TestMovable(t *testing.T) {
 	for ref, want := range map[string]bool{
 		"app": true, "app:1": true, "reg:5000/app:1@sha256:a": true, "reg:5000/app@sha256:a": false, "localhost/app:1": false,

@@ -202,6 +202,7 @@ func (l *leader) update(ctx context.Context, clients Clients, o *object, wanted 
 	}
 	for _, e := range wanted {
 		e.took(e.Newer)
+		e.Waits = rollingOut
 		l.Log.Info("a workload is updated to a newer image",
 			"workload", w.String(), "image", e.Ref, "from", e.Current, "to", e.Newer)
 	}

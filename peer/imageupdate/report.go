@@ -46,7 +46,7 @@ func problems(entries []entry) (all []admin.Problem) {
 			continue
 		case e.Newer == "":
 			p.What = fmt.Sprintf("%s %s/%s cannot get a newer %s: %s", e.Kind, e.Namespace, e.Name, tagged(e.Ref), e.Waits)
-			p.Do = "check the uplink and its imagePullSecrets, or remove its annotation " + Annotation
+			p.Do = "check where its image is from, the uplink and its imagePullSecrets, or remove its annotation " + Annotation
 		case e.Stuck:
 			p.Severity, p.Do = admin.Warning, "mend that, or remove its annotation "+Annotation
 		}

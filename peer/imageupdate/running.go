@@ -79,6 +79,11 @@ func (c catalog) pulled(ids []string) bool {
 	})
 }
 
+func (c catalog) loaded(id string) bool {
+	image, _ := c.find(id)
+	return image.Loaded
+}
+
 // same tells whether two names by digest stand for one image, as do an index and the manifest of a peer's architecture.
 func (c catalog) same(a, b string) bool {
 	return digestOf(a) == digestOf(b) || slices.ContainsFunc(c, func(peer facts.Peer) bool {
