@@ -69,7 +69,8 @@ Without any flag of the group Series, plain manifests are only applied once.`,
 	f.StringVar(&o.passphraseFile, "passphrase-file", "", "file with the passphrase of the key (default: it is asked for)")
 	f.StringSliceVar(&s.Architectures, "arch", nil,
 		"amd64, arm64 or arm; rookery for others than this one's comes from --packages")
-	f.StringVar(&s.Path, "path", "", "render only this directory or file below that of -f, such as an overlay")
+	f.StringVar(&s.Path, "path", "",
+		"render only this directory or file below that of -f, such as an overlay (default: that of --since)")
 	cli.Group(f, "Series", seriesFlags()...)
 	if err := c.MarkFlagRequired("output"); err != nil {
 		panic(err) // it is defined above
@@ -174,6 +175,9 @@ func (o *packOptions) series(c *cobra.Command) (err error) {
 		s.Architectures = earlier.Architectures
 	}
 	s.Architectures = slices.Compact(slices.Sorted(slices.Values(s.Architectures)))
+	if !c.Flags().Changed("path") && len(s.Manifests) > 0 {
+		s.Path = earlier.Path
+	}
 	if s.Path != "" && (!filepath.IsLocal(s.Path) || len(s.Manifests) == 0) {
 		return fmt.Errorf("--path %s: it has to be a relative path below the directory of -f", s.Path)
 	}

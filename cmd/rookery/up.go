@@ -39,7 +39,7 @@ func upCommand() *cobra.Command {
   # Only vote, as the third machine beside two
   sudo rookery up --detach --witness --join 192.168.1.10 --token TOKEN
   # Start without internet
-  sudo rookery up --detach --bundle site.tar`,
+  sudo rookery up --detach --bundle site.tar.zst`,
 		Long: `On a machine that is no peer yet, 'rookery up' makes a cluster, or joins one with --join and
 --token. Later, and after a reboot, it resumes. It runs until it is told to stop; pods live on
 without it.

@@ -43,7 +43,7 @@ func (u *unit) withDependencies(ctx context.Context, files chartTree, chain []st
 func (u *unit) dependency(ctx context.Context, d *chart.Dependency, version string,
 	chain []string) (chartTree, error) {
 	if place, local := strings.CutPrefix(d.Repository, "file://"); local && path.IsAbs(place) {
-		return nil, fmt.Errorf("%s %w", place, errOutside)
+		return nil, fmt.Errorf("%s %w", place, ErrOutside)
 	} else if local {
 		return u.chartFiles(ctx, path.Join(chain[len(chain)-1], place), chain)
 	} else if !strings.Contains(d.Repository, "://") {

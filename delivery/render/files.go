@@ -18,7 +18,8 @@ const (
 	maxLinks = 40
 )
 
-var errOutside = errors.New("is outside of the source's files")
+// ErrOutside is wrapped by the error for a path that leads out of the root.
+var ErrOutside = errors.New("is outside of the source's files")
 
 // missingError is fs.ErrNotExist in the user's words.
 type missingError string
@@ -26,16 +27,16 @@ type missingError string
 func (e missingError) Error() string { return string(e) + " does not exist" }
 func (e missingError) Unwrap() error { return fs.ErrNotExist }
 
-// resolve follows the links in a path, and uses them. It fails with errOutside or fs.ErrNotExist.
+// resolve follows the links in a path, and uses them. It fails with ErrOutside or fs.ErrNotExist.
 func (u *unit) resolve(name string) (real string, _ fs.FileInfo, _ error) {
 	if path.IsAbs(name) {
-		return "", nil, fmt.Errorf("%s %w", name, errOutside)
+		return "", nil, fmt.Errorf("%s %w", name, ErrOutside)
 	}
 	real, rest, links := ".", strings.Split(name, "/"), 0
 	for len(rest) > 0 {
 		next := path.Join(real, rest[0])
 		if rest = rest[1:]; next == ".." {
-			return "", nil, fmt.Errorf("%s %w", name, errOutside)
+			return "", nil, fmt.Errorf("%s %w", name, ErrOutside)
 		}
 		info, err := u.root.Lstat(next)
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -50,7 +51,7 @@ func (u *unit) resolve(name string) (real string, _ fs.FileInfo, _ error) {
 		if err != nil {
 			return "", nil, err
 		} else if path.IsAbs(target) {
-			return "", nil, fmt.Errorf("%s is a link to %s, which %w", next, target, errOutside)
+			return "", nil, fmt.Errorf("%s is a link to %s, which %w", next, target, ErrOutside)
 		} else if links++; links > maxLinks {
 			return "", nil, fmt.Errorf("%s is a loop of links", name)
 		}

@@ -149,7 +149,7 @@ func (k *kustomizeFiles) checkPaths(spec *types.Kustomization, dir string) error
 // locate finds an entry of a kustomization among the source's files.
 func (k *kustomizeFiles) locate(dir, entry string) (real string, isDir bool, _ error) {
 	if path.IsAbs(entry) || strings.Contains(entry, generatedPrefix) {
-		return "", false, fmt.Errorf("%s %w", entry, errOutside)
+		return "", false, fmt.Errorf("%s %w", entry, ErrOutside)
 	} else if k.unknown(entry) {
 		return "", false, fmt.Errorf("%s depends on a variable, so it cannot be built for every site: give it a value", entry)
 	}

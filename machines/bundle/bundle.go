@@ -65,6 +65,14 @@ type Info struct {
 	Path string `json:"path,omitempty"`
 	// Images are all that the site needs, also those whose layers were left out.
 	Images []Image `json:"images,omitempty"`
+	// Unchanged are the earlier bundle's images, if this one only updates Rookery. The next one leaves their layers out.
+	Unchanged []Image `json:"unchanged,omitempty"`
+}
+
+// OnlyProgram tells whether the bundle leaves the applications as they are.
+func (i Info) OnlyProgram() bool {
+	_, files := i.Part(Files)
+	return !files && len(i.Images) == 0
 }
 
 // Part is a file of the bundle.

@@ -54,7 +54,7 @@ func (s Site) layersAtSite(arch string) map[string]bool {
 	if s.Since == nil {
 		return has
 	}
-	for _, image := range s.Since.Images {
+	for _, image := range slices.Concat(s.Since.Images, s.Since.Unchanged) {
 		for _, layer := range image.Layers {
 			has[layer] = has[layer] || image.Arch == arch
 		}

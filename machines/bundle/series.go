@@ -83,7 +83,9 @@ func (s Site) packNamed(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	info.Images = images
+	if info.Images, info.Parts = images, parts; s.Since != nil && info.OnlyProgram() {
+		info.Path, info.Unchanged = s.Since.Path, slices.Concat(s.Since.Images, s.Since.Unchanged)
+	}
 	file, err := renameio.NewPendingFile(path, renameio.WithPermissions(0o600)) // the files may have Secrets
 	if err != nil {
 		return err

@@ -67,7 +67,8 @@ func TestAChainOfBundlesHasEachLayerOnce(t *testing.T) {
 		{"1.0.0", "app:base.one db:base.db", "base db one program"},
 		{"1.0.0", "app:base.two db:base.db", "two"},
 		{"1.0.0", "app:base.three db:base.db", "three"}, // the last one has left base out, too
-		{"1.1.0", "app:base.one", "one program"},        // the site may have removed one
+		{"1.0.1", "", "program"},
+		{"1.1.0", "app:base.one", "one program"}, // the site may have removed one
 	} {
 		site := Site{Offer: machines.Offer{Version: step.version}, Images: strings.Fields(step.images)}
 		site.Serial, site.Since = int64(i+1), last

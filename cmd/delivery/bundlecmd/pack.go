@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -28,7 +29,9 @@ func pack(ctx context.Context, r request.Request, dir string) (packed request.Pa
 		Root: dir, Path: r.Path, Name: r.Name, Namespace: metav1.NamespaceDefault, Variables: r.Variables,
 		Download: true, AnySite: true,
 	})
-	if err != nil {
+	if errors.Is(err, render.ErrOutside) {
+		return packed, fmt.Errorf("%w; give -f the directory that has all of them, and --path the one to render", err)
+	} else if err != nil {
 		return packed, err
 	}
 	packed.Warnings = contents.Warnings
@@ -41,7 +44,12 @@ func pack(ctx context.Context, r request.Request, dir string) (packed request.Pa
 	if _, err := revisions.Pack(dir, contents.Used, revisions.Recipe{}); err != nil { // a site could not store them
 		return packed, err
 	}
-	return packed, writeArchive(r.Archive, dir, contents.Used)
+	files := usedFiles(dir, contents.Used)
+	warnings, err := findKeys(files)
+	if packed.Warnings = append(packed.Warnings, warnings...); err != nil {
+		return packed, err
+	}
+	return packed, writeArchive(r.Archive, files)
 }
 
 // copyInputs makes one directory the top. Of several inputs, each is below the top by its own name, with a number
@@ -90,18 +98,43 @@ func worthCopying(_ string, e fs.DirEntry) bool {
 		e.Type()&^(fs.ModeDir|fs.ModeSymlink) == 0
 }
 
-// writeArchive writes only what rendering has read: a key that lies beside the manifests must not travel to the sites.
-func writeArchive(to, dir string, used []string) error {
+// usedFiles are only those that rendering has read: a key that lies beside the manifests must not travel to the sites.
+func usedFiles(dir string, used []string) fs.FS {
 	within := func(name, top string) bool { return top == "." || name == top || strings.HasPrefix(name, top+"/") }
 	needed := func(name string, _ fs.DirEntry) bool {
 		return slices.ContainsFunc(used, func(u string) bool { u = path.Clean(u); return within(name, u) || within(u, name) })
 	}
+	return filtered{os.DirFS(dir), needed}
+}
+
+// findKeys looks for private keys in directories that are packed whole, as charts and mounts are. One that signs
+// bundles is an error, since it would make each site root at all others.
+func findKeys(files fs.FS) (warnings []string, err error) {
+	signing := regexp.MustCompile(`(?m)^RW(QAAEIy|RTY0Iy)[A-Za-z0-9+/]{100}`) // minisign's, plain or encrypted
+	age := regexp.MustCompile(`(?m)^AGE-SECRET-KEY-[A-Z0-9-]{50}`)
+	err = fs.WalkDir(files, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || !e.Type().IsRegular() {
+			return err
+		}
+		text, err := fs.ReadFile(files, name)
+		if signing.Match(text) {
+			return fmt.Errorf("%s is a private key that signs bundles, and every site would get it: move it elsewhere", name)
+		}
+		if age.Match(text) {
+			warnings = append(warnings, name+" has a private age key, and is packed unencrypted")
+		}
+		return err
+	})
+	return warnings, err
+}
+
+func writeArchive(to string, files fs.FS) error {
 	f, err := os.Create(to)
 	if err != nil {
 		return err
 	}
 	archive := tar.NewWriter(f)
-	return errors.Join(archive.AddFS(filtered{os.DirFS(dir), needed}), archive.Close(), f.Close())
+	return errors.Join(archive.AddFS(files), archive.Close(), f.Close())
 }
 
 // filtered is a file system whose directories list only some of their entries.

@@ -2,6 +2,7 @@ package bundlecmd
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/delivery/bundlecmd/request"
 	"github.com/rundigitalplatform/rookery/delivery/render"
+	"github.com/rundigitalplatform/rookery/machines/bundle"
 )
 
 func TestWhatIsPackedRendersAtASite(t *testing.T) {
@@ -44,5 +46,43 @@ func TestWhatIsPackedRendersAtASite(t *testing.T) {
 	contents, err := render.Render(t.Context(), render.Options{Root: site, Path: r.Path, Variables: r.Variables})
 	if err != nil || len(contents.Objects) != 1 {
 		t.Errorf("at the site: %+v, %v", contents, err)
+	}
+}
+
+func TestMistakesOfPacking(t *testing.T) {
+	private, public, err := bundle.GenerateKey("")
+	if err != nil {
+		t.Fatal(err)
+	}
+	const encrypted = "untrusted comment: x\nRWRTY0Iy"
+	for _, tt := range []struct{ name, text, want string }{
+		{"fleet.key", string(private), "fleet.key is a private key"},
+		{"fleet.key", encrypted + strings.Repeat("A", 200), "fleet.key is a private key"},
+		{"fleet.pub", string(public), "[] <nil>"},
+		{"age.txt", "AGE-SECRET-KEY-1" + strings.Repeat("Q", 58), "age.txt has a private age key"},
+	} {
+		from := t.TempDir()
+		err := os.CopyFS(from, fstest.MapFS{
+			"compose.yaml":   {Data: []byte("services: {a: {image: 'a:1', volumes: ['./www:/www:ro']}}")},
+			"www/" + tt.name: {Data: []byte(tt.text)},
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		r := request.Request{Name: "site", Inputs: []string{from}, Archive: filepath.Join(t.TempDir(), "files.tar")}
+		packed, err := pack(t.Context(), r, t.TempDir())
+		if got := fmt.Sprint(packed.Warnings, err); !strings.Contains(got, tt.want) {
+			t.Errorf("%s: %s, want %q", tt.name, got, tt.want)
+		}
+	}
+}
+
+func TestAnOverlayAloneNamesTheCure(t *testing.T) {
+	from := t.TempDir()
+	if err := os.WriteFile(from+"/kustomization.yaml", []byte("resources: [../base]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := pack(t.Context(), request.Request{Inputs: []string{from}}, t.TempDir()); !strings.Contains(fmt.Sprint(err), "--path") {
+		t.Errorf("got %v", err)
 	}
 }

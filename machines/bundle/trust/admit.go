@@ -58,7 +58,7 @@ func (all Records) Begin(info bundle.Info, digest string) Record {
 		return last
 	}
 	next := Record{Serial: info.Serial, Digest: digest, Earlier: last.Images}
-	if _, files := info.Part(bundle.Files); !files && len(info.Images) == 0 { // it only updates Rookery
+	if info.OnlyProgram() {
 		next.Images, next.Earlier = last.Images, last.Earlier
 	}
 	for _, image := range info.Images {
