@@ -56,7 +56,7 @@ func newCheckpointAccess(e *env) *checkpointAccess {
 	return &checkpointAccess{e.cfg.Kinds, e.logger, e.Core().V1().Pods().Lister(), sync.OnceValues(connect)}
 }
 
-// in returns those of a namespace. The error is NotFound while the kind is not defined.
+// in returns those of a namespace. There are none while the kind is not defined.
 func (a *checkpointAccess) in(ctx context.Context, namespace string) ([]*checkpoint.Checkpoint, error) {
 	if a.kinds.Unused(checkpoint.Resource().GroupResource()) {
 		return nil, nil
@@ -66,7 +66,7 @@ func (a *checkpointAccess) in(ctx context.Context, namespace string) ([]*checkpo
 		return nil, err
 	}
 	all, err := admin.checkpoints.List(ctx, namespace)
-	if err != nil {
+	if err != nil && !apierrors.IsNotFound(err) {
 		return nil, fmt.Errorf("list the Checkpoints of namespace %s: %w", namespace, err)
 	}
 	return all, nil

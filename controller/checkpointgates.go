@@ -9,7 +9,6 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
@@ -95,7 +94,7 @@ type gatingPods struct {
 func (c gatingPods) Create(ctx context.Context, pod *corev1.Pod, o metav1.CreateOptions) (*corev1.Pod, error) {
 	all, err := c.rules.in(ctx, c.namespace)
 	switch {
-	case err == nil || apierrors.IsNotFound(err):
+	case err == nil:
 	case mountsClaim(&pod.Spec):
 		return nil, err
 	default:
