@@ -243,6 +243,7 @@ check: deps-go
 	cd test/pebble && go mod tidy -diff
 	cd test/conformance && go mod tidy -diff
 	cd test/operators/certmanager && go mod tidy -diff
+	cd test/operators/cnpg && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard # numbers of 32 bits
