@@ -69,6 +69,10 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 			if s.Status.Current != nil { // else it has never worked, and somebody waits for it
 				p.Patience, p.Early = offlineTime, admin.Remark
 			}
+			offline := slices.ContainsFunc(s.Status.Failures, func(f delivery.Failure) bool { return f.Step == delivery.StepFetch })
+			if !offline { // the uplink works, so the image's name may be wrong
+				p.Patience = min(p.Patience, busyTime)
+			}
 		case delivery.StepUndo:
 			p.Severity = admin.Critical
 		case delivery.StepApply:

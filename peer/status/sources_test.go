@@ -25,6 +25,8 @@ func TestSources(t *testing.T) {
 		"status: {retained: [{kind: Namespace, name: shop}]}": "retained|remark||0s|has not pruned what it no longer has: Namespace shop",
 		"metadata: {generation: 1}":                           "observed||hidden|10m0s|was created or edited, and no run has taken that up",
 
+		"status: {" + current + "failures: [{step: Images, revision: v2}]}": "images||remark|2m0s|cannot get the images of v2",
+
 		"spec: {window: 02:00-03:00 UTC}, status: {next: {name: v2, pulled: true}}": "window|remark||0s|has v2 ready for its window, 02:00-03:00 UTC",
 		"status: {update: {name: v2, phase: Failed}, rejected: {reason: r}}":        "failed|||0s|has applied v2, which has failed and is still in place: r",
 	} {
@@ -38,5 +40,11 @@ func TestSources(t *testing.T) {
 		if got != want {
 			t.Errorf("%s:\n got %s\nwant %s", text, got, want)
 		}
+	}
+}
+
+func TestALeaderWithoutSourcesMattersOnlyIfThereAreSome(t *testing.T) {
+	if none, some := Unfollowed("h1", 0), Unfollowed("h1", 2); len(none) != 0 || len(some) != 1 || some[0].ID != "peer/h1/sources" {
+		t.Errorf("without: %v; with: %v", none, some)
 	}
 }

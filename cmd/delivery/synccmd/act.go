@@ -39,7 +39,7 @@ func holdCommand(s *session) *cobra.Command {
 is under way goes on to its end.`,
 		Example: "  rookery sync hold site --reason 'stocktaking until Monday'",
 	}
-	reason := c.Flags().String("reason", "", "What 'rookery status' and the heartbeat say of it")
+	reason := c.Flags().String("reason", "", "What 'rookery status' says of it")
 	return s.onSource(c, func(c *cobra.Command, source *delivery.Source) error {
 		why := *reason
 		if why == "" {
