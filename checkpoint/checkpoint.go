@@ -113,7 +113,7 @@ const (
 type Status struct {
 	Phase Phase       `json:"phase,omitempty"`
 	Since metav1.Time `json:"since,omitzero"` // when the phase began
-	// Message says why it could not be taken now (Armed), was not taken (Skipped), or what a restore waits for.
+	// Message says why it cannot be taken now (Armed, Taking), was not (Skipped), or what a restore waits for.
 	Message string `json:"message,omitempty"`
 
 	// TakenAt is the moment of the snapshots. Capture is the same in all Checkpoints of that moment.

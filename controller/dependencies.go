@@ -110,12 +110,21 @@ func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (stand
 			return metav1.IsControlledBy(pod, daemonSet) &&
 				pod.Labels[generation] == daemonSet.Annotations[appsv1.DeprecatedTemplateGeneration]
 		})
+	case d.Kind == "Job" && job != nil && s.outlives(of, job):
+		return dismissed, "it came with an update that was undone"
 	case d.Kind == "Job" && job != nil:
 		return s.ofJob(d, job)
 	case !d.Optional && s.now.Sub(s.declared(of)).Abs() < appliedTogether:
 		return pending, fmt.Sprintf("it does not exist, and is waited for %v at most", appliedTogether)
 	}
 	return dismissed, "it does not exist"
+}
+
+// outlives tells whether a Job has failed with an update that was undone, and the pod is not known to be of that update.
+func (s dependencies) outlives(pod *corev1.Pod, job *batchv1.Job) bool {
+	owner := metav1.GetControllerOfNoCopy(pod)
+	return job.Annotations[suspendedAnnotation] != "" && jobutil.IsJobFinished(job) && !jobutil.IsJobSucceeded(job) &&
+		(owner == nil || owner.Kind != "ReplicaSet" || s.declared(pod).Before(job.CreationTimestamp.Time))
 }
 
 // named returns the object of that name unless it is being deleted, or nil.

@@ -106,6 +106,11 @@ func TestDependencies(t *testing.T) {
 		{"Job runs", "Job", completed, dbHealthy, job("", corev1.PodRunning), "waits for Job db to complete"},
 		{"Job's pod has succeeded", "Job", completed, "", job("", corev1.PodSucceeded), ""},
 		{"Job is retried", "Job", completed + `, "optional": true`, "", job("", corev1.PodFailed), "waits for Job db to complete"},
+		{"Job of an undone update", "Job", completed, "", func(s *dependencies) {
+			job(failed, corev1.PodFailed)(s)
+			s.jobs[0].Annotations = map[string]string{suspendedAnnotation: "v2"}
+			s.jobs[0].CreationTimestamp = metav1.NewTime(s.now.Add(time.Hour))
+		}, "without Job db: it came with an update that was undone"},
 		{"Job has failed", "Job", completed, "", job(failed, corev1.PodFailed), "waits for Job db to complete: it has failed"},
 	} {
 		s := dependencies{

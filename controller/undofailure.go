@@ -84,7 +84,7 @@ func (u *undoer) failureOf(cp *checkpoint.Checkpoint, w workload, pods []*corev1
 func (a *checkpointAccess) decides(ctx context.Context, w workload) bool {
 	all, err := a.in(ctx, w.GetNamespace())
 	if err != nil {
-		return !stale(err) // the caller asks again
+		return true // the caller asks again
 	}
 	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
 		return cp.Undoing() || cp.Holding() ||

@@ -25,7 +25,8 @@ import (
 
 const (
 	undoManager = "rookery-undo"
-	// suspendedAnnotation of a Job names the Checkpoint for whose restore it was suspended. A user may resume it.
+	// suspendedAnnotation of a Job names the Checkpoint whose update it came with, once that is undone. It is suspended
+	// then, unless it has failed. A user may resume it.
 	suspendedAnnotation = "rookery.io/suspended-by"
 )
 
@@ -170,22 +171,30 @@ func revert(ctx context.Context, api kubernetes.Interface, w workload, to *check
 	return w.patch(ctx, api, types.JSONPatchType, patch, undoManager)
 }
 
-// takenBack tells whether a Job is of an update whose data was restored, and has yet to be suspended.
+// takenBack tells whether a Job is of an update that was undone, and has yet to get the [suspendedAnnotation]: one that
+// would run again on restored data, or one that has failed.
 func takenBack(cp *checkpoint.Checkpoint, job *batchv1.Job) bool {
-	return cp.Restored() && slices.Contains(cp.Status.Outcome.Jobs, job.Name) && !jobutil.IsJobFinished(job) &&
-		!job.CreationTimestamp.Before(&cp.CreationTimestamp) && job.CreationTimestamp.Before(&cp.Status.Restore.At) &&
+	var at *metav1.Time
+	if undone := cp.Status.Outcome.Undone; cp.Restored() {
+		at = &cp.Status.Restore.At
+	} else if undone != nil && undone.Refused == "" && jobutil.IsJobFinished(job) {
+		at = &undone.At
+	}
+	return at != nil && slices.Contains(cp.Status.Outcome.Jobs, job.Name) && !jobutil.IsJobSucceeded(job) &&
+		!job.CreationTimestamp.Before(&cp.CreationTimestamp) && job.CreationTimestamp.Before(at) &&
 		job.Annotations[suspendedAnnotation] != cp.Name
 }
 
-// suspendJobs keeps a migration of the failed version from trying again on the restored data.
+// suspendJobs keeps a migration of the failed version from trying again on the restored data, and from holding up the
+// old version's pods that depend on it.
 func (u *undoer) suspendJobs(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	for _, name := range cp.Status.Outcome.Jobs {
 		job, err := u.jobs.Jobs(cp.Namespace).Get(name)
 		if err != nil || !takenBack(cp, job) {
 			continue
 		}
-		patch := fmt.Appendf(nil, `{"metadata":{"resourceVersion":%q,"annotations":{%q:%q}},"spec":{"suspend":true}}`,
-			job.ResourceVersion, suspendedAnnotation, cp.Name)
+		patch := fmt.Appendf(nil, `{"metadata":{"resourceVersion":%q,"annotations":{%q:%q}},"spec":{"suspend":%t}}`,
+			job.ResourceVersion, suspendedAnnotation, cp.Name, !jobutil.IsJobFinished(job))
 		_, err = u.api.BatchV1().Jobs(cp.Namespace).
 			Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{FieldManager: undoManager})
 		if err != nil {

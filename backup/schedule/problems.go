@@ -2,6 +2,7 @@ package schedule
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -69,8 +70,9 @@ func (r record) problem(to string, every time.Duration, now time.Time) *Problem 
 		}
 	case r.Lacks != "":
 		return &Problem{
-			What: fmt.Sprintf("the newest backup in %s is not whole: %s", to, r.Lacks),
-			Do:   "mend that; the next backup tries again, and `rookery backup save DIR --volumes` makes one now",
+			What: fmt.Sprintf("the newest backup in %s is not whole: %s", to, strings.ReplaceAll(r.Lacks, "\n", "; ")),
+			Do: "mend that; the next scheduled backup tries again, and ends this warning. `rookery backup save DIR --volumes` " +
+				"makes one now, with --key-file and --restic if you use these",
 		}
 	case r.Failed == "" && (r.Last.IsZero() || now.Sub(r.Last) > every):
 		return &Problem{

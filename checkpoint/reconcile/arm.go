@@ -20,6 +20,7 @@ type coverage struct {
 	volumes   []checkpoint.Volume
 	pvs       []*corev1.PersistentVolume // in the order of volumes
 	uncovered []string
+	awaiting  string // a claim whose files are yet to be restored
 }
 
 // arm says of new Checkpoints what they cover, and whether they could be taken. Obstacles are looked at again.
@@ -30,7 +31,7 @@ func (s *set) arm(ctx context.Context) error {
 		}
 		c, obstacle := s.cover(ctx, cp)
 		if obstacle == nil && !cp.Spec.Take {
-			obstacle = s.capturable(ctx, byPrimary(c))
+			obstacle = s.foresee(ctx, cp, c)
 		}
 		if obstacle != nil {
 			s.within(5 * time.Second)
@@ -49,6 +50,24 @@ func (s *set) arm(ctx context.Context) error {
 	return nil
 }
 
+// foresee tells why a Checkpoint could not be taken now. A dry run finds a quota or a policy that refuses snapshots.
+func (s *set) foresee(ctx context.Context, cp *checkpoint.Checkpoint, c coverage) error {
+	if c.awaiting != "" {
+		return fmt.Errorf("the files of claim %s are still in a backup: `rookery backup restore FILE --volumes`", c.awaiting)
+	}
+	if err := s.capturable(ctx, byPrimary(c)); err != nil || len(c.volumes) == 0 {
+		return err
+	}
+	v := c.volumes[0]
+	v.Snapshot = snapshotName(cp, v.Claim, "")
+	_, err := s.Snapshots.SnapshotV1().VolumeSnapshots(cp.Namespace).
+		Create(ctx, newSnapshot(cp, v), metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
+	if !apierrors.IsForbidden(err) { // the real one tells of anything else
+		return nil
+	}
+	return fmt.Errorf("%w; allow more VolumeSnapshots, or delete earlier Checkpoints", err)
+}
+
 const noVolumes = "its workloads have no replicated volumes with data"
 
 // cover finds the volumes of a Checkpoint. Those that have had no data yet are left out.
@@ -64,6 +83,8 @@ func (s *set) cover(ctx context.Context, cp *checkpoint.Checkpoint) (c coverage,
 		case pv == nil:
 		case volume.Kind(pv) != volume.KindReplicated:
 			c.uncovered = append(c.uncovered, name)
+		case pv.Annotations[volume.AwaitsAnnotation] != "" && !volume.AwaitsImport(pv):
+			c.awaiting = name
 		case pv.Annotations[volume.MadeAnnotation] != "":
 			c.volumes, c.pvs = append(c.volumes, checkpoint.Volume{Claim: name, Name: pv.Name}), append(c.pvs, pv)
 		}

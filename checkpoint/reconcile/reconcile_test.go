@@ -9,6 +9,7 @@ import (
 	"time"
 
 	fakesnapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned/fake"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -183,6 +184,18 @@ func TestClaimThatTheUpdateDeletesIsNamed(t *testing.T) {
 	}
 }
 
+// After the restore of a cluster, a Source must not update an application before that has its files.
+func TestVolumeThatAwaitsItsFilesIsNamed(t *testing.T) {
+	w := newWorld(t, "db")
+	pv, err := w.API.CoreV1().PersistentVolumes().Get(w.ctx, "db-log", metav1.GetOptions{})
+	w.must(nil, err)
+	volume.Await(pv, "h1")
+	w.must(w.API.CoreV1().PersistentVolumes().Update(w.ctx, pv, metav1.UpdateOptions{}))
+	if w.settle(); !strings.Contains(w.get("db").Status.Message, "claim log are still in a backup") {
+		t.Errorf("it is %+v", w.get("db").Status)
+	}
+}
+
 func TestPeerDiesWithTheRestoredVolume(t *testing.T) {
 	w := newWorld(t, "db")
 	w.take()
@@ -309,8 +322,13 @@ func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
 	t.Run("a quota refuses the VolumeSnapshots", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			w := newWorld(t, "db")
-			refuse := func(clienttesting.Action) (bool, runtime.Object, error) { return true, nil, errors.New("quota") }
+			refuse := func(a clienttesting.Action) (bool, runtime.Object, error) {
+				return true, nil, apierrors.NewForbidden(a.GetResource().GroupResource(), "", errors.New("exceeded quota"))
+			}
 			w.Snapshots.(*fakesnapshots.Clientset).PrependReactor("create", "*", refuse)
+			if w.lead(); !strings.Contains(w.get("db").Status.Message, "exceeded quota") {
+				t.Errorf("armed, it is %+v", w.get("db").Status)
+			}
 			w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
 			for range 20 {
 				w.lead()

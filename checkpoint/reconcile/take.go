@@ -47,8 +47,12 @@ func (s *set) take(ctx context.Context) error {
 	if uid := string(pending[0].UID); s.taking.of != uid {
 		s.taking = attempts{of: uid, began: time.Now()}
 	}
+	why := ""
+	if !errors.Is(s.taking.failure, errNotReady) {
+		why = words(s.taking.failure)
+	}
 	for _, cp := range pending {
-		err := s.write(ctx, cp, func(status *checkpoint.Status) { status.Phase, status.Message = checkpoint.Taking, "" })
+		err := s.write(ctx, cp, func(status *checkpoint.Status) { status.Phase, status.Message = checkpoint.Taking, why })
 		if err != nil {
 			return err
 		}
@@ -158,7 +162,7 @@ func (s *set) writeCaptured(ctx context.Context, cp *checkpoint.Checkpoint, chan
 func (s *set) settle(ctx context.Context, pending []*checkpoint.Checkpoint) error {
 	for _, cp := range pending {
 		err := s.write(ctx, cp, func(status *checkpoint.Status) {
-			if status.Phase = checkpoint.Taken; len(status.Volumes) == 0 {
+			if status.Phase, status.Message = checkpoint.Taken, ""; len(status.Volumes) == 0 {
 				status.Phase, status.Message = checkpoint.Skipped, noVolumes
 			}
 		})

@@ -86,6 +86,9 @@ func (w *world) version(f *clienttesting.Fake, objects clienttesting.ObjectTrack
 		if w.leading && w.dead() {
 			return true, nil, errDead
 		}
+		if create, is := a.(clienttesting.CreateActionImpl); is && len(create.CreateOptions.DryRun) > 0 {
+			return true, create.Object, nil
+		}
 		write, is := a.(clienttesting.CreateAction)
 		if !is {
 			return false, nil, nil

@@ -153,7 +153,8 @@ func chooseCheckpoint(own []*checkpoint.Checkpoint, w checkpoint.Workload, h che
 	}
 	switch cp := own[i]; {
 	case !cp.LeaderUndoes():
-		return nil, fmt.Errorf("was updated by %s, which would apply the new version again: use `rookery sync undo --with-data`",
+		return nil, fmt.Errorf("was updated by %s, which would apply the new version again: use `rookery sync undo --with-data`. "+
+			"If it has no good revision, `rookery sync remove` it, and try this again half a minute later",
 			cp.Spec.By)
 	case cp.Restored():
 		return nil, fmt.Errorf("has gone back to Checkpoint %s already: --to-revision chooses an earlier one of %s", cp.Name, list)

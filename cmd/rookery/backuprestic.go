@@ -89,7 +89,7 @@ func (o *resticOptions) verify(ctx context.Context, in backup.Repository, v back
 		use = resticOptions{address: here.Restic, passwordFile: here.ResticPasswordFile}
 	}
 	if use.passwordFile == "" {
-		return fmt.Errorf("they are in the restic repository %s: give --restic-password-file to read them", in.Address)
+		return fmt.Errorf("they are not verified: give --restic-password-file to read them in the restic repository %s", in.Address)
 	}
 	access, err := use.access(in)
 	if err != nil {
