@@ -29,6 +29,8 @@ type Memo struct {
 	Latest  string
 	Retry   time.Time
 	Backoff time.Duration
+	// Renamed is true if it came during an update and was nothing new. It is fetched again afterwards, for its name.
+	Renamed bool
 	// Of is the update and phase that Watched and Attempts are of.
 	Of       string
 	Watched  plan.Watched

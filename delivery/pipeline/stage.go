@@ -29,12 +29,12 @@ func (r *run) fetch(ctx context.Context) error {
 	case latest == "":
 		plan.Clear(r.status, delivery.StepFetch)
 		return nil
-	case latest != m.Latest:
+	case latest != m.Latest || m.Renamed && r.status.Update == nil:
 		m.Backoff = 0
 	case m.Retry.IsZero() || time.Now().Before(m.Retry):
 		return nil
 	}
-	m.Latest, m.Retry = latest, time.Time{}
+	m.Latest, m.Retry, m.Renamed = latest, time.Time{}, false
 	if err := r.stage(ctx); err != nil {
 		r.notFetched(err)
 		m.Retry, m.Backoff = time.Now().Add(m.Backoff), min(max(2*m.Backoff, r.source.Spec.Every()), maxBackoff)
@@ -48,6 +48,7 @@ func (r *run) stage(ctx context.Context) error {
 		return err
 	}
 	if plan.Known(r.source, fetched) {
+		r.memo.Renamed = r.status.Update != nil
 		if slices.Contains(plan.Digests(*r.status), fetched.Digest) {
 			return r.Store(ctx) // somebody may have deleted them
 		}

@@ -20,7 +20,7 @@ func Of(source *delivery.Source) string {
 }
 
 // Known records a fetched revision that the site has, or has rejected, and reports whether it is one. It may have come
-// with a commit that changes nothing for this site: what is applied gets that commit's name.
+// with a commit that changes nothing for this site: the good revision gets that commit's name.
 func Known(source *delivery.Source, fetched delivery.Revision) bool {
 	status := &source.Status
 	head, rejected := status.Current, status.Rejected
@@ -29,9 +29,8 @@ func Known(source *delivery.Source, fetched delivery.Revision) bool {
 	}
 	switch {
 	case head != nil && head.Digest == fetched.Digest:
-		head.Version = fetched.Version
-		if status.Update == nil { // the origin has taken back what was rejected
-			status.Rejected = nil
+		if status.Update == nil { // an update keeps the name of the commit that may be to blame
+			head.Version, status.Rejected = fetched.Version, nil
 		}
 	case rejected == nil:
 		return false

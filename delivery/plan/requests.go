@@ -13,6 +13,10 @@ import (
 // byHand is the reason of an undo on request.
 const byHand = "undone on request"
 
+// beforeTheSource is the way back from a first revision that has taken over running workloads.
+const beforeTheSource = "For the version and the data from before this source, run `rookery sync remove`, " +
+	"and then `rookery rollout undo --with-data` for the workload"
+
 // Undoable is what an undo by hand would do: go from one revision back to another, and restore these of From's
 // checkpoints. If the site is at To already, only the data goes back.
 type Undoable struct {
@@ -24,6 +28,8 @@ type Undoable struct {
 // WouldUndo says what a request to undo does now, or why it cannot.
 func WouldUndo(status delivery.Status, request delivery.Request) (u Undoable, err error) {
 	switch {
+	case status.Current == nil && status.Update != nil && len(status.Update.Checkpoints) > 0:
+		return u, errors.New("no revision has been good yet. " + beforeTheSource)
 	case status.Current == nil:
 		return u, errors.New("no revision has been good yet, so there is none to go back to")
 	case Forward(status):

@@ -39,7 +39,9 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 	status, policy := &source.Status, source.Spec.Undo
 	if status.Current == nil || policy == delivery.UndoNever {
 		Enter(status, delivery.Failed, now)
-		status.Update.Waiting = shorten(reason)
+		if status.Update.Waiting = shorten(reason); status.Current == nil && len(taken(outcomes)) > 0 {
+			status.Update.Waiting += ". " + beforeTheSource
+		}
 		return
 	}
 	var restore []delivery.Checkpoint
