@@ -6,6 +6,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
@@ -22,9 +24,9 @@ import (
 
 // applyOptions are the flags of `rookery bundle apply`.
 type applyOptions struct {
-	yes, dryRun, wait, add, keepVersion bool
-	variables                           map[string]string
-	secret                              string
+	yes, dryRun, wait, add, keepVersion, imagesOnly bool
+	variables                                       map[string]string
+	secret                                          string
 }
 
 func bundleApplyCommand() *cobra.Command {
@@ -47,6 +49,7 @@ trusts, changes nothing. If the command is interrupted, run it again.`,
 	f.BoolVar(&o.wait, "wait", true, "follow the update of the applications until it is good or has failed")
 	f.BoolVar(&o.add, "add", false, "take a bundle of another name than those that the site has had")
 	f.BoolVar(&o.keepVersion, "keep-version", false, "do not update Rookery itself")
+	f.BoolVar(&o.imagesOnly, "images-only", false, "only load the images that peers lack, also of a bundle that the site has had")
 	f.StringToStringVar(&o.variables, "var", nil, "NAME=VALUE of a variable of this site; the Source remembers it")
 	f.StringVar(&o.secret, "secret", "", "Secret in kube-system with the age keys for SOPS; the Source remembers it")
 	return c
@@ -58,7 +61,7 @@ func (o applyOptions) run(c *cobra.Command, path string) error {
 	if err != nil {
 		return err
 	}
-	site.Add, site.KeepVersion = o.add, o.keepVersion
+	site.Add, site.KeepVersion, site.ImagesOnly = o.add, o.keepVersion || o.imagesOnly, o.imagesOnly
 	dir, remove, err := bundleWorkDir(dataDir())
 	if err != nil {
 		return err
@@ -67,6 +70,11 @@ func (o applyOptions) run(c *cobra.Command, path string) error {
 	b, err := site.Unpack(ctx, path, dir)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if o.imagesOnly {
+		b.Parts = slices.DeleteFunc(b.Parts, func(part bundle.Part) bool {
+			return part.Name == bundle.Files || strings.HasPrefix(part.Name, bundle.Manifests+"/")
+		})
 	}
 	files := bundleFiles{Bundle: b, variables: o.variables, secret: o.secret, out: out}
 	plan, err := site.Plan(ctx, b)

@@ -93,7 +93,7 @@ func rests(source *delivery.Source, state, message string, undo bool) (bool, err
 	case plan.Undone:
 		if !undo && !status.Rejected.ByHand {
 			return true, fmt.Errorf("%s. %s", message, strings.TrimSpace(fmt.Sprintf(
-				"%s The site runs %s. Bring a newer revision, or try again: rookery sync now %s --retry",
+				"%s The site runs %s. Changed variables wait for a newer version, or for: rookery sync now %s --retry",
 				status.Rejected.Data, status.Current.Name, plan.Ref(source))))
 		}
 	}

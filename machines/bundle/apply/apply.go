@@ -55,6 +55,8 @@ type Site struct {
 
 	Add         bool // a bundle of another name than the site's earlier ones is welcome
 	KeepVersion bool // no peer is updated
+	// ImagesOnly loads the images that peers lack, and does nothing else. The serial number does not matter then.
+	ImagesOnly bool
 
 	Out   io.Writer      // is told each step, a line each
 	Meter machines.Meter // may be nil
@@ -109,8 +111,8 @@ func (s Site) admit(ctx context.Context, b Bundle) (verified bool, err error) {
 	if err == nil && len(keys) > 0 {
 		err = b.Trusted(keys)
 	}
-	if err != nil {
-		return false, err
+	if err != nil || s.ImagesOnly {
+		return err == nil && len(keys) > 0, err
 	}
 	records, err := s.Trust.Records(ctx)
 	if err != nil {
@@ -123,6 +125,9 @@ func (s Site) admit(ctx context.Context, b Bundle) (verified bool, err error) {
 func (s Site) Run(ctx context.Context, p *Plan, files func(context.Context) error) error {
 	if _, err := s.admit(ctx, p.Bundle); err != nil { // the question may have been open for long
 		return err
+	}
+	if s.ImagesOnly {
+		return s.loadImages(ctx, p)
 	}
 	record, err := s.record(ctx, p.Bundle, false)
 	if err != nil {

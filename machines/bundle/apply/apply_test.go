@@ -214,3 +214,20 @@ func TestASiteWithoutKeysKeepsItsVersion(t *testing.T) {
 	}
 	w.expect(w.pack(1, "2.0.0", "app:base", ""), "load load load files", "")
 }
+
+// A site that is restored from a backup knows its serial number, and has no images.
+func TestImagesComeAgain(t *testing.T) {
+	w := newWorld(t)
+	one := w.pack(1, "1.0.0", "app:base.one", "")
+	two := w.pack(2, "1.0.0", "app:base.two", one)
+	w.expect(one, "load load load files", "")
+	w.expect(two, "load load load files", "")
+	clear(w.has)
+	w.site.ImagesOnly = true
+	w.expect(one, "load load load", "")
+	w.expect(two, "load load load", "")
+	w.expect(two, "", "")
+	w.expect(newWorld(t).pack(3, "1.0.0", "app:three", ""), "", "trusts only")
+	w.site.ImagesOnly = false
+	w.expect(one, "", "older than bundle 2")
+}

@@ -46,8 +46,9 @@ func (all Records) Admit(info bundle.Info, digest string, add bool) error {
 		return fmt.Errorf("this site has another bundle with the serial number %d: pack this one with --serial %d",
 			last.Serial, last.Serial+1)
 	case info.Serial == last.Serial && last.Complete:
-		return fmt.Errorf("bundle %d %w; `rookery sync list` shows what became of it. If its source was removed, delete "+
-			"the key %s of the ConfigMap kube-system/%s, and apply it again", info.Serial, ErrApplied, info.Name, recordsName)
+		return fmt.Errorf("bundle %d %w; `rookery sync list` shows what became of it. --images-only loads its images again. "+
+			"If its source was removed, delete the key %s of the ConfigMap kube-system/%s, and apply it again",
+			info.Serial, ErrApplied, info.Name, recordsName)
 	}
 	return nil
 }
