@@ -56,5 +56,7 @@ func TestBundlesAtARunningSite(t *testing.T) {
 	sh("h2", "rookery bundle apply 2 --var REPLICAS=1 --yes") // h1 supplies the layer
 	contains(t, sh("h2", "rookery -n bundled get deployment app -o wide"), "1/1", "localhost/bundled:2")
 	refused("2", "applied here already")
+	sh("h3", "rookery bundle apply 1 --images-only --yes")
+	contains(t, sh("h2", "rookery sync list"), "bundle 2")
 	refused("1", "older than bundle 2")
 }
