@@ -98,7 +98,7 @@ func asRelease(rel any, err error) (*releasev1.Release, error) {
 	if v1, is := rel.(*releasev1.Release); is {
 		return v1, nil
 	}
-	return nil, errors.New("Helm has returned a release of an unknown format")
+	return nil, errors.New("the release has a format that is not known")
 }
 
 // storedItems are the objects in the manifests of these revisions.

@@ -86,7 +86,7 @@ func (p *pass) readReleases(ctx context.Context, r *revision, specs []render.Rel
 func (p *pass) openRelease(ctx context.Context, r *revision, spec render.Release) (_ *release, err error) {
 	rel := &release{item: newItem(kindRelease, spec.Namespace, spec.Name), values: spec.Values}
 	if rel.chart, _ = spec.Chart.(*chart.Chart); rel.chart == nil {
-		return nil, errors.New("Helm installs only charts whose apiVersion is v1 or v2")
+		return nil, errors.New("only charts whose apiVersion is v1 or v2 can be installed")
 	}
 	if rel.digest, err = digestOf(rel.chart, rel.values); err != nil {
 		return nil, fmt.Errorf("read its values: %w", err)

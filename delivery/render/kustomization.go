@@ -122,9 +122,11 @@ var remote = regexp.MustCompile(`(?i)^(git::|https?:|ssh://|file://|github\.com[
 func (k *kustomizeFiles) checkPaths(spec *types.Kustomization, dir string) error {
 	paths := slices.Concat(spec.Crds, spec.Configurations, spec.Generators, spec.Transformers, spec.Validators)
 	paths = append(paths, spec.OpenAPI["path"])
+	//lint:ignore SA1019 Kustomize still reads them.
 	for _, patch := range slices.Concat(spec.Patches, spec.PatchesJson6902) {
 		paths = append(paths, patch.Path)
 	}
+	//lint:ignore SA1019 These too.
 	for _, patch := range spec.PatchesStrategicMerge {
 		paths = append(paths, string(patch))
 	}

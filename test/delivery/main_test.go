@@ -8,9 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/test/gitserver"
@@ -138,9 +135,6 @@ func (s source) reaches(commit string) delivery.Status {
 		return status.Current != nil && status.Current.ID == commit && status.Update == nil
 	})
 }
-
-// seconds is for the durations of a spec.
-func seconds(n int) metav1.Duration { return metav1.Duration{Duration: time.Duration(n) * time.Second} }
 
 // writeFiles writes files by their paths below dir. The lab's hosts see the same files.
 func writeFiles(t *testing.T, dir string, files map[string]string) {

@@ -32,7 +32,7 @@ func enter(dir string) error {
 	if _, err := x509.SystemCertPool(); err != nil {
 		return fmt.Errorf("read the system's CAs: %w", err)
 	}
-	time.Now().Zone()
+	_ = time.Local.String()
 
 	if err := limitMemory(); err != nil {
 		return err
