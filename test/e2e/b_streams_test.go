@@ -124,7 +124,7 @@ func rotation(t *testing.T) {
 	want := shared.Must(t, "h3", "sh", "-c", "(echo from two; seq 1 500000; echo end) | md5sum")
 	file := filepath.Join(t.TempDir(), "followed")
 	got := shared.Must(t, "h3", "sh", "-c", "timeout 240 rookery -n hello logs -f streams -c two > "+file+" & p=$!; "+
-		"while kill -0 $p && ! grep -q 'from two' "+file+"; do sleep 0.2; done; rookery -n hello exec streams -c two -- touch /go; "+
+		"while kill -0 $p && ! grep -qs 'from two' "+file+"; do sleep 0.2; done; rookery -n hello exec streams -c two -- touch /go; "+
 		"while kill -0 $p && ! tail -n 1 "+file+" | grep -q end; do sleep 0.5; done; kill $p; md5sum < "+file)
 	if got != want {
 		t.Errorf("what was followed is not what was printed: %s, want %s", got, want)
