@@ -46,7 +46,7 @@ type site struct {
 func newSite(t *testing.T, repository string) *site {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("mounts need root")
+		t.Fatal("mounts need root")
 	}
 	s := &site{
 		Repository: Repository{Access: Access{Address: repository, Password: []byte("horse\n")}, Dir: t.TempDir()},
@@ -180,7 +180,7 @@ func TestAFullTargetIsExplained(t *testing.T) {
 	}
 	small := t.TempDir()
 	if err := unix.Mount("tmpfs", small, "tmpfs", 0, "size=1m"); err != nil {
-		t.Skip("mount a small disk:", err)
+		t.Fatal("mount a small disk:", err)
 	}
 	t.Cleanup(func() { must(t, unix.Unmount(small, unix.MNT_DETACH)) })
 	s := newSite(t, small)
@@ -212,7 +212,7 @@ func TestTheLockOfAKilledResticIsRemoved(t *testing.T) {
 
 func TestResticSeesAVolumeReadOnlyAndFollowsNoLink(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("mounts need root")
+		t.Fatal("mounts need root")
 	}
 	dir := t.TempDir()
 	must(t, os.Symlink(t.TempDir(), filepath.Join(dir, "link")))
@@ -245,7 +245,7 @@ func pretend(t *testing.T, script string) Repository {
 
 func TestOnlyFilesThatVanishFromALiveVolumeMayBeMissing(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("mounts need root")
+		t.Fatal("mounts need root")
 	}
 	r, dir := pretend(t, `echo "$SAID" >&2; echo '{"message_type":"summary","snapshot_id":"12345678"}'; exit 3`), t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "there"), nil, 0o600))

@@ -41,7 +41,9 @@ func (c *backupConfig) flags(f *pflag.FlagSet) {
 	f.StringVar(&c.KeyFile, "backup-key-file", "", "file with the passphrase, or the public key of age-keygen, that encrypts them")
 	f.StringVar(&c.SecretsKeys, "backup-secrets-keys", "auto", "whether the keys of Secrets are in backups: auto (in encrypted ones), yes, or no (you keep them elsewhere)")
 	f.BoolVar(&c.Volumes, "backup-volumes", false, "save the files of all volumes, too")
-	f.StringVar(&c.Restic, "backup-restic", "", "restic repository that gets the files of all volumes, so that only what changed is sent: a directory that every peer has, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or rest:https://HOST/PATH; the same on every peer")
+	f.StringVar(&c.Restic, "backup-restic", "", "restic repository that gets the files of all volumes, so that only what "+
+		"changed is sent: a directory that every peer has, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or "+
+		"rest:https://HOST/PATH; the same on every peer")
 	f.StringVar(&c.ResticPasswordFile, "backup-restic-password-file", "", "file with the password of that repository")
 	f.BoolVar(&c.ResticAppendOnly, "backup-restic-append-only", false, "never forget or prune in that repository")
 }
