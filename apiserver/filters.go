@@ -143,7 +143,12 @@ func (s *Server) withBodyLimit(h http.Handler) http.Handler {
 	})
 }
 
-func isInProcess(r *http.Request) bool { return r.Context().Value(identityKey{}) != nil }
+// isInProcess tells whether a component of this process asks in its own name.
+func isInProcess(r *http.Request) bool {
+	who := r.Context().Value(identityKey{})
+	_, forUser := who.(onBehalf)
+	return who != nil && !forUser
+}
 
 // fail answers with an error's Status in the form the client asked for.
 func (s *Server) fail(w http.ResponseWriter, r *http.Request, err error) {

@@ -39,6 +39,17 @@ func (s *Server) ClientConfig(name string, groups ...string) *clientrest.Config 
 	}
 }
 
+// UserConfig is [Server.ClientConfig] for work on behalf of a user whom [Server.User] has named. Its requests are
+// audited and limited as the user's own.
+func (s *Server) UserConfig(u user.Info) *clientrest.Config {
+	cfg := s.ClientConfig("rookery")
+	cfg.Transport = &inProcess{server: s, user: onBehalf{u}}
+	return cfg
+}
+
+// onBehalf is a user for whom this process asks, as opposed to one of its components.
+type onBehalf struct{ user.Info }
+
 // inProcessIdentity authenticates requests made through [Server.ClientConfig].
 func inProcessIdentity(r *http.Request) (*authenticator.Response, bool, error) {
 	u, ok := r.Context().Value(identityKey{}).(user.Info)

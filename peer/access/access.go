@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"slices"
 
+	authenticationv1 "k8s.io/api/authentication/v1"
 	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/endpoints/request"
 )
 
 // Config is what a guard asks. The functions are called concurrently.
@@ -21,7 +23,8 @@ type Config struct {
 }
 
 // Guard passes to next what the table allows, and refuses the rest. What is not in the table is for administrators and
-// audited; a peer gets 404 for it, by which one of a later version knows an older one.
+// audited; a peer gets 404 for it, by which one of a later version knows an older one. next finds who has sent a
+// request with [request.UserFrom].
 func Guard(cfg Config, next http.Handler) http.Handler {
 	table := newTable()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -29,12 +32,17 @@ func Guard(cfg Config, next http.Handler) http.Handler {
 		caller, is, why := cfg.identify(r)
 		h := next
 		switch {
+		case rt.callers == users && is&users != 0:
+			h = forUser(next)
 		case rt.callers == anyone || rt.callers&is != 0:
 		case !listed && is == peers:
 			http.NotFound(w, r)
 			return
 		default:
-			h = refusal(rt, why)
+			h = refusal(rt, caller != nil, why)
+		}
+		if caller != nil { // authentication has taken the token out of the request, so handlers cannot ask again
+			r = r.WithContext(request.WithUser(r.Context(), caller))
 		}
 		if rt.audited {
 			cfg.Audit(w, r, caller, h)
@@ -56,17 +64,36 @@ func (cfg Config) identify(r *http.Request) (caller user.Info, is callers, why e
 	case err != nil:
 		return nil, 0, fmt.Errorf("%w (as a peer: %w)", err, notPeer)
 	case slices.Contains(caller.GetGroups(), user.SystemPrivilegedGroup):
-		return caller, admins, notPeer
+		return caller, admins | users, notPeer
 	}
-	return caller, 0, fmt.Errorf("%s is not in %s", caller.GetName(), user.SystemPrivilegedGroup)
+	return caller, users, fmt.Errorf("%s is not in %s", caller.GetName(), user.SystemPrivilegedGroup)
 }
 
-func refusal(rt route, why error) http.Handler {
-	needs := "this needs an administrator's certificate or token: "
-	if rt.callers == peers {
+// forUser refuses what would be done with other rights than its sender means: a request that asks for impersonation,
+// and one that another site has made a browser send with its client certificate.
+func forUser(next http.Handler) http.Handler {
+	next = http.NewCrossOriginProtection().Handler(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(authenticationv1.ImpersonateUserHeader) != "" {
+			http.Error(w, "this route does not impersonate: use that user's own credentials", http.StatusBadRequest)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func refusal(rt route, known bool, why error) http.Handler {
+	needs, code := "this needs an administrator's certificate or token: ", http.StatusForbidden
+	switch rt.callers {
+	case peers:
 		needs = "only peers of this cluster may ask this: "
+	case users:
+		needs = "this needs a user's certificate or token: "
+		if !known {
+			code = http.StatusUnauthorized
+		}
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, needs+why.Error(), http.StatusForbidden) })
+	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, needs+why.Error(), code) })
 }
 
 // table finds routes as the handlers' own muxes do.

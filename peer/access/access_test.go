@@ -59,8 +59,9 @@ func patternsOf(t *testing.T, mux http.Handler) (all []string) {
 	return all
 }
 
-// pathsInSource are the whole paths and prefixes under /rookery/v1/ that the program spells out.
+// pathsInSource are the whole patterns, paths and prefixes under /rookery/v1/ that the program spells out.
 func pathsInSource(t *testing.T) (all []string) {
+	spelled := regexp.MustCompile(`^"([A-Z]+ )?` + v1)
 	err := filepath.WalkDir("../..", func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
@@ -75,7 +76,7 @@ func pathsInSource(t *testing.T) (all []string) {
 			return err
 		}
 		for node := range ast.Preorder(file) {
-			if text, ok := node.(*ast.BasicLit); ok && strings.HasPrefix(text.Value, `"`+v1) {
+			if text, ok := node.(*ast.BasicLit); ok && spelled.MatchString(text.Value) {
 				all = append(all, strings.Trim(text.Value, `"`))
 			}
 		}

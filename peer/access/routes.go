@@ -9,6 +9,7 @@ const (
 	admins callers = 1 << iota // the group system:masters
 	peers                      // by their certificates; no witness
 	anyone                     // the handler asks for a token
+	users                      // whom the API knows, administrators too; the handler acts with their rights
 
 	both = admins | peers
 )
@@ -24,13 +25,14 @@ type route struct {
 
 const (
 	v1             = "/rookery/v1/"
+	inNamespace    = v1 + "namespaces/{namespace}/"
 	audited, quiet = true, false
 )
 
 // routes are all that the peer port answers beside the Kubernetes API and the console's files. A test fails for a
 // handler that has no row here.
 func routes() []route {
-	return slices.Concat(commandRoutes(), viewRoutes(), peerRoutes(), agentRoutes())
+	return slices.Concat(commandRoutes(), viewRoutes(), consoleRoutes(), peerRoutes(), agentRoutes())
 }
 
 // commandRoutes change something, or hand out secrets or data.
