@@ -1,6 +1,6 @@
 // Package delivery is the kind Source, which names where a site's applications come from, and what the daemon and
 // the program that follows a Source tell each other. The packages below it are the steps of that program; of them only
-// supervise is part of the daemon. docs/design/delivery.md describes the whole.
+// supervise, manage and plan are part of the daemon. docs/design/delivery.md describes the whole.
 package delivery
 
 import (

@@ -3,31 +3,24 @@ package client
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
-	"slices"
-	"strings"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
-	"k8s.io/apimachinery/pkg/runtime"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apiserver/pkg/authentication/serviceaccount"
-	"k8s.io/client-go/dynamic"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/manage"
 	"github.com/rundigitalplatform/rookery/delivery/revisions"
 )
 
 // Client acts with the rights of its configuration. Errors of the API are passed on, wrapped at most.
 type Client struct {
-	config  *rest.Config
-	api     kubernetes.Interface
-	sources dynamic.NamespaceableResourceInterface
+	*manage.Client
+	config *rest.Config
+	api    kubernetes.Interface
 }
 
 // New makes no request.
@@ -38,61 +31,11 @@ func New(config *rest.Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make client: %w", err)
 	}
-	objects, err := dynamic.NewForConfig(config)
-	if err != nil {
-		return nil, fmt.Errorf("make client: %w", err)
-	}
-	return &Client{config: config, api: api, sources: objects.Resource(delivery.Resource())}, nil
-}
-
-// Get reads a Source.
-func (c *Client) Get(ctx context.Context, namespace, name string) (*delivery.Source, error) {
-	return decode(c.sources.Namespace(namespace).Get(ctx, name, metav1.GetOptions{}))
-}
-
-// List reads the Sources of a namespace, or of all for "".
-func (c *Client) List(ctx context.Context, namespace string) (all []*delivery.Source, _ error) {
-	list, err := c.sources.Namespace(namespace).List(ctx, metav1.ListOptions{})
+	sources, err := manage.New(config)
 	if err != nil {
 		return nil, err
 	}
-	for i := range list.Items {
-		source, err := decode(&list.Items[i], nil)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, source)
-	}
-	return all, nil
-}
-
-// SaveStatus writes the status by compare-and-set, and updates the Source's resource version.
-func (c *Client) SaveStatus(ctx context.Context, source *delivery.Source) error {
-	obj, err := encode(source)
-	if err == nil {
-		obj, err = c.sources.Namespace(source.Namespace).UpdateStatus(ctx, obj, metav1.UpdateOptions{})
-	}
-	if err == nil {
-		source.ResourceVersion = obj.GetResourceVersion()
-	}
-	return err
-}
-
-// Patch changes a Source by a JSON merge patch, and reads the result into it.
-func (c *Client) Patch(ctx context.Context, source *delivery.Source, patch map[string]any) error {
-	text, err := json.Marshal(patch)
-	if err != nil {
-		return err
-	}
-	return c.patch(ctx, source, types.MergePatchType, text)
-}
-
-func (c *Client) patch(ctx context.Context, source *delivery.Source, kind types.PatchType, text []byte) error {
-	patched, err := decode(c.sources.Namespace(source.Namespace).Patch(ctx, source.Name, kind, text, metav1.PatchOptions{}))
-	if err == nil {
-		*source = *patched
-	}
-	return err
+	return &Client{Client: sources, config: config, api: api}, nil
 }
 
 // Revisions are the stored files of a Source.
@@ -107,28 +50,6 @@ func (c *Client) As(source *delivery.Source) *rest.Config {
 		UserName: serviceaccount.MakeUsername(source.Namespace, source.Spec.ServiceAccountName),
 	}
 	return config
-}
-
-// CheckAccount is an error if the Source's ServiceAccount does not exist. Impersonation would work without it.
-func (c *Client) CheckAccount(ctx context.Context, source *delivery.Source) error {
-	name := source.Spec.ServiceAccountName
-	_, err := c.api.CoreV1().ServiceAccounts(source.Namespace).Get(ctx, name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		return fmt.Errorf("the ServiceAccount %s/%s does not exist: create it, and bind a role to it", source.Namespace, name)
-	}
-	return err
-}
-
-// Secret is the data of the Source's Secret, or nil if it names none.
-func (c *Client) Secret(ctx context.Context, source *delivery.Source) (map[string][]byte, error) {
-	if source.Spec.SecretName == "" {
-		return nil, nil
-	}
-	secret, err := c.api.CoreV1().Secrets(source.Namespace).Get(ctx, source.Spec.SecretName, metav1.GetOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("read the Secret of secretName in %s: %w", source.Namespace, err)
-	}
-	return secret.Data, nil
 }
 
 // Recipe says how the Source's files are rendered now, with the site's variables.
@@ -161,47 +82,18 @@ func (c *Client) readVariables(ctx context.Context, namespace string, from deliv
 	return nil
 }
 
-// Find looks for a Source by its name alone: the site's, or else the only one of that name. A user who may not list
-// all Sources gets that of their own namespace.
-func (c *Client) Find(ctx context.Context, name, own string) (*delivery.Source, error) {
-	all, err := c.List(ctx, "")
-	if apierrors.IsForbidden(err) {
-		return c.Get(ctx, own, name)
-	} else if err != nil {
-		return nil, err
-	}
-	all = slices.DeleteFunc(all, func(s *delivery.Source) bool { return s.Name != name })
-	var names []string
-	for _, source := range all {
-		if source.Namespace == delivery.SiteNamespace || len(all) == 1 {
-			return source, nil
-		}
-		names = append(names, source.Namespace+"/"+name)
-	}
-	if len(names) == 0 {
-		return nil, fmt.Errorf("there is no source %q: `rookery sync list` shows what there is", name)
-	}
-	return nil, fmt.Errorf("several sources are called %q: name one of %s", name, strings.Join(names, ", "))
-}
-
-func decode(obj *unstructured.Unstructured, err error) (*delivery.Source, error) {
+// Offer stores the files of a bundle, and makes them the Source's origin, together with its Spec.Path and
+// Spec.Variables. It sets bundle.Digest itself. To offer the same again changes nothing.
+func (c *Client) Offer(ctx context.Context, source *delivery.Source, dir string, bundle delivery.Bundle) error {
+	archive, err := revisions.Pack(dir, []string{"."}, revisions.Recipe{Serial: bundle.Serial})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	source := &delivery.Source{}
-	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(obj.Object, source); err != nil {
-		return nil, fmt.Errorf("read Source %s/%s: %w", obj.GetNamespace(), obj.GetName(), err)
+	if err := c.Revisions(source).Put(ctx, archive); err != nil {
+		return err
 	}
-	return source, nil
-}
-
-func encode(source *delivery.Source) (*unstructured.Unstructured, error) {
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(source)
-	if err != nil {
-		return nil, fmt.Errorf("encode Source %s/%s: %w", source.Namespace, source.Name, err)
-	}
-	obj := &unstructured.Unstructured{Object: fields}
-	obj.SetAPIVersion(delivery.APIVersion)
-	obj.SetKind(delivery.Kind)
-	return obj, nil
+	return c.Patch(ctx, source, map[string]any{"spec": map[string]any{
+		"path": source.Spec.Path, "variables": source.Spec.Variables,
+		"bundle": map[string]any{"serial": bundle.Serial, "digest": archive.Digest, "signer": bundle.Signer},
+	}})
 }

@@ -2,8 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,18 +22,6 @@ const (
 	// outage is how long a cluster may not answer before following it ends. An election or a restart is shorter.
 	outage = time.Minute
 )
-
-// Ask leaves a request for the cluster, in place of any that it has not taken up yet.
-func (c *Client) Ask(ctx context.Context, source *delivery.Source, request delivery.Request) error {
-	request.ID = rand.Text()
-	text, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	return c.Patch(ctx, source, map[string]any{
-		"metadata": map[string]any{"annotations": map[string]any{delivery.RequestAnnotation: string(text)}},
-	})
-}
 
 // Follow prints what happens to a Source that has just been written, until it rests, and reads its last state into it.
 // It is an error if the request was refused, a step fails, or the update was undone; not if it waits for its window

@@ -1,4 +1,4 @@
-package client
+package manage
 
 import (
 	"context"
@@ -16,7 +16,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
-	"github.com/rundigitalplatform/rookery/delivery/revisions"
 )
 
 // ownName is that of the ServiceAccount, binding and Secret that Add makes for a Source.
@@ -178,20 +177,4 @@ func (c *Client) Remove(ctx context.Context, source *delivery.Source) error {
 		c.api.CoreV1().ServiceAccounts(source.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{}, ours),
 		c.api.CoreV1().Secrets(source.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{}, ours),
 	)
-}
-
-// Offer stores the files of a bundle, and makes them the Source's origin, together with its Spec.Path and
-// Spec.Variables. It sets bundle.Digest itself. To offer the same again changes nothing.
-func (c *Client) Offer(ctx context.Context, source *delivery.Source, dir string, bundle delivery.Bundle) error {
-	archive, err := revisions.Pack(dir, []string{"."}, revisions.Recipe{Serial: bundle.Serial})
-	if err != nil {
-		return err
-	}
-	if err := c.Revisions(source).Put(ctx, archive); err != nil {
-		return err
-	}
-	return c.Patch(ctx, source, map[string]any{"spec": map[string]any{
-		"path": source.Spec.Path, "variables": source.Spec.Variables,
-		"bundle": map[string]any{"serial": bundle.Serial, "digest": archive.Digest, "signer": bundle.Signer},
-	}})
 }
