@@ -66,6 +66,22 @@ type Status struct {
 	// Problems are for a human: what is wrong and what to do, the gravest first. Remarks are worth knowing, and not wrong.
 	Problems []Problem `json:"problems,omitempty"`
 	Remarks  []Problem `json:"remarks,omitempty"`
+	// Survival is zero in the status of an earlier version.
+	Survival Survival `json:"survival,omitzero"`
+}
+
+// Survival says whether the quorum, all workloads and all volumes would survive the loss of any one machine now.
+type Survival struct {
+	Survives bool   `json:"survives"`
+	Summary  string `json:"summary"` // one sentence
+	Risks    []Risk `json:"risks"`   // empty if it survives
+}
+
+// Risk is something that would not survive the loss of a machine, or of which that is not known.
+type Risk struct {
+	Peer   string `json:"peer,omitempty"` // that machine; empty: it is not known
+	What   string `json:"what"`
+	Object Object `json:"object,omitzero"` // zero: the quorum, or everything
 }
 
 // Pods counts pods by what they are up to.

@@ -14,6 +14,11 @@ type Problem struct {
 	// "deployment/default/web", "peer/h2/dns". Its first part is the kind of thing that it is about.
 	ID       string `json:"id,omitempty"`
 	Severity string `json:"severity,omitempty"`
+	// Object is what it is about; zero: the cluster, or no single thing. Cure is zero unless one request may end it.
+	Object Object `json:"object,omitzero"`
+	Cure   Cure   `json:"cure,omitzero"`
+	// LostWith is a peer whose loss the object would not survive, if the problem is that.
+	LostWith string `json:"lostWith,omitempty"`
 	// Since and Ended are by the clock of the peer that judged the site then. Ended is zero while it lasts.
 	Since time.Time `json:"since,omitzero"`
 	Ended time.Time `json:"ended,omitzero"`
