@@ -46,12 +46,16 @@ func (s *Server) unauthorized() http.Handler {
 }
 
 // ServeAudited has h answer a request that is not for the Kubernetes API, and records it as one for a non-resource URL,
-// as far as the policy says. caller nil: nobody is known.
+// as far as the policy says. caller nil: nobody is known. A download or a stream ends with the caller's session.
 func (s *Server) ServeAudited(w http.ResponseWriter, r *http.Request, caller user.Info, h http.Handler) {
 	s.serveAudited(w, r, caller, &request.RequestInfo{Path: r.URL.Path, Verb: strings.ToLower(r.Method)}, h)
 }
 
 func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, caller user.Info, info *request.RequestInfo, h http.Handler) {
+	stream := r.Method == http.MethodGet || r.Header.Get("Upgrade") != ""
+	if stream {
+		h = s.whileSignedIn(caller, h)
+	}
 	if s.cfg.Audit == nil {
 		h.ServeHTTP(w, r)
 		return
@@ -60,9 +64,7 @@ func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, caller use
 		caller = &user.DefaultInfo{Name: user.Anonymous, Groups: []string{user.AllUnauthenticated}}
 	}
 	// A download or a stream is in the log before its first byte leaves: it may never complete.
-	streams := func(*http.Request, *request.RequestInfo) bool {
-		return r.Method == http.MethodGet || r.Header.Get("Upgrade") != ""
-	}
+	streams := func(*http.Request, *request.RequestInfo) bool { return stream }
 	// h gets the request as it came, so that its own calls of the API are no part of this event.
 	plain := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { h.ServeHTTP(w, r) })
 	ctx := request.WithRequestInfo(request.WithUser(r.Context(), caller), info)

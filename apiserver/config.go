@@ -49,6 +49,8 @@ type Config struct {
 	OIDC *authentication.OIDC
 	// ConsolePath is the page on which people sign in at that issuer, and to which it sends them back. Default /console/.
 	ConsolePath string
+	// ConsolePeers are the peers that serve that page, this one too. It must not block. nil: none is known.
+	ConsolePeers func() []ConsolePeer
 
 	// FrontProxy makes what the API shows to extension servers. It is called once, again
 	// after [Server.RenewFrontProxy], and where there are none only by the leader. nil: there can be no extension servers.

@@ -32,6 +32,7 @@ func (s *Server) filter(h http.Handler, authn authenticator.Request, authz autho
 	h = impersonation.WithImpersonation(h, authz, s.codecs)
 	h = s.withMaxInFlight(h)
 	h = s.withAudit(h)
+	h = s.withSessionLifetime(h)
 	h = filters.WithAuthentication(h, authn, s.unauthorized(), authenticator.Audiences{authentication.Issuer}, nil)
 	h = filters.WithRequestDeadline(h, nil, nil, longRunning, s.codecs, s.cfg.RequestTimeout)
 	h = s.withLifetime(h)

@@ -28,6 +28,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/customresources"
 	"github.com/rundigitalplatform/rookery/apiserver/signin"
+	"github.com/rundigitalplatform/rookery/apiserver/signout"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -47,6 +48,7 @@ type Server struct {
 	graph     *node.Graph              // which objects the pods of each peer refer to
 	issuer    *signin.Issuer           // where people can sign in; nil: nowhere
 	idTokens  *authentication.IDTokens // of that issuer
+	ended     *signout.Records         // sessions that their users have ended
 
 	extensions *aggregation.Aggregator // APIs of extension servers
 	custom     *customresources.API    // kinds that users define
@@ -76,6 +78,7 @@ func New(cfg Config) (*Server, error) {
 		nodePorts: allocation.NewNodePorts(cfg.Store, registryPrefix, cfg.NodePorts),
 		types:     newTypes(),
 		graph:     node.NewGraph(),
+		ended:     signout.New(cfg.Store, endedFor(), cfg.Logger),
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	client, err := kubernetes.NewForConfig(s.ClientConfig("system:apiserver", user.SystemPrivilegedGroup))
@@ -99,6 +102,7 @@ func (s *Server) build() error {
 	authn, err := authentication.New(authentication.Config{
 		Components: authenticator.RequestFunc(inProcessIdentity), ClientCAs: s.cfg.ClientCAs, Revoked: s.cfg.Revoked,
 		TokenKeys: s.cfg.TokenKeys, Bound: bound, Secrets: s.client.CoreV1(), IDTokens: s.idTokens, OpenPaths: append(openPaths(), SignInPath, signInAnswerPath),
+		SessionEnded: s.sessionEnded,
 	})
 	if err != nil {
 		return err
@@ -227,6 +231,7 @@ func (s *Server) Run(ctx context.Context) error {
 	}
 	var following sync.WaitGroup
 	following.Go(func() { s.extensions.Run(s.life) })
+	following.Go(func() { s.ended.Run(s.life) })
 	defer following.Wait()
 	if ctx.Err() == nil {
 		s.types.parse()

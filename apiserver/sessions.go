@@ -17,6 +17,7 @@ import (
 )
 
 // SessionPath is where a user gets a token for a browser, by POST: first one for a link, with that the session's.
+// GET says who asks ([SessionInfo]), and DELETE ends the session on all peers ([SessionEnded]).
 const SessionPath = "/session"
 
 // lasts is how long they are good for.
@@ -31,7 +32,6 @@ type SessionToken struct {
 
 // withSessions answers SessionPath to whoever is known, and SignInPath to anybody; no role is needed to be oneself.
 func (s *Server) withSessions(h http.Handler) http.Handler {
-	sessions := authentication.NewSessions(s.cfg.TokenKeys)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case SessionPath:
@@ -42,23 +42,45 @@ func (s *Server) withSessions(h http.Handler) http.Handler {
 			h.ServeHTTP(w, r)
 			return
 		}
-		u, _ := request.UserFrom(r.Context())
-		use, err := session(u, r.Method)
-		if err != nil {
-			s.fail(w, r, apierrors.NewForbidden(schema.GroupResource{Resource: "sessions"}, "", err))
-			return
-		}
-		latest, until := latest(u, r.TLS), time.Now().Add(lasts[use])
-		if !latest.IsZero() && latest.Before(until) {
-			until = latest
-		}
-		token, err := sessions.Issue(u, use, until, latest)
+		answer, err := s.answerSession(r)
 		if err != nil {
 			s.fail(w, r, err)
 			return
 		}
-		s.answerOnce(w, SessionToken{Token: token, Expires: until})
+		s.answerOnce(w, answer)
 	})
+}
+
+func (s *Server) answerSession(r *http.Request) (any, error) {
+	u, _ := request.UserFrom(r.Context())
+	switch {
+	case u == nil || u.GetName() == user.Anonymous:
+		return nil, noSession(errors.New("sign in first"))
+	case r.Method == http.MethodGet:
+		return s.describeSession(r, u)
+	case r.Method == http.MethodPost:
+		return s.issueSession(r, u)
+	case r.Method == http.MethodDelete:
+		return s.endSession(r.Context(), u)
+	}
+	return nil, noSession(errors.New("ask for a session with POST, read it with GET, or end it with DELETE"))
+}
+
+func noSession(why error) error {
+	return apierrors.NewForbidden(schema.GroupResource{Resource: "sessions"}, "", why)
+}
+
+func (s *Server) issueSession(r *http.Request, u user.Info) (SessionToken, error) {
+	use, err := session(u)
+	if err != nil {
+		return SessionToken{}, noSession(err)
+	}
+	latest, until := latest(u, r.TLS), time.Now().Add(lasts[use])
+	if !latest.IsZero() && latest.Before(until) {
+		until = latest
+	}
+	token, err := authentication.NewSessions(s.cfg.TokenKeys).Issue(u, use, until, latest)
+	return SessionToken{Token: token, Expires: until}, err
 }
 
 // answerOnce sends what nobody may keep on the way.
@@ -71,13 +93,8 @@ func (s *Server) answerOnce(w http.ResponseWriter, answer any) {
 }
 
 // session decides what a user gets. Programs get nothing: their tokens end with their pods.
-func session(u user.Info, method string) (use string, _ error) {
-	switch {
-	case method != http.MethodPost:
-		return "", errors.New("ask for a session with POST")
-	case u == nil || u.GetName() == user.Anonymous:
-		return "", errors.New("sign in first")
-	case strings.HasPrefix(u.GetName(), "system:serviceaccount:"), strings.HasPrefix(u.GetName(), "system:node:"):
+func session(u user.Info) (use string, _ error) {
+	if strings.HasPrefix(u.GetName(), "system:serviceaccount:") || strings.HasPrefix(u.GetName(), "system:node:") {
 		return "", errors.New("sessions are for people; a program uses its own token or certificate")
 	}
 	switch shown := u.GetExtra()[authentication.SessionExtra]; {

@@ -34,6 +34,8 @@ type Config struct {
 	Secrets   typedv1.SecretsGetter
 	// IDTokens are those of an OIDC issuer, whose users are known too. nil: there is none.
 	IDTokens *IDTokens
+	// SessionEnded tells whether a user has signed out of the session with that ID. It must not block. nil: nobody has.
+	SessionEnded func(user, id string) bool
 	// OpenPaths are answered to anybody.
 	OpenPaths []string
 }
@@ -56,7 +58,7 @@ func New(cfg Config) (authenticator.Request, error) {
 		all = append(all, authenticator.WrapAudienceAgnosticToken(audience, cfg.IDTokens))
 	}
 	// 10 s, as kube-apiserver: a deleted pod's token may work that much longer.
-	tokens := tokencache.New(tokenunion.NewFailOnError(all...), false, 10*time.Second, 0)
+	tokens := unlessEnded(tokencache.New(tokenunion.NewFailOnError(all...), false, 10*time.Second, 0), cfg.SessionEnded)
 
 	known := []authenticator.Request{cfg.Components}
 	if cfg.ClientCAs != nil {

@@ -1,0 +1,147 @@
+package apiserver
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"time"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apiserver/pkg/authentication/serviceaccount"
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/authorization/authorizer"
+
+	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+)
+
+// ConsolePeer is a peer that serves the console.
+type ConsolePeer struct {
+	Name        string
+	Addresses   []netip.AddrPort // of its peer port, one for each IP family
+	Self, Alive bool
+	// OtherVersion says that it runs another version than this peer.
+	OtherVersion bool
+}
+
+// SessionInfo answers GET of [SessionPath]: what a page has to know of whoever asks.
+type SessionInfo struct {
+	User   string   `json:"user"`
+	Groups []string `json:"groups"`
+	// Admin says that the user is in system:masters, which the administrators' routes under /rookery/v1 require.
+	Admin bool `json:"admin"`
+	// Kind is what was shown: "session", "link", or "other" for a certificate or another token, which DELETE cannot end.
+	Kind string `json:"kind"`
+	// Expires is absent for the tokens of service accounts and of the OIDC issuer, which have it in themselves.
+	Expires time.Time `json:"expires,omitzero"`
+	// Everywhere says that the user may list the pods of all namespaces at once.
+	Everywhere bool `json:"everywhere"`
+	// Namespaces are all if the user may list them, else those in which a RoleBinding names the user or a group of
+	// theirs. They are sorted.
+	Namespaces []string `json:"namespaces"`
+	// Peer is the one that answers, and Peers are the others.
+	Peer  string        `json:"peer"`
+	Peers []SessionPeer `json:"peers"`
+}
+
+// SessionPeer is another peer at which a browser can go on.
+type SessionPeer struct {
+	Name  string `json:"name"`
+	URL   string `json:"url"` // of its console
+	Alive bool   `json:"alive"`
+}
+
+// describeSession reads this peer's own state, so it answers without quorum too.
+func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, error) {
+	info := SessionInfo{
+		User: u.GetName(), Groups: u.GetGroups(), Admin: slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup),
+		Kind: "other", Expires: latest(u, r.TLS), Everywhere: s.mayList(r.Context(), u, "pods"), Peers: []SessionPeer{},
+	}
+	if shown, ok := authentication.SessionOf(u); ok {
+		info.Kind, info.Expires = shown.Use, shown.Expires
+	}
+	for _, p := range s.consolePeers() {
+		switch {
+		case p.Self:
+			info.Peer = p.Name
+		case len(p.Addresses) > 0:
+			at := url.URL{Scheme: "https", Host: addressFor(r.RemoteAddr, p.Addresses).String(), Path: s.cfg.ConsolePath}
+			info.Peers = append(info.Peers, SessionPeer{Name: p.Name, URL: at.String(), Alive: p.Alive})
+		}
+	}
+	var err error
+	info.Namespaces, err = s.namespacesOf(r.Context(), u)
+	return info, err
+}
+
+func (s *Server) consolePeers() []ConsolePeer {
+	if s.cfg.ConsolePeers == nil {
+		return nil
+	}
+	return s.cfg.ConsolePeers()
+}
+
+// addressFor prefers the IP family by which a client has come.
+func addressFor(client string, addresses []netip.AddrPort) netip.AddrPort {
+	if from, err := netip.ParseAddrPort(client); err == nil {
+		for _, a := range addresses {
+			if a.Addr().Is4() == from.Addr().Unmap().Is4() {
+				return a
+			}
+		}
+	}
+	return addresses[0]
+}
+
+// mayList tells whether a user may list a resource of the core group in the whole cluster. RBAC's error, a binding to
+// a role that does not exist, means no.
+func (s *Server) mayList(ctx context.Context, u user.Info, resource string) bool {
+	decision, _, _ := s.authz.Authorize(ctx, authorizer.AttributesRecord{
+		User: u, Verb: "list", APIVersion: "v1", Resource: resource, ResourceRequest: true,
+	})
+	return decision == authorizer.DecisionAllow
+}
+
+func (s *Server) namespacesOf(ctx context.Context, u user.Info) ([]string, error) {
+	names := []string{}
+	if s.mayList(ctx, u, "namespaces") {
+		all, err := s.factory.Core().V1().Namespaces().Lister().List(labels.Everything())
+		if err != nil {
+			return nil, fmt.Errorf("list namespaces: %w", err)
+		}
+		for _, namespace := range all {
+			names = append(names, namespace.Name)
+		}
+	} else {
+		bindings, err := s.factory.Rbac().V1().RoleBindings().Lister().List(labels.Everything())
+		if err != nil {
+			return nil, fmt.Errorf("list role bindings: %w", err)
+		}
+		for _, b := range bindings {
+			if binds(b, u) {
+				names = append(names, b.Namespace)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names), nil
+}
+
+// binds tells whether a binding applies to a user, by the rules of RBAC.
+func binds(b *rbacv1.RoleBinding, u user.Info) bool {
+	return slices.ContainsFunc(b.Subjects, func(subject rbacv1.Subject) bool {
+		switch subject.Kind {
+		case rbacv1.UserKind:
+			return subject.Name == u.GetName()
+		case rbacv1.GroupKind:
+			return slices.Contains(u.GetGroups(), subject.Name)
+		case rbacv1.ServiceAccountKind:
+			return serviceaccount.MatchesUsername(cmp.Or(subject.Namespace, b.Namespace), subject.Name, u.GetName())
+		}
+		return false
+	})
+}

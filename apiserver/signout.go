@@ -1,0 +1,67 @@
+package apiserver
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apiserver/pkg/authentication/user"
+
+	"github.com/rundigitalplatform/rookery/apiserver/authentication"
+	"github.com/rundigitalplatform/rookery/apiserver/signout"
+)
+
+// endedFor is how long the end of a session is remembered: its link may have begun another session on a peer that had
+// not heard yet, and an hour is for clocks that differ.
+func endedFor() time.Duration {
+	return lasts[authentication.Link] + lasts[authentication.Session] + time.Hour
+}
+
+// SessionEnded answers DELETE of [SessionPath].
+type SessionEnded struct {
+	// Warning names, for the person, the peers that may still accept the session.
+	Warning string `json:"warning,omitempty"`
+}
+
+func (s *Server) sessionEnded(user, id string) bool {
+	return s.ended.Ended(signout.Session{User: user, ID: id})
+}
+
+// endSession ends the session whose token or link the user has shown.
+func (s *Server) endSession(ctx context.Context, u user.Info) (SessionEnded, error) {
+	shown, ok := authentication.SessionOf(u)
+	if !ok {
+		return SessionEnded{}, apierrors.NewBadRequest("only a session of the console can be ended here; " +
+			"a certificate or another token stays valid until it expires, or its ServiceAccount is deleted")
+	}
+	until := shown.Expires.UTC().Format("2006-01-02 15:04 MST")
+	switch err := s.ended.End(ctx, signout.Session{User: u.GetName(), ID: shown.ID}); {
+	case errors.Is(err, signout.ErrTooMany):
+		return SessionEnded{}, apierrors.NewTooManyRequests(
+			fmt.Sprintf("the session is not ended: %v. It expires at %s", err, until), 0)
+	case err != nil:
+		return SessionEnded{}, apierrors.NewServiceUnavailable(fmt.Sprintf(
+			"the session has ended on this peer only (%v). This peer tells the others as soon as it can. "+
+				"If it is restarted before that, the session stays valid until %s", err, until))
+	}
+	return SessionEnded{Warning: stillAccepted(s.consolePeers())}, nil
+}
+
+// stillAccepted words which peers may not act on the record of an ended session; "" if all do.
+func stillAccepted(peers []ConsolePeer) string {
+	var warnings []string
+	for _, p := range peers {
+		switch {
+		case !p.Alive:
+			warnings = append(warnings, fmt.Sprintf(
+				"%s does not answer: if it still runs, it accepts the session until it is back in the cluster.", p.Name))
+		case p.OtherVersion:
+			warnings = append(warnings, fmt.Sprintf(
+				"%s runs another version: if that is too old to end sessions, it accepts this one until it is upgraded.", p.Name))
+		}
+	}
+	return strings.Join(warnings, " ")
+}
