@@ -59,6 +59,8 @@ func withState(scan func(io.Reader, *Key, Visitor) (*Backup, error), r io.Reader
 
 // Visitor gets the large parts of a backup while it is read. A function may be nil, and may leave its part unread.
 type Visitor struct {
+	// Info is called before State. Its volumes are those that were to be saved: what they lack is known only at the end.
+	Info func(Info)
 	// State gets what [Backup.State] would have. Its error means that the backup is damaged.
 	State func(io.Reader) error
 	// Volume is called as by [ReadVolumes].
@@ -128,6 +130,9 @@ func (b *Backup) readPart(t io.Reader, h *tar.Header, visit Visitor) (err error)
 	case sparse(h):
 		return errors.New("it has holes, which would fill the memory")
 	case h.Name == statePart:
+		if visit.Info != nil {
+			visit.Info(b.Info)
+		}
 		if b.StateBytes = h.Size; visit.State != nil {
 			err = visit.State(t)
 		}

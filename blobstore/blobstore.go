@@ -67,6 +67,15 @@ func Split(address string) (store, name string) {
 	return address[:i] + query, address[i+1:]
 }
 
+// Join is the address of a file in a store: the inverse of [Split].
+func Join(store, name string) string {
+	query := ""
+	if i := strings.IndexByte(store, '?'); i >= 0 && strings.HasPrefix(store, scheme) {
+		store, query = store[:i], store[i:]
+	}
+	return strings.TrimSuffix(store, "/") + "/" + name + query
+}
+
 func valid(name string) error {
 	if name == "" || strings.HasPrefix(name, ".") || strings.ContainsAny(name, "/\x00") {
 		return fmt.Errorf("%q is no name of a file: %w", name, fs.ErrInvalid)

@@ -1,6 +1,6 @@
 // Package kept brings back data that belongs to no volume: that of a deleted claim, or what a volume went on without.
 // The data becomes a new claim, or replaces what its claim has now. The peers decide what is kept and for how long
-// (volume/lifecycle). `rookery volumes restore` and `rookery volumes discard` call it.
+// (volume/lifecycle). `rookery volumes restore`, `rookery volumes discard` and peer/storage call it.
 package kept
 
 import (

@@ -42,6 +42,18 @@ type Restore struct {
 // Replaces tells whether the plan replaces the data of a claim that exists. A new claim changes nothing that there is.
 func (r *Restore) Replaces() bool { return len(r.inPlace) > 0 }
 
+// Claims are those that the plan creates and those whose data it replaces, as NAMESPACE/NAME.
+func (r *Restore) Claims() (created, replaced []string) {
+	names := func(targets []target) []string {
+		all := []string{}
+		for _, t := range targets {
+			all = append(all, t.namespace+"/"+t.claim)
+		}
+		return all
+	}
+	return names(r.anew), names(r.inPlace)
+}
+
 // target is kept data with the claim that gets it.
 type target struct {
 	inventory.Kept

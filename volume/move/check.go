@@ -2,6 +2,7 @@ package move
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -11,6 +12,42 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/internal/claims"
 )
+
+// Plan is what a move takes along. Both lists are empty if all is on the other peer already.
+type Plan struct {
+	Claims []string `json:"claims"` // whose volumes move
+	Pods   []string `json:"pods"`   // that end, and are replaced there
+}
+
+// Plan says what [Move.Run] would do, or why it would refuse. It changes nothing, and does not need Out.
+func (m *Move) Plan(ctx context.Context) (Plan, error) {
+	plan := Plan{Claims: []string{}, Pods: []string{}}
+	g, err := m.check(ctx)
+	if err != nil {
+		return plan, err
+	}
+	for _, v := range g.VolumesOff(m.To) {
+		plan.Claims = append(plan.Claims, v.Claim)
+	}
+	for _, pod := range g.PodsOff(m.To) {
+		plan.Pods = append(plan.Pods, pod.Name)
+	}
+	return plan, nil
+}
+
+// check returns the group of the claim, or all that stands in the way of its move.
+func (m *Move) check(ctx context.Context) (claims.Group, error) {
+	g, err := m.group(ctx)
+	if err != nil {
+		return g, err
+	}
+	volumes, pods := g.VolumesOff(m.To), g.PodsOff(m.To)
+	if len(volumes)+len(pods) == 0 {
+		return g, nil
+	}
+	return g, errors.Join(m.checkTarget(ctx), m.checkSources(ctx, volumes), g.CanMove(m.To),
+		claims.EvictableTogether(ctx, m.API, pods))
+}
 
 // group returns that of the claim, whose volume must be one that can be moved.
 func (m *Move) group(ctx context.Context) (claims.Group, error) {

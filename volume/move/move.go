@@ -1,6 +1,6 @@
 // Package move moves a replicated volume to another peer, with the pods that use it and their other replicated volumes.
 // It asks for that through the API, evicts the pods and waits; the peers hand the data over (volume/lifecycle).
-// `rookery volumes move` calls it.
+// `rookery volumes move` and peer/storage call it.
 package move
 
 import (
@@ -33,19 +33,14 @@ type Move struct {
 // Run moves the volume and returns when it is on the other peer. If it fails or ctx ends, the move is called off as far
 // as that is still possible, and the error says where the volumes are. A Move is run once.
 func (m *Move) Run(ctx context.Context) error {
-	g, err := m.group(ctx)
+	g, err := m.check(ctx)
 	if err != nil {
 		return err
 	}
-	volumes, pods := g.VolumesOff(m.To), g.PodsOff(m.To)
-	if len(volumes)+len(pods) == 0 {
+	volumes := g.VolumesOff(m.To)
+	if len(volumes)+len(g.PodsOff(m.To)) == 0 {
 		fmt.Fprintf(m.Out, "The volume of claim %s is on %s already.\n", m.Claim, m.To)
 		return nil
-	}
-	err = errors.Join(m.checkTarget(ctx), m.checkSources(ctx, volumes), g.CanMove(m.To),
-		claims.EvictableTogether(ctx, m.API, pods))
-	if err != nil {
-		return err
 	}
 	m.announce(g)
 	if err := m.move(ctx, volumes); err != nil {

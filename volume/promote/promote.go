@@ -1,6 +1,6 @@
 // Package promote has a replicated volume that waits for its peer go on from an outdated copy. It chooses the copies,
 // so that a person can be told what would be lost, and then asks the peers through the API; they carry it out
-// (volume/lifecycle). `rookery volumes promote` calls it.
+// (volume/lifecycle). `rookery volumes promote` and peer/storage call it.
 package promote
 
 import (
@@ -34,7 +34,7 @@ type Promoter struct {
 // Plan is a promotion of a volume and of those that are used together with it.
 type Plan struct {
 	inventory.Promotion
-	Chosen []inventory.Copy // one for each of Volumes, in their order
+	Chosen []inventory.Copy `json:"chosen"` // one for each of Volumes, in their order
 }
 
 // Plan chooses the copies on a peer; "": the newest. It changes nothing.

@@ -1,0 +1,64 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/raftstore"
+)
+
+// Index is what can be asked of a backup. It proves nothing: [File.Read] finds out whether that can be restored.
+type Index struct {
+	Namespaces []string `json:"namespaces"`
+	// Claims are those whose files were to be saved, as NAMESPACE/NAME.
+	Claims []string `json:"claims"`
+}
+
+// Index reads the backup up to the end of its state, so the size of its volumes does not matter.
+func (f File) Index(ctx context.Context) (Index, error) {
+	index := Index{Namespaces: []string{}, Claims: []string{}}
+	file, err := f.open(ctx)
+	if err != nil {
+		return index, err
+	}
+	defer file.Close()
+	budget, err := newBudget(file)
+	if err != nil {
+		return index, err
+	}
+	_, err = backup.Scan(budget, f.Key, backup.Visitor{
+		Info: func(info backup.Info) {
+			for _, v := range info.Volumes {
+				index.Claims = append(index.Claims, v.Claim)
+			}
+		},
+		State: func(state io.Reader) error {
+			if err := raftstore.WalkExport(state, index.noting(budget)); err != nil {
+				return err
+			}
+			return errEnough
+		},
+	})
+	if !errors.Is(err, errEnough) {
+		return index, err
+	}
+	slices.Sort(index.Namespaces)
+	slices.Sort(index.Claims)
+	return index, nil
+}
+
+// noting returns the function that adds a key of the state, if that is a namespace.
+func (i *Index) noting(budget *budget) func(*raftstore.KV) error {
+	return func(kv *raftstore.KV) error {
+		name, ok := strings.CutPrefix(kv.Key, namespacesPrefix)
+		if !ok {
+			return nil
+		}
+		i.Namespaces = append(i.Namespaces, name)
+		return budget.keep(len(kv.Key))
+	}
+}
