@@ -1,14 +1,16 @@
 package peer
 
 import (
+	"context"
 	"net/http"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/storage"
 )
 
 // consoleRoutes answers the routes that the console needs beside the Kubernetes API, and leaves the rest to own.
-func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
+func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler {
 	mux, as := http.NewServeMux(), caller.New(p.api)
 	mux.Handle("/", own.Handler())
 	_ = as
@@ -18,6 +20,10 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 	// Compose projects.
 
 	// Volumes and backups.
+	storage.New(ctx, storage.Config{
+		Self: own.Self, Caller: as, Volumes: own.Volumes, Files: p.volumes, Backups: p.cfg.Backups, Take: own.Backup,
+		ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: p.log.With("component", "storage"),
+	}).Register(mux)
 
 	// Machines, Sources and alerts.
 

@@ -10,6 +10,17 @@ func consoleRoutes() []route {
 		// Compose projects.
 
 		// Volumes and backups.
+		{"POST " + inNamespace + "volumes/{claim}/move", users, audited},
+		{"POST " + inNamespace + "volumes/{claim}/promote", users, audited},
+		{"GET " + inNamespace + "kept", users, quiet},
+		{"POST " + v1 + "kept/{id}/restore", admins, audited},
+		{"GET " + v1 + "backups", admins, quiet},
+		{"POST " + v1 + "backups", admins, audited},
+		{"GET " + v1 + "backups/{name}", admins, audited},
+		{"GET " + v1 + "backups/{name}/file", admins, audited},
+		{"POST " + v1 + "backups/{name}/restore", admins, audited},
+		{"GET " + v1 + "storage/tasks", users, quiet},
+		{"DELETE " + v1 + "storage/tasks/{id}", users, audited},
 
 		// Machines, Sources and alerts.
 	}

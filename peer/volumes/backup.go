@@ -64,3 +64,14 @@ func (v *Volumes) Archive(ctx context.Context, name string) (io.ReadCloser, erro
 	go func() { w.CloseWithError(v.Files.Read(ctx, name, w)) }()
 	return r, nil
 }
+
+// FillVolume unpacks a tar archive into a volume that is empty or awaits its files, whichever peer has it.
+func (v *Volumes) FillVolume(ctx context.Context, name string, archive io.Reader) error {
+	switch home, err := v.homeOf(ctx, name); {
+	case err != nil:
+		return err
+	case home != nil:
+		return home.FillVolume(ctx, name, archive)
+	}
+	return v.Files.Fill(ctx, name, archive)
+}
