@@ -38,8 +38,9 @@ var rooms = map[string][]string{
 	"rollout":    {},                                                    // how a new version gets its connections
 	"checkpoint": {"rollout", "volume"},                                 // the data of an application before an update
 	"rebalance":  {"placement", "rollout", "volume"},                    // which pods move to even out the nodes
+	"drain":      {"placement", "volume"},                               // what leaves a node that is emptied
 	"scheduler":  {"volume", "rebalance", "placement"},                  // talks to the API as any client
-	"controller": {"delivery", "checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
+	"controller": {"drain", "delivery", "checkpoint", "volume", "fence", "rollout", "placement", "rebalance", "sharing"},
 	"compose":    {"checkpoint", "rollout", "volume"},              // a client of the API, never in the daemon
 	"delivery":   {"prefetch", "compose", "checkpoint", "rollout"}, // follows Sources, in a program apart from the daemon
 	"prefetch":   {"compose", "placement"},                         // images of pods to come; of compose, only the peers' routes
@@ -52,8 +53,8 @@ var rooms = map[string][]string{
 	"console":    {},                                               // files for a browser, which talks to the API as any client
 	"configs":    {},                                               // the sample is a user's program
 	"machines":   {"configs", "runtime"},                           // other machines, over SSH
-	"peer":       {"prefetch", "alert", "machines", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
-	"cmd":        {"alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
+	"peer":       {"drain", "prefetch", "alert", "machines", "checkpoint", "raftstore", "cluster", "runtime", "volume", "copies", "fence", "network", "dnsserver", "ingress", "apiserver", "node", "scheduler", "controller", "rollout", "balance", "follow", "backup", "blobstore", "keyring", "console", "placement", "rebalance", "compose", "delivery"},
+	"cmd":        {"drain", "alert", "checkpoint", "compose", "delivery", "peer", "rebalance", "volume", "blobstore", "backup", "keyring", "rollout", "fence", "cluster", "runtime", "network", "dnsserver", "ingress", "apiserver", "node", "controller", "machines", "console", "spare", "test"},
 	"test":       {"runtime", "volume", "node", "delivery"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 

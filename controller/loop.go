@@ -30,6 +30,7 @@ func ours() []controller {
 		{name: "statefulset-undo", user: "statefulset-controller", run: runStatefulUndo, rare: rare(statefulSetsOf), counts: hasUndo},
 		{name: "reloader", user: "deployment-controller", run: runReloader, rare: rare(deploymentsOf, statefulSetsOf, daemonSetsOf), counts: reloads},
 		{name: "rebalance", user: "replicaset-controller", run: runRebalance},
+		{name: "drain", user: "node-controller", run: runDrains, rare: rare(drainedNodesOf), counts: hasDrain},
 		{name: "api-endpoints", user: "endpointslice-controller", run: runAPIEndpoints},
 		{name: "load-balancer", user: "service-controller", run: runLoadBalancer},
 		{name: "published-ports", user: "service-controller", run: runPublished},

@@ -6,6 +6,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/maintenance"
+	"github.com/rundigitalplatform/rookery/peer/sourceverbs"
 	"github.com/rundigitalplatform/rookery/peer/storage"
 )
 
@@ -13,7 +15,6 @@ import (
 func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler {
 	mux, as := http.NewServeMux(), caller.New(p.api)
 	mux.Handle("/", own.Handler())
-	_ = as
 
 	// What administrators see of the cluster, for one namespace; updates.
 
@@ -26,6 +27,8 @@ func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler
 	}).Register(mux)
 
 	// Machines, Sources and alerts.
+	maintenance.New(as, own.Volumes.List).Register(mux)
+	sourceverbs.Register(mux, as)
 
 	return mux
 }

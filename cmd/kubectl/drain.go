@@ -16,8 +16,10 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
-	"k8s.io/kubectl/pkg/cmd/drain"
+	draincmd "k8s.io/kubectl/pkg/cmd/drain"
 	"k8s.io/kubectl/pkg/cmd/util"
+
+	"github.com/rundigitalplatform/rookery/drain"
 )
 
 const (
@@ -64,7 +66,10 @@ func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigF
 		return fmt.Errorf("read --pod-selector: %w", err)
 	}
 	d := volumeDrain{
-		scope:  drainScope{pods: selector, dryRun: dryRun != util.DryRunNone},
+		scope: drain.Scope{
+			Pods: selector, DryRun: dryRun != util.DryRunNone,
+			IfAlone: " (for a reboot the data can stay: --" + waitFlag + "=false)",
+		},
 		client: client, out: streams.Out, errOut: streams.ErrOut,
 	}
 	if timeout := util.GetFlagDuration(c, "timeout"); timeout > 0 {
@@ -76,11 +81,11 @@ func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigF
 
 	// A command's output is set when it is made, so the pods are drained by a second one with the same flags.
 	held := &drainedLines{out: streams.Out}
-	pods := drain.NewCmdDrain(factory, genericiooptions.IOStreams{In: streams.In, Out: held, ErrOut: streams.ErrOut})
+	pods := draincmd.NewCmdDrain(factory, genericiooptions.IOStreams{In: streams.In, Out: held, ErrOut: streams.ErrOut})
 	pods.Flags().VisitAll(func(f *pflag.Flag) { util.CheckErr(f.Value.Set(c.Flag(f.Name).Value.String())) })
 	pods.Run(c, args)
 
-	d.scope.nodes, d.drained = held.nodes, string(held.lines)
+	d.scope.Nodes, d.drained = held.nodes, string(held.lines)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	return d.run(ctx)

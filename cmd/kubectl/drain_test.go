@@ -20,6 +20,7 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 	"k8s.io/kubectl/pkg/scheme"
 
+	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -100,10 +101,10 @@ func TestDrainOfVolumes(t *testing.T) {
 		"a DaemonSet": {func(s *drainSite) { s.more = []runtime.Object{userOnH1("DaemonSet")} },
 			[]string{incomplete, "pod agent uses it and stays"}},
 		"a pod that is not selected": {func(s *drainSite) {
-			s.more, s.scope.pods = []runtime.Object{userOnH1("ReplicaSet")}, labels.Set{"app": "web"}.AsSelector()
+			s.more, s.scope.Pods = []runtime.Object{userOnH1("ReplicaSet")}, labels.Set{"app": "web"}.AsSelector()
 		}, []string{drained, "stays on h1: pod agent uses it, which --pod-selector"}},
 		"dry run": {func(s *drainSite) {
-			s.more, s.scope.dryRun, s.h1.Spec.Unschedulable = []runtime.Object{userOnH1("ReplicaSet")}, true, false
+			s.more, s.scope.DryRun, s.h1.Spec.Unschedulable = []runtime.Object{userOnH1("ReplicaSet")}, true, false
 		}, []string{"moving the volume of claim shop/data off h1 (dry run)", drained}},
 		"forbidden": {func(s *drainSite) {
 			s.listFails = func(time.Duration) error { return apierrors.NewForbidden(v1.Resource("persistentvolumes"), "", away) }
@@ -120,7 +121,7 @@ func TestDrainOfVolumes(t *testing.T) {
 			s.h1.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}
 			s.h2 = s.h1.DeepCopy()
 			s.h1.Name, s.h2.Name, s.h1.Spec.Unschedulable = "h1", "h2", true
-			s.scope = drainScope{nodes: []string{"h1"}, pods: labels.Everything()}
+			s.scope = drain.Scope{Nodes: []string{"h1"}, Pods: labels.Everything()}
 			tt.change(s)
 			text := s.transcript(t)
 			got := strings.Split(strings.TrimSpace(text), "\n")

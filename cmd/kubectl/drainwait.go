@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -29,20 +30,20 @@ const (
 
 // volumeDrain waits until the replicated volumes have left drained nodes. Their peers move them; it changes nothing.
 type volumeDrain struct {
-	scope       drainScope
+	scope       drain.Scope
 	client      kubernetes.Interface
 	out, errOut io.Writer
 	drained     string    // kubectl's lines that call the nodes drained
 	deadline    time.Time // zero: none
 
-	awaited  map[string]remaining // by name: the volumes that were announced and have not left
+	awaited  map[string]drain.Volume // by name: the volumes that were announced and have not left
 	lastWord time.Time
 }
 
 // run blocks until no volume is left that can leave. It writes d.drained unless it returns an error, which says what is
 // still there. It looks once even if the deadline is over.
 func (d *volumeDrain) run(ctx context.Context) error {
-	d.awaited = map[string]remaining{}
+	d.awaited = map[string]drain.Volume{}
 	for answered := time.Now(); ; {
 		state, err := d.look(ctx)
 		switch {
@@ -53,8 +54,8 @@ func (d *volumeDrain) run(ctx context.Context) error {
 			return nil
 		case err == nil:
 			answered = time.Now()
-			all := d.scope.remaining(state)
-			if d.scope.dryRun || !d.report(all, state) {
+			all := d.scope.Remaining(state)
+			if d.scope.DryRun || !d.report(all, state) {
 				return d.finish(all)
 			}
 		case ctx.Err() == nil && (d.late() || time.Since(answered) > apiPatience):
@@ -74,7 +75,7 @@ func (d *volumeDrain) run(ctx context.Context) error {
 func (d *volumeDrain) late() bool { return !d.deadline.IsZero() && !time.Now().Before(d.deadline) }
 
 // look reads the state. Nodes and pods are read only if a volume is on a drained node.
-func (d *volumeDrain) look(ctx context.Context) (state clusterState, _ error) {
+func (d *volumeDrain) look(ctx context.Context) (state drain.State, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
 	core := d.client.CoreV1()
@@ -82,46 +83,46 @@ func (d *volumeDrain) look(ctx context.Context) (state clusterState, _ error) {
 	if err != nil {
 		return state, fmt.Errorf("list PersistentVolumes: %w", err)
 	}
-	state.volumes = volumes.Items
-	if !slices.ContainsFunc(state.volumes, func(pv v1.PersistentVolume) bool { return d.scope.has(&pv) }) {
+	state.Volumes = volumes.Items
+	if !slices.ContainsFunc(state.Volumes, func(pv v1.PersistentVolume) bool { return d.scope.Has(&pv) }) {
 		return state, nil
 	}
 	nodes, err := core.Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return state, fmt.Errorf("list nodes: %w", err)
 	}
-	state.nodes = nodes.Items
-	for _, node := range d.scope.nodes {
+	state.Nodes = nodes.Items
+	for _, node := range d.scope.Nodes {
 		pods, err := core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
 		if err != nil {
 			return state, fmt.Errorf("list the pods of %s: %w", node, err)
 		}
-		state.pods = append(state.pods, pods.Items...)
+		state.Pods = append(state.Pods, pods.Items...)
 	}
 	return state, nil
 }
 
 // report writes what has changed since the last look, and tells whether a volume is still to leave.
-func (d *volumeDrain) report(all []remaining, state clusterState) (waits bool) {
+func (d *volumeDrain) report(all []drain.Volume, state drain.State) (waits bool) {
 	for _, name := range slices.Sorted(maps.Keys(d.awaited)) {
-		if slices.ContainsFunc(all, func(r remaining) bool { return r.name == name }) {
+		if slices.ContainsFunc(all, func(r drain.Volume) bool { return r.Name == name }) {
 			continue
 		}
-		if i := slices.IndexFunc(state.volumes, func(pv v1.PersistentVolume) bool { return pv.Name == name }); i >= 0 {
-			d.say("%s moved to %s", d.awaited[name].title, volume.Home(&state.volumes[i]))
+		if i := slices.IndexFunc(state.Volumes, func(pv v1.PersistentVolume) bool { return pv.Name == name }); i >= 0 {
+			d.say("%s moved to %s", d.awaited[name].Title(), volume.Home(&state.Volumes[i]))
 		} else {
-			d.say("%s deleted", d.awaited[name].title)
+			d.say("%s deleted", d.awaited[name].Title())
 		}
 		delete(d.awaited, name)
 	}
 	for _, r := range all {
-		if r.outlook != leaves {
+		if r.Outlook != drain.Leaves {
 			continue
 		}
 		waits = true
-		if _, known := d.awaited[r.name]; !known {
-			d.awaited[r.name] = r
-			d.say("waiting for the %s to leave %s", r.title, r.node)
+		if _, known := d.awaited[r.Name]; !known {
+			d.awaited[r.Name] = r
+			d.say("waiting for the %s to leave %s", r.Title(), r.Node)
 		}
 	}
 	if waits && time.Since(d.lastWord) >= drainReminder {
@@ -136,17 +137,17 @@ func (d *volumeDrain) say(format string, args ...any) {
 }
 
 // finish says what is still there. The nodes are called drained if no volume is stuck.
-func (d *volumeDrain) finish(all []remaining) error {
+func (d *volumeDrain) finish(all []drain.Volume) error {
 	var problems []string
 	var notes strings.Builder
 	for _, r := range all {
-		switch r.outlook {
-		case leaves:
-			d.say("moving the %s off %s (dry run)", r.title, r.node)
-		case stays:
-			fmt.Fprintf(&notes, "the %s stays on %s: %s\n", r.title, r.node, r.why)
-		case stuck:
-			problems = append(problems, fmt.Sprintf("the %s cannot leave %s: %s", r.title, r.node, r.why))
+		switch r.Outlook {
+		case drain.Leaves:
+			d.say("moving the %s off %s (dry run)", r.Title(), r.Node)
+		case drain.Stays:
+			fmt.Fprintf(&notes, "the %s stays on %s: %s\n", r.Title(), r.Node, r.Why)
+		case drain.Stuck:
+			problems = append(problems, fmt.Sprintf("the %s cannot leave %s: %s", r.Title(), r.Node, r.Why))
 		}
 	}
 	if len(problems) > 0 {
@@ -166,7 +167,7 @@ func (d *volumeDrain) giveUp(why string) error {
 func (d *volumeDrain) names() string {
 	var names []string
 	for _, r := range d.awaited {
-		names = append(names, "the "+r.title+" on "+r.node)
+		names = append(names, "the "+r.Title()+" on "+r.Node)
 	}
 	if len(names) == 0 {
 		return "it is not known which"

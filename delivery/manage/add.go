@@ -150,6 +150,9 @@ func (c *Client) Change(ctx context.Context, source *delivery.Source, spec deliv
 	return c.patch(ctx, source, types.JSONPatchType, patch)
 }
 
+// ErrUndoing is why a Source is not removed in the middle of an undo.
+var ErrUndoing = errors.New("remove it when that is done, or its pods would stay stopped")
+
 // Remove deletes a Source and what Add has made for it. What the Source has applied stays.
 func (c *Client) Remove(ctx context.Context, source *delivery.Source) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
@@ -159,7 +162,7 @@ func (c *Client) Remove(ctx context.Context, source *delivery.Source) error {
 		}
 		if phase := plan.PhaseOf(latest.Status); phase == delivery.Restoring || phase == delivery.Reverting {
 			_, message := plan.State(latest)
-			return fmt.Errorf("the source is %s; remove it when that is done, or its pods would stay stopped", message)
+			return fmt.Errorf("the source is %s; %w", message, ErrUndoing)
 		}
 		unchanged := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{ResourceVersion: &latest.ResourceVersion}}
 		return c.sources.Namespace(source.Namespace).Delete(ctx, source.Name, unchanged)

@@ -25,6 +25,11 @@ type Undoable struct {
 	DataOnly bool
 }
 
+// BringsEmptyClaims tells whether a claim that the update has pruned would be created anew, without its data.
+func (u Undoable) BringsEmptyClaims(source *delivery.Source) bool {
+	return source.Spec.Prune == delivery.PruneAll && source.Status.Update == nil && !u.DataOnly
+}
+
 // WouldUndo says what a request to undo does now, or why it cannot.
 func WouldUndo(status delivery.Status, request delivery.Request) (u Undoable, err error) {
 	switch {

@@ -23,5 +23,13 @@ func consoleRoutes() []route {
 		{"DELETE " + v1 + "storage/tasks/{id}", users, audited},
 
 		// Machines, Sources and alerts.
+		{"GET " + v1 + "nodes/{name}/drain", users, quiet},
+		{"POST " + v1 + "nodes/{name}/drain", users, audited},
+		{"GET " + v1 + "rebalance", users, quiet},
+		{"POST " + v1 + "rebalance", users, audited},
+		{"DELETE " + v1 + "rebalance/{id}", users, audited},
+		{"GET " + v1 + "peers/{name}/removal", admins, quiet},
+		{"POST " + inNamespace + "sources/{name}/undo", users, audited},
+		{"DELETE " + inNamespace + "sources/{name}", users, audited},
 	}
 }

@@ -27,6 +27,11 @@ const (
 	Unknown               // it waits for a peer that does not say what its copy is
 )
 
+// String is the fate's name in the API.
+func (f Fate) String() string {
+	return [...]string{"noCopy", "local", "failsOver", "outdated", "unknown"}[f]
+}
+
 // Volume is one that is on the peer.
 type Volume struct {
 	admin.Volume
@@ -38,7 +43,7 @@ type Volume struct {
 func (v Volume) AtRisk() bool { return v.Fate != FailsOver || v.Unfenced }
 
 // Volumes returns those that are on a peer. It returns none for a peer that is alive, whose removal will be refused.
-func Volumes(ctx context.Context, client *admin.Client, peer string) (on []Volume, _ error) {
+func Volumes(ctx context.Context, client *admin.Client, peer string) ([]Volume, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	peers, err := client.Peers(ctx)
@@ -52,13 +57,18 @@ func Volumes(ctx context.Context, client *admin.Client, peer string) (on []Volum
 	if err != nil {
 		return nil, fmt.Errorf("list volumes: %w", err)
 	}
+	return On(all, peer), nil
+}
+
+// On returns those of all volumes that are on a peer, with their fates.
+func On(all []admin.Volume, peer string) (on []Volume) {
 	for _, v := range all {
 		if v.Peer == peer {
 			fate, decisive := fateOf(v)
 			on = append(on, Volume{v, fate, decisive})
 		}
 	}
-	return on, nil
+	return on
 }
 
 func fateOf(v admin.Volume) (Fate, *admin.VolumeCopy) {

@@ -84,18 +84,25 @@ func (r *Request) change(ctx context.Context, edit func(*rebalance.State) error)
 	}
 }
 
-// Run has the leader make the moves, and waits for them. If ctx ends, it calls the rest off.
-func (r *Request) Run(ctx context.Context, moves []rebalance.Move) error {
+// ErrBusy means that the leader is carrying out another plan.
+var ErrBusy = errors.New("another `rookery rebalance` has begun meanwhile, so this plan is dropped: " +
+	"run the command again to follow that one")
+
+// Submit hands the moves to the leader, and does not wait for them.
+func (r *Request) Submit(ctx context.Context, moves []rebalance.Move) error {
 	r.id = rand.String(10)
-	err := r.change(ctx, func(s *rebalance.State) error {
+	return r.change(ctx, func(s *rebalance.State) error {
 		if s.Requested() {
-			return errors.New("another `rookery rebalance` has begun meanwhile, so this plan is dropped: " +
-				"run the command again to follow that one")
+			return ErrBusy
 		}
 		s.Request = &rebalance.Request{ID: r.id, Moves: moves}
 		return nil
 	})
-	if err != nil && ctx.Err() == nil { // if interrupted, it may have been written
+}
+
+// Run has the leader make the moves, and waits for them. If ctx ends, it calls the rest off.
+func (r *Request) Run(ctx context.Context, moves []rebalance.Move) error {
+	if err := r.Submit(ctx, moves); err != nil && ctx.Err() == nil { // if interrupted, it may have been written
 		return err
 	}
 	return r.await(ctx)
@@ -187,24 +194,33 @@ func (r *Request) tell(state rebalance.State) {
 	}
 }
 
-// callOff cancels the request, and returns cause with what becomes of it.
-func (r *Request) callOff(ctx context.Context, cause error) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
-	defer cancel()
-	rest := "No further pod moves"
+// Cancel calls off the moves that are left of the request with this ID. It returns the one that is under way, or nil.
+func (r *Request) Cancel(ctx context.Context, id string) (active *rebalance.Active, _ error) {
 	err := r.change(ctx, func(s *rebalance.State) error {
-		if s.Request != nil && s.Request.ID == r.id {
+		if active = nil; s.Request != nil && s.Request.ID == id {
 			s.Request.Cancelled, s.Request.Moves = true, nil
-			if a := s.Active; a != nil && a.Asked {
-				rest += fmt.Sprintf(". Pod %s/%s stays on %s, unless it has stopped already: then it starts on %s",
-					a.Namespace, a.Pod, a.From, a.To)
+			if s.Active != nil && s.Active.Asked {
+				active = s.Active
 			}
 		}
 		return nil
 	})
+	return active, err
+}
+
+// callOff cancels the request, and returns cause with what becomes of it.
+func (r *Request) callOff(ctx context.Context, cause error) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+	defer cancel()
+	a, err := r.Cancel(ctx, r.id)
 	if err != nil {
 		return fmt.Errorf("%w\nThe plan could not be called off, so the leader may go on with it; "+
 			"`rookery rebalance` follows it again: %w", cause, err)
+	}
+	rest := "No further pod moves"
+	if a != nil {
+		rest += fmt.Sprintf(". Pod %s/%s stays on %s, unless it has stopped already: then it starts on %s",
+			a.Namespace, a.Pod, a.From, a.To)
 	}
 	return fmt.Errorf("%w\n%s", cause, rest)
 }

@@ -112,6 +112,7 @@ func managedKeys() []key {
 		annotation("rookery.io/resumes", "Pod"),
 		annotation("rookery.io/image-digests", "Pod"),
 		annotation("rookery.io/definition-serial", "CustomResourceDefinition"),
+		annotation("rookery.io/drain", "Node"),
 		annotation("rookery.io/fenced", "Node"),
 		annotation("rookery.io/lans", "Node"),
 		annotation("rookery.io/resources", "Node"),

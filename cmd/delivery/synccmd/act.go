@@ -100,7 +100,7 @@ next one is.
 			return err
 		}
 		describeUndo(c, u)
-		pruned := source.Spec.Prune == delivery.PruneAll && source.Status.Update == nil && !u.DataOnly
+		pruned := u.BringsEmptyClaims(source)
 		if pruned {
 			say(c, "A claim that the update has pruned comes back EMPTY. To prevent that, first hold the source and "+
 				"restore the claim: see `rookery volumes kept`.")

@@ -1,0 +1,118 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/informers"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/rundigitalplatform/rookery/drain"
+)
+
+func drainedNodesOf(f informers.SharedInformerFactory) cache.SharedIndexInformer {
+	return f.Core().V1().Nodes().Informer()
+}
+
+func hasDrain(obj any) bool {
+	node, ok := obj.(*corev1.Node)
+	return ok && metav1.HasAnnotation(node.ObjectMeta, drain.Annotation)
+}
+
+// runDrains evicts the pods that a [drain.Request] names. What is refused is tried again at each tick, as by kubectl.
+func runDrains(ctx context.Context, e *env) error {
+	client, err := e.adminClient()
+	if err != nil {
+		return err
+	}
+	w, nodes, pods := newWaker(), drainedNodesOf(e), allPodsOf(e)
+	if _, err := nodes.AddEventHandler(cache.FilteringResourceEventHandler{FilterFunc: hasDrain, Handler: w.handler()}); err != nil {
+		return fmt.Errorf("watch for changes: %w", err)
+	}
+	if err := e.synced(ctx, nodes, pods); err != nil {
+		return err
+	}
+	e.loop(ctx, w, nil, tick, func(ctx context.Context) (failures error) {
+		for _, node := range cached[corev1.Node](nodes) {
+			if !hasDrain(node) {
+				continue
+			}
+			there, err := podsOn(pods.GetIndexer(), node.Name)
+			if err == nil {
+				err = drainNode(ctx, client, node, there)
+			}
+			failures = errors.Join(failures, err)
+		}
+		return failures
+	})
+	return nil
+}
+
+// drainNode evicts what is left of a node's request, and writes the Node only if there is news. It removes the request
+// from a node that was uncordoned, so that the next cordon is no drain.
+func drainNode(ctx context.Context, client kubernetes.Interface, node *corev1.Node, pods []*corev1.Pod) error {
+	request, err := drain.RequestOf(node)
+	if err != nil {
+		return err
+	}
+	var value any // nil takes it away
+	if request != nil {
+		refused := evictAll(ctx, client, pods, request.Pods)
+		if request.Accepted && maps.Equal(refused, request.Refused) {
+			return nil
+		}
+		request.Accepted, request.Refused = true, refused
+		value = request.String()
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
+		"resourceVersion": node.ResourceVersion, "annotations": map[string]any{drain.Annotation: value},
+	}})
+	if err == nil {
+		_, err = client.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	}
+	if err != nil && !stale(err) {
+		return fmt.Errorf("record the drain of %s: %w", node.Name, err)
+	}
+	return nil
+}
+
+// evictAll evicts those of the pods that are wanted, and returns the reasons of the refusals.
+func evictAll(ctx context.Context, client kubernetes.Interface, pods []*corev1.Pod, wanted []types.UID) map[types.UID]string {
+	refused := map[types.UID]string{}
+	for _, pod := range pods {
+		if pod.DeletionTimestamp != nil || !slices.Contains(wanted, pod.UID) {
+			continue
+		}
+		// No retries: the client would wait out each refusal's Retry-After, and the other pods with it.
+		err := client.CoreV1().RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).
+			SubResource("eviction").MaxRetries(0).Body(&policyv1.Eviction{
+			ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
+			DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}},
+		}).Do(ctx).Error()
+		if err != nil && !stale(err) {
+			refused[pod.UID] = refusalOf(err)
+		}
+	}
+	return refused
+}
+
+// refusalOf is the reason of a refused eviction, short enough for an annotation to have one for each pod of a node.
+func refusalOf(err error) string {
+	const longest = 300
+	text := err.Error()
+	if cause, ok := apierrors.StatusCause(err, policyv1.DisruptionBudgetCause); ok {
+		text = cause.Message
+	}
+	return strings.ToValidUTF8(text[:min(len(text), longest)], "")
+}

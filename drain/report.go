@@ -1,0 +1,182 @@
+package drain
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/placement"
+)
+
+// Phase is how far the drain of a node is.
+type Phase string
+
+// The phases.
+const (
+	Planned  Phase = "planned" // nobody has asked for it
+	Asked    Phase = "asked"   // no leader has taken it up yet
+	Draining Phase = "draining"
+	Blocked  Phase = "blocked" // nothing more leaves until somebody acts
+	Drained  Phase = "drained"
+)
+
+// Report says what is on a node, and what a drain does or would do to it.
+type Report struct {
+	Phase Phase       `json:"phase"`
+	Since metav1.Time `json:"since,omitzero"`
+	// Gone counts the pods of the request that have left.
+	Gone     int      `json:"gone"`
+	Pods     []Pod    `json:"pods"`
+	Volumes  []Volume `json:"volumes"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Pod is one that is still on the node.
+type Pod struct {
+	Namespace   string    `json:"namespace"`
+	Name        string    `json:"name"`
+	UID         types.UID `json:"uid"`
+	Outlook     Outlook   `json:"outlook"`
+	Terminating bool      `json:"terminating,omitempty"`
+	// Why it stays or is stuck, or what may keep it or its successor waiting.
+	Why string `json:"why,omitempty"`
+	// Loses is what its eviction destroys: that for which kubectl wants --force or --delete-emptydir-data.
+	Loses string `json:"loses,omitempty"`
+}
+
+// Look reports on the drain of a node, or on what one would do if request is nil. state has the pods of all nodes.
+func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDisruptionBudget) (Report, error) {
+	scope := Scope{Nodes: []string{node.Name}, Pods: labels.Everything(), DryRun: request == nil}
+	warnings, err := scope.BlockingBudgets(state, budgets)
+	if err != nil {
+		return Report{}, err
+	}
+	r := Report{Phase: Planned, Pods: []Pod{}, Warnings: warnings}
+	var site *placement.Site
+	if request == nil {
+		site = placement.NewSite(pointers(state.Nodes), pointers(state.Pods)).Without(node.Name)
+	} else {
+		r.Since, r.Gone = request.Since, len(request.Pods)
+	}
+	for _, pod := range pointers(state.Pods) {
+		if pod.Spec.NodeName != node.Name {
+			continue
+		}
+		p := describe(pod)
+		switch {
+		case p.Outlook == Stays:
+		case request == nil:
+			p.Why = foresee(pod, site, budgets)
+		case slices.Contains(request.Pods, pod.UID):
+			r.Gone--
+			p.Why = hindrance(pod, node, request)
+		case !p.Terminating:
+			p.Outlook, p.Why = Stuck, "it came after the drain had begun: drain again"
+		}
+		r.Pods = append(r.Pods, p)
+	}
+	slices.SortFunc(r.Pods, func(a, b Pod) int {
+		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+	})
+	if request != nil { // a volume is not stuck with a pod whose eviction is still to come
+		state.Pods = slices.DeleteFunc(slices.Clone(state.Pods), func(p v1.Pod) bool { return slices.Contains(request.Pods, p.UID) })
+	}
+	r.Volumes = append([]Volume{}, scope.Remaining(state)...)
+	if request != nil {
+		r.Phase = r.phase(request.Accepted)
+	}
+	return r, nil
+}
+
+func (r Report) phase(accepted bool) Phase {
+	outlooks := map[Outlook]bool{}
+	for _, p := range r.Pods {
+		outlooks[p.Outlook] = true
+	}
+	if outlooks[Leaves] && !accepted {
+		return Asked
+	}
+	for _, v := range r.Volumes {
+		outlooks[v.Outlook] = true
+	}
+	switch {
+	case outlooks[Leaves]:
+		return Draining
+	case outlooks[Stuck]:
+		return Blocked
+	}
+	return Drained
+}
+
+// describe has the rules of `kubectl drain --ignore-daemonsets`.
+func describe(pod *v1.Pod) Pod {
+	p := Pod{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, Outlook: Leaves, Terminating: pod.DeletionTimestamp != nil}
+	owner := metav1.GetControllerOf(pod)
+	scratch := slices.IndexFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return v.EmptyDir != nil })
+	switch {
+	case metav1.HasAnnotation(pod.ObjectMeta, v1.MirrorPodAnnotationKey):
+		p.Outlook, p.Why = Stays, "it is a mirror pod"
+	case ending(pod):
+	case owner != nil && owner.Kind == "DaemonSet":
+		p.Outlook, p.Why = Stays, "its DaemonSet has a pod on each machine"
+	case owner == nil:
+		p.Loses = "it has no controller, so nothing starts it again"
+	case scratch >= 0:
+		p.Loses = fmt.Sprintf("the files of its emptyDir volume %s are deleted", pod.Spec.Volumes[scratch].Name)
+	}
+	return p
+}
+
+func ending(pod *v1.Pod) bool {
+	return pod.DeletionTimestamp != nil || pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
+}
+
+// foresee says what would keep a pod or its successor waiting. It puts the successor into site, where it takes room.
+func foresee(pod *v1.Pod, site *placement.Site, budgets []policyv1.PodDisruptionBudget) string {
+	if ending(pod) {
+		return ""
+	}
+	held := holdingBudget(pod, budgets)
+	if metav1.GetControllerOf(pod) == nil {
+		return held
+	}
+	var refusals []string
+	for _, name := range site.Nodes() {
+		if name == pod.Spec.NodeName {
+			continue
+		}
+		err := site.Fits(pod, name)
+		if err == nil {
+			site.Move(pod, name)
+			return held
+		}
+		refusals = append(refusals, name+" "+err.Error())
+	}
+	why := cmp.Or(strings.Join(refusals, "; "), "there is no other machine")
+	return cmp.Or(held, "its successor will wait, with nowhere to run: "+why)
+}
+
+// hindrance says what keeps a pod of the request on the node; "": nothing is known to.
+func hindrance(pod *v1.Pod, node *v1.Node, request *Request) string {
+	switch {
+	case pod.DeletionTimestamp == nil:
+		return request.Refused[pod.UID]
+	case !isReady(*node):
+		return node.Name + " is not Ready, so it cannot say that the pod has ended"
+	}
+	return ""
+}
+
+func pointers[T any](items []T) (all []*T) {
+	for i := range items {
+		all = append(all, &items[i])
+	}
+	return all
+}

@@ -1,0 +1,93 @@
+package maintenance
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+)
+
+func showDrain(r *http.Request, client kubernetes.Interface) (any, error) {
+	return report(r.Context(), client, r.PathValue("name"), r.URL.Query().Has("plan"))
+}
+
+// report is on the node's drain; on a new one if it has none, or if anew is set.
+func report(ctx context.Context, client kubernetes.Interface, name string, anew bool) (_ drain.Report, err error) {
+	core, all := client.CoreV1(), metav1.ListOptions{}
+	node, err := core.Nodes().Get(ctx, name, metav1.GetOptions{})
+	var request *drain.Request
+	if err == nil && !anew {
+		request, err = drain.RequestOf(node)
+	}
+	if err != nil {
+		return drain.Report{}, err
+	}
+	wanted := all
+	if request != nil { // only a plan asks what runs elsewhere
+		wanted.FieldSelector = "spec.nodeName=" + node.Name
+	}
+	nodes, err1 := core.Nodes().List(ctx, all)
+	pods, err2 := core.Pods(metav1.NamespaceAll).List(ctx, wanted)
+	volumes, err3 := core.PersistentVolumes().List(ctx, all)
+	budgets, err4 := client.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, all)
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+		return drain.Report{}, fmt.Errorf("read what is on %s: %w", name, err)
+	}
+	return drain.Look(node, request, drain.State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}, budgets.Items)
+}
+
+// beginDrain cordons the node and leaves the request in one write, so that no fault leaves one without the other.
+func (m *Routes) beginDrain(r *http.Request, client kubernetes.Interface) (any, error) {
+	var body struct {
+		// Lose are the pods of which the user knows what their eviction destroys.
+		Lose []types.UID `json:"lose"`
+	}
+	if err := caller.Read(r, &body); err != nil {
+		return nil, err
+	}
+	ctx, name := r.Context(), r.PathValue("name")
+	plan, err := report(ctx, client, name, true)
+	if err != nil {
+		return nil, err
+	}
+	request, allowed := drain.Request{Since: metav1.Now(), Pods: []types.UID{}}, map[string]bool{}
+	for _, pod := range plan.Pods {
+		if pod.Outlook == drain.Stays {
+			continue
+		}
+		if pod.Loses != "" && !slices.Contains(body.Lose, pod.UID) {
+			return nil, caller.Errorf(http.StatusConflict, "%s is not drained, because nobody has agreed to lose pod %s/%s "+
+				"(%s): look at the plan again", name, pod.Namespace, pod.Name, pod.Loses)
+		}
+		if !allowed[pod.Namespace] { // the leader evicts, with rights of its own
+			err := m.as.Allowed(r, authorizationv1.ResourceAttributes{
+				Verb: "create", Resource: "pods", Subresource: "eviction", Namespace: pod.Namespace,
+			})
+			if err != nil {
+				return nil, err
+			}
+		}
+		allowed[pod.Namespace], request.Pods = true, append(request.Pods, pod.UID)
+	}
+	patch, err := json.Marshal(map[string]any{
+		"metadata": map[string]any{"annotations": map[string]string{drain.Annotation: request.String()}},
+		"spec":     map[string]any{"unschedulable": true},
+	})
+	if err == nil {
+		_, err = client.CoreV1().Nodes().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cordon %s: %w", name, err)
+	}
+	return struct{}{}, nil
+}
