@@ -45,16 +45,27 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test system-test soak kills check bench fuzz packages clean
+.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test system-test soak kills check bench fuzz packages npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
-SOURCES := go.mod go.sum $(shell find . -path ./bin -prune -o -name '*.go' -not -name '*_test.go' -not -path './internal_seed/*' -print) $(shell find apiserver -name '*.gz' 2>/dev/null)
+SOURCES := go.mod go.sum $(shell find . -path ./bin -prune -o -name node_modules -prune -o -name '*.go' -not -name '*_test.go' -not -path './internal_seed/*' -print) $(shell find apiserver -name '*.gz' 2>/dev/null)
 PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard,cmd/rookery/$p/$p.zst)
 
-bin/rookery: $(SOURCES) delivery/sources.yaml checkpoint/definition.yaml $(PACKED)
+bin/rookery: $(SOURCES) delivery/sources.yaml checkpoint/definition.yaml $(PACKED) console/dist/index.html.gz
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
+
+# The web console, from its TypeScript and the vendored libraries. This needs no Node.js.
+console/dist/index.html.gz: $(shell find console/src console/internal third_party/npm) console/tsconfig.json
+	$(GO) generate ./console
+
+# Vendors the console's libraries anew: after a change of console/package.json, or of what console/src imports from them.
+npm: console/node_modules/.package-lock.json
+	cd console && $(GO) run ./internal/bundle -vendor
+
+console/node_modules/.package-lock.json: console/package-lock.json
+	cd console && npm ci --ignore-scripts
 
 # kubectl is compiled apart, so that the daemon has none of its memory.
 cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/kubectl/*.go cmd/kubectl/*/*.go cmd/rookery/cli/*.go compose/*.go compose/*/*.go podoptions/*.go published/*.go peer/admin/*.go rollout/*.go volume/*.go volume/transfer/*.go))
@@ -272,4 +283,4 @@ bin/nfpm:
 	GOBIN=$(CURDIR)/bin go install $(NFPM)
 
 clean:
-	rm -rf bin $(PACKED)
+	rm -rf bin $(PACKED) console/dist/*.gz console/node_modules

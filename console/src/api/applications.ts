@@ -1,0 +1,28 @@
+import { useMemo } from "preact/hooks";
+import { applications, type Application } from "../model/applications";
+import * as kinds from "./kinds";
+import { settled, type Live } from "./live";
+import { useList } from "./watch";
+
+/** The applications of a namespace, or of all, by namespace and name. A kind that the user may not list is left out. */
+export function useApplications(namespace: string | null): Live<Application[]> {
+  const lists = [
+    useList(kinds.pods, namespace), useList(kinds.deployments, namespace), useList(kinds.replicaSets, namespace),
+    useList(kinds.statefulSets, namespace), useList(kinds.daemonSets, namespace), useList(kinds.cronJobs, namespace),
+    useList(kinds.jobs, namespace), useList(kinds.services, namespace), useList(kinds.ingresses, namespace),
+    useList(kinds.httpRoutes, namespace),
+  ] as const;
+  return useMemo(() => {
+    const failure = lists.map((list) => list.failure).find((f) => f && f.code !== 403 && f.code !== 404);
+    if (!lists.every(settled)) return { failure };
+    if (lists.every((list) => !list.value)) return { failure: failure ?? lists[0].failure };
+    const [pods, deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs, services, ingresses, routes] = lists;
+    const workloads = [pods, deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs];
+    const value = applications({
+      workloads: workloads.flatMap<Application["object"]>((list) => list.value ?? []),
+      services: services.value ?? [], ingresses: ingresses.value ?? [], routes: routes.value ?? [], host: location.hostname,
+    });
+    return { value, failure };
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- these are the lists
+  }, lists);
+}

@@ -1,0 +1,68 @@
+// Values that follow the cluster while a component shows them. Components that want the same value share its requests.
+
+import { effect, signal, type Signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
+import type { Failure } from "./client";
+import { token } from "./token";
+
+/** `value` is undefined until it was first read, and stays as it last was while there is a `failure`. */
+export interface Live<T> {
+  value?: T;
+  failure?: Failure;
+}
+
+/** Keeps `state` current until `stop` aborts. */
+export type Follower<T> = (state: Signal<Live<T>>, stop: AbortSignal) => Promise<void>;
+
+interface Entry {
+  state: Signal<Live<unknown>>;
+  users: number;
+  running?: AbortController;
+  idle?: ReturnType<typeof setTimeout>;
+}
+
+/** How long a value is followed after its last user has gone, so that going back to a page shows it at once. */
+const linger = 20_000;
+
+const entries = new Map<string, Entry>();
+
+// Nothing that one user has read is shown to the next.
+effect(() => {
+  void token.value;
+  for (const entry of entries.values()) entry.running?.abort();
+  entries.clear();
+});
+
+function entryOf(key: string): Entry {
+  const entry = entries.get(key) ?? { state: signal({}), users: 0 };
+  entries.set(key, entry);
+  return entry;
+}
+
+const nothing = {};
+
+/** The value with that key. `follow` must depend on the key alone. A null key asks for nothing. */
+export function useLive<T>(key: string | null, follow: Follower<T>): Live<T> {
+  const entry = key === null ? null : entryOf(key);
+  useEffect(() => {
+    if (!entry || key === null) return;
+    clearTimeout(entry.idle);
+    entry.users++;
+    if (!entry.running) {
+      entry.running = new AbortController();
+      void follow(entry.state as Signal<Live<T>>, entry.running.signal);
+    }
+    return () => {
+      if (--entry.users > 0) return;
+      entry.idle = setTimeout(() => {
+        entry.running?.abort();
+        if (entries.get(key) === entry) entries.delete(key);
+      }, linger);
+    };
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- the entry stands for key and follow
+  }, [entry]);
+  return (entry?.state.value ?? nothing) as Live<T>;
+}
+
+/** Whether a value has been read, or has failed to be. */
+export const settled = (live: Live<unknown>) => live.value !== undefined || live.failure !== undefined;

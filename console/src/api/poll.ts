@@ -1,0 +1,44 @@
+// Follows what cannot be watched, such as the routes of /rookery/v1, by asking again.
+
+import { failureOf, read, type Options } from "./client";
+import { useLive, type Live } from "./live";
+
+const wakeUp = new EventTarget();
+
+/** Has all polls ask now. Buttons and dialogs call it after each action. */
+export function refresh(): void {
+  wakeUp.dispatchEvent(new Event("refresh"));
+}
+
+/** The JSON at a path, read every so many seconds while the tab is visible. A null path asks for nothing. */
+export function usePoll<T>(path: string | null, seconds = 5, options: Pick<Options, "method" | "body" | "accept"> = {}) {
+  const key = path === null ? null : `poll ${path} ${JSON.stringify(options)}`;
+  return useLive<T>(key, async (state, signal) => {
+    while (!signal.aborted) {
+      const asked = next(signal); // from now on, so that a refresh during the request counts
+      state.value = await read<T>(path ?? "", { ...options, signal }).then(
+        (value): Live<T> => ({ value }),
+        (thrown: unknown) => ({ value: state.peek().value, failure: failureOf(thrown) }),
+      );
+      await asked.after(state.peek().failure?.code === 0 ? Math.min(seconds, 3) : seconds);
+    }
+  });
+}
+
+/** The wait for the next request: it ends with a refresh, when the tab is shown again, or after so many seconds. */
+function next(stop: AbortSignal) {
+  const over = new AbortController();
+  const end = () => { over.abort(); };
+  const endIfShown = () => { if (!document.hidden) end(); };
+  const ended = new Promise((resolve) => { over.signal.addEventListener("abort", resolve); });
+  stop.addEventListener("abort", end, { signal: over.signal });
+  wakeUp.addEventListener("refresh", end, { signal: over.signal });
+  document.addEventListener("visibilitychange", endIfShown, { signal: over.signal });
+  return {
+    async after(seconds: number) {
+      const timer = setTimeout(endIfShown, seconds * 1000);
+      await ended;
+      clearTimeout(timer);
+    },
+  };
+}

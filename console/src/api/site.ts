@@ -1,0 +1,148 @@
+// What only Rookery knows, from /rookery/v1. The types follow those of package peer/admin.
+// An administrator may ask for all namespaces at once; others get that of one namespace.
+
+import { url } from "./client";
+import type { Live } from "./live";
+import { usePoll } from "./poll";
+import { user } from "./session";
+
+export type Severity = "critical" | "warning" | "remark";
+
+/** `kind` is one of Kubernetes, or "Peer". */
+export interface Reference {
+  kind: string;
+  namespace?: string;
+  name: string;
+}
+
+export interface Problem {
+  id?: string;
+  what: string;
+  do: string;
+  /** Absent: a warning. */
+  severity?: Severity;
+  since?: string;
+  ended?: string;
+  pending?: boolean;
+  object?: Reference;
+  cure?: { action: string; label: string; object?: Reference };
+}
+
+export interface Problems {
+  problems?: Problem[];
+  remarks?: Problem[];
+}
+
+export interface Peer {
+  name: string;
+  address: string;
+  state: "alive" | "suspect" | "dead" | "left" | "joining";
+  role: "leader" | "voter" | "replica" | "-";
+  /** In nanoseconds. */
+  roundTrip: number;
+  version: string;
+  joined: string;
+  self?: boolean;
+  witness?: boolean;
+  hidden?: boolean;
+  diskFull?: boolean;
+  outdated?: boolean;
+}
+
+export interface Survival {
+  survives: boolean;
+  summary: string;
+  risks?: { peer?: string; what: string; object?: Reference }[];
+}
+
+export interface Status extends Problems {
+  peer: string;
+  version: string;
+  quorum: boolean;
+  leader?: string;
+  peers: Peer[];
+  pods: { total: number; ready: number; byPeer?: Record<string, number> };
+  network: string;
+  engine: string;
+  survival?: Survival;
+}
+
+export interface Metric {
+  now: number | null;
+  mean: number;
+  peak: number;
+  capacity?: number;
+  /** Oldest first; null: not measured. */
+  values: (number | null)[];
+}
+
+export interface Series extends Reference {
+  cpu?: Metric;
+  memory?: Metric;
+  disk?: Metric;
+}
+
+export interface Usage {
+  end: string;
+  stepSeconds: number;
+  nodes: Series[] | null;
+  workloads: Series[] | null;
+  volumes: Series[] | null;
+  missing?: { peer: string; why: string }[];
+}
+
+export interface Copy {
+  peer: string;
+  /** When the copy was all that there was; absent: there is none yet. */
+  at?: string;
+  unknown?: string;
+  outdated?: boolean;
+}
+
+export interface Volume {
+  name: string;
+  /** NAMESPACE/NAME */
+  claim?: string;
+  kind: "local" | "replicated";
+  bytes: number;
+  used?: number;
+  peer: string;
+  copies?: Copy[];
+  waits?: string;
+  importing?: boolean;
+}
+
+/** A route's path for an administrator, or else that for the namespace; null if the user has neither. */
+function routeOf(route: string, namespace: string): string | null {
+  if (user.value?.admin) return `/rookery/v1/${route}`;
+  return namespace ? url`/rookery/v1/namespaces/${namespace}/` + route : null;
+}
+
+/** What `rookery status` shows. Only an administrator gets a value. */
+export const useStatus = () => usePoll<Status>(user.value?.admin ? "/rookery/v1/status" : null);
+
+/** Problems and remarks, the gravest first: the site's for an administrator, else the namespace's. */
+export function useProblems(namespace: string): Live<Problems> {
+  return usePoll<Problems>(routeOf(user.value?.admin ? "status" : "problems", namespace));
+}
+
+/** The problems of the last six weeks, the oldest first. */
+export const useProblemHistory = (namespace: string) => usePoll<Problem[] | null>(routeOf("problems/history", namespace), 30);
+
+/** An administrator gets those of all namespaces. */
+export const useVolumes = (namespace: string) => usePoll<Volume[] | null>(routeOf("volumes", namespace));
+
+export interface UsageQuery {
+  of: "nodes" | "workloads" | "volumes";
+  name?: string;
+  /** Go durations: "24h", "5m". */
+  since?: string;
+  step?: string;
+}
+
+/** The history of use, which is sampled once a minute. */
+export function useUsage(namespace: string, query: UsageQuery): Live<Usage> {
+  const within = user.value?.admin && namespace ? { namespace } : undefined;
+  const open = query.of !== "nodes" || user.value?.admin;
+  return usePoll<Usage>(open ? routeOf(`usage?${String(new URLSearchParams({ ...query, ...within }))}`, namespace) : null, 30);
+}

@@ -1,0 +1,4 @@
+/** The search over everything. */
+export function Search() {
+  return null;
+}

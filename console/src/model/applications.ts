@@ -1,0 +1,126 @@
+// Puts objects together to what people call an application: a workload with its pods, addresses and claims.
+
+import type { PodTemplateSpec } from "kubernetes-types/core/v1";
+import type * as api from "../api/kinds";
+import { addressBook, type Address, type Ways } from "./addresses";
+import { byText, groupBy } from "./format";
+import { condition, isFinished, isReady, podState, type State } from "./pods";
+
+export type Workload = api.Deployment | api.StatefulSet | api.DaemonSet | api.ReplicaSet | api.CronJob | api.Job | api.Pod;
+
+export interface Application {
+  kind: keyof typeof api.workloads;
+  namespace: string;
+  name: string;
+  object: Workload;
+  template: PodTemplateSpec;
+  /** The ReplicaSets of a Deployment, or the Jobs of a CronJob. */
+  children: Workload[];
+  pods: api.Pod[];
+  ready: number;
+  wanted: number;
+  state: State;
+  images: string[];
+  services: api.Service[];
+  addresses: Address[];
+  /** The names of its claims. */
+  claims: string[];
+}
+
+const controllerOf = (object: api.Stored) => object.metadata.ownerReferences?.find((owner) => owner.controller)?.uid;
+
+/** A workload is an application unless another workload controls it. What an operator has made is one. */
+export function applications({ workloads, ...ways }: Ways & { workloads: Workload[] }): Application[] {
+  const owned = groupBy(workloads, controllerOf);
+  const known = new Set<string | undefined>(workloads.map((w) => w.metadata.uid));
+  const lookUp = addressBook(ways);
+  const all = workloads.filter((w) => !known.has(controllerOf(w))).map((object): Application => {
+    const { name, namespace = "", uid } = object.metadata;
+    const children = (owned.get(uid) ?? []).filter((w) => w.kind !== "Pod");
+    const family = [object, ...[object, ...children].flatMap((w) => owned.get(w.metadata.uid) ?? [])];
+    const pods = family.filter((w): w is api.Pod => w.kind === "Pod").sort((a, b) => byText(a.metadata.name, b.metadata.name));
+    const template = templateOf(object);
+    const volumes = [template, ...pods].flatMap((t) => t.spec?.volumes ?? []);
+    const [ready, wanted] = numbers(object);
+    return {
+      kind: object.kind ?? "Pod", namespace, name, object, template, children, pods, ready, wanted,
+      state: stateOf(object, pods, children),
+      images: [...new Set(template.spec?.containers.flatMap((c) => c.image ?? []))],
+      claims: [...new Set(volumes.flatMap((v) => v.persistentVolumeClaim?.claimName ?? []))],
+      ...lookUp(namespace, template.metadata?.labels ?? {}),
+    };
+  });
+  return all.sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
+}
+
+/** The pod that a workload makes. A pod is its own. */
+export function templateOf(object: Workload): PodTemplateSpec {
+  switch (object.kind) {
+    case "CronJob": return object.spec?.jobTemplate.spec?.template ?? {};
+    case "Deployment": case "StatefulSet": case "DaemonSet": case "ReplicaSet": case "Job": return object.spec?.template ?? {};
+    default: return object as api.Pod;
+  }
+}
+
+function numbers(object: Workload): [ready: number, wanted: number] {
+  switch (object.kind) {
+    case "Deployment": case "StatefulSet": case "ReplicaSet": return [object.status?.readyReplicas ?? 0, object.spec?.replicas ?? 1];
+    case "DaemonSet": return [object.status?.numberReady ?? 0, object.status?.desiredNumberScheduled ?? 0];
+    case "Job": return [object.status?.succeeded ?? 0, object.spec?.completions ?? 1];
+    case "CronJob": return [object.status?.active?.length ?? 0, object.status?.active?.length ?? 0];
+    default: return [isReady(object as api.Pod) ? 1 : 0, 1];
+  }
+}
+
+function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State {
+  if (object.metadata.deletionTimestamp) return { text: "Deleting", tone: "busy" };
+  const broken = pods.filter((pod) => !isFinished(pod)).map(podState).find((state) => state.tone === "bad");
+  switch (object.kind) {
+    case "Pod": return podState(object);
+    case "Job": return broken ?? jobState(object);
+    case "CronJob": return broken ?? scheduleState(object, children as api.Job[]);
+  }
+  const [ready, wanted] = numbers(object);
+  if (broken) return { ...broken, tone: ready > 0 ? "warn" : "bad" };
+  const refused = object.kind === "Deployment" && condition(object, "ReplicaFailure");
+  if (refused && refused.status === "True") return { text: "Pods refused", tone: ready > 0 ? "warn" : "bad", detail: refused.message };
+  if (wanted === 0) return { text: "Stopped", tone: "idle" };
+  const update = updateState(object);
+  if (update) return update;
+  if (ready >= wanted) return { text: "Running", tone: "good" };
+  return pods.some((pod) => podState(pod).tone === "warn") ? { text: "Not ready", tone: "warn" } : { text: "Starting", tone: "busy" };
+}
+
+function updateState(object: Workload): State | undefined {
+  const updating: State = { text: "Updating", tone: "busy" };
+  switch (object.kind) {
+    case "Deployment": {
+      const progress = condition(object, "Progressing");
+      if (object.spec?.paused) return { text: "Paused", tone: "warn" };
+      if (progress?.status === "False") return { text: "Update failed", tone: "warn", detail: progress.message };
+      const { replicas = 0, updatedReplicas = 0 } = object.status ?? {};
+      return updatedReplicas < replicas ? { ...updating, detail: progress?.message } : undefined;
+    }
+    case "StatefulSet": return (object.status?.updatedReplicas ?? 0) < (object.status?.replicas ?? 0) ? updating : undefined;
+    case "DaemonSet": {
+      const { updatedNumberScheduled = 0, currentNumberScheduled = 0 } = object.status ?? {};
+      return updatedNumberScheduled < currentNumberScheduled ? updating : undefined;
+    }
+    default: return undefined;
+  }
+}
+
+export function jobState(job: api.Job): State {
+  const failed = condition(job, "Failed");
+  if (failed?.status === "True") return { text: "Failed", tone: "bad", detail: failed.message };
+  if (condition(job, "Complete")?.status === "True") return { text: "Completed", tone: "idle" };
+  return job.spec?.suspend ? { text: "Suspended", tone: "idle" } : { text: "Running", tone: "busy" };
+}
+
+function scheduleState(cronJob: api.CronJob, runs: api.Job[]): State {
+  const last = runs.toSorted((a, b) => byText(b.metadata.creationTimestamp, a.metadata.creationTimestamp))[0];
+  const state = last && jobState(last);
+  if (state?.tone === "busy") return state;
+  if (cronJob.spec?.suspend) return { text: "Suspended", tone: "idle" };
+  return state?.tone === "bad" ? { ...state, text: "Last run failed" } : { text: "Scheduled", tone: "good" };
+}

@@ -1,0 +1,44 @@
+// How a pod is.
+
+import type { Pod } from "../api/kinds";
+
+/** The colour of a state: it works, it is on its way, it needs a look, it is broken, or it rests. */
+export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
+
+export interface State {
+  text: string;
+  tone: Tone;
+  /** More about it, if the API says more. */
+  detail?: string;
+}
+
+/** The condition of a type, of any object. */
+export const condition = <C extends { type: string }>(object: { status?: { conditions?: C[] } }, type: string) =>
+  object.status?.conditions?.find((c) => c.type === type);
+
+export const isReady = (pod: Pod) => condition(pod, "Ready")?.status === "True";
+
+export const isFinished = (pod: Pod) => pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
+
+const containersOf = (pod: Pod) => [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
+
+export const restarts = (pod: Pod) => containersOf(pod).reduce((n, c) => n + c.restartCount, 0);
+
+/** A pod's state, in kubectl's words where it has some. */
+export function podState(pod: Pod): State {
+  const { phase = "Pending", reason, message } = pod.status ?? {};
+  if (pod.metadata.deletionTimestamp) return { text: "Terminating", tone: "busy" };
+  if (phase === "Succeeded") return { text: "Completed", tone: "idle" };
+  if (reason) return { text: reason, tone: "bad", detail: message };
+  for (const { state } of containersOf(pod)) {
+    const why = state?.waiting ?? (state?.terminated?.exitCode ? state.terminated : undefined);
+    if (why?.reason && !["ContainerCreating", "PodInitializing"].includes(why.reason)) {
+      return { text: why.reason, tone: "bad", detail: why.message };
+    }
+  }
+  if (phase === "Failed") return { text: phase, tone: "bad", detail: message };
+  if (isReady(pod)) return { text: "Running", tone: "good" };
+  const scheduled = condition(pod, "PodScheduled");
+  if (scheduled?.reason === "Unschedulable") return { text: scheduled.reason, tone: "bad", detail: scheduled.message };
+  return phase === "Running" ? { text: "Not ready", tone: "warn" } : { text: pod.spec?.nodeName ? "Starting" : phase, tone: "busy" };
+}

@@ -1,0 +1,5 @@
+import { PageHeader } from "../../ui/page";
+
+export function Deploy() {
+  return <PageHeader title="Deploy" />;
+}

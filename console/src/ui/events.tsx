@@ -1,0 +1,29 @@
+import { History } from "lucide-preact";
+import * as kinds from "../api/kinds";
+import { useList } from "../api/watch";
+import { byText } from "../model/format";
+import { Ago, StateMark } from "./marks";
+import { Await, Empty } from "./notes";
+import { Table } from "./table";
+
+const timeOf = (event: kinds.Event) =>
+  event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
+
+/** The events of a namespace that are about chosen objects, the newest first. For a flush Card. */
+export function Events({ namespace, about }: { namespace: string; about: (object: kinds.Event["involvedObject"]) => boolean }) {
+  return (
+    <Await live={useList(kinds.events, namespace)}>
+      {(all) => (
+        <Table label="Events" rowKey={(event) => event.metadata.uid}
+          rows={all.filter((event) => about(event.involvedObject)).sort((a, b) => byText(timeOf(b), timeOf(a)))}
+          empty={<Empty icon={History} title="No recent events">Events are kept for an hour.</Empty>}
+          columns={[
+            { title: "Reason", cell: (e) => <StateMark state={{ text: e.reason ?? "", tone: e.type === "Warning" ? "warn" : "idle" }} /> },
+            { title: "Message", cell: (e) => <>{e.message}{(e.count ?? 1) > 1 && <span class="soft number"> × {e.count}</span>}</> },
+            { title: "Object", minor: true, cell: ({ involvedObject: o }) => <span class="soft">{o.kind} {o.name}</span> },
+            { title: "When", numeric: true, cell: (e) => <Ago time={timeOf(e)} /> },
+          ]} />
+      )}
+    </Await>
+  );
+}

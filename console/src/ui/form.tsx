@@ -1,0 +1,105 @@
+import type { ComponentChildren, InputHTMLAttributes } from "preact";
+import { useId, useState } from "preact/hooks";
+import { useAction, type Action } from "./action";
+import { Submitting } from "./button";
+import { Note } from "./notes";
+import "./form.css";
+
+/** A column of fields. What `onSubmit` throws is shown between them and the `buttons`. */
+export function Form({ onSubmit, buttons, children }: { onSubmit: Action; buttons?: ComponentChildren; children?: ComponentChildren }) {
+  const [failure, setFailure] = useState("");
+  const [busy, run] = useAction(setFailure);
+  const submit = (event: Event) => {
+    event.preventDefault();
+    event.stopPropagation(); // a dialog's form may be inside the page's
+    setFailure("");
+    run(onSubmit);
+  };
+  return (
+    <form class="stack" onSubmit={submit}>
+      <Submitting.Provider value={busy}>
+        {children}
+        {failure && <Note tone="bad">{failure}</Note>}
+        {buttons}
+      </Submitting.Provider>
+    </form>
+  );
+}
+
+interface Labelled {
+  label: ComponentChildren;
+  /** The label is for screen readers only, as in the rows of a list. */
+  bare?: boolean;
+  hint?: ComponentChildren;
+  /** What is wrong with the value. It takes the hint's place. */
+  error?: string | false;
+}
+
+interface Control {
+  id: string;
+  "aria-describedby"?: string;
+  "aria-invalid": boolean;
+}
+
+/** A label, a control that gets the attributes given to `children`, and a hint. */
+export function Field({ label, bare, hint, error, children }: Labelled & { children: (control: Control) => ComponentChildren }) {
+  const id = useId();
+  const said = error ? <span class="bad toned">{error}</span> : hint;
+  return (
+    <div class="field">
+      <label for={id} class={bare ? "hidden-text" : undefined}>{label}</label>
+      {children({ id, "aria-describedby": said ? `${id}-hint` : undefined, "aria-invalid": !!error })}
+      {said && <p id={`${id}-hint`} class="soft small">{said}</p>}
+    </div>
+  );
+}
+
+interface Valued<T> {
+  value: T;
+  onValue: (value: T) => void;
+}
+
+type Input = Pick<InputHTMLAttributes, "type" | "placeholder" | "required" | "disabled" | "min" | "max" | "pattern" | "list" | "inputMode">;
+
+export function TextField({ label, bare, hint, error, value, onValue, mono, ...input }: Labelled & Valued<string> & Input & { mono?: boolean }) {
+  return (
+    <Field {...{ label, bare, hint, error }}>
+      {(control) => (
+        <input {...control} {...input} class={mono ? "mono" : undefined} value={value} autocomplete="off" autocapitalize="off"
+          spellcheck={false} onInput={(event) => { onValue(event.currentTarget.value); }} />
+      )}
+    </Field>
+  );
+}
+
+/** `options` are values, or pairs of a value and its text. */
+export function SelectField<T extends string>(props: Labelled & Valued<T> & { options: readonly (T | readonly [T, string])[]; disabled?: boolean }) {
+  const { value, onValue, options, disabled, ...labelled } = props;
+  return (
+    <Field {...labelled}>
+      {(control) => (
+        <select {...control} value={value} disabled={disabled} onChange={(event) => { onValue(event.currentTarget.value as T); }}>
+          {options.map((o) => (typeof o === "string" ? [o, o] : o)).map(([v, text]) => <option key={v} value={v}>{text}</option>)}
+        </select>
+      )}
+    </Field>
+  );
+}
+
+export function CheckField({ label, hint, value, onValue, disabled }: Pick<Labelled, "label" | "hint"> & Valued<boolean> & { disabled?: boolean }) {
+  return (
+    <label class="check">
+      <input type="checkbox" checked={value} disabled={disabled} onChange={(event) => { onValue(event.currentTarget.checked); }} />
+      <span>{label}{hint && <span class="soft small">{hint}</span>}</span>
+    </label>
+  );
+}
+
+/** A few choices side by side, of which one is on. */
+export function Segments<T extends string>({ label, value, onValue, options }: Valued<T> & { label: string; options: readonly (readonly [T, string])[] }) {
+  return (
+    <div class="segments" role="group" aria-label={label}>
+      {options.map(([v, text]) => <button key={v} type="button" aria-pressed={v === value} onClick={() => { onValue(v); }}>{text}</button>)}
+    </div>
+  );
+}

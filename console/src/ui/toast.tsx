@@ -1,0 +1,38 @@
+import { signal } from "@preact/signals";
+import { CircleCheck, CircleX, TriangleAlert, X } from "lucide-preact";
+import "./overlays.css";
+
+interface Toast {
+  text: string;
+  tone: keyof typeof icons;
+}
+
+const icons = { good: CircleCheck, warn: TriangleAlert, bad: CircleX };
+const shown = signal<Toast[]>([]);
+
+function dismiss(gone: Toast) {
+  shown.value = shown.value.filter((t) => t !== gone);
+}
+
+/** Says what became of an action. Good news goes by itself; the rest stays until it is dismissed. */
+export function toast(text: string, tone: Toast["tone"] = "good"): void {
+  const added = { text, tone };
+  shown.value = [...shown.value.filter((t) => t.text !== text).slice(-3), added];
+  if (tone === "good") setTimeout(dismiss, 5000, added);
+}
+
+export function Toasts() {
+  return (
+    <div class="toasts" role="status">
+      {shown.value.map((t) => {
+        const Icon = icons[t.tone];
+        return (
+          <div key={t.text} class={`toast ${t.tone}`}>
+            <Icon size={18} aria-hidden /><p>{t.text}</p>
+            <button class="button quiet compact icon-only" aria-label="Dismiss" onClick={() => { dismiss(t); }}><X size={14} aria-hidden /></button>
+          </div>
+        );
+      })}
+    </div>
+  );
+}
