@@ -82,9 +82,9 @@ func (c *Client) Steps(ctx context.Context, cp *Checkpoint) (steps []Step, lacks
 	return steps, lacks
 }
 
-// UndoWithData has the leader take back the workloads and the volumes of a Checkpoint, and returns it when both are
-// back. An undo that is under way is waited for instead. If ctx ends, the leader goes on.
-func (c *Client) UndoWithData(ctx context.Context, ref Ref) (*Checkpoint, error) {
+// RequestUndo is the first half of [Client.UndoWithData]. It does not wait, and changes nothing unless the Checkpoint
+// is [Taken] and no undo is under way.
+func (c *Client) RequestUndo(ctx context.Context, ref Ref) error {
 	err := c.Change(ctx, ref, func(cp *Checkpoint) bool {
 		asks := cp.Status.Phase == Taken && !cp.Undoing() && cp.LeaderUndoes()
 		if asks {
@@ -93,7 +93,16 @@ func (c *Client) UndoWithData(ctx context.Context, ref Ref) (*Checkpoint, error)
 		return asks
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask for the undo of Checkpoint %s: %w", ref, err)
+		return fmt.Errorf("ask for the undo of Checkpoint %s: %w", ref, err)
+	}
+	return nil
+}
+
+// UndoWithData has the leader take back the workloads and the volumes of a Checkpoint, and returns it when both are
+// back. An undo that is under way is waited for instead. If ctx ends, the leader goes on.
+func (c *Client) UndoWithData(ctx context.Context, ref Ref) (*Checkpoint, error) {
+	if err := c.RequestUndo(ctx, ref); err != nil {
+		return nil, err
 	}
 	for {
 		cp, err := c.Get(ctx, ref)

@@ -1,24 +1,20 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	appsv1 "k8s.io/api/apps/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/cli-runtime/pkg/resource"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/polymorphichelpers"
 	"k8s.io/kubectl/pkg/scheme"
 	"k8s.io/kubectl/pkg/util/completion"
 
-	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
 
 const updateExamples = `
@@ -36,8 +32,8 @@ const updateExamples = `
 func knowUpdates(kubectl *cobra.Command, config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) {
 	parent := subcommand(kubectl, "rollout")
 	parent.RemoveCommand(subcommand(parent, "pause"), subcommand(parent, "resume"))
-	for _, v := range updateVerbs() {
-		parent.AddCommand(v.command(config, streams))
+	for _, v := range steer.Verbs() {
+		parent.AddCommand(verbCommand(v, config, streams))
 	}
 	parent.AddCommand(watchCommand(config, streams))
 	parent.Example += updateExamples
@@ -115,52 +111,4 @@ func (t *targets) find(f util.Factory, args []string) ([]*resource.Info, error) 
 	return f.NewBuilder().WithScheme(scheme.Scheme, scheme.Scheme.PrioritizedVersionsAllGroups()...).
 		NamespaceParam(namespace).DefaultNamespace().LabelSelectorParam(t.selector).FilenameParam(enforce, &t.files).
 		ResourceTypeOrNameArgs(true, withKind(args)...).ContinueOnError().Latest().Flatten().Do().Infos()
-}
-
-// update is a Deployment with the ReplicaSets that it owns.
-type update struct {
-	*appsv1.Deployment
-	sets []*appsv1.ReplicaSet
-	way  rollout.Way
-	// next is being tried or was taken back, stable is what it is to replace; both nil: there is no such update.
-	next, stable *appsv1.ReplicaSet
-}
-
-func readUpdate(ctx context.Context, api kubernetes.Interface, namespace, name string) (u update, err error) {
-	if u.Deployment, err = api.AppsV1().Deployments(namespace).Get(ctx, name, metav1.GetOptions{}); err != nil {
-		return u, err
-	}
-	list, err := api.AppsV1().ReplicaSets(namespace).List(ctx, metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(u.Spec.Selector)})
-	if err != nil {
-		return u, err
-	}
-	for i := range list.Items {
-		if metav1.IsControlledBy(&list.Items[i], u.Deployment) {
-			u.sets = append(u.sets, &list.Items[i])
-		}
-	}
-	u.way, _ = rollout.ParseWay(u.Annotations) // the leader tells the error, and makes a rolling update
-	u.next, u.stable = rollout.Attempt(u.Deployment, u.sets, u.way)
-	return u, nil
-}
-
-// write stores the mark of the new version. Every peer follows it as it is, before the leader has seen it.
-func (u update) write(ctx context.Context, api kubernetes.Interface, m *rollout.Mark, dryRun util.DryRunStrategy, manager string) error {
-	if dryRun == util.DryRunClient {
-		return nil
-	}
-	set, role := u.next.DeepCopy(), u.next.Labels[rollout.TrafficLabel]
-	if m.Undone != "" {
-		role = rollout.TrafficOld
-	}
-	rollout.Write(set, m, role)
-	_, err := api.AppsV1().ReplicaSets(set.Namespace).Update(ctx, set, metav1.UpdateOptions{DryRun: onServer(dryRun), FieldManager: manager})
-	return err
-}
-
-func onServer(dryRun util.DryRunStrategy) []string {
-	if dryRun == util.DryRunServer {
-		return []string{metav1.DryRunAll}
-	}
-	return nil
 }

@@ -94,19 +94,6 @@ func TestWithKind(t *testing.T) {
 	}
 }
 
-// Without an update of ours, pause and resume are kubectl's, and the others have nothing to do.
-func TestVerbsWithoutAnUpdate(t *testing.T) {
-	for _, v := range updateVerbs() {
-		for _, paused := range []bool{false, true} {
-			c, err := v.decide(update{Deployment: &appsv1.Deployment{Spec: appsv1.DeploymentSpec{Paused: paused}}}, nil)
-			toggles := v.name == "pause" && !paused || v.name == "resume" && paused
-			if c.mark != nil || toggles != (err == nil) || toggles && *c.paused == paused {
-				t.Errorf("%s while paused is %v: %+v, %v", v.name, paused, c, err)
-			}
-		}
-	}
-}
-
 func TestWatchEndsAtTheSwitch(t *testing.T) {
 	labels := map[string]string{"app": "web"}
 	d := &appsv1.Deployment{

@@ -2,25 +2,22 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/duration"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	"k8s.io/cli-runtime/pkg/printers"
 	"k8s.io/cli-runtime/pkg/resource"
-	"k8s.io/client-go/kubernetes"
 	"k8s.io/kubectl/pkg/cmd/util"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/checkpoint/undo"
 )
 
 const withDataHelp = `
@@ -32,17 +29,16 @@ const withDataHelp = `
 type dataUndo struct {
 	genericiooptions.IOStreams
 	withData, yes bool
-	api           kubernetes.Interface
-	checkpoints   *checkpoint.Client
+	client        undo.Client
 }
 
 // undoDataToo gives kubectl's undo the flag --with-data.
-func undoDataToo(undo *cobra.Command, config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) {
-	d, stock := &dataUndo{IOStreams: streams}, undo.Run
-	undo.Long += withDataHelp
-	undo.Flags().BoolVar(&d.withData, "with-data", false, "Also restore the replicated volumes to their state before the update.")
-	undo.Flags().BoolVar(&d.yes, "yes", false, "With --with-data, do not ask.")
-	undo.Run = func(c *cobra.Command, args []string) {
+func undoDataToo(verb *cobra.Command, config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) {
+	d, stock := &dataUndo{IOStreams: streams}, verb.Run
+	verb.Long += withDataHelp
+	verb.Flags().BoolVar(&d.withData, "with-data", false, "Also restore the replicated volumes to their state before the update.")
+	verb.Flags().BoolVar(&d.yes, "yes", false, "With --with-data, do not ask.")
+	verb.Run = func(c *cobra.Command, args []string) {
 		switch {
 		case d.withData:
 			util.CheckErr(d.run(c, factoryOf(c, config), args))
@@ -64,8 +60,10 @@ func (d *dataUndo) run(c *cobra.Command, f util.Factory, args []string) error {
 	if err != nil {
 		return err
 	}
-	cp, err := d.choose(ctx, w, util.GetFlagInt64(c, "to-revision"))
-	if err != nil {
+	cp, err := d.client.Choose(ctx, w, util.GetFlagInt64(c, "to-revision"))
+	if errors.As(err, new(undo.Refusal)) { // which may quote a Checkpoint's status
+		return errors.New(printers.EscapeTerminal(err.Error()))
+	} else if err != nil {
 		return err
 	}
 	if !cp.Undoing() {
@@ -79,7 +77,7 @@ func (d *dataUndo) run(c *cobra.Command, f util.Factory, args []string) error {
 		return nil
 	}
 	d.say("Stopping the pods and restoring the volumes. This goes on if the command is interrupted.")
-	if cp, err = d.checkpoints.UndoWithData(ctx, cp.Ref()); err != nil {
+	if cp, err = d.client.Checkpoints.UndoWithData(ctx, cp.Ref()); err != nil {
 		return err
 	}
 	return d.report(cp)
@@ -106,67 +104,9 @@ func (d *dataUndo) target(c *cobra.Command, f util.Factory, args []string) (w ch
 	if err != nil {
 		return w, err
 	}
-	if d.api, err = f.KubernetesClientSet(); err != nil {
-		return w, err
-	}
-	d.checkpoints, err = checkpoint.NewClient(config)
+	d.client, err = undo.NewClient(config)
 	w.Namespace, w.Kind, w.Name = infos[0].Namespace, infos[0].Mapping.GroupVersionKind.Kind, infos[0].Name
 	return w, err
-}
-
-// choose finds the Checkpoint to go back to. number is that of --to-revision, or 0.
-func (d *dataUndo) choose(ctx context.Context, w checkpoint.Workload, number int64) (*checkpoint.Checkpoint, error) {
-	all, err := d.checkpoints.List(ctx, w.Namespace)
-	if err != nil && !apierrors.IsNotFound(err) {
-		return nil, fmt.Errorf("list the Checkpoints of namespace %s: %w", w.Namespace, err)
-	}
-	history, err := d.checkpoints.History(ctx, w)
-	if err != nil {
-		return nil, err
-	}
-	cp, err := chooseCheckpoint(checkpoint.Of(all, w.Kind, w.Name), w, history, number)
-	if err != nil {
-		return nil, fmt.Errorf("nothing was changed, because %s/%s %w", strings.ToLower(w.Kind), w.Name, err)
-	}
-	return cp, nil
-}
-
-// chooseCheckpoint is given the workload's, the newest first. Its error continues a sentence that names the workload.
-// It never falls back to an older one, which would take back more than the user expects.
-func chooseCheckpoint(own []*checkpoint.Checkpoint, w checkpoint.Workload, h checkpoint.History, number int64) (
-	*checkpoint.Checkpoint, error) {
-	if i := slices.IndexFunc(own, (*checkpoint.Checkpoint).Undoing); i >= 0 {
-		return own[i], nil
-	}
-	list := fmt.Sprintf("`rookery -n %s get checkpoints`", w.Namespace)
-	i := slices.IndexFunc(own, func(cp *checkpoint.Checkpoint) bool {
-		was, _ := cp.Workload(w.Kind, w.Name)
-		v := h.Version(was.Revision)
-		return number == 0 || v != nil && v.Number == number
-	})
-	switch {
-	case i < 0 && number != 0:
-		return nil, fmt.Errorf("has no Checkpoint with the data of revision %d: see %s", number, list)
-	case i < 0:
-		return nil, errors.New("has no Checkpoint. One is taken before each update of a workload with replicated volumes, " +
-			"and expires after some days; without --with-data only the version goes back")
-	}
-	switch cp := own[i]; {
-	case !cp.LeaderUndoes():
-		return nil, fmt.Errorf("was updated by %s, which would apply the new version again: use `rookery sync undo --with-data`. "+
-			"If it has no good revision, `rookery sync remove` it, and try this again half a minute later",
-			cp.Spec.By)
-	case cp.Restored():
-		return nil, fmt.Errorf("has gone back to Checkpoint %s already: --to-revision chooses an earlier one of %s", cp.Name, list)
-	case cp.Pending():
-		return nil, errors.New("has an update of which no pod has started, so its data is unchanged: leave out --with-data")
-	case cp.Status.Phase != checkpoint.Taken || cp.DeletionTimestamp != nil:
-		return nil, fmt.Errorf("was updated without snapshots (%s): --to-revision chooses an earlier one of %s",
-			printers.EscapeTerminal(cp.Status.Message), list)
-	case slices.ContainsFunc(own, (*checkpoint.Checkpoint).Holding):
-		return nil, fmt.Errorf("is being restored from another Checkpoint: see %s", list)
-	}
-	return own[i], nil
 }
 
 func (d *dataUndo) report(cp *checkpoint.Checkpoint) error {

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -11,12 +10,11 @@ import (
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/printers"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/util/retry"
 	"k8s.io/kubectl/pkg/cmd/util"
 	"k8s.io/kubectl/pkg/polymorphichelpers"
-	deploymentutil "k8s.io/kubectl/pkg/util/deployment"
 
 	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
 
 const undoHelp = `
@@ -46,8 +44,8 @@ func (r rollbacker) Rollback(obj runtime.Object, annotations map[string]string, 
 	if !ok || revision != 0 || d.Spec.Paused { // which kubectl refuses
 		return r.Rollbacker.Rollback(obj, annotations, revision, dryRun)
 	}
-	ctx := context.Background()
-	revision, err := r.takeBack(ctx, d, dryRun)
+	ctx, client := context.Background(), steer.Client{API: r.api, Manager: fieldManager, DryRun: steerDryRun(dryRun)}
+	revision, err := client.TakeBack(ctx, d.Namespace, d.Name)
 	if err != nil {
 		return "", err
 	}
@@ -56,32 +54,10 @@ func (r rollbacker) Rollback(obj runtime.Object, annotations map[string]string, 
 		return done, err
 	}
 	// Once the new version is taken back, a leader of an earlier Rookery gives the stable one another revision.
-	if now, again := r.takeBack(ctx, d, dryRun); again == nil && now != revision && now != 0 {
+	if now, again := client.TakeBack(ctx, d.Namespace, d.Name); again == nil && now != revision && now != 0 {
 		return r.Rollbacker.Rollback(obj, annotations, now, dryRun)
 	}
 	return "", err
-}
-
-// takeBack gives all new connections to the stable version before any pod ends, and returns its revision; 0: no update is
-// under way.
-func (r rollbacker) takeBack(ctx context.Context, d *appsv1.Deployment, dryRun util.DryRunStrategy) (revision int64, err error) {
-	err = retry.RetryOnConflict(retry.DefaultBackoff, func() error {
-		u, err := readUpdate(ctx, r.api, d.Namespace, d.Name)
-		if revision = 0; err != nil || u.next == nil {
-			return err
-		}
-		if revision, err = deploymentutil.Revision(u.stable); err != nil {
-			return fmt.Errorf("read the revision of replica set %s: %w", u.stable.Name, err)
-		}
-		// After the steps the stable version has too few pods for all connections.
-		m := rollout.MarkOf(u.next)
-		if m.Undone != "" || m.Passed || m.Served || len(u.way.Steps) == 0 {
-			return nil
-		}
-		m.TakeBack(asked, time.Now())
-		return u.write(ctx, r.api, m, dryRun, fieldManager)
-	})
-	return revision, err
 }
 
 // undoneViewer has status say why a version was taken back. kubectl would call that an exceeded deadline.

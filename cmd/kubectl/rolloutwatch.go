@@ -22,6 +22,7 @@ import (
 	"k8s.io/kubectl/pkg/cmd/util"
 
 	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
 
 func watchCommand(config *genericclioptions.ConfigFlags, streams genericiooptions.IOStreams) *cobra.Command {
@@ -63,11 +64,11 @@ func watchUpdate(ctx context.Context, api kubernetes.Interface, namespace, name 
 	live := printers.IsTerminal(out)
 	last, height := "", 0
 	for {
-		u, err := readUpdate(ctx, api, namespace, name)
+		u, err := steer.Read(ctx, api, namespace, name)
 		if err != nil {
 			return err
 		}
-		p := rollout.Look(u.Deployment, u.sets, u.way, time.Now())
+		p := rollout.Look(u.Deployment, u.Sets, u.Way, time.Now())
 		text := line(p)
 		if live {
 			text = picture(name, p)

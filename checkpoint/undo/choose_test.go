@@ -1,4 +1,4 @@
-package main
+package undo
 
 import (
 	"strings"
@@ -34,7 +34,7 @@ func TestChooseCheckpoint(t *testing.T) {
 	} {
 		own := []*cp{from("b"), from("a")}
 		tt.newest(own[0])
-		chosen, err := chooseCheckpoint(own, web, history, tt.number)
+		chosen, err := choose(own, web, history, tt.number)
 		if err == nil && chosen.Name != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%v, %v; want %s", chosen, err, tt.want)
 		}

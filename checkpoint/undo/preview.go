@@ -1,0 +1,112 @@
+package undo
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/rollout/reload"
+)
+
+// Preview says what an undo to a Checkpoint does, or fails if the old version could not run afterwards.
+func (c Client) Preview(ctx context.Context, cp *checkpoint.Checkpoint) (Plan, error) {
+	steps, err := c.Checkpoints.Steps(ctx, cp)
+	if err != nil {
+		return Plan{}, fmt.Errorf("nothing was changed: %w", err)
+	}
+	outcome, err := c.Checkpoints.Outcome(ctx, cp.Ref())
+	if err != nil {
+		return Plan{}, err
+	}
+	plan, err := c.plan(ctx, steps, cp.CreationTimestamp.Time)
+	plan.Checkpoint, plan.TakenAt, plan.Served = cp.Name, cp.Status.TakenAt.Time, outcome.Served || outcome.OldServes
+	for _, v := range cp.Status.Volumes {
+		plan.Claims = append(plan.Claims, Claim{v.Claim, Restored})
+	}
+	for _, claim := range cp.Status.Uncovered {
+		plan.Claims = append(plan.Claims, Claim{claim, Stays})
+	}
+	for _, claim := range cp.Status.Deleted {
+		plan.Claims = append(plan.Claims, Claim{claim, Deleted})
+	}
+	return plan, err
+}
+
+// plan is that of the workloads. began is when their update did; zero: that is not known.
+func (c Client) plan(ctx context.Context, steps []checkpoint.Step, began time.Time) (Plan, error) {
+	plan := Plan{Workloads: []Workload{}, Notes: []string{}}
+	for _, step := range steps {
+		w := Workload{Kind: step.Kind, Name: step.Name, Stopped: step.To == nil}
+		plan.Notes = append(plan.Notes, managers(step.History.Object)...)
+		if step.To != nil {
+			notes, err := c.configuration(ctx, step, began)
+			if err != nil {
+				return Plan{}, err
+			}
+			w.Revision, plan.Notes = step.To.Number, append(plan.Notes, notes...)
+			for _, container := range step.To.Template.Spec.Containers {
+				w.Images = append(w.Images, container.Image)
+			}
+		}
+		plan.Workloads = append(plan.Workloads, w)
+	}
+	slices.Sort(plan.Notes)
+	plan.Notes = slices.Compact(plan.Notes)
+	return plan, nil
+}
+
+// managers has notes on what else writes a workload.
+func managers(workload metav1.Object) (notes []string) {
+	if release := workload.GetAnnotations()["meta.helm.sh/release-name"]; release != "" {
+		notes = append(notes, fmt.Sprintf("the rest of the Helm release stays: run `helm rollback %s` afterwards", release))
+	}
+	if source := workload.GetLabels()[delivery.SourceLabel]; source != "" {
+		notes = append(notes, "the Source "+source+" applies its own revision again, unless it is on hold or deleted")
+	}
+	return notes
+}
+
+// configuration fails if a ConfigMap or Secret of the old version is gone, and otherwise has notes on what does not go
+// back with it. Compose and Kustomize name these by their content, so that the old template has the old ones.
+func (c Client) configuration(ctx context.Context, step checkpoint.Step, began time.Time) (notes []string, err error) {
+	for _, ref := range reload.References(&step.To.Template.Spec) {
+		var o metav1.Object
+		if ref.Kind == reload.ConfigMap {
+			o, err = c.API.CoreV1().ConfigMaps(step.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+		} else {
+			o, err = c.API.CoreV1().Secrets(step.Namespace).Get(ctx, ref.Name, metav1.GetOptions{})
+		}
+		switch name := ref.Kind + "/" + ref.Name; {
+		case apierrors.IsNotFound(err) && ref.Optional:
+		case apierrors.IsNotFound(err):
+			return nil, refuse("revision %d of %s needs %s, which is gone: create it again first",
+				step.To.Number, step.Name, name)
+		case apierrors.IsForbidden(err):
+			notes = append(notes, name+" could not be checked, and stays as it is")
+		case err != nil:
+			return nil, fmt.Errorf("read %s: %w", name, err)
+		case began.IsZero():
+		case lastChange(o).After(began.Add(-sameUpdate)) && o.GetCreationTimestamp().Time.Before(lastChange(o)):
+			notes = append(notes, name+" was changed in place with the update or since, and stays as it is")
+		}
+	}
+	return notes, nil
+}
+
+// sameUpdate is how long before its workloads an update may have changed their configuration.
+const sameUpdate = 5 * time.Minute
+
+func lastChange(o metav1.Object) (last time.Time) {
+	for _, entry := range o.GetManagedFields() {
+		if entry.Time != nil && entry.Time.After(last) {
+			last = entry.Time.Time
+		}
+	}
+	return last
+}
