@@ -58,7 +58,11 @@ func printStatus(out io.Writer, s admin.Status) error {
 		network += ", to be " + s.Change
 	}
 	fmt.Fprintf(out, "Network      %s\n", network)
-	fmt.Fprintf(out, "Pods         %d of %d ready\n\n", s.Pods.Ready, s.Pods.Total)
+	fmt.Fprintf(out, "Pods         %d of %d ready\n", s.Pods.Ready, s.Pods.Total)
+	if s.Survival.Summary != "" { // a peer of an earlier version has none
+		fmt.Fprintf(out, "Redundancy   %s\n", s.Survival.Summary)
+	}
+	fmt.Fprintln(out)
 	if err := printPeers(out, s.Peers); err != nil {
 		return err
 	}

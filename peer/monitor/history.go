@@ -156,7 +156,7 @@ func merged(all []admin.Problem) []admin.Problem {
 	out := []admin.Problem{}
 	for _, p := range all {
 		if len(out) == 0 || out[len(out)-1].ID != p.ID || !out[len(out)-1].Since.Equal(p.Since) {
-			out = append(out, p)
+			out = append(out, p.WithObject())
 			continue
 		}
 		have := &out[len(out)-1]

@@ -167,7 +167,7 @@ func (m *Monitor) judges(site Site) bool {
 // Status has the judge look now, and returns what lasts. If the judge does not answer, this peer looks itself.
 func (m *Monitor) Status(ctx context.Context) (problems, remarks []admin.Problem) {
 	for _, p := range m.fresh(ctx).Problems {
-		switch {
+		switch p = p.WithObject(); { // the judge may be of an earlier version
 		case !p.Ended.IsZero():
 		case p.Severity == admin.Remark:
 			remarks = append(remarks, p)

@@ -91,7 +91,7 @@ func complete(p admin.Problem) admin.Problem {
 		p.What = strings.ToValidUTF8(p.What[:maxText], "") + "…"
 	}
 	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
-	return p
+	return p.WithObject()
 }
 
 func (t tracker) note(p admin.Problem, s sight) {

@@ -26,7 +26,8 @@ func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
 	case status.Phase == checkpoint.Skipped && len(status.Volumes) > 0 && !c.superseded(cp):
 		return admin.Problem{
 			ID: "skipped", What: reasoned("was not taken, so its update cannot be undone with its data", status.Message),
-			Do: "correct that before the next update; `" + command("delete") + "` ends this warning, as a day does",
+			Do:   "correct that before the next update; `" + command("delete") + "` ends this warning, as a day does",
+			Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the Checkpoint"},
 		}
 	case status.Phase == checkpoint.Restoring:
 		return admin.Problem{

@@ -45,6 +45,7 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
 			Do: fmt.Sprintf("its last lines: rookery crashes -n %s %s; this is shown until that Job is deleted or a later run succeeds",
 				job.Namespace, workloadOf(job)),
+			Cure: failedJobCure(job),
 		}, end.Type == batchv1.JobFailed
 	}
 	if ptr.Deref(job.Spec.Suspend, false) {
@@ -154,6 +155,7 @@ func unsuccessful(cron *batchv1.CronJob) (p admin.Problem, is bool) {
 		Do: fmt.Sprintf("rookery crashes -n %[1]s %[2]s; rookery -n %[1]s describe cronjob %[2]s", cron.Namespace, cron.Name),
 	}
 	if len(cron.Status.Active) == 0 {
+		p.Cure = runNow()
 		return p, true
 	}
 	// One is under way, and one before it was due in vain. That is also so after a pause: it has two periods to succeed.

@@ -115,6 +115,7 @@ func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin
 		name, in = obj.GetNamespace()+"/"+name, "-n "+obj.GetNamespace()+" "
 	}
 	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
+	p.Object = objectOf(kind, obj)
 	if p.Do == "" {
 		p.Do = fmt.Sprintf("rookery %sdescribe %s %s", in, lower, obj.GetName())
 	}

@@ -99,6 +99,7 @@ func (f Facts) nodes() (all []admin.Problem) {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer.Name, "cordoned"), Severity: admin.Remark,
 				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "rookery uncordon " + peer.Name,
+				Cure: admin.Cure{Action: admin.CureUncordon, Label: "Uncordon"},
 			})
 		}
 	}

@@ -62,7 +62,7 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 		what = strings.Replace(what, "%s", cmp.Or(f.Revision, "its revision"), 1)
 		p := admin.Problem{
 			ID: strings.ToLower(string(f.Step)), What: reasoned(what, f.Message),
-			Do: "correct that; it is tried again by itself, or at once with " + syncCommand("now", s),
+			Do: "correct that; it is tried again by itself, or at once with " + syncCommand("now", s), Cure: sourceCure(admin.CureSync),
 		}
 		switch f.Step {
 		case delivery.StepFetch, delivery.StepImages:
@@ -78,6 +78,7 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 		case delivery.StepApply:
 			if f.Final {
 				p.Do = "publish a revision that works, or try this one again with " + syncCommand("now --retry", s)
+				p.Cure = sourceCure(admin.CureSyncRetry)
 			}
 		case delivery.StepRun:
 			p.Do = "the leader's log has more; `rookery peers` names the leader"
@@ -93,7 +94,9 @@ func rejection(s *delivery.Source) []admin.Problem {
 		return nil
 	}
 	what, do := "has undone "+r.Name, "publish a revision that works, or try this one again with "+syncCommand("now --retry", s)
+	cure := sourceCure(admin.CureSyncRetry)
 	if u := s.Status.Update; u != nil && u.Digest == r.Digest {
+		cure = admin.Cure{}
 		if u.Phase == delivery.Failed {
 			return nil // slowUpdate says it
 		}
@@ -102,7 +105,7 @@ func rejection(s *delivery.Source) []admin.Problem {
 	if what = reasoned(what, r.Reason); r.Data != "" {
 		what += "; " + r.Data
 	}
-	return []admin.Problem{{ID: "rejected", What: what, Do: do}}
+	return []admin.Problem{{ID: "rejected", What: what, Do: do, Cure: cure}}
 }
 
 func slowUpdate(s *delivery.Source) []admin.Problem {
@@ -161,7 +164,7 @@ func leftAlone(s *delivery.Source) (all []admin.Problem) {
 	if s.Spec.Hold != "" {
 		all = append(all, admin.Problem{
 			ID: "hold", Severity: admin.Remark, What: reasoned("is on hold", s.Spec.Hold),
-			Do: "end the hold with " + syncCommand("resume", s),
+			Do: "end the hold with " + syncCommand("resume", s), Cure: sourceCure(admin.CureResume),
 		})
 	}
 	if retained := s.Status.Retained; len(retained) > 0 && s.Status.Update == nil { // an update may still need them

@@ -58,7 +58,10 @@ func (c comparison) terminating(of owner) bool {
 func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 	for _, pod := range pods {
 		if why, patience := c.trouble(pod); why != "" {
-			return admin.Problem{What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience}, true
+			return admin.Problem{
+				What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience,
+				Cure: endedCure(pod),
+			}, true
 		}
 	}
 	return admin.Problem{}, false

@@ -42,7 +42,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		if pod := pods[0]; of.kind == "pod" && pod.Status.Phase == corev1.PodRunning && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways {
 			all = append(all, c.about("pod", pod, admin.Problem{
 				ID: "survival", Severity: admin.Remark, What: "would not survive the loss of " + pod.Spec.NodeName + ": nothing would create it again",
-				Do: "nothing, if that is meant; else make a Deployment of it",
+				Do: "nothing, if that is meant; else make a Deployment of it", LostWith: pod.Spec.NodeName,
 			}))
 		}
 	}
@@ -58,7 +58,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		if without[home] == nil {
 			without[home] = site.Without(home)
 		}
-		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime}
+		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime, LostWith: home}
 		if tie := c.tie(pod, sets[i]); tie != "" {
 			p.Severity, p.What, p.Do = admin.Remark, tie, "nothing, if that is meant; else let it run on any machine, with a claim of the class replicated"
 		} else if p.What, p.Do = c.refuge(without[home], pod); p.What == "" {

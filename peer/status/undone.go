@@ -71,13 +71,15 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 				"Deleting the Checkpoint ends this warning",
 		}
 	}
-	if name := c.rolledBack(cp); name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started {
+	if w := c.rolledBack(cp); w.Name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started {
+		name := strings.ToLower(w.Kind) + "/" + w.Name
 		return admin.Problem{
 			Severity: admin.Remark,
 			What: "has the data of " + taken + ", from before the failed update of " + name +
 				", which was rolled back without it",
 			Do: fmt.Sprintf("if the new version has damaged the data: `rookery -n %s rollout undo --with-data %s`",
 				cp.Namespace, name),
+			Cure: admin.Cure{Action: admin.CureUndoData, Label: "Undo with data", Object: w},
 		}
 	}
 	return admin.Problem{}
@@ -94,17 +96,17 @@ func losses(cp *checkpoint.Checkpoint) (all []string) {
 	return all
 }
 
-// rolledBack names a workload of a Checkpoint that was rolled back automatically; "": none was.
-func (c comparison) rolledBack(cp *checkpoint.Checkpoint) string {
+// rolledBack names a workload of a Checkpoint that was rolled back automatically; zero: none was.
+func (c comparison) rolledBack(cp *checkpoint.Checkpoint) admin.Object {
 	for _, d := range c.Deployments {
 		if _, has := cp.Workload("Deployment", d.Name); has && d.Namespace == cp.Namespace && rollout.TakenBack(d.Status) != "" {
-			return "deployment/" + d.Name
+			return objectOf("Deployment", d)
 		}
 	}
 	for _, s := range c.StatefulSets {
 		if _, has := cp.Workload("StatefulSet", s.Name); has && s.Namespace == cp.Namespace && rollout.StatefulTakenBack(s) != "" {
-			return "statefulset/" + s.Name
+			return objectOf("StatefulSet", s)
 		}
 	}
-	return ""
+	return admin.Object{}
 }

@@ -90,6 +90,7 @@ func (c comparison) replicated() (all []workload) {
 func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 	for _, w := range sets {
 		if p, is := c.compare(w); is {
+			p.Cure = cmp.Or(c.updateCure(w), p.Cure)
 			all = append(all, c.about(w.kind, w.meta, p))
 		}
 	}
@@ -154,7 +155,10 @@ func (c comparison) lonePods() (all []admin.Problem) {
 			continue
 		}
 		if pod.Status.Phase == corev1.PodFailed {
-			all = append(all, c.about("pod", pod, admin.Problem{Severity: admin.Remark, What: reasoned("has failed", pod.Status.Reason, pod.Status.Message)}))
+			all = append(all, c.about("pod", pod, admin.Problem{
+				Severity: admin.Remark, What: reasoned("has failed", pod.Status.Reason, pod.Status.Message),
+				Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the pod"},
+			}))
 		} else if why, patience := c.trouble(pod); why != "" {
 			all = append(all, c.about("pod", pod, admin.Problem{What: "does not run well: " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience}))
 		}
@@ -173,7 +177,8 @@ func (c comparison) moves(sets []workload) (all []admin.Problem) {
 			if w.meta.GetNamespace() == failure.Namespace && strings.ToLower(w.kind)+"/"+w.meta.GetName() == failure.Workload {
 				all = append(all, c.about(w.kind, w.meta, admin.Problem{
 					ID: "rebalance", What: reasoned("could not be moved to "+failure.To, failure.Why),
-					Do: "mend that, and run `rookery rebalance`; else it is tried again in an hour",
+					Do:   "mend that, and run `rookery rebalance`; else it is tried again in an hour",
+					Cure: admin.Cure{Action: admin.CureRebalance, Label: "Rebalance"},
 				}))
 			}
 		}

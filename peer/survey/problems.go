@@ -71,7 +71,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	for _, k := range kept {
 		if k.Claim == name && k.Reason == lifecycle.Deleted && k.Name != claim.Spec.VolumeName {
 			all = append(all, admin.Problem{
-				ID:   "kept/" + k.ID + "/" + name,
+				ID: "kept/" + k.ID + "/" + name, Object: claimObject(name),
 				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + k.Left.Round(time.Minute).String(),
 				Do:   fmt.Sprintf("to go back to it: rookery volumes restore %[1]s; if it is not needed: rookery volumes discard %[1]s", k.ID),
 			})
@@ -82,28 +82,41 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 
 // endangered are the volumes that wait, lack copies, or are nearly full. Snapshots with the same risk are told of once.
 func (t *site) endangered() (all []admin.Problem) {
-	risks, snapshots := t.risks(), map[admin.Problem][]string{}
+	risks, snapshots, alone := t.risks(), map[admin.Problem][]string{}, map[admin.Problem]string{}
 	for _, r := range t.Records {
-		id, what := "volume/"+r.Name, "volume "+r.Name
+		id, what, object := "volume/"+r.Name, "volume "+r.Name, admin.ObjectOf("PersistentVolume", r.Name)
 		if r.Claim != "" {
-			id, what = "volume/"+r.Claim, "the volume of claim "+r.Claim
+			id, what, object = "volume/"+r.Claim, "the volume of claim "+r.Claim, claimObject(r.Claim)
 		}
 		if risk, is := risks[r.Name]; is && r.Frozen {
 			key := admin.Problem{What: risk.What, Do: risk.Do}
 			snapshots[key] = append(snapshots[key], r.Claim)
+			if risk.Alone {
+				alone[key] = r.Primary()
+			}
 		} else if is {
-			problem := admin.Problem{ID: id, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
+			problem := admin.Problem{ID: id, Object: object, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
+			if risk.Alone || risk.Waits {
+				problem.LostWith = r.Primary()
+			}
 			if risk.Waits {
 				problem.Severity, problem.Patience = admin.Critical, 0
+			}
+			if risk.Waits && r.Claim != "" {
+				problem.Cure = admin.Cure{Action: admin.CurePromote, Label: "Go on from a copy"}
 			}
 			all = append(all, problem)
 		}
 		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
-			all = append(all, admin.Problem{
-				ID:   id + "/full",
+			full := admin.Problem{
+				ID: id + "/full", Object: object,
 				What: fmt.Sprintf("%s is %d %% full, whatever `df` says in its pod", what, min(used/max(r.Size/100, 1), 100)),
 				Do:   "delete files in it, or raise the claim's resources.requests.storage",
-			})
+			}
+			if r.Claim != "" && !r.Frozen {
+				full.Cure = admin.Cure{Action: admin.CureGrow, Label: "Grow the volume"}
+			}
+			all = append(all, full)
 		}
 	}
 	for _, key := range slices.SortedFunc(maps.Keys(snapshots), func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) }) {
@@ -111,9 +124,20 @@ func (t *site) endangered() (all []admin.Problem) {
 		if more := len(snapshots[key]) - 1; more > 0 {
 			what += fmt.Sprintf(", like %d others,", more)
 		}
-		all = append(all, admin.Problem{ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do})
+		all = append(all, admin.Problem{
+			ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do,
+			Object: admin.ObjectOf("VolumeSnapshot", snapshots[key][0]), LostWith: alone[key],
+		})
 	}
 	return all
+}
+
+// claimObject is the claim "NAMESPACE/NAME"; zero for "".
+func claimObject(key string) admin.Object {
+	if key == "" {
+		return admin.Object{}
+	}
+	return admin.ObjectOf("PersistentVolumeClaim", key)
 }
 
 // unanswered are the peers that live and have volumes, and do not say how these are.
@@ -190,7 +214,7 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 	for _, k := range first {
 		if len(restored[k.ID]) == len(claims[k.ID]) { // the command was ended before it could discard the data
 			all = append(all, admin.Problem{
-				ID: "kept/" + k.ID,
+				ID: "kept/" + k.ID, Object: claimObject(k.Claim),
 				What: fmt.Sprintf("%s went back to the kept data %s, which still takes room on %s",
 					strings.Join(claims[k.ID], " and "), k.ID, strings.Join(k.Peers, " and ")),
 				Do: "the restore is done; if all is well with the data: rookery volumes discard " + k.ID,
@@ -198,7 +222,7 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 			continue
 		}
 		all = append(all, admin.Problem{
-			ID: "kept/" + k.ID,
+			ID: "kept/" + k.ID, Object: claimObject(k.Claim),
 			What: fmt.Sprintf("%s went on from a copy; the last changes before that are kept on %s", strings.Join(claims[k.ID], " and "),
 				strings.Join(k.Peers, " and ")),
 			Do: fmt.Sprintf("to look at them: rookery volumes restore %[1]s --as NAME; to go back to them: rookery volumes restore %[1]s; "+

@@ -21,6 +21,7 @@ type Risk struct {
 	Volume   string
 	What, Do string
 	Waits    bool // no pod gets the volume until the primary is back, or a person has decided
+	Alone    bool // no second peer that lives has it in sync
 }
 
 // Risks are the volumes that wait, or would not survive the loss of their primary as their claims say. The view is as
@@ -105,7 +106,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 			do = "bring " + strings.Join(inSync, " or ") + " back, whose copy is in sync; or " + do
 		}
 	default:
-		return Risk{What: "is about to go on from a copy: " + what, Do: "wait some seconds; if it stays so, " + promote}
+		return Risk{What: "is about to go on from a copy: " + what, Do: "wait some seconds; if it stays so, " + promote, Alone: true}
 	}
 	return Risk{What: "waits: " + what + ", and " + why, Do: do, Waits: true}
 }
@@ -138,9 +139,9 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 	do := "mend that, or wait while a large copy is made: `rookery volumes` shows the copies"
 	switch text := strings.Join(why, "; "); {
 	case good == 0 && machines > 0 && text == "":
-		return Risk{What: "has no copy: no other peer is ready for one", Do: "`rookery get nodes` shows how they are"}
+		return Risk{What: "has no copy: no other peer is ready for one", Do: "`rookery get nodes` shows how they are", Alone: true}
 	case good == 0 && machines > 0:
-		return Risk{What: "has no copy that is in sync, and would wait if " + r.Primary() + " died: " + text, Do: do}
+		return Risk{What: "has no copy that is in sync, and would wait if " + r.Primary() + " died: " + text, Do: do, Alone: true}
 	case good < min(r.Wanted, machines):
 		return Risk{What: strings.TrimSuffix(fmt.Sprintf("has %d of %d copies: %s", good, r.Wanted, text), ": "), Do: do}
 	case h.Failing != "":

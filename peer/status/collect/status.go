@@ -42,8 +42,22 @@ func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
 	s.Digest, s.Revision, unread = c.cfg.Store.Digest(0)
 	asking.Wait()
 	s.Engine, s.Problems, s.Remarks = engine, problems, remarks
-	s.Problems = append(s.Problems, status.Facts{Status: admin.Status{Peer: s.Peer}, State: unread}.Own()...)
+	for _, p := range (status.Facts{Status: admin.Status{Peer: s.Peer}, State: unread}).Own() {
+		if !slices.ContainsFunc(s.Problems, func(judged admin.Problem) bool { return judged.ID == p.ID }) {
+			s.Problems = append(s.Problems, p.WithObject())
+		}
+	}
+	s.Survival = status.Survival(s, c.localVolumes())
 	return s
+}
+
+func (c *Collector) localVolumes() []admin.Risk {
+	core := c.cfg.Informers.Core().V1()
+	volumes, err := core.PersistentVolumes().Lister().List(labels.Everything())
+	if err != nil {
+		return []admin.Risk{{What: "it is not known which volumes are local: " + err.Error()}}
+	}
+	return status.LocalVolumes(volumes, core.PersistentVolumeClaims().Lister())
 }
 
 // summary is the part of a status that is known at once.

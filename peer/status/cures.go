@@ -1,0 +1,87 @@
+package status
+
+import (
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/rollout"
+)
+
+// objectOf takes a kind as problems name it.
+func objectOf(kind string, obj metav1.Object) admin.Object {
+	if kind == "pod" {
+		kind = "Pod"
+	}
+	return admin.Object{Kind: kind, Namespace: obj.GetNamespace(), Name: obj.GetName()}
+}
+
+// updateCure is the cure of a workload that is not as declared, if its update is the cause: a version that was taken
+// back can be tried again, and one whose own pods do not get on can be undone. A Source would apply it again.
+func (c comparison) updateCure(w workload) admin.Cure {
+	if d, is := w.meta.(*appsv1.Deployment); is && w.failed != "" && rollout.TakenBack(d.Status) != "" {
+		return admin.Cure{Action: admin.CureRetry, Label: "Try the update again"}
+	}
+	troubled := func(pod *corev1.Pod) bool {
+		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName))
+	}
+	if midUpdate(w.meta) && w.meta.GetLabels()[delivery.SourceLabel] == "" &&
+		(w.refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) {
+		return admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
+	}
+	return admin.Cure{}
+}
+
+// midUpdate tells whether a workload has an earlier version, and the pods of its template were never all there.
+func midUpdate(workload metav1.Object) bool {
+	switch w := workload.(type) {
+	case *appsv1.Deployment:
+		revision := w.Annotations["deployment.kubernetes.io/revision"]
+		done := slices.ContainsFunc(w.Status.Conditions, func(c appsv1.DeploymentCondition) bool {
+			return c.Type == appsv1.DeploymentProgressing && c.Reason == "NewReplicaSetAvailable"
+		})
+		return revision != "" && revision != "1" && !done && !w.Spec.Paused
+	case *appsv1.StatefulSet:
+		return w.Status.CurrentRevision != "" && w.Status.CurrentRevision != w.Status.UpdateRevision
+	case *appsv1.DaemonSet:
+		return w.Status.UpdatedNumberScheduled < w.Status.CurrentNumberScheduled
+	}
+	return false
+}
+
+// endedCure is for a pod that has ended and is not restarted: its workload makes another.
+func endedCure(pod *corev1.Pod) admin.Cure {
+	ended := func(s corev1.ContainerStatus) bool {
+		state := podoptions.StateOf(pod, s.Name)
+		return state.Stays && state.ExitCode != 0
+	}
+	if !slices.ContainsFunc(pod.Status.ContainerStatuses, ended) {
+		return admin.Cure{}
+	}
+	return admin.Cure{Action: admin.CureDelete, Label: "Replace the pod", Object: objectOf("Pod", pod)}
+}
+
+// failedJobCure ends the problem of a Job that has failed: a later run that succeeds does, or its deletion.
+func failedJobCure(job *batchv1.Job) admin.Cure {
+	if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" {
+		return runNow()
+	}
+	return admin.Cure{Action: admin.CureDelete, Label: "Delete the Job"}
+}
+
+func runNow() admin.Cure { return admin.Cure{Action: admin.CureRun, Label: "Run now"} }
+
+// sourceCure is one of the actions that ask something of a Source.
+func sourceCure(action admin.Action) admin.Cure {
+	labels := map[admin.Action]string{
+		admin.CureSync: "Sync now", admin.CureSyncRetry: "Try this revision again", admin.CureResume: "End the hold",
+	}
+	return admin.Cure{Action: action, Label: labels[action]}
+}

@@ -1,0 +1,176 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// Survival says whether everything would survive the loss of any one machine. Of workloads and replicated volumes it
+// believes the problems and remarks of s, which are there from the first look on, whatever their patience. local are
+// the risks of [LocalVolumes].
+func Survival(s admin.Status, local []admin.Risk) admin.Survival {
+	var machines, away []string
+	for _, peer := range s.Peers {
+		switch {
+		case peer.State == admin.Joining:
+		case peer.State != admin.Alive:
+			away = append(away, peer.Name)
+		case !peer.Witness:
+			machines = append(machines, peer.Name)
+		}
+	}
+	switch {
+	case !s.Quorum:
+		return total("", "There is no quorum: if a machine is lost now, nothing moves to another one.")
+	case len(machines) == 1 && len(s.Peers) == 1:
+		return total(machines[0], "This site is one machine: nothing would survive its loss.")
+	case len(machines) == 1:
+		return total(machines[0], sentence(away, "only "+machines[0]+" runs pods: nothing would survive its loss"))
+	}
+	risks := slices.Concat(quorumRisks(s.Peers), problemRisks(slices.Concat(s.Problems, s.Remarks)), local)
+	if len(risks) > 0 {
+		return admin.Survival{Summary: sentence(away, summary(risks)), Risks: risks}
+	}
+	clause := "everything would survive the loss of any one machine"
+	if len(away) > 0 {
+		clause = "all that runs would survive the loss of one more machine"
+	}
+	return admin.Survival{Survives: true, Summary: sentence(away, clause), Risks: []admin.Risk{}}
+}
+
+// total is the answer where one risk is that of everything.
+func total(peer, summary string) admin.Survival {
+	return admin.Survival{Summary: summary, Risks: []admin.Risk{{Peer: peer, What: summary}}}
+}
+
+// quorumRisks are the living voters, if there is none to spare.
+func quorumRisks(peers []admin.PeerInfo) (all []admin.Risk) {
+	voters, living := 0, []string{}
+	for _, peer := range peers {
+		if peer.Role == admin.Leader || peer.Role == admin.Voter {
+			if voters++; peer.State == admin.Alive {
+				living = append(living, peer.Name)
+			}
+		}
+	}
+	if len(living)-1 > voters/2 {
+		return nil
+	}
+	for _, name := range living {
+		all = append(all, admin.Risk{
+			Peer: name, What: "without " + name + " there would be no quorum: nothing could be changed, and no pod would move",
+		})
+	}
+	return all
+}
+
+func problemRisks(problems []admin.Problem) (all []admin.Risk) {
+	for _, p := range problems {
+		if p.LostWith != "" || unknown(p) {
+			all = append(all, admin.Risk{Peer: p.LostWith, What: p.What, Object: p.Object})
+		}
+	}
+	return all
+}
+
+// unknown tells whether a problem leaves open what would survive: facts are missing, or an earlier version has found it.
+func unknown(p admin.Problem) bool {
+	silent := strings.HasPrefix(p.ID, "volumes/") && strings.HasSuffix(p.ID, "/silent")
+	earlier := strings.Count(p.ID, "/") == 3 && strings.HasSuffix(p.ID, "/survival")
+	return silent || earlier || p.ID == "cluster/volumes" || p.ID == "cluster/objects"
+}
+
+// LocalVolumes are the claims whose files are on one machine only. That is as they ask, and so no problem. Those that
+// end with their pod do not count.
+func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) (all []admin.Risk) {
+	for _, pv := range pvs {
+		claim, home := volume.ClaimOf(pv, claims), volume.Home(pv)
+		if claim == nil || claim.Spec.VolumeName != pv.Name || claim.DeletionTimestamp != nil ||
+			home == "" || volume.Kind(pv) != volume.KindLocal {
+			continue
+		}
+		if owner := metav1.GetControllerOfNoCopy(claim); owner == nil || owner.Kind != "Pod" {
+			all = append(all, admin.Risk{
+				Peer: home, Object: objectOf("PersistentVolumeClaim", claim),
+				What: fmt.Sprintf("claim %s/%s is local: only %s has its files", claim.Namespace, claim.Name, home),
+			})
+		}
+	}
+	slices.SortFunc(all, func(a, b admin.Risk) int { return cmp.Compare(a.What, b.What) })
+	return all
+}
+
+// summary says what would not survive, and the loss of which machines.
+func summary(risks []admin.Risk) string {
+	var quorum bool
+	var peers, subjects []string
+	objects := map[string]map[admin.Object]bool{"application": {}, "volume": {}, "snapshot": {}}
+	for _, r := range risks {
+		if r.Peer == "" {
+			continue
+		}
+		if peers = append(peers, r.Peer); r.Object == (admin.Object{}) {
+			quorum = true
+		} else {
+			objects[nounOf(r.Object)][r.Object] = true
+		}
+	}
+	if len(peers) == 0 {
+		return "it is not known whether everything would survive the loss of a machine"
+	}
+	if quorum {
+		subjects = append(subjects, "the quorum")
+	}
+	for _, noun := range []string{"application", "volume"} {
+		if n := len(objects[noun]); n == 1 {
+			subjects = append(subjects, "1 "+noun)
+		} else if n > 1 {
+			subjects = append(subjects, fmt.Sprintf("%d %ss", n, noun))
+		}
+	}
+	if len(objects["snapshot"]) > 0 { // one problem stands for many
+		subjects = append(subjects, "snapshots")
+	}
+	slices.Sort(peers)
+	if peers = slices.Compact(peers); len(peers) > 3 {
+		peers = append(peers[:2], fmt.Sprintf("one of %d other machines", len(peers)-2))
+	}
+	return joined(subjects, "and") + " would not survive the loss of " + joined(peers, "or")
+}
+
+func nounOf(o admin.Object) string {
+	switch o.Kind {
+	case "PersistentVolumeClaim", "PersistentVolume":
+		return "volume"
+	case "VolumeSnapshot":
+		return "snapshot"
+	}
+	return "application"
+}
+
+// sentence completes a clause, and says first who is away.
+func sentence(away []string, clause string) string {
+	switch len(away) {
+	case 0:
+		return strings.ToUpper(clause[:1]) + clause[1:] + "."
+	case 1:
+		return "While " + away[0] + " is away, " + clause + "."
+	}
+	return fmt.Sprintf("While %d machines are away, %s.", len(away), clause)
+}
+
+func joined(words []string, last string) string {
+	if n := len(words); n > 1 {
+		return strings.Join(words[:n-1], ", ") + " " + last + " " + words[n-1]
+	}
+	return strings.Join(words, "")
+}
