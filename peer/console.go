@@ -7,8 +7,10 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/maintenance"
+	"github.com/rundigitalplatform/rookery/peer/namespaced"
 	"github.com/rundigitalplatform/rookery/peer/sourceverbs"
 	"github.com/rundigitalplatform/rookery/peer/storage"
+	"github.com/rundigitalplatform/rookery/peer/updates"
 )
 
 // consoleRoutes answers the routes that the console needs beside the Kubernetes API, and leaves the rest to own.
@@ -17,6 +19,11 @@ func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler
 	mux.Handle("/", own.Handler())
 
 	// What administrators see of the cluster, for one namespace; updates.
+	namespaced.New(as, namespaced.Cluster{
+		Problems: p.monitor.Status, History: p.monitor.History, Usage: own.Usage, Crashes: own.Crashes,
+		Volumes: own.Volumes.List, Namespaces: p.api.Informers().Core().V1().Namespaces().Lister(),
+	}).Register(mux)
+	updates.New(as).Register(mux)
 
 	// Compose projects.
 

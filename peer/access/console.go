@@ -4,8 +4,18 @@ package access
 func consoleRoutes() []route {
 	return []route{
 		// What administrators see of the cluster, for one namespace.
+		{"GET " + inNamespace + "problems", users, quiet},
+		{"GET " + inNamespace + "problems/history", users, quiet},
+		{"GET " + inNamespace + "usage", users, quiet},
+		{"GET " + inNamespace + "crashes", users, audited}, // the last lines of logs
+		{"GET " + inNamespace + "volumes", users, quiet},
 
 		// Updates.
+		{"GET " + inNamespace + "deployments/{name}/update", users, quiet},
+		{"POST " + inNamespace + "deployments/{name}/{verb}", users, audited},
+		{"POST " + inNamespace + "deployments/{name}/undo", users, audited},
+		{"POST " + inNamespace + "statefulsets/{name}/undo", users, audited},
+		{"POST " + inNamespace + "daemonsets/{name}/undo", users, audited},
 
 		// Compose projects.
 

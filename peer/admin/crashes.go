@@ -52,7 +52,8 @@ func (q CrashQuery) encode() string {
 	return url.Values{"namespace": {q.Namespace}, "name": {q.Name}, "logs": {strconv.FormatBool(q.Logs)}}.Encode()
 }
 
-func parseCrashQuery(v url.Values) (q CrashQuery, err error) {
+// ParseCrashQuery reads the query of a URL. Its errors are for the user.
+func ParseCrashQuery(v url.Values) (q CrashQuery, err error) {
 	q = CrashQuery{Namespace: v.Get("namespace"), Name: v.Get("name")}
 	if v.Has("logs") {
 		if q.Logs, err = strconv.ParseBool(v.Get("logs")); err != nil {

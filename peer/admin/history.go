@@ -70,25 +70,30 @@ func (s *Server) handleHistory(mux *http.ServeMux) {
 	}
 }
 
-// usage tells each peer how long ago the last minute was, not when: their clocks need not agree.
 func (s *Server) usage(r *http.Request) (any, error) {
 	q, err := ParseUsageQuery(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
+	return s.Usage(r.Context(), q), nil
+}
+
+// Usage adds up what all peers have measured. It tells each how long ago the last minute was, not when: their clocks
+// need not agree.
+func (s *Server) Usage(ctx context.Context, q UsageQuery) Usage {
 	// Half a minute later every peer has the sample that is nearest to it.
 	now := time.Now()
 	end := now.Add(-time.Minute / 2).Truncate(time.Minute)
 	back := func() time.Duration { return now.Sub(end) + time.Since(now) }
 	sum := s.History.Sum(q)
-	missing := gather(r.Context(), s, sum.Add,
+	missing := gather(ctx, s, sum.Add,
 		func(ctx context.Context) []Track { return s.History.Usage(ctx, q, back()) },
 		func() string {
 			return "usage/self?" + q.Values().Encode() + "&back=" + url.QueryEscape(back().String())
 		})
 	out := sum.Usage()
 	out.End, out.Missing = end, missing
-	return out, nil
+	return out
 }
 
 func (s *Server) ownUsage(r *http.Request) (any, error) {
@@ -106,22 +111,27 @@ func (s *Server) ownUsage(r *http.Request) (any, error) {
 }
 
 func (s *Server) crashes(r *http.Request) (any, error) {
-	q, err := parseCrashQuery(r.URL.Query())
+	q, err := ParseCrashQuery(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
+	return s.Crashes(r.Context(), q), nil
+}
+
+// Crashes are those that all peers remember.
+func (s *Server) Crashes(ctx context.Context, q CrashQuery) Crashes {
 	out := Crashes{Items: []Crash{}}
-	out.Missing = gather(r.Context(), s, func(_ string, some []Crash) { out.Items = append(out.Items, some...) },
+	out.Missing = gather(ctx, s, func(_ string, some []Crash) { out.Items = append(out.Items, some...) },
 		func(context.Context) []Crash { return s.History.Crashes(q) },
 		func() string { return "crashes/self?" + q.encode() })
 	slices.SortFunc(out.Items, func(a, b Crash) int {
 		return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(b.Count, a.Count), cmp.Compare(a.ID, b.ID))
 	})
-	return out, nil
+	return out
 }
 
 func (s *Server) ownCrashes(r *http.Request) (any, error) {
-	q, err := parseCrashQuery(r.URL.Query())
+	q, err := ParseCrashQuery(r.URL.Query())
 	if err != nil {
 		return nil, err
 	}
