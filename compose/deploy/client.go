@@ -51,6 +51,8 @@ type Project struct {
 	dynamic dynamic.Interface
 	// record is the data of the project's record; nil if the namespace has none.
 	record map[string]string
+	// edited is the version of the stored files that the new ones were made from; nil if they come from a directory.
+	edited *string
 	// told are the findings that were reported. A dry run and the write after it get the same warnings.
 	told sync.Map
 	// stale: the peer has answered without quorum.

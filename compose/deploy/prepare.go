@@ -49,6 +49,8 @@ type upgrade struct {
 	leaving, others []*workload
 	// armed are the Checkpoints of this update.
 	armed []checkpoint.Ref
+	// opened is the Secret with the files, while it says that this `up` is unfinished.
+	opened *v1.Secret
 }
 
 // Survey asks the peers what a translation of the project has to know. It also pulls and builds, on request. The

@@ -13,16 +13,7 @@ func (u *upgrade) prune(ctx context.Context) error {
 			return err
 		}
 	}
-	live := u.before.objects
-	stale := filter(live.of(kindService, kindPolicy, kindIngress, kindConfigMap, kindSecret), func(o *object) bool {
-		if !u.made(o) || u.planned[keyOf(o)] {
-			return false
-		}
-		if workloadOf(o) == "" { // a service that is left alone may need it
-			return len(u.others) == 0
-		}
-		return !slices.ContainsFunc(u.others, func(w *workload) bool { return w.Name == workloadOf(o) })
-	})
+	stale := u.unplanned()
 	if !slices.ContainsFunc(stale, isContent) {
 		return u.deleteAll(ctx, stale)
 	}
@@ -38,6 +29,19 @@ func (u *upgrade) prune(ctx context.Context) error {
 	return u.deleteAll(ctx, filter(stale, func(o *object) bool {
 		return !isContent(o) || !names(specs.String(), o)
 	}))
+}
+
+// unplanned are the objects beside workloads and claims that only an earlier plan had.
+func (u *upgrade) unplanned() []*object {
+	return filter(u.before.objects.of(kindService, kindPolicy, kindIngress, kindConfigMap, kindSecret), func(o *object) bool {
+		if !u.made(o) || u.planned[keyOf(o)] {
+			return false
+		}
+		if workloadOf(o) == "" { // a service that is left alone may need it
+			return len(u.others) == 0
+		}
+		return !slices.ContainsFunc(u.others, func(w *workload) bool { return w.Name == workloadOf(o) })
+	})
 }
 
 func isContent(o *object) bool { return o.GetKind() == kindConfigMap || o.GetKind() == kindSecret }

@@ -93,6 +93,9 @@ func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bo
 
 // warnOfNamesake warns that the project was another directory's. Names are the whole cluster's, and not one machine's.
 func (p *Project) warnOfNamesake(model *types.Project) {
+	if p.edited != nil && *p.edited != "" { // these are the project's own files
+		return
+	}
 	if before := p.record[recordDirectory]; before != "" && before != p.client.directory(model) {
 		p.warn("", "project %s was last brought up from %s, and these files take over its services and volumes. "+
 			"If they are another project, delete no claim, and give that its own name with -p or `name:`", p.Name, before)

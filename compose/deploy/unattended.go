@@ -115,6 +115,12 @@ func (p *Project) Differences(ctx context.Context, model *types.Project) (
 	}
 	for _, c := range u.changes {
 		objects = append(objects, c.want)
+	}
+	return objects, u.differences(ctx), nil
+}
+
+func (u *upgrade) differences(ctx context.Context) (all []Difference) {
+	for _, c := range u.changes {
 		after := c.want
 		if c.action == update && c.want.GetKind() != kindJob {
 			// The dry run has the defaults, as the live object has. Where it fails, the rehearsal has found another way.
@@ -129,7 +135,7 @@ func (p *Project) Differences(ctx context.Context, model *types.Project) (
 	for _, w := range u.leaving {
 		all = append(all, Difference{Before: u.before.objects[w.key()]})
 	}
-	return objects, all, nil
+	return all
 }
 
 // importer is a transfer.Peers that only imports. Without a client it refuses, as the peers would.

@@ -30,6 +30,9 @@ type UpOptions struct {
 	Wait    Wait
 	// Attach, if not nil, has Up follow what the containers write from now on, until all have ended.
 	Attach *LogOptions
+	// Files, if not nil, are stored with the project before anything else of it changes. If they have none, those of an
+	// earlier `up` are deleted.
+	Files *compose.Files
 	// Amend, if not nil, may change the plan before it is tried. BeforeStart runs when all but the workloads is applied.
 	Amend, BeforeStart func(context.Context, *compose.Plan) error
 }
@@ -61,16 +64,25 @@ func (p *Project) Up(ctx context.Context, model *types.Project, o UpOptions) err
 		o.RenewAnonymous, o.Images = false, ImageOptions{Progress: o.Images.Progress}
 		return p.Up(ctx, model, o)
 	}
+	if err := u.commit(ctx); err != nil {
+		return err
+	}
+	return u.finish(ctx)
+}
+
+// commit writes what was rehearsed, behind a checkpoint.
+func (u *upgrade) commit(ctx context.Context) error {
 	if err := settle(u.changes, u.recreates); err != nil {
 		return err
 	}
 	u.tellNotes()
 	u.arm(ctx)
-	if err := u.carryOut(ctx); err != nil {
+	err := u.carryOut(ctx)
+	if err != nil {
 		u.disarm(ctx, true)
-		return err
 	}
-	return u.finish(ctx)
+	u.closeFiles(ctx, err)
+	return err
 }
 
 // Selection are the services that `up` starts for those that were named, sorted.
@@ -107,6 +119,9 @@ func (u *upgrade) carryOut(ctx context.Context) error {
 			return err
 		}
 		u.announceObject(c)
+	}
+	if err := u.storeFiles(ctx); err != nil {
+		return err
 	}
 	leaving := u.leaving
 	for _, c := range filter(u.changes, func(c *change) bool { return c.action == replace && c.running != nil }) {

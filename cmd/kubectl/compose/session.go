@@ -19,6 +19,7 @@ import (
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/compose/load"
 )
@@ -93,6 +94,18 @@ func (s *session) load(ctx context.Context, services []string) (*types.Project, 
 		s.report().line("Warning: " + warning)
 	}
 	return model, err
+}
+
+// collect returns the files that are stored with a project; none, with a warning, if they cannot be.
+func (s *session) collect(model *types.Project) *compose.Files {
+	files, err := load.Collect(model)
+	if err != nil && !slices.Contains(model.ComposeFiles, "-") {
+		s.report().line(fmt.Sprintf("Warning: the console cannot show this project's files: %v", err))
+	}
+	if err != nil {
+		return &compose.Files{}
+	}
+	return &files
 }
 
 // loadAndOpen is for the verbs that need the files.

@@ -1,0 +1,148 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/compose-spec/compose-go/v2/types"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/survey"
+)
+
+// Edit is a project whose files have no directory of their own, as those from the console. The client has to be
+// [Unattended]. The project gets exactly the services that the files enable.
+type Edit struct {
+	Model *types.Project
+	Files compose.Files
+	// Base is the version of the stored files that these replace; empty if the project had none.
+	Base string
+}
+
+// NotStartedError says that a project was applied, and why some container has not started.
+type NotStartedError struct{ error }
+
+func (e *NotStartedError) Unwrap() error { return e.error }
+
+// Preview returns what [Project.Apply] would write and delete. The client has to have DryRun set.
+func (p *Project) Preview(ctx context.Context, e Edit) ([]Difference, error) {
+	u, err := p.rehearseEdit(ctx, e)
+	if err == nil {
+		err = settle(u.changes, u.recreates)
+	}
+	if err != nil {
+		return nil, err
+	}
+	u.tellNotes()
+	all := u.differences(ctx)
+	for _, o := range filter(u.unplanned(), func(o *object) bool { return !isContent(o) }) { // content stays for an undo
+		all = append(all, Difference{Before: o})
+	}
+	return all, nil
+}
+
+// Apply is [Project.Up] with --remove-orphans that stores the files. It fails with [ErrEditedMeanwhile], a
+// [*RefusedError] or a [*NotStartedError], among others.
+func (p *Project) Apply(ctx context.Context, e Edit, wait Wait) error {
+	u, err := p.rehearseEdit(ctx, e)
+	if err != nil {
+		return err
+	}
+	u.options.Files, u.options.Wait = &e.Files, wait
+	if err := u.commit(ctx); err != nil {
+		return err
+	}
+	if err := u.finish(ctx); err != nil {
+		return &NotStartedError{err}
+	}
+	return nil
+}
+
+func (p *Project) rehearseEdit(ctx context.Context, e Edit) (*upgrade, error) {
+	p.edited = &e.Base
+	if _, err := p.storedFiles(ctx); err != nil {
+		return nil, err
+	}
+	u, err := p.rehearseAll(ctx, e.Model)
+	if err != nil {
+		return nil, err
+	}
+	return u, p.judge(u.missingFiles())
+}
+
+// missingFiles are about mounts such as ./nginx.conf that the files lack. Docker makes an empty directory of such a
+// one, which is right for ./data, and never meant if no service writes to it.
+func (u *upgrade) missingFiles() (found []compose.Finding) {
+	for _, s := range u.plan.Services {
+		for _, mount := range u.model.Services[s.Name].Volumes {
+			source, relative := mount.Extensions[compose.RelativeSource].(string)
+			if _, err := os.Stat(mount.Source); !relative || !errors.Is(err, fs.ErrNotExist) || u.hasData(source) {
+				continue
+			}
+			f := refusal(servicePath(s.Name)+".volumes", "%s is not among the files: add it, or remove the mount", source)
+			if u.isWritten(mount.Source) {
+				f.Severity = compose.Warning
+				f.Message = fmt.Sprintf("%s is not among the files, so it begins as an empty volume", source)
+			}
+			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// hasData tells whether a claim has the data of a relative path, or of a directory that it is in.
+func (u *upgrade) hasData(source string) bool {
+	for _, claim := range u.survey.Site.Claims {
+		kind, of := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+		if (kind == compose.DirectoryClaim || kind == compose.FileClaim) && isWithin(source, of) {
+			return true
+		}
+	}
+	return false
+}
+
+// isWritten tells whether some service can write to a path.
+func (u *upgrade) isWritten(path string) bool {
+	for _, service := range u.model.Services {
+		if slices.ContainsFunc(service.Volumes, func(mount types.ServiceVolumeConfig) bool {
+			return mount.Type == types.VolumeTypeBind && !mount.ReadOnly && isWithin(path, mount.Source)
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+func isWithin(path, dir string) bool {
+	rest, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rest)
+}
+
+// Delete is [Project.Down] that also deletes all claims of the project, its records and its stored files. The namespace
+// stays. The project's record goes last, so that an interrupted Delete can be repeated.
+func (p *Project) Delete(ctx context.Context) error {
+	if err := p.Down(ctx, DownOptions{}); err != nil {
+		return err
+	}
+	live, err := p.list(ctx, allKinds()...)
+	if err != nil {
+		return err
+	}
+	if err := p.deleteClaims(ctx, live, nil, func(*v1.PersistentVolumeClaim) bool { return true }); err != nil {
+		return err
+	}
+	for _, k := range []key{{kindSecret, compose.FilesName}, {kindConfigMap, survey.RecordName}, {kindConfigMap, recordName}} {
+		if o := live[k]; o != nil && (k.kind != kindSecret || o.Object["type"] == string(filesType)) {
+			if err := p.delete(ctx, k.kind, o, nil); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,101 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+// filesType tells the Secret [compose.FilesName] from a user's of that name. It has no label of the project, so that no
+// version of `up` or `down` prunes it.
+const filesType v1.SecretType = "compose.rookery.io/files"
+
+// ErrEditedMeanwhile is the error for an edit of files that are no longer the stored ones. Nothing was changed.
+var ErrEditedMeanwhile = errors.New("somebody has changed the project's files since they were read: " +
+	"read them again, and repeat the edit")
+
+var errForeignFiles = fmt.Errorf("the namespace has a Secret %s that is not the project's: rename it", compose.FilesName)
+
+// storedFiles is the Secret with the files; nil if there is none. It fails if they are not those that were edited.
+func (p *Project) storedFiles(ctx context.Context) (*v1.Secret, error) {
+	secret, err := p.api.CoreV1().Secrets(p.Namespace).Get(ctx, compose.FilesName, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		return nil, nil
+	case err != nil:
+		return nil, fmt.Errorf("read the project's files: %w", err)
+	case secret.Type != filesType:
+		return nil, errForeignFiles
+	case p.edited != nil && *p.edited != string(secret.Data[compose.VersionKey]):
+		return nil, ErrEditedMeanwhile
+	}
+	return secret, nil
+}
+
+// storeFiles keeps UpOptions.Files. A project that has its directory is brought up also if they cannot be kept.
+func (u *upgrade) storeFiles(ctx context.Context) error {
+	if u.options.Files == nil || u.client.DryRun {
+		return nil
+	}
+	err := u.writeFiles(ctx, *u.options.Files)
+	if err != nil && u.edited == nil {
+		u.warn("", "the console cannot show this project's files: %v", err)
+		return nil
+	} else if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		return ErrEditedMeanwhile
+	}
+	return err
+}
+
+// writeFiles writes nothing if neither the files nor the project change.
+func (u *upgrade) writeFiles(ctx context.Context, files compose.Files) error {
+	secret, err := u.storedFiles(ctx)
+	if err != nil || secret == nil && len(files.Files) == 0 {
+		return err
+	} else if len(files.Files) == 0 {
+		return u.delete(ctx, kindSecret, secret, nil)
+	}
+	data := map[string][]byte{compose.FilesKey: files.JSON(), compose.VersionKey: []byte(files.Version())}
+	changes := len(u.leaving) > 0 || slices.ContainsFunc(u.changes, func(c *change) bool { return c.action != keep })
+	if changes {
+		data[compose.UnfinishedKey] = []byte{}
+	}
+	switch secrets := u.api.CoreV1().Secrets(u.Namespace); {
+	case secret == nil:
+		secret = &v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: compose.FilesName}, Type: filesType, Data: data}
+		secret, err = secrets.Create(ctx, secret, metav1.CreateOptions{FieldManager: applier})
+	case changes || len(secret.Data) != len(data) || string(secret.Data[compose.VersionKey]) != files.Version():
+		secret.Data = data
+		secret, err = secrets.Update(ctx, secret, metav1.UpdateOptions{FieldManager: applier})
+	}
+	if err != nil {
+		return fmt.Errorf("store the project's files: %w", err)
+	}
+	if changes {
+		u.opened = secret
+	}
+	return nil
+}
+
+// closeFiles notes with the files that all objects are written, or why they are not.
+func (u *upgrade) closeFiles(ctx context.Context, failure error) {
+	if u.opened == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTime)
+	defer cancel()
+	if delete(u.opened.Data, compose.UnfinishedKey); failure != nil {
+		u.opened.Data[compose.UnfinishedKey] = fmt.Appendf(nil, "%.2000s", failure)
+	}
+	_, err := u.api.CoreV1().Secrets(u.Namespace).Update(ctx, u.opened, metav1.UpdateOptions{FieldManager: applier})
+	if err != nil && failure == nil && !apierrors.IsConflict(err) { // else a later `up` has the word
+		u.warn("", "the console takes this `up` for unfinished until the next one: %v", err)
+	}
+}
