@@ -1,6 +1,9 @@
 package delivery
 
-import "time"
+import (
+	"encoding/json"
+	"time"
+)
 
 const (
 	// JobRole is the argument with which the daemon starts the program.
@@ -24,6 +27,11 @@ type Job struct {
 	Directory *DirectoryCopy `json:",omitempty"`
 	// Memo is that of the last Result on this peer, or nil.
 	Memo []byte `json:",omitempty"`
+	// Errand, if set, is what the program does in place of following a Source: see package errand. Of the other fields,
+	// only Dir is set then.
+	Errand json.RawMessage `json:",omitempty"`
+	// Offline leaves the machine's resolv.conf and hosts out of the jail.
+	Offline bool `json:",omitempty"`
 }
 
 // DirectoryCopy is what the daemon has fetched of a peer's directory.
@@ -42,4 +50,6 @@ type Result struct {
 	Again time.Duration
 	// Memo saves the next run work. It is small, and stays in the daemon's memory, so that an idle site writes nothing.
 	Memo []byte `json:",omitempty"`
+	// Outcome is that of Job.Errand.
+	Outcome json.RawMessage `json:",omitempty"`
 }

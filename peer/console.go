@@ -26,6 +26,7 @@ func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler
 	updates.New(as).Register(mux)
 
 	// Compose projects.
+	newErrands(p, as).Register(mux)
 
 	// Volumes and backups.
 	storage.New(ctx, storage.Config{

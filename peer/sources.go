@@ -1,7 +1,9 @@
 package peer
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"time"
@@ -9,9 +11,12 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	corev1client "k8s.io/client-go/kubernetes/typed/core/v1"
 
+	"github.com/rundigitalplatform/rookery/delivery/errand"
 	"github.com/rundigitalplatform/rookery/delivery/supervise"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/errands"
 	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
@@ -29,6 +34,20 @@ func newSupervisor(p *Peer) (*supervise.Supervisor, error) {
 			return p.id.Kubeconfig(server, name, []string{user.SystemPrivilegedGroup}, ttl)
 		},
 	}), nil
+}
+
+// newErrands makes the routes whose work the program of Sources does.
+func newErrands(p *Peer, as *caller.Caller) *errands.Routes {
+	server, dir := fmt.Sprintf("https://127.0.0.1:%d", p.cfg.Ports.API), filepath.Join(p.cfg.DataDir, "errands")
+	return errands.New(errands.Config{
+		As: as, Log: p.log.With("component", "delivery"),
+		Run: func(ctx context.Context, e errand.Errand, api http.Handler) (errand.Outcome, error) {
+			return p.sources.Errand(ctx, dir, e, api)
+		},
+		Kubeconfig: func(name string, ttl time.Duration) ([]byte, error) {
+			return p.id.Kubeconfig(server, name, []string{user.SystemPrivilegedGroup}, ttl)
+		},
+	})
 }
 
 // unfollowedSources is asked on every peer, since the leader that it is about knows nothing of Sources.

@@ -4,7 +4,9 @@
 package main
 
 import (
+	"context"
 	"fmt"
+	"log/slog"
 	"os"
 	_ "time/tzdata" // windows name time zones, and the jail has no list of them
 
@@ -17,10 +19,19 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/delivery/synccmd"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/perform"
 	"github.com/rundigitalplatform/rookery/delivery/run"
 )
 
 func main() { os.Exit(dispatch(os.Args[1:])) }
+
+// work is what the daemon has started the program for.
+func work(ctx context.Context, job delivery.Job, log *slog.Logger) (delivery.Result, error) {
+	if job.Errand != nil {
+		return perform.Errand(ctx, job)
+	}
+	return run.Once(ctx, job, log)
+}
 
 // dispatch plays the role that the first argument names, or the second if a shell asks for completions.
 func dispatch(args []string) (exitCode int) {
@@ -36,7 +47,7 @@ func dispatch(args []string) (exitCode int) {
 	}
 	switch role {
 	case delivery.JobRole:
-		return jail.Main(run.Once)
+		return jail.Main(work)
 	case "sync":
 		return execute(synccmd.Command(os.Getenv(handover.Peer), os.Getenv(handover.NoCluster)), args)
 	case request.Role:

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,24 +44,28 @@ func (s *Supervisor) run(ctx context.Context, source stored, memo []byte) (deliv
 	if source.Spec.Directory != nil {
 		job.Directory = s.copyDirectory(ctx, source.Source, job.Dir)
 	}
-	result, err := s.execute(ctx, job)
+	result, err := s.execute(ctx, job, s.cfg.Log.With("source", job.Namespace+"/"+job.Name))
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		err = fmt.Errorf("a run on %s has not ended within %s, and was killed", s.cfg.Self, limit)
 	}
 	return result, err
 }
 
-// execute starts the program in a mount namespace of its own, and waits for its Result.
-func (s *Supervisor) execute(ctx context.Context, job delivery.Job) (result delivery.Result, err error) {
+// execute starts the program in a mount namespace of its own, and waits for its Result. It inherits files.
+func (s *Supervisor) execute(ctx context.Context, job delivery.Job, to *slog.Logger, files ...*os.File) (
+	result delivery.Result, err error) {
 	program, err := s.cfg.Program()
 	if err != nil {
 		return result, fmt.Errorf("on %s: %w", s.cfg.Self, err)
 	}
 	var answer bytes.Buffer
-	log := &relay{log: s.cfg.Log.With("source", job.Namespace+"/"+job.Name)}
+	log := &relay{log: to}
 	cmd := exec.CommandContext(ctx, program, delivery.JobRole)
 	cmd.Args[0], cmd.Dir, cmd.Env = "rookery-delivery", "/", environment(os.Environ())
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &answer, log, time.Second
+	if job.Offline { // a proxy's address may have a password
+		cmd.Env = environment(nil)
+	}
+	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles, cmd.WaitDelay = &answer, log, files, time.Second
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Setpgid: true}
 	// It stays open until the program has ended, which ends by itself when the daemon's end is closed.
 	input, err := cmd.StdinPipe()

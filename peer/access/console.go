@@ -18,6 +18,8 @@ func consoleRoutes() []route {
 		{"POST " + inNamespace + "daemonsets/{name}/undo", users, audited},
 
 		// Compose projects.
+		{"POST " + inNamespace + "compose/{verb}", users, audited},
+		{"POST " + inNamespace + "sources", users, audited},
 
 		// Volumes and backups.
 		{"POST " + inNamespace + "volumes/{claim}/move", users, audited},

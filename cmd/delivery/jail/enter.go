@@ -27,7 +27,8 @@ const (
 )
 
 // enter leaves the process with dir at workDir, an empty /tmp, and the resolver's files, as an unprivileged user.
-func enter(dir string) error {
+// Offline, it has no file of the machine.
+func enter(dir string, offline bool) error {
 	// These are read from the machine's files at their first use.
 	if _, err := x509.SystemCertPool(); err != nil {
 		return fmt.Errorf("read the system's CAs: %w", err)
@@ -39,6 +40,11 @@ func enter(dir string) error {
 	}
 	if err := makeRoot(dir); err != nil {
 		return err
+	}
+	if !offline {
+		if err := copyResolver(dir); err != nil {
+			return err
+		}
 	}
 	if err := changeRoot(dir); err != nil {
 		return err
@@ -89,6 +95,11 @@ func makeRoot(dir string) error {
 	if err != nil {
 		return fmt.Errorf("mount %s without programs and devices: %w", dir, err)
 	}
+	return nil
+}
+
+func copyResolver(dir string) error {
+	defer unix.Umask(unix.Umask(0))
 	for _, name := range []string{"/etc/resolv.conf", "/etc/hosts"} {
 		data, err := os.ReadFile(name)
 		if err == nil {

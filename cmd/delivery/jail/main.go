@@ -46,7 +46,7 @@ func serve(once Once, in io.Reader, out io.Writer) error {
 		slog.Error(delivery.JobFailed, "err", "the daemon has ended", "read", err)
 		os.Exit(1) // every step may be killed anywhere
 	}()
-	if err := enter(job.Dir); err != nil {
+	if err := enter(job.Dir, job.Offline); err != nil {
 		return fmt.Errorf("enter the jail: %w", err)
 	}
 	job.Dir = workDir
