@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import type { ComponentChildren } from "preact";
+import { Fragment, type ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Action } from "./action";
 import { Dialog } from "./dialog";
@@ -17,27 +17,32 @@ export interface Question {
   run: Action;
 }
 
-const asked = signal<Question | null>(null);
-
 /** Asks before an action, runs it, and shows its failure. */
 export function confirmThen(question: Question): void {
-  asked.value = question;
+  openDialog((close) => <Confirmation question={question} close={close} />);
+}
+
+const opened = signal<{ key: number; dialog: ComponentChildren } | null>(null);
+let opens = 0;
+
+/** Shows a Dialog from outside a component, in place of one that was opened so. It closes when the user leaves the page. */
+export function openDialog(render: (close: () => void) => ComponentChildren): void {
+  const key = ++opens;
+  opened.value = { key, dialog: render(() => { if (opened.value?.key === key) opened.value = null; }) };
 }
 
 export function Confirmations() {
   useEffect(() => {
-    const drop = () => { asked.value = null; };
+    const drop = () => { opened.value = null; };
     addEventListener("hashchange", drop);
     return () => { removeEventListener("hashchange", drop); drop(); };
   }, []);
-  const question = asked.value;
-  return question && <Confirmation key={question.title} question={question} />;
+  return opened.value && <Fragment key={opened.value.key}>{opened.value.dialog}</Fragment>;
 }
 
-function Confirmation({ question }: { question: Question }) {
+function Confirmation({ question, close }: { question: Question; close: () => void }) {
   const { title, body, action, typed, danger = typed !== undefined, run } = question;
   const [name, setName] = useState("");
-  const close = () => { if (asked.value === question) asked.value = null; };
   return (
     <Dialog title={title} onClose={close} action={{ label: action, run, danger, disabled: typed !== undefined && name.trim() !== typed }}>
       {typeof body === "string" ? <p>{body}</p> : body}
