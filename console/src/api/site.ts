@@ -146,3 +146,6 @@ export function useUsage(namespace: string, query: UsageQuery): Live<Usage> {
   const open = query.of !== "nodes" || user.value?.admin;
   return usePoll<Usage>(open ? routeOf(`usage?${String(new URLSearchParams({ ...query, ...within }))}`, namespace) : null, 30);
 }
+
+/** When the oldest peer joined; undefined if the user may not know. */
+export const useFounded = () => useStatus().value?.peers.map((peer) => peer.joined).sort()[0];

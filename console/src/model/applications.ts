@@ -124,3 +124,8 @@ function scheduleState(cronJob: api.CronJob, runs: api.Job[]): State {
   if (cronJob.spec?.suspend) return { text: "Suspended", tone: "idle" };
   return state?.tone === "bad" ? { ...state, text: "Last run failed" } : { text: "Scheduled", tone: "good" };
 }
+
+export const needsAttention = ({ state }: Application) => state.tone === "bad" || state.tone === "warn";
+
+/** The Compose project that it is part of, if any. */
+export const projectOf = ({ object }: Application) => object.metadata.labels?.["compose.rookery.io/project"];

@@ -1,0 +1,43 @@
+import { CircleAlert, Info, TriangleAlert } from "lucide-preact";
+import type { Problem, Reference } from "../../api/site";
+import { linkTo } from "../../model/links";
+import { gravestFirst, severityOf, tones } from "../../model/problems";
+import { Ago, Badge } from "../../ui/marks";
+import { Prose } from "../../ui/notes";
+import { Cure } from "./cures";
+import "./problems.css";
+
+const icons = { critical: CircleAlert, warning: TriangleAlert, remark: Info };
+
+/** Problems with their objects and cures, the gravest first. For a flush Card. */
+export function ProblemList({ problems }: { problems: readonly Problem[] }) {
+  return <ul class="plain">{gravestFirst(problems).map((problem) => <Item key={problem.id ?? problem.what} problem={problem} />)}</ul>;
+}
+
+function Item({ problem }: { problem: Problem }) {
+  const severity = severityOf(problem), Icon = icons[severity];
+  return (
+    <li class={`problem ${tones[severity]}`}>
+      <span class="problem-icon"><Icon size={16} aria-hidden /></span>
+      <div class="problem-text">
+        <div class="row small">
+          <Badge tone={tones[severity]}>{severity}</Badge>
+          <ObjectLink object={problem.object} />
+          {problem.since && <span class="soft">for <Ago time={problem.since} bare /></span>}
+        </div>
+        <p class="problem-what"><Prose text={problem.what} /></p>
+        {problem.do && <p class="soft">What to do: <Prose text={problem.do} /></p>}
+      </div>
+      <Cure problem={problem} />
+    </li>
+  );
+}
+
+const kindNames: Record<string, string> = { Peer: "Machine", PersistentVolumeClaim: "Volume" };
+
+export function ObjectLink({ object }: { object: Reference | undefined }) {
+  if (!object) return null;
+  const { kind, namespace, name } = object;
+  const text = `${kindNames[kind] ?? kind} ${namespace ? `${namespace}/` : ""}${name}`, href = linkTo(object);
+  return href ? <a class="clip" href={href}>{text}</a> : <span class="clip soft">{text}</span>;
+}
