@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/apiserver/pkg/endpoints/request"
 
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"
@@ -169,6 +170,12 @@ func TestGuard(t *testing.T) {
 		{"peer", "GET /agent/exec/default/web/web", 200, "system:node:h2"},
 		{"peer", "POST /rookery/v1/lease", 200, ""},
 		{"", "POST /rookery/v1/join", 200, "anonymous"},
+		{"bob", "GET /rookery/v1/namespaces/shop/problems", 200, ""},
+		{"admin", "GET /rookery/v1/namespaces/shop/problems", 200, ""},
+		{"peer", "GET /rookery/v1/namespaces/shop/problems", 403, ""},
+		{"", "GET /rookery/v1/namespaces/shop/problems", 401, ""},
+		{"bob", "GET /rookery/v1/namespaces/shop/../../status", 403, "bob"},
+		{"bob", "POST /rookery/v1/namespaces/shop/deployments/web/undo", 200, "bob"},
 		{"admin", "POST /rookery/v1/later", 200, "admin"},
 		{"bob", "POST /rookery/v1/later", 403, "bob"},
 		{"peer", "POST /rookery/v1/later", 404, ""},
@@ -178,6 +185,28 @@ func TestGuard(t *testing.T) {
 		logged = ""
 		if guard.ServeHTTP(w, r); w.Code != tt.code || logged != tt.logged {
 			t.Errorf("%s by %q: %d, logged as %q; want %d, %q", tt.request, tt.who, w.Code, logged, tt.code, tt.logged)
+		}
+	}
+}
+
+func TestARouteForUsersActsOnlyAsItsSender(t *testing.T) {
+	guard := Guard(Config{
+		Peer:  func(*http.Request) (string, error) { return "", errors.New("no peer") },
+		User:  func(*http.Request) (user.Info, error) { return &user.DefaultInfo{Name: "bob"}, nil },
+		Audit: func(w http.ResponseWriter, r *http.Request, _ user.Info, h http.Handler) { h.ServeHTTP(w, r) },
+	}, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if u, _ := request.UserFrom(r.Context()); u == nil || u.GetName() != "bob" {
+			t.Errorf("the handler acts as %v", u)
+		}
+	}))
+	for header, want := range map[string]int{
+		"Sec-Fetch-Site: same-origin": 200, "Sec-Fetch-Site: cross-site": 403, "Impersonate-User: alice": 400,
+	} {
+		r, w := requestFor("POST /rookery/v1/namespaces/shop/deployments/web/undo"), httptest.NewRecorder()
+		name, value, _ := strings.Cut(header, ": ")
+		r.Header.Set(name, value)
+		if guard.ServeHTTP(w, r); w.Code != want {
+			t.Errorf("with %s: %d, want %d", header, w.Code, want)
 		}
 	}
 }
