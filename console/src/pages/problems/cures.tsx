@@ -1,6 +1,37 @@
-import type { Problem } from "../../api/site";
+// The button that cures a problem. What it does is loaded when it is pressed.
+
+import * as kinds from "../../api/kinds";
+import { useRights, type Rights } from "../../api/rights";
+import type { Problem, Reference } from "../../api/site";
+import { Button } from "../../ui/button";
+
+export const checkpoints = kinds.kind("rookery.io/v1", "Checkpoint", "checkpoints");
+
+/** The kinds that a cure deletes. */
+export const deletable: Record<string, kinds.Kind | undefined> = { Pod: kinds.pods, Job: kinds.jobs, Checkpoint: checkpoints };
+
+/** Whether the user may ask for an action of package peer/admin. */
+const allowed = {
+  "undo": ({ may }, { kind, name }) => may("patch", { group: "apps", resource: `${kind.toLowerCase()}s` }, { name }),
+  "undo-with-data": ({ may }) => may("update", checkpoints),
+  "retry": ({ may }) => may("update", kinds.replicaSets),
+  "delete": ({ may }, { kind, name }) => !!deletable[kind] && may("delete", deletable[kind], { name }),
+} satisfies Record<string, (rights: Rights, object: Reference) => boolean>;
+
+export type CureAction = keyof typeof allowed;
+
+const known = (action: string): action is CureAction => Object.hasOwn(allowed, action);
 
 /** The button that cures a problem, if there is one and the user may press it. */
-export function Cure({ problem }: { problem: Problem }) {
-  return problem.cure ? null : null;
+export function Cure({ problem: { cure, object, ended } }: { problem: Problem }) {
+  const target = cure?.object ?? object;
+  if (!cure || !target || ended || !known(cure.action)) return null;
+  return <CureButton action={cure.action} label={cure.label} target={target} />;
+}
+
+function CureButton({ action, label, target }: { action: CureAction; label: string; target: Reference }) {
+  const rights = useRights(target.namespace ?? "");
+  if (!allowed[action](rights, target)) return null;
+  const cure = async () => { await (await import("./remedies")).remedies[action](target); };
+  return <Button small label={`${label}: ${target.name}`} onClick={cure}>{label}</Button>;
 }

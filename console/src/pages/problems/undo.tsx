@@ -1,0 +1,124 @@
+// Takes an update back, after showing what goes back and what is lost. The peer decides both.
+
+import { useState } from "preact/hooks";
+import { failureOf, pause, post, read, url } from "../../api/client";
+import { pathOf, type Stored } from "../../api/kinds";
+import { refresh } from "../../api/poll";
+import type { Reference } from "../../api/site";
+import { moment } from "../../model/format";
+import { openDialog, TypedName } from "../../ui/confirm";
+import { Dialog } from "../../ui/dialog";
+import { CheckField } from "../../ui/form";
+import { Ago } from "../../ui/marks";
+import { Note, Prose } from "../../ui/notes";
+import { toast } from "../../ui/toast";
+import { checkpoints } from "./cures";
+import "./problems.css";
+
+/** The answer of the route: Plan of package checkpoint/undo. */
+interface Plan {
+  workloads: { kind: string; name: string; revision?: number; images?: string[]; stopped?: boolean }[];
+  notes: string[];
+  checkpoint?: string;
+  takenAt?: string;
+  claims?: { name: string; fate: keyof typeof fates }[];
+  served?: boolean;
+  underWay?: boolean;
+}
+
+const fates = {
+  restored: "loses all that was written since",
+  stays: "is not replicated, and stays as it is",
+  deleted: "was deleted by the update, and does not come back",
+};
+
+const routeOf = ({ kind, namespace = "", name }: Reference) =>
+  url`/rookery/v1/namespaces/${namespace}/${kind.toLowerCase()}s/${name}/undo`;
+
+/**
+ * Opens the dialog for a Deployment, StatefulSet or DaemonSet, or throws why there is nothing to go back to.
+ * Without `withData` it offers the data too where a Checkpoint has it.
+ */
+export async function undo(workload: Reference, { revision, withData }: { revision?: number; withData?: boolean } = {}) {
+  const preview = (withData: boolean) => post<Plan>(routeOf(workload), { revision, withData, dryRun: true });
+  const [plain, data] = withData
+    ? [undefined, await preview(true)]
+    : await Promise.all([preview(false), preview(true).catch(unlessRefused)]);
+  if (data?.underWay) throw new Error(`${workload.name} is going back to its earlier data already: wait for that.`);
+  openDialog((close) => <Undo workload={workload} plain={plain} data={data} revision={revision} close={close} />);
+}
+
+function unlessRefused(thrown: unknown): undefined {
+  if (![403, 409].includes(failureOf(thrown).code)) throw thrown;
+}
+
+function Undo(props: { workload: Reference; plain?: Plan; data?: Plan; revision?: number; close: () => void }) {
+  const { workload, plain, data, revision, close } = props;
+  const [withData, setWithData] = useState(!plain);
+  const [typed, setTyped] = useState("");
+  const plan = withData ? data : plain;
+  const run = async () => {
+    const to = plan?.workloads[0]?.revision; // what was shown, and nothing that has come since
+    await post(routeOf(workload), withData ? { withData, revision, checkpoint: plan?.checkpoint } : { revision: to });
+    toast(withData ? `${workload.name} is stopped, and its volumes go back.` : `${workload.name} goes back to revision ${to ?? ""}.`);
+    if (withData) void follow(workload, plan?.checkpoint ?? "");
+  };
+  const label = withData ? "Undo with data" : "Undo", disabled = withData && typed.trim() !== workload.name;
+  return (
+    <Dialog title={`Undo the update of ${workload.name}`} onClose={close} action={{ label, run, danger: withData, disabled }}>
+      {plan && <Effects plan={plan} />}
+      {plain && data && (
+        <CheckField label="Take the data back too" value={withData} onValue={setWithData}
+          hint={<>The volumes were saved <Ago time={data.takenAt} />, just before the update.</>} />
+      )}
+      {withData && data && (
+        <>
+          <Note tone="warn" title={`The data goes back to ${moment(data.takenAt ?? "")}`}>
+            {data.served && "The application has served since, so its users may lose what they wrote. "}
+            Its pods restart. What the volumes have now is kept for a while, with the deleted volumes.
+          </Note>
+          <TypedName name={workload.name} value={typed} onValue={setTyped} />
+        </>
+      )}
+    </Dialog>
+  );
+}
+
+function Effects({ plan }: { plan: Plan }) {
+  return (
+    <ul class="problem-effects">
+      {plan.workloads.map(({ kind, name, revision, images = [], stopped }) => (
+        <li key={`${kind}/${name}`}>
+          {kind} <strong>{name}</strong> {stopped ? "came with the update, and is stopped" : `goes back to revision ${revision ?? ""}`}
+          {images.map((image, i) => <div key={i}><code>{image}</code></div>)}
+        </li>
+      ))}
+      {plan.claims?.map(({ name, fate }) => <li key={name}>Volume <strong>{name}</strong> {fates[fate]}</li>)}
+      {plan.notes.map((note) => <li key={note}><Prose text={note} /></li>)}
+    </ul>
+  );
+}
+
+interface Checkpoint extends Stored {
+  spec: { undo?: { id: string } };
+  status?: { outcome?: { undone?: { id: string; refused?: string; left?: string[] } } };
+}
+
+/** Tells how the leader's undo has ended, on whichever page the user is by then. One that hangs becomes a problem. */
+async function follow({ namespace, name }: Reference, checkpoint: string) {
+  for (const end = Date.now() + 600_000; Date.now() < end; await pause(1000)) {
+    const found = await read<Checkpoint>(pathOf(checkpoints, namespace, checkpoint)).catch(failureOf);
+    if (found instanceof Error) {
+      if (found.code === 0 || found.code >= 500) continue;
+      toast(`The undo of ${name} cannot be followed: ${found.message}`, "warn");
+      return;
+    }
+    const undone = found.status?.outcome?.undone;
+    if (!undone || undone.id !== found.spec.undo?.id) continue;
+    if (undone.refused) toast(`${name} was not undone: ${undone.refused}`, "bad");
+    else if (undone.left?.length) toast(`The data of ${name} is back, but not all workloads: ${undone.left.join("; ")}`, "warn");
+    else toast(`${name} is back with its earlier data.`);
+    refresh();
+    return;
+  }
+}
