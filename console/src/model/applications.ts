@@ -118,7 +118,7 @@ export function jobState(job: api.Job): State {
 }
 
 function scheduleState(cronJob: api.CronJob, runs: api.Job[]): State {
-  const last = runs.toSorted((a, b) => byText(b.metadata.creationTimestamp, a.metadata.creationTimestamp))[0];
+  const last = [...runs].sort((a, b) => byText(b.metadata.creationTimestamp, a.metadata.creationTimestamp))[0];
   const state = last && jobState(last);
   if (state?.tone === "busy") return state;
   if (cronJob.spec?.suspend) return { text: "Suspended", tone: "idle" };
