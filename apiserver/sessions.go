@@ -87,6 +87,9 @@ func (s *Server) issueSession(r *http.Request, u user.Info) (SessionToken, error
 func (s *Server) answerOnce(w http.ResponseWriter, answer any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
+	if ended, ok := answer.(SessionEnded); ok && ended.Pending {
+		w.WriteHeader(http.StatusAccepted)
+	}
 	if err := json.NewEncoder(w).Encode(answer); err != nil {
 		s.cfg.Logger.Debug("answer with a session", "err", err)
 	}

@@ -22,7 +22,9 @@ func endedFor() time.Duration {
 
 // SessionEnded answers DELETE of [SessionPath].
 type SessionEnded struct {
-	// Warning names, for the person, the peers that may still accept the session.
+	// Pending says that only this peer knows yet, for lack of quorum. The status is 202 then.
+	Pending bool `json:"pending,omitempty"`
+	// Warning tells the person which peers may still accept the session.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -43,9 +45,9 @@ func (s *Server) endSession(ctx context.Context, u user.Info) (SessionEnded, err
 		return SessionEnded{}, apierrors.NewTooManyRequests(
 			fmt.Sprintf("the session is not ended: %v. It expires at %s", err, until), 0)
 	case err != nil:
-		return SessionEnded{}, apierrors.NewServiceUnavailable(fmt.Sprintf(
-			"the session has ended on this peer only (%v). This peer tells the others as soon as it can. "+
-				"If it is restarted before that, the session stays valid until %s", err, until))
+		return SessionEnded{Pending: true, Warning: fmt.Sprintf(
+			"The session has ended on this peer only (%v). This peer tells the others as soon as it can. "+
+				"If it is restarted before that, the session stays valid until %s.", err, until)}, nil
 	}
 	return SessionEnded{Warning: stillAccepted(s.consolePeers())}, nil
 }

@@ -221,9 +221,8 @@ func TestSignOutSaysWhatItCouldNotDo(t *testing.T) {
 
 	store.now.Store(true)
 	token := p.sessionToken(t, authentication.Session, time.Hour, "ann")
-	var refusal metav1.Status
-	b.session(http.MethodDelete, token, http.StatusServiceUnavailable, &refusal)
-	if m := refusal.Message; !strings.Contains(m, "on this peer only") || !strings.Contains(m, "h2, h3") {
+	b.session(http.MethodDelete, token, http.StatusAccepted, &ended)
+	if m := ended.Warning; !ended.Pending || !strings.Contains(m, "on this peer only") || !strings.Contains(m, "h2, h3") {
 		t.Errorf("without quorum: %q", m)
 	}
 	b.session(http.MethodGet, token, http.StatusUnauthorized, nil)
