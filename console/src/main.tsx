@@ -2,15 +2,19 @@
 
 import "./ui/base.css";
 import { render } from "preact";
-import { resume, user } from "./api/session";
-import { token } from "./api/token";
+import { followPeer } from "./api/heartbeat";
+import { user } from "./api/session";
+import { holder } from "./api/token";
+import { Connection } from "./frame/connection";
 import { Frame } from "./frame/frame";
 import { SignIn } from "./pages/signin";
+import { arrive, renewing } from "./pages/signin/arrival";
 import { Loading } from "./ui/notes";
 
 function Console() {
-  if (token.value === null) return <SignIn />;
-  return user.value ? <Frame key={token.value} /> : <main><Loading /></main>;
+  if (holder.value === null || renewing.value) return <SignIn />;
+  return user.value ? <Frame key={holder.value} /> : <main class="signin"><Connection /><Loading /></main>;
 }
 
-void resume().finally(() => { render(<Console />, document.getElementById("page") ?? document.body); });
+followPeer();
+void arrive().finally(() => { render(<Console />, document.getElementById("page") ?? document.body); });

@@ -21,6 +21,8 @@ export interface Options {
   type?: string;
   accept?: string;
   signal?: AbortSignal;
+  /** The request goes on if the tab is closed. */
+  keepalive?: boolean;
   /** In place of the session's; null: none. */
   token?: string | null;
 }
@@ -31,13 +33,13 @@ export const url = (text: TemplateStringsArray, ...parts: (string | number)[]) =
 
 /** The answer to a request, if it is 2xx; else it throws a Failure. A token that is refused ends the session. */
 export async function ask(path: string, options: Options = {}): Promise<Response> {
-  const { method, body, signal, type = "application/json", accept = "application/json" } = options;
+  const { method, body, signal, keepalive, type = "application/json", accept = "application/json" } = options;
   const shown = options.token === undefined ? token.peek() : options.token;
   const headers = new Headers({ Accept: accept });
   if (shown) headers.set("Authorization", `Bearer ${shown}`);
   if (body !== undefined) headers.set("Content-Type", type);
   const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
-  const answer = await fetch(path, { method, headers, signal, body: text, cache: "no-store" }).catch((thrown: unknown) => {
+  const answer = await fetch(path, { method, headers, signal, keepalive, body: text, cache: "no-store" }).catch((thrown: unknown) => {
     throw signal?.aborted ? thrown : new Failure(0, unanswered(method));
   });
   if (answer.ok) return answer;

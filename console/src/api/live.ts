@@ -3,7 +3,7 @@
 import { effect, signal, type Signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { Failure } from "./client";
-import { token } from "./token";
+import { holder } from "./token";
 
 /** `value` is undefined until it was first read, and stays as it last was while there is a `failure`. */
 export interface Live<T> {
@@ -28,7 +28,7 @@ const entries = new Map<string, Entry>();
 
 // Nothing that one user has read is shown to the next.
 effect(() => {
-  void token.value;
+  void holder.value;
   for (const entry of entries.values()) entry.running?.abort();
   entries.clear();
 });

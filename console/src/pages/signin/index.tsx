@@ -1,22 +1,81 @@
-import { useState } from "preact/hooks";
-import { identify } from "../../api/session";
-import { token } from "../../api/token";
+// The sign-in page.
+
+import { LogIn } from "lucide-preact";
+import { useEffect, useState } from "preact/hooks";
+import { failureOf, pause, read } from "../../api/client";
+import { notice, signIn } from "../../api/session";
+import { SessionNotice } from "../../frame/connection";
 import { Button } from "../../ui/button";
 import { Form, TextField } from "../../ui/form";
+import { Logo } from "../../ui/logo";
+import { Command } from "../../ui/marks";
+import { leaveForIssuer, renewing } from "./arrival";
+import { tokenIn } from "./pasted";
+import "./signin.css";
 
 export function SignIn() {
-  const [typed, setTyped] = useState("");
-  const enter = async () => {
-    await identify(typed.trim());
-    token.value = typed.trim();
-  };
+  const issuer = useIssuer();
+  useEffect(() => { document.title = "Sign in · Rookery"; }, []);
   return (
-    <main>
-      <h1>Rookery</h1>
-      <Form onSubmit={enter}>
-        <TextField label="Token" type="password" value={typed} onValue={setTyped} required />
-        <Button look="primary" submit>Sign in</Button>
-      </Form>
+    <main class="signin">
+      <header>
+        <Logo size={44} />
+        <h1>Sign in to Rookery</h1>
+        <p class="soft">{location.host}</p>
+      </header>
+      <div class="signin-notice" role="status"><SessionNotice /></div>
+      <div class="signin-ways">
+        {issuer && (
+          <>
+            <Form onSubmit={leaveForIssuer} buttons={<Button look="primary" icon={LogIn} submit>Sign in with {issuer}</Button>} />
+            <p class="signin-or">or</p>
+          </>
+        )}
+        <div class="stack tight">
+          <p>Run this on a machine of the site, or wherever you use its kubeconfig, and open the link that it prints.</p>
+          <Command text="rookery console" />
+        </div>
+        <p class="signin-or">or</p>
+        <TokenForm primary={!issuer} />
+      </div>
     </main>
   );
+}
+
+function TokenForm({ primary }: { primary: boolean }) {
+  const [typed, setTyped] = useState("");
+  const enter = async () => {
+    if (!notice.value?.retry) notice.value = null;
+    try {
+      await signIn(tokenIn(typed));
+      renewing.value = false;
+    } catch (thrown) {
+      throw failureOf(thrown).message === "Unauthorized" ? new Error("This token is not accepted: it is wrong, or has expired.") : thrown;
+    }
+  };
+  return (
+    <Form onSubmit={enter} buttons={<Button look={primary ? "primary" : undefined} submit>Sign in</Button>}>
+      <TextField label="Token" type="password" value={typed} onValue={setTyped} required
+        hint={<>Such as that of <code>rookery create token NAME</code></>} />
+    </Form>
+  );
+}
+
+/** The name of the OIDC issuer; empty if there is none. It asks until the peer answers. */
+function useIssuer(): string {
+  const [name, setName] = useState("");
+  useEffect(() => {
+    const stop = new AbortController();
+    const ask = async (): Promise<void> => {
+      try {
+        setName((await read<{ name: string }>("/session/oidc", { token: null, signal: stop.signal })).name);
+      } catch {
+        await pause(3000, stop.signal); // the other ways tell the user that the peer does not answer
+        if (!stop.signal.aborted) return ask();
+      }
+    };
+    void ask();
+    return () => { stop.abort(); };
+  }, []);
+  return name;
 }
