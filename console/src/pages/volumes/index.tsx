@@ -1,9 +1,37 @@
-import { PageHeader } from "../../ui/page";
+// The pages of data: volumes, snapshots, kept data and backups.
 
-export function Volumes() {
-  return <PageHeader title="Volumes" />;
-}
+import { useRights } from "../../api/rights";
+import { namespace as chosen } from "../../frame/place";
+import type { PageProps } from "../../frame/routes";
+import { PageHeader, Tabs } from "../../ui/page";
+import { snapshots } from "./api";
+import { BackupList } from "./backups";
+import { ClaimList } from "./claims";
+import { KeptList } from "./kept";
+import { SnapshotList } from "./snapshots";
+import { Tasks } from "./tasks";
 
-export function Volume() {
-  return <PageHeader title="Volume" />;
+export { Volume } from "./volume";
+
+const tabs = [
+  { part: "", label: "Volumes", List: ClaimList, about: "Where the files of applications are, and how old their copies." },
+  { part: "snapshots", label: "Snapshots", List: SnapshotList, about: "Volumes as they were at one instant." },
+  { part: "deleted", label: "Deleted", List: KeptList, about: "Data that belongs to no volume any more, and is kept for a while." },
+  { part: "backups", label: "Backups", List: BackupList, about: "The whole cluster, saved outside of it." },
+] as const;
+
+export function Volumes({ parts: [part] }: PageProps) {
+  const namespace = chosen.value, rights = useRights(namespace);
+  const current = tabs.find((tab) => tab.part === part) ?? tabs[0];
+  const offered = { "": true, snapshots: rights.may("list", snapshots), deleted: true, backups: rights.admin };
+  return (
+    <>
+      <PageHeader title="Volumes">{current.about}</PageHeader>
+      <Tabs label="Kinds of data" tabs={tabs.map((tab) => offered[tab.part] &&
+        { label: tab.label, href: tab.part ? `#/volumes/${tab.part}` : "#/volumes", current: tab === current })} />
+      <Tasks about={({ claims }) => !namespace || !claims || current.part === "backups" ||
+        claims.some((claim) => claim.startsWith(`${namespace}/`))} />
+      <current.List namespace={namespace} />
+    </>
+  );
 }

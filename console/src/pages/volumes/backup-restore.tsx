@@ -1,0 +1,151 @@
+// Restoring a namespace or a claim from a backup.
+
+import { useState } from "preact/hooks";
+import { post, url } from "../../api/client";
+import { settled } from "../../api/live";
+import { usePoll } from "../../api/poll";
+import { bytes, count, moment } from "../../model/format";
+import type { Tone } from "../../model/pods";
+import { Button } from "../../ui/button";
+import { openDialog } from "../../ui/confirm";
+import { Dialog } from "../../ui/dialog";
+import { CheckField, SelectField, TextField } from "../../ui/form";
+import { Badge, Command } from "../../ui/marks";
+import { Note, Prose } from "../../ui/notes";
+import { Name, Table } from "../../ui/table";
+import { usePlan } from "./api";
+import { Unasked } from "./kept";
+import { asOf, restoreKept } from "./kept-dialogs";
+import { nameFault, split } from "./model";
+import { Planned, type Closing } from "./dialogs";
+import type { Backup, BackupPlan, Backups, Step } from "./types";
+import "./volumes.css";
+
+const titleOf = (backup: Backup) => `Restore from the backup of ${moment(backup.stored)}`;
+
+export function restoreBackup(backup: Backup, { encrypted, writeOnly }: Backups) {
+  const locked = backup.encrypted && (writeOnly || !encrypted);
+  openDialog((close) => (!locked ? <Restore backup={backup} close={close} /> : (
+    <Dialog title={titleOf(backup)} onClose={close}>
+      <p>The peers do not have the key that opens this backup. Run this where you have the file and the key:</p>
+      <Command text="rookery backup restore FILE --key-file KEY --namespace NAMESPACE" />
+    </Dialog>
+  )));
+}
+
+/** The body of the request. */
+interface Wish {
+  namespace: string;
+  claim: string;
+  as: string;
+  emptyVolumes?: boolean;
+  withoutSecrets?: boolean;
+}
+
+interface Index {
+  namespaces: string[];
+  claims: string[];
+}
+
+const changes = (steps: Step[] = []) => steps.filter(({ action }) => action !== "keep" && action !== "skip").length;
+
+function Restore({ backup, close }: Closing & { backup: Backup }) {
+  const path = url`/rookery/v1/backups/${backup.name}`, index = usePoll<Index>(path, 3600);
+  const [wish, setWish] = useState<Wish>({ namespace: "", claim: "", as: "" });
+  const complete = wish.namespace !== "" && !(wish.claim && nameFault(wish.as));
+  const plan = usePlan<BackupPlan>(`${path}/restore`, complete ? wish : null);
+  const action = { label: "Restore", run: () => post(`${path}/restore`, wish), disabled: !changes(plan.value?.steps) };
+  return (
+    <Dialog wide title={titleOf(backup)} onClose={close} action={action}>
+      <p>This creates what is missing. No object and no volume that exists is overwritten.</p>
+      <Planned plan={index}>{(value) => <Choice index={value} wish={wish} onWish={setWish} />}</Planned>
+      <Concessions refusal={plan.value?.refusal ?? ""} wish={wish} onWish={setWish} />
+      {complete && !settled(plan) && (
+        <Note tone="busy">The backup is read and verified, all {bytes(backup.bytes)} of it. Nothing is changed yet.</Note>
+      )}
+      {settled(plan) && <Planned plan={plan}>{(value) => <Preview plan={value} close={close} />}</Planned>}
+    </Dialog>
+  );
+}
+
+interface Wishing {
+  wish: Wish;
+  onWish: (wish: Wish) => void;
+}
+
+function Choice({ index, wish, onWish }: Wishing & { index: Index }) {
+  const claims = index.claims.map(split).filter(([namespace]) => namespace === wish.namespace).map(([, name]) => name);
+  return (
+    <div class="grid" style={{ "--column": "220px" }}>
+      <SelectField label="Namespace" value={wish.namespace} options={[["", "Choose one"], ...index.namespaces]}
+        onValue={(namespace) => { onWish({ namespace, claim: "", as: "" }); }} />
+      <SelectField label="What" value={wish.claim} disabled={!wish.namespace}
+        options={[["", "All that is missing"], ...claims.map((name) => [name, `Only the claim ${name}`] as const)]}
+        onValue={(claim) => { onWish({ namespace: wish.namespace, claim, as: claim && `${claim}-restored` }); }} />
+      {wish.claim && (
+        <TextField label="As the claim" value={wish.as} error={nameFault(wish.as)} onValue={(as) => { onWish({ ...wish, as }); }} />
+      )}
+    </div>
+  );
+}
+
+/** The two ways around a refusal, each offered once the refusal has named its flag. */
+function Concessions({ refusal, wish, onWish }: Wishing & { refusal: string }) {
+  return (
+    <>
+      {(wish.emptyVolumes !== undefined || refusal.includes("--empty-volumes")) && (
+        <CheckField label="Create the claims whose files are not in the backup, empty" value={wish.emptyVolumes ?? false}
+          hint="Their applications start without their data." onValue={(emptyVolumes) => { onWish({ ...wish, emptyVolumes }); }} />
+      )}
+      {(wish.withoutSecrets !== undefined || refusal.includes("--without-secrets")) && (
+        <CheckField label="Leave out the Secrets that cannot be decrypted" value={wish.withoutSecrets ?? false}
+          onValue={(withoutSecrets) => { onWish({ ...wish, withoutSecrets }); }} />
+      )}
+    </>
+  );
+}
+
+const actions: Record<Step["action"], [string, Tone]> = {
+  create: ["Create", "good"], resume: ["Resume", "good"], update: ["Complete", "good"], keep: ["Exists", "idle"], skip: ["Skip", "warn"],
+};
+
+function Preview({ plan, close }: Closing & { plan: BackupPlan }) {
+  const { steps, refusal, newerKept, warnings = [], unserved } = plan;
+  const existing = [...plan.occupied ?? [], ...plan.intact ?? []];
+  return (
+    <>
+      {newerKept.items?.map((kept) => (
+        <Note key={kept.name} tone="warn" title={`Newer data of ${kept.claim} is kept, as of ${moment(asOf(kept))}`}
+          action={<Button small onClick={() => { close(); restoreKept(kept); }}>Use the newer data</Button>}>
+          The backup lacks what was written last. You can restore that data first, and then the other objects from here.
+        </Note>
+      ))}
+      <Unasked unasked={newerKept.unasked} />
+      {refusal && <Note tone="bad"><Prose text={refusal} /></Note>}
+      {warnings.map((warning) => <Note key={warning} tone="warn"><Prose text={warning} /></Note>)}
+      {unserved && <Note tone="warn">The cluster does not have the kinds {unserved.join(", ")}: install their definitions first.</Note>}
+      {existing.length > 0 && (
+        <Note tone="idle" title={`The data of ${existing.join(", ")} stays as it is`}>
+          To get the files in the backup, restore only that claim, under a name that is free.
+        </Note>
+      )}
+      {steps && <Steps steps={steps} />}
+    </>
+  );
+}
+
+function Steps({ steps }: { steps: Step[] }) {
+  const n = changes(steps);
+  return (
+    <div class="stack tight">
+      <h3>{n ? `${count(n, "object")} will be restored` : "Nothing is missing"}</h3>
+      <div class="backup-steps">
+        <Table label="Plan" rows={steps} rowKey={(step) => String(steps.indexOf(step))} empty={null} columns={[
+          { title: "Object", cell: (step) => <Name sub={step.kind}>{step.name}</Name> },
+          { title: "Action", cell: ({ action }) => <Badge tone={actions[action][1]}>{actions[action][0]}</Badge> },
+          { title: "Note", cell: (step) => step.note },
+        ]} />
+      </div>
+    </div>
+  );
+}

@@ -1,0 +1,41 @@
+import * as kinds from "../../api/kinds";
+import { useRights } from "../../api/rights";
+import { duration } from "../../model/format";
+import { linkTo } from "../../model/links";
+import { Ago, Badge, StateMark } from "../../ui/marks";
+import { Card } from "../../ui/page";
+import { Name } from "../../ui/table";
+import { copyState } from "./model";
+import { Reading } from "./tasks";
+import type { Volume } from "./types";
+
+/** The machines that have a volume's files, and what the loss of the first would cost. */
+export function Copies({ volume }: { volume: Volume }) {
+  const linked = useRights("").may("list", kinds.nodes);
+  const hrefOf = (name: string) => (linked ? linkTo({ kind: "Peer", name }) : undefined);
+  return (
+    <Card title="Machines">
+      <div class="row apart">
+        <Name href={hrefOf(volume.peer)} sub="has the files">{volume.peer}</Name>
+        <Badge tone={volume.waits ? "bad" : "accent"}>Primary</Badge>
+      </div>
+      {volume.copies?.map((copy) => (
+        <div key={copy.peer} class="row apart">
+          <Name href={hrefOf(copy.peer)} sub={copy.at ? <>has a copy, <Ago bare time={copy.at} /> old</> : copy.unknown ?? "gets a copy"}>
+            {copy.peer}
+          </Name>
+          <StateMark state={copyState(copy)} />
+        </div>
+      ))}
+      {volume.transfers?.map(({ peer, sent, total }) => <Reading key={peer} label={`Sending to ${peer}`} bytes={sent} total={total} />)}
+      {!volume.waits && <p class="soft small">{cost(volume)}</p>}
+    </Card>
+  );
+}
+
+function cost({ kind, peer, copies, maxLag }: Volume): string {
+  if (kind === "local") return `A local volume has no copies. While ${peer} is away, its pods wait.`;
+  if (!copies?.length) return `There is no copy: that takes a second machine. If ${peer} is lost, so are the files.`;
+  const bound = maxLag ? ` One that is more than ${duration(maxLag / 1e9)} old takes over only on a person's word.` : "";
+  return `The age of a copy is what would be lost if ${peer} died now.${bound}`;
+}

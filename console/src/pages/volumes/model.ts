@@ -1,0 +1,169 @@
+// What is said of claims, copies and snapshots, and what deleting or restoring one comes to.
+
+import type { Claim, Stored } from "../../api/kinds";
+import type { Copy } from "../../api/site";
+import type { Application } from "../../model/applications";
+import { bytes, quantity } from "../../model/format";
+import type { State } from "../../model/pods";
+import type { Snapshot, Volume } from "./types";
+
+export const scheduleKey = "rookery.io/snapshots";
+export const scheduledLabel = "rookery.io/snapshots-of";
+const limitKey = "rookery.io/size-limit";
+
+/** A claim with all that is known of it. */
+export interface Holding {
+  namespace: string;
+  name: string;
+  claim: Claim;
+  /** Absent if it has none, or none of Rookery's own. */
+  volume?: Volume;
+  /** In bytes; 0: there is no limit. */
+  size: number;
+  used?: number;
+  /** Those that name the claim, and the names of their pods that have it. */
+  applications: Application[];
+  pods: { name: string; finished: boolean }[];
+}
+
+export const requestOf = (claim: Claim) => quantity(claim.spec?.resources?.requests?.storage) ?? 0;
+
+export function holding(claim: Claim, volume: Volume | undefined, all: Application[], measured?: number): Holding {
+  const { name, namespace = "", annotations } = claim.metadata;
+  const mounts = (pod: Application["pods"][number]) => pod.spec?.volumes?.some((v) =>
+    (v.ephemeral ? `${pod.metadata.name}-${v.name}` : v.persistentVolumeClaim?.claimName) === name);
+  const ofTemplate = ({ object, name: set }: Application) => object.kind === "StatefulSet" &&
+    object.spec?.volumeClaimTemplates?.some((t) => name.replace(/-\d+$/, "") === `${t.metadata?.name ?? ""}-${set}`);
+  const applications = all.filter((a) =>
+    a.namespace === namespace && (a.claims.includes(name) || a.pods.some(mounts) || ofTemplate(a)));
+  const pods = applications.flatMap((a) => a.pods).filter(mounts)
+    .map((pod) => ({ name: pod.metadata.name, finished: /^(Succeeded|Failed)$/.test(pod.status?.phase ?? "") }));
+  const size = annotations?.[limitKey] === "none" ? 0 : quantity(claim.status?.capacity?.storage) ?? requestOf(claim);
+  return { namespace, name, claim, volume, size, used: volume?.used ?? measured, applications, pods };
+}
+
+/** The gravest thing that there is to say. */
+export function claimState({ claim, volume, size, used = 0, pods }: Holding): State {
+  const inUse = pods.some((pod) => !pod.finished);
+  if (claim.metadata.deletionTimestamp) return { text: "Being deleted", tone: "warn" };
+  if (claim.status?.phase === "Lost") return { text: "Lost", tone: "bad" };
+  if (claim.status?.phase !== "Bound") {
+    return inUse ? { text: "Pending", tone: "warn" } : { text: "Waits for a pod", tone: "idle" };
+  }
+  if (volume?.waits) return { text: "Waiting", tone: "bad", detail: volume.waits };
+  if (volume?.importing) return { text: "Waits for its files", tone: "busy" };
+  if (size > 0 && used >= 0.9 * size) return { text: "Nearly full", tone: "warn" };
+  const copies = volume?.copies ?? [];
+  if (copies.some((c) => c.unknown ?? (c.at && c.outdated))) return { text: "Copy behind", tone: "warn" };
+  if (copies.some((c) => !c.at)) return { text: "First copy", tone: "busy" };
+  return inUse ? { text: "In use", tone: "good" } : { text: "Not in use", tone: "idle" };
+}
+
+export function copyState({ at, outdated, unknown }: Copy): State {
+  if (unknown) return { text: "Not known", tone: "warn", detail: unknown };
+  if (!at) return { text: "Not yet", tone: "busy" };
+  return outdated ? { text: "Outdated", tone: "warn" } : { text: "In sync", tone: "good" };
+}
+
+/** What becomes of the data when a claim is deleted. `policy` is its PersistentVolume's, if the user may read that. */
+export function fate({ claim, volume, name }: Holding, policy?: string): { kept: boolean; text: string } {
+  if (!claim.spec?.volumeName) return { kept: true, text: "It has no volume yet, so there is no data to lose." };
+  if (policy === "Retain") {
+    return { kept: true, text: "Its PersistentVolume has the reclaim policy Retain, and stays with all its files." };
+  }
+  if (!volume) {
+    const text = "Rookery does not keep its files: the reclaim policy of its PersistentVolume may delete them for good.";
+    return { kept: false, text };
+  }
+  const owner = claim.metadata.ownerReferences?.find((o) => o.controller && o.kind === "Pod");
+  const ephemeral = owner && !name.endsWith(`-${owner.name}`);
+  const time = claim.metadata.annotations?.["rookery.io/keep-deleted"] ?? (ephemeral ? "0" : "a day");
+  if (time !== "a day" && !/[1-9]/.test(time)) {
+    return { kept: false, text: "Its files and their copies are deleted at once, for good." };
+  }
+  const text = `Its files are kept for ${time}, or less if a disk fills up, and then deleted for good. ` +
+    "Until then an administrator can restore them.";
+  return { kept: true, text };
+}
+
+/** What applies an object again from files of its own, and so would undo a change. */
+export function managerOf({ metadata: { labels = {}, annotations = {} } }: Stored): string | undefined {
+  const named = (what: string, name: string | undefined) => name && `the ${what} ${name}`;
+  return named("Source", labels["delivery.rookery.io/source"]) ??
+    named("Helm release", annotations["meta.helm.sh/release-name"]) ??
+    named("Compose project", labels["compose.rookery.io/project"]);
+}
+
+/** A quantity in the largest binary unit that gives a whole number. */
+export function asQuantity(n: number): string {
+  const power = [4, 3, 2, 1].find((p) => n % 1024 ** p === 0) ?? 0;
+  return `${n / 1024 ** power}${["", "Ki", "Mi", "Gi", "Ti"][power] ?? ""}`;
+}
+
+/** What is wrong with the new size of a claim that has asked for so many bytes. */
+export function sizeFault(text: string, now: number): string | undefined {
+  const size = quantity(text);
+  if (size === undefined) return "Write a size such as 500Mi or 20Gi.";
+  return size > now ? undefined : `A volume can only grow: it has ${bytes(now)}.`;
+}
+
+/** What is wrong with the name of a new object. */
+export function nameFault(name: string, taken: readonly string[] = []): string | undefined {
+  if (name.length > 253 || !name.split(".").every((part) => /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/.test(part))) {
+    return "Use lower case letters, digits and dashes.";
+  }
+  return taken.includes(name) ? "This name is taken." : undefined;
+}
+
+/** The name itself if it is free, else NAME-restored, NAME-restored-2, … */
+export function freeName(name: string, taken: readonly string[]): string {
+  for (let n = 0; ; n++) {
+    const tried = n === 0 ? name : `${name}-restored${n > 1 ? `-${n}` : ""}`;
+    if (!taken.includes(tried)) return tried;
+  }
+}
+
+/** NAMESPACE/NAME as a pair. */
+export function split(claim: string): [namespace: string, name: string] {
+  const [namespace = "", name = ""] = claim.split("/");
+  return [namespace, name];
+}
+
+export const takenAt = (s: Snapshot) => s.status?.creationTime ?? s.metadata.creationTimestamp;
+
+export function originOf({ metadata: { labels = {} } }: Snapshot) {
+  if (labels["rookery.io/checkpoint-of"]) return "Checkpoint";
+  return labels[scheduledLabel] ? "Scheduled" : "Manual";
+}
+
+export function snapshotState({ metadata, status }: Snapshot): State {
+  if (metadata.deletionTimestamp) return { text: "Being deleted", tone: "busy" };
+  if (status?.error) return { text: "Failed", tone: "bad", detail: status.error.message };
+  return status?.readyToUse ? { text: "Ready", tone: "good" } : { text: "Being taken", tone: "busy" };
+}
+
+/** A new claim with the files of a snapshot. `source` is the claim that it was taken of, if that still exists. */
+export function claimFrom(snapshot: Snapshot, name: string, source?: Claim) {
+  const saved = quantity(snapshot.status?.restoreSize) ?? 0;
+  const unlimited = saved === 0 || source?.metadata.annotations?.[limitKey] === "none";
+  return {
+    metadata: { name, annotations: unlimited ? { [limitKey]: "none" } : undefined },
+    spec: {
+      storageClassName: source?.spec?.storageClassName ?? "replicated",
+      accessModes: source?.spec?.accessModes ?? ["ReadWriteOnce"],
+      resources: { requests: { storage: asQuantity(Math.max(saved, source ? requestOf(source) : 0) || 2 ** 30) } },
+      dataSource: { apiGroup: "snapshot.storage.k8s.io", kind: "VolumeSnapshot", name: snapshot.metadata.name },
+    },
+  };
+}
+
+/**
+ * The Deployment that can be given another claim in place of this one. It must be the claim's only user and have no
+ * other claim, whose data would be of another time. Nothing may undo the change, or run both claims side by side.
+ */
+export function switchable({ applications, name }: Holding): Application | undefined {
+  const [only, ...more] = applications;
+  if (only?.kind !== "Deployment" || more.length > 0 || only.claims.join() !== name) return undefined;
+  const { annotations, ownerReferences } = only.object.metadata;
+  return managerOf(only.object) ?? annotations?.["rookery.io/update"] ?? ownerReferences?.length ? undefined : only;
+}

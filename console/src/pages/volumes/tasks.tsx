@@ -1,0 +1,79 @@
+// Moves, restores and backups that this peer is at, or has lately ended.
+
+import { X } from "lucide-preact";
+import { useEffect, useRef } from "preact/hooks";
+import { remove, url } from "../../api/client";
+import { refresh, usePoll } from "../../api/poll";
+import { bytes } from "../../model/format";
+import { Button } from "../../ui/button";
+import { confirmThen } from "../../ui/confirm";
+import { Ago, Meter } from "../../ui/marks";
+import { Note, Prose } from "../../ui/notes";
+import { toast } from "../../ui/toast";
+import type { Task } from "./types";
+import "./volumes.css";
+
+/** For so many milliseconds the newest success is shown. A failure stays until it is dismissed. */
+const news = 10 * 60_000;
+
+/** `about` picks those that belong on a page. */
+export function Tasks({ about }: { about: (task: Task) => boolean }) {
+  const all = usePoll<Task[]>("/rookery/v1/storage/tasks", 1.5).value;
+  useEndings(all);
+  const here = all?.filter(about) ?? [];
+  const shown = here.filter((t, i) => !t.ended || !!t.error || (i === 0 && Date.now() - Date.parse(t.ended) < news));
+  return (
+    <div class="stack tight" role="log" aria-label="Tasks" style={shown.length ? undefined : { display: "none" }}>
+      {shown.map((task) => <Progress key={task.id} task={task} />)}
+    </div>
+  );
+}
+
+/** Has the page read anew when a task ends, and tells of one that went with its daemon. */
+function useEndings(all: Task[] | undefined) {
+  const running = useRef<Task[]>([]);
+  useEffect(() => {
+    if (!all) return;
+    for (const { id, title } of running.current) {
+      const now = all.find((task) => task.id === id);
+      if (!now) toast(`${title}: the peer has restarted meanwhile. Look at what is done, and ask again for the rest.`, "warn");
+      if (!now || now.ended) refresh();
+    }
+    running.current = all.filter((task) => !task.ended);
+  }, [all]);
+}
+
+function Progress({ task: { id, title, user, started, ended, error, lines, reading } }: { task: Task }) {
+  const end = () => remove(url`/rookery/v1/storage/tasks/${id}`);
+  const stop = () => {
+    confirmThen({ title: `Stop: ${title}?`, action: "Stop", run: end, body: "What is done already stays. It will say how far it got." });
+  };
+  const action = ended
+    ? <Button look="quiet" small icon={X} label={`Dismiss: ${title}`} onClick={end} />
+    : <Button small onClick={stop}>Stop</Button>;
+  const said = error ?? lines.at(-1);
+  return (
+    <Note tone={error ? "bad" : ended ? "good" : "busy"} action={action}
+      title={`${title}${error ? ": failed" : ended ? ": done" : "…"}`}>
+      <div class="volume-task">
+        {said && <span><Prose text={said} /></span>}
+        {reading && <Reading {...reading} />}
+        {lines.length > (error ? 0 : 1) && <details open={!!ended && !error}><summary>All steps</summary><pre>{lines.join("\n")}</pre></details>}
+        <span class="soft small" aria-live="off">
+          Started <Ago time={started} /> by {user}.{!ended && " It goes on if you close this page."}
+        </span>
+      </div>
+    </Note>
+  );
+}
+
+/** So many bytes of a total, if that is known. */
+export function Reading({ label, bytes: done, total }: NonNullable<Task["reading"]>) {
+  const text = total ? `${bytes(done)} of ${bytes(total)}` : bytes(done);
+  return (
+    <div class="volume-use" aria-live="off">
+      <span class="small">{label}: {text}</span>
+      {!!total && <Meter label={label} value={done} max={total} text={text} tone="accent" />}
+    </div>
+  );
+}

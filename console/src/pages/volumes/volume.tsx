@@ -1,0 +1,139 @@
+// The page of one volume.
+
+import { Database } from "lucide-preact";
+import { url } from "../../api/client";
+import * as kinds from "../../api/kinds";
+import { useRights } from "../../api/rights";
+import { useUsage } from "../../api/site";
+import type { PageProps } from "../../frame/routes";
+import { bytes } from "../../model/format";
+import { linkTo } from "../../model/links";
+import { ButtonLink } from "../../ui/button";
+import { Chart } from "../../ui/chart";
+import { Events } from "../../ui/events";
+import { Ago, Badge } from "../../ui/marks";
+import { Menu } from "../../ui/menu";
+import { Await, Empty, Note, Prose } from "../../ui/notes";
+import { Card, Facts, PageHeader } from "../../ui/page";
+import { useActions } from "./actions";
+import { persistentVolumes } from "./api";
+import { Copies } from "./copies";
+import { useHolding } from "./holdings";
+import { KeptOf } from "./kept";
+import { claimState, managerOf, type Holding } from "./model";
+import { Offer, Use, UsedBy } from "./parts";
+import { SnapshotsOf } from "./snapshots";
+import { Tasks } from "./tasks";
+
+const above: [string, string][] = [["Volumes", "#/volumes"]];
+
+export function Volume({ parts: [namespace = "", name = ""] }: PageProps) {
+  const live = useHolding(namespace, name), holding = live.value;
+  const missing = (
+    <Card flush>
+      <Empty icon={Database} title={`There is no claim ${name} in ${namespace}`}
+        action={<ButtonLink href="#/volumes">All volumes</ButtonLink>} />
+    </Card>
+  );
+  return (
+    <>
+      {holding ? <Header holding={holding} /> : <PageHeader title={name} above={above} />}
+      <Tasks about={({ claims }) => claims?.includes(`${namespace}/${name}`) ?? false} />
+      <Await live={live}>{(found) => (found ? <Details holding={found} /> : missing)}</Await>
+      {holding === null && <KeptOf namespace={namespace} name={name} />}
+    </>
+  );
+}
+
+function Header({ holding }: { holding: Holding }) {
+  const { namespace, name, volume } = holding, { text, tone } = claimState(holding);
+  const { snapshot, grow, move, remove } = useActions(holding);
+  const actions = (
+    <><Offer item={snapshot} /><Offer item={grow} /><Offer item={move} /><Menu label="More actions" items={[remove]} /></>
+  );
+  return (
+    <PageHeader title={name} above={above} badges={<Badge tone={tone}>{text}</Badge>} actions={actions}>
+      {volume ? `A ${volume.kind} volume` : "A claim"} in {namespace}
+    </PageHeader>
+  );
+}
+
+function Details({ holding }: { holding: Holding }) {
+  const { namespace, name, claim, volume } = holding;
+  return (
+    <>
+      <Trouble holding={holding} />
+      <div class="split">
+        <div class="stack">
+          {volume && <History holding={holding} />}
+          {volume?.kind === "replicated" && <SnapshotsOf holding={holding} />}
+          <KeptOf namespace={namespace} name={name} />
+          <Card flush title="Events">
+            <Events namespace={namespace} about={({ uid }) => uid === claim.metadata.uid} />
+          </Card>
+        </div>
+        <div class="stack">
+          {volume && <Copies volume={volume} />}
+          <About holding={holding} />
+        </div>
+      </div>
+    </>
+  );
+}
+
+/** Why the volume is not at work, with the way out. */
+function Trouble({ holding }: { holding: Holding }) {
+  const { claim, volume, pods } = holding, { promote, grow } = useActions(holding), { text } = claimState(holding);
+  if (claim.metadata.deletionTimestamp) {
+    const names = pods.map((pod) => pod.name).join(", ");
+    return <Note tone="warn" title="It is being deleted">It goes with its last pod{names && `: ${names}`}.</Note>;
+  }
+  if (volume?.waits) {
+    return (
+      <Note tone="bad" title="No pod gets this volume" action={<Offer item={promote} />}>
+        <Prose text={`It ${volume.waits}.`} />{!promote && " An administrator can decide how it goes on."}
+      </Note>
+    );
+  }
+  if (text === "Nearly full") {
+    return <Note tone="warn" title="It is nearly full" action={<Offer item={grow} />}>When it is full, writes fail.</Note>;
+  }
+  if (claim.spec?.volumeName) return null;
+  return pods.length > 0
+    ? <Note tone="warn" title="It has no volume yet">If that lasts, the events of the claim or of its pod say why.</Note>
+    : <Note tone="idle" title="Its volume is created when the first pod uses the claim" />;
+}
+
+function History({ holding: { namespace, name, size } }: { holding: Holding }) {
+  return (
+    <Card>
+      <Await live={useUsage(namespace, { of: "volumes", name })}>
+        {(usage) => (
+          <Chart title="Use in the last day" usage={usage} format={bytes} limit={size}
+            metric={usage.volumes?.find((series) => series.name === name)?.disk} />
+        )}
+      </Await>
+    </Card>
+  );
+}
+
+function About({ holding }: { holding: Holding }) {
+  const { namespace, name, claim, applications } = holding, { volumeName, storageClassName, dataSource } = claim.spec ?? {};
+  const readable = useRights("").may("list", persistentVolumes);
+  const yaml = url`#/object/${namespace}/${kinds.claims.resource}/${name}`;
+  return (
+    <Card title="Details" actions={<ButtonLink small look="quiet" href={yaml}>YAML</ButtonLink>}>
+      <Facts facts={[
+        ["Use", <Use holding={holding} />],
+        ["Used by", applications.length > 0 ? <UsedBy holding={holding} /> : "nothing"],
+        ["Class", storageClassName],
+        ["Made from", dataSource && `${dataSource.kind} ${dataSource.name}`],
+        ["Comes from", managerOf(claim)],
+        ["Created", <Ago time={claim.metadata.creationTimestamp} />],
+        ["Volume", volumeName && readable
+          ? <a class="small" href={linkTo({ kind: "PersistentVolume", name: volumeName })}>{volumeName}</a>
+          : volumeName],
+      ]} />
+    </Card>
+  );
+}
