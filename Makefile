@@ -26,7 +26,7 @@ RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/operators ./test/packages ./test/release ./test/restore)
+LABS        = ./test/e2e ./test/faults ./test/console ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/operators ./test/packages ./test/release ./test/restore)
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -154,10 +154,6 @@ bin/pebble: test/pebble/go.mod test/pebble/go.sum
 
 unit race lab-test: bin/pebble
 
-# It drives Chromium through the console; a module of its own, too.
-bin/browser: test/browser/main.go test/browser/go.mod
-	cd test/browser && $(GO) build -o ../../$@ .
-
 # The Gateway API's conformance suite is one too, and so is the server that it asks. CoreDNS stands in its manifests for UDPRoutes only,
 # which are not tested: the same server takes its place.
 bin/gateway-conformance: test/conformance/go.mod test/conformance/go.sum
@@ -206,7 +202,7 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum bin/browser $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum console/node_modules/.package-lock.json $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
@@ -245,12 +241,18 @@ bin/vm/disk: test/vm/disk.sh test/systems/root.sh $(shell find test/vm/guest -ty
 kills: build bin/gotestsum
 	ROOKERY_KILLS=$(KILLS) test/run.sh kills ./test/restarts -- -count=1 -timeout 0 -run '^TestKilledWhileStarting$$'
 
-check: deps-go
+# The console's types and linter, and that the vendored libraries are those of the lock file.
+.PHONY: check-console
+check-console: deps-go console/node_modules/.package-lock.json
+	cd console && node_modules/.bin/tsc && node_modules/.bin/eslint --max-warnings 0 .
+	@before=$$(sha256sum third_party/npm/*) && $(MAKE) -s npm && diff <(echo "$$before") <(sha256sum third_party/npm/*) || \
+	  { echo 'third_party/npm was not current: commit what `make npm` writes' >&2; exit 1; }
+
+check: deps-go check-console
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); exit 1; }
 	go vet ./...
 	go mod tidy -diff
 	cd test/helm && go mod tidy -diff
-	cd test/browser && go mod tidy -diff
 	cd test/pebble && go mod tidy -diff
 	cd test/conformance && go mod tidy -diff
 	cd test/operators/certmanager && go mod tidy -diff

@@ -27,6 +27,11 @@ extra=()
 for p in ufw postgresql redis-tools swtpm minisign chromium restic; do
   [ -z "${2:-}" ] || installed "$p" || extra+=("$p")
 done
+# For the console's tests and linters. A Node.js that is not Debian's brings its own npm, and conflicts with Debian's.
+if [ -n "${2:-}" ]; then
+  command -v node >/dev/null || extra+=(nodejs)
+  command -v npm >/dev/null || extra+=(npm)
+fi
 if [ ${#extra[@]} -gt 0 ] && [ "$(id -u)" = 0 ]; then
   settings=/etc/postgresql-common/createcluster.d
   mkdir -p $settings

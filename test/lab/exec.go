@@ -113,6 +113,11 @@ func (l *Lab) Command(ctx context.Context, host string, argv ...string) (*exec.C
 	return cmd, nil
 }
 
+// NetworkCommand prepares a command that has a host's network, and everything else of this machine.
+func (l *Lab) NetworkCommand(ctx context.Context, host string, argv ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, "nsenter", append([]string{"--net=/run/netns/" + l.netns(host), "--"}, argv...)...)
+}
+
 // Run runs a command in a host and returns what it printed on both streams.
 // A failure carries the output.
 func (l *Lab) Run(ctx context.Context, host string, argv ...string) (string, error) {
