@@ -275,6 +275,7 @@ fuzz: deps-go
 bench: build
 	if grep -qE '$(BENCH)' <<<proxy; then test/bench/tools.sh; fi
 	if grep -qE '$(BENCH)' <<<compose; then $(MAKE) bin/docker-compose bin/systems/debian13; fi
+	if grep -qE '$(BENCH)' <<<console; then $(MAKE) console/node_modules/.package-lock.json; fi
 	go run ./test/bench -bin bin -run '$(BENCH)'
 
 # Packages for Debian and its kin, for RPM systems, and plain archives, in bin/packages. ARCHS=amd64 makes those of one only.

@@ -71,6 +71,7 @@ func groups() []group {
 		{"compose", measureCompose, false},
 		{"backup", measureBackup, false},
 		{"sync", measureSync, false},
+		{"console", measureConsole, false},
 		{"single", measureSingle, true},
 		{"many", measureMany, true},
 		{"idle", measureIdle, true},
@@ -118,8 +119,8 @@ func run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
 	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, "+
-		"proxy, single, many, memory, compose, sync, backup, idle, volumes, crd, network-service, network-overlay, "+
-		"network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
+		"proxy, single, many, memory, compose, sync, console, backup, idle, volumes, crd, network-service, "+
+		"network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
 	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
 	if err := f.Parse(args); err != nil {
 		return err
