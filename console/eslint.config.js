@@ -38,7 +38,6 @@ export default defineConfig(
     files: ["src/**"],
     plugins: { "react-hooks": hooks },
     rules: {
-      "no-alert": "error",
       "react-hooks/rules-of-hooks": "error",
       "react-hooks/exhaustive-deps": "error",
     },

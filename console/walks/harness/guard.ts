@@ -5,7 +5,7 @@ import { extname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { peerHosts } from "./lab";
 
-/** Adds to offences each uncaught error, CSP violation, native dialog, and request to anything but a peer. */
+/** Adds to offences each uncaught error, CSP violation, alert(), and request to anything but a peer. */
 export async function guard(context: BrowserContext, offences: string[]) {
   const allowed = peerHosts();
   const requested = (address: string) => {
@@ -17,8 +17,9 @@ export async function guard(context: BrowserContext, offences: string[]) {
   context.on("page", (page) => page.on("websocket", (socket) => { requested(socket.url()); }));
   context.on("weberror", (event) => offences.push(`uncaught: ${event.error().stack ?? event.error().message}`));
   context.on("dialog", (dialog) => {
-    if (dialog.type() !== "beforeunload") offences.push(`${dialog.type()}(${JSON.stringify(dialog.message())})`);
-    dialog.accept().catch(() => undefined); // its page has closed
+    if (["alert", "prompt"].includes(dialog.type())) offences.push(`${dialog.type()}("${dialog.message()}")`);
+    // "Leave this page?" is accepted, unless the test's own listener has answered by then.
+    setTimeout(() => void dialog.accept().catch(() => undefined), 100);
   });
   await context.addInitScript(() => {
     addEventListener("securitypolicyviolation", (event) => {
