@@ -3,9 +3,10 @@
 import { Menu as MenuIcon } from "lucide-preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { failureOf } from "../api/client";
+import { user } from "../api/session";
 import { Button, ButtonLink } from "../ui/button";
 import { Confirmations } from "../ui/confirm";
-import { Empty, Loading, Note } from "../ui/notes";
+import { Empty, Note } from "../ui/notes";
 import { Toasts } from "../ui/toast";
 import { Connection } from "./connection";
 import { NamespaceList, useNamespaceChoice } from "./namespaces";
@@ -20,7 +21,7 @@ export function Frame() {
   const route = routes.get(first);
   const key = [first, ...parts.slice(0, route?.depth ?? 0)].join("/");
   const [drawer, setDrawer] = useState(false);
-  const choice = useNamespaceChoice();
+  const chosen = useNamespaceChoice();
   const main = useRef<HTMLElement>(null);
   useEffect(() => {
     setDrawer(false);
@@ -34,12 +35,12 @@ export function Frame() {
       <div class="frame-column">
         <header class="topbar">
           <Button look="quiet" icon={MenuIcon} label="Menu" class="drawer-button" onClick={() => { setDrawer(true); }} />
-          <NamespaceList choice={choice} />
+          <NamespaceList />
           <Search />
         </header>
         <main ref={main} tabIndex={-1}>
           <Connection />
-          {choice.valid ? <Page key={key} first={first} parts={parts} /> : choice.known ? <NoNamespace /> : <Loading />}
+          {chosen ? <Page key={key} first={first} parts={parts} /> : user.value?.namespaces.length === 0 && <NoNamespace />}
         </main>
       </div>
       <Confirmations />

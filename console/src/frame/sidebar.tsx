@@ -3,7 +3,7 @@
 import { LogOut, X } from "lucide-preact";
 import { useRights } from "../api/rights";
 import { signOut, user } from "../api/session";
-import { useProblems, useStatus } from "../api/site";
+import { useProblems } from "../api/site";
 import { Button } from "../ui/button";
 import { Logo } from "../ui/logo";
 import { namespace } from "./place";
@@ -47,13 +47,12 @@ function ProblemCount() {
 }
 
 function Account() {
-  const status = useStatus().value;
   const name = user.value?.name ?? "";
   return (
     <div class="account">
       <div>
         <strong title={name}>{name.replace(/^system:serviceaccount:[^:]+:/, "")}</strong>
-        <span class="soft" title={status?.version}>on {status?.peer ?? location.hostname}</span>
+        <span class="soft">on {user.value?.peer}</span>
       </div>
       <Button look="quiet" icon={LogOut} label="Sign out" onClick={signOut} />
     </div>
