@@ -58,6 +58,8 @@ type undoing struct {
 	Kept     []string    `json:"kept,omitempty"`
 	// EmptyClaims: a claim that the update has pruned comes back empty.
 	EmptyClaims bool `json:"emptyClaims,omitempty"`
+	// ID is that of the request, and of its answer in the Source's status. A dry run has none.
+	ID string `json:"id,omitempty"`
 }
 
 func undo(r *http.Request, client *manage.Client, source *delivery.Source) (any, error) {
@@ -90,7 +92,12 @@ func undo(r *http.Request, client *manage.Client, source *delivery.Source) (any,
 		return answer, nil
 	}
 	request.From = u.From.Digest
-	return answer, client.Ask(r.Context(), source, request)
+	if err := client.Ask(r.Context(), source, request); err != nil {
+		return nil, err
+	}
+	asked, _ := plan.Pending(source) // as it was just written
+	answer.ID = asked.ID
+	return answer, nil
 }
 
 func remove(r *http.Request, client *manage.Client, source *delivery.Source) (any, error) {

@@ -1,9 +1,9 @@
-import { PageHeader } from "../../ui/page";
+import type { PageProps } from "../../frame/routes";
+import { MachineList } from "./list";
+import { Rebalance } from "./rebalance";
 
-export function Machines() {
-  return <PageHeader title="Machines" />;
-}
+export { MachinePage as Machine } from "./machine";
 
-export function Machine() {
-  return <PageHeader title="Machine" />;
+export function Machines({ parts: [part] }: PageProps) {
+  return part === "rebalance" ? <Rebalance /> : <MachineList />;
 }

@@ -1,9 +1,4 @@
-import { PageHeader } from "../../ui/page";
+import "./sources.css";
 
-export function Sources() {
-  return <PageHeader title="Sources" />;
-}
-
-export function Source() {
-  return <PageHeader title="Source" />;
-}
+export { Sources } from "./list";
+export { SourcePage as Source } from "./source";

@@ -1,0 +1,37 @@
+import { expect, test } from "@playwright/test";
+import { parse } from "yaml";
+import { secretKeys, withoutReceiver, withReceiver, type Draft } from "./settings";
+
+const draft: Draft = {
+  kind: "webhook", name: "chat", severity: "warning", url: "https://chat.example/hook", token: "",
+  server: "smtp.example:587", from: "r@example.org", to: "a@example.org, b@example.org", username: "", password: "",
+};
+const before = "# by hand\nsite: bakery\nreceivers:\n- name: phone\n  ntfy: {url: {secretKey: chat-url}}\n";
+
+test("the first receiver has its address in the Secret", () => {
+  const { text, secrets } = withReceiver("", draft, []);
+  expect(parse(text)).toEqual({ receivers: [{ name: "chat", severity: "warning", webhook: { url: { secretKey: "chat-url" } } }] });
+  expect(secrets).toEqual({ "chat-url": draft.url });
+});
+
+test("another one keeps the comments, and the keys of others", () => {
+  const { text, secrets } = withReceiver(before, draft, ["chat-url-2"]);
+  expect(text).toContain("# by hand");
+  expect(Object.keys(secrets)).toEqual(["chat-url-3"]);
+  expect(secretKeys(text)).toEqual(["chat-url", "chat-url-3"]);
+});
+
+test("mail has only its own fields, and a name stays text", () => {
+  const { text, secrets } = withReceiver("", { ...draft, kind: "mail", name: "no" }, []);
+  expect(parse(text, { version: "1.1" })).toMatchObject({ receivers: [{ name: "no", mail: { to: ["a@example.org", "b@example.org"] } }] });
+  expect(secrets).toEqual({});
+});
+
+test("removing", () => {
+  const { text } = withReceiver(before, { ...draft, kind: "heartbeat" }, []);
+  expect(() => withReceiver(text, { ...draft, kind: "heartbeat" }, [])).toThrow("already");
+  expect(secretKeys(withoutReceiver(text, "phone") ?? "")).toEqual(["heartbeat-url"]);
+  expect(secretKeys(withoutReceiver(text, undefined) ?? "")).toEqual(["chat-url"]);
+  expect(withoutReceiver(before, "phone")).toBeNull();
+  expect(() => withoutReceiver(before, "chat")).toThrow("no receiver chat");
+});

@@ -1,0 +1,73 @@
+// Changes the text of alerts.yaml, and keeps its comments. The API says whether the result is valid.
+
+import { isMap, isSeq, parseDocument, visit, type Document } from "yaml";
+
+export type Kind = "ntfy" | "webhook" | "mail" | "heartbeat";
+
+/** What the form has. Only the fields of its kind count. */
+export interface Draft {
+  kind: Kind;
+  name: string;
+  severity: "warning" | "critical";
+  url: string;
+  token: string;
+  server: string;
+  from: string;
+  to: string;
+  username: string;
+  password: string;
+}
+
+function parsed(text: string): Document {
+  const document = parseDocument(text, { version: "1.1" }); // as Go reads it: a receiver named "no" needs quotes
+  const [error] = document.errors;
+  if (error) throw new Error(`The settings are not valid YAML: ${error.message}`);
+  return document;
+}
+
+/** The settings with one more receiver, and its credentials under keys of the Secret that are not `taken`. */
+export function withReceiver(text: string, draft: Draft, taken: string[]): { text: string; secrets: Record<string, string> } {
+  const document = parsed(text), secrets: Record<string, string> = {};
+  const { kind, name, severity } = draft, used = [...taken, ...secretKeys(text)];
+  const hidden = (field: "url" | "token" | "password") => {
+    if (!draft[field]) return undefined;
+    const stem = `${kind === "heartbeat" ? kind : name}-${field}`;
+    let secretKey = stem;
+    for (let n = 2; used.includes(secretKey); n++) secretKey = `${stem}-${n}`;
+    secrets[secretKey] = field === "password" ? draft[field] : draft[field].trim();
+    return { secretKey };
+  };
+  const way = kind !== "mail" ? { url: hidden("url"), token: hidden("token") } : {
+    server: draft.server.trim(), from: draft.from.trim(), to: draft.to.split(",").map((to) => to.trim()).filter(Boolean),
+    username: draft.username.trim() || undefined, password: hidden("password"),
+  };
+  if (kind === "heartbeat") {
+    if (document.has(kind)) throw new Error("There is a heartbeat already. Remove it first.");
+    document.set(kind, document.createNode(way));
+  } else {
+    if (!isSeq(document.get("receivers"))) document.set("receivers", document.createNode([]));
+    document.addIn(["receivers"], document.createNode({ name, severity, [kind]: way }));
+  }
+  return { text: String(document), secrets };
+}
+
+/** The settings without a receiver, or without the heartbeat; null if nobody would be left to tell. */
+export function withoutReceiver(text: string, name: string | undefined): string | null {
+  const document = parsed(text), list = document.get("receivers"), receivers = isSeq(list) ? list.items : [];
+  const at = receivers.findIndex((receiver) => isMap(receiver) && receiver.get("name") === name);
+  const found = name === undefined ? document.delete("heartbeat") : at >= 0 && document.deleteIn(["receivers", at]);
+  if (!found) throw new Error(`The settings have no ${name === undefined ? "heartbeat" : `receiver ${name}`} any more.`);
+  return receivers.length > 0 || document.get("heartbeat") ? String(document) : null;
+}
+
+/** The keys of the Secret that the settings name. */
+export function secretKeys(text: string): string[] {
+  const keys: string[] = [];
+  visit(parsed(text), {
+    Map(_, map) {
+      const key = map.get("secretKey");
+      if (typeof key === "string") keys.push(key);
+    },
+  });
+  return keys;
+}
