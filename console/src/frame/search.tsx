@@ -1,4 +1,0 @@
-/** The search over everything. */
-export function Search() {
-  return null;
-}

@@ -1,0 +1,65 @@
+// Turns objects into what the search finds.
+
+import { url } from "../../api/client";
+import type * as kinds from "../../api/kinds";
+import type { Application } from "../../model/applications";
+import { linkTo } from "../../model/links";
+import { podState } from "../../model/pods";
+import type { Item } from "./rank";
+
+const projectLabel = "compose.rookery.io/project";
+
+/** An object that is found by its name and kind. */
+export function ofObject(group: Item["group"], { kind = "", metadata: { name, namespace } }: kinds.Stored, words = ""): Item {
+  return { group, name, namespace, detail: kind, words: `${kind}s ${words}`, href: linkTo({ kind, namespace, name }) ?? "#/objects" };
+}
+
+/** The applications, their pods, and the Compose projects that they belong to. */
+export function ofApplications(all: Application[]): Item[] {
+  const projects = new Map<string, Item>();
+  for (const { object, namespace } of all) {
+    const name = object.metadata.labels?.[projectLabel], href = url`#/project/${namespace}/${name ?? ""}`;
+    if (name) projects.set(href, { group: "Projects", name, namespace, detail: "Compose", href });
+  }
+  return [...projects.values(), ...all.flatMap((app): Item[] => [
+    { ...ofObject("Applications", app.object, app.images.join(" ")), state: app.state },
+    ...(app.kind === "Pod" ? [] : app.pods).map((pod) => ({
+      ...ofObject("Pods", pod, pod.status?.podIP), detail: pod.spec?.nodeName, state: podState(pod),
+    })),
+  ])];
+}
+
+export const ofService = (service: kinds.Service): Item => ({
+  ...ofObject("Services", service, [service.spec?.clusterIP, ...service.status?.loadBalancer?.ingress?.map((i) => i.ip) ?? []].join(" ")),
+  detail: service.spec?.type,
+});
+
+/** The hosts of an Ingress or an HTTPRoute. Each leads to the application that answers there, if there is just one. */
+export function ofHosts(object: kinds.Stored, hosts: (string | undefined)[], all: Application[]): Item[] {
+  const own = ofObject("Addresses", object, object.metadata.name);
+  return [...new Set(hosts)].filter((host) => host !== undefined).map((name) => {
+    const [app, another] = all.filter((a) => a.namespace === own.namespace && a.addresses.some((at) => hostOf(at.text) === name));
+    return app && !another
+      ? { ...own, name, detail: app.name, href: linkTo(app) ?? own.href }
+      : { ...own, name, detail: `${object.kind ?? ""} ${own.name}` };
+  });
+}
+
+const hostOf = (address: string) => address.replace(/^\w+:\/\//, "").split(/[/:]/)[0];
+
+/** Pages within pages, and other words for those of the navigation. They are offered with the entry that they are under. */
+export const pageWords: Record<string, string> = {
+  "": "home site dashboard", apps: "workloads deployments containers", volumes: "storage claims pvc", sources: "git sync gitops",
+  config: "configmaps secrets", objects: "kinds resources yaml", machines: "nodes peers drain cordon rebalance add join",
+  alerts: "notifications receivers", deploy: "new create add", problems: "status health warnings",
+};
+
+export const subpages: [route: string, name: string, words?: string][] = [
+  ["deploy/image", "Deploy an image", "container run"],
+  ["deploy/compose", "Deploy a Compose file", "docker stack project"],
+  ["deploy/manifest", "Deploy a manifest", "apply yaml"],
+  ["deploy/git", "Deploy from Git", "source repository"],
+  ["volumes/snapshots", "Snapshots", "restore"],
+  ["volumes/deleted", "Deleted volumes", "restore kept"],
+  ["volumes/backups", "Backups", "restore"],
+];
