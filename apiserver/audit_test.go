@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	auditv1 "k8s.io/apiserver/pkg/apis/audit/v1"
 	"k8s.io/apiserver/pkg/audit/policy"
+	"k8s.io/apiserver/pkg/authentication/user"
 	auditlog "k8s.io/apiserver/plugin/pkg/audit/log"
 	clientrest "k8s.io/client-go/rest"
 
@@ -34,6 +35,26 @@ func (l *lockedBuffer) lines() []string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Split(strings.TrimSpace(l.b.String()), "\n")
+}
+
+// What this process asks for a user is that user's request: with the user's rights, and in the log.
+func TestUserConfigIsNoComponent(t *testing.T) {
+	log := &lockedBuffer{}
+	p := start(t, raftstore.NewMemory(), func(c *apiserver.Config) {
+		c.Audit = &apiserver.Audit{
+			Policy: policy.NewFakePolicyRuleEvaluator("Metadata", nil), OmitComponents: true,
+			Backend: auditlog.NewBackend(log, auditlog.FormatJson, auditv1.SchemeGroupVersion),
+		}
+	})
+	for _, cfg := range []*clientrest.Config{p.ClientConfig("component"), p.UserConfig(&user.DefaultInfo{Name: "bob"})} {
+		_, err := client(t, cfg).CoreV1().Secrets("default").List(t.Context(), metav1.ListOptions{})
+		if !apierrors.IsForbidden(err) {
+			t.Fatalf("without a role: %v", err)
+		}
+	}
+	if all := strings.Join(log.lines(), "\n"); !strings.Contains(all, `"username":"bob"`) || strings.Contains(all, `"component"`) {
+		t.Errorf("the log is to have bob and no component:\n%s", all)
+	}
 }
 
 // TestAudit: what was asked is written down, what was refused too.

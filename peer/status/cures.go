@@ -2,6 +2,7 @@ package status
 
 import (
 	"slices"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -32,20 +33,25 @@ func (c comparison) updateCure(w workload) admin.Cure {
 	troubled := func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName))
 	}
-	if midUpdate(w.meta) && w.meta.GetLabels()[delivery.SourceLabel] == "" &&
+	if justUpdated(w.meta, c.Now) && w.meta.GetLabels()[delivery.SourceLabel] == "" &&
 		(w.refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) {
 		return admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
 	}
 	return admin.Cure{}
 }
 
-// midUpdate tells whether a workload has an earlier version, and the pods of its template were never all there.
-func midUpdate(workload metav1.Object) bool {
+// suspectTime is for how long an update that is complete is blamed: without a readiness probe, a pod that crashes
+// completes it between two crashes.
+const suspectTime = 24 * time.Hour
+
+// justUpdated tells whether a workload has an earlier version, and its update is not complete, or only lately.
+func justUpdated(workload metav1.Object, now time.Time) bool {
 	switch w := workload.(type) {
 	case *appsv1.Deployment:
 		revision := w.Annotations["deployment.kubernetes.io/revision"]
 		done := slices.ContainsFunc(w.Status.Conditions, func(c appsv1.DeploymentCondition) bool {
-			return c.Type == appsv1.DeploymentProgressing && c.Reason == "NewReplicaSetAvailable"
+			return c.Type == appsv1.DeploymentProgressing && c.Reason == "NewReplicaSetAvailable" &&
+				now.Sub(c.LastUpdateTime.Time) > suspectTime
 		})
 		return revision != "" && revision != "1" && !done && !w.Spec.Paused
 	case *appsv1.StatefulSet:

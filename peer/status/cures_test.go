@@ -26,6 +26,9 @@ func TestObjectsAndCures(t *testing.T) {
 		"an update that does not get on": {func(o *Objects) { updated(o, "2", "ReplicaSetUpdated") }, "Deployment shop/web undo"},
 		"the first version":              {func(o *Objects) { updated(o, "1", "ReplicaSetUpdated") }, "Deployment shop/web"},
 		"a version that has worked":      {func(o *Objects) { updated(o, "2", "NewReplicaSetAvailable") }, "Deployment shop/web"},
+		"ready between two crashes": {func(o *Objects) {
+			updated(o, "2", "NewReplicaSetAvailable").Status.Conditions[0].LastUpdateTime = ago(time.Hour)
+		}, "Deployment shop/web undo"},
 		"an update of a Source": {func(o *Objects) {
 			updated(o, "2", "ReplicaSetUpdated").Labels = map[string]string{delivery.SourceLabel: "site"}
 		}, "Deployment shop/web"},
