@@ -1,0 +1,39 @@
+import type { ObjectMeta } from "kubernetes-types/meta/v1";
+import { url } from "../api/client";
+import { linkTo } from "../model/links";
+
+/** What writes an object besides its users. */
+export interface Manager {
+  what: string;
+  name: string;
+  href?: string;
+  /** What becomes of an edit, and where to make it instead. */
+  consequence: string;
+}
+
+/** The manager that has the last word: a Source may run Helm or Compose, and their labels are copied to pods. */
+export function managerOf({ namespace, labels = {}, annotations = {}, ownerReferences }: ObjectMeta): Manager | undefined {
+  const owner = ownerReferences?.find((one) => one.controller);
+  if (owner) {
+    const href = linkTo({ kind: owner.kind, namespace, name: owner.name }) ?? url`#/objects?kind=${owner.kind}`;
+    return { what: `the ${owner.kind}`, name: owner.name, href, consequence: "Its controller may overwrite or replace it. Change the owner instead." };
+  }
+  const [, home, source] = /^([^.]+)\.(.+)$/.exec(labels["delivery.rookery.io/source"] ?? "") ?? [];
+  if (home && source) {
+    const whole = home.length + source.length < 62; // a longer label ends in a hash
+    return {
+      what: "the Source", name: source, href: whole ? linkTo({ kind: "Source", namespace: home, name: source }) : "#/sources",
+      consequence: "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
+    };
+  }
+  const release = annotations["meta.helm.sh/release-name"];
+  if (release) {
+    const href = url`#/objects/secrets?filter=${`sh.helm.release.v1.${release}.`}`;
+    return { what: "the Helm release", name: release, href, consequence: "The next helm upgrade may overwrite a change. Change the release's values instead." };
+  }
+  const project = labels["compose.rookery.io/project"];
+  return project === undefined ? undefined : {
+    what: "the Compose project", name: project, href: url`#/project/${project}/${project}`,
+    consequence: "The next compose up overwrites a change. Change the Compose file instead.",
+  };
+}
