@@ -20,7 +20,7 @@ export function managerOf({ namespace, labels = {}, annotations = {}, ownerRefer
   }
   const [, home, source] = /^([^.]+)\.(.+)$/.exec(labels["delivery.rookery.io/source"] ?? "") ?? [];
   if (home && source) {
-    const whole = home.length + source.length < 62; // a longer label ends in a hash
+    const whole = !source.includes("_"); // a name that is too long for a label ends in _HASH
     return {
       what: "the Source", name: source, href: whole ? linkTo({ kind: "Source", namespace: home, name: source }) : "#/sources",
       consequence: "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
