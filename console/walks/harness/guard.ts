@@ -34,6 +34,8 @@ const types: Record<string, string> = {
 
 /** Answers /console/ from the bundler's output in dist. The headers of the page, its CSP too, are still the peer's. */
 export async function serveFrom(context: BrowserContext, dist: string) {
+  // A page that came from no address is not of the LAN for Chromium, which then asks before it may connect there.
+  for (const host of peerHosts()) await context.grantPermissions(["local-network-access"], { origin: `https://${host}` });
   await context.route(/^https:\/\/[^/]+\/console\//, async (route) => {
     const name = new URL(route.request().url()).pathname.slice("/console/".length) || "index.html";
     const file = join(dist, name);

@@ -11,15 +11,15 @@ export async function link(host = "h1"): Promise<string> {
   return `${consoleOf(host)}#link=${token}`;
 }
 
-/** The token of a new ServiceAccount that has a ClusterRole in one namespace. */
-export async function token(namespace: string, clusterRole: string): Promise<string> {
+/** The token of a new ServiceAccount that has a role in one namespace. */
+export async function token(namespace: string, role: string, kind = "ClusterRole"): Promise<string> {
   const accounts = `/api/v1/namespaces/${namespace}/serviceaccounts`;
   const { metadata: { name } } = await api<{ metadata: { name: string } }>("POST", accounts, {
-    metadata: { generateName: `${clusterRole}-` },
+    metadata: { generateName: `${role}-` },
   });
   await api("POST", `/apis/rbac.authorization.k8s.io/v1/namespaces/${namespace}/rolebindings`, {
     metadata: { name },
-    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: clusterRole },
+    roleRef: { apiGroup: "rbac.authorization.k8s.io", kind, name: role },
     subjects: [{ kind: "ServiceAccount", namespace, name }],
   });
   return (await api<{ status: { token: string } }>("POST", `${accounts}/${name}/token`, { spec: {} })).status.token;

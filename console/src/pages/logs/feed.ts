@@ -126,7 +126,7 @@ class Follower {
   }
 
   private async read(follow: boolean, signal: AbortSignal) {
-    const { namespace, pod, container } = this.target;
+    const { namespace, pod, container, running } = this.target;
     const sinceTime = this.reader.begin();
     const query = new URLSearchParams({
       container, timestamps: "true", follow: String(follow), previous: String(this.range.previous),
@@ -138,8 +138,8 @@ class Follower {
       signal.throwIfAborted();
       this.tell(this.reader.read(chunk.value));
     }
-    // A container that runs may still end its last line.
-    if (!this.target.running) this.tell(this.reader.end());
+    // A container that runs may still end its last line. A request that follows ends with the container.
+    if (follow || !running) this.tell(this.reader.end());
   }
 
   /** Waits until the container has changed or this is stopped; at most so many milliseconds, if given. */

@@ -51,7 +51,7 @@ export function Logs({ pods, name, initial }: Props) {
           onValue={(pod) => { choose({ pod }); }} />
         <Chooser what="Container" among={containerNames(pods)} value={choice.container}
           onValue={(container) => { choose({ container }); }} />
-        <SelectField bare label="Lines of each container" options={tails} value={tail} onValue={setTail} />
+        <SelectField bare label="How far back" options={tails} value={tail} onValue={setTail} />
         <Button icon={History} pressed={choice.previous} onClick={() => { choose({ previous: !choice.previous }); }}>
           Previous run
         </Button>
