@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -73,7 +72,7 @@ func (p *Project) rehearseEdit(ctx context.Context, e Edit) (*upgrade, error) {
 	if err != nil {
 		return nil, err
 	}
-	return u, p.judge(u.missingFiles())
+	return u, p.judge(append(u.missingFiles(), u.unbuilt()...))
 }
 
 // missingFiles are about mounts such as ./nginx.conf that the files lack. Docker makes an empty directory of such a
@@ -82,15 +81,22 @@ func (u *upgrade) missingFiles() (found []compose.Finding) {
 	for _, s := range u.plan.Services {
 		for _, mount := range u.model.Services[s.Name].Volumes {
 			source, relative := mount.Extensions[compose.RelativeSource].(string)
-			if _, err := os.Stat(mount.Source); !relative || !errors.Is(err, fs.ErrNotExist) || u.hasData(source) {
-				continue
+			_, err := os.Stat(mount.Source)
+			if relative && errors.Is(err, fs.ErrNotExist) && !u.hasData(source) && !u.isWritten(mount.Source) {
+				found = append(found, refusal(servicePath(s.Name)+".volumes",
+					"%s is not among the files: add it, or remove the mount", source))
 			}
-			f := refusal(servicePath(s.Name)+".volumes", "%s is not among the files: add it, or remove the mount", source)
-			if u.isWritten(mount.Source) {
-				f.Severity = compose.Warning
-				f.Message = fmt.Sprintf("%s is not among the files, so it begins as an empty volume", source)
-			}
-			found = append(found, f)
+		}
+	}
+	return found
+}
+
+// unbuilt are about the services whose images could only be built.
+func (u *upgrade) unbuilt() (found []compose.Finding) {
+	for _, name := range u.survey.Missing(nil) {
+		if service := u.model.Services[name]; service.Build != nil && service.Image == "" {
+			found = append(found, refusal(servicePath(name)+".build", "no image is built from here: push it to a registry and "+
+				"name it by the key image, or run `rookery compose build` in the project's directory"))
 		}
 	}
 	return found
