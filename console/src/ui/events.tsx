@@ -9,13 +9,20 @@ import { Table } from "./table";
 const timeOf = (event: kinds.Event) =>
   event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
 
+interface Props {
+  namespace: string;
+  about: (object: kinds.Event["involvedObject"]) => boolean;
+  /** Only so many are shown. */
+  most?: number;
+}
+
 /** The events of a namespace that are about chosen objects, the newest first. For a flush Card. */
-export function Events({ namespace, about }: { namespace: string; about: (object: kinds.Event["involvedObject"]) => boolean }) {
+export function Events({ namespace, about, most }: Props) {
   return (
     <Await live={useList(kinds.events, namespace)}>
       {(all) => (
         <Table label="Events" rowKey={(event) => event.metadata.uid}
-          rows={all.filter((event) => about(event.involvedObject)).sort((a, b) => byText(timeOf(b), timeOf(a)))}
+          rows={all.filter((event) => about(event.involvedObject)).sort((a, b) => byText(timeOf(b), timeOf(a))).slice(0, most)}
           empty={<Empty icon={History} title="No recent events">Events are kept for an hour.</Empty>}
           columns={[
             { title: "Reason", cell: (e) => <StateMark state={{ text: e.reason ?? "", tone: e.type === "Warning" ? "warn" : "idle" }} /> },

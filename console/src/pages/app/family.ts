@@ -1,0 +1,120 @@
+// Which objects are part of an application.
+
+import type { HTTPRoute, Ingress, Stored } from "../../api/kinds";
+import { applications, type Application } from "../../model/applications";
+
+/** What a page is about. `owner` is the application that it is part of, for a pod, a run or a ReplicaSet. */
+export interface Subject extends Application {
+  owner?: Application;
+}
+
+export const ownedBy = (object: Stored, { metadata }: Stored) =>
+  object.metadata.ownerReferences?.some(({ uid }) => uid === metadata.uid) ?? false;
+
+/** Finds a workload among the applications of its namespace, or among their parts. */
+export function find(all: readonly Application[], kind: string, name: string): Subject | undefined {
+  const own = all.find((app) => app.kind === kind && app.name === name);
+  if (own) return own;
+  for (const owner of all) {
+    const object = [...owner.children, ...owner.pods].find((part) => part.kind === kind && part.metadata.name === name);
+    if (!object) continue;
+    const workloads = [object, ...owner.pods.filter((pod) => ownedBy(pod, object))];
+    const [part] = applications({ workloads, services: [], ingresses: [], routes: [], host: "" });
+    return part && { ...part, services: owner.services, addresses: owner.addresses, owner };
+  }
+  return undefined;
+}
+
+/** What follows a prefix and a dash in a name; empty if it does not begin so. */
+const after = (prefix: string, name: string) => (name.startsWith(`${prefix}-`) ? name.slice(prefix.length + 1) : "");
+
+const random = "[bcdfghjklmnpqrstvwxz24-9]";
+const run = `(\\d{8,}|manual-${random}{5})`;
+
+/** How Kubernetes ends the names of a workload's parts, by the kinds of both. */
+const endings: Partial<Record<string, string>> = {
+  "Deployment ReplicaSet": `${random}{6,10}`, "Deployment Pod": `${random}{6,10}-${random}{5}`,
+  "CronJob Job": run, "CronJob Pod": `${run}-(\\d+-)?${random}{5}`, "Job Pod": `(\\d+-)?${random}{5}`,
+  "StatefulSet Pod": "\\d+", "DaemonSet Pod": `${random}{5}`, "ReplicaSet Pod": `${random}{5}`,
+};
+
+interface Named {
+  kind?: string;
+  name?: string;
+}
+
+/** Whether something is the workload or one of its parts. One that is gone is known by its name. */
+export function isPart(app: Application, { kind = "", name = "" }: Named): boolean {
+  if ([app.object, ...app.children, ...app.pods].some((o) => o.kind === kind && o.metadata.name === name)) return true;
+  const ending = endings[`${app.kind} ${kind}`];
+  return ending !== undefined && new RegExp(`^${ending}$`).test(after(app.name, name));
+}
+
+/** The number of the pod for which a StatefulSet has made a claim; undefined for any other claim. */
+export function ordinalOf({ object, name }: Application, claim: string): number | undefined {
+  const templates = object.kind === "StatefulSet" ? object.spec?.volumeClaimTemplates ?? [] : [];
+  const ends = templates.map(({ metadata }) => after(`${metadata?.name ?? ""}-${name}`, claim));
+  const end = ends.find((text) => /^\d+$/.test(text));
+  return end === undefined ? undefined : Number(end);
+}
+
+/** Whether an application mounts a claim, or would if it had more pods. */
+export const usesClaim = (app: Application, claim: string) =>
+  app.claims.includes(claim) || ordinalOf(app, claim) !== undefined;
+
+/** The names of the Services that an Ingress or HTTPRoute leads to; "" for any other backend. */
+export function backendsOf(way: Ingress | HTTPRoute): string[] {
+  if (way.kind === "HTTPRoute") {
+    const own = way.metadata.namespace, refs = (way as HTTPRoute).spec.rules?.flatMap((rule) => rule.backendRefs ?? []);
+    return (refs ?? []).map(({ name, namespace = own }) => (namespace === own ? name : ""));
+  }
+  const { rules = [], defaultBackend } = (way as Ingress).spec ?? {};
+  const backends = rules.flatMap(({ http }) => http?.paths ?? []).map(({ backend }) => backend);
+  return backends.concat(defaultBackend ?? []).map(({ service }) => service?.name ?? "");
+}
+
+/** Whether an event or a problem of an object concerns an application. `around` are its Ingresses and the like. */
+export function concerns(app: Application, around: readonly Stored[], object: Named): boolean {
+  if (object.kind === "PersistentVolumeClaim") return usesClaim(app, object.name ?? "");
+  const is = ({ kind, metadata }: Stored) => kind === object.kind && metadata.name === object.name;
+  return isPart(app, object) || app.services.some(is) || around.some(is);
+}
+
+export interface Use {
+  kind: "ConfigMap" | "Secret";
+  name: string;
+  /** Such as "variables" and "files". */
+  as: string[];
+  /** The pods start without it. */
+  optional: boolean;
+}
+
+/** The ConfigMaps and Secrets that the pods of an application need. */
+export function configurationOf({ template: { spec } }: Pick<Application, "template">): Use[] {
+  const uses = new Map<string, Use>();
+  const add = (kind: Use["kind"], as: string, { name, optional = false }: { name?: string; optional?: boolean } = {}) => {
+    if (!name) return;
+    const known = uses.get(`${kind}/${name}`) ?? { as: [], optional };
+    uses.set(`${kind}/${name}`, { kind, name, as: [...new Set([...known.as, as])], optional: optional && known.optional });
+  };
+  for (const { env = [], envFrom = [] } of [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]) {
+    for (const from of envFrom) {
+      add("ConfigMap", "variables", from.configMapRef);
+      add("Secret", "variables", from.secretRef);
+    }
+    for (const { valueFrom } of env) {
+      add("ConfigMap", "variables", valueFrom?.configMapKeyRef);
+      add("Secret", "variables", valueFrom?.secretKeyRef);
+    }
+  }
+  for (const { name, configMap, secret, projected } of spec?.volumes ?? []) {
+    if (name.startsWith("kube-api-access-")) continue; // every pod gets it
+    const own = { configMap, secret: secret && { name: secret.secretName, optional: secret.optional } };
+    for (const source of [own, ...(projected?.sources ?? [])]) {
+      add("ConfigMap", "files", source.configMap);
+      add("Secret", "files", source.secret);
+    }
+  }
+  for (const { name } of spec?.imagePullSecrets ?? []) add("Secret", "registry login", { name, optional: true });
+  return [...uses.values()];
+}

@@ -1,0 +1,109 @@
+// An application on one page.
+
+import { useState } from "preact/hooks";
+import * as kinds from "../../api/kinds";
+import { useRights } from "../../api/rights";
+import { useProblems, useUsage } from "../../api/site";
+import type { Application } from "../../model/applications";
+import { bytes, cores, quantity } from "../../model/format";
+import { isFinished } from "../../model/pods";
+import { Chart } from "../../ui/chart";
+import { Events } from "../../ui/events";
+import { Segments } from "../../ui/form";
+import { now } from "../../ui/marks";
+import { Await, Note, Prose } from "../../ui/notes";
+import { Card } from "../../ui/page";
+import { ProblemList } from "../problems/list";
+import { Addresses, Configuration, Details, NewestVersions } from "./about";
+import { Crashes } from "./crashes";
+import type { Subject } from "./family";
+import { Containers, Pods } from "./pods";
+import { useCheckpoints, useConcern } from "./related";
+import { RunTable, Schedule } from "./runs";
+import { tabOf } from "./tabs";
+import { Update } from "./update";
+import { Volumes } from "./volumes";
+
+export function Overview({ app }: { app: Subject }) {
+  const { object, namespace, owner, state } = app;
+  const about = useConcern(app), { may } = useRights(namespace);
+  const { problems = [], remarks = [] } = useProblems(namespace).value ?? {};
+  const own = [...problems, ...remarks].filter((p) => p.object?.namespace === namespace && about(p.object));
+  const unexplained = own.length === 0 && state.tone === "bad" && state.detail && (app.kind === "Pod" || app.kind === "Job");
+  return (
+    <>
+      {unexplained && <Note tone="bad" title={state.text}>{state.detail}</Note>}
+      {own.length > 0 && <Card title="Problems" flush><ProblemList problems={own} /></Card>}
+      <Undoing app={app} />
+      <Update app={app} />
+      {!owner && (
+        <div class="split app-top">
+          <Use app={app} />
+          {object.kind === "CronJob" ? <Schedule cronJob={object} /> : <Addresses app={app} />}
+        </div>
+      )}
+      {object.kind === "CronJob" && <Card title="Runs" flush><RunTable app={app} most={5} /></Card>}
+      {object.kind === "Pod" ? <Containers pod={object} /> : object.kind !== "CronJob" && <Pods app={app} />}
+      <div class="split">
+        <div class="stack">
+          <Volumes app={app} />
+          <Crashes app={app} />
+          {may("list", kinds.events) && (
+            <Card title="Events" flush actions={<a href={tabOf(app, "events")}>All events</a>}>
+              <Events namespace={namespace} about={about} most={6} />
+            </Card>
+          )}
+        </div>
+        <div class="stack"><Details app={app} /><NewestVersions app={app} /><Configuration app={app} /></div>
+      </div>
+    </>
+  );
+}
+
+/** How far the leader is with an undo with data, and for an hour what it could not do. */
+function Undoing({ app }: { app: Application }) {
+  const { spec, status } = useCheckpoints(app).find((checkpoint) => checkpoint.spec.undo) ?? {};
+  const undone = status?.outcome?.undone;
+  if (!spec || spec.by?.startsWith("source ")) return null;
+  if (!undone || undone.id !== spec.undo?.id) {
+    const restoring = status?.phase === "Restoring" && "The pods are stopped, and the volumes go back.";
+    return <Note tone="busy" title="The update is being undone">{restoring} <Prose text={status?.message ?? ""} /></Note>;
+  }
+  const trouble = undone.refused ?? undone.left?.join("\n");
+  if (!trouble || now.value - Date.parse(undone.at) > 3_600_000) return null;
+  return <Note tone="bad" title={`The undo was ${undone.refused ? "refused" : "not complete"}`}><Prose text={trouble} /></Note>;
+}
+
+/** The sum of the limits of its pods; 0 if a container has none. */
+function limitOf({ pods }: Application, of: "cpu" | "memory"): number {
+  const containers = pods.filter((pod) => !isFinished(pod)).flatMap(({ spec }) =>
+    [...(spec?.containers ?? []), ...(spec?.initContainers ?? []).filter((c) => c.restartPolicy === "Always")]);
+  const limits = containers.map(({ resources }) => quantity(resources?.limits?.[of]) ?? 0);
+  return limits.includes(0) ? 0 : limits.reduce((sum, limit) => sum + limit, 0);
+}
+
+function Use({ app }: { app: Application }) {
+  const [since, setSince] = useState<"1h" | "24h">("24h");
+  const young = now.peek() - Date.parse(app.object.metadata.creationTimestamp) < 6 * 3_600_000;
+  const live = useUsage(app.namespace, { of: "workloads", name: app.name, since, step: young || since === "1h" ? "1m" : "5m" });
+  const period = <Segments label="Period" value={since} onValue={setSince} options={[["1h", "Hour"], ["24h", "Day"]]} />;
+  return (
+    <Card title={app.kind === "Pod" ? "Use" : "Use of all pods"} class="app-use" actions={period}>
+      <Await live={live}>
+        {(usage) => {
+          const series = usage.workloads?.find(({ kind }) => kind === app.kind);
+          const silent = usage.missing?.map(({ peer }) => peer).join(", ");
+          return (
+            <>
+              <div class="grid app-charts">
+                <Chart title="CPU" usage={usage} metric={series?.cpu} format={cores} limit={limitOf(app, "cpu")} />
+                <Chart title="Memory" usage={usage} metric={series?.memory} format={bytes} limit={limitOf(app, "memory")} />
+              </div>
+              {silent && <p class="soft small">No answer from {silent}: what ran there is left out.</p>}
+            </>
+          );
+        }}
+      </Await>
+    </Card>
+  );
+}

@@ -1,0 +1,101 @@
+// Changes the number of pods, or the range in which an autoscaler keeps it.
+
+import { Minus, Plus } from "lucide-preact";
+import { useState } from "preact/hooks";
+import { merge } from "../../api/client";
+import * as kinds from "../../api/kinds";
+import { useRights } from "../../api/rights";
+import { ManagedNote } from "../../editor/managed";
+import type { Application } from "../../model/applications";
+import { count } from "../../model/format";
+import { Button } from "../../ui/button";
+import { TypedName } from "../../ui/confirm";
+import { Dialog } from "../../ui/dialog";
+import { CheckField, TextField } from "../../ui/form";
+import { Note } from "../../ui/notes";
+import { toast } from "../../ui/toast";
+import { pathTo, useAutoscaler } from "./related";
+import { isCount, scalingDeletes } from "./removal";
+
+interface Props {
+  app: Application;
+  close: () => void;
+}
+
+export function ScaleDialog({ app, close }: Props) {
+  const autoscaler = useAutoscaler(app);
+  const adjustable = useRights(app.namespace).may("patch", kinds.autoscalers);
+  const ranged = autoscaler && adjustable && app.wanted > 0; // an autoscaler rests while there are no pods
+  return ranged ? <Range app={app} close={close} autoscaler={autoscaler} /> : <Fixed {...{ app, close, autoscaler }} />;
+}
+
+async function scale(app: Application, replicas: number) {
+  await merge(pathTo(app, "scale"), { spec: { replicas } });
+  toast(replicas === 0 ? `Stopping ${app.name}` : `Scaling ${app.name} to ${count(replicas, "pod")}`);
+}
+
+/** The question before fewer pods delete their volumes. `agreed` is true if they do not. */
+function useLoss(app: Application, fewest: number) {
+  const [typed, setTyped] = useState("");
+  const deletes = scalingDeletes(app.object, fewest);
+  const question = deletes && (
+    <>
+      <Note tone="bad" title="The volumes of the pods that go are deleted">
+        The claim retention policy of this StatefulSet says so.
+      </Note>
+      <TypedName name={app.name} value={typed} onValue={setTyped} />
+    </>
+  );
+  return { question, deletes, agreed: !deletes || typed.trim() === app.name };
+}
+
+function Fixed({ app, close, autoscaler }: Props & { autoscaler?: kinds.Autoscaler }) {
+  const [text, setText] = useState(String(app.wanted));
+  const to = isCount(text) ? Number(text) : app.wanted;
+  const { question, deletes, agreed } = useLoss(app, to);
+  const action = { label: "Scale", danger: deletes, disabled: to === app.wanted || !agreed, run: () => scale(app, to) };
+  return (
+    <Dialog title={`Scale ${app.name}`} onClose={close} action={action}>
+      <div class="app-stepper">
+        <TextField label="Replicas" inputMode="numeric" value={text} onValue={setText} />
+        <Button icon={Minus} label="One less" onClick={() => { setText(String(Math.max(0, to - 1))); }} />
+        <Button icon={Plus} label="One more" onClick={() => { setText(String(to + 1)); }} />
+      </div>
+      <p class={isCount(text) ? "soft" : "bad toned"}>
+        {isCount(text) ? `It has ${count(app.wanted, "replica")} now. With 0 it stops.` : "Give a whole number, 0 or more."}
+      </p>
+      {autoscaler && <Note tone="warn">The autoscaler {autoscaler.metadata.name} changes any number but 0 again.</Note>}
+      <ManagedNote object={app.object} />
+      {question}
+    </Dialog>
+  );
+}
+
+function Range({ app, close, autoscaler: { metadata, spec } }: Props & { autoscaler: kinds.Autoscaler }) {
+  const [was] = useState({ min: String(spec?.minReplicas ?? 1), max: String(spec?.maxReplicas ?? 1) });
+  const [min, setMin] = useState(was.min), [max, setMax] = useState(was.max), [stop, setStop] = useState(false);
+  const valid = isCount(min) && isCount(max) && Number(min) <= Number(max) && Number(max) > 0;
+  const { question, deletes, agreed } = useLoss(app, stop ? 0 : valid ? Number(max) : app.wanted);
+  const adjust = async () => {
+    const changed = (now: string, before: string) => (now === before ? undefined : Number(now));
+    await merge(kinds.pathOf(kinds.autoscalers, app.namespace, metadata.name), {
+      spec: { minReplicas: changed(min, was.min), maxReplicas: changed(max, was.max) },
+    });
+    toast(`${app.name} now has from ${min} to ${max} pods`);
+  };
+  const disabled = !agreed || (!stop && (!valid || (min === was.min && max === was.max)));
+  return (
+    <Dialog title={`Scale ${app.name}`} onClose={close}
+      action={{ label: stop ? "Stop" : "Scale", danger: deletes, disabled, run: stop ? () => scale(app, 0) : adjust }}>
+      <p>The autoscaler {metadata.name} chooses the number of pods, {app.wanted} now, within this range.</p>
+      <div class="app-pair">
+        <TextField label="At least" inputMode="numeric" disabled={stop} value={min} onValue={setMin} />
+        <TextField label="At most" inputMode="numeric" disabled={stop} value={max} onValue={setMax}
+          error={!valid && "Give whole numbers, the smaller one first."} />
+      </div>
+      <CheckField label="Stop it instead" hint="The autoscaler rests until you scale it up again." value={stop} onValue={setStop} />
+      <ManagedNote object={app.object} />
+      {question}
+    </Dialog>
+  );
+}

@@ -1,0 +1,81 @@
+// The volumes of an application, with their use and the age of their copies.
+
+import * as kinds from "../../api/kinds";
+import { useVolumes, type Copy, type Volume } from "../../api/site";
+import type { Application } from "../../model/applications";
+import { bytes, byText } from "../../model/format";
+import { linkTo } from "../../model/links";
+import { Ago, Badge, Meter, StateMark } from "../../ui/marks";
+import { Card } from "../../ui/page";
+import { Name, Table } from "../../ui/table";
+import { ordinalOf, usesClaim } from "./family";
+import { Machine, StateCell } from "./pods";
+import { useAllowed } from "./related";
+
+interface Row {
+  name: string;
+  claim?: kinds.Claim;
+  volume?: Volume;
+}
+
+/** Where the containers mount a claim. */
+function pathsOf(app: Application, claim: string): string {
+  const paths = [app.template, ...app.pods].flatMap(({ spec }) => {
+    const names = spec?.volumes?.filter((v) => v.persistentVolumeClaim?.claimName === claim).map((v) => v.name) ?? [];
+    return spec?.containers.flatMap((c) => c.volumeMounts ?? []).filter((m) => names.includes(m.name)) ?? [];
+  });
+  const idle = ordinalOf(app, claim) !== undefined && !app.claims.includes(claim);
+  return idle ? "Kept for a pod that does not run" : [...new Set(paths.map((m) => m.mountPath))].join(", ");
+}
+
+export function Volumes({ app }: { app: Application }) {
+  const templated = app.object.kind === "StatefulSet" && !!app.object.spec?.volumeClaimTemplates?.length;
+  return app.claims.length > 0 || templated ? <VolumeTable app={app} /> : null;
+}
+
+function VolumeTable({ app }: { app: Application }) {
+  const { namespace } = app;
+  const claims = useAllowed(kinds.claims, namespace).value, { value: volumes, failure } = useVolumes(namespace);
+  if (!claims || failure?.code === 403) return null;
+  const names = new Set([...app.claims, ...claims.map((c) => c.metadata.name).filter((name) => usesClaim(app, name))]);
+  const rows = [...names].sort(byText).map((name): Row => {
+    const claim = claims.find(({ metadata }) => metadata.name === name);
+    return { name, claim, volume: volumes?.find((volume) => volume.name === claim?.spec?.volumeName) };
+  });
+  const link = ({ name, claim }: Row) => claim && linkTo({ kind: kinds.claims.kind, namespace, name });
+  return rows.length > 0 && (
+    <Card title="Volumes" flush>
+      <Table label="Volumes" rows={rows} rowKey={({ name }) => name} empty={null} columns={[
+        { title: "Name", cell: (row) => <Name href={link(row)} sub={pathsOf(app, row.name)}>{row.name}</Name> },
+        { title: "Use", cell: (row) => <Use {...row} /> },
+        { title: "Machine", cell: ({ volume }) => <Machine name={volume?.peer} /> },
+        { title: "Copies", cell: ({ volume }) => volume && <Copies volume={volume} /> },
+      ]} />
+    </Card>
+  );
+}
+
+function Use({ name, claim, volume }: Row) {
+  if (!claim) return <StateMark state={{ text: "No such claim", tone: "bad" }} />;
+  if (claim.status?.phase !== "Bound") return <StateMark state={{ text: claim.status?.phase ?? "Pending", tone: "warn" }} />;
+  const unlimited = claim.metadata.annotations?.["rookery.io/size-limit"] === "none"; // its request is only nominal
+  if (volume?.used === undefined) return <>{unlimited ? "No size limit" : claim.status.capacity?.storage}</>;
+  if (unlimited) return <>{bytes(volume.used)} <span class="soft">without a limit</span></>;
+  const text = `${bytes(volume.used)} of ${bytes(volume.bytes)}`;
+  return <><span class="number">{text}</span><Meter label={`Use of ${name}`} value={volume.used} max={volume.bytes} text={text} /></>;
+}
+
+function Copies({ volume: { copies = [], waits } }: { volume: Volume }) {
+  if (waits) return <StateCell state={{ text: "Waits", tone: "warn", detail: waits }} />;
+  if (copies.length === 0) return <span class="soft">None</span>;
+  const age = ({ at, unknown }: Copy) => (at ? <Ago time={at} /> : unknown ? "unknown" : "none yet");
+  return (
+    <div class="row">
+      {copies.map((copy) => (
+        <Badge key={copy.peer} tone={copy.at && !copy.outdated ? "idle" : "warn"} title={copy.unknown}>
+          {copy.peer}: {age(copy)}{copy.outdated && ", outdated"}
+        </Badge>
+      ))}
+    </div>
+  );
+}
