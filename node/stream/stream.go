@@ -18,6 +18,7 @@ import (
 
 	"k8s.io/cri-streaming/pkg/streaming/portforward"
 	"k8s.io/cri-streaming/pkg/streaming/remotecommand"
+	"k8s.io/streaming/pkg/httpstream/wsstream"
 	utilexec "k8s.io/utils/exec"
 
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -124,7 +125,8 @@ func (s *server) exec(w http.ResponseWriter, r *http.Request) {
 	if s.translate(w, r, opts) {
 		return
 	}
-	remotecommand.ServeExec(w, r, commands{s.runtime, run}, "", "", c.ID, command, opts,
+	how := commands{runtime: s.runtime, exec: run, hangsUp: wsstream.IsWebSocketRequest(r)}
+	remotecommand.ServeExec(w, r, how, "", "", c.ID, command, opts,
 		idleTimeout, remotecommand.DefaultStreamCreationTimeout, remotecommand.SupportedStreamingProtocols)
 }
 
@@ -154,11 +156,17 @@ func (s *server) attach(w http.ResponseWriter, r *http.Request) {
 type commands struct {
 	runtime runtime.Runtime
 	exec    runtime.ExecOptions // without its streams
+	// hangsUp says that stdin ends only with the connection, as in the WebSocket protocols before v5. A command with a
+	// terminal is then ended: it would wait for input for ever, once for each browser tab that was closed.
+	hangsUp bool
 }
 
 func (c commands) ExecInContainer(ctx context.Context, _, _, id string, _ []string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize, _ time.Duration) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	if c.hangsUp && tty && in != nil {
+		in = endingReader{in, cancel}
+	}
 	c.exec.Streams = streams(ctx, in, out, errOut, tty, resize)
 	code, err := c.runtime.Exec(ctx, id, c.exec)
 	if err != nil {
@@ -168,6 +176,20 @@ func (c commands) ExecInContainer(ctx context.Context, _, _, id string, _ []stri
 		return utilexec.CodeExitError{Err: fmt.Errorf("command terminated with exit code %d", code), Code: code}
 	}
 	return nil
+}
+
+// endingReader calls ended when there is no more to read.
+type endingReader struct {
+	from  io.Reader
+	ended func()
+}
+
+func (e endingReader) Read(p []byte) (int, error) {
+	n, err := e.from.Read(p)
+	if err != nil {
+		e.ended()
+	}
+	return n, err
 }
 
 func (c commands) AttachContainer(ctx context.Context, _, _, id string, in io.Reader, out, errOut io.WriteCloser, tty bool, resize <-chan remotecommand.TerminalSize) error {
