@@ -24,5 +24,6 @@ export default defineConfig({
     { name: "units", testDir: "src", testMatch: "*.test.ts" },
     { name: "walks", testDir: "walks", testMatch: "*.spec.ts", grepInvert: /@fault/ },
     { name: "faults", testDir: "walks", testMatch: "*.spec.ts", grep: /@fault/, workers: 1, timeout: 360_000 },
+    { name: "bench", testDir: "walks", testMatch: "*.bench.ts" },
   ],
 });

@@ -1,0 +1,40 @@
+// For `make bench BENCH=console`, which makes the pods and reads the figures.
+import { writeFile } from "node:fs/promises";
+import { api, expect, test } from "./fixtures";
+
+const { ROOKERY_FIGURES: file = "", ROOKERY_PODS: pods = "" } = process.env;
+
+/** Runs in the page, before its own scripts. It marks the frame that has the verdict, machines and applications. */
+function markWhenShown() {
+  const parts = ["[aria-label=Summary] h2", "a[href^='#/machine/']", "[aria-label=Applications] tbody tr"];
+  const observer = new MutationObserver(() => {
+    if (!parts.every((selector) => document.querySelector(selector))) return;
+    observer.disconnect();
+    requestAnimationFrame(() => setTimeout(() => performance.mark("shown")));
+  });
+  observer.observe(document, { childList: true, subtree: true });
+}
+
+test("the first page", async ({ admin, browser }) => {
+  test.skip(!file, "make bench runs this");
+  expect((await api<{ items: unknown[] }>("GET", "/api/v1/pods")).items.length).toBeGreaterThanOrEqual(Number(pods));
+  const storageState = await admin.context().storageState();
+  await admin.close();
+  const figures = { milliseconds: [] as number[], bytes: [] as number[] };
+  for (let run = 0; run < 5; run++) {
+    const context = await browser.newContext({ storageState }); // with an empty cache
+    const page = await context.newPage();
+    await page.addInitScript(markWhenShown);
+    await page.goto("#/");
+    const shown = await page.waitForFunction(() => performance.getEntriesByName("shown")[0]?.startTime, null, { polling: 500 });
+    figures.milliseconds.push(Number(await shown.jsonValue()));
+    figures.bytes.push(await page.evaluate(async () => {
+      await document.fonts.ready;
+      return (performance.getEntries() as PerformanceResourceTiming[])
+        .filter(({ name }) => name.startsWith(`${location.origin}/console/`))
+        .reduce((sum, { encodedBodySize }) => sum + encodedBodySize, 0);
+    }));
+    await context.close();
+  }
+  await writeFile(file, JSON.stringify(figures));
+});
