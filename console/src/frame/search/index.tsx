@@ -30,7 +30,7 @@ export function Search() {
     <>
       <button type="button" class="button search-button" aria-label="Search everything" aria-haspopup="dialog"
         aria-keyshortcuts="Control+K Meta+K /" onClick={() => { setOpen(true); }}>
-        <SearchIcon size={16} aria-hidden /><span>Search</span><kbd aria-hidden>{apple ? "⌘K" : "Ctrl K"}</kbd>
+        <SearchIcon size={16} aria-hidden /><span>Search</span><kbd data-keys={apple ? "⌘K" : "Ctrl K"} />
       </button>
       {open && <Palette close={() => { setOpen(false); }} />}
     </>
