@@ -13,10 +13,15 @@ export function refresh(): void {
 /** The JSON at a path, read every so many seconds while the tab is visible. A null path asks for nothing. */
 export function usePoll<T>(path: string | null, seconds = 5, options: Pick<Options, "method" | "body" | "accept"> = {}) {
   const key = path === null ? null : `poll ${path} ${JSON.stringify(options)}`;
+  return useRepeated(key, seconds, (signal) => read<T>(path ?? "", { ...options, signal }));
+}
+
+/** The same for a value that takes several requests. `get` must depend on the key alone. */
+export function useRepeated<T>(key: string | null, seconds: number, get: (signal: AbortSignal) => Promise<T>) {
   return useLive<T>(key, async (state, signal) => {
     while (!signal.aborted) {
       const asked = next(signal); // from now on, so that a refresh during the request counts
-      state.value = await read<T>(path ?? "", { ...options, signal }).then(
+      state.value = await get(signal).then(
         (value): Live<T> => ({ value }),
         (thrown: unknown) => ({ value: state.peek().value, failure: failureOf(thrown) }),
       );

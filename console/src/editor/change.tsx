@@ -11,7 +11,7 @@ import { Loading, Note, Prose } from "../ui/notes";
 import { toast } from "../ui/toast";
 import { Diff } from "./diff";
 import { preview, save, type Draft, type Edit } from "./edit";
-import { textAt, type Fields } from "./json";
+import { textAt } from "./json";
 import { ManagedNote } from "./managed";
 import type { Written } from "./requests";
 import { comparable } from "./shown";
@@ -20,8 +20,6 @@ export interface Change extends Edit {
   title?: string;
   /** Shown above the difference: what follows from the change. */
   note?: ComponentChildren;
-  /** The texts that are compared, if they are not the objects' YAML. */
-  texts?: (before: Fields, after: Fields) => { before: string; after: string };
   onSaved?: () => void;
 }
 
@@ -39,7 +37,7 @@ function ChangeDialog({ change, close }: { change: Change; close: () => void }) 
   };
   // eslint-disable-next-line react-hooks/exhaustive-deps -- a dialog is for one change
   useEffect(() => { void check(); }, []);
-  const texts = useMemo(() => draft && (change.texts ?? comparable)(draft.live, draft.object), [draft, change]);
+  const texts = useMemo(() => draft && comparable(draft.live, draft.object), [draft]);
   const name = `${change.kind.kind} ${textAt(change.base, "metadata", "name")}`;
   const run = async () => {
     if (!draft || !(await save(change, draft))) {

@@ -1,8 +1,9 @@
 // The kinds that the API serves.
 
-import { failureOf, pause, read } from "../api/client";
+import { read } from "../api/client";
 import type { Kind } from "../api/kinds";
-import { useLive, type Live } from "../api/live";
+import type { Live } from "../api/live";
+import { useRepeated } from "../api/poll";
 
 export interface Served extends Kind {
   verbs: string[];
@@ -37,13 +38,8 @@ export async function discover(signal?: AbortSignal): Promise<Served[]> {
 
 /** Every kind once, in its preferred version. */
 export function useKinds(): Live<Served[]> {
-  return useLive<Served[]>("discovery", async (state, stop) => {
-    while (!stop.aborted) {
-      state.value = await discover(stop).then(
-        (all): Live<Served[]> => ({ value: all.filter((one, i) => all.findIndex((other) => idOf(other) === idOf(one)) === i) }),
-        (thrown: unknown) => ({ value: state.peek().value, failure: failureOf(thrown) }),
-      );
-      await pause(state.peek().failure ? 3000 : 15_000, stop);
-    }
+  return useRepeated("discovery", 15, async (signal) => {
+    const all = await discover(signal);
+    return all.filter((one, i) => all.findIndex((other) => idOf(other) === idOf(one)) === i);
   });
 }

@@ -22,22 +22,25 @@ export const isSecret = (object: unknown) => at(object, "kind") === "Secret" && 
 /** Two versions of an object as texts for a Diff; null stands for none. */
 export function comparable(before: object | null, after: object | null): { before: string; after: string } {
   const text = (one: object | null, other: object | null, word: string) =>
-    (one ? toYaml(isSecret(one) ? masked(essence(one), other, word) : essence(one)) : "");
+    (one ? toYaml(masked(essence(one), other, word)) : "");
   return { before: text(before, after, "old"), after: text(after, before, "new") };
 }
 
 /** Other tools than kubectl keep a copy of the whole object in an annotation too. */
 const isCopy = (text: string) => /"(data|stringData)"\s*:/.test(text);
 
-function masked(secret: Fields, other: object | null, word: string): Fields {
-  const mask = (path: string[], hides: (text: string) => boolean = () => true): Json | undefined => {
-    const values = at(secret, ...path);
-    if (!isFields(values)) return values === undefined ? undefined : "(hidden)";
+/** Puts a word in the place of a Secret's values and of a ConfigMap's binary ones. It says which differ from `other`'s. */
+function masked(object: Fields, other: object | null, age: string): Fields {
+  const mask = (word: string, path: string[], hides: (text: string) => boolean = () => true): Json | undefined => {
+    const values = at(object, ...path);
+    if (!isFields(values)) return values === undefined ? undefined : `(${word})`;
     return Object.fromEntries(Object.entries(values).map(([key, value]) => {
       const changed = (at(other, ...path, key) ?? value) !== value;
-      return [key, hides(textAt(values, key)) ? (changed ? `(hidden, ${word} value)` : "(hidden)") : value];
+      return [key, hides(textAt(values, key)) ? (changed ? `(${word}, ${age} value)` : `(${word})`) : value];
     }));
   };
-  const metadata = { ...without(secret.metadata), annotations: mask(["metadata", "annotations"], isCopy) };
-  return { ...secret, metadata, data: mask(["data"]), stringData: mask(["stringData"]) };
+  if (object.kind === "ConfigMap") return { ...object, binaryData: mask("binary", ["binaryData"]) };
+  if (!isSecret(object)) return object;
+  const metadata = { ...without(object.metadata), annotations: mask("hidden", ["metadata", "annotations"], isCopy) };
+  return { ...object, metadata, data: mask("hidden", ["data"]), stringData: mask("hidden", ["stringData"]) };
 }

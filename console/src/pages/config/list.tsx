@@ -1,0 +1,97 @@
+// The ConfigMaps and Secrets, without their values.
+
+import { FileCog, FileText, KeyRound, Plus } from "lucide-preact";
+import { useState } from "preact/hooks";
+import { configMaps, secrets } from "../../api/kinds";
+import { settled } from "../../api/live";
+import { useRights } from "../../api/rights";
+import { namespace } from "../../frame/place";
+import { byText, duration } from "../../model/format";
+import { linkTo } from "../../model/links";
+import { ButtonLink } from "../../ui/button";
+import { Segments } from "../../ui/form";
+import { Await, Empty } from "../../ui/notes";
+import { Card, PageHeader } from "../../ui/page";
+import { Filter, matches, Name, Table } from "../../ui/table";
+import { secondsIn, useListing, type Row } from "../objects/table";
+import type { ConfigKind } from "./entries";
+import { UserLinks, useUsers } from "./users";
+
+type Item = Row & { kind: ConfigKind };
+
+/** The cluster keeps these for itself, in any namespace. */
+const isInternal = ({ name, cells }: Item) => name === "kube-root-ca.crt" || cells.get("Type") === "helm.sh/release.v1";
+
+const types = new Map([["Opaque", ""], ["kubernetes.io/tls", "TLS certificate"], ["kubernetes.io/dockerconfigjson", "registry login"]]);
+
+function typeOf({ kind, cells }: Item): string {
+  const type = cells.get("Type") ?? "";
+  return [kind, types.get(type) ?? type].filter(Boolean).join(", ");
+}
+
+export function ConfigList() {
+  const { may, known } = useRights(namespace.value), withSecrets = may("list", secrets);
+  const maps = useListing(configMaps, namespace.value), hidden = useListing(secrets, withSecrets ? namespace.value : null);
+  const [filter, setFilter] = useState("");
+  const [only, setOnly] = useState<"all" | ConfigKind>("all");
+  const all = [
+    ...(maps.value?.rows ?? []).map((row): Item => ({ ...row, kind: "ConfigMap" })),
+    ...(hidden.value?.rows ?? []).map((row): Item => ({ ...row, kind: "Secret" })),
+  ].filter((item) => !isInternal(item)).sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
+  const ready = known && maps.value && (!withSecrets || settled(hidden));
+  const number = (kind: ConfigKind) => all.filter((item) => item.kind === kind).length;
+  const actions = (
+    <>
+      {may("create", configMaps) && <ButtonLink icon={Plus} href="#/config/-/ConfigMap">New ConfigMap</ButtonLink>}
+      {may("create", secrets) && <ButtonLink icon={Plus} href="#/config/-/Secret">New Secret</ButtonLink>}
+    </>
+  );
+  return (
+    <>
+      <PageHeader title="Configuration" actions={actions}>{known && !withSecrets && "Your role does not allow listing Secrets."}</PageHeader>
+      <Await live={{ value: ready ? all : undefined, failure: maps.failure ?? hidden.failure }}>
+        {(items) => items.length === 0 ? <Card flush><NoConfig /></Card> : (
+          <>
+            <div class="row">
+              <Filter label="Filter by name" value={filter} onValue={setFilter} />
+              {withSecrets && (
+                <Segments label="Show" value={only} onValue={setOnly}
+                  options={[["all", `All ${items.length}`], ["ConfigMap", `ConfigMaps ${number("ConfigMap")}`], ["Secret", `Secrets ${number("Secret")}`]]} />
+              )}
+            </div>
+            <Card flush>
+              <Items items={items.filter((item) => (only === "all" || item.kind === only) && matches(filter, item.name, item.namespace, typeOf(item)))} />
+            </Card>
+          </>
+        )}
+      </Await>
+    </>
+  );
+}
+
+function NoConfig() {
+  return (
+    <Empty icon={FileCog} title={namespace.value ? `No configuration in ${namespace.value} yet` : "No configuration yet"}>
+      A ConfigMap holds settings, and a Secret passwords and keys. An application reads them as variables or as files.
+    </Empty>
+  );
+}
+
+function Items({ items }: { items: Item[] }) {
+  const usersOf = useUsers(namespace.value).value;
+  const keys = (item: Item) => Number(item.cells.get("Data")), age = (item: Item) => secondsIn(item.cells.get("Age") ?? "") ?? 0;
+  const name = (item: Item) => (
+    <div class="config-name">
+      {item.kind === "Secret" ? <KeyRound size={16} class="soft" aria-hidden /> : <FileText size={16} class="soft" aria-hidden />}
+      <Name href={linkTo(item)} sub={namespace.value ? typeOf(item) : `${item.namespace} · ${typeOf(item)}`}>{item.name}</Name>
+    </div>
+  );
+  return (
+    <Table label="ConfigMaps and Secrets" rows={items} rowKey={(item) => linkTo(item) ?? ""} empty={<Empty title="Nothing matches" />} columns={[
+      { title: "Name", sort: (item) => item.name, cell: name },
+      { title: "Used by", cell: (item) => usersOf && <UserLinks users={usersOf(item)} /> },
+      { title: "Keys", numeric: true, minor: true, sort: keys, cell: keys },
+      { title: "Age", numeric: true, minor: true, sort: age, cell: (item) => <span class="soft">{duration(age(item))}</span> },
+    ]} />
+  );
+}
