@@ -214,7 +214,7 @@ test("a member schedules snapshots, and a viewer is offered no change", async ({
   await button(member, "Schedule").click(patient);
   await dialog(member).getByLabel("Schedule").fill("hourly");
   await button(dialog(member), "Save").click();
-  await expect(dialog(member).getByRole("alert")).toContainText("rookery.io/snapshots");
+  await expect(dialog(member).getByRole("alert")).toContainText("is not like");
   await dialog(member).getByLabel("Schedule").fill("1d keep 7");
   await submit(member, "Save");
 

@@ -52,7 +52,7 @@ function Troubles() {
   return (
     <>
       {problems.map((p) => (
-        <Note key={p.id} tone="warn" title={<Prose text={p.what.replace(/^./, (c) => c.toUpperCase())} />}><Prose text={p.do} /></Note>
+        <Note key={p.id} tone="warn" title={<Prose text={sentence(p.what)} />}><Prose text={sentence(p.do)} /></Note>
       ))}
     </>
   );

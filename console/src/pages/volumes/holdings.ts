@@ -1,6 +1,8 @@
+import { useEffect, useRef } from "preact/hooks";
 import { useApplications } from "../../api/applications";
 import * as kinds from "../../api/kinds";
 import { settled, type Live } from "../../api/live";
+import { refresh } from "../../api/poll";
 import { useUsage, useVolumes } from "../../api/site";
 import { useList } from "../../api/watch";
 import { byText } from "../../model/format";
@@ -28,4 +30,16 @@ export function useHoldings(namespace: string): Live<Holding[]> {
 export function useHolding(namespace: string, name: string): Live<Holding | null> {
   const { value, failure } = useHoldings(namespace);
   return { value: value && (value.find((h) => h.name === name) ?? null), failure };
+}
+
+/** Asks for volumes and kept data soon after a claim was bound or deleted: they cannot be watched. */
+export function usePromptAnswers(namespace: string): void {
+  const bound = useList(kinds.claims, namespace).value?.map((claim) => claim.spec?.volumeName).join();
+  const before = useRef(bound);
+  useEffect(() => {
+    const changed = before.current !== undefined && before.current !== bound;
+    before.current = bound;
+    const timers = changed ? [1000, 3000].map((ms) => setTimeout(refresh, ms)) : [];
+    return () => { timers.forEach(clearTimeout); };
+  }, [bound]);
 }

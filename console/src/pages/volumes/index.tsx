@@ -7,6 +7,7 @@ import { PageHeader, Tabs } from "../../ui/page";
 import { snapshots } from "./api";
 import { BackupList } from "./backups";
 import { ClaimList } from "./claims";
+import { usePromptAnswers } from "./holdings";
 import { KeptList } from "./kept";
 import { SnapshotList } from "./snapshots";
 import { Tasks } from "./tasks";
@@ -22,6 +23,7 @@ const tabs = [
 
 export function Volumes({ parts: [part] }: PageProps) {
   const namespace = chosen.value, rights = useRights(namespace);
+  usePromptAnswers(namespace);
   const current = tabs.find((tab) => tab.part === part) ?? tabs[0];
   const offered = { "": true, snapshots: rights.may("list", snapshots), deleted: true, backups: rights.admin };
   return (

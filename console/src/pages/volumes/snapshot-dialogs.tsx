@@ -1,7 +1,7 @@
 // Taking, scheduling, restoring and deleting snapshots.
 
 import { useState } from "preact/hooks";
-import { failureOf, merge, post, read, remove, url } from "../../api/client";
+import { ask, failureOf, merge, post, read, remove, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
@@ -48,8 +48,15 @@ export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, cla
   const [typed, setTyped] = useState("");
   const made = useList(snapshots, namespace, { labelSelector: `${scheduledLabel}=${uid}` }).value?.length;
   const schedule = text.trim(), endangered = schedule && schedule !== before ? made : 0;
-  const run = () => merge(kinds.pathOf(kinds.claims, namespace, name),
-    { metadata: { resourceVersion, annotations: { [scheduleKey]: schedule } } });
+  const run = async () => {
+    const path = kinds.pathOf(kinds.claims, namespace, name);
+    const body = { metadata: { resourceVersion, annotations: { [scheduleKey]: schedule } } };
+    // The API stores a schedule that it cannot read, and only warns.
+    const tried = await ask(`${path}?dryRun=All`, { method: "PATCH", type: "application/merge-patch+json", body });
+    const warning = warningsOf(tried).find((text) => text.includes(scheduleKey));
+    if (warning) throw new Error(warning.replace(/^.*no snapshots are made: /, ""));
+    await merge(path, body);
+  };
   return (
     <Dialog title={`Schedule snapshots of ${name}`} onClose={close}
       action={{ label: "Save", run, danger: !!endangered, disabled: endangered !== 0 && typed.trim() !== name }}>

@@ -18,7 +18,7 @@ import { Card, Facts, PageHeader } from "../../ui/page";
 import { useActions } from "./actions";
 import { persistentVolumes } from "./api";
 import { Copies } from "./copies";
-import { useHolding } from "./holdings";
+import { useHolding, usePromptAnswers } from "./holdings";
 import { KeptOf } from "./kept";
 import { claimState, managerOf, type Holding } from "./model";
 import { Offer, Use, UsedBy } from "./parts";
@@ -29,6 +29,7 @@ const above: [string, string][] = [["Volumes", "#/volumes"]];
 
 export function Volume({ parts: [namespace = "", name = ""] }: PageProps) {
   const live = useHolding(namespace, name), holding = live.value;
+  usePromptAnswers(namespace);
   const missing = (
     <Card flush>
       <Empty icon={Database} title={`There is no claim ${name} in ${namespace}`}
@@ -68,15 +69,15 @@ function Details({ holding }: { holding: Holding }) {
           {volume && <History holding={holding} />}
           {volume?.kind === "replicated" && <SnapshotsOf holding={holding} />}
           <KeptOf namespace={namespace} name={name} />
-          <Card flush title="Events">
-            <Events namespace={namespace} about={({ uid }) => uid === claim.metadata.uid} />
-          </Card>
         </div>
         <div class="stack">
           {volume && <Copies volume={volume} />}
           <About holding={holding} />
         </div>
       </div>
+      <Card flush title="Events">
+        <Events namespace={namespace} about={({ uid }) => uid === claim.metadata.uid} />
+      </Card>
     </>
   );
 }
@@ -109,7 +110,7 @@ function History({ holding: { namespace, name, size } }: { holding: Holding }) {
     <Card>
       <Await live={useUsage(namespace, { of: "volumes", name })}>
         {(usage) => (
-          <Chart title="Use in the last day" usage={usage} format={bytes} limit={size}
+          <Chart title="Use" usage={usage} format={bytes} limit={size}
             metric={usage.volumes?.find((series) => series.name === name)?.disk} />
         )}
       </Await>
