@@ -46,6 +46,8 @@ function Unset({ peer }: { peer: string }) {
   );
 }
 
+const sentence = (text: string) => text.replace(/^./, (first) => first.toUpperCase());
+
 /** What `rookery status` says of backups. */
 function Troubles() {
   const problems = useStatus().value?.problems?.filter((p) => p.id?.startsWith("backup/")) ?? [];

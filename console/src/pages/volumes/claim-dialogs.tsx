@@ -13,12 +13,12 @@ import { TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { persistentVolumes } from "./api";
-import { asQuantity, fate, managerOf, requestOf, sizeFault, type Holding } from "./model";
+import { asQuantity, fate, makerOf, requestOf, sizeFault, type Holding } from "./model";
 import { UsedBy } from "./parts";
 import type { ClaimDialog } from "./dialogs";
 
 export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, used }, close }) => {
-  const now = requestOf(claim), manager = managerOf(claim);
+  const now = requestOf(claim), manager = makerOf(claim);
   const [text, setText] = useState(asQuantity(2 * now));
   const storage = text.trim(), fault = sizeFault(storage, now);
   const run = async () => {
@@ -78,14 +78,14 @@ function FateByPolicy({ holding, volume }: { holding: Holding; volume: string })
 }
 
 function Consequences({ holding }: { holding: Holding }) {
-  const { claim, applications, pods } = holding, manager = managerOf(claim);
+  const { claim, applications, pods } = holding, manager = makerOf(claim);
   return (
     <>
       {applications.length > 0 && (
         <p><UsedBy holding={holding} /> names this claim. Its next pod will not start, or will get an empty volume.</p>
       )}
       {pods.length > 0 && <p>The claim stays until its finished pods are deleted: {pods.map((p) => p.name).join(", ")}.</p>}
-      {manager && <p>It comes from {manager}, which would create it again, empty.</p>}
+      {manager && <p>It comes from {manager}, which may create it again, empty.</p>}
     </>
   );
 }

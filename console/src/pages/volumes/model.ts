@@ -2,6 +2,7 @@
 
 import type { Claim, Stored } from "../../api/kinds";
 import type { Copy } from "../../api/site";
+import { managerOf } from "../../editor/manager";
 import type { Application } from "../../model/applications";
 import { bytes, quantity } from "../../model/format";
 import type { State } from "../../model/pods";
@@ -77,7 +78,8 @@ export function fate({ claim, volume, name }: Holding, policy?: string): { kept:
   }
   const owner = claim.metadata.ownerReferences?.find((o) => o.controller && o.kind === "Pod");
   const ephemeral = owner && !name.endsWith(`-${owner.name}`);
-  const time = claim.metadata.annotations?.["rookery.io/keep-deleted"] ?? (ephemeral ? "0" : "a day");
+  const asked = claim.metadata.annotations?.["rookery.io/keep-deleted"] ?? "";
+  const time = /^(0|([\d.]+(ms|[smhdw]))+)$/.test(asked) ? asked : ephemeral ? "0" : "a day";
   if (time !== "a day" && !/[1-9]/.test(time)) {
     return { kept: false, text: "Its files and their copies are deleted at once, for good." };
   }
@@ -86,12 +88,10 @@ export function fate({ claim, volume, name }: Holding, policy?: string): { kept:
   return { kept: true, text };
 }
 
-/** What applies an object again from files of its own, and so would undo a change. */
-export function managerOf({ metadata: { labels = {}, annotations = {} } }: Stored): string | undefined {
-  const named = (what: string, name: string | undefined) => name && `the ${what} ${name}`;
-  return named("Source", labels["delivery.rookery.io/source"]) ??
-    named("Helm release", annotations["meta.helm.sh/release-name"]) ??
-    named("Compose project", labels["compose.rookery.io/project"]);
+/** What made an object, and may undo a change of it: "the Source shop". */
+export function makerOf({ metadata }: Stored): string | undefined {
+  const manager = managerOf(metadata);
+  return manager && `${manager.what} ${manager.name}`;
 }
 
 /** A quantity in the largest binary unit that gives a whole number. */
@@ -164,6 +164,5 @@ export function claimFrom(snapshot: Snapshot, name: string, source?: Claim) {
 export function switchable({ applications, name }: Holding): Application | undefined {
   const [only, ...more] = applications;
   if (only?.kind !== "Deployment" || more.length > 0 || only.claims.join() !== name) return undefined;
-  const { annotations, ownerReferences } = only.object.metadata;
-  return managerOf(only.object) ?? annotations?.["rookery.io/update"] ?? ownerReferences?.length ? undefined : only;
+  return makerOf(only.object) || only.object.metadata.annotations?.["rookery.io/update"] ? undefined : only;
 }

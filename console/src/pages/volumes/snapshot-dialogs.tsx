@@ -5,6 +5,7 @@ import { ask, failureOf, merge, post, read, remove, url } from "../../api/client
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
+import { warningsIn } from "../../editor/requests";
 import { go } from "../../frame/place";
 import type { Application } from "../../model/applications";
 import { count, moment } from "../../model/format";
@@ -53,7 +54,7 @@ export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, cla
     const body = { metadata: { resourceVersion, annotations: { [scheduleKey]: schedule } } };
     // The API stores a schedule that it cannot read, and only warns.
     const tried = await ask(`${path}?dryRun=All`, { method: "PATCH", type: "application/merge-patch+json", body });
-    const warning = warningsOf(tried).find((text) => text.includes(scheduleKey));
+    const warning = warningsIn(tried.headers.get("Warning") ?? "").find((text) => text.includes(scheduleKey));
     if (warning) throw new Error(warning.replace(/^.*no snapshots are made: /, ""));
     await merge(path, body);
   };

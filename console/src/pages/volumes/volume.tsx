@@ -20,7 +20,7 @@ import { persistentVolumes } from "./api";
 import { Copies } from "./copies";
 import { useHolding, usePromptAnswers } from "./holdings";
 import { KeptOf } from "./kept";
-import { claimState, managerOf, type Holding } from "./model";
+import { claimState, makerOf, type Holding } from "./model";
 import { Offer, Use, UsedBy } from "./parts";
 import { SnapshotsOf } from "./snapshots";
 import { Tasks } from "./tasks";
@@ -129,7 +129,7 @@ function About({ holding }: { holding: Holding }) {
         ["Used by", applications.length > 0 ? <UsedBy holding={holding} /> : "nothing"],
         ["Class", storageClassName],
         ["Made from", dataSource && `${dataSource.kind} ${dataSource.name}`],
-        ["Comes from", managerOf(claim)],
+        ["Comes from", makerOf(claim)],
         ["Created", <Ago time={claim.metadata.creationTimestamp} />],
         ["Volume", volumeName && readable
           ? <a class="small" href={linkTo({ kind: "PersistentVolume", name: volumeName })}>{volumeName}</a>

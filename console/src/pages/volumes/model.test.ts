@@ -1,0 +1,88 @@
+import { expect, test } from "@playwright/test";
+import type { Claim } from "../../api/kinds";
+import type { Application } from "../../model/applications";
+import { claimFrom, claimState, fate, freeName, holding, nameFault, sizeFault, switchable, type Holding } from "./model";
+import type { Snapshot, Volume } from "./types";
+
+const claim = (metadata: object = {}, rest: object = {}) => ({
+  metadata: { namespace: "shop", name: "data", ...metadata },
+  spec: { volumeName: "pv", storageClassName: "precious", resources: { requests: { storage: "1Gi" } } },
+  status: { phase: "Bound" }, ...rest,
+}) as Claim;
+
+const volume = (more: Partial<Volume> = {}): Volume =>
+  ({ name: "pv", kind: "replicated", bytes: 2 ** 30, peer: "h1", copies: [{ peer: "h2", at: "2026-01-01" }], ...more });
+
+const pod = (phase = "Running", mounted: object = { persistentVolumeClaim: { claimName: "data" } }) =>
+  ({ metadata: { name: "web-1" }, spec: { volumes: [{ name: "tmp", ...mounted }] }, status: { phase } });
+
+const application = (more: object = {}, metadata: object = {}) =>
+  ({ kind: "Deployment", namespace: "shop", name: "web", claims: ["data"], pods: [pod()], object: { metadata }, ...more }) as Application;
+
+test("who uses a claim", () => {
+  const users = (name: string, a: Application) => holding(claim({ name }), volume(), [a]).applications.length;
+  const set = application({
+    name: "db", claims: [], pods: [], object: { kind: "StatefulSet", spec: { volumeClaimTemplates: [{ metadata: { name: "data" } }] } },
+  });
+  expect(users("data", application())).toBe(1);
+  expect(users("data", application({ namespace: "office" }))).toBe(0);
+  expect([users("data-db-12", set), users("data-db-old-0", set)]).toEqual([1, 0]);
+  expect(users("web-1-tmp", application({ claims: [], pods: [pod("Running", { ephemeral: {} })] }))).toBe(1);
+});
+
+test("the state of a claim is the gravest thing about it", () => {
+  const pending = claim({}, { status: { phase: "Pending" } }), web = [application()];
+  const cases: [string, Holding][] = [
+    ["In use", holding(claim(), volume(), web)],
+    ["Not in use", holding(claim(), volume(), [application({ pods: [pod("Succeeded")] })])],
+    ["Waits for a pod", holding(pending, undefined, [])],
+    ["Pending", holding(pending, undefined, web)],
+    ["First copy", holding(claim(), volume({ copies: [{ peer: "h2", outdated: true }] }), web)],
+    ["Copy behind", holding(claim(), volume({ copies: [{ peer: "h2", at: "2026-01-01", outdated: true }] }), web)],
+    ["Copy behind", holding(claim(), volume({ copies: [{ peer: "h2", unknown: "it is away" }] }), web)],
+    ["Nearly full", holding(claim(), volume(), web, 1e9)],
+    ["In use", holding(claim({ annotations: { "rookery.io/size-limit": "none" } }), volume({ used: 1e12 }), web)],
+    ["Waiting", holding(claim(), volume({ waits: "waits", used: 1e9 }), web)],
+  ];
+  expect(cases.map(([, h]) => claimState(h).text)).toEqual(cases.map(([text]) => text));
+});
+
+test("a deletion promises no more than is kept", () => {
+  const keeping = (time: string) => fate(holding(claim({ annotations: { "rookery.io/keep-deleted": time } }), volume(), []));
+  const ofPod = (name: string) =>
+    fate(holding(claim({ name, ownerReferences: [{ kind: "Pod", name: "db-0", controller: true }] }), volume(), []));
+  expect(keeping("10d").text).toContain("kept for 10d");
+  expect(keeping("soon").text).toContain("kept for a day");
+  expect(["0", "0s", "0h0m"].map((time) => keeping(time).kept)).toEqual([false, false, false]);
+  expect([ofPod("db-0-scratch").kept, ofPod("data-db-0").kept]).toEqual([false, true]);
+  const foreign = holding(claim(), undefined, []);
+  expect([fate(foreign).kept, fate(foreign, "Delete").kept, fate(foreign, "Retain").kept]).toEqual([false, false, true]);
+});
+
+test("a Deployment is switched to a restored claim only where that is safe and lasts", () => {
+  const offered = (...all: Application[]) => !!switchable(holding(claim(), volume(), all));
+  expect(offered(application())).toBe(true);
+  expect([
+    offered(), offered(application(), application({ name: "other" })), offered(application({ kind: "StatefulSet" })),
+    offered(application({ claims: ["data", "log"] })),
+    offered(application({}, { labels: { "compose.rookery.io/project": "shop" } })),
+    offered(application({}, { annotations: { "rookery.io/update": "canary" } })),
+  ]).not.toContain(true);
+});
+
+test("a claim from a snapshot has room for it", () => {
+  const from = (restoreSize: string, source?: Claim) =>
+    claimFrom({ metadata: { name: "monday" }, status: { restoreSize } } as Snapshot, "new", source);
+  expect(from("100Mi").spec).toMatchObject({ storageClassName: "replicated", resources: { requests: { storage: "100Mi" } } });
+  expect(from("100Mi", claim()).spec).toMatchObject({ storageClassName: "precious", resources: { requests: { storage: "1Gi" } } });
+  expect(from("3Gi", claim()).spec.resources.requests.storage).toBe("3Gi");
+  expect(from("0").metadata.annotations).toEqual({ "rookery.io/size-limit": "none" });
+});
+
+test("sizes and names", () => {
+  expect(["2Gi", "1Gi", "2", "2 GB", ""].map((text) => !sizeFault(text, 2 ** 30))).toEqual([true, false, false, false, false]);
+  expect(["a.b-1", "", "A", "a/b", "a-", "data"].map((name) => !nameFault(name, ["data"])))
+    .toEqual([true, false, false, false, false, false]);
+  expect([[], ["data"], ["data", "data-restored"]].map((taken) => freeName("data", taken)))
+    .toEqual(["data", "data-restored", "data-restored-2"]);
+});
