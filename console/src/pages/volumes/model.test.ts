@@ -8,7 +8,7 @@ const claim = (metadata: object = {}, rest: object = {}) => ({
   metadata: { namespace: "shop", name: "data", ...metadata },
   spec: { volumeName: "pv", storageClassName: "precious", resources: { requests: { storage: "1Gi" } } },
   status: { phase: "Bound" }, ...rest,
-}) as Claim;
+}) as unknown as Claim;
 
 const volume = (more: Partial<Volume> = {}): Volume =>
   ({ name: "pv", kind: "replicated", bytes: 2 ** 30, peer: "h1", copies: [{ peer: "h2", at: "2026-01-01" }], ...more });
