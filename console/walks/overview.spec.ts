@@ -75,7 +75,7 @@ test("the overview shows a lost machine, and remembers it", { tag: "@fault" }, a
   const summary = admin.getByRole("region", { name: "Summary" });
   await expect(summary).toContainText("3 of 3 online");
   await lab("crash", "h3");
-  await expect(admin.getByRole("article", { name: "h3" })).toContainText("Not answering");
+  await expect(admin.getByRole("article", { name: "h3" })).toContainText("Dead");
   await expect(summary).toContainText("2 of 3 online");
   await expect(summary).not.toContainText("Everything would survive");
   await accessible(admin);

@@ -1,7 +1,7 @@
 // The geometry of a graph. A value of null was not measured.
 
 /** A graph shows at least so many steps. */
-const fewest = 12;
+const fewest = 6;
 
 /**
  * What a graph shows: the values from the first that was measured, so that a young application fills it, and the value

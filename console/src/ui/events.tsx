@@ -26,11 +26,14 @@ export function Events({ namespace, about, most }: Props) {
           empty={<Empty icon={History} title="No recent events">Events are kept for an hour.</Empty>}
           columns={[
             { title: "Reason", cell: (e) => <StateMark state={{ text: e.reason ?? "", tone: e.type === "Warning" ? "warn" : "idle" }} /> },
-            { title: "Message", cell: (e) => <>{e.message}{(e.count ?? 1) > 1 && <span class="soft number"> × {e.count}</span>}</> },
-            { title: "Object", minor: true, cell: ({ involvedObject: o }) => <span class="soft">{o.kind} {o.name}</span> },
+            { title: "Message", cell: (e) => <Message event={e} /> },
             { title: "When", numeric: true, cell: (e) => <Ago time={timeOf(e)} /> },
           ]} />
       )}
     </Await>
   );
+}
+
+function Message({ event: { message, count = 1, involvedObject: { kind, name } } }: { event: kinds.Event }) {
+  return <><div>{message}</div><div class="soft small">{kind} {name}{count > 1 && `, ${count} times`}</div></>;
 }

@@ -9,6 +9,7 @@ import { bytes, byText, count, groupBy } from "../../model/format";
 import { linkTo } from "../../model/links";
 import { isFinished, podState, type State, type Tone } from "../../model/pods";
 import { Ago, Badge, Meter, StateMark } from "../../ui/marks";
+import { isCordoned, machineState } from "../machines/model";
 
 /** A card draws so many pods and volumes. Those in trouble come first. */
 const mostPods = 90, mostVolumes = 4;
@@ -35,10 +36,9 @@ export function MachineCards({ status }: { status: Status }) {
   );
 }
 
-function stateOf({ state, witness }: Peer, node: kinds.Node | undefined): State {
-  if (state === "alive") return !witness && node?.spec?.unschedulable ? { text: "Cordoned", tone: "warn" } : { text: "Online", tone: "good" };
-  if (state === "joining") return { text: "Joining", tone: "busy" };
-  return state === "left" ? { text: "Shut down", tone: "warn" } : { text: "Not answering", tone: "bad" };
+function stateOf(peer: Peer, node: kinds.Node | undefined): State {
+  const machine = { name: peer.name, peer, node }, state = machineState(machine);
+  return state.tone === "good" && isCordoned(machine) ? { text: "Cordoned", tone: "warn" } : state;
 }
 
 function Title({ peer, node }: { peer: Peer; node: kinds.Node | undefined }) {
