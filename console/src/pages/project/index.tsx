@@ -1,5 +1,69 @@
-import { PageHeader } from "../../ui/page";
+// A Compose project: #/project/NS/NAME[/files|events].
 
-export function Project() {
-  return <PageHeader title="Project" />;
+import { Layers } from "lucide-preact";
+import { useEffect } from "preact/hooks";
+import { url } from "../../api/client";
+import { go } from "../../frame/place";
+import type { PageProps } from "../../frame/routes";
+import { ButtonLink } from "../../ui/button";
+import { Events } from "../../ui/events";
+import { lazy } from "../../ui/lazy";
+import { Badge, StateMark } from "../../ui/marks";
+import { Await, Empty, Note } from "../../ui/notes";
+import { Card, PageHeader, Tabs } from "../../ui/page";
+import { Actions } from "./actions";
+import { Overview } from "./overview";
+import { Progress } from "./progress";
+import { overall, useProject, type ProjectState } from "./state";
+import { isRunning, note, works } from "./work";
+
+const FilesTab = lazy<{ project: ProjectState; home: string }>(async () => (await import("./tab")).FilesTab);
+
+const above: [string, string][] = [["Applications", "#/apps"]];
+
+export function Project({ parts: [namespace = "", called = namespace, tab = ""] }: PageProps) {
+  const project = useProject(namespace);
+  const { record, services, editable, source } = project, work = works.value.get(namespace);
+  const name = record.value?.data?.project ?? called, home = url`#/project/${namespace}/${called}`;
+  const deleted = work?.verb === "delete" && work.outcome !== undefined;
+  useEffect(() => {
+    if (!deleted) return;
+    if (!work.outcome?.findings?.some((f) => f.severity === "warning")) go("#/apps");
+    return () => { note(namespace); };
+  }, [deleted, work, namespace]);
+  if (!record.value && !work) {
+    return <><PageHeader title={name} above={above} /><Await live={record}>{() => <Missing namespace={namespace} />}</Await></>;
+  }
+  const shown = tab === "events" || (tab === "files" && editable) ? tab : "";
+  const edit = editable && shown !== "files" ? `${home}/files` : undefined;
+  return (
+    <>
+      <PageHeader title={name} above={above}
+        badges={<><Badge>Compose project</Badge>{record.value && services.value && <StateMark state={overall(services.value)} />}</>}
+        actions={record.value && !isRunning(work) && <Actions project={project} name={name} edit={edit} />} />
+      <Tabs label="Parts of the project" tabs={[
+        { label: "Overview", href: home, current: shown === "" },
+        editable && { label: "Compose file", href: `${home}/files`, current: shown === "files" },
+        { label: "Events", href: `${home}/events`, current: shown === "events" },
+      ]} />
+      <Progress project={project} work={work} edit={edit} />
+      {source && shown === "" && (
+        <Note tone="idle" title={`It follows the Source ${source.namespace}/${source.name}`}
+          action={source.visible && <ButtonLink small href={url`#/source/${source.namespace}/${source.name}`}>Open the Source</ButtonLink>}>
+          To change or remove it, change the files there.
+        </Note>
+      )}
+      {shown === "" && <Overview project={project} empty={isRunning(work) ? "They appear here as they are made." : "Applying its Compose file brings them up."} />}
+      {shown === "files" && !isRunning(work) && <FilesTab project={project} home={home} />}
+      {shown === "events" && <Card flush><Events namespace={namespace} about={() => true} /></Card>}
+    </>
+  );
+}
+
+function Missing({ namespace }: { namespace: string }) {
+  return (
+    <Empty icon={Layers} title="There is no such project" action={<ButtonLink href="#/apps">Show the applications</ButtonLink>}>
+      The namespace {namespace} has no Compose project. It may have been deleted.
+    </Empty>
+  );
 }

@@ -1,0 +1,51 @@
+import { expect, test } from "@playwright/test";
+import { nameError, nameOfImage, nameOfRepository } from "./names";
+import { blank, objectsOf, variableError, words, type Wish } from "./wish";
+
+const made = (wish: Partial<Wish>) => objectsOf({ ...blank, name: "web", image: "nginx:1", ...wish }, "shop");
+
+test("names come from images and repositories", () => {
+  const images = ["nginx", "registry:5000/team/My_App:1.2", "ghcr.io/a/b@sha256:00", ""];
+  expect(images.map(nameOfImage)).toEqual(["nginx", "my-app", "b", ""]);
+  const repositories = ["https://example.org/team/site.git/", "git@example.org:site.git", "https://example.org/a#main"];
+  expect(repositories.map(nameOfRepository)).toEqual(["site", "site", "a"]);
+  expect(["a-1", "A", "a-", "a".repeat(64)].map((name) => !!nameError(name))).toEqual([false, true, true, true]);
+});
+
+test("arguments are split as a shell would", () => {
+  expect(words(` sh -c 'echo "a b"' --x="c d" "" `)).toEqual(["sh", "-c", 'echo "a b"', "--x=c d", ""]);
+  expect(words("echo it's")).toBeUndefined();
+});
+
+test("an image alone is one Deployment", () => {
+  expect(made({ reach: "host" }).map((object) => object.kind)).toEqual(["Deployment"]);
+});
+
+test("values stay text, and secret ones are only in the Secret", () => {
+  const variables = [
+    { name: "PLAIN", value: "$(HOME) $$ $x", secret: false }, { name: "", value: "", secret: false },
+    { name: " KEY ", value: "a$$b", secret: true },
+  ];
+  const [secret, deployment] = made({ variables });
+  expect(secret).toMatchObject({ metadata: { name: "web-env" }, stringData: { KEY: "a$$b" } });
+  expect(deployment).toMatchObject({ spec: { template: { spec: { containers: [{ env: [
+    { name: "PLAIN", value: "$$(HOME) $$$ $x" }, { name: "KEY", valueFrom: { secretKeyRef: { name: "web-env", key: "KEY" } } },
+  ] }] } } } });
+  const twice = [...variables, { name: "KEY", value: "", secret: false }, { name: "", value: "x", secret: false }];
+  expect(twice.map((v) => !!variableError(v, twice))).toEqual([false, false, false, true, true]);
+});
+
+test("a volume has one writer", () => {
+  expect(made({ path: "/data", replicas: "3" })).toMatchObject([
+    { kind: "PersistentVolumeClaim" }, { spec: { replicas: 1, strategy: { type: "Recreate" } } },
+  ]);
+});
+
+test("each way to reach it", () => {
+  expect(made({ port: "80", reach: "published", publishedPort: "8080" })[0]).toMatchObject({
+    spec: { loadBalancerClass: "rookery/peers", ports: [{ port: 8080, targetPort: 80 }] },
+  });
+  expect(made({ port: "80", reach: "host", host: "Web.example.org ", tls: "acme" }).slice(0, 2)).toMatchObject([
+    { spec: { type: "ClusterIP" } }, { spec: { tls: [{ hosts: ["web.example.org"], secretName: "web-tls" }] } },
+  ]);
+});

@@ -1,0 +1,64 @@
+// What can be done to a whole project.
+
+import { CircleOff, Pencil, Play, RotateCw, Square, Trash2 } from "lucide-preact";
+import * as kinds from "../../api/kinds";
+import { count } from "../../model/format";
+import { Button, ButtonLink } from "../../ui/button";
+import { confirmThen } from "../../ui/confirm";
+import { Menu } from "../../ui/menu";
+import { isStopped, type ProjectState } from "./state";
+import { begin } from "./work";
+
+/** `edit` is the address of the editor, if that is to be offered. */
+export function Actions({ project, name, edit }: { project: ProjectState; name: string; edit?: string }) {
+  const { namespace, rights, source } = project, services = project.services.value ?? [];
+  const patches = rights.may("patch", kinds.deployments) && services.length > 0;
+  const deletes = rights.may("delete", kinds.deployments) && !source;
+  const runs = services.some((service) => !isStopped(service) && service.state.text !== "Completed");
+  const ask = (verb: "restart" | "stop" | "down", action: string, body: string) => () => {
+    confirmThen({ title: `${action} ${name}?`, body, action, danger: verb !== "restart", run: () => { begin(namespace, verb); } });
+  };
+  return (
+    <>
+      {patches && !source && services.some(isStopped) && <Button icon={Play} onClick={() => { begin(namespace, "start"); }}>Start</Button>}
+      {patches && runs && (
+        <Button icon={RotateCw} onClick={ask("restart", "Restart", "Each service gets new containers. Volumes keep their data.")}>Restart</Button>
+      )}
+      {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
+      <Menu label="More actions" items={[
+        patches && runs && !source && {
+          label: "Stop", icon: Square,
+          run: ask("stop", "Stop", "Its containers end, and their logs go with them. Addresses and volumes stay."),
+        },
+        deletes && services.length > 0 && {
+          label: "Take down", icon: CircleOff,
+          run: ask("down", "Take down", `Its services are removed and give up their ports. The volumes stay. ${project.stored.value
+            ? "So does the Compose file, which brings it up again."
+            : "The cluster does not have its Compose file: you need yours to bring it up again."}`),
+        },
+        deletes && rights.may("delete", kinds.claims) && { label: "Delete", icon: Trash2, danger: true, run: () => { askToDelete(project, name); } },
+      ]} />
+    </>
+  );
+}
+
+function askToDelete({ namespace, services, claims, stored }: ProjectState, name: string) {
+  const volumes = claims.value?.map((claim) => claim.metadata.name);
+  confirmThen({
+    title: `Delete ${name}?`, action: "Delete the project", typed: name, run: () => { begin(namespace, "delete"); },
+    body: (
+      <>
+        <p>
+          This deletes its {count(services.value?.length ?? 0, "service")}{stored.value && " and the stored Compose file"}.
+          The namespace {namespace} stays.
+        </p>
+        {volumes?.length !== 0 && (
+          <p>
+            <strong>Its volumes are deleted too{volumes && `: ${volumes.join(", ")}`}.</strong> An administrator can restore
+            their data for a day.
+          </p>
+        )}
+      </>
+    ),
+  });
+}

@@ -1,0 +1,82 @@
+// The services and volumes of a project.
+
+import { Layers, ScrollText } from "lucide-preact";
+import { url } from "../../api/client";
+import * as kinds from "../../api/kinds";
+import type { Application } from "../../model/applications";
+import { byText } from "../../model/format";
+import { ButtonLink } from "../../ui/button";
+import { AddressLink, Ago, StateMark } from "../../ui/marks";
+import { Await, Empty } from "../../ui/notes";
+import { Card, Facts } from "../../ui/page";
+import { Name, Table } from "../../ui/table";
+import type { ProjectState } from "./state";
+
+const pageOf = ({ namespace, kind, name }: Application) => url`#/app/${namespace}/${kind}/${name}`;
+
+/** `empty` says why a project has no services. */
+export function Overview({ project, empty }: { project: ProjectState; empty: string }) {
+  const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
+  return (
+    <>
+      <Card title="Services" flush>
+        <Await live={project.services}>
+          {(services) => (
+            <Table label="Services" rows={services} rowKey={pageOf} empty={<Empty icon={Layers} title="No services">{empty}</Empty>} columns={[
+              { title: "Service", cell: (s) => <Name href={pageOf(s)} sub={s.images.map(withoutDigest).join(", ")}>{s.name}</Name> },
+              { title: "State", cell: (s) => <StateMark state={s.state} /> },
+              { title: "Ready", cell: (s) => <span class="number">{s.ready} of {s.wanted}</span> },
+              { title: "Addresses", cell: (s) => <Addresses of={s} /> },
+              { title: "Machines", minor: true, cell: (s) => [...new Set(s.pods.flatMap((pod) => pod.spec?.nodeName ?? []))].join(", ") },
+              logs && { title: "", cell: (s) => <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={`${pageOf(s)}/logs`} /> },
+            ]} />
+          )}
+        </Await>
+      </Card>
+      <div class="split">
+        <Volumes project={project} />
+        <About project={project} />
+      </div>
+    </>
+  );
+}
+
+const withoutDigest = (image: string) => image.replace(/@sha256:.*/, "");
+
+function Addresses({ of: { addresses, name } }: { of: Application }) {
+  const outside = addresses.filter(({ via }) => via !== "cluster");
+  if (outside.length === 0) return <span class="soft">{addresses.length > 0 && `${name}, in the project`}</span>;
+  return <div class="project-addresses">{outside.map((address) => <AddressLink key={address.text} address={address} />)}</div>;
+}
+
+function Volumes({ project: { claims, namespace } }: { project: ProjectState }) {
+  return (
+    <Card title="Volumes" flush>
+      <Await live={claims}>
+        {(all) => (
+          <Table label="Volumes" rows={all.toSorted((a, b) => byText(a.metadata.name, b.metadata.name))} rowKey={(c) => c.metadata.uid}
+            empty={<Empty title="No volumes">What its services write is lost when they restart.</Empty>} columns={[
+              { title: "Volume", cell: (c) => <Name href={url`#/volume/${namespace}/${c.metadata.name}`}>{c.metadata.name}</Name> },
+              { title: "In the file", cell: (c) => <span class="mono">{c.metadata.annotations?.["compose.rookery.io/source"]}</span> },
+              { title: "Age", minor: true, cell: (c) => <Ago bare time={c.metadata.creationTimestamp} /> },
+            ]} />
+        )}
+      </Await>
+    </Card>
+  );
+}
+
+function About({ project: { record: { value: record }, namespace, source } }: { project: ProjectState }) {
+  const { directory = "", files = "" } = record?.data ?? {};
+  const from = source?.visible ? <a href={url`#/source/${source.namespace}/${source.name}`}>{directory}</a> : directory;
+  return (
+    <Card title="About">
+      <Facts facts={[
+        ["Namespace", namespace],
+        ["Applied from", from],
+        ["Files", files.split("\n").map((path) => path.split("/").at(-1)).join(", ")],
+        ["Created", record && <Ago time={record.metadata.creationTimestamp} />],
+      ]} />
+    </Card>
+  );
+}

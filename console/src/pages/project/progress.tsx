@@ -1,0 +1,39 @@
+// How a verb goes, or has gone.
+
+import { Button, ButtonLink } from "../../ui/button";
+import { Note, Prose } from "../../ui/notes";
+import { Findings } from "./findings";
+import type { ProjectState } from "./state";
+import { isRunning, note, verbs, type Work } from "./work";
+
+/** `edit` is the address of the editor, unless that is open. */
+export function Progress({ project, work, edit }: { project: ProjectState; work?: Work; edit?: string }) {
+  const unfinished = project.source ? undefined : project.stored.value?.unfinished;
+  if (work && isRunning(work)) {
+    return (
+      <div role="status">
+        <Note tone="busy" title={`${verbs[work.verb].doing}…`}>
+          {work.verb === "up" && "Images that no machine has are pulled first. "}It goes on if you close this page.
+        </Note>
+      </div>
+    );
+  }
+  const { failure, outcome, draft } = work ?? {};
+  const again = edit && <ButtonLink small href={edit}>{draft ? "Back to your edit" : "Open the files"}</ButtonLink>;
+  const dismiss = <Button small onClick={() => { note(project.namespace); }}>Dismiss</Button>;
+  return (
+    <>
+      {work && failure !== undefined && (
+        <Note tone="bad" title={verbs[work.verb].failed} action={draft ? again : dismiss}><Prose text={failure} /></Note>
+      )}
+      {outcome?.notStarted && <Note tone="warn" title="It was applied, and has not started" action={dismiss}><Prose text={outcome.notStarted} /></Note>}
+      <Findings findings={outcome?.findings?.filter((f) => f.severity === "refusal" || (f.severity === "warning" && !draft))} />
+      {failure === undefined && unfinished !== undefined && (
+        <Note tone="warn" title="The files are not all applied" action={again}>
+          {unfinished ? <Prose text={unfinished} /> : "Somebody is applying them now, or was interrupted."}
+          {"\n"}To apply them again finishes it.
+        </Note>
+      )}
+    </>
+  );
+}

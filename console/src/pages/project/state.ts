@@ -1,0 +1,55 @@
+// A project as the cluster has it.
+
+import { useApplications } from "../../api/applications";
+import * as kinds from "../../api/kinds";
+import { settled } from "../../api/live";
+import { useRights } from "../../api/rights";
+import { useList, useObject } from "../../api/watch";
+import type { Application } from "../../model/applications";
+import type { State } from "../../model/pods";
+import { recordName, secretName, storedIn } from "./files";
+
+const projectLabel = "compose.rookery.io/project";
+
+export type ProjectState = ReturnType<typeof useProject>;
+
+export function useProject(namespace: string) {
+  const rights = useRights(namespace);
+  const record = useObject(kinds.configMaps, namespace, recordName);
+  const all = useApplications(namespace);
+  const claims = useList(kinds.claims, namespace, { labelSelector: projectLabel });
+  const readsFiles = rights.may("list", kinds.secrets);
+  const secrets = useList(kinds.secrets, readsFiles ? namespace : null, { fieldSelector: `metadata.name=${secretName}` });
+  const source = useSource(record.value);
+  const isOwn = ({ object }: Application) => object.metadata.labels?.[projectLabel] === namespace;
+  return {
+    namespace, record, claims, source, rights,
+    services: { ...all, value: all.value?.filter(isOwn) },
+    /** Its value is null if the project has none. */
+    stored: { ...secrets, value: secrets.value && (storedIn(secrets.value[0]) ?? null) },
+    /** A Source's project has its files there. */
+    editable: readsFiles && !source && rights.may("create", kinds.deployments),
+  };
+}
+
+/** The Source that keeps the project in line with its files, unless that is known to be gone. */
+function useSource(record: kinds.ConfigMap | null | undefined) {
+  const [, namespace, name = ""] = /^Source ([^/]+)\/(.+)$/.exec(record?.data?.directory ?? "") ?? [];
+  const owned = namespace !== undefined && record?.metadata.labels?.["delivery.rookery.io/source"] !== undefined;
+  const visible = useRights(namespace ?? "").may("list", kinds.sources);
+  const found = useList(kinds.sources, owned && visible ? namespace : null, { fieldSelector: `metadata.name=${name}` });
+  return owned && !(settled(found) && found.value?.length === 0) ? { namespace, name, visible } : undefined;
+}
+
+/** The state of the service that is worst off. */
+export function overall(services: Application[]): State {
+  if (services.length === 0) return { text: "Down", tone: "idle" };
+  for (const tone of ["bad", "warn", "busy"] as const) {
+    const worst = services.find(({ state }) => state.tone === tone);
+    if (worst) return { ...worst.state, text: tone === "busy" ? worst.state.text : `${worst.name}: ${worst.state.text}` };
+  }
+  if (!services.some(({ state }) => state.tone === "good")) return { text: "Stopped", tone: "idle" };
+  return services.some(isStopped) ? { text: "Partly stopped", tone: "warn" } : { text: "Running", tone: "good" };
+}
+
+export const isStopped = ({ state }: Application) => state.text === "Stopped" || state.text === "Suspended";

@@ -1,0 +1,63 @@
+// The stored files of a project, to be edited.
+
+import { useMemo, useState } from "preact/hooks";
+import { go } from "../../frame/place";
+import { Button } from "../../ui/button";
+import { Await, Note } from "../../ui/notes";
+import { useHold } from "../deploy/section";
+import { Edit } from "./edit";
+import { noFiles, toEdit, toSend, type Files, type StoredFiles } from "./files";
+import type { ProjectState } from "./state";
+import { begin, note, works, type Draft } from "./work";
+
+export function FilesTab({ project, home }: { project: ProjectState; home: string }) {
+  return <Await live={project.stored}>{(stored) => <Stored project={project} stored={stored} home={home} />}</Await>;
+}
+
+const same = (a: Files, b: Files) => JSON.stringify(toSend(toEdit(a))) === JSON.stringify(toSend(toEdit(b)));
+
+function Stored({ project: { namespace, record }, stored, home }: { project: ProjectState; stored: StoredFiles | null; home: string }) {
+  const version = stored?.version ?? "";
+  const [edited, setEdited] = useState<Draft | undefined>(works.peek().get(namespace)?.draft);
+  // eslint-disable-next-line react-hooks/exhaustive-deps -- the version stands for the files
+  const untouched = useMemo(() => ({ files: toEdit(stored?.files ?? noFiles), base: version }), [version]);
+  const dirty = edited !== undefined && !same(edited.files, untouched.files);
+  const draft = dirty ? edited : untouched;
+  useHold(dirty);
+  const discard = () => {
+    setEdited(undefined);
+    note(namespace);
+  };
+  const apply = (reviewed: Draft) => {
+    begin(namespace, "up", reviewed);
+    go(home);
+  };
+  const directory = record.value?.data?.directory ?? "";
+  return (
+    <>
+      {draft.base !== version && (
+        <Note tone="warn" title="Somebody has changed the files meanwhile" action={
+          <>
+            <Button small onClick={discard}>Take theirs</Button>
+            <Button small onClick={() => { setEdited({ ...draft, base: version }); }}>Keep mine</Button>
+          </>
+        }>
+          If you keep yours, the review shows what that takes back of theirs.
+        </Note>
+      )}
+      {!stored && record.value && (
+        <Note tone="idle" title="The cluster does not have this project's files">
+          Paste or upload them, or run <code>rookery compose up -d</code> in the project's directory, which stores them.
+        </Note>
+      )}
+      {stored && directory.startsWith("/") && (
+        <Note tone="idle">
+          These are copies from <code>{directory}</code>. An edit here does not change that directory, and the
+          next <code>rookery compose up</code> there replaces it.
+        </Note>
+      )}
+      <Edit namespace={namespace} draft={draft} onFiles={(files) => { setEdited({ files, base: draft.base }); }} before={stored?.files}
+        action="Apply" onApply={apply} buttons={dirty && <Button onClick={discard}>Discard the edit</Button>} />
+    </>
+  );
+}

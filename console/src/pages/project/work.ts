@@ -1,0 +1,92 @@
+// Asks the peer for the verbs of Compose. They go on there when this page is left, and here too, for whoever comes back.
+
+import { effect, signal } from "@preact/signals";
+import { failureOf, post, url } from "../../api/client";
+import type { Stored } from "../../api/kinds";
+import { token } from "../../api/token";
+import { toast } from "../../ui/toast";
+import { toSend, type Files } from "./files";
+
+export interface Finding {
+  severity: "note" | "warning" | "refusal";
+  path?: string;
+  message: string;
+}
+
+export interface Change {
+  before?: Stored;
+  after?: Stored;
+}
+
+export interface Outcome {
+  findings?: Finding[];
+  changes?: Change[];
+  notStarted?: string;
+}
+
+/** Files that were edited, and the version of the stored ones that they began as. */
+export interface Draft {
+  files: Files;
+  base: string;
+}
+
+export const verbs = {
+  up: { doing: "Applying", done: "is up", failed: "The files were not applied" },
+  start: { doing: "Starting", done: "is started", failed: "It has not started" },
+  stop: { doing: "Stopping", done: "is stopped", failed: "It was not stopped" },
+  restart: { doing: "Restarting", done: "is restarted", failed: "It has not restarted" },
+  down: { doing: "Taking it down", done: "is down", failed: "It was not taken down" },
+  delete: { doing: "Deleting", done: "is deleted", failed: "It was not deleted" },
+};
+
+export type Verb = keyof typeof verbs;
+
+/** A verb that is under way while it has neither an outcome nor a failure. */
+export interface Work {
+  verb: Verb;
+  outcome?: Outcome;
+  failure?: string;
+  /** Kept until it is applied. */
+  draft?: Draft;
+}
+
+/** The last one of this tab, by namespace. */
+export const works = signal(new Map<string, Work>());
+
+effect(() => {
+  void token.value; // a draft is not for the next user
+  works.value = new Map();
+});
+
+export function note(namespace: string, work?: Work): void {
+  const next = new Map(works.value);
+  if (work) next.set(namespace, work);
+  else next.delete(namespace);
+  works.value = next;
+}
+
+export const isRunning = (work?: Work) => !!work && !work.outcome && work.failure === undefined;
+
+export const isRefused = (outcome?: Outcome) => outcome?.findings?.some((f) => f.severity === "refusal") ?? false;
+
+const ask = (namespace: string, verb: string, draft?: Draft) =>
+  post<Outcome>(url`/rookery/v1/namespaces/${namespace}/compose/${verb}`, draft && { ...toSend(draft.files), base: draft.base });
+
+export const preview = (namespace: string, draft: Draft) => ask(namespace, "preview", draft);
+
+/** Begins a verb and returns. The project's page shows how it goes, and a toast how it has ended. */
+export function begin(namespace: string, verb: Verb, draft?: Draft): void {
+  const work = { verb, draft };
+  const end = (ended: Work) => {
+    if (works.value.get(namespace) !== work) return;
+    note(namespace, ended);
+    const good = ended.failure === undefined && !isRefused(ended.outcome) && !ended.outcome?.notStarted;
+    if (good) toast(`The project ${namespace} ${verbs[verb].done}.`);
+    else if (!location.hash.startsWith(url`#/project/${namespace}/`)) toast(`The project ${namespace} needs a look: see its page.`, "bad");
+  };
+  note(namespace, work);
+  ask(namespace, verb, draft).then(
+    (outcome) => { end({ verb, outcome, draft: isRefused(outcome) ? draft : undefined }); },
+    (thrown: unknown) => { end({ verb, draft, failure: failureOf(thrown).message }); },
+  );
+}

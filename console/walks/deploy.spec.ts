@@ -1,0 +1,117 @@
+// Deploying from an image, a manifest and Git. project.spec.ts has Compose.
+import type { Page } from "@playwright/test";
+import type { Deployment } from "kubernetes-types/apps/v1";
+import type { ConfigMap, Secret, Service } from "kubernetes-types/core/v1";
+import { accessible, addressOf, api, asEachRole, expect, test } from "./fixtures";
+
+const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
+const button = (page: Page, name: string) => page.getByRole("main").getByRole("button", { name, exact: true });
+
+asEachRole((role) => {
+  test("deploys an image with a port, variables and a volume", async ({ user, namespace, request }) => {
+    await user.goto("#/deploy");
+    await expect(user.getByRole("link", { name: /^An image/ })).toBeVisible();
+    await expect(user.getByRole("link", { name: /^A Git repository/ })).toHaveCount(role === "admin" ? 1 : 0);
+    if (role === "admin") await accessible(user);
+    await user.getByRole("link", { name: /^An image/ }).click();
+    await field(user, "Image").fill("localhost/hello:1");
+    await expect(field(user, "Name")).toHaveValue("hello");
+    await field(user, "Namespace").selectOption(namespace);
+    await field(user, "Port").fill("8080");
+    await field(user, "Directory to keep").fill("/data");
+    await field(user, "Arguments").fill("serve");
+    for (const [i, name, value] of [[1, "GREETING", "<b>$(HOME)"], [2, "PASSWORD", "sesame"]] as const) {
+      await button(user, "Add a variable").click();
+      await user.getByRole("group", { name: `Variable ${i}` }).getByLabel("Variable's name").fill(name);
+      await user.getByRole("group", { name: `Variable ${i}` }).getByLabel("Value").fill(value);
+    }
+    await user.getByRole("group", { name: "Variable 2" }).getByLabel("Secret").check();
+    if (role === "admin") await accessible(user);
+    await button(user, "Review").click();
+    await expect(button(user, "Deploy")).toBeEnabled();
+    await expect(user.getByRole("main")).not.toContainText("sesame");
+    await button(user, "Deploy").click();
+    await expect(user).toHaveURL(new RegExp(`#/app/${namespace}/Deployment/hello$`));
+
+    expect(JSON.stringify(await api<Deployment>("GET", `/apis/apps/v1/namespaces/${namespace}/deployments/hello`))).not.toContain("sesame");
+    expect((await api<Secret>("GET", `/api/v1/namespaces/${namespace}/secrets/hello-env`)).data).toEqual({ PASSWORD: btoa("sesame") });
+    const port = (await api<Service>("GET", `/api/v1/namespaces/${namespace}/services/hello`)).spec?.ports?.[0]?.nodePort ?? 0;
+    await expect(async () => {
+      expect(await (await request.get(`http://${addressOf("h1")}:${port}/`, { timeout: 2000 })).text()).toContain("<b>$(HOME) from pod");
+    }).toPass();
+  });
+
+  test("applies a manifest that is typed and dropped, after its difference", async ({ user, namespace }) => {
+    const configMap = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\ndata:\n  text: |\n    ---\n    ${name}\n`;
+    await user.goto("#/deploy/manifest");
+    await field(user, "Namespace").selectOption(namespace);
+    await field(user, "Manifest").fill("kind: [");
+    await button(user, "Review").click();
+    await expect(user.getByRole("alert")).toContainText("Line 1");
+    await field(user, "Manifest").fill(configMap("typed"));
+    const dataTransfer = await user.evaluateHandle((text) => {
+      const transfer = new DataTransfer();
+      transfer.items.add(new File([text], "dropped.yaml"));
+      return transfer;
+    }, configMap("dropped"));
+    await field(user, "Manifest").dispatchEvent("drop", { dataTransfer });
+    await expect(field(user, "Manifest")).toContainText("dropped");
+    if (role === "admin") await accessible(user);
+    await button(user, "Review").click();
+    await button(user, "Apply").click();
+    for (const name of ["typed", "dropped"]) {
+      await expect(async () => {
+        expect((await api<ConfigMap>("GET", `/api/v1/namespaces/${namespace}/configmaps/${name}`)).data).toEqual({ text: `---\n${name}\n` });
+      }).toPass();
+    }
+  });
+});
+
+test("an image gets a new namespace, and never replaces an application", async ({ admin, namespace }) => {
+  const fresh = `${namespace}-new`;
+  try {
+    await admin.goto("#/deploy/image");
+    await field(admin, "Image").fill("localhost/hello:1");
+    await field(admin, "Arguments").fill("serve");
+    await field(admin, "Namespace").selectOption("A new namespace…");
+    await field(admin, "Name of the new namespace").fill(fresh);
+    await button(admin, "Review").click();
+    await button(admin, "Deploy").click();
+    await expect(admin).toHaveURL(new RegExp(`#/app/${fresh}/Deployment/hello$`));
+
+    await admin.goto("#/deploy/image");
+    await field(admin, "Image").fill("localhost/hello:2");
+    await field(admin, "Namespace").selectOption(fresh);
+    await button(admin, "Review").click();
+    await expect(admin.getByRole("main")).toContainText(/exists/);
+  } finally {
+    await api("DELETE", `/api/v1/namespaces/${fresh}`);
+  }
+});
+
+test("follows a Git repository", async ({ admin, namespace, git }) => {
+  await git.commit({ "site/page.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: page}\ndata: {city: '${site.city}'}\n" });
+  await admin.goto("#/deploy/git");
+  await field(admin, "Address").fill("git.example.org/site");
+  await field(admin, "Namespace").selectOption(namespace);
+  await button(admin, "Follow the repository").click();
+  await expect(admin.getByRole("alert")).toContainText("must be https://HOST/PATH");
+  await field(admin, "Address").fill(git.url);
+  await field(admin, "Directory or file").fill("site");
+  await button(admin, "Add a variable").click();
+  await field(admin, "Variable's name").fill("city");
+  await field(admin, "Value").fill("Oslo");
+  await accessible(admin);
+  await button(admin, "Follow the repository").click();
+  await expect(admin).toHaveURL(new RegExp(`#/source/${namespace}/site$`));
+  await expect(async () => {
+    expect((await api<ConfigMap>("GET", `/api/v1/namespaces/${namespace}/configmaps/page`)).data).toEqual({ city: "Oslo" });
+  }).toPass();
+});
+
+test("a viewer is offered no way to deploy", async ({ viewer }) => {
+  for (const route of ["#/deploy", "#/deploy/compose"]) {
+    await viewer.goto(route);
+    await expect(viewer.getByText("Your role does not allow this")).toBeVisible();
+  }
+});
