@@ -1,0 +1,83 @@
+import type { Page } from "@playwright/test";
+import type { ConfigMap, ServiceAccountList } from "kubernetes-types/core/v1";
+import { accessible, api, expect, rookery, signInByToken, test, token } from "./fixtures";
+
+const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
+const files = (price: string) => ({ "prices.yaml": `{apiVersion: v1, kind: ConfigMap, metadata: {name: prices}, data: {bread: "${price}"}}` });
+const price = async (namespace: string) => (await api<ConfigMap>("GET", `/api/v1/namespaces/${namespace}/configmaps/prices`)).data?.bread;
+const follow = (namespace: string, url: string) => rookery(`sync add shop ${url} -n ${namespace} --interval 1h --min-ready 0s`);
+
+async function confirm(page: Page, action: string) {
+  await button(page, `${action}…`).click();
+  await page.getByRole("dialog").getByRole("button", { name: action, exact: true }).click();
+  await expect(page.getByRole("dialog")).toHaveCount(0);
+}
+
+// Only the role admin may change the Sources of a namespace.
+for (const who of ["the site's", "a namespace's"]) {
+  test(`${who} administrator syncs, undoes, holds and removes a source`, async ({ admin, newPage, namespace, git }) => {
+    await git.commit(files("1"), "Open the shop");
+    await follow(namespace, git.url);
+    let page = admin;
+    if (who === "a namespace's") await signInByToken((page = await newPage()), await token(namespace, "admin"));
+    await page.goto("#/sources");
+    const row = page.getByRole("row").filter({ hasText: namespace });
+    await expect(row).toContainText("Up to date");
+    await accessible(page);
+    await row.getByRole("link", { name: "shop" }).click();
+
+    await git.commit(files("2"), "Raise <b>prices</b>");
+    await expect(page.getByRole("heading", { name: "shop" })).toBeVisible();
+    await button(page, "Sync now").click();
+    const revisions = page.getByRole("region", { name: "Revisions" }).getByRole("listitem");
+    await expect(revisions).toContainText(["Raise <b>prices</b>Current", "Open the shopPrevious"]);
+    await accessible(page);
+
+    await button(page, "Undo…").click();
+    await expect(page.getByRole("dialog")).toContainText("The site goes back from");
+    await accessible(page);
+    await button(page, "Undo").click();
+    await expect(revisions).toContainText(["Undone", "Open the shopCurrent"]);
+    expect(await price(namespace)).toBe("1");
+    await confirm(page, "Try again");
+    await expect(revisions.first()).toContainText("Raise <b>prices</b>Current");
+
+    await button(page, "Hold…").click();
+    await page.getByLabel("Reason").fill("stocktaking");
+    await button(page, "Hold").click();
+    await git.commit(files("3"));
+    await button(page, "Sync now").click();
+    await expect(page.getByRole("main")).toContainText("waits for the end of the hold: stocktaking");
+    expect(await price(namespace)).toBe("2");
+    const elsewhen = `${String((new Date().getUTCHours() + 12) % 24).padStart(2, "0")}:`;
+    const path = `/apis/delivery.rookery.io/v1/namespaces/${namespace}/sources/shop`;
+    await api("PATCH", path, { spec: { window: `${elsewhen}00-${elsewhen}30` } });
+    await confirm(page, "Resume");
+    await confirm(page, "Apply now");
+    await expect.poll(() => price(namespace)).toBe("3");
+
+    await page.getByRole("link", { name: /^Objects/ }).click();
+    await expect(page.getByRole("link", { name: "prices" })).toBeVisible();
+    await button(page, "Actions for shop").click();
+    await page.getByRole("menuitem", { name: "Remove…" }).click();
+    await page.getByLabel("Type shop to confirm").fill("shop");
+    await button(page, "Remove").click();
+    await expect(page.getByText("The source shop is removed")).toBeVisible();
+    const accounts = await api<ServiceAccountList>("GET", `/api/v1/namespaces/${namespace}/serviceaccounts`);
+    expect(accounts.items.map((account) => account.metadata?.name)).not.toContain("source-shop");
+    expect(await price(namespace)).toBe("3");
+  });
+}
+
+test("a member and a viewer see why a source fails, and are offered no change", async ({ member, viewer, namespace, git }) => {
+  await git.commit(files("1"));
+  await follow(namespace, git.url);
+  await git.commit({ "prices.yaml": "kind: [" });
+  await expect(rookery(`sync now ${namespace}/shop`)).rejects.toThrow("cannot render");
+  for (const page of [member, viewer]) {
+    await page.goto(`#/source/${namespace}/shop`);
+    await expect(page.getByRole("alert")).toContainText("cannot render");
+    await expect(page.getByRole("main").getByRole("button")).toHaveCount(0);
+  }
+  await accessible(member);
+});
