@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
@@ -134,15 +134,16 @@ test("rebalances by the plan that it shows", { tag: "@fault" }, async ({ admin, 
 
 // The lab's client has no Podman, so it joins as a witness.
 test("adds a machine by the line, and removes it", { tag: "@fault" }, async ({ admin }) => {
-  const dir = await mkdtemp(join(tmpdir(), "rookery-walk-")), flags = `--data-dir ${dir}`;
-  const stop = () => exec("client", ["sh", "-c", `rookery down ${flags}`]);
+  const dir = await mkdtemp(join(tmpdir(), "rookery-walk-")), config = join(dir, "rookery.yaml");
+  await writeFile(config, JSON.stringify({ "name": "nas", "data-dir": join(dir, "data") }));
+  const type = (line: string) => exec("client", ["env", `ROOKERY_CONFIG=${config}`, "sh", "-c", line]);
   await admin.goto("#/machines");
   await button(admin, "Add a machine").click();
   await admin.getByLabel("As a witness").check();
   await button(admin, "Create the line").click();
   const line = await admin.getByRole("dialog").locator("pre").innerText();
   await accessible(admin);
-  await exec("client", ["sh", "-c", `${line} --name nas ${flags}`]);
+  await type(line);
   try {
     await expect(admin.getByText("nas has joined")).toBeVisible();
     await button(admin, "Revoke the token").click();
@@ -150,7 +151,7 @@ test("adds a machine by the line, and removes it", { tag: "@fault" }, async ({ a
     await button(admin, "Actions for nas").click();
     await admin.getByRole("menuitem", { name: "Remove…" }).click();
   } finally {
-    await stop();
+    await type("rookery down");
   }
   await expect(admin.getByText("No volume lives on it.")).toBeVisible();
   await admin.getByLabel("Type nas to confirm").fill("nas");

@@ -8,6 +8,7 @@ import { usePoll } from "../../api/poll";
 import { user } from "../../api/session";
 import type { Problem } from "../../api/site";
 import { useObject } from "../../api/watch";
+import { ManagedNote } from "../../editor/managed";
 import { count, duration } from "../../model/format";
 import type { State } from "../../model/pods";
 import { Button, ButtonLink } from "../../ui/button";
@@ -54,7 +55,6 @@ function Administered() {
   const live = usePoll<Status>("/rookery/v1/alerts", 3), status = live.value;
   const settings = useObject(kinds.configMaps, namespace, name).value;
   const [adding, setAdding] = useState(false), [results, setResults] = useState<Result[]>([]);
-  const owner = settings?.metadata.labels?.["delivery.rookery.io/source"];
   const test = async () => {
     setResults([]);
     setResults(await post<Result[]>("/rookery/v1/alerts/test"));
@@ -70,7 +70,7 @@ function Administered() {
   return (
     <>
       <PageHeader title="Alerts" actions={status?.source && actions}>{status?.source && summary(status)}</PageHeader>
-      {owner && <Note tone="warn">The source {owner} manages these settings, and puts back what is changed here.</Note>}
+      {settings && <ManagedNote object={settings} />}
       {status?.problems?.map((problem) => (
         <Note key={problem.id} tone={problem.severity === "remark" ? "idle" : "warn"} title={problem.what}><Prose text={problem.do} /></Note>
       ))}

@@ -1,6 +1,6 @@
 // Changes the text of alerts.yaml, and keeps its comments. The API says whether the result is valid.
 
-import { isMap, isSeq, parseDocument, visit, type Document } from "yaml";
+import { isMap, isSeq, parseDocument, visit, YAMLMap, type Document } from "yaml";
 
 export type Kind = "ntfy" | "webhook" | "mail" | "heartbeat";
 
@@ -19,9 +19,10 @@ export interface Draft {
 }
 
 function parsed(text: string): Document {
-  const document = parseDocument(text, { version: "1.1" }); // as Go reads it: a receiver named "no" needs quotes
+  const document: Document = parseDocument(text, { version: "1.1" }); // as Go reads it: a receiver named "no" needs quotes
   const [error] = document.errors;
   if (error) throw new Error(`The settings are not valid YAML: ${error.message}`);
+  if (!isMap(document.contents)) document.contents = new YAMLMap();
   return document;
 }
 

@@ -76,7 +76,7 @@ function Troubles({ name }: { name: string }) {
         </Note>
       ))}
       {risks.length > 0 && (
-        <Note tone="idle" title={`If ${name} were lost`}>{risks.map((risk) => <p key={risk.what}><Prose text={risk.what} /></p>)}</Note>
+        <Note tone="idle" title="What depends on this machine">{risks.map((risk) => <p key={risk.what}><Prose text={risk.what} /></p>)}</Note>
       )}
     </>
   );

@@ -1,6 +1,7 @@
 // How a Source is, its revisions and its settings.
 
 import { GitCommitHorizontal } from "lucide-preact";
+import { ManagedNote } from "../../editor/managed";
 import { linkTo } from "../../model/links";
 import { Button } from "../../ui/button";
 import { Ago, Badge } from "../../ui/marks";
@@ -13,6 +14,7 @@ export function Overview({ source }: { source: Source }) {
   const history = historyOf(source);
   return (
     <>
+      <ManagedNote object={source} />
       <Condition source={source} />
       <div class="split">
         <Card title="Revisions" flush>

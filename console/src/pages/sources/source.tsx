@@ -7,6 +7,7 @@ import { useObject } from "../../api/watch";
 import type { PageProps } from "../../frame/routes";
 import { linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
+import { lazy } from "../../ui/lazy";
 import { Badge } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
 import { Card, PageHeader, Tabs } from "../../ui/page";
@@ -14,6 +15,11 @@ import { Filter, matches, Name, Table } from "../../ui/table";
 import { SourceActions } from "./actions";
 import { sources, sourceState, type Item, type Source } from "./model";
 import { Overview } from "./overview";
+
+const SourceYaml = lazy(async () => {
+  const { ObjectYaml } = await import("../../editor/object");
+  return (names: { namespace: string; name: string }) => <ObjectYaml kind={sources} {...names} />;
+});
 
 export function SourcePage({ parts: [namespace = "", name = "", tab = ""] }: PageProps) {
   const live = useObject(sources, namespace, name), source = live.value;
@@ -32,7 +38,8 @@ export function SourcePage({ parts: [namespace = "", name = "", tab = ""] }: Pag
               { label: "Objects", href: `${base}/objects`, current: tab === "objects", count: found.status?.inventory?.length },
               { label: "YAML", href: `${base}/yaml`, current: tab === "yaml" },
             ]} />
-            {tab === "objects" ? <Objects source={found} /> : tab === "yaml" ? null : <Overview source={found} />}
+            {tab === "objects" ? <Objects source={found} /> : tab !== "yaml" && <Overview source={found} />}
+            {tab === "yaml" && <SourceYaml namespace={namespace} name={name} />}
           </>
         ) : <Empty icon={GitBranch} title="There is no such source" action={<ButtonLink href="#/sources">All sources</ButtonLink>} />)}
       </Await>
