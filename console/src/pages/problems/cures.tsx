@@ -10,13 +10,24 @@ export const checkpoints = kinds.kind("rookery.io/v1", "Checkpoint", "checkpoint
 /** The kinds that a cure deletes. */
 export const deletable: Record<string, kinds.Kind | undefined> = { Pod: kinds.pods, Job: kinds.jobs, Checkpoint: checkpoints };
 
+type Check = (rights: Rights, object: Reference) => boolean;
+
+const patches = (kind: kinds.Kind): Check => ({ may }, { name }) => may("patch", kind, { name });
+
 /** Whether the user may ask for an action of package peer/admin. */
 const allowed = {
   "undo": ({ may }, { kind, name }) => may("patch", { group: "apps", resource: `${kind.toLowerCase()}s` }, { name }),
   "undo-with-data": ({ may }) => may("update", checkpoints),
   "retry": ({ may }) => may("update", kinds.replicaSets),
   "delete": ({ may }, { kind, name }) => !!deletable[kind] && may("delete", deletable[kind], { name }),
-} satisfies Record<string, (rights: Rights, object: Reference) => boolean>;
+  "grow": patches(kinds.claims),
+  "promote": ({ may }) => may("patch", { group: "", resource: "persistentvolumes" }),
+  "uncordon": patches(kinds.nodes),
+  "rebalance": ({ admin }) => admin,
+  "sync": patches(kinds.sources),
+  "sync-retry": patches(kinds.sources),
+  "resume": patches(kinds.sources),
+} satisfies Record<string, Check>;
 
 export type CureAction = keyof typeof allowed;
 
@@ -30,7 +41,7 @@ export function Cure({ problem: { cure, object, ended } }: { problem: Problem })
 }
 
 function CureButton({ action, label, target }: { action: CureAction; label: string; target: Reference }) {
-  const rights = useRights(target.namespace ?? "");
+  const rights = useRights(action === "promote" ? "" : target.namespace ?? ""); // a PersistentVolume is in none
   if (!allowed[action](rights, target)) return null;
   const cure = async () => { await (await import("./remedies")).remedies[action](target); };
   return <Button small label={`${label}: ${target.name}`} onClick={cure}>{label}</Button>;

@@ -3,16 +3,26 @@
 import { post, read, remove, url } from "../../api/client";
 import { pathOf, type Stored } from "../../api/kinds";
 import type { Reference } from "../../api/site";
+import { go } from "../../frame/place";
 import { confirmThen } from "../../ui/confirm";
 import { toast } from "../../ui/toast";
 import { deletable, type CureAction } from "./cures";
 import { undo } from "./undo";
+
+const sources = () => import("../sources/actions");
 
 export const remedies: Record<CureAction, (target: Reference) => unknown> = {
   "undo": (workload) => undo(workload),
   "undo-with-data": (workload) => undo(workload, { withData: true }),
   "retry": retry,
   "delete": discard,
+  "grow": async ({ namespace = "", name }) => { (await import("../volumes/actions")).growClaim(namespace, name); },
+  "promote": async ({ namespace = "", name }) => { (await import("../volumes/actions")).promoteClaim(namespace, name); },
+  "uncordon": async ({ name }) => (await import("../machines/actions")).uncordon(name),
+  "rebalance": () => { go("#/machines/rebalance"); },
+  "sync": async ({ namespace = "", name }) => (await sources()).syncSource(namespace, name),
+  "sync-retry": async ({ namespace = "", name }) => (await sources()).syncSource(namespace, name, { retry: true }),
+  "resume": async ({ namespace = "", name }) => { (await sources()).resumeSource(namespace, name); },
 };
 
 async function retry({ namespace = "", name }: Reference) {
