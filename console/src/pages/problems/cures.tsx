@@ -19,6 +19,7 @@ const allowed = {
   "undo": ({ may }, { kind, name }) => may("patch", { group: "apps", resource: `${kind.toLowerCase()}s` }, { name }),
   "undo-with-data": ({ may }) => may("update", checkpoints),
   "retry": ({ may }) => may("update", kinds.replicaSets),
+  "run": ({ may }) => may("create", kinds.jobs),
   "delete": ({ may }, { kind, name }) => !!deletable[kind] && may("delete", deletable[kind], { name }),
   "grow": patches(kinds.claims),
   "promote": ({ may }) => may("patch", { group: "", resource: "persistentvolumes" }),

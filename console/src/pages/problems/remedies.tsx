@@ -15,6 +15,7 @@ export const remedies: Record<CureAction, (target: Reference) => unknown> = {
   "undo": (workload) => undo(workload),
   "undo-with-data": (workload) => undo(workload, { withData: true }),
   "retry": retry,
+  "run": async ({ namespace = "", name }) => (await import("../app/run")).runNow(namespace, name),
   "delete": discard,
   "grow": async ({ namespace = "", name }) => { (await import("../volumes/actions")).growClaim(namespace, name); },
   "promote": async ({ namespace = "", name }) => { (await import("../volumes/actions")).promoteClaim(namespace, name); },
