@@ -23,7 +23,9 @@ export async function plan(objects: Manifest[], namespace: string, createOnly = 
     const refusedAsInvalid = [400, 422].includes(codes.get(step) ?? 0);
     step.awaits = steps.filter((other) => other !== step && needs(step.manifest, other.manifest) &&
       (other.ref.kind === "CustomResourceDefinition" ? changes(other) : !other.live && !refusedAsInvalid));
-    if (step.awaits.length > 0) step.failure = await validateElsewhere(step);
+    if (step.awaits.length === 0) return;
+    if (refusedAsInvalid) step.warnings = [`The definition that is in the cluster now refuses it: ${step.failure ?? ""}`];
+    step.failure = await validateElsewhere(step);
   });
   return steps;
 }

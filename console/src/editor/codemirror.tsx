@@ -19,7 +19,6 @@ const colours = HighlightStyle.define([
 
 const theme = EditorView.theme({
   "&": { maxHeight: "70dvh" },
-  "&.cm-focused": { outline: "none" },
   ".cm-scroller": { fontFamily: "var(--mono)", lineHeight: "20px" },
   ".cm-content": { minHeight: "calc(var(--rows) * 20px + 16px)", padding: "8px 0", caretColor: "var(--text)" },
   ".cm-gutters": { border: "0", background: "var(--sunken)", color: "var(--soft)" },
@@ -46,6 +45,15 @@ function marking(find: (text: string) => Mistake[], found: (first?: Mistake) => 
   });
 }
 
+/** Replaces only what lies between the common start and end, so that selection and scroll position stay. */
+function changeTo(state: EditorState, value: string) {
+  const old = state.doc.toString(), next = state.toText(value).toString(), most = Math.min(old.length, next.length);
+  let start = 0, end = 0;
+  while (start < most && old[start] === next[start]) start++;
+  while (start + end < most && old.at(-1 - end) === next.at(-1 - end)) end++;
+  return { from: start, to: old.length - end, insert: next.slice(start, next.length - end) };
+}
+
 /** See Editor, which loads this. */
 export function CodeMirror({ label, value, onValue, language = "yaml", placeholder: hint = "", rows = 1 }: EditorProps) {
   const parent = useRef<HTMLDivElement>(null), view = useRef<EditorView>(null);
@@ -57,7 +65,7 @@ export function CodeMirror({ label, value, onValue, language = "yaml", placehold
   useLayoutEffect(() => {
     const typed = latest.current.value === value;
     latest.current = { value, onValue };
-    if (!typed) view.current?.dispatch({ changes: { from: 0, to: view.current.state.doc.length, insert: value }, userEvent: "given" });
+    if (!typed) view.current?.dispatch({ changes: changeTo(view.current.state, value), userEvent: "given" });
   });
 
   useLayoutEffect(() => {
@@ -76,7 +84,7 @@ export function CodeMirror({ label, value, onValue, language = "yaml", placehold
       language === "text" ? [] : [yaml(), syntaxHighlighting(colours), bracketMatching(), editable ? marking(find, setMistake) : []],
     ];
     const made = (view.current = new EditorView({ parent: parent.current ?? undefined, doc: latest.current.value, extensions }));
-    return () => { made.destroy(); };
+    return () => { made.destroy(); setMistake(undefined); };
   }, [label, language, hint, editable, id]);
 
   // In a dialog, Escape would close it and take the text along.
@@ -84,12 +92,10 @@ export function CodeMirror({ label, value, onValue, language = "yaml", placehold
   return (
     <div class="editor" style={{ "--rows": rows }}>
       <div ref={parent} onKeyDown={keepOpen} />
-      {editable && (
-        <div class="editor-foot small">
-          <span class="bad toned" role="status">{mistake && `Line ${mistake.line}: ${mistake.message}`}</span>
-          <span id={id} class="editor-keys soft">Esc, then Tab, leaves the editor</span>
-        </div>
-      )}
+      {editable && <span id={id} class="editor-keys soft">Esc, then Tab, leaves the editor</span>}
+      <div aria-live="polite">
+        {editable && mistake && <p class="editor-mistake bad toned">Line {mistake.line}: {mistake.message}</p>}
+      </div>
     </div>
   );
 }

@@ -96,7 +96,7 @@ function OneReview({ text, namespace, createOnly = false, action = "Apply", onBa
 
 function verdict(step: Step, ended: boolean): [string, Tone | "accent"] {
   if (step.done) return [step.done, step.done === "unchanged" ? "idle" : "good"];
-  if (step.failure) return ["refused", "bad"];
+  if (step.failure) return [ended ? "failed" : "refused", "bad"];
   if (ended) return ["not applied", "warn"];
   return !step.live ? ["new", "accent"] : changes(step) ? ["to change", "warn"] : ["unchanged", "idle"];
 }
@@ -109,7 +109,8 @@ function Summary({ phase, steps }: State) {
   if (phase === "applying") return note("busy", "Applying…", `${done} of ${count(steps.length, "object")}. Keep this page open.`);
   if (phase === "ended" && done === steps.length) return note("good", "Applied", tally);
   if (done > 0) return note("bad", "Applied only in part", `${tally} Applying the manifest again does the rest.`);
-  if (refused > 0 || phase === "ended") return note("bad", "Nothing was applied", `The server refuses ${refused} of ${count(steps.length, "object")}.`);
+  if (phase === "ended") return note("bad", "The manifest could not be applied", tally);
+  if (refused > 0) return note("bad", "Nothing was applied", `The server refuses ${refused} of ${count(steps.length, "object")}.`);
   if (phase === "overtaken") return note("warn", "Somebody has changed these objects meanwhile", `Nothing was applied. Look at the difference again: ${tally}`);
   return note("idle", steps.some(changes) ? "Ready to apply" : "The cluster already matches the manifest", tally);
 }

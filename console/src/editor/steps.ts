@@ -29,7 +29,8 @@ const groupOf = ({ apiVersion }: Manifest) => (apiVersion.includes("/") ? apiVer
 export const kindOf = <K extends Kind>(manifest: Manifest, kinds: K[]) =>
   kinds.find((kind) => kind.kind === manifest.kind && apiVersionOf(kind) === manifest.apiVersion);
 
-const defines = (definition: Manifest, object: Manifest) => definition.kind === "CustomResourceDefinition" &&
+const defines = (definition: Manifest, object: Manifest) =>
+  definition.kind === "CustomResourceDefinition" && object.kind !== definition.kind &&
   textAt(definition, "spec", "group") === groupOf(object) && textAt(definition, "spec", "names", "kind") === object.kind;
 
 /** The steps for a manifest's objects. Those without a namespace go to `namespace`. */

@@ -19,8 +19,17 @@ import { UserLinks, useUsers } from "./users";
 
 type Item = Row & { kind: ConfigKind };
 
-/** The cluster keeps these for itself, in any namespace. */
-const isInternal = ({ name, cells }: Item) => name === "kube-root-ca.crt" || cells.get("Type") === "helm.sh/release.v1";
+type Group = ConfigKind | "internal";
+
+/** What the cluster, Helm and Compose keep for themselves is set apart. */
+function groupOf({ kind, name, cells }: Item): Group {
+  const internal = kind === "Secret"
+    ? ["helm.sh/release.v1", "compose.rookery.io/files"].includes(cells.get("Type") ?? "")
+    : ["kube-root-ca.crt", "compose-project", "compose-site"].includes(name);
+  return internal ? "internal" : kind;
+}
+
+const within = (only: Group | "all") => (item: Item) => (only === "all" ? groupOf(item) !== "internal" : groupOf(item) === only);
 
 const types = new Map([["Opaque", ""], ["kubernetes.io/tls", "TLS certificate"], ["kubernetes.io/dockerconfigjson", "registry login"]]);
 
@@ -33,13 +42,18 @@ export function ConfigList() {
   const { may, known } = useRights(namespace.value), withSecrets = may("list", secrets);
   const maps = useListing(configMaps, namespace.value), hidden = useListing(secrets, withSecrets ? namespace.value : null);
   const [filter, setFilter] = useState("");
-  const [only, setOnly] = useState<"all" | ConfigKind>("all");
+  const [only, setOnly] = useState<Group | "all">("all");
   const all = [
     ...(maps.value?.rows ?? []).map((row): Item => ({ ...row, kind: "ConfigMap" })),
     ...(hidden.value?.rows ?? []).map((row): Item => ({ ...row, kind: "Secret" })),
-  ].filter((item) => !isInternal(item)).sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
+  ].sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
   const ready = known && maps.value && (!withSecrets || settled(hidden));
-  const number = (kind: ConfigKind) => all.filter((item) => item.kind === kind).length;
+  const option = (group: typeof only, text: string) => [group, `${text} ${all.filter(within(group)).length}`] as const;
+  const options = [
+    ...(withSecrets ? [option("all", "Both"), option("ConfigMap", "ConfigMaps"), option("Secret", "Secrets")] : [option("all", "ConfigMaps")]),
+    option("internal", "Internal"),
+  ];
+  const shown = all.filter(within(only)).filter((item) => matches(filter, item.name, item.namespace, typeOf(item)));
   const actions = (
     <>
       {may("create", configMaps) && <ButtonLink icon={Plus} href="#/config/-/ConfigMap">New ConfigMap</ButtonLink>}
@@ -50,18 +64,13 @@ export function ConfigList() {
     <>
       <PageHeader title="Configuration" actions={actions}>{known && !withSecrets && "Your role does not allow listing Secrets."}</PageHeader>
       <Await live={{ value: ready ? all : undefined, failure: maps.failure ?? hidden.failure }}>
-        {(items) => items.length === 0 ? <Card flush><NoConfig /></Card> : (
+        {() => (
           <>
             <div class="row">
               <Filter label="Filter by name" value={filter} onValue={setFilter} />
-              {withSecrets && (
-                <Segments label="Show" value={only} onValue={setOnly}
-                  options={[["all", `All ${items.length}`], ["ConfigMap", `ConfigMaps ${number("ConfigMap")}`], ["Secret", `Secrets ${number("Secret")}`]]} />
-              )}
+              <Segments label="Show" value={only} onValue={setOnly} options={options} />
             </div>
-            <Card flush>
-              <Items items={items.filter((item) => (only === "all" || item.kind === only) && matches(filter, item.name, item.namespace, typeOf(item)))} />
-            </Card>
+            <Card flush>{only === "all" && !all.some(within(only)) ? <NoConfig /> : <Items items={shown} />}</Card>
           </>
         )}
       </Await>
