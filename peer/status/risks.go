@@ -38,7 +38,11 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	}
 	risks := slices.Concat(quorumRisks(s.Peers), problemRisks(slices.Concat(s.Problems, s.Remarks)), local)
 	if len(risks) > 0 {
-		return admin.Survival{Summary: sentence(away, summary(risks)), Risks: risks}
+		told := slices.DeleteFunc(slices.Clone(risks), func(r admin.Risk) bool { return slices.Contains(away, r.Peer) })
+		if len(told) == 0 { // else the next loss is the news: what is on a peer that is away has its problems
+			told = risks
+		}
+		return admin.Survival{Summary: sentence(away, summary(told)), Risks: risks}
 	}
 	clause := "everything would survive the loss of any one machine"
 	if len(away) > 0 {

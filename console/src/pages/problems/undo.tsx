@@ -27,7 +27,7 @@ interface Plan {
 }
 
 const fates = {
-  restored: "loses all that was written since",
+  restored: "loses all that was written since the update began",
   stays: "is not replicated, and stays as it is",
   deleted: "was deleted by the update, and does not come back",
 };
