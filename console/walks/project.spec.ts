@@ -21,7 +21,7 @@ async function act(page: Page, verb: string) {
 }
 
 asEachRole((role) => {
-  test("deploys, edits, stops, starts and deletes a project", async ({ user, namespace }) => {
+  test("deploys, edits, stops, starts, takes down and deletes a project", async ({ user, namespace }) => {
     test.slow();
     await user.goto("#/deploy/compose");
     await field(user, "Namespace").selectOption(namespace);
@@ -58,6 +58,12 @@ asEachRole((role) => {
     await expect.poll(() => deployments(namespace)).toEqual(["web 0"]);
     await button(user, "Start").click();
     await expect.poll(() => deployments(namespace)).toEqual(["web 1"]);
+
+    await act(user, "Take down");
+    await user.getByRole("dialog").getByRole("button", { name: "Take down" }).click();
+    await expect(user.getByText(`The project ${namespace} is down.`)).toBeVisible({ timeout: 60_000 });
+    await user.goto("#/deploy");
+    await user.getByRole("table", { name: "Projects that are down" }).getByRole("link", { name: namespace, exact: true }).click();
 
     await act(user, "Delete");
     await expect(user.getByRole("dialog")).toContainText("Its volumes are deleted too: pages");

@@ -60,7 +60,7 @@ function ofRoute({ metadata, spec }: HTTPRoute, peer: string) {
 }
 
 /** Ports of protocols that no browser speaks: SSH, mail, DNS, MQTT and the usual databases. */
-const notWeb = new Set([22, 25, 53, 143, 445, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 8883, 27017]);
+export const notWeb = new Set([22, 25, 53, 143, 445, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 8883, 27017]);
 
 function ofService({ spec, status }: Service, peer: string): Address[] {
   const balancers = (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname = "" }) => (ip?.includes(":") ? `[${ip}]` : ip ?? hostname));

@@ -9,6 +9,7 @@ import type { PageProps } from "../../frame/routes";
 import { lazy } from "../../ui/lazy";
 import { Loading } from "../../ui/notes";
 import { PageHeader } from "../../ui/page";
+import { ProjectsDown } from "./down";
 import { NotAllowed } from "./section";
 import "./deploy.css";
 
@@ -61,7 +62,7 @@ export function Deploy({ parts: [route] }: PageProps) {
   const offered = (way ? [way] : ways).filter((w) => w.allowed(rights));
   const body = () => {
     if (!rights.known) return <Loading />;
-    if (offered.length > 0) return way ? <way.page key={route} /> : <Ways ways={offered} />;
+    if (offered.length > 0) return way ? <way.page key={route} /> : <><Ways ways={offered} /><ProjectsDown /></>;
     return (
       <NotAllowed>
         It takes the role {route === "git" ? "admin" : "edit"} in {namespace.value || "a namespace"}. Ask an administrator,

@@ -1,6 +1,6 @@
 import { expect, test } from "@playwright/test";
 import { nameError, nameOfImage, nameOfRepository } from "./names";
-import { blank, objectsOf, variableError, words, type Wish } from "./wish";
+import { blank, objectsOf, registryOf, variableError, words, type Wish } from "./wish";
 
 const made = (wish: Partial<Wish>) => objectsOf({ ...blank, name: "web", image: "nginx:1", ...wish }, "shop");
 
@@ -33,6 +33,14 @@ test("values stay text, and secret ones are only in the Secret", () => {
   ] }] } } } });
   const twice = [...variables, { name: "KEY", value: "", secret: false }, { name: "", value: "x", secret: false }];
   expect(twice.map((v) => !!variableError(v, twice))).toEqual([false, false, false, true, true]);
+});
+
+test("a login is for the image's registry", () => {
+  expect(["nginx:1.2", "team/app", "host:5000/app", "ghcr.io/a/b"].map(registryOf)).toEqual(["docker.io", "docker.io", "host:5000", "ghcr.io"]);
+  expect(made({ username: "bot", password: "x" })).toMatchObject([
+    { stringData: { ".dockerconfigjson": '{"auths":{"docker.io":{"username":"bot","password":"x"}}}' } },
+    { spec: { template: { spec: { imagePullSecrets: [{ name: "web-registry" }] } } } },
+  ]);
 });
 
 test("a volume has one writer", () => {

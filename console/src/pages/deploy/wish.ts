@@ -13,6 +13,9 @@ export interface Variable {
 /** The fields of the form, as they are typed. */
 export interface Wish {
   image: string;
+  /** The login at the image's registry, if it needs one. */
+  username: string;
+  password: string;
   name: string;
   port: string;
   reach: "cluster" | "nodePort" | "published" | "host";
@@ -29,8 +32,8 @@ export interface Wish {
 }
 
 export const blank: Wish = {
-  image: "", name: "", port: "", reach: "nodePort", publishedPort: "", host: "", tls: "lan", variables: [], path: "",
-  gibibytes: "1", replicas: "1", mebibytes: "", args: "",
+  image: "", username: "", password: "", name: "", port: "", reach: "nodePort", publishedPort: "", host: "", tls: "lan",
+  variables: [], path: "", gibibytes: "1", replicas: "1", mebibytes: "", args: "",
 };
 
 /** Splits a command line at spaces outside of quotes; undefined if a quote is not closed. */
@@ -67,6 +70,10 @@ export function objectsOf(wish: Wish, namespace: string): Made[] {
       apiVersion: "v1", kind: "Secret", metadata: metadata("-env"),
       stringData: Object.fromEntries(secrets.map((v) => [v.name, v.value])),
     },
+    wish.username !== "" && {
+      apiVersion: "v1", kind: "Secret", metadata: metadata("-registry"), type: "kubernetes.io/dockerconfigjson",
+      stringData: { ".dockerconfigjson": loginOf(wish) },
+    },
     path !== "" && {
       apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: metadata("-data"),
       spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: `${Number(wish.gibibytes)}Gi` } } },
@@ -77,6 +84,12 @@ export function objectsOf(wish: Wish, namespace: string): Made[] {
   ];
   return made.filter((object) => object !== false);
 }
+
+/** The host of an image's registry, by Docker's rule. */
+export const registryOf = (image: string) => /^([^/]*[.:][^/]*|localhost)\//.exec(image.trim())?.[1] ?? "docker.io";
+
+const loginOf = ({ image, username, password }: Wish) =>
+  JSON.stringify({ auths: { [registryOf(image)]: { username: username.trim(), password } } });
 
 function deploymentOf(wish: Wish): Deployment["spec"] {
   const { name, path } = wish;
@@ -89,6 +102,7 @@ function deploymentOf(wish: Wish): Deployment["spec"] {
       spec: {
         enableServiceLinks: false, // a Service called redis would set REDIS_PORT=tcp://…, which images take for their own
         containers: [containerOf(wish)],
+        ...(wish.username && { imagePullSecrets: [{ name: `${name}-registry` }] }),
         ...(path && { volumes: [{ name: "data", persistentVolumeClaim: { claimName: `${name}-data` } }] }),
       },
     },

@@ -24,6 +24,7 @@ test("what the command has stored is sent back as it was", () => {
   const stored = storedIn({ type: "compose.rookery.io/files", data } as unknown as Secret);
   expect(stored).toEqual({ files, version: "1", unfinished: "" });
   expect(toSend(toEdit(files))).toEqual(files);
+  expect(toSend(withFiles(files, [{ name: "compose.override.yml", text: "" }])).compose).toEqual(["a.yml", "compose.override.yml"]);
   expect(withoutFile({ ...files, compose: ["a.yml", "run.sh"] }, "run.sh").compose).toEqual(["a.yml"]);
   expect(storedIn({ type: "compose.rookery.io/files", data: { "files.json": btoa("{}") } } as unknown as Secret)?.files).toBe(noFiles);
 });

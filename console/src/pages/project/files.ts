@@ -25,6 +25,9 @@ export interface StoredFiles {
 /** The Secret with the files, and the ConfigMap that marks a namespace as a project's. */
 export const secretName = "compose-files", recordName = "compose-project";
 
+/** It is on all objects of a project, and has the name of its namespace. */
+export const projectLabel = "compose.rookery.io/project";
+
 export const noFiles: Files = { files: [{ name: "compose.yaml", text: "" }, { name: ".env", text: "" }] };
 
 const decoded = (base64: string) => new TextDecoder().decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0)));
@@ -70,8 +73,14 @@ export function withFiles(was: Files, added: ProjectFile[]): Files {
 export const withoutFile = (was: Files, name: string): Files =>
   ({ ...was, files: was.files.filter((f) => f.name !== name), compose: was.compose?.filter((other) => other !== name) });
 
-/** What is sent and stored: an empty .env is only a place to type. */
-export const toSend = (files: Files): Files => ({ ...files, files: files.files.filter((f) => f.name !== ".env" || f.text !== "") });
+/** What is sent and stored. An empty .env is only a place to type, and an override counts also if the files are named. */
+export function toSend({ files, compose, ...rest }: Files): Files {
+  const overrides = files.map((f) => f.name).filter((name) => /^(docker-)?compose\.override\.ya?ml$/.test(name));
+  return {
+    files: files.filter((f) => f.name !== ".env" || f.text !== ""),
+    compose: compose && [...new Set([...compose, ...overrides])], ...rest,
+  };
+}
 
 /** What is edited: the main file first, and always a .env. */
 export function toEdit(stored: Files): Files {

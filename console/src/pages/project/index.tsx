@@ -40,7 +40,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
     <>
       <PageHeader title={name} above={above}
         badges={<><Badge>Compose project</Badge>{record.value && services.value && <StateMark state={overall(services.value)} />}</>}
-        actions={record.value && !isRunning(work) && <Actions project={project} name={name} edit={edit} />} />
+        actions={record.value && !isRunning(work) && shown !== "files" && <Actions project={project} name={name} edit={edit} />} />
       <Tabs label="Parts of the project" tabs={[
         { label: "Overview", href: home, current: shown === "" },
         editable && { label: "Compose file", href: `${home}/files`, current: shown === "files" },
@@ -53,7 +53,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
           To change or remove it, change the files there.
         </Note>
       )}
-      {shown === "" && <Overview project={project} empty={isRunning(work) ? "They appear here as they are made." : "Applying its Compose file brings them up."} />}
+      {shown === "" && <Overview project={project} coming={isRunning(work) && work?.verb === "up"} edit={edit} />}
       {shown === "files" && !isRunning(work) && <FilesTab project={project} home={home} />}
       {shown === "events" && <Card flush><Events namespace={namespace} about={() => true} /></Card>}
     </>

@@ -14,15 +14,20 @@ import type { ProjectState } from "./state";
 
 const pageOf = ({ namespace, kind, name }: Application) => url`#/app/${namespace}/${kind}/${name}`;
 
-/** `empty` says why a project has no services. */
-export function Overview({ project, empty }: { project: ProjectState; empty: string }) {
+/** `coming`: its files are being applied. `edit` is the address of the editor, for those who may use it. */
+export function Overview({ project, coming, edit }: { project: ProjectState; coming: boolean; edit?: string }) {
+  const empty = coming ? <Empty icon={Layers} title="No services yet">They appear here as they are made.</Empty> : (
+    <Empty icon={Layers} title="No services" action={edit && <ButtonLink href={edit}>Open the Compose file</ButtonLink>}>
+      Applying its Compose file brings them up.
+    </Empty>
+  );
   const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
   return (
     <>
       <Card title="Services" flush>
         <Await live={project.services}>
           {(services) => (
-            <Table label="Services" rows={services} rowKey={pageOf} empty={<Empty icon={Layers} title="No services">{empty}</Empty>} columns={[
+            <Table label="Services" rows={services} rowKey={pageOf} empty={empty} columns={[
               { title: "Service", cell: (s) => <Name href={pageOf(s)} sub={s.images.map(withoutDigest).join(", ")}>{s.name}</Name> },
               { title: "State", cell: (s) => <StateMark state={s.state} /> },
               { title: "Ready", cell: (s) => <span class="number">{s.ready} of {s.wanted}</span> },
@@ -33,10 +38,7 @@ export function Overview({ project, empty }: { project: ProjectState; empty: str
           )}
         </Await>
       </Card>
-      <div class="split">
-        <Volumes project={project} />
-        <About project={project} />
-      </div>
+      {project.record.value && <div class="split"><Volumes project={project} /><About project={project} /></div>}
     </>
   );
 }
@@ -57,7 +59,7 @@ function Volumes({ project: { claims, namespace } }: { project: ProjectState }) 
           <Table label="Volumes" rows={all.toSorted((a, b) => byText(a.metadata.name, b.metadata.name))} rowKey={(c) => c.metadata.uid}
             empty={<Empty title="No volumes">What its services write is lost when they restart.</Empty>} columns={[
               { title: "Volume", cell: (c) => <Name href={url`#/volume/${namespace}/${c.metadata.name}`}>{c.metadata.name}</Name> },
-              { title: "In the file", cell: (c) => <span class="mono">{c.metadata.annotations?.["compose.rookery.io/source"]}</span> },
+              { title: "Compose calls it", cell: (c) => <span class="mono">{c.metadata.annotations?.["compose.rookery.io/source"]}</span> },
               { title: "Age", minor: true, cell: (c) => <Ago bare time={c.metadata.creationTimestamp} /> },
             ]} />
         )}

@@ -7,9 +7,7 @@ import { useRights } from "../../api/rights";
 import { useList, useObject } from "../../api/watch";
 import type { Application } from "../../model/applications";
 import type { State } from "../../model/pods";
-import { recordName, secretName, storedIn } from "./files";
-
-const projectLabel = "compose.rookery.io/project";
+import { projectLabel, recordName, secretName, storedIn } from "./files";
 
 export type ProjectState = ReturnType<typeof useProject>;
 

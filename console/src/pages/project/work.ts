@@ -76,7 +76,7 @@ export const preview = (namespace: string, draft: Draft) => ask(namespace, "prev
 
 /** Begins a verb and returns. The project's page shows how it goes, and a toast how it has ended. */
 export function begin(namespace: string, verb: Verb, draft?: Draft): void {
-  const work = { verb, draft };
+  const work = { verb, draft: draft ?? works.value.get(namespace)?.draft }; // one that has failed outlasts other verbs
   const end = (ended: Work) => {
     if (works.value.get(namespace) !== work) return;
     note(namespace, ended);
@@ -86,7 +86,7 @@ export function begin(namespace: string, verb: Verb, draft?: Draft): void {
   };
   note(namespace, work);
   ask(namespace, verb, draft).then(
-    (outcome) => { end({ verb, outcome, draft: isRefused(outcome) ? draft : undefined }); },
-    (thrown: unknown) => { end({ verb, draft, failure: failureOf(thrown).message }); },
+    (outcome) => { end({ verb, outcome, draft: verb !== "up" || isRefused(outcome) ? work.draft : undefined }); },
+    (thrown: unknown) => { end({ ...work, failure: failureOf(thrown).message }); },
   );
 }
