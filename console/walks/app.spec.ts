@@ -44,7 +44,8 @@ metadata: {name: db}
 spec:
   selector: {matchLabels: {app: db}}
   persistentVolumeClaimRetentionPolicy: ${policy}
-  volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}}]
+  volumeClaimTemplates:
+  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}}
   template:
     metadata: {labels: {app: db}}
     spec:
@@ -264,7 +265,7 @@ test("says why a pod has crashed", async ({ member, namespace, apply }) => {
   await accessible(member);
 });
 
-test("scales by the autoscaler's range, and asks before fewer pods delete volumes", async ({ member, namespace, apply }) => {
+test("scales by an autoscaler, and asks before that deletes volumes", async ({ member, namespace, apply }) => {
   await apply(`${database("{whenScaled: Delete, whenDeleted: Delete}")}---
 {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: db},
   spec: {maxReplicas: 2, scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}}}`);

@@ -22,25 +22,26 @@ const ways: Record<Address["via"], string> = {
 export function Addresses({ app }: { app: Application }) {
   return (
     <Card title="Addresses">
-      {app.addresses.length === 0 ? <p class="soft">No Service leads to its pods, so it has no address.</p> : (
-        <ul class="app-list plain">
-          {app.addresses.map((address) => {
-            const Icon = address.via === "cluster" ? Network : Globe;
-            return (
-              <li key={address.text}>
-                <span class="app-icon"><Icon size={16} aria-hidden /></span>
-                <div class="app-item"><AddressLink address={address} /><span class="soft small">{ways[address.via]}</span></div>
-                <CopyButton text={address.link ?? address.text} label={`Copy ${address.text}`} />
-              </li>
-            );
-          })}
-        </ul>
-      )}
+      <ul class="app-list plain">
+        {app.addresses.map((address) => {
+          const Icon = address.via === "cluster" ? Network : Globe;
+          return (
+            <li key={address.text}>
+              <span class="app-icon"><Icon size={16} aria-hidden /></span>
+              <div class="app-item">
+                <AddressLink address={address} />
+                <span class="soft small">{ways[address.via]}</span>
+              </div>
+              <CopyButton text={address.link ?? address.text} label={`Copy ${address.text}`} />
+            </li>
+          );
+        })}
+      </ul>
     </Card>
   );
 }
 
-export function strategyOf(object: Workload): string | undefined {
+function strategyOf(object: Workload): string | undefined {
   const { "rookery.io/update": way, "rookery.io/undo": undo } = object.metadata.annotations ?? {};
   const named = (type?: string) =>
     (type === "RollingUpdate" ? "Rolling" : type ?? "") + (undo === "auto" ? ", rolled back on failure" : "");
@@ -51,10 +52,10 @@ export function strategyOf(object: Workload): string | undefined {
   }
 }
 
+const linkOf = ({ kind = "", metadata }: kinds.Stored) => linkTo({ ...metadata, kind });
+
 function Links({ objects }: { objects: kinds.Stored[] }) {
-  const link = ({ kind = "", metadata }: kinds.Stored) => (
-    <a key={metadata.uid} href={linkTo({ ...metadata, kind })}>{kind} {metadata.name}</a>
-  );
+  const link = (one: kinds.Stored) => <a key={one.metadata.uid} href={linkOf(one)}>{one.kind} {one.metadata.name}</a>;
   return <div class="app-item">{objects.map(link)}</div>;
 }
 
@@ -67,13 +68,13 @@ export function Details({ app }: { app: Subject }) {
   return (
     <Card title="Details">
       <Facts facts={[
-        [app.images.length > 1 ? "Images" : "Image", app.images.map((image) => <div key={image} class="app-wrap">{image}</div>)],
+        ["Image", app.images.map((image) => <div key={image} class="app-wrap">{image}</div>)],
         ["Managed by", manager?.href ? <a href={manager.href}>{managed}</a> : managed],
-        ["Autoscaler", autoscaler && <a href={linkTo({ ...autoscaler.metadata, kind: kinds.autoscalers.kind })}>{range}</a>],
+        ["Autoscaler", autoscaler && <a href={linkOf(autoscaler)}>{range}</a>],
         ["Updates", strategyOf(app.object)],
         ["Machine", pod?.spec?.nodeName && <Machine name={pod.spec.nodeName} />],
         ["IP address", pod?.status?.podIPs?.map(({ ip }) => ip).join(", ")],
-        ["Network", network.length > 0 && <Links objects={network} />],
+        ["Network", network.length > 0 ? <Links objects={network} /> : !app.kind.endsWith("Job") && "No Service"],
         ["Created", <Ago key="created" time={app.object.metadata.creationTimestamp} />],
       ]} />
     </Card>

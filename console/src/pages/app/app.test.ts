@@ -95,8 +95,14 @@ test("only what nothing else uses is offered for deletion", () => {
   const ingress = (name: string, ...to: string[]) =>
     made("Ingress", name, { rules: [{ http: { paths: to.map((one) => ({ backend: { service: { name: one } } })) } }] });
   const all = site(
-    [workload("Deployment", "web", { volumes: mounting("own", "both") }), workload("Deployment", "api", { volumes: mounting("both") })],
-    [service("web", { app: "web" }), service("web2", { app: "web" }), service("api", { app: "api" }), service("any", { tier: "web" })],
+    [
+      workload("Deployment", "web", { volumes: mounting("own", "both") }),
+      workload("Deployment", "api", { volumes: mounting("both") })
+    ],
+    [
+      service("web", { app: "web" }), service("web2", { app: "web" }),
+      service("api", { app: "api" }), service("any", { tier: "web" })
+    ],
   );
   const companions = companionsOf(named(all, "Deployment", "web"), {
     applications: all, autoscalers: [],
@@ -154,9 +160,10 @@ test("the form finds the mistakes that the user has made, and no older ones", ()
   if (!before) throw new Error("no container");
   expect(isValid(base, was, was)).toBe(true);
   expect(isValid(base, was, { ...was, replicas: "" })).toBe(false);
-  for (const [text, said] of [["32Mi", undefined], ["1Gi", "above"], ["32", "below"], ["32m", "below"], ["32MB", "Write"]]) {
-    const mistake = amountMistake(before, { ...before, amounts: { ...before.amounts, memoryRequest: text ?? "" } }, "memoryRequest");
-    expect(mistake, text).toEqual(said && expect.stringContaining(said));
+  const cases = { "32Mi": undefined, "1Gi": "above", "32": "below", "32m": "below", "32MB": "Write" };
+  for (const [memoryRequest, said] of Object.entries(cases)) {
+    const mistake = amountMistake(before, { ...before, amounts: { ...before.amounts, memoryRequest } }, "memoryRequest");
+    expect(mistake, memoryRequest).toEqual(said && expect.stringContaining(said));
   }
   for (const variable of [
     { name: "A" }, { name: "", value: "x" }, { name: "B=1" }, { name: "B " },

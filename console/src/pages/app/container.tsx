@@ -27,7 +27,9 @@ export function ContainerFields(props: ContainerProps) {
               onValue={(text) => { change({ amounts: { ...values.amounts, [key]: text } }); }} />
           ))}
         </div>
-        <p class="soft small">A request is reserved on the machine, and a limit is never exceeded. 250m is a quarter of a core.</p>
+        <p class="soft small">
+          A request is reserved on the machine, and a limit is never exceeded. 250m is a quarter of a core.
+        </p>
       </div>
       <Variables {...props} />
     </Card>
@@ -46,14 +48,16 @@ export function ContainerFacts({ values }: { values: ContainerValues }) {
       {env.length + envFrom.length > 0 && <h3>Variables</h3>}
       {envFrom.map(({ prefix, configMapRef, secretRef }, i) => (
         <p key={i} class="soft">
-          All keys of {secretRef ? "Secret" : "ConfigMap"} {(secretRef ?? configMapRef)?.name}{prefix && `, after ${prefix}`}
+          All keys of {secretRef ? "Secret" : "ConfigMap"} {(secretRef ?? configMapRef)?.name}
+          {prefix && `, after ${prefix}`}
         </p>
       ))}
       {env.length > 0 && (
         <dl class="facts app-values">
           {env.map(({ name: key, value, valueFrom }, i) => (
             <Fragment key={i}>
-              <dt class="mono">{key}</dt><dd class={valueFrom ? "soft" : "mono"}>{valueFrom ? originOf(valueFrom) : value}</dd>
+              <dt class="mono">{key}</dt>
+              <dd class={valueFrom ? "soft" : "mono"}>{valueFrom ? originOf(valueFrom) : value}</dd>
             </Fragment>
           ))}
         </dl>

@@ -18,7 +18,14 @@ import { isPart, type Subject } from "./family";
 import { StateCell } from "./pods";
 
 /** As in package peer/admin. */
-interface Crash extends Record<"id" | "peer" | "kind" | "workload" | "pod" | "container" | "image" | "reason" | "time", string> {
+interface Crash {
+  id: string;
+  peer: string;
+  pod: string;
+  container: string;
+  image: string;
+  reason: string;
+  time: string;
   exitCode: number;
   count: number;
   message?: string;
@@ -48,9 +55,9 @@ export function Crashes({ app }: { app: Subject }) {
     <Card title="Recent crashes" flush>
       <Table label="Recent crashes" rows={own.slice(0, 4)} rowKey={({ id }) => id} empty={null} columns={[
         { title: "Container", cell: ({ container, pod }) => <Name sub={pod}>{container}</Name> },
-        { title: "Reason", cell: (crash) => <StateCell state={{ text: reasonOf(crash), tone: "bad", detail: crash.message }} /> },
+        { title: "Reason", cell: (c) => <StateCell state={{ text: reasonOf(c), tone: "bad", detail: c.message }} /> },
         { title: "When", numeric: true, cell: ({ time }) => <Ago time={time} /> },
-        logs && { title: "", cell: (c) => <Button small icon={ScrollText} onClick={() => { show(c); }}>Last lines</Button> },
+        logs && { title: "", cell: (c) => <Button small icon={ScrollText} onClick={() => show(c)}>Last lines</Button> },
       ]} />
     </Card>
   );
@@ -61,7 +68,8 @@ const withoutColours = (text: string) => text.replace(/\u001b\[[\d;]*m/g, "");
 
 function LastLines({ app, crash, close }: { app: Application; crash: Crash; close: () => void }) {
   const live = useCrashes(app, { name: crash.id, logs: "true" }, 3600);
-  const lines = ({ log, logError }: Partial<Crash> = { logError: "Its machine no longer has this crash, or does not answer." }) => {
+  const forgotten = { logError: "Its machine no longer has this crash, or does not answer." };
+  const lines = ({ log, logError }: Partial<Crash> = forgotten) => {
     if (logError) return <Note tone="warn" title="The log cannot be read">{logError}</Note>;
     if (!log) return <p class="soft">It wrote nothing.</p>;
     return <div class="app-lines" tabIndex={0} role="group" aria-label="Last lines"><pre>{withoutColours(log)}</pre></div>;

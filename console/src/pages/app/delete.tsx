@@ -16,7 +16,7 @@ import { Await, Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { find, type Subject } from "./family";
 import { useAllowed, useWays } from "./related";
-import { companionsOf, type Companion } from "./removal";
+import { companionsOf, deletingDeletes, type Companion } from "./removal";
 import { tabOf } from "./tabs";
 
 const known: kinds.Kind[] = [
@@ -63,11 +63,11 @@ export function DeleteDialog({ app: opened, close }: { app: Subject; close: () =
   const [choices, setChoices] = useState<Record<string, boolean>>({});
   const [typed, setTyped] = useState("");
   const offered = ({ object, fate }: Companion) => fate === "chosen" && may("delete", kindOf(object), object.metadata);
-  const goes = (c: Companion) => c.fate === "goes" || (offered(c) && (choices[c.object.metadata.uid] ?? !isClaim(c.object)));
+  const goes = (c: Companion) =>
+    c.fate === "goes" || (offered(c) && (choices[c.object.metadata.uid] ?? !isClaim(c.object)));
   const going = (live.value ?? []).filter(goes);
   const { object } = app;
-  const retained = object.kind !== "StatefulSet" || object.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted !== "Delete";
-  const losesData = going.some((c) => isClaim(c.object)) || (!retained && app.claims.length > 0);
+  const losesData = going.some((c) => isClaim(c.object)) || deletingDeletes(object); // also claims that are not listed
   const run = async () => {
     await discardAll(object, going.filter(offered).map((c) => c.object));
     toast(`Deleted ${app.name}`);
@@ -84,7 +84,9 @@ export function DeleteDialog({ app: opened, close }: { app: Subject; close: () =
       <p>This deletes the {app.kind}{app.kind !== "Pod" && `, its ${parts}`} and the logs. It cannot be undone.</p>
       <ManagedNote object={app.object} />
       <Await live={live}>
-        {(all) => all.length > 0 && <fieldset class="app-group stack tight"><legend>Also delete</legend>{all.map(choice)}</fieldset>}
+        {(all) => all.length > 0 && (
+          <fieldset class="app-group stack tight"><legend>Also delete</legend>{all.map(choice)}</fieldset>
+        )}
       </Await>
       {losesData && (
         <>

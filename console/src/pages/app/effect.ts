@@ -6,9 +6,9 @@ export function effectOf(object: Workload): string {
     case "Deployment": {
       const way = object.metadata.annotations?.["rookery.io/update"]?.trim() ?? "";
       if (object.spec?.paused) return "Its updates are paused: the pods are replaced when it is resumed.";
-      if (object.spec?.strategy?.type === "Recreate") return "The pods stop before new ones start, so it is down for a moment.";
+      if (object.spec?.strategy?.type === "Recreate") return "The old pods stop first, so it is down for a moment.";
       if (way.startsWith("canary")) return `The pods are replaced in the steps of its strategy, ${way}.`;
-      if (way.startsWith("blue-green")) return "New pods start beside the old ones, and get all connections once they are ready.";
+      if (way.startsWith("blue-green")) return "New pods start, and get all connections once they are ready.";
       return "The pods are replaced by a rolling update.";
     }
     case "StatefulSet": case "DaemonSet":

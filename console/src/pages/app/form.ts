@@ -72,8 +72,9 @@ export function edited(base: Workload, values: Values): Workload {
   if (values.replicas !== was.replicas) set({ replicas: Number(values.replicas) });
   if (values.schedule !== was.schedule) set({ schedule: values.schedule.trim() });
   if (values.timeZone !== was.timeZone) set({ timeZone: values.timeZone.trim() || undefined });
-  if (values.strategy !== was.strategy) metadata.annotations = withKey(metadata.annotations, update, values.strategy.trim());
-  if (values.undo !== was.undo) metadata.annotations = withKey(metadata.annotations, undo, values.undo ? "auto" : "");
+  const annotate = (key: string, value: string) => { metadata.annotations = withKey(metadata.annotations, key, value); };
+  if (values.strategy !== was.strategy) annotate(update, values.strategy.trim());
+  if (values.undo !== was.undo) annotate(undo, values.undo ? "auto" : "");
   containersOf(object).forEach((container, i) => {
     const before = was.containers[i], after = values.containers[i];
     if (before && after) editContainer(container, before, after);
@@ -108,7 +109,8 @@ export function amountMistake(was: ContainerValues, { amounts: texts }: Containe
   const [request, limit] = [`${of}Request`, `${of}Limit`] as const;
   if (!text || (texts[request] === was.amounts[request] && texts[limit] === was.amounts[limit])) return undefined;
   if (n === undefined || n < 0) return of === "cpu" ? "Write it as 250m or 1.5." : "Write it as 128Mi or 2Gi.";
-  if (of === "memory" && n > 0 && n < 1e6 && texts[key] !== was.amounts[key]) return "That is below 1 MB. Write it as 128Mi.";
+  const tiny = of === "memory" && n > 0 && n < 1e6; // "128" is bytes, and "128m" thousandths of one
+  if (tiny && texts[key] !== was.amounts[key]) return "That is below 1 MB. Write it as 128Mi.";
   return bound === "requests" && n > (quantity(texts[limit].trim()) ?? Infinity) ? "It is above the limit." : undefined;
 }
 

@@ -6,6 +6,7 @@ import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { ManagedNote } from "../../editor/managed";
 import { go } from "../../frame/place";
+import { condition } from "../../model/pods";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen, openDialog } from "../../ui/confirm";
 import { AddressLink, Badge } from "../../ui/marks";
@@ -34,19 +35,21 @@ export function Header({ app }: { app: Subject }) {
       badges={<Badge tone={state.tone} title={state.detail}>{state.text}</Badge>}>
       <div class="app-line">
         <span>{kind} in {app.namespace}</span>
-        {counted && <span>{ready} of {wanted} {kind === "Job" ? "done" : "ready"}</span>}
+        {counted && <span>{ready > wanted ? ready : `${ready} of ${wanted}`} {kind === "Job" ? "done" : "ready"}</span>}
         {address && <AddressLink address={address} />}
       </div>
     </PageHeader>
   );
 }
 
+const hasEnded = (job: kinds.Job) => ["Complete", "Failed"].some((type) => condition(job, type)?.status === "True");
+
 function Actions({ app }: { app: Subject }) {
   const rights = useRights(app.namespace), may = useMay(app);
   const versions = useVersions(app).value ?? [];
   const { object, namespace, name, owner } = app;
   const updates = hasVersions(app) && may("patch") && !(object.kind === "Deployment" && object.spec?.paused);
-  const suspendable = object.kind === "CronJob" || (object.kind === "Job" && !["Completed", "Failed"].includes(app.state.text));
+  const suspendable = object.kind === "CronJob" || (object.kind === "Job" && !hasEnded(object));
   const suspended = suspendable && !!object.spec?.suspend;
   const scale = () => { openDialog((close) => <ScaleDialog app={app} close={close} />); };
   const remove = () => {
@@ -57,7 +60,7 @@ function Actions({ app }: { app: Subject }) {
     <>
       {scales(app) && !owner && may("patch", "scale") && <Button icon={Scaling} onClick={scale}>Scale</Button>}
       {updates && app.wanted > 0 && <Button icon={RotateCw} onClick={() => { restart(app); }}>Restart</Button>}
-      {updates && versions.length > 1 && <Button icon={Undo2} onClick={() => undo({ kind: app.kind, namespace, name })}>Undo</Button>}
+      {updates && versions.length > 1 && <Button icon={Undo2} onClick={() => undo(app)}>Undo</Button>}
       {object.kind === "CronJob" && rights.may("create", kinds.jobs) && (
         <Button icon={Play} onClick={() => runNow(namespace, name, (job) => { showRun(app, job); })}>Run now</Button>
       )}
@@ -100,6 +103,7 @@ function suspend(app: Subject, to: boolean) {
   const effect = app.kind === "Job"
     ? "Its pods are stopped. They begin anew when it is resumed."
     : "No run starts until it is resumed. One that is under way goes on.";
-  confirmThen({ title: `Suspend ${app.name}?`, action: "Suspend", run, body: <><p>{effect}</p><ManagedNote object={app.object} /></> });
+  const body = <><p>{effect}</p><ManagedNote object={app.object} /></>;
+  confirmThen({ title: `Suspend ${app.name}?`, action: "Suspend", body, run });
   return undefined;
 }

@@ -70,7 +70,8 @@ interface MissingProps extends Pick<Application, "namespace" | "kind" | "name"> 
 /** It asks for the object itself, since the applications lack the kinds that the user may not list. */
 function Missing({ namespace, kind, name, all, was }: MissingProps) {
   const live = useObject<kinds.Stored>(kinds.workloads[kind], namespace, name);
-  const owner = all.find((app) => (was ? app.object.metadata.uid === was.owner?.object.metadata.uid : isPart(app, { kind, name })));
+  const owner = all.find((app) =>
+    (was ? app.object.metadata.uid === was.owner?.object.metadata.uid : isPart(app, { kind, name })));
   return (
     <>
       <PageHeader title={name} above={[["Applications", "#/apps"]]}>{kind} in {namespace}</PageHeader>

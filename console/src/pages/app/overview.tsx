@@ -29,7 +29,11 @@ export function Overview({ app }: { app: Subject }) {
   const about = useConcern(app), { may } = useRights(namespace);
   const { problems = [], remarks = [] } = useProblems(namespace).value ?? {};
   const own = [...problems, ...remarks].filter((p) => p.object?.namespace === namespace && about(p.object));
-  const unexplained = own.length === 0 && state.tone === "bad" && state.detail && (app.kind === "Pod" || app.kind === "Job");
+  const single = app.kind === "Pod" || app.kind === "Job"; // others have the reason in a row of pods or runs
+  const unexplained = single && own.length === 0 && state.tone === "bad" && state.detail;
+  const beside = object.kind === "CronJob"
+    ? <Schedule cronJob={object} />
+    : app.addresses.length > 0 && <Addresses app={app} />;
   return (
     <>
       {unexplained && <Note tone="bad" title={state.text}>{state.detail}</Note>}
@@ -39,7 +43,7 @@ export function Overview({ app }: { app: Subject }) {
       {!owner && (
         <div class="split app-top">
           <Use app={app} />
-          {object.kind === "CronJob" ? <Schedule cronJob={object} /> : <Addresses app={app} />}
+          {beside || <Details app={app} />}
         </div>
       )}
       {object.kind === "CronJob" && <Card title="Runs" flush><RunTable app={app} most={5} /></Card>}
@@ -50,11 +54,15 @@ export function Overview({ app }: { app: Subject }) {
           <Crashes app={app} />
           {may("list", kinds.events) && (
             <Card title="Events" flush actions={<a href={tabOf(app, "events")}>All events</a>}>
-              <Events namespace={namespace} about={about} most={6} />
+              <Events namespace={namespace} about={about} most={5} />
             </Card>
           )}
         </div>
-        <div class="stack"><Details app={app} /><NewestVersions app={app} /><Configuration app={app} /></div>
+        <div class="stack">
+          {(owner ?? beside) && <Details app={app} />}
+          <NewestVersions app={app} />
+          <Configuration app={app} />
+        </div>
       </div>
     </>
   );
@@ -71,7 +79,8 @@ function Undoing({ app }: { app: Application }) {
   }
   const trouble = undone.refused ?? undone.left?.join("\n");
   if (!trouble || now.value - Date.parse(undone.at) > 3_600_000) return null;
-  return <Note tone="bad" title={`The undo was ${undone.refused ? "refused" : "not complete"}`}><Prose text={trouble} /></Note>;
+  const title = undone.refused ? "The undo was refused" : "The undo is not complete";
+  return <Note tone="bad" title={title}><Prose text={trouble} /></Note>;
 }
 
 /** The sum of the limits of its pods; 0 if a container has none. */
@@ -85,7 +94,8 @@ function limitOf({ pods }: Application, of: "cpu" | "memory"): number {
 function Use({ app }: { app: Application }) {
   const [since, setSince] = useState<"1h" | "24h">("24h");
   const young = now.peek() - Date.parse(app.object.metadata.creationTimestamp) < 6 * 3_600_000;
-  const live = useUsage(app.namespace, { of: "workloads", name: app.name, since, step: young || since === "1h" ? "1m" : "5m" });
+  const step = young || since === "1h" ? "1m" : "5m";
+  const live = useUsage(app.namespace, { of: "workloads", name: app.name, since, step });
   const period = <Segments label="Period" value={since} onValue={setSince} options={[["1h", "Hour"], ["24h", "Day"]]} />;
   return (
     <Card title={app.kind === "Pod" ? "Use" : "Use of all pods"} class="app-use" actions={period}>

@@ -1,6 +1,5 @@
 // The pods of an application, and the containers of a pod.
 
-import type { ContainerStatus } from "kubernetes-types/core/v1";
 import { Box, ScrollText, SquareTerminal, Trash2 } from "lucide-preact";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
@@ -19,6 +18,7 @@ import { Name, Table, type Column } from "../../ui/table";
 import { toast } from "../../ui/toast";
 import { discard } from "./delete";
 import { useVersions } from "./related";
+import { containerState, stateOf, statusesOf } from "./states";
 
 export const hasShell = ({ may }: Rights, pod: kinds.Pod) =>
   pod.status?.phase === "Running" && may("create", kinds.pods, { subresource: "exec", name: pod.metadata.name });
@@ -44,15 +44,6 @@ export function StateCell({ state }: { state: State }) {
   return <><StateMark state={state} />{state.detail && <p class="app-reason soft small">{state.detail}</p>}</>;
 }
 
-/** Also says what a pod waits for that is held back or not ready. */
-function stateOf(pod: kinds.Pod): State {
-  const state = podState(pod), gates = pod.spec?.schedulingGates?.map(({ name }) => name) ?? [];
-  if (state.detail ?? pod.metadata.deletionTimestamp) return state;
-  if (gates.length > 0) return { ...state, detail: `It waits for ${gates.join(", ")}.` };
-  const unmet = state.tone === "warn" ? pod.status?.conditions?.find((c) => c.status !== "True" && c.message) : undefined;
-  return { ...state, detail: unmet?.message };
-}
-
 interface Measured {
   metadata: { name: string };
   containers: { name: string; usage: Partial<Record<"cpu" | "memory", string>> }[];
@@ -61,7 +52,7 @@ interface Measured {
 const podMetrics = kinds.kind("metrics.k8s.io/v1beta1", "PodMetrics", "pods");
 
 /** The columns of what pods, or single containers, use now. */
-function useUse<T>(namespace: string, names: (row: T) => [pod: string, container?: string]): Column<T>[] {
+function useMetricColumns<T>(namespace: string, names: (row: T) => [pod: string, container?: string]): Column<T>[] {
   const allowed = useRights(namespace).may("list", podMetrics);
   const all = usePoll<{ items: Measured[] | null }>(allowed ? kinds.pathOf(podMetrics, namespace) : null, 15).value?.items;
   const byPod = new Map(all?.map(({ metadata, containers }) => [metadata.name, containers]));
@@ -87,7 +78,7 @@ export function Pods({ app }: { app: Application }) {
   const rights = useRights(app.namespace);
   const running = (useVersions(app).value ?? []).filter(({ pods }) => pods.length > 0);
   const revision = (pod: kinds.Pod) => running.find(({ pods }) => pods.includes(pod))?.number;
-  const use = useUse<kinds.Pod>(app.namespace, (pod) => [pod.metadata.name]);
+  const use = useMetricColumns<kinds.Pod>(app.namespace, (pod) => [pod.metadata.name]);
   const stopped = app.wanted === 0 && (app.kind === "DaemonSet" ? "No machine is to run one." : "It is scaled to 0.");
   return (
     <Card title="Pods" flush>
@@ -100,7 +91,7 @@ export function Pods({ app }: { app: Application }) {
           },
           { title: "State", sort: (pod) => podState(pod).text, cell: (pod) => <StateCell state={stateOf(pod)} /> },
           running.length > 1 && { title: "Revision", sort: (pod) => revision(pod) ?? 0, cell: revision },
-          { title: "Machine", sort: (pod) => pod.spec?.nodeName ?? "", cell: (pod) => <Machine name={pod.spec?.nodeName} /> },
+          { title: "Machine", sort: (p) => p.spec?.nodeName ?? "", cell: (p) => <Machine name={p.spec?.nodeName} /> },
           ...use,
           { title: "Restarts", numeric: true, sort: restarts, cell: restarts },
           {
@@ -119,10 +110,14 @@ function PodButtons({ pod, rights }: { pod: kinds.Pod; rights: Rights }) {
   return (
     <>
       {rights.may("get", kinds.pods, { subresource: "log", name }) && (
-        <ButtonLink {...look} icon={ScrollText} label={`Logs of ${name}`} href={url`#/logs/${namespace}/${name}`} />
+        <ButtonLink {...look} icon={ScrollText} label={`Logs of ${name}`} href={url`#/logs/${namespace}/${name}`}>
+          Logs
+        </ButtonLink>
       )}
       {hasShell(rights, pod) && (
-        <ButtonLink {...look} icon={SquareTerminal} label={`Shell in ${name}`} href={url`#/shell/${namespace}/${name}`} />
+        <ButtonLink {...look} icon={SquareTerminal} label={`Shell in ${name}`} href={url`#/shell/${namespace}/${name}`}>
+          Shell
+        </ButtonLink>
       )}
       {!deletionTimestamp && rights.may("delete", kinds.pods, { name }) && (
         <Button {...look} icon={Trash2} label={`Delete ${name}`} onClick={() => { deletePod(pod); }} />
@@ -131,23 +126,13 @@ function PodButtons({ pod, rights }: { pod: kinds.Pod; rights: Rights }) {
   );
 }
 
-function containerState(status: ContainerStatus | undefined): State {
-  const { running, terminated, waiting } = status?.state ?? {};
-  if (running) return status?.ready ? { text: "Running", tone: "good" } : { text: "Not ready", tone: "warn" };
-  if (terminated?.exitCode === 0) return { text: "Completed", tone: "idle" };
-  if (terminated) return { text: terminated.reason ?? "Error", tone: "bad", detail: `Exit code ${terminated.exitCode}` };
-  const reason = waiting?.reason, usual = !reason || ["ContainerCreating", "PodInitializing"].includes(reason);
-  return usual ? { text: "Waiting", tone: "busy" } : { text: reason, tone: "bad", detail: waiting?.message };
-}
-
 export function Containers({ pod }: { pod: kinds.Pod }) {
   const { containers = [], initContainers = [] } = pod.spec ?? {};
-  const statuses = [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
   const rows = [...containers, ...initContainers].map((container) => ({
-    ...container, status: statuses.find(({ name }) => name === container.name),
+    ...container, status: statusesOf(pod).find(({ name }) => name === container.name),
     role: initContainers.includes(container) && (container.restartPolicy === "Always" ? "Sidecar" : "Init container"),
   }));
-  const use = useUse<(typeof rows)[number]>(pod.metadata.namespace ?? "", ({ name }) => [pod.metadata.name, name]);
+  const use = useMetricColumns<{ name: string }>(pod.metadata.namespace ?? "", ({ name }) => [pod.metadata.name, name]);
   return (
     <Card title="Containers" flush>
       <Table label="Containers" rows={rows} rowKey={({ name }) => name} empty={null} columns={[

@@ -11,6 +11,11 @@ export const scalingDeletes = (object: Workload, replicas: number) =>
   object.kind === "StatefulSet" && !!object.spec?.volumeClaimTemplates?.length &&
   object.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete" && replicas < (object.spec.replicas ?? 1);
 
+/** Whether deleting a workload deletes the claims of its templates. */
+export const deletingDeletes = (object: Workload) =>
+  object.kind === "StatefulSet" && !!object.spec?.volumeClaimTemplates?.length &&
+  object.spec.persistentVolumeClaimRetentionPolicy?.whenDeleted === "Delete";
+
 export interface Companion {
   object: Stored;
   /** It goes whatever the user says, is theirs to choose, or stays since something else uses it. */
@@ -46,8 +51,8 @@ export function companionsOf(app: Application, { applications, ways, claims, aut
     const way = leading.find((l) => l.user && backendsOf(l.way).includes(service))?.way;
     return way && `the ${way.kind ?? ""} ${way.metadata.name}`;
   };
-  const policy = app.object.kind === "StatefulSet" && app.object.spec?.persistentVolumeClaimRetentionPolicy?.whenDeleted;
-  const ofClaim = (claim: Claim): Companion => (policy === "Delete" && ordinalOf(app, claim.metadata.name) !== undefined
+  const taken = deletingDeletes(app.object);
+  const ofClaim = (claim: Claim): Companion => (taken && ordinalOf(app, claim.metadata.name) !== undefined
     ? { object: claim, fate: "goes", why: "The StatefulSet's claim retention policy deletes it." }
     : decide(claim, others.find((other) => usesClaim(other, claim.metadata.name))?.name));
   const scaling = ({ spec }: Autoscaler) => spec?.scaleTargetRef.kind === app.kind && spec.scaleTargetRef.name === app.name;

@@ -34,7 +34,8 @@ function jobOf({ metadata: { name, uid }, spec }: kinds.CronJob) {
   return {
     apiVersion: "batch/v1", kind: "Job", spec: spec?.jobTemplate.spec,
     metadata: {
-      generateName: `${name}-manual-`, labels, annotations: { "cronjob.kubernetes.io/instantiate": "manual", ...annotations },
+      generateName: `${name}-manual-`, labels,
+      annotations: { "cronjob.kubernetes.io/instantiate": "manual", ...annotations },
       ownerReferences: [{ apiVersion: "batch/v1", kind: "CronJob", name, uid, controller: true }],
     },
   };

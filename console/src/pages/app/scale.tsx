@@ -2,6 +2,7 @@
 
 import { Minus, Plus } from "lucide-preact";
 import { useState } from "preact/hooks";
+import { useApplications } from "../../api/applications";
 import { merge } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
@@ -14,6 +15,7 @@ import { Dialog } from "../../ui/dialog";
 import { CheckField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
+import { find } from "./family";
 import { pathTo, useAutoscaler } from "./related";
 import { isCount, scalingDeletes } from "./removal";
 
@@ -22,7 +24,9 @@ interface Props {
   close: () => void;
 }
 
-export function ScaleDialog({ app, close }: Props) {
+/** It follows the workload, so that what it warns of is true also if somebody else scales it meanwhile. */
+export function ScaleDialog({ app: opened, close }: Props) {
+  const app = find(useApplications(opened.namespace).value ?? [], opened.kind, opened.name) ?? opened;
   const autoscaler = useAutoscaler(app);
   const adjustable = useRights(app.namespace).may("patch", kinds.autoscalers);
   const ranged = autoscaler && adjustable && app.wanted > 0; // an autoscaler rests while there are no pods
@@ -75,7 +79,8 @@ function Range({ app, close, autoscaler: { metadata, spec } }: Props & { autosca
   const [was] = useState({ min: String(spec?.minReplicas ?? 1), max: String(spec?.maxReplicas ?? 1) });
   const [min, setMin] = useState(was.min), [max, setMax] = useState(was.max), [stop, setStop] = useState(false);
   const valid = isCount(min) && isCount(max) && Number(min) <= Number(max) && Number(max) > 0;
-  const { question, deletes, agreed } = useLoss(app, stop ? 0 : valid ? Number(max) : app.wanted);
+  const fewest = Number(Number(min) < Number(was.min) ? min : max);
+  const { question, deletes, agreed } = useLoss(app, stop ? 0 : valid ? fewest : app.wanted);
   const adjust = async () => {
     const changed = (now: string, before: string) => (now === before ? undefined : Number(now));
     await merge(kinds.pathOf(kinds.autoscalers, app.namespace, metadata.name), {
@@ -93,7 +98,8 @@ function Range({ app, close, autoscaler: { metadata, spec } }: Props & { autosca
         <TextField label="At most" inputMode="numeric" disabled={stop} value={max} onValue={setMax}
           error={!valid && "Give whole numbers, the smaller one first."} />
       </div>
-      <CheckField label="Stop it instead" hint="The autoscaler rests until you scale it up again." value={stop} onValue={setStop} />
+      <CheckField label="Stop it instead" hint="The autoscaler rests until you scale it up again."
+        value={stop} onValue={setStop} />
       <ManagedNote object={app.object} />
       {question}
     </Dialog>

@@ -6,7 +6,7 @@ export function inWords(schedule: string): string | undefined {
   if (!text.startsWith("@") && text.split(/\s+/).length !== 5) return undefined; // Kubernetes has no seconds or years
   if (text.startsWith("@every ")) return text.replace("@e", "E");
   try {
-    return cronstrue.toString(text, { use24HourTimeFormat: true, verbose: true });
+    return cronstrue.toString(text, { use24HourTimeFormat: true });
   } catch {
     return undefined;
   }

@@ -25,7 +25,9 @@ export function Settings({ app }: { app: Subject }) {
   return (
     <>
       {file ? <ComposeNote href={file} /> : (editable || fixed) && <ManagedNote object={app.object} />}
-      {fixed && !app.owner && editable && <Note tone="idle">Kubernetes fixes the settings of a {app.kind} when it is created.</Note>}
+      {fixed && !app.owner && editable && (
+        <Note tone="idle">Most settings of a {app.kind} cannot change once it exists. Delete it and deploy it anew.</Note>
+      )}
       {editable && !fixed
         ? <SettingsForm app={app} />
         : valuesOf(app.object).containers.map((c) => <ContainerFacts key={c.name} values={c} />)}
@@ -66,7 +68,8 @@ function SettingsForm({ app }: { app: Subject }) {
     <Form onSubmit={review} buttons={bar}>
       {app.kind === "CronJob" ? <ScheduleFields {...part} /> : scales(app) && <PodFields {...part} />}
       {values.containers.map((container, i) => (
-        <ContainerFields key={container.name} namespace={app.namespace} was={was.containers[i] ?? container} values={container}
+        <ContainerFields key={container.name} namespace={app.namespace}
+          was={was.containers[i] ?? container} values={container}
           change={(some) => { change({ containers: values.containers.with(i, { ...container, ...some }) }); }} />
       ))}
       <p class="soft">Ports, probes, volumes and all the rest are in the <a href={tabOf(app, "yaml")}>YAML</a>.</p>
@@ -90,7 +93,9 @@ function ScheduleFields({ values: { schedule, timeZone }, change }: Part) {
         <TextField label="Time zone" list="app-zones" placeholder="That of the leader" value={timeZone}
           onValue={(value) => { change({ timeZone: value }); }} />
       </div>
-      <datalist id="app-zones">{Intl.supportedValuesOf("timeZone").map((zone) => <option key={zone} value={zone} />)}</datalist>
+      <datalist id="app-zones">
+        {Intl.supportedValuesOf("timeZone").map((zone) => <option key={zone} value={zone} />)}
+      </datalist>
     </Card>
   );
 }
@@ -105,7 +110,7 @@ function PodFields({ app, was, values: { replicas, strategy, undo }, change }: P
     const before = to !== "" && was.strategy.startsWith(to);
     change({ strategy: before ? was.strategy : to === "canary" ? "canary 10% 5m, 50% 5m" : to });
   };
-  const detail = { mono: true, value: rest, onValue: (text: string) => { change({ strategy: text ? `${way} ${text}` : way }); } };
+  const detail = { mono: true, value: rest, onValue: (text: string) => change({ strategy: `${way} ${text}` }) };
   return (
     <Card title="Pods and updates">
       <div class="grid app-fields app-few">
@@ -113,7 +118,7 @@ function PodFields({ app, was, values: { replicas, strategy, undo }, change }: P
           onValue={(value) => { change({ replicas: value }); }} error={replicasMistake(object, was.replicas, replicas)}
           hint={autoscaler && `The autoscaler ${autoscaler.metadata.name} sets this. Scale changes its range.`} />
         {stepped && <SelectField<string> label="Update strategy" options={strategies} value={way} onValue={choose} />}
-        {stepped && way === "canary" && <TextField label="Steps" {...detail} hint="A step without a time waits for Promote." />}
+        {stepped && way === "canary" && <TextField label="Steps" {...detail} hint="One without a time waits for you." />}
         {stepped && way === "blue-green" && <TextField label="Keep the old version for" placeholder="10m" {...detail} />}
       </div>
       {app.kind !== "ReplicaSet" && !(stepped && way) && (

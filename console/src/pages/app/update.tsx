@@ -1,6 +1,6 @@
 // An update under way: its steps, and the verbs of `rookery rollout`.
 
-import { Check, Pause, Play, RotateCw, SkipForward, Square } from "lucide-preact";
+import { Check, Flag, Pause, Play, RotateCw, SkipForward, Square } from "lucide-preact";
 import { post, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
@@ -65,7 +65,7 @@ export function Update({ app }: { app: Application }) {
   }
   return (
     <>
-      {failure && failure.code !== 0 && <Note tone="warn" title="The update's steps cannot be read">{failure.message}</Note>}
+      {!!failure?.code && <Note tone="warn" title="The update's steps cannot be read">{failure.message}</Note>}
       <Rolling app={app} />
     </>
   );
@@ -93,12 +93,14 @@ function Rolling({ app }: { app: Application }) {
 function Steered({ app, rollout, attempt }: { app: Application; rollout: Rollout; attempt: Attempt }) {
   const [text, tone] = states[attempt.state], back = attempt.state === "taken-back";
   const split = rollout.strategy !== "rolling";
+  const change = useVersions(app).value?.find(({ number }) => number === attempt.revision)?.summary;
+  const said = back ? attempt.reason : rollout.strategy === "canary" ? change : undefined; // its steps say the rest
   const weight = back ? 0 : attempt.weight;
   return (
     <Card title={titles[rollout.strategy]} class={`app-update ${tone}`} actions={<Verbs app={app} rollout={rollout} />}>
       <div class="row">
         <Badge tone={tone}>{text}</Badge>
-        <span><Prose text={sentence(back ? attempt.reason ?? "" : attempt.description)} /></span>
+        <span><Prose text={sentence(said ?? attempt.description)} /></span>
       </div>
       {rollout.strategy === "canary" && !back && <Steps steps={rollout.steps} attempt={attempt} />}
       <div class="grid">
@@ -115,6 +117,10 @@ function Steps({ steps, attempt }: { steps: Rollout["steps"]; attempt: Attempt }
     if (i === at && attempt.ends) return <>ends <Ago time={attempt.ends} /></>;
     return seconds > 0 ? `for ${duration(seconds)}` : "until promoted";
   };
+  const mark = (i: number) => {
+    if (i < at) return <Check size={14} role="img" aria-label="Done" />;
+    return i < steps.length ? i + 1 : <Flag size={14} aria-hidden />;
+  };
   const all = [
     ...steps.map(({ percent, seconds }, i) => ({ title: `${percent} %`, more: lasts(seconds, i) })),
     { title: "All pods", more: "are replaced" },
@@ -123,7 +129,7 @@ function Steps({ steps, attempt }: { steps: Rollout["steps"]; attempt: Attempt }
     <ol class="app-steps plain" aria-label="Steps">
       {all.map(({ title, more }, i) => (
         <li key={i} class={i < at ? "good" : i === at ? "busy" : "idle"} aria-current={i === at ? "step" : undefined}>
-          <span class="app-step">{i < at ? <Check size={14} role="img" aria-label="Done" /> : i + 1}</span>
+          <span class="app-step">{mark(i)}</span>
           <div class="name"><strong>{title}</strong><span class="soft small">{more}</span></div>
         </li>
       ))}
@@ -140,7 +146,7 @@ function Side({ app, title, revision, share }: { app: Application; title: string
     <div class="app-side stack tight">
       <div class="row apart">
         <a href={tabOf(app, "versions", revision)}>{title}: revision {revision}</a>
-        {share !== undefined && <span><strong class="number">{share} %</strong> <span class="soft">of new connections</span></span>}
+        {share !== undefined && <span><strong>{share} %</strong> <span class="soft">of new connections</span></span>}
       </div>
       {share !== undefined && <Meter label={`${title} version's share`} tone="accent" value={share} max={100} />}
       <div class="row apart soft small">

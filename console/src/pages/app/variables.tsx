@@ -87,8 +87,9 @@ function Variable({ namespace, variable, mistake, set }: Row<EnvVar> & { variabl
       ) : valueFrom ? <p class="mono soft">{originOf(valueFrom)}</p> : (
         <Field label="Value" bare>
           {(control) => ( // an input would drop the line breaks of a value
-            <textarea {...control} class="mono" rows={Math.min(8, value.split("\n").length)} value={value} spellcheck={false}
-              autocapitalize="off" onInput={({ currentTarget }) => { set({ name, value: currentTarget.value || undefined }); }} />
+            <textarea {...control} class="mono" rows={Math.min(8, value.split("\n").length)} value={value}
+              spellcheck={false} autocapitalize="off"
+              onInput={({ currentTarget }) => { set({ name, value: currentTarget.value || undefined }); }} />
           )}
         </Field>
       )}
@@ -123,19 +124,20 @@ interface Held {
 /** An object that is not there is no mistake: it may be optional, or come later. */
 function HolderField({ namespace, holder, name, error, onValue }: Held & { error?: string | false }) {
   const names = useNames(holders[holder], namespace);
-  const absent = name !== "" && names?.includes(name) === false;
-  return <Suggesting label={`${holder} name`} {...{ names, error, onValue }} value={name} warning={absent && `No such ${holder} yet`} />;
+  const warning = name !== "" && names?.includes(name) === false && `No such ${holder} yet`;
+  return <Suggesting label={`${holder} name`} {...{ names, error, warning, onValue }} value={name} />;
 }
 
 /** The API has no keys without their values, so it reads the object only once the user is in this field. */
 function KeyField({ namespace, holder, name, value, onValue }: Held & { value: string }) {
   const [entered, setEntered] = useState(false), kind = holders[holder];
   const exists = useNames(kind, namespace)?.includes(name), allowed = useRights(namespace).may("get", kind, { name });
-  const object = usePoll<{ data?: object }>(entered && exists && allowed ? kinds.pathOf(kind, namespace, name) : null, 30).value;
-  const names = object && Object.keys(object.data ?? {});
+  const path = entered && exists && allowed ? kinds.pathOf(kind, namespace, name) : null;
+  const object = usePoll<{ data?: object }>(path, 30).value, names = object && Object.keys(object.data ?? {});
+  const warning = value !== "" && names?.includes(value) === false && "No such key yet";
   return (
     <div onFocusIn={() => { setEntered(true); }}>
-      <Suggesting label="Key" {...{ names, value, onValue }} warning={value !== "" && names?.includes(value) === false && "No such key yet"} />
+      <Suggesting label="Key" {...{ names, value, warning, onValue }} />
     </div>
   );
 }

@@ -27,11 +27,14 @@ export function Versions({ app, chosen }: { app: Application; chosen: number }) 
         if (!shown) return <Card flush><Empty icon={History} title="No versions yet" /></Card>;
         const item = (version: Version) => (
           <li key={version.hash}>
-            <a class="app-version" href={tabOf(app, "versions", version.number)} aria-current={version === shown || undefined}>
+            <a class="app-version" href={tabOf(app, "versions", version.number)}
+              aria-current={version === shown || undefined}>
               <span class="app-icon number"><span class="hidden-text">Revision </span>{version.number}</span>
               <span class="app-item">
                 <span class="clip" title={version.summary}>{version.summary}</span>
-                <span class="soft small"><Ago time={version.created} />{dataOf(app, version, saved) && ", with its data"}</span>
+                <span class="soft small">
+                  <Ago time={version.created} />{dataOf(app, version, saved) && ", with its data"}
+                </span>
               </span>
               {version.pods.length > 0 && <Badge tone="accent">{count(version.pods.length, "pod")}</Badge>}
             </a>
@@ -56,12 +59,12 @@ export function Versions({ app, chosen }: { app: Application; chosen: number }) 
 function OneVersion({ app, all, version }: { app: Application; all: Version[]; version: Version }) {
   const [picked, setPicked] = useState<string>();
   const others = all.filter((one) => one !== version), newest = version === all[0];
-  const other = others.find(({ hash }) => hash === picked) ?? others.find(({ number }) => number < version.number) ?? others.at(-1);
+  const other = others.find(({ hash }) => hash === picked) ??
+    others.find(({ number }) => number < version.number) ?? others.at(-1);
   const [older, newer] = other && other.number > version.number ? [version, other] : [other, version];
   const data = dataOf(app, version, useCheckpoints(app));
   const back = useMay(app)("patch") && !newest, withData = useRights(app.namespace).may("update", checkpoints) && data;
-  const go = (more?: { withData: true }) =>
-    undo({ kind: app.kind, namespace: app.namespace, name: app.name }, { revision: version.number, ...more });
+  const go = (more?: { withData: true }) => undo(app, { revision: version.number, ...more });
   const actions = (
     <>
       {newest && <Badge>Newest</Badge>}
@@ -74,7 +77,7 @@ function OneVersion({ app, all, version }: { app: Application; all: Version[]; v
   return (
     <Card title={`Revision ${version.number}`} actions={actions}>
       <Facts facts={[
-        ["Image", version.template.spec?.containers.map(({ name, image }) => <div key={name} class="app-wrap">{image}</div>)],
+        ["Image", version.template.spec?.containers.map((c) => <div key={c.name} class="app-wrap">{c.image}</div>)],
         ["Created", <Ago key="created" time={version.created} />],
         ["Cause", version.cause],
         ["Its data", data && <>Saved <Ago time={data.status?.takenAt} />, before the next update</>],
@@ -90,7 +93,7 @@ function OneVersion({ app, all, version }: { app: Application; all: Version[]; v
           </div>
           <Diff before={toYaml(older.template)} after={toYaml(newer.template)} />
         </>
-      ) : <p class="soft">This is the only version. Each change of the image, the variables or the limits makes a new one.</p>}
+      ) : <p class="soft">This is the only version. Each change of the pods' settings makes a new one.</p>}
     </Card>
   );
 }

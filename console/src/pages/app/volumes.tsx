@@ -57,12 +57,14 @@ function VolumeTable({ app }: { app: Application }) {
 
 function Use({ name, claim, volume }: Row) {
   if (!claim) return <StateMark state={{ text: "No such claim", tone: "bad" }} />;
-  if (claim.status?.phase !== "Bound") return <StateMark state={{ text: claim.status?.phase ?? "Pending", tone: "warn" }} />;
+  const { phase = "Pending", capacity } = claim.status ?? {};
+  if (phase !== "Bound") return <StateMark state={{ text: phase, tone: "warn" }} />;
   const unlimited = claim.metadata.annotations?.["rookery.io/size-limit"] === "none"; // its request is only nominal
-  if (volume?.used === undefined) return <>{unlimited ? "No size limit" : claim.status.capacity?.storage}</>;
+  if (volume?.used === undefined) return <>{unlimited ? "No size limit" : capacity?.storage}</>;
   if (unlimited) return <>{bytes(volume.used)} <span class="soft">without a limit</span></>;
   const text = `${bytes(volume.used)} of ${bytes(volume.bytes)}`;
-  return <><span class="number">{text}</span><Meter label={`Use of ${name}`} value={volume.used} max={volume.bytes} text={text} /></>;
+  const meter = <Meter label={`Use of ${name}`} value={volume.used} max={volume.bytes} text={text} />;
+  return <><span class="number">{text}</span>{meter}</>;
 }
 
 function Copies({ volume: { copies = [], waits } }: { volume: Volume }) {

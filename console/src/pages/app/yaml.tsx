@@ -5,5 +5,10 @@ import { kindOf } from "./related";
 
 export function Yaml({ app }: { app: Application }) {
   const file = composeFileOf(app);
-  return <>{file && <ComposeNote href={file} />}<ObjectYaml kind={kindOf(app)} namespace={app.namespace} name={app.name} /></>;
+  return (
+    <>
+      {file && <ComposeNote href={file} />}
+      <ObjectYaml kind={kindOf(app)} namespace={app.namespace} name={app.name} />
+    </>
+  );
 }

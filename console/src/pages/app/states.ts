@@ -1,0 +1,37 @@
+// The states of pods and containers, with their reasons.
+
+import type { ContainerStatus } from "kubernetes-types/core/v1";
+import type { Pod } from "../../api/kinds";
+import { podState, type State } from "../../model/pods";
+
+export const statusesOf = ({ status }: Pod) =>
+  [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+
+/** How a container that waits for its restart has ended. */
+function lastEnd({ name, lastState }: ContainerStatus): string | undefined {
+  const end = lastState?.terminated;
+  if (!end) return undefined;
+  return end.reason === "OOMKilled" ? `${name} ran out of memory.` : `${name} ended with exit code ${end.exitCode}.`;
+}
+
+/** Also says what a pod waits for that is held back or not ready. */
+export function stateOf(pod: Pod): State {
+  const state = podState(pod), gates = pod.spec?.schedulingGates?.map(({ name }) => name) ?? [];
+  const looping = statusesOf(pod).find((status) => status.state?.waiting?.reason === "CrashLoopBackOff");
+  if (looping && state.text === "CrashLoopBackOff") return { ...state, detail: lastEnd(looping) ?? state.detail };
+  if (state.detail ?? pod.metadata.deletionTimestamp) return state;
+  if (gates.length > 0) return { ...state, detail: `It waits for ${gates.join(", ")}.` };
+  const unmet = state.tone === "warn" ? pod.status?.conditions?.find((c) => c.status !== "True" && c.message) : undefined;
+  return { ...state, detail: unmet?.message };
+}
+
+export function containerState(status: ContainerStatus | undefined): State {
+  const { running, terminated, waiting } = status?.state ?? {};
+  if (running) return status?.ready ? { text: "Running", tone: "good" } : { text: "Not ready", tone: "warn" };
+  if (terminated?.exitCode === 0) return { text: "Completed", tone: "idle" };
+  if (terminated) return { text: terminated.reason ?? "Error", tone: "bad", detail: `Exit code ${terminated.exitCode}` };
+  const reason = waiting?.reason, usual = !reason || ["ContainerCreating", "PodInitializing"].includes(reason);
+  if (usual || !status) return { text: "Waiting", tone: "busy" };
+  const end = reason === "CrashLoopBackOff" ? lastEnd(status) : undefined;
+  return { text: reason, tone: "bad", detail: end ?? waiting?.message };
+}
