@@ -201,7 +201,7 @@ test("backs up, and restores a claim and a deleted namespace", async ({ admin, n
   await expect.poll(() => rookery(`volumes kept -n ${namespace}`), patient).toContain(`${namespace}/data `);
   await button(admin, `Restore from ${name}`).click();
   await dialog(admin).getByLabel("Namespace").selectOption(namespace);
-  await expect(dialog(admin)).toContainText(`Newer data of ${namespace}/data is kept`, patient);
+  await expect(dialog(admin)).toContainText(/newer than this backup.*data as of/, patient);
   await submit(admin, "Restore");
   await expect(tasks(admin)).toContainText(`Namespace ${namespace} is restored`, patient);
   await expectNote(namespace, "monday");

@@ -37,7 +37,7 @@ type backupList struct {
 type backupFile struct {
 	Name      string    `json:"name"`
 	Bytes     int64     `json:"bytes"`
-	Stored    time.Time `json:"stored"`
+	Made      time.Time `json:"made"`
 	Scheduled bool      `json:"scheduled"`
 	Encrypted bool      `json:"encrypted"`
 	Foreign   bool      `json:"foreign"` // of another cluster
@@ -62,12 +62,23 @@ func (s *Server) listBackups(r *http.Request) (any, error) {
 	}
 	for _, f := range files {
 		list.Items = append(list.Items, backupFile{
-			Name: f.Name, Bytes: f.Bytes, Stored: f.At, Scheduled: backup.IsScheduled(cluster, f.Name),
+			Name: f.Name, Bytes: f.Bytes, Made: madeAt(f), Scheduled: backup.IsScheduled(cluster, f.Name),
 			Encrypted: strings.HasSuffix(f.Name, backup.Encrypted), Foreign: !backup.IsOf(cluster, f.Name),
 		})
 	}
-	slices.SortStableFunc(list.Items, func(a, b backupFile) int { return b.Stored.Compare(a.Stored) })
+	slices.SortStableFunc(list.Items, func(a, b backupFile) int { return b.Made.Compare(a.Made) })
 	return list, nil
+}
+
+// madeAt is the time of a backup's data, which its name has. The file is stored later, and may have been copied since.
+func madeAt(f blobstore.File) time.Time {
+	const layout = "20060102-150405"
+	_, rest, _ := strings.Cut(strings.TrimPrefix(f.Name, "rookery-"), "-")
+	made, err := time.Parse(layout, rest[:min(len(rest), len(layout))])
+	if err != nil {
+		return f.At // it was renamed
+	}
+	return made
 }
 
 func (s *Server) configured() error {
@@ -161,10 +172,10 @@ func (s *Server) save(ctx context.Context, t *task, request save.Request) error 
 		return err
 	}
 	if saved.Backup.Island {
-		fmt.Fprintln(t, "There is no quorum: what other peers have written last may be missing.")
+		t.note("There is no quorum: what other peers have written last may be missing.")
 	}
 	if len(saved.Backup.SecretsKeys) > 0 && len(saved.Backup.Keys) == 0 {
-		fmt.Fprintln(t, "Its Secrets cannot be read without their keys, which are not in it: "+
+		t.note("Its Secrets cannot be read without their keys, which are not in it: " +
 			"keep what `rookery backup keys` prints elsewhere.")
 	}
 	proof := "and was read back"

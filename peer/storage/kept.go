@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -114,6 +115,9 @@ func (s *Server) planKept(r *http.Request, body keptRequest) (_ *kept.Restore, p
 		return nil, plan, refused(err)
 	}
 	restore.Mention(others)
+	for _, peer := range slices.Sorted(maps.Keys(all.Unasked)) {
+		fmt.Fprintf(&notes, "What %s keeps is not known, and may be newer: %s.\n", peer, all.Unasked[peer])
+	}
 	plan.Created, plan.Replaced = restore.Claims()
 	plan.Notes = lines(notes.String())
 	return restore, plan, nil

@@ -149,7 +149,7 @@ func (w *restoration) run(ctx context.Context, t *task) error {
 	notes, err := w.cluster.Apply(ctx, plan, func(targets map[string]restore.Target) error {
 		return w.filler(t).Targets(ctx, targets)
 	})
-	fmt.Fprintln(t, strings.Join(notes, "\n"))
+	t.note(notes...)
 	if err != nil {
 		return errors.Join(err, errors.New("the restore is not complete: the same one goes on with what is missing"))
 	}

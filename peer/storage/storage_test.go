@@ -110,6 +110,7 @@ func TestDataIsReplacedOnlyWhereThatWasAgreedTo(t *testing.T) {
 	s := newSite(t)
 	s.expect(`POST kept/own/restore {"dryRun":true}`, 200, `"created":[],"replaced":["shop/db"]`)
 	s.expect(`POST kept/own/restore {"dryRun":true,"as":"new"}`, 200, `"created":["shop/new"],"replaced":[]`)
+	s.expect(`POST kept/own/restore {"dryRun":true}`, 200, "What h3 keeps is not known")
 	s.expect(`POST kept/own/restore`, 409, "was not agreed to")
 	s.expect(`POST kept/own/restore {"replace":["shop/new"]}`, 409, "was not agreed to")
 	s.expect(`POST kept/own/restore {"as":"db"}`, 409, "choose another name")
@@ -137,6 +138,7 @@ func TestBackupsAreThoseInThePeersDirectory(t *testing.T) {
 	}
 	s.cfg.Backups.To = dir
 	s.expect(`GET backups`, 200, name)
+	s.expect(`GET backups`, 200, `"made":"`+b.Made.Format(time.RFC3339))
 	s.expect(`GET backups/`+name, 200, `{"namespaces":["shop"],"claims":["shop/db"]}`)
 	s.expect(`GET backups/`+name+`/file`, 200, string(stored))
 	s.expect(`GET backups/rookery-0-1.tar.zst`, 409, "no backup of a cluster")

@@ -23,7 +23,9 @@ type taskState struct {
 	Ended   *time.Time `json:"ended,omitempty"`
 	Error   string     `json:"error,omitempty"`
 	// Lines are what the command would have printed.
-	Lines   []string `json:"lines"`
+	Lines []string `json:"lines"`
+	// Notes are what a person has to know even if all went well.
+	Notes   []string `json:"notes,omitempty"`
 	Reading *reading `json:"reading,omitempty"`
 }
 
@@ -66,6 +68,10 @@ func (t *task) Write(text []byte) (int, error) {
 		s.Lines = s.Lines[max(0, len(s.Lines)-maxLines):]
 	})
 	return len(text), nil
+}
+
+func (t *task) note(texts ...string) {
+	t.change(func(s *taskState) { s.Notes = slices.Concat(s.Notes, texts) }) // a new slice: snapshots share the old one
 }
 
 func (t *task) end(err error) {

@@ -161,6 +161,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 		v := admin.Volume{
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
+			Restoring: r.Awaiting && !r.Importing,
 		}
 		if risk := risks[r.Name]; risk.Waits {
 			v.Waits = risk.What

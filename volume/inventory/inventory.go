@@ -27,6 +27,8 @@ type Volume struct {
 	Unfenced bool `json:"unfenced,omitempty"`
 	// Importing: it has no files yet, and waits for an import.
 	Importing bool `json:"importing,omitempty"`
+	// Restoring: its files are still to come from a backup.
+	Restoring bool `json:"restoring,omitempty"`
 	// Transfers are the snapshots of it that are on their way to other peers now.
 	Transfers []Transfer `json:"transfers,omitempty"`
 }

@@ -6,7 +6,7 @@ import { useRights } from "../../api/rights";
 import type { Item } from "../../ui/menu";
 import { persistentVolumes, snapshots } from "./api";
 import { DeleteClaim, GrowClaim } from "./claim-dialogs";
-import type { Holding } from "./model";
+import { lacksFiles, type Holding } from "./model";
 import { MoveClaim, PromoteClaim } from "./place-dialogs";
 import { opener } from "./dialogs";
 import { TakeSnapshot } from "./snapshot-dialogs";
@@ -17,7 +17,8 @@ export const promoteClaim = opener(PromoteClaim);
 /** The actions that fit a claim and that the user's role allows; the others are false. */
 export function useActions({ namespace, name, claim, volume, size }: Holding) {
   const here = useRights(namespace), cluster = useRights("");
-  const lives = !claim.metadata.deletionTimestamp, replicated = lives && volume?.kind === "replicated";
+  const lives = !claim.metadata.deletionTimestamp;
+  const replicated = lives && volume?.kind === "replicated" && !lacksFiles(volume);
   const places = replicated && cluster.may("patch", persistentVolumes), waits = !!volume?.waits;
   const item = (offered: boolean, open: typeof growClaim, look: Omit<Item, "run">): Item | false =>
     offered && { ...look, run: () => { open(namespace, name); } };

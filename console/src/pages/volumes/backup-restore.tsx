@@ -4,24 +4,19 @@ import { useState } from "preact/hooks";
 import { post, url } from "../../api/client";
 import { settled } from "../../api/live";
 import { usePoll } from "../../api/poll";
-import { bytes, count, moment } from "../../model/format";
-import type { Tone } from "../../model/pods";
-import { Button } from "../../ui/button";
+import { bytes, moment } from "../../model/format";
 import { openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { CheckField, SelectField, TextField } from "../../ui/form";
-import { Badge, Command } from "../../ui/marks";
-import { Note, Prose } from "../../ui/notes";
-import { Name, Table } from "../../ui/table";
+import { Command } from "../../ui/marks";
+import { Note } from "../../ui/notes";
 import { usePlan } from "./api";
-import { Unasked } from "./kept";
-import { asOf, restoreKept } from "./kept-dialogs";
+import { changes, Preview } from "./backup-plan";
 import { nameFault, split } from "./model";
 import { Planned, type Closing } from "./dialogs";
-import type { Backup, BackupPlan, Backups, Step } from "./types";
-import "./volumes.css";
+import type { Backup, BackupPlan, Backups } from "./types";
 
-const titleOf = (backup: Backup) => `Restore from the backup of ${moment(backup.stored)}`;
+const titleOf = (backup: Backup) => `Restore from the backup of ${moment(backup.made)}`;
 
 export function restoreBackup(backup: Backup, { encrypted, writeOnly }: Backups) {
   const locked = backup.encrypted && (writeOnly || !encrypted);
@@ -47,8 +42,6 @@ interface Index {
   claims: string[];
 }
 
-const changes = (steps: Step[] = []) => steps.filter(({ action }) => action !== "keep" && action !== "skip").length;
-
 function Restore({ backup, close }: Closing & { backup: Backup }) {
   const path = url`/rookery/v1/backups/${backup.name}`, index = usePoll<Index>(path, 3600);
   const [wish, setWish] = useState<Wish>({ namespace: "", claim: "", as: "" });
@@ -63,7 +56,7 @@ function Restore({ backup, close }: Closing & { backup: Backup }) {
       {complete && !settled(plan) && (
         <Note tone="busy">The backup is read and verified, all {bytes(backup.bytes)} of it. Nothing is changed yet.</Note>
       )}
-      {settled(plan) && <Planned plan={plan}>{(value) => <Preview plan={value} close={close} />}</Planned>}
+      {settled(plan) && <Planned plan={plan}>{(value) => <Preview plan={value} />}</Planned>}
     </Dialog>
   );
 }
@@ -102,50 +95,5 @@ function Concessions({ refusal, wish, onWish }: Wishing & { refusal: string }) {
           onValue={(withoutSecrets) => { onWish({ ...wish, withoutSecrets }); }} />
       )}
     </>
-  );
-}
-
-const actions: Record<Step["action"], [string, Tone]> = {
-  create: ["Create", "good"], resume: ["Resume", "good"], update: ["Complete", "good"], keep: ["Exists", "idle"], skip: ["Skip", "warn"],
-};
-
-function Preview({ plan, close }: Closing & { plan: BackupPlan }) {
-  const { steps, refusal, newerKept, warnings = [], unserved } = plan;
-  const existing = [...plan.occupied ?? [], ...plan.intact ?? []];
-  return (
-    <>
-      {newerKept.items?.map((kept) => (
-        <Note key={kept.name} tone="warn" title={`Newer data of ${kept.claim} is kept, as of ${moment(asOf(kept))}`}
-          action={<Button small onClick={() => { close(); restoreKept(kept); }}>Use the newer data</Button>}>
-          The backup lacks what was written last. You can restore that data first, and then the other objects from here.
-        </Note>
-      ))}
-      <Unasked unasked={newerKept.unasked} />
-      {refusal && <Note tone="bad"><Prose text={refusal} /></Note>}
-      {warnings.map((warning) => <Note key={warning} tone="warn"><Prose text={warning} /></Note>)}
-      {unserved && <Note tone="warn">The cluster does not have the kinds {unserved.join(", ")}: install their definitions first.</Note>}
-      {existing.length > 0 && (
-        <Note tone="idle" title={`The data of ${existing.join(", ")} stays as it is`}>
-          To get the files in the backup, restore only that claim, under a name that is free.
-        </Note>
-      )}
-      {steps && <Steps steps={steps} />}
-    </>
-  );
-}
-
-function Steps({ steps }: { steps: Step[] }) {
-  const n = changes(steps);
-  return (
-    <div class="stack tight">
-      <h3>{n ? `${count(n, "object")} will be restored` : "Nothing is missing"}</h3>
-      <div class="backup-steps">
-        <Table label="Plan" rows={steps} rowKey={(step) => String(steps.indexOf(step))} empty={null} columns={[
-          { title: "Object", cell: (step) => <Name sub={step.kind}>{step.name}</Name> },
-          { title: "Action", cell: ({ action }) => <Badge tone={actions[action][1]}>{actions[action][0]}</Badge> },
-          { title: "Note", cell: (step) => step.note },
-        ]} />
-      </div>
-    </div>
   );
 }

@@ -71,7 +71,7 @@ function Files({ backups }: { backups: Backups }) {
   return (
     <Card flush title="Backups" actions={now}>
       <Table label="Backups" rows={items} rowKey={(b) => b.name} empty={empty} columns={[
-        { title: "Stored", sort: (b) => b.stored, cell: (b) => <Name sub={<Ago time={b.stored} />}>{moment(b.stored)}</Name> },
+        { title: "Made", sort: (b) => b.made, cell: (b) => <Name sub={<Ago time={b.made} />}>{moment(b.made)}</Name> },
         { title: "Kind", cell: kind },
         { title: "Size", numeric: true, sort: (b) => b.bytes, cell: (b) => bytes(b.bytes) },
         {

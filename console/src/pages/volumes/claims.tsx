@@ -30,7 +30,7 @@ export function ClaimList({ namespace }: { namespace: string }) {
           {all.length > 0 && (
             <div class="row apart">
               <Filter label="Filter volumes" value={filter} onValue={setFilter} />
-              <span class="soft">{count(all.length, "volume")}, {bytes(all.reduce((n, h) => n + (h.used ?? 0), 0))} used</span>
+              <span class="soft">{summary(all)}</span>
             </div>
           )}
           <Card flush>
@@ -47,6 +47,11 @@ export function ClaimList({ namespace }: { namespace: string }) {
       )}
     </Await>
   );
+}
+
+function summary(all: Holding[]): string {
+  const used = all.reduce((n, h) => n + (h.used ?? 0), 0);
+  return count(all.length, "volume") + (used ? `, ${bytes(used)} used` : "");
 }
 
 const columns = (namespace: string): Column<Holding>[] => [

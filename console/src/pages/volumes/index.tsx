@@ -31,8 +31,8 @@ export function Volumes({ parts: [part] }: PageProps) {
       <PageHeader title="Volumes">{current.about}</PageHeader>
       <Tabs label="Kinds of data" tabs={tabs.map((tab) => offered[tab.part] &&
         { label: tab.label, href: tab.part ? `#/volumes/${tab.part}` : "#/volumes", current: tab === current })} />
-      <Tasks about={({ claims }) => !namespace || !claims || current.part === "backups" ||
-        claims.some((claim) => claim.startsWith(`${namespace}/`))} />
+      <Tasks about={({ claims }) => current.part === "backups" ||
+        (claims?.some((claim) => !namespace || claim.startsWith(`${namespace}/`)) ?? false)} />
       <current.List namespace={namespace} />
     </>
   );

@@ -53,17 +53,15 @@ function RestoreKept({ kept, close }: Closing & { kept: Kept }) {
 }
 
 function Effects({ plan: { created, replaced, notes } }: { plan: Plan }) {
-  const said = notes.length > 0 && <Prose text={notes.join("\n")} />;
   return (
     <>
-      {created.length > 0 && (
-        <Note tone="idle" title={`This creates ${created.join(", ")}`}>{replaced.length === 0 && (said || "Nothing is overwritten.")}</Note>
-      )}
+      {created.length > 0 && <Note tone="idle" title={`This creates ${created.join(", ")}`} />}
       {replaced.length > 0 && (
         <Note tone="warn" title={`This replaces the data of ${replaced.join(", ")}`}>
-          {said}{"\n"}The replaced data is deleted after 30 days.
+          The replaced data is kept for 30 days, and then deleted.
         </Note>
       )}
+      {notes.map((note) => <p key={note}><Prose text={note} /></p>)}
     </>
   );
 }

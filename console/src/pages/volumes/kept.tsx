@@ -15,7 +15,6 @@ import { split } from "./model";
 import type { Kept } from "./types";
 
 const reasons: Record<string, string> = {
-  deleted: "Its claim was deleted",
   diverged: "Has the writes that a failover left behind",
   replaced: "The volume as it was before a restore",
   retained: "Deleted with the policy Retain",
@@ -71,8 +70,8 @@ function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: K
           { title: "Why", cell: why },
           { title: "As of", sort: asOf, cell: (k) => <Ago time={asOf(k)} /> },
           { title: "Kept for", sort: (k) => (k.left < 0 ? Number.MAX_VALUE : k.left), cell: (k) => <span class="number">{left(k)}</span> },
-          { title: "Size", numeric: true, sort: (k) => k.bytes, cell: (k) => k.bytes > 0 && bytes(k.bytes) },
           !one && { title: "On", minor: true, cell: (k) => k.peers.join(", ") },
+          { title: "Size", numeric: true, sort: (k) => k.bytes, cell: (k) => k.bytes > 0 && bytes(k.bytes) },
           admin && { title: "", cell: (k) => <Actions kept={k} group={all.filter(({ id }) => id === k.id)} /> },
         ]} />
       {!admin && <Note tone="idle">An administrator can restore this data.</Note>}

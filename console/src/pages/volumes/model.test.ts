@@ -42,6 +42,7 @@ test("the state of a claim is the gravest thing about it", () => {
     ["Copy behind", holding(claim(), volume({ copies: [{ peer: "h2", unknown: "it is away" }] }), web)],
     ["Nearly full", holding(claim(), volume(), web, 1e9)],
     ["In use", holding(claim({ annotations: { "rookery.io/size-limit": "none" } }), volume({ used: 1e12 }), web)],
+    ["Waits for its files", holding(claim(), volume({ restoring: true, copies: [{ peer: "h2" }] }), [])],
     ["Waiting", holding(claim(), volume({ waits: "waits", used: 1e9 }), web)],
   ];
   expect(cases.map(([, h]) => claimState(h).text)).toEqual(cases.map(([text]) => text));

@@ -43,6 +43,8 @@ export function holding(claim: Claim, volume: Volume | undefined, all: Applicati
   return { namespace, name, claim, volume, size, used: volume?.used ?? measured, applications, pods };
 }
 
+export const lacksFiles = (volume?: Volume) => !!volume?.importing || !!volume?.restoring;
+
 /** The gravest thing that there is to say. */
 export function claimState({ claim, volume, size, used = 0, pods }: Holding): State {
   const inUse = pods.some((pod) => !pod.finished);
@@ -51,8 +53,8 @@ export function claimState({ claim, volume, size, used = 0, pods }: Holding): St
   if (claim.status?.phase !== "Bound") {
     return inUse ? { text: "Pending", tone: "warn" } : { text: "Waits for a pod", tone: "idle" };
   }
+  if (lacksFiles(volume)) return { text: "Waits for its files", tone: "warn" };
   if (volume?.waits) return { text: "Waiting", tone: "bad", detail: volume.waits };
-  if (volume?.importing) return { text: "Waits for its files", tone: "busy" };
   if (size > 0 && used >= 0.9 * size) return { text: "Nearly full", tone: "warn" };
   const copies = volume?.copies ?? [];
   if (copies.some((c) => c.unknown ?? (c.at && c.outdated))) return { text: "Copy behind", tone: "warn" };

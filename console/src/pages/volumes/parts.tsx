@@ -17,7 +17,7 @@ export function UsedBy({ holding: { applications } }: { holding: Holding }) {
 }
 
 export function Use({ holding: { name, size, used } }: { holding: Holding }) {
-  if (used === undefined) return <span class="soft number">{size ? bytes(size) : "No limit"}</span>;
+  if (used === undefined) return <span class="soft number">{size ? `– of ${bytes(size)}` : "No limit"}</span>;
   const rest = size ? ` of ${bytes(size)}` : ", no limit";
   return (
     <div class="volume-use">

@@ -13,7 +13,7 @@ import { toast } from "../../ui/toast";
 import type { Task } from "./types";
 import "./volumes.css";
 
-/** For so many milliseconds the newest success is shown. A failure stays until it is dismissed. */
+/** For so many milliseconds the newest success is shown. A failure, or one with notes, stays until it is dismissed. */
 const news = 10 * 60_000;
 
 /** `about` picks those that belong on a page. */
@@ -21,7 +21,7 @@ export function Tasks({ about }: { about: (task: Task) => boolean }) {
   const all = usePoll<Task[]>("/rookery/v1/storage/tasks", 1.5).value;
   useEndings(all);
   const here = all?.filter(about) ?? [];
-  const shown = here.filter((t, i) => !t.ended || !!t.error || (i === 0 && Date.now() - Date.parse(t.ended) < news));
+  const shown = here.filter((t, i) => !t.ended || !!t.error || !!t.notes || (i === 0 && Date.now() - Date.parse(t.ended) < news));
   return (
     <div class="stack tight" role="log" aria-label="Tasks" style={shown.length ? undefined : { display: "none" }}>
       {shown.map((task) => <Progress key={task.id} task={task} />)}
@@ -43,7 +43,7 @@ function useEndings(all: Task[] | undefined) {
   }, [all]);
 }
 
-function Progress({ task: { id, title, user, started, ended, error, lines, reading } }: { task: Task }) {
+function Progress({ task: { id, title, user, started, ended, error, lines, notes, reading } }: { task: Task }) {
   const end = () => remove(url`/rookery/v1/storage/tasks/${id}`);
   const stop = () => {
     confirmThen({ title: `Stop: ${title}?`, action: "Stop", run: end, body: "What is done already stays. It will say how far it got." });
@@ -57,8 +57,9 @@ function Progress({ task: { id, title, user, started, ended, error, lines, readi
       title={`${title}${error ? ": failed" : ended ? ": done" : "…"}`}>
       <div class="volume-task">
         {said && <span><Prose text={said} /></span>}
+        {notes?.map((note) => <span key={note}><Prose text={note} /></span>)}
         {reading && <Reading {...reading} />}
-        {lines.length > (error ? 0 : 1) && <details open={!!ended && !error}><summary>All steps</summary><pre>{lines.join("\n")}</pre></details>}
+        {lines.length > (error ? 0 : 1) && <details><summary>All steps</summary><pre>{lines.join("\n")}</pre></details>}
         <span class="soft small" aria-live="off">
           Started <Ago time={started} /> by {user}.{!ended && " It goes on if you close this page."}
         </span>

@@ -6,6 +6,8 @@ import type { Copy, Volume as Listed } from "../../api/site";
 export interface Volume extends Listed {
   /** The most that a failover may lose. */
   maxLag?: number;
+  /** Its files are still to come from a backup. */
+  restoring?: boolean;
   transfers?: { peer: string; sent: number; total?: number }[];
 }
 
@@ -49,13 +51,14 @@ export interface Task {
   ended?: string;
   error?: string;
   lines: string[];
+  notes?: string[];
   reading?: { label: string; bytes: number; total?: number };
 }
 
 export interface Backup {
   name: string;
   bytes: number;
-  stored: string;
+  made: string;
   scheduled: boolean;
   encrypted: boolean;
   foreign: boolean;

@@ -20,7 +20,7 @@ import { persistentVolumes } from "./api";
 import { Copies } from "./copies";
 import { useHolding, usePromptAnswers } from "./holdings";
 import { KeptOf } from "./kept";
-import { claimState, makerOf, type Holding } from "./model";
+import { claimState, lacksFiles, makerOf, type Holding } from "./model";
 import { Offer, Use, UsedBy } from "./parts";
 import { SnapshotsOf } from "./snapshots";
 import { Tasks } from "./tasks";
@@ -76,7 +76,7 @@ function Details({ holding }: { holding: Holding }) {
         </div>
       </div>
       <Card flush title="Events">
-        <Events namespace={namespace} about={({ uid }) => uid === claim.metadata.uid} />
+        <Events namespace={namespace} about={({ uid }) => uid === claim.metadata.uid} most={5} />
       </Card>
     </>
   );
@@ -88,6 +88,15 @@ function Trouble({ holding }: { holding: Holding }) {
   if (claim.metadata.deletionTimestamp) {
     const names = pods.map((pod) => pod.name).join(", ");
     return <Note tone="warn" title="It is being deleted">It goes with its last pod{names && `: ${names}`}.</Note>;
+  }
+  if (lacksFiles(volume)) {
+    return (
+      <Note tone="warn" title="No pod gets this volume until it has its files">
+        {volume?.restoring
+          ? "They come from a backup. If that restore was cut off, ask for it again: it goes on with what is missing."
+          : <Prose text="They come from `rookery volumes import` or `rookery compose up`." />}
+      </Note>
+    );
   }
   if (volume?.waits) {
     return (
