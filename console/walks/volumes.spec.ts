@@ -43,7 +43,8 @@ const expectFiles = (namespace: string, name: string, text: string) =>
   expect(async () => { expect(await rookery(`volumes export ${namespace}/${name} -`)).toContain(text); }).toPass(patient);
 
 async function volumeOf(namespace: string) {
-  const all = await api<{ claim: string; peer: string; copies?: { peer: string; at?: string }[] }[]>("GET", "/rookery/v1/volumes");
+  const all = await api<{ claim: string; peer: string; copies?: { peer: string; at?: string }[] }[]>(
+    "GET", "/rookery/v1/volumes");
   return all.find((volume) => volume.claim === `${namespace}/data`);
 }
 
@@ -128,7 +129,8 @@ asEachRole((role) => {
     await accessible(user);
     if (role === "member") {
       await expect(user.getByText("An administrator can restore this data")).toBeVisible();
-      await expect(user.getByRole("button", { name: /Restore/ }).or(user.getByRole("link", { name: "Backups" }))).toHaveCount(0);
+      await expect(user.getByRole("button", { name: /Restore/ }).or(user.getByRole("link", { name: "Backups" })))
+        .toHaveCount(0);
       return;
     }
     await button(user, "Restore data").click();
@@ -233,7 +235,8 @@ test("promotes the copy of a volume that waits", { tag: "@fault" }, async ({ adm
   await apply(claim("data", "rookery.io/failover: wait") + notes("h3"));
   await write(namespace, "monday");
   const written = Date.now();
-  await expect.poll(async () => Date.parse((await volumeOf(namespace))?.copies?.[0]?.at ?? ""), patient).toBeGreaterThan(written);
+  await expect.poll(async () => Date.parse((await volumeOf(namespace))?.copies?.[0]?.at ?? ""), patient)
+    .toBeGreaterThan(written);
   expect((await volumeOf(namespace))?.peer).toBe("h3");
   await lab("crash", "h3");
 

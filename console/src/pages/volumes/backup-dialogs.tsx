@@ -47,7 +47,9 @@ export function downloadBackup({ name, bytes: size, encrypted }: Backup, { to, r
       <>
         {file}
         {encrypted ? <p>It is encrypted. To restore it, you need the key file too.</p> : (
-          <Note tone="warn" title="It is not encrypted">Whoever can read it can become an administrator of this cluster.</Note>
+          <Note tone="warn" title="It is not encrypted">
+            Whoever can read it can become an administrator of this cluster.
+          </Note>
         )}
         {restic && <p>The files of volumes are not in it, but in the restic repository.</p>}
       </>

@@ -76,7 +76,8 @@ function Choice({ index, wish, onWish }: Wishing & { index: Index }) {
         options={[["", "All that is missing"], ...claims.map((name) => [name, `Only the claim ${name}`] as const)]}
         onValue={(claim) => { onWish({ namespace: wish.namespace, claim, as: claim && `${claim}-restored` }); }} />
       {wish.claim && (
-        <TextField label="As the claim" value={wish.as} error={nameFault(wish.as)} onValue={(as) => { onWish({ ...wish, as }); }} />
+        <TextField label="As the claim" value={wish.as} error={nameFault(wish.as)}
+          onValue={(as) => { onWish({ ...wish, as }); }} />
       )}
     </div>
   );
@@ -88,7 +89,8 @@ function Concessions({ refusal, wish, onWish }: Wishing & { refusal: string }) {
     <>
       {(wish.emptyVolumes !== undefined || refusal.includes("--empty-volumes")) && (
         <CheckField label="Create the claims whose files are not in the backup, empty" value={wish.emptyVolumes ?? false}
-          hint="Their applications start without their data." onValue={(emptyVolumes) => { onWish({ ...wish, emptyVolumes }); }} />
+          hint="Their applications start without their data."
+            onValue={(emptyVolumes) => { onWish({ ...wish, emptyVolumes }); }} />
       )}
       {(wish.withoutSecrets !== undefined || refusal.includes("--without-secrets")) && (
         <CheckField label="Leave out the Secrets that cannot be decrypted" value={wish.withoutSecrets ?? false}

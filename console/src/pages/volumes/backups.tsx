@@ -19,7 +19,9 @@ export function BackupList() {
   if (!admin) {
     return (
       <Card flush>
-        <Empty icon={Lock} title="Backups are for administrators">A backup has the objects and Secrets of all namespaces.</Empty>
+        <Empty icon={Lock} title="Backups are for administrators">
+          A backup has the objects and Secrets of all namespaces.
+        </Empty>
       </Card>
     );
   }
@@ -78,8 +80,10 @@ function Files({ backups }: { backups: Backups }) {
           title: "",
           cell: (b) => (
             <>
-              <Button small icon={RotateCcw} label={`Restore from ${b.name}`} onClick={() => { restoreBackup(b, backups); }}>Restore</Button>
-              <Button small look="quiet" icon={Download} label={`Download ${b.name}`} onClick={() => { downloadBackup(b, backups); }} />
+              <Button small icon={RotateCcw} label={`Restore from ${b.name}`}
+                onClick={() => { restoreBackup(b, backups); }}>Restore</Button>
+              <Button small look="quiet" icon={Download} label={`Download ${b.name}`}
+                onClick={() => { downloadBackup(b, backups); }} />
             </>
           ),
         },
@@ -90,7 +94,8 @@ function Files({ backups }: { backups: Backups }) {
 
 function Schedule({ backups: { to, every, keep, volumes, restic, encrypted, writeOnly } }: { backups: Backups }) {
   const minutes = Math.round(every / 60e9);
-  const [n, unit] = minutes % 1440 === 0 ? [minutes / 1440, "day"] : minutes % 60 === 0 ? [minutes / 60, "hour"] : [minutes, "minute"];
+  const [n, unit] = minutes % 1440 === 0 ? [minutes / 1440, "day"]
+    : minutes % 60 === 0 ? [minutes / 60, "hour"] : [minutes, "minute"];
   const lacking = (text: string) => <span class="warn toned">{text}</span>;
   return (
     <Card title="Schedule">
@@ -98,7 +103,8 @@ function Schedule({ backups: { to, every, keep, volumes, restic, encrypted, writ
         ["To", <code>{to}</code>],
         ["Every", n === 1 ? unit : count(n, unit)],
         ["Keeps", `the newest ${keep}, and all manual ones`],
-        ["Volumes", restic ? "in a restic repository" : volumes ? "their files are saved" : lacking("their files are not saved")],
+        ["Volumes", restic ? "in a restic repository"
+          : volumes ? "their files are saved" : lacking("their files are not saved")],
         ["Encrypted", writeOnly ? "to a public key" : encrypted ? "yes" : lacking("no")],
       ]} />
       <p class="soft small">These are the settings <code>backup-…</code> in the configuration of each peer.</p>

@@ -34,7 +34,8 @@ export function ClaimList({ namespace }: { namespace: string }) {
             </div>
           )}
           <Card flush>
-            <Table label="Volumes" columns={columns(namespace)} rows={all.filter(wanted)} rowKey={(h) => h.claim.metadata.uid}
+            <Table label="Volumes" columns={columns(namespace)} rows={all.filter(wanted)}
+              rowKey={(h) => h.claim.metadata.uid}
               empty={all.length > 0 ? <Empty title="No volume matches" /> : (
                 <Empty icon={Database} title={namespace ? `No volumes in ${namespace}` : "No volumes yet"}>
                   An application that is deployed with a volume keeps its files across restarts. They are copied to a

@@ -21,13 +21,15 @@ export function Copies({ volume }: { volume: Volume }) {
       </div>
       {volume.copies?.map((copy) => (
         <div key={copy.peer} class="row apart">
-          <Name href={hrefOf(copy.peer)} sub={copy.at ? <>has a copy, <Ago bare time={copy.at} /> old</> : copy.unknown ?? "gets a copy"}>
+          <Name href={hrefOf(copy.peer)}
+            sub={copy.at ? <>has a copy, <Ago bare time={copy.at} /> old</> : copy.unknown ?? "gets a copy"}>
             {copy.peer}
           </Name>
           <StateMark state={copyState(copy)} />
         </div>
       ))}
-      {volume.transfers?.map(({ peer, sent, total }) => <Reading key={peer} label={`Sending to ${peer}`} bytes={sent} total={total} />)}
+      {volume.transfers?.map(({ peer, sent, total }) => <Reading key={peer} label={`Sending to ${peer}`}
+        bytes={sent} total={total} />)}
       {!volume.waits && <p class="soft small">{cost(volume)}</p>}
     </Card>
   );

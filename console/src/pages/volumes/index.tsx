@@ -17,7 +17,8 @@ export { Volume } from "./volume";
 const tabs = [
   { part: "", label: "Volumes", List: ClaimList, about: "Where the files of applications are, and how old their copies." },
   { part: "snapshots", label: "Snapshots", List: SnapshotList, about: "Volumes as they were at one instant." },
-  { part: "deleted", label: "Deleted", List: KeptList, about: "Data that belongs to no volume any more, and is kept for a while." },
+  { part: "deleted", label: "Deleted", List: KeptList,
+    about: "Data that belongs to no volume any more, and is kept for a while." },
   { part: "backups", label: "Backups", List: BackupList, about: "The whole cluster, saved outside of it." },
 ] as const;
 

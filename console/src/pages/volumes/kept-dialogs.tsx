@@ -39,10 +39,12 @@ function RestoreKept({ kept, close }: Closing & { kept: Kept }) {
   const danger = replace.length > 0, disabled = !plan.value || (danger && typed.trim() !== name);
   return (
     <Dialog title={`Restore ${name}`} onClose={close}
-      action={{ label: danger ? "Replace the data" : "Restore", run: () => post(path, { ...request, replace }), danger, disabled }}>
+      action={{ label: danger ? "Replace the data" : "Restore", run: () => post(path, { ...request, replace }),
+        danger, disabled }}>
       <p>The files as of {moment(asOf(kept))}, which are kept on {kept.peers.join(" and ")}.</p>
       {ofClaim && (
-        <Segments label="Restore as" value={way} onValue={setWay} options={[["own", "Under its name"], ["new", "As a new claim"]]} />
+        <Segments label="Restore as" value={way}
+          onValue={setWay} options={[["own", "Under its name"], ["new", "As a new claim"]]} />
       )}
       {!own && <TextField label="Namespace" value={namespace} onValue={setNamespace} />}
       {way === "new" && <TextField label="New claim" value={as} onValue={setAs} error={fault} />}
@@ -72,7 +74,8 @@ export function discardKept(kept: Kept, group: Kept[]) {
     title: `Discard the kept data of ${nameOf(kept)}?`, action: "Discard", typed: nameOf(kept),
     body: (
       <Note tone="bad" title="This is deleted for good, and cannot be restored">
-        {group.map((k) => `${k.claim || k.name} as of ${moment(asOf(k))}${k.bytes ? ` (${bytes(k.bytes)})` : ""}`).join("\n")}
+        {group.map((k) => `${k.claim || k.name} as of ${moment(asOf(k))}${k.bytes ? ` (${bytes(k.bytes)})` : ""}`)
+          .join("\n")}
       </Note>
     ),
     run: async () => {

@@ -66,10 +66,12 @@ function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: K
     <>
       <Table label="Kept data" rows={[...rows].sort((a, b) => byText(b.since, a.since))} rowKey={(k) => k.name} empty={null}
         columns={[
-          !one && { title: "Claim", sort: nameOf, cell: (k) => <Name sub={!namespace && split(k.claim)[0]}>{nameOf(k)}</Name> },
+          !one && { title: "Claim", sort: nameOf,
+            cell: (k) => <Name sub={!namespace && split(k.claim)[0]}>{nameOf(k)}</Name> },
           { title: "Why", cell: why },
           { title: "As of", sort: asOf, cell: (k) => <Ago time={asOf(k)} /> },
-          { title: "Kept for", sort: (k) => (k.left < 0 ? Number.MAX_VALUE : k.left), cell: (k) => <span class="number">{left(k)}</span> },
+          { title: "Kept for", sort: (k) => (k.left < 0 ? Number.MAX_VALUE : k.left),
+            cell: (k) => <span class="number">{left(k)}</span> },
           !one && { title: "On", minor: true, cell: (k) => k.peers.join(", ") },
           { title: "Size", numeric: true, sort: (k) => k.bytes, cell: (k) => k.bytes > 0 && bytes(k.bytes) },
           admin && { title: "", cell: (k) => <Actions kept={k} group={all.filter(({ id }) => id === k.id)} /> },
@@ -82,7 +84,8 @@ function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: K
 function Actions({ kept, group }: { kept: Kept; group: Kept[] }) {
   return (
     <>
-      <Button small icon={RotateCcw} label={`Restore ${nameOf(kept)}`} onClick={() => { restoreKept(kept); }}>Restore</Button>
+      <Button small icon={RotateCcw} label={`Restore ${nameOf(kept)}`}
+        onClick={() => { restoreKept(kept); }}>Restore</Button>
       <Menu small label={`Actions for the kept ${nameOf(kept)}`}
         items={[{ label: "Discard", icon: Trash2, danger: true, run: () => { discardKept(kept, group); } }]} />
     </>

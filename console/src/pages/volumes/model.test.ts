@@ -17,12 +17,14 @@ const pod = (phase = "Running", mounted: object = { persistentVolumeClaim: { cla
   ({ metadata: { name: "web-1" }, spec: { volumes: [{ name: "tmp", ...mounted }] }, status: { phase } });
 
 const application = (more: object = {}, metadata: object = {}) =>
-  ({ kind: "Deployment", namespace: "shop", name: "web", claims: ["data"], pods: [pod()], object: { metadata }, ...more }) as Application;
+  ({ kind: "Deployment", namespace: "shop", name: "web", claims: ["data"], pods: [pod()],
+    object: { metadata }, ...more }) as Application;
 
 test("who uses a claim", () => {
   const users = (name: string, a: Application) => holding(claim({ name }), volume(), [a]).applications.length;
   const set = application({
-    name: "db", claims: [], pods: [], object: { kind: "StatefulSet", spec: { volumeClaimTemplates: [{ metadata: { name: "data" } }] } },
+    name: "db", claims: [], pods: [],
+      object: { kind: "StatefulSet", spec: { volumeClaimTemplates: [{ metadata: { name: "data" } }] } },
   });
   expect(users("data", application())).toBe(1);
   expect(users("data", application({ namespace: "office" }))).toBe(0);
@@ -74,14 +76,17 @@ test("a Deployment is switched to a restored claim only where that is safe and l
 test("a claim from a snapshot has room for it", () => {
   const from = (restoreSize: string, source?: Claim) =>
     claimFrom({ metadata: { name: "monday" }, status: { restoreSize } } as Snapshot, "new", source);
-  expect(from("100Mi").spec).toMatchObject({ storageClassName: "replicated", resources: { requests: { storage: "100Mi" } } });
-  expect(from("100Mi", claim()).spec).toMatchObject({ storageClassName: "precious", resources: { requests: { storage: "1Gi" } } });
+  expect(from("100Mi").spec).toMatchObject({ storageClassName: "replicated",
+    resources: { requests: { storage: "100Mi" } } });
+  expect(from("100Mi", claim()).spec).toMatchObject({ storageClassName: "precious",
+    resources: { requests: { storage: "1Gi" } } });
   expect(from("3Gi", claim()).spec.resources.requests.storage).toBe("3Gi");
   expect(from("0").metadata.annotations).toEqual({ "rookery.io/size-limit": "none" });
 });
 
 test("sizes and names", () => {
-  expect(["2Gi", "1Gi", "2", "2 GB", ""].map((text) => !sizeFault(text, 2 ** 30))).toEqual([true, false, false, false, false]);
+  expect(["2Gi", "1Gi", "2", "2 GB", ""].map((text) => !sizeFault(text, 2 ** 30)))
+    .toEqual([true, false, false, false, false]);
   expect(["a.b-1", "", "A", "a/b", "a-", "data"].map((name) => !nameFault(name, ["data"])))
     .toEqual([true, false, false, false, false, false]);
   expect([[], ["data"], ["data", "data-restored"]].map((taken) => freeName("data", taken)))

@@ -12,7 +12,8 @@ import "./volumes.css";
 
 export function UsedBy({ holding: { applications } }: { holding: Holding }) {
   return (
-    <>{applications.map((a, i) => <Fragment key={a.kind + a.name}>{i > 0 && ", "}<a href={linkTo(a)}>{a.name}</a></Fragment>)}</>
+    <>{applications.map((a, i) =>
+      <Fragment key={a.kind + a.name}>{i > 0 && ", "}<a href={linkTo(a)}>{a.name}</a></Fragment>)}</>
   );
 }
 

@@ -49,7 +49,8 @@ export const MoveClaim: ClaimDialog = ({ holding, close }) => {
               hint={copied(peer) ? "It has a copy, so only the last changes are sent." : "All files are sent to it."} />
             <Planned plan={plan}>
               {({ claims, pods }) => (
-                <Facts facts={[["Volumes that move", claims.join(", ")], ["Pods that restart", pods.join(", ") || "none"]]} />
+                <Facts facts={[["Volumes that move", claims.join(", ")],
+                  ["Pods that restart", pods.join(", ") || "none"]]} />
               )}
             </Planned>
           </>
@@ -83,7 +84,10 @@ export const PromoteClaim: ClaimDialog = ({ holding, close }) => {
 function Costs({ promotion: { peer, away, removed, waits = "", unfenced, volumes, chosen } }: { promotion: Promotion }) {
   return (
     <>
-      <p><Prose text={`The volume ${waits}.`} />{away && !removed && ` If you bring ${peer} back instead, nothing is lost.`}</p>
+      <p>
+        <Prose text={`The volume ${waits}.`} />
+        {away && !removed && ` If you bring ${peer} back instead, nothing is lost.`}
+      </p>
       {chosen.map(({ peer: on, at }, i) => (
         <p key={i}>
           <strong>{volumes[i]?.claim}</strong> would go on at {on},{" "}

@@ -35,7 +35,8 @@ export const TakeSnapshot: ClaimDialog = ({ holding: { namespace, name: claim },
     go(url`#/volume/${namespace}/${claim}`);
   };
   return (
-    <Dialog title={`Take a snapshot of ${claim}`} onClose={close} action={{ label: "Take snapshot", run, disabled: !!fault }}>
+    <Dialog title={`Take a snapshot of ${claim}`} onClose={close}
+      action={{ label: "Take snapshot", run, disabled: !!fault }}>
       <p>It keeps the files as they are now, until you delete it. Pods keep running: a database starts from it as after
         a power cut.</p>
       <TextField label="Name" value={name} onValue={setName} error={fault} />
@@ -84,7 +85,8 @@ async function switchClaim({ namespace, name, template }: Application, from: str
     const change = [{ op: "test", path, value: from }, { op: "replace", path, value: to }];
     return volume.persistentVolumeClaim?.claimName === from ? change : [];
   });
-  await read(kinds.pathOf(kinds.deployments, namespace, name), { method: "PATCH", type: "application/json-patch+json", body })
+  await read(kinds.pathOf(kinds.deployments, namespace, name),
+    { method: "PATCH", type: "application/json-patch+json", body })
     .catch((thrown: unknown) => {
       toast(`${to} was created, but ${name} may still use ${from}: ${failureOf(thrown).message}`, "bad");
     });

@@ -21,7 +21,8 @@ export function Tasks({ about }: { about: (task: Task) => boolean }) {
   const all = usePoll<Task[]>("/rookery/v1/storage/tasks", 1.5).value;
   useEndings(all);
   const here = all?.filter(about) ?? [];
-  const shown = here.filter((t, i) => !t.ended || !!t.error || !!t.notes || (i === 0 && Date.now() - Date.parse(t.ended) < news));
+  const shown = here.filter((t, i) => !t.ended || !!t.error || !!t.notes ||
+    (i === 0 && Date.now() - Date.parse(t.ended) < news));
   return (
     <div class="stack tight" role="log" aria-label="Tasks" style={shown.length ? undefined : { display: "none" }}>
       {shown.map((task) => <Progress key={task.id} task={task} />)}
@@ -36,7 +37,8 @@ function useEndings(all: Task[] | undefined) {
     if (!all) return;
     for (const { id, title } of running.current) {
       const now = all.find((task) => task.id === id);
-      if (!now) toast(`${title}: the peer has restarted meanwhile. Look at what is done, and ask again for the rest.`, "warn");
+      if (!now) toast(`${title}: the peer has restarted meanwhile. Look at what is done, and ask again for the rest.`,
+        "warn");
       if (!now || now.ended) refresh();
     }
     running.current = all.filter((task) => !task.ended);
@@ -46,7 +48,8 @@ function useEndings(all: Task[] | undefined) {
 function Progress({ task: { id, title, user, started, ended, error, lines, notes, reading } }: { task: Task }) {
   const end = () => remove(url`/rookery/v1/storage/tasks/${id}`);
   const stop = () => {
-    confirmThen({ title: `Stop: ${title}?`, action: "Stop", run: end, body: "What is done already stays. It will say how far it got." });
+    confirmThen({ title: `Stop: ${title}?`, action: "Stop", run: end,
+      body: "What is done already stays. It will say how far it got." });
   };
   const action = ended
     ? <Button look="quiet" small icon={X} label={`Dismiss: ${title}`} onClick={end} />
