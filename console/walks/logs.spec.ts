@@ -9,6 +9,8 @@ const createPod = (namespace: string, name: string, ...containers: object[]) =>
     metadata: { name }, spec: { containers, terminationGracePeriodSeconds: 0 },
   });
 
+const search = (page: Page) => page.getByRole("searchbox", { name: "Search the log" });
+
 const texts = (page: Page) => page.getByRole("log").locator(".log-text");
 
 /** The lines of the file that "Download" saves. */
@@ -25,25 +27,27 @@ asEachRole(() => {
   test("all pods of an application are in one stream", async ({ user, namespace }) => {
     const deployments = `/apis/apps/v1/namespaces/${namespace}/deployments`;
     const labels = { app: "web" };
-    const template = { metadata: { labels }, spec: { terminationGracePeriodSeconds: 1, containers: [container("web", chatty)] } };
+    const spec = { terminationGracePeriodSeconds: 1, containers: [container("web", chatty)] };
+    const template = { metadata: { labels }, spec };
     await api("POST", deployments, { metadata: { name: "web" }, spec: { selector: { matchLabels: labels }, template } });
     await user.goto(`#/app/${namespace}/Deployment/web/logs`);
     await expect(texts(user).filter({ hasText: "tick 2" }).first()).toBeVisible();
 
     await test.step("a pod that comes is added, and its text stays text", async () => {
       await api("PATCH", `${deployments}/web`, { spec: { replicas: 2 } });
-      await user.getByRole("searchbox", { name: "Search the log" }).fill("error <IMG");
+      await search(user).fill("error <IMG");
       await expect(texts(user)).toHaveText(Array(2).fill(/^ERROR <img src=x onerror=alert\(1\)> from web-/));
       const colours = await user.locator(".log-origin").evaluateAll((all) => all.map((e) => getComputedStyle(e).color));
       expect(new Set(colours).size).toBe(2);
-      await user.getByRole("searchbox", { name: "Search the log" }).fill("from");
+      await search(user).fill("from");
       await expect(texts(user).first().getByText("ERROR", { exact: true })).toHaveAttribute("style", /187, 0, 0/);
       await accessible(user);
     });
 
     await test.step("the lines of pods that go stay, in the order of time", async () => {
-      await user.getByRole("searchbox", { name: "Search the log" }).clear();
+      await search(user).fill("tick 3");
       await expect(texts(user).filter({ hasText: /^tick 3$/ })).toHaveCount(2);
+      await search(user).clear();
       await api("PATCH", `${deployments}/web`, { spec: { replicas: 0 } });
       await expect(user.getByRole("combobox", { name: "Pod" })).toBeHidden();
       const lines = await downloaded(user);
@@ -54,7 +58,9 @@ asEachRole(() => {
   });
 
   test("a log goes on through a restart, and has the previous run", async ({ user, namespace }) => {
-    const script = "if [ -e /run/seen/it ]; then echo second run; sleep 999; fi; touch /run/seen/it; echo first run; sleep 4; printf dying; exit 1";
+    const script = `
+      if [ -e /run/seen/it ]; then echo second run; sleep 999; fi
+      echo first run; until [ -e /run/seen/it ]; do sleep 0.2; done; printf dying; sleep 2; exit 1`;
     await user.goto(`#/logs/${namespace}/crasher`);
     await expect(user.getByText("There is no such pod")).toBeVisible();
     await api("POST", `/api/v1/namespaces/${namespace}/pods`, {
@@ -64,6 +70,8 @@ asEachRole(() => {
         containers: [{ ...container("main", script), volumeMounts: [{ name: "seen", mountPath: "/run/seen" }] }],
       },
     });
+    await expect(texts(user)).toHaveText(["first run"]);
+    await rookery(`-n ${namespace} exec crasher -- touch /run/seen/it`);
     await expect(texts(user)).toHaveText(["first run", "dying", "second run"]);
     await user.getByRole("button", { name: "Previous run" }).click();
     await expect(texts(user)).toHaveText(["first run", "dying"]);
@@ -84,7 +92,7 @@ test("a viewer searches, scrolls and downloads 100,000 lines", async ({ viewer, 
   expect(await texts(viewer).count()).toBeLessThan(200);
   await expect(viewer.getByRole("link", { name: "Shell" })).toBeHidden();
 
-  await viewer.getByRole("searchbox", { name: "Search the log" }).fill("54321");
+  await search(viewer).fill("54321");
   await expect(texts(viewer)).toHaveText(["54321"]);
   await viewer.getByRole("button", { name: "Show in context" }).click();
   const neighbour = texts(viewer).filter({ hasText: "54322" });
@@ -107,7 +115,7 @@ test("a viewer searches, scrolls and downloads 100,000 lines", async ({ viewer, 
   await viewer.getByRole("log").press("Home");
   await expect(texts(viewer).first()).toHaveText("501");
   await expect(viewer.getByRole("button", { name: "Follow" })).toHaveAttribute("aria-pressed", "false");
-  await viewer.getByRole("searchbox", { name: "Search the log" }).clear();
+  await search(viewer).clear();
   await viewer.getByRole("combobox", { name: "Container" }).selectOption("side");
   await expect(texts(viewer)).toHaveText(["beside"]);
 });

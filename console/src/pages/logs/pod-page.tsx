@@ -34,7 +34,8 @@ export function PodPage({ parts: [namespace = "", name = ""], tab, children }: P
   const app = seen.owner && url`#/app/${namespace}/${seen.owner.kind}/${seen.owner.name}`;
   const above: [string, string][] = [["Applications", "#/apps"]];
   if (seen.owner && app) above.push([seen.owner.name, app]);
-  const facts = [namespace, pod?.spec?.nodeName && `on ${pod.spec.nodeName}`, pod && restarts(pod) && count(restarts(pod), "restart")];
+  const machine = pod?.spec?.nodeName, restarted = pod ? restarts(pod) : 0;
+  const facts = [namespace, machine && `on ${machine}`, restarted > 0 && count(restarted, "restart")];
   return (
     <>
       <PageHeader title={name} above={above}

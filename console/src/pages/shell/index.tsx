@@ -90,7 +90,9 @@ function Connected({ namespace, pod, container, running, onContainer }: Props) {
         <div class="screen-bar">
           <span class="screen-status clip" role="status">{said}</span>
           <span class="shell-hint soft small">Shift+Tab leaves the terminal</span>
-          {containers.length > 1 && <SelectField bare label="Container" options={containers} value={container} onValue={onContainer} />}
+          {containers.length > 1 && (
+            <SelectField bare label="Container" options={containers} value={container} onValue={onContainer} />
+          )}
         </div>
         <div class="shell"><div ref={element} /></div>
         <div class="shell-keys" role="group" aria-label="Keys">
