@@ -76,7 +76,9 @@ function ofService({ spec, status }: Service, peer: string): Address[] {
   });
 }
 
-function inside({ metadata: { name, namespace = "" }, spec }: Service): Address {
-  const ports = [...new Set(spec?.ports?.map((p) => p.port))].join(", ");
+/** A Service of all ports, as Compose makes them, may have one only because Kubernetes wants one. */
+function inside({ metadata: { name, namespace = "", annotations }, spec }: Service): Address {
+  const all = annotations?.["rookery.io/all-ports"] === "true";
+  const ports = all ? "" : [...new Set(spec?.ports?.map((p) => p.port))].join(", ");
   return { via: "cluster", text: `${name}.${namespace}${ports && ":"}${ports}` };
 }

@@ -10,6 +10,7 @@ import { linkTo } from "../../model/links";
 import { AddressLink, Ago, Badge, CopyButton } from "../../ui/marks";
 import { Card, Facts } from "../../ui/page";
 import { configurationOf, type Subject, type Use } from "./family";
+import { withShortDigest } from "./history";
 import { Machine } from "./pods";
 import { useAutoscaler, useNames, useVersions, useWays } from "./related";
 import { tabOf } from "./tabs";
@@ -68,7 +69,7 @@ export function Details({ app }: { app: Subject }) {
   return (
     <Card title="Details">
       <Facts facts={[
-        ["Image", app.images.map((image) => <div key={image} class="app-wrap">{image}</div>)],
+        ["Image", app.images.map((one) => <div key={one} class="app-wrap" title={one}>{withShortDigest(one)}</div>)],
         ["Managed by", manager?.href ? <a href={manager.href}>{managed}</a> : managed],
         ["Autoscaler", autoscaler && <a href={linkOf(autoscaler)}>{range}</a>],
         ["Updates", strategyOf(app.object)],

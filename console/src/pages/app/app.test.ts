@@ -3,7 +3,7 @@ import type { Container } from "kubernetes-types/core/v1";
 import type * as kinds from "../../api/kinds";
 import { applications, templateOf, type Application, type Workload } from "../../model/applications";
 import { configurationOf, find, isPart } from "./family";
-import { amountMistake, edited, isValid, valuesOf, variableMistake, type Values } from "./form";
+import { amountMistake, edited, imageMistake, isValid, valuesOf, variableMistake, type Values } from "./form";
 import { summary, versionsOf, type ControllerRevision } from "./history";
 import { companionsOf, scalingDeletes } from "./removal";
 import { inWords } from "./schedule";
@@ -171,6 +171,11 @@ test("the form finds the mistakes that the user has made, and no older ones", ()
   ]) {
     expect(variableMistake(before.env, [...before.env, variable], variable), variable.name).toBeDefined();
   }
+});
+
+test("a new tag beside the old digest would change nothing", () => {
+  const images = ["i:2@sha256:a", " ", "i:2", "i:2@sha256:b", "mirror:5000/i:1@sha256:a", "i@sha256:a"];
+  expect(images.filter((image) => imageMistake("i:1@sha256:a", image))).toEqual(["i:2@sha256:a", " "]);
 });
 
 test("a schedule in words", () => {

@@ -3,7 +3,7 @@
 import { Fragment } from "preact";
 import { TextField } from "../../ui/form";
 import { Card, Facts } from "../../ui/page";
-import { allAmounts, amountMistake, amounts, type ContainerValues } from "./form";
+import { allAmounts, amountMistake, amounts, imageMistake, type ContainerValues } from "./form";
 import { originOf, Variables } from "./variables";
 
 export interface ContainerProps {
@@ -18,7 +18,7 @@ export function ContainerFields(props: ContainerProps) {
   return (
     <Card title={`${values.role} ${values.name}`}>
       <TextField label="Image" mono value={values.image} onValue={(image) => { change({ image }); }}
-        error={!values.image.trim() && "It needs an image."} />
+        error={imageMistake(was.image, values.image)} />
       <div class="stack tight">
         <div class="grid app-fields">
           {allAmounts.map((key) => (

@@ -8,7 +8,6 @@ import { settled } from "../../api/live";
 import { useRights } from "../../api/rights";
 import { ManagedNote } from "../../editor/managed";
 import { go } from "../../frame/place";
-import { count } from "../../model/format";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { CheckField } from "../../ui/form";
@@ -74,14 +73,14 @@ export function DeleteDialog({ app: opened, close }: { app: Subject; close: () =
     if (location.hash.startsWith(tabOf(app))) go(app.owner ? tabOf(app.owner) : "#/apps");
   };
   const disabled = !live.value || (losesData && typed.trim() !== app.name);
-  const parts = app.kind === "CronJob" ? count(app.children.length, "run") : count(app.pods.length, "pod");
+  const parts = app.kind === "Pod" ? "" : `its ${app.kind === "CronJob" ? "runs" : "pods"} and `;
   const choice = (c: Companion) => (
     <CheckField key={c.object.metadata.uid} label={titleOf(c.object)} hint={c.why} value={goes(c)} disabled={!offered(c)}
       onValue={(value) => { setChoices({ ...choices, [c.object.metadata.uid]: value }); }} />
   );
   return (
     <Dialog title={`Delete ${app.name}?`} onClose={close} action={{ label: "Delete", danger: true, disabled, run }}>
-      <p>This deletes the {app.kind}{app.kind !== "Pod" && `, its ${parts}`} and the logs. It cannot be undone.</p>
+      <p>This deletes the {app.kind}, with {parts}its logs. It cannot be undone.</p>
       <ManagedNote object={app.object} />
       <Await live={live}>
         {(all) => all.length > 0 && (
@@ -91,7 +90,7 @@ export function DeleteDialog({ app: opened, close }: { app: Subject; close: () =
       {losesData && (
         <>
           <Note tone="bad" title="The data of these volumes is deleted">
-            It can be restored under Volumes for a day, unless the claim says otherwise or belongs to a pod.
+            An administrator can restore it for a day, unless the claim says otherwise or belongs to a pod.
           </Note>
           <TypedName name={app.name} value={typed} onValue={setTyped} />
         </>

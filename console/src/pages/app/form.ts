@@ -104,6 +104,14 @@ export function replicasMistake(live: Workload, was: string, text: string): stri
   return scalingDeletes(live, Number(text)) ? "Fewer pods would delete volumes. Use Scale, which asks first." : undefined;
 }
 
+export function imageMistake(was: string, text: string): string | undefined {
+  const [name, digest] = text.trim().split("@"), [oldName, oldDigest] = was.split("@");
+  if (!name) return "It needs an image.";
+  const tagOf = (image = "") => /:[^/]*$/.exec(image)?.[0];
+  const pinned = digest !== undefined && digest === oldDigest && !!tagOf(name) && tagOf(name) !== tagOf(oldName);
+  return pinned ? "The digest still names the old image. Remove the @ and what follows it." : undefined;
+}
+
 export function amountMistake(was: ContainerValues, { amounts: texts }: ContainerValues, key: Amount): string | undefined {
   const { of, bound } = amounts[key], text = texts[key].trim(), n = quantity(text);
   const [request, limit] = [`${of}Request`, `${of}Limit`] as const;
@@ -128,7 +136,8 @@ export function variableMistake(was: readonly EnvVar[], all: readonly EnvVar[], 
 export function isValid(live: Workload, was: Values, values: Values): boolean {
   return !replicasMistake(live, was.replicas, values.replicas) && values.containers.every((container, i) => {
     const before = was.containers[i] ?? container;
-    return container.image.trim() !== "" && !allAmounts.some((key) => amountMistake(before, container, key)) &&
+    return !imageMistake(before.image, container.image) &&
+      !allAmounts.some((key) => amountMistake(before, container, key)) &&
       !container.env.some((variable) => variableMistake(before.env, container.env, variable)) &&
       container.envFrom.every(({ configMapRef, secretRef }) => (configMapRef ?? secretRef)?.name);
   });

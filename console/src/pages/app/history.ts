@@ -54,8 +54,10 @@ export function versionsOf(app: Application, revisions: readonly ControllerRevis
   });
 }
 
-/** An image without its registry and path, and with a short digest. */
-export const shortImage = (image = "") => image.replace(/^.*\//, "").replace(/@sha256:(.{12}).*/, "@$1");
+export const withShortDigest = (image: string) => image.replace(/@sha256:(.{8}).*/, "@$1…");
+
+/** An image without its registry and path. */
+const shortImage = (image = "") => withShortDigest(image.replace(/^.*\//, ""));
 
 export const imagesOf = ({ spec }: PodTemplateSpec) => [...new Set(spec?.containers.map((c) => shortImage(c.image)))];
 

@@ -31,7 +31,8 @@ export function Overview({ app }: { app: Subject }) {
   const own = [...problems, ...remarks].filter((p) => p.object?.namespace === namespace && about(p.object));
   const single = app.kind === "Pod" || app.kind === "Job"; // others have the reason in a row of pods or runs
   const unexplained = single && own.length === 0 && state.tone === "bad" && state.detail;
-  const beside = object.kind === "CronJob"
+  const scheduled = object.kind === "CronJob";
+  const beside = scheduled
     ? <Schedule cronJob={object} />
     : app.addresses.length > 0 && <Addresses app={app} />;
   return (
@@ -42,14 +43,14 @@ export function Overview({ app }: { app: Subject }) {
       <Update app={app} />
       {!owner && (
         <div class="split app-top">
-          <Use app={app} />
+          {scheduled ? <Card title="Runs" flush><RunTable app={app} most={5} /></Card> : <Use app={app} />}
           {beside || <Details app={app} />}
         </div>
       )}
-      {object.kind === "CronJob" && <Card title="Runs" flush><RunTable app={app} most={5} /></Card>}
-      {object.kind === "Pod" ? <Containers pod={object} /> : object.kind !== "CronJob" && <Pods app={app} />}
+      {object.kind === "Pod" ? <Containers pod={object} /> : !scheduled && <Pods app={app} />}
       <div class="split">
         <div class="stack">
+          {scheduled && <Use app={app} />}
           <Volumes app={app} />
           <Crashes app={app} />
           {may("list", kinds.events) && (
@@ -96,6 +97,7 @@ function Use({ app }: { app: Application }) {
   const young = now.peek() - Date.parse(app.object.metadata.creationTimestamp) < 6 * 3_600_000;
   const step = young || since === "1h" ? "1m" : "5m";
   const live = useUsage(app.namespace, { of: "workloads", name: app.name, since, step });
+  if (app.kind === "CronJob" && since === "24h" && !live.value?.workloads?.length) return null; // short runs go unmeasured
   const period = <Segments label="Period" value={since} onValue={setSince} options={[["1h", "Hour"], ["24h", "Day"]]} />;
   return (
     <Card title={app.kind === "Pod" ? "Use" : "Use of all pods"} class="app-use" actions={period}>

@@ -54,10 +54,13 @@ export function RunTable({ app, most }: { app: Application; most?: number }) {
       columns={[
         {
           title: "Run",
-          cell: (job) => <Name href={linkTo({ ...job.metadata, kind: "Job" })}>{job.metadata.name}</Name>,
+          cell: (job) => (
+            <Name href={linkTo({ ...job.metadata, kind: "Job" })} sub={manual(job) && "Started by hand"}>
+              {job.metadata.name}
+            </Name>
+          ),
         },
         { title: "State", cell: (job) => <StateCell state={jobState(job)} /> },
-        { title: "Started by", minor: true, cell: (job) => <span class="soft">{manual(job) ? "Hand" : "Schedule"}</span> },
         { title: "Started", numeric: true, cell: (job) => <Ago time={job.metadata.creationTimestamp} /> },
         { title: "Took", numeric: true, cell: (job) => <Took job={job} /> },
         logs && {

@@ -57,6 +57,7 @@ function Fixed({ app, close, autoscaler }: Props & { autoscaler?: kinds.Autoscal
   const [text, setText] = useState(String(app.wanted));
   const to = isCount(text) ? Number(text) : app.wanted;
   const { question, deletes, agreed } = useLoss(app, to);
+  const shared = app.kind === "Deployment" && app.claims.length > 0 && app.wanted <= 1 && to > 1;
   const action = { label: "Scale", danger: deletes, disabled: to === app.wanted || !agreed, run: () => scale(app, to) };
   return (
     <Dialog title={`Scale ${app.name}`} onClose={close} action={action}>
@@ -68,6 +69,7 @@ function Fixed({ app, close, autoscaler }: Props & { autoscaler?: kinds.Autoscal
       <p class={isCount(text) ? "soft" : "bad toned"}>
         {isCount(text) ? `It has ${count(app.wanted, "replica")} now. With 0 it stops.` : "Give a whole number, 0 or more."}
       </p>
+      {shared && <Note tone="warn">All of its pods mount {app.claims.join(", ")}. Most databases must not share files.</Note>}
       {autoscaler && <Note tone="warn">The autoscaler {autoscaler.metadata.name} changes any number but 0 again.</Note>}
       <ManagedNote object={app.object} />
       {question}

@@ -170,6 +170,8 @@ function Verbs({ app, rollout: { actions, attempt } }: { app: Application; rollo
     const seen = attempt && { revision: attempt.revision, step: attempt.step }; // so two people promote one step
     toast(sentence((await post<{ done: string }>(routeOf(app, verb), seen)).done));
   };
+  const over = attempt?.state === "taken-back" || attempt?.state === "passed"; // no step is left to pause
+  const offered = verbs.filter(({ verb }) => actions.includes(verb) && !(verb === "pause" && over));
   const abort = () => {
     confirmThen({
       title: `Abort the update of ${app.name}?`, action: "Abort", danger: true, run: () => send("abort"),
@@ -178,7 +180,7 @@ function Verbs({ app, rollout: { actions, attempt } }: { app: Application; rollo
   };
   return (
     <>
-      {verbs.filter(({ verb }) => actions.includes(verb)).map(({ verb, label, icon }) => (
+      {offered.map(({ verb, label, icon }) => (
         <Button key={verb} icon={icon} look={verb === "promote" ? "primary" : undefined}
           onClick={verb === "abort" ? abort : () => send(verb)}>{label}</Button>
       ))}

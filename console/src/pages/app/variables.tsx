@@ -87,8 +87,8 @@ function Variable({ namespace, variable, mistake, set }: Row<EnvVar> & { variabl
       ) : valueFrom ? <p class="mono soft">{originOf(valueFrom)}</p> : (
         <Field label="Value" bare>
           {(control) => ( // an input would drop the line breaks of a value
-            <textarea {...control} class="mono" rows={Math.min(8, value.split("\n").length)} value={value}
-              spellcheck={false} autocapitalize="off"
+            <textarea {...control} class="mono" placeholder="Value" value={value}
+              rows={Math.min(8, value.split("\n").length)} spellcheck={false} autocapitalize="off"
               onInput={({ currentTarget }) => { set({ name, value: currentTarget.value || undefined }); }} />
           )}
         </Field>
