@@ -61,7 +61,10 @@ func (c Client) Open(ctx context.Context, name string) (*Project, error) {
 // checkNamespace refuses a namespace that is in other use, and says whether it is there. One that the user may not
 // read is taken to be there: it was made for that user.
 func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bool, _ error) {
-	const cure = "choose another project name with -p or `name:`"
+	cure := "choose another project name with -p or `name:`"
+	if p.edited != nil {
+		cure = "give the project a namespace of its own"
+	}
 	if p.Namespace == metav1.NamespaceDefault || slices.Contains(systemNamespaces(), p.Namespace) {
 		return false, fmt.Errorf("project %s would take over the cluster's own namespace %s: %s", p.Name, p.Namespace, cure)
 	}

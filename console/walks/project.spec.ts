@@ -100,3 +100,17 @@ test("the command's project is edited by two at once, and a closed tab loses not
   await admin.close();
   await expect.poll(() => deployments(namespace)).toEqual(["mine 1", "web 1"]);
 });
+
+test("a Source's project can only be restarted", async ({ admin, namespace, git }) => {
+  test.slow();
+  const routes = `/rookery/v1/namespaces/${namespace}`;
+  await git.commit({ "compose.yaml": `name: ${namespace}\n${fileOf(service("web"))}` });
+  await api("POST", `${routes}/sources`, { name: "site", spec: { git: { url: git.url } } });
+  await admin.goto(`#/project/${namespace}/${namespace}/files`);
+  await expect(admin.getByText(`It follows the Source ${namespace}/site`)).toBeVisible({ timeout: 60_000 });
+  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart"]);
+  await expect(api("POST", `${routes}/compose/down`, {})).rejects.toThrow("would take the change back");
+  await button(admin, "Restart").click();
+  await admin.getByRole("dialog").getByRole("button", { name: "Restart" }).click();
+  await expect(admin.getByText(`The project ${namespace} is restarted.`)).toBeVisible({ timeout: 60_000 });
+});

@@ -60,7 +60,8 @@ const isService = (change: Change) => Object.hasOwn(kinds.workloads, objectOf(ch
 export const removedServices = (changes: Change[]) => changes.filter(isService).flatMap(({ before, after }) =>
   (!after && before && !changes.some((other) => isService(other) && other.after?.metadata.name === before.metadata.name) ? before.metadata.name : []));
 
-export function ObjectChanges({ changes }: { changes: Change[] }) {
+/** `unexplained`: the files are the same, so the objects are all there is to read. */
+export function ObjectChanges({ changes, unexplained }: { changes: Change[]; unexplained: boolean }) {
   const counts = [...groupBy(changes, (c) => fateOf(c.before, c.after))].map(([fate, all]) => `${all.length} ${fate?.toLowerCase() ?? ""}`);
   return (
     <Card title="In the cluster" flush actions={<span class="soft">{counts.join(", ")}</span>}>
@@ -68,7 +69,7 @@ export function ObjectChanges({ changes }: { changes: Change[] }) {
       {changes.toSorted((a, b) => Number(isService(b)) - Number(isService(a))).map((change) => {
         const { before, after } = change, { kind = "", metadata } = objectOf(change) ?? {}, name = metadata?.name ?? "";
         return (
-          <Row key={`${kind} ${name}`} name={name} kind={kind} fate={fateOf(before, after)} open={isService(change) && !!before && !!after}>
+          <Row key={`${kind} ${name}`} name={name} kind={kind} fate={fateOf(before, after)} open={unexplained && !!before && !!after}>
             {() => <Diff label={`Difference of ${kind} ${name}`} {...comparable(before ?? null, after ?? null)} />}
           </Row>
         );

@@ -8,7 +8,7 @@ import { Form } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { FileChanges, ObjectChanges, removedServices } from "./changes";
 import { FilesEditor } from "./editor";
-import { mainOf, type Files } from "./files";
+import { mainOf, same, type Files } from "./files";
 import { Findings } from "./findings";
 import { isRefused, preview, type Draft, type Outcome } from "./work";
 
@@ -59,7 +59,7 @@ function Reviewed(props: Pick<Props, "draft" | "before" | "action" | "onApply"> 
       {removed.length > 0 && <Note tone="warn" title={`This removes ${removed.join(", ")}`}>Volumes stay, with their data.</Note>}
       <Findings findings={findings} />
       {before && <FileChanges before={before} after={draft.files} />}
-      <ObjectChanges changes={changes} />
+      <ObjectChanges changes={changes} unexplained={!before || same(before, draft.files)} />
       <div class="row end project-buttons">
         <Button icon={ArrowLeft} onClick={onBack}>Back</Button>
         <Button look="primary" onClick={() => { onApply(draft); }}>{action}</Button>

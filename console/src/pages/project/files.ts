@@ -88,6 +88,8 @@ export function toEdit(stored: Files): Files {
   return { ...stored, files: [...stored.files.filter((f) => f === main), ...stored.files.filter((f) => f !== main), ...env] };
 }
 
+export const same = (a: Files, b: Files) => JSON.stringify(toSend(toEdit(a))) === JSON.stringify(toSend(toEdit(b)));
+
 /** What is wrong with the name of a further file. */
 export function fileNameError(files: Files, name: string): string | false {
   if (files.files.some((f) => f.name === name)) return "The project has this file.";

@@ -6,15 +6,13 @@ import { Button } from "../../ui/button";
 import { Await, Note } from "../../ui/notes";
 import { useHold } from "../deploy/section";
 import { Edit } from "./edit";
-import { noFiles, toEdit, toSend, type Files, type StoredFiles } from "./files";
+import { noFiles, same, toEdit, type StoredFiles } from "./files";
 import type { ProjectState } from "./state";
 import { begin, note, works, type Draft } from "./work";
 
 export function FilesTab({ project, home }: { project: ProjectState; home: string }) {
   return <Await live={project.stored}>{(stored) => <Stored project={project} stored={stored} home={home} />}</Await>;
 }
-
-const same = (a: Files, b: Files) => JSON.stringify(toSend(toEdit(a))) === JSON.stringify(toSend(toEdit(b)));
 
 function Stored({ project: { namespace, record }, stored, home }: { project: ProjectState; stored: StoredFiles | null; home: string }) {
   const version = stored?.version ?? "";

@@ -31,7 +31,7 @@ export interface Draft {
 }
 
 export const verbs = {
-  up: { doing: "Applying", done: "is up", failed: "The files were not applied" },
+  up: { doing: "Applying", done: "is up", failed: "Applying has failed" },
   start: { doing: "Starting", done: "is started", failed: "It has not started" },
   stop: { doing: "Stopping", done: "is stopped", failed: "It was not stopped" },
   restart: { doing: "Restarting", done: "is restarted", failed: "It has not restarted" },
@@ -66,6 +66,11 @@ export function note(namespace: string, work?: Work): void {
 }
 
 export const isRunning = (work?: Work) => !!work && !work.outcome && work.failure === undefined;
+
+// A draft that has failed to be applied is nowhere else.
+addEventListener("beforeunload", (event) => {
+  if ([...works.value.values()].some((work) => work.draft && !isRunning(work))) event.preventDefault();
+});
 
 export const isRefused = (outcome?: Outcome) => outcome?.findings?.some((f) => f.severity === "refusal") ?? false;
 
