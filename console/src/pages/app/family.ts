@@ -65,7 +65,7 @@ export const usesClaim = (app: Application, claim: string) =>
 /** The names of the Services that an Ingress or HTTPRoute leads to; "" for any other backend. */
 export function backendsOf(way: Ingress | HTTPRoute): string[] {
   if (way.kind === "HTTPRoute") {
-    const own = way.metadata.namespace, refs = (way as HTTPRoute).spec.rules?.flatMap((rule) => rule.backendRefs ?? []);
+    const own = way.metadata.namespace, refs = way.spec.rules?.flatMap((rule) => rule.backendRefs ?? []);
     return (refs ?? []).map(({ name, namespace = own }) => (namespace === own ? name : ""));
   }
   const { rules = [], defaultBackend } = (way as Ingress).spec ?? {};

@@ -80,7 +80,8 @@ function Missing({ namespace, kind, name, all, was }: MissingProps) {
           {(object) => (object ? <Loading /> : (
             <Empty icon={was ? Trash2 : SearchX} title={was ? `${name} has been deleted` : `There is no ${kind} ${name}`}
               action={owner ? <ButtonLink look="primary" href={tabOf(owner)}>Open {owner.name}</ButtonLink> : toList}>
-              {owner ? `It was part of the ${owner.kind} ${owner.name}.` : !was && "It may have been deleted."}
+              {!was && "It may have been deleted. "}
+              {owner && `${was ? "It was" : "Its name is that of a"} part of the ${owner.kind} ${owner.name}.`}
             </Empty>
           ))}
         </Await>

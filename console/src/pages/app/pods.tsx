@@ -57,13 +57,13 @@ function useMetricColumns<T>(namespace: string, names: (row: T) => [pod: string,
   const all = usePoll<{ items: Measured[] | null }>(allowed ? kinds.pathOf(podMetrics, namespace) : null, 15).value?.items;
   const byPod = new Map(all?.map(({ metadata, containers }) => [metadata.name, containers]));
   const column = (title: string, of: "cpu" | "memory", format: (n: number) => string): Column<T> => {
-    const use = (row: T) => {
+    const sum = (row: T) => {
       const [pod, container] = names(row);
       const own = byPod.get(pod)?.filter(({ name }) => !container || name === container) ?? [];
-      return own.length > 0 ? own.reduce((sum, { usage }) => sum + (quantity(usage[of]) ?? 0), 0) : -1;
+      return own.length > 0 ? own.reduce((n, { usage }) => n + (quantity(usage[of]) ?? 0), 0) : -1;
     };
-    const cell = (row: T) => <span class="soft">{use(row) < 0 ? "–" : format(use(row))}</span>;
-    return { title, numeric: true, minor: true, sort: use, cell };
+    const cell = (row: T) => <span class="soft">{sum(row) < 0 ? "–" : format(sum(row))}</span>;
+    return { title, numeric: true, minor: true, sort: sum, cell };
   };
   return allowed ? [column("CPU", "cpu", cores), column("Memory", "memory", bytes)] : [];
 }

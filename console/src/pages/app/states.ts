@@ -33,5 +33,5 @@ export function containerState(status: ContainerStatus | undefined): State {
   const reason = waiting?.reason, usual = !reason || ["ContainerCreating", "PodInitializing"].includes(reason);
   if (usual || !status) return { text: "Waiting", tone: "busy" };
   const end = reason === "CrashLoopBackOff" ? lastEnd(status) : undefined;
-  return { text: reason, tone: "bad", detail: end ?? waiting?.message };
+  return { text: reason, tone: "bad", detail: end ?? waiting.message };
 }

@@ -95,12 +95,15 @@ function Steered({ app, rollout, attempt }: { app: Application; rollout: Rollout
   const split = rollout.strategy !== "rolling";
   const change = useVersions(app).value?.find(({ number }) => number === attempt.revision)?.summary;
   const said = back ? attempt.reason : rollout.strategy === "canary" ? change : undefined; // its steps say the rest
+  const switched = rollout.strategy === "blue-green" && attempt.state === "running" && attempt.ends && (
+    <>The new version has all new connections. The old pods go <Ago time={attempt.ends} />, or when you promote.</>
+  );
   const weight = back ? 0 : attempt.weight;
   return (
     <Card title={titles[rollout.strategy]} class={`app-update ${tone}`} actions={<Verbs app={app} rollout={rollout} />}>
       <div class="row">
-        <Badge tone={tone}>{text}</Badge>
-        <span><Prose text={sentence(said ?? attempt.description)} /></span>
+        <Badge tone={tone}>{switched ? "Switched" : text}</Badge>
+        <span>{switched || <Prose text={sentence(said ?? attempt.description)} />}</span>
       </div>
       {rollout.strategy === "canary" && !back && <Steps steps={rollout.steps} attempt={attempt} />}
       <div class="grid">
