@@ -37,7 +37,8 @@ func runDrains(ctx context.Context, e *env) error {
 		return err
 	}
 	w, nodes, pods := newWaker(), drainedNodesOf(e), allPodsOf(e)
-	if _, err := nodes.AddEventHandler(cache.FilteringResourceEventHandler{FilterFunc: hasDrain, Handler: w.handler()}); err != nil {
+	handler := cache.FilteringResourceEventHandler{FilterFunc: hasDrain, Handler: w.handler()}
+	if _, err := nodes.AddEventHandler(handler); err != nil {
 		return fmt.Errorf("watch for changes: %w", err)
 	}
 	if err := e.synced(ctx, nodes, pods); err != nil {

@@ -86,7 +86,8 @@ func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDi
 		return cmp.Or(cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 	})
 	if request != nil { // a volume is not stuck with a pod whose eviction is still to come
-		state.Pods = slices.DeleteFunc(slices.Clone(state.Pods), func(p v1.Pod) bool { return slices.Contains(request.Pods, p.UID) })
+		evicted := func(p v1.Pod) bool { return slices.Contains(request.Pods, p.UID) }
+		state.Pods = slices.DeleteFunc(slices.Clone(state.Pods), evicted)
 	}
 	r.Volumes = append([]Volume{}, scope.Remaining(state)...)
 	if request != nil {

@@ -92,13 +92,15 @@ test("drains a machine with a budget and a volume, while no tab is open", { tag:
 
     await button(admin, "Drain…").click();
     const dialog = admin.getByRole("dialog");
-    await expect(dialog.getByRole("listitem").filter({ hasText: `${namespace}/web` })).toContainText(/emptyDir.*PodDisruptionBudget web/);
+    await expect(dialog.getByRole("listitem").filter({ hasText: `${namespace}/web` }))
+      .toContainText(/emptyDir.*PodDisruptionBudget web/);
     await expect(dialog.getByRole("list", { name: "Volumes" })).toContainText(`${namespace}/notesMoves`);
     await expect(button(admin, "Drain")).toBeDisabled();
     await accessible(admin);
     await dialog.getByRole("textbox").fill("h3");
     await button(admin, "Drain").click();
-    await expect(admin.getByRole("region", { name: "Drain" })).toContainText("The disruption budget web needs 1 healthy pods");
+    await expect(admin.getByRole("region", { name: "Drain" }))
+      .toContainText("The disruption budget web needs 1 healthy pods");
     await accessible(admin);
 
     const place = admin.url();

@@ -3,9 +3,12 @@ import type { ConfigMap, ServiceAccountList } from "kubernetes-types/core/v1";
 import { accessible, api, expect, rookery, signInByToken, test, token } from "./fixtures";
 
 const button = (page: Page, name: string) => page.getByRole("button", { name, exact: true });
-const files = (price: string) => ({ "prices.yaml": `{apiVersion: v1, kind: ConfigMap, metadata: {name: prices}, data: {bread: "${price}"}}` });
-const price = async (namespace: string) => (await api<ConfigMap>("GET", `/api/v1/namespaces/${namespace}/configmaps/prices`)).data?.bread;
-const follow = (namespace: string, url: string) => rookery(`sync add shop ${url} -n ${namespace} --interval 1h --min-ready 0s`);
+const files = (price: string) =>
+  ({ "prices.yaml": `{apiVersion: v1, kind: ConfigMap, metadata: {name: prices}, data: {bread: "${price}"}}` });
+const price = async (namespace: string) =>
+  (await api<ConfigMap>("GET", `/api/v1/namespaces/${namespace}/configmaps/prices`)).data?.bread;
+const follow = (namespace: string, url: string) =>
+  rookery(`sync add shop ${url} -n ${namespace} --interval 1h --min-ready 0s`);
 
 async function confirm(page: Page, action: string) {
   await button(page, `${action}…`).click();

@@ -72,7 +72,8 @@ func undo(r *http.Request, client *manage.Client, source *delivery.Source) (any,
 	if err := caller.Read(r, &body); err != nil {
 		return nil, err
 	}
-	request := delivery.Request{Undo: true, WithData: body.WithData || len(body.DataIn) > 0, DataIn: body.DataIn, From: body.From}
+	withData := body.WithData || len(body.DataIn) > 0
+	request := delivery.Request{Undo: true, WithData: withData, DataIn: body.DataIn, From: body.From}
 	u, err := plan.WouldUndo(source.Status, request)
 	if err != nil {
 		return nil, caller.Errorf(http.StatusConflict, "%w", err)

@@ -11,7 +11,10 @@ const severities = [["warning", "warnings and critical problems"], ["critical", 
 
 const addresses = {
   ntfy: { placeholder: "https://ntfy.sh/TOPIC", hint: "With the topic at its end.", pattern: "https?://[^\\/]+/.+" },
-  webhook: { placeholder: "https://hooks.slack.com/…", hint: "It gets JSON with a text that Slack and Mattermost show.", pattern: "https?://.+" },
+  webhook: {
+    placeholder: "https://hooks.slack.com/…", hint: "It gets JSON with a text that Slack and Mattermost show.",
+    pattern: "https?://.+",
+  },
   heartbeat: {
     placeholder: "https://hc-ping.com/…", pattern: "https?://.+",
     hint: "It is called every five minutes, so that a service such as Healthchecks notices when the whole site is gone.",
@@ -34,14 +37,17 @@ export function AddDialog({ replacesFile, onClose }: { replacesFile: boolean; on
   };
   return (
     <Dialog title="Add a receiver" onClose={onClose} action={{ label: "Add", run }}>
-      {replacesFile && <Note tone="warn">The receivers of the peers' alerts-file are no longer told once one is added here.</Note>}
+      {replacesFile &&
+        <Note tone="warn">The receivers of the peers' alerts-file are no longer told once one is added here.</Note>}
       <Segments label="Kind" options={kinds} {...field("kind")} />
       {kind !== "heartbeat" && (
-        <TextField label="Name" required pattern="[a-z0-9][a-z0-9\-]{0,62}" hint="Lower-case letters, digits and dashes." {...field("name")} />
+        <TextField label="Name" required pattern="[a-z0-9][a-z0-9\-]{0,62}"
+          hint="Lower-case letters, digits and dashes." {...field("name")} />
       )}
       {kind === "mail" ? (
         <>
-          <TextField label="Server" required placeholder="smtp.example.com:587" hint="Port 465 uses TLS, any other STARTTLS." {...field("server")} />
+          <TextField label="Server" required placeholder="smtp.example.com:587"
+            hint="Port 465 uses TLS, any other STARTTLS." {...field("server")} />
           <TextField label="From" required placeholder="rookery@example.com" {...field("from")} />
           <TextField label="To" required hint="Separate several addresses by commas." {...field("to")} />
           <TextField label="User name (optional)" {...field("username")} />

@@ -48,7 +48,12 @@ type Result = Pick<Outlet, "name" | "kind" | "via" | "error">;
 
 export function Alerts() {
   if (user.value?.admin) return <Administered />;
-  return <><PageHeader title="Alerts" /><Empty icon={Lock} title="Your role does not allow this">Alerts are for administrators.</Empty></>;
+  return (
+    <>
+      <PageHeader title="Alerts" />
+      <Empty icon={Lock} title="Your role does not allow this">Alerts are for administrators.</Empty>
+    </>
+  );
 }
 
 function Administered() {
@@ -72,14 +77,18 @@ function Administered() {
       <PageHeader title="Alerts" actions={status?.source && actions}>{status?.source && summary(status)}</PageHeader>
       {settings && <ManagedNote object={settings} />}
       {status?.problems?.map((problem) => (
-        <Note key={problem.id} tone={problem.severity === "remark" ? "idle" : "warn"} title={problem.what}><Prose text={problem.do} /></Note>
+        <Note key={problem.id} tone={problem.severity === "remark" ? "idle" : "warn"} title={problem.what}>
+          <Prose text={problem.do} />
+        </Note>
       ))}
       {results.length > 0 && <Results results={results} dismiss={() => { setResults([]); }} />}
       <Card flush>
         <Await live={live}>
-          {({ receivers, heartbeat, source }) => (source ? <Outlets outlets={receivers.concat(heartbeat ?? [])} editable={!!settings} /> : (
+          {({ receivers, heartbeat, source }) => (source
+            ? <Outlets outlets={receivers.concat(heartbeat ?? [])} editable={!!settings} /> : (
             <Empty icon={BellOff} title="Nobody is told of problems" action={add}>
-              Rookery can send a message by ntfy, webhook or email when a problem begins, gets worse and ends, also without quorum.
+              Rookery can send a message by ntfy, webhook or email when a problem begins, gets worse
+              and ends, also without quorum.
             </Empty>
           ))}
         </Await>
@@ -90,16 +99,18 @@ function Administered() {
 }
 
 function summary({ peer, sender, site, source = "" }: Status): string {
-  const who = !sender ? "No peer sends yet" : sender === peer ? `${sender} sends` : `${sender} should send, but does not answer,`;
+  const who = !sender ? "No peer sends yet"
+    : sender === peer ? `${sender} sends` : `${sender} should send, but does not answer,`;
   return `${who} for the site “${site}”. The settings are in ${source}.`;
 }
 
 function Results({ results, dismiss }: { results: Result[]; dismiss: () => void }) {
   const failed = results.filter((result) => result.error).length;
   return (
-    <Note tone={failed ? "bad" : "good"} title={failed ? `The test has failed for ${failed} of ${results.length}` : "The test was delivered"}
+    <Note tone={failed ? "bad" : "good"}
+      title={failed ? `The test has failed for ${failed} of ${results.length}` : "The test was delivered"}
       action={<Button small onClick={dismiss}>Dismiss</Button>}>
-      {results.map(({ name, kind, via = "", error }) => <p key={`${kind} ${name ?? ""}`}>{name ?? kind}: {error ?? `sent from ${via}`}</p>)}
+      {results.map(({ name, kind, via = "", error }) => `${name ?? kind}: ${error ?? `sent from ${via}`}`).join("\n")}
     </Note>
   );
 }
@@ -115,7 +126,8 @@ function Outlets({ outlets, editable }: { outlets: Outlet[]; editable: boolean }
   const ask = (outlet: Outlet) => {
     confirmThen({
       title: `Remove ${titleOf(outlet)}?`, action: "Remove", danger: true, run: () => removeReceiver(outlet.name),
-      body: `Nothing is sent there any more, and its credentials are deleted.${outlets.length === 1 ? " It is the last one, so the settings are deleted too." : ""}`,
+      body: "Nothing is sent there any more, and its credentials are deleted." +
+        (outlets.length === 1 ? " It is the last one, so the settings are deleted too." : ""),
     });
   };
   return (
@@ -123,12 +135,16 @@ function Outlets({ outlets, editable }: { outlets: Outlet[]; editable: boolean }
       { title: "Receiver", cell: (o) => <Name sub={[o.kind, o.host].filter(Boolean).join(" · ")}>{titleOf(o)}</Name> },
       {
         title: "Is told",
-        cell: (o) => (o.interval ? `every ${duration(o.interval / 1e9)}` : o.severity === "critical" ? "of critical problems" : "of all problems"),
+        cell: (o) => (o.interval ? `every ${duration(o.interval / 1e9)}`
+          : o.severity === "critical" ? "of critical problems" : "of all problems"),
       },
-      { title: "Delivery", cell: (o) => <><StateMark state={deliveryOf(o)} />{o.error && <p class="soft small">{o.error}</p>}</> },
+      { title: "Delivery", cell: (o) =>
+        <><StateMark state={deliveryOf(o)} />{o.error && <p class="soft small">{o.error}</p>}</> },
       { title: "Waiting", cell: (o) => (o.waiting > 0 ? count(o.waiting, "event") : <span class="soft">–</span>) },
-      { title: "Last sent", cell: (o) => (o.lastSent ? <><Ago time={o.lastSent} />{o.via && ` from ${o.via}`}</> : <span class="soft">–</span>) },
-      editable && { title: "", cell: (o) => <Button small look="quiet" icon={Trash2} label={`Remove ${titleOf(o)}`} onClick={() => { ask(o); }} /> },
+      { title: "Last sent", cell: (o) =>
+        (o.lastSent ? <><Ago time={o.lastSent} />{o.via && ` from ${o.via}`}</> : <span class="soft">–</span>) },
+      editable && { title: "", cell: (o) =>
+        <Button small look="quiet" icon={Trash2} label={`Remove ${titleOf(o)}`} onClick={() => { ask(o); }} /> },
     ]} />
   );
 }

@@ -10,7 +10,8 @@ const before = "# by hand\nsite: bakery\nreceivers:\n- name: phone\n  ntfy: {url
 
 test("the first receiver has its address in the Secret", () => {
   const { text, secrets } = withReceiver("", draft, []);
-  expect(parse(text)).toEqual({ receivers: [{ name: "chat", severity: "warning", webhook: { url: { secretKey: "chat-url" } } }] });
+  expect(parse(text))
+    .toEqual({ receivers: [{ name: "chat", severity: "warning", webhook: { url: { secretKey: "chat-url" } } }] });
   expect(secrets).toEqual({ "chat-url": draft.url });
 });
 
@@ -23,7 +24,8 @@ test("another one keeps the comments, and the keys of others", () => {
 
 test("mail has only its own fields, and a name stays text", () => {
   const { text, secrets } = withReceiver("", { ...draft, kind: "mail", name: "no" }, []);
-  expect(parse(text, { version: "1.1" })).toMatchObject({ receivers: [{ name: "no", mail: { to: ["a@example.org", "b@example.org"] } }] });
+  expect(parse(text, { version: "1.1" }))
+    .toMatchObject({ receivers: [{ name: "no", mail: { to: ["a@example.org", "b@example.org"] } }] });
   expect(secrets).toEqual({});
 });
 

@@ -17,7 +17,8 @@ const stored = <T extends kinds.Stored>(kind: kinds.Kind<T>) =>
 /** Creates the object, or changes the one that was read. */
 function write(kind: kinds.Kind, was: kinds.Stored | undefined, fields: object, query = "") {
   return was
-    ? merge(kinds.pathOf(kind, namespace, name) + query, { metadata: { resourceVersion: was.metadata.resourceVersion }, ...fields })
+    ? merge(kinds.pathOf(kind, namespace, name) + query,
+      { metadata: { resourceVersion: was.metadata.resourceVersion }, ...fields })
     : post(kinds.pathOf(kind, namespace) + query, { metadata: { name }, ...fields });
 }
 
@@ -43,5 +44,7 @@ export async function removeReceiver(receiver: string | undefined): Promise<void
   if (text === null) await remove(kinds.pathOf(kinds.configMaps, namespace, name), { preconditions });
   else await write(kinds.configMaps, settings, { data: { [key]: text } });
   const needed = secretKeys(text ?? ""), unused = secretKeys(before).filter((k) => !needed.includes(k));
-  if (secret && unused.length > 0) await write(kinds.secrets, secret, { data: Object.fromEntries(unused.map((k) => [k, null])) });
+  if (secret && unused.length > 0) {
+    await write(kinds.secrets, secret, { data: Object.fromEntries(unused.map((k) => [k, null])) });
+  }
 }

@@ -41,7 +41,8 @@ export function MachineActions({ machine, inRow }: { machine: Machine; inRow?: b
   ];
   return (
     <>
-      {!inRow && usual.map((item) => item && <Button key={item.label} icon={item.icon} onClick={item.run}>{item.label}</Button>)}
+      {!inRow && usual.map((item) => item &&
+        <Button key={item.label} icon={item.icon} onClick={item.run}>{item.label}</Button>)}
       <Menu small={inRow} label={`Actions for ${name}`} items={[
         ...(inRow ? usual : []),
         node && { label: "Node as YAML", icon: FileCode, run: () => { go(url`#/object/-/nodes/${name}`); } },

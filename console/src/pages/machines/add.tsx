@@ -37,20 +37,22 @@ export function AddDialog({ machines, onClose }: { machines: Machine[]; onClose:
   const [created, setCreated] = useState<Created>();
   const joined = machines.filter(({ name }) => !before.some((known) => known.name === name)).map(({ name }) => name);
   const create = async () => { setCreated(await post<Created>(`${tokens}?expires=${lifetime}`)); };
-  const line = created && ["rookery", "up", ...(witness ? ["--witness"] : []), "--join", created.address, "--token", created.token, "--detach"];
+  const up = witness ? "rookery up --witness" : "rookery up";
   return (
     <Dialog title="Add a machine" onClose={onClose}>
       <p>Install Rookery on the machine{!witness && ", with Podman"}, and run one line there as root.</p>
       <CheckField label="As a witness" value={witness} onValue={setWitness}
         hint="It only votes and runs no pods: the tie-breaker for a site of two machines." />
-      {created && line ? (
+      {created ? (
         <>
-          <Command text={line.map(shellWord).join(" ")} />
+          <Command text={`${up} --join ${shellWord(created.address)} --token ${shellWord(created.token)} --detach`} />
           <p class="soft small">
-            With systemd, write <code>join</code> and <code>token</code>{witness && <> and <code>witness: true</code></>} into its
-            configuration file, and start the unit instead. The token is shown only now, and expires <Ago time={created.expires} />.
+            With systemd, write <code>join</code> and <code>token</code>{witness && <> and <code>witness: true</code></>} into
+            its configuration file, and start the unit instead. The token is shown only now,
+            and expires <Ago time={created.expires} />.
           </p>
-          <Note tone={joined.length > 0 ? "good" : "busy"} title={joined.length > 0 ? `${joined.join(", ")} has joined` : "Waiting for the machine…"}
+          <Note tone={joined.length > 0 ? "good" : "busy"}
+            title={joined.length > 0 ? `${joined.join(", ")} has joined` : "Waiting for the machine…"}
             action={<Button small onClick={() => revoke(created).then(onClose)}>Revoke the token</Button>}>
             The token is worth as much as an administrator's login. Revoke it when your machines have joined.
           </Note>
@@ -87,7 +89,8 @@ export function Tokens() {
             { title: "ID", cell: (token) => <span class="mono">{token.id}</span> },
             { title: "Created", cell: (token) => <Ago time={token.created} /> },
             { title: "Expires", cell: (token) => <Ago time={token.expires} /> },
-            { title: "", cell: (token) => <Button small label={`Revoke ${token.id}`} onClick={() => { ask(token); }}>Revoke</Button> },
+            { title: "", cell: (token) =>
+              <Button small label={`Revoke ${token.id}`} onClick={() => { ask(token); }}>Revoke</Button> },
           ]} />
         )}
       </Await>

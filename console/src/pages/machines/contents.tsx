@@ -27,14 +27,16 @@ export function Pods({ pods }: { pods: Live<kinds.Pod[]> }) {
           <Table label="Pods" rows={all.toSorted((a, b) => byText(titleOf(a), titleOf(b)))} rowKey={(pod) => pod.metadata.uid}
             empty={<Empty icon={Boxes} title="No pods run here" />}
             columns={[
-              { title: "Pod", sort: titleOf, cell: (pod) => <Name href={linkTo(workloadOf(pod))} sub={pod.metadata.namespace}>{pod.metadata.name}</Name> },
+              { title: "Pod", sort: titleOf, cell: (pod) =>
+                <Name href={linkTo(workloadOf(pod))} sub={pod.metadata.namespace}>{pod.metadata.name}</Name> },
               { title: "State", sort: (pod) => podState(pod).text, cell: (pod) => <StateMark state={podState(pod)} /> },
               { title: "Restarts", numeric: true, minor: true, sort: restarts, cell: restarts },
               { title: "Age", numeric: true, minor: true, cell: (pod) => <Ago bare time={pod.metadata.creationTimestamp} /> },
               logs && {
                 title: "", minor: true,
                 cell: ({ metadata: { namespace = "", name } }) =>
-                  <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${name}`} href={url`#/logs/${namespace}/${name}`} />,
+                  <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${name}`}
+                    href={url`#/logs/${namespace}/${name}`} />,
               },
             ]} />
         )}
@@ -49,7 +51,8 @@ export function Volumes({ name }: { name: string }) {
     <Card title="Volumes" flush>
       <Await live={useVolumes("")}>
         {(all) => (
-          <Table label="Volumes" rowKey={(volume) => volume.name} empty={<Empty icon={Database} title="No volume or copy is here" />}
+          <Table label="Volumes" rowKey={(volume) => volume.name}
+            empty={<Empty icon={Database} title="No volume or copy is here" />}
             rows={(all ?? []).filter(here).sort((a, b) => Number(b.peer === name) - Number(a.peer === name))}
             columns={[
               { title: "Claim", cell: (volume) => <Claim volume={volume} /> },
@@ -72,8 +75,10 @@ function Claim({ volume }: { volume: Volume }) {
 function Share({ volume, name }: { volume: Volume; name: string }) {
   const copy = volume.copies?.find((c) => c.peer === name);
   if (volume.peer === name || !copy) {
-    return volume.kind === "local" ? <Badge tone="warn">the only files (local)</Badge> : <Badge tone="accent">the primary</Badge>;
+    const local = volume.kind === "local";
+    return <Badge tone={local ? "warn" : "accent"}>{local ? "the only files (local)" : "the primary"}</Badge>;
   }
   const age = copy.at ? <><Ago bare time={copy.at} /> old</> : copy.unknown ? "of unknown age" : "not made yet";
-  return <><Badge tone={copy.outdated ? "warn" : "idle"}>{copy.outdated ? "an outdated copy" : "a copy"}</Badge> <span class="soft small">{age}</span></>;
+  const badge = <Badge tone={copy.outdated ? "warn" : "idle"}>{copy.outdated ? "an outdated copy" : "a copy"}</Badge>;
+  return <>{badge} <span class="soft small">{age}</span></>;
 }

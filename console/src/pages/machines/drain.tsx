@@ -16,7 +16,8 @@ import { drainPath, useDrain, type Drain } from "./live";
 import { hasDrain, isCordoned, type Machine } from "./model";
 
 function podFate({ outlook, why, loses, terminating }: Drain["pods"][number], planned: boolean): State {
-  if (outlook !== "leaves") return outlook === "stays" ? { text: "Stays", tone: "idle", detail: why } : { text: "Stuck", tone: "bad", detail: why };
+  if (outlook === "stays") return { text: "Stays", tone: "idle", detail: why };
+  if (outlook === "stuck") return { text: "Stuck", tone: "bad", detail: why };
   if (terminating) return { text: "Stopping", tone: why ? "warn" : "busy", detail: why };
   if (planned && loses) return { text: "Loses data", tone: "bad", detail: [loses, why].filter(Boolean).join("; ") };
   if (why) return { text: planned ? "May wait" : "Waits", tone: "warn", detail: why };
@@ -25,7 +26,8 @@ function podFate({ outlook, why, loses, terminating }: Drain["pods"][number], pl
 
 function volumeFate({ outlook, why }: Drain["volumes"][number], planned: boolean): State {
   if (outlook === "leaves") return { text: planned ? "Moves" : "Moving", tone: "busy" };
-  return outlook === "stays" ? { text: "Stays", tone: "warn", detail: why } : { text: "Cannot leave", tone: "bad", detail: why };
+  if (outlook === "stays") return { text: "Stays", tone: "warn", detail: why };
+  return { text: "Cannot leave", tone: "bad", detail: why };
 }
 
 const gravity = ["bad", "warn", "busy", "good", "idle"];
@@ -55,7 +57,7 @@ export async function drain(name: string): Promise<void> {
     body: (
       <>
         <p>
-          {name} is cordoned, and its pods are evicted as their disruption budgets allow. Each stops here, and is replaced
+          This cordons {name} and evicts its pods, as their disruption budgets allow. Each stops here, and is replaced
           on another machine. Replicated volumes move with all their data.
         </p>
         {plan.pods.length + plan.volumes.length === 0 && <p class="soft">It has no pods and no volumes now.</p>}
@@ -107,7 +109,9 @@ function Summary({ name, report: { phase, since, gone, pods, volumes } }: { name
       </Note>
     );
   }
-  if (phase === "blocked") return <Note tone="bad" title="The drain is not complete">Nothing more can leave {name} by itself.</Note>;
+  if (phase === "blocked") {
+    return <Note tone="bad" title="The drain is not complete">Nothing more can leave {name} by itself.</Note>;
+  }
   if (phase === "asked" && now.value - Date.parse(since ?? "") > leaderPatience) {
     return (
       <Note tone="warn" title="The leader has not taken up the drain">

@@ -30,7 +30,7 @@ export function MachineList() {
   return (
     <>
       <PageHeader title="Machines" actions={machines.value && actions}>
-        {status?.quorum && `${count(status.peers.length, "peer")} with quorum; the leader is ${status.leader ?? "being elected"}.`}
+        {status?.quorum && summary(status)}
       </PageHeader>
       {status && <Safety status={status} />}
       <Card flush><Await live={machines}>{(all) => <MachineTable machines={all} status={status} />}</Await></Card>
@@ -38,6 +38,11 @@ export function MachineList() {
       {adding && machines.value && <AddDialog machines={machines.value} onClose={() => { setAdding(false); }} />}
     </>
   );
+}
+
+function summary({ peers, leader = "being elected" }: Status): string {
+  const alive = peers.filter((peer) => peer.state === "alive").length;
+  return `${alive} of ${count(peers.length, "peer")} alive; the leader is ${leader}.`;
 }
 
 function Safety({ status: { quorum, survival } }: { status: Status }) {
@@ -57,26 +62,32 @@ function MachineTable({ machines, status }: { machines: Machine[]; status?: Stat
   const use = (title: string, of: "cpu" | "memory" | "disk", format: (n: number) => string) => !!status && {
     title,
     cell: (m: Machine) => m.node && (
-      <Use label={`${title} of ${m.name}`} metric={usage?.nodes?.find((series) => series.name === m.name)?.[of]} format={format} />
+      <Use label={`${title} of ${m.name}`}
+        metric={usage?.nodes?.find((series) => series.name === m.name)?.[of]} format={format} />
     ),
   };
   const data = ({ name }: Machine) => {
+    const primaries = volumes.filter((volume) => volume.peer === name).length;
     const copies = volumes.filter((volume) => volume.copies?.some((copy) => copy.peer === name)).length;
-    return <>{volumes.filter((volume) => volume.peer === name).length}<span class="soft small"> + {count(copies, "copy", "copies")}</span></>;
+    return <>{primaries}{copies > 0 && <span class="soft small"> + {count(copies, "copy", "copies")}</span>}</>;
   };
   return (
     <Table label="Machines" rows={machines} rowKey={(m) => m.name} empty={null} columns={[
       {
         title: "Machine", sort: (m) => m.name,
-        cell: (m) => <Name href={url`#/machine/${m.name}`} sub={[addressOf(m), roleOf(m)].filter(Boolean).join(" · ")}>{m.name}</Name>,
+        cell: (m) =>
+          <Name href={url`#/machine/${m.name}`} sub={[addressOf(m), roleOf(m)].filter(Boolean).join(" · ")}>{m.name}</Name>,
       },
-      { title: "State", cell: (m) => <div class="row"><StateMark state={machineState(m)} /><CordonBadge machine={m} /></div> },
+      { title: "State", cell: (m) =>
+        <div class="row"><StateMark state={machineState(m)} /><CordonBadge machine={m} /></div> },
       use("CPU", "cpu", cores), use("Memory", "memory", bytes), use("Disk", "disk", bytes),
       !!status && { title: "Pods", numeric: true, sort: podsOf, cell: (m) => m.node && podsOf(m) },
       !!status && { title: "Volumes", numeric: true, cell: (m) => m.node && data(m) },
       {
         title: "Version", minor: true,
-        cell: (m) => <span class={m.peer?.outdated ? "warn toned" : "soft"}>{m.peer?.version ?? m.node?.status?.nodeInfo?.kubeletVersion}</span>,
+        cell: (m) => <span class={m.peer?.outdated ? "warn toned" : "soft"}>
+          {m.peer?.version ?? m.node?.status?.nodeInfo?.kubeletVersion}
+        </span>,
       },
       { title: "", cell: (m) => <MachineActions machine={m} inRow /> },
     ]} />
@@ -86,9 +97,10 @@ function MachineTable({ machines, status }: { machines: Machine[]; status?: Stat
 function Use({ label, metric, format }: { label: string; metric?: Metric; format: (n: number) => string }) {
   if (typeof metric?.now !== "number" || !metric.capacity) return <span class="soft">–</span>;
   const [used, all] = [format(metric.now), format(metric.capacity)];
+  const shown = format === cores ? `${Math.round((100 * metric.now) / metric.capacity)} %` : used;
   return (
     <div class="machine-use">
-      <span class="small number">{used} <span class="soft">of {all}</span></span>
+      <span class="small number">{shown} <span class="soft">of {all}</span></span>
       <Meter label={label} value={metric.now} max={metric.capacity} text={`${used} of ${all}`} />
     </div>
   );

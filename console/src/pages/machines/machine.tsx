@@ -13,6 +13,7 @@ import { Events } from "../../ui/events";
 import { Ago, Badge, Meter } from "../../ui/marks";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card, Facts, PageHeader } from "../../ui/page";
+import { ProblemList } from "../problems/list";
 import { MachineActions } from "./actions";
 import { Pods, Volumes } from "./contents";
 import { CordonBadge, DrainProgress } from "./drain";
@@ -30,7 +31,8 @@ export function MachinePage({ parts: [name = ""] }: PageProps) {
       </PageHeader>
       <Await live={machines}>
         {() => (machine ? <Details machine={machine} /> : (
-          <Empty icon={Server} title="There is no such machine" action={<ButtonLink href="#/machines">All machines</ButtonLink>}>
+          <Empty icon={Server} title="There is no such machine"
+            action={<ButtonLink href="#/machines">All machines</ButtonLink>}>
             It may have been removed.
           </Empty>
         ))}
@@ -47,7 +49,7 @@ function Details({ machine }: { machine: Machine }) {
     <>
       <Troubles name={name} />
       <DrainProgress machine={machine} />
-      {admin && <Graphs name={name} />}
+      {machine.peer?.state === "alive" && <Graphs name={name} />}
       <div class="split">
         <div class="stack">
           <Pods pods={pods} />
@@ -70,13 +72,11 @@ function Troubles({ name }: { name: string }) {
   const risks = status?.survival?.risks?.filter((risk) => risk.peer === name) ?? [];
   return (
     <>
-      {problems.map((problem) => (
-        <Note key={problem.id} tone={problem.severity === "critical" ? "bad" : "warn"} title={<Prose text={problem.what} />}>
-          <Prose text={problem.do} />
-        </Note>
-      ))}
+      {problems.length > 0 && <Card flush><ProblemList problems={problems} /></Card>}
       {risks.length > 0 && (
-        <Note tone="idle" title="What depends on this machine">{risks.map((risk) => <p key={risk.what}><Prose text={risk.what} /></p>)}</Note>
+        <Note tone="idle" title="What depends on this machine">
+          {risks.map((risk) => <p key={risk.what}><Prose text={risk.what} /></p>)}
+        </Note>
       )}
     </>
   );
@@ -101,7 +101,8 @@ function Graphs({ name }: { name: string }) {
   );
 }
 
-const codes = (texts: string[] = []) => texts.length > 0 && <div class="row">{texts.map((text) => <code key={text}>{text}</code>)}</div>;
+const codes = (texts: string[] = []) =>
+  texts.length > 0 && <div class="row">{texts.map((text) => <code key={text}>{text}</code>)}</div>;
 
 function About({ machine: { peer, node } }: { machine: Machine }) {
   const info = node?.status?.nodeInfo;

@@ -38,5 +38,6 @@ test("a pod's workload", () => {
 });
 
 test("the line that adds a machine is safe to paste", () => {
-  expect(["10.0.0.1:6443", "[fd77::1]:7443", "a'b"].map(shellWord)).toEqual(["10.0.0.1:6443", "'[fd77::1]:7443'", "'a'\\''b'"]);
+  expect(["10.0.0.1:6443", "[fd77::1]:7443", "a'b"].map(shellWord))
+    .toEqual(["10.0.0.1:6443", "'[fd77::1]:7443'", "'a'\\''b'"]);
 });

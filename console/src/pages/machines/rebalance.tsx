@@ -68,7 +68,9 @@ export function Rebalance() {
         {(now) => (
           <>
             {now.active && !now.active.asked && (
-              <Note tone="busy">Pod {now.active.namespace}/{now.active.pod} is moving from {now.active.from} to {now.active.to} now.</Note>
+              <Note tone="busy">
+                Pod {now.active.namespace}/{now.active.pod} is moving from {now.active.from} to {now.active.to} now.
+              </Note>
             )}
             {!now.running && <Plan plan={now} may={may} />}
             {now.request && <Progress now={now} request={now.request} may={may} />}
@@ -98,12 +100,14 @@ function Plan({ plan: { moves, stays = [], failures = [] }, may }: { plan: Rebal
   return (
     <>
       {failures.map((failure) => (
-        <Note key={failure.uid} tone="warn" title={`A move of ${failure.workload} in ${failure.namespace} to ${failure.to} has failed lately`}>
+        <Note key={failure.uid} tone="warn"
+          title={`A move of ${failure.workload} in ${failure.namespace} to ${failure.to} has failed lately`}>
           {failure.why}
         </Note>
       ))}
       <Card title="Plan" flush
-        actions={may && moves.length > 0 && <Button look="primary" onClick={ask}>Move {count(moves.length, "pod")}…</Button>}>
+        actions={may && moves.length > 0 &&
+          <Button look="primary" onClick={ask}>Move {count(moves.length, "pod")}…</Button>}>
         {moves.length > 0 ? <Moves label="Plan" rows={moves.map((move) => [move, planned(move)])} /> : (
           <Empty icon={Scale} title={stays.length > 0 ? "No pod can move" : "Nothing has to move"}>
             {stays.length === 0 && "The pods are spread evenly over the machines that take pods."}
@@ -112,7 +116,8 @@ function Plan({ plan: { moves, stays = [], failures = [] }, may }: { plan: Rebal
       </Card>
       {stays.length > 0 && (
         <Card title="Pods that have to stay" flush>
-          <Table label="Pods that have to stay" rows={stays} rowKey={(stay) => `${stay.namespace}/${stay.pod}`} empty={null} columns={[
+          <Table label="Pods that have to stay" rows={stays}
+            rowKey={(stay) => `${stay.namespace}/${stay.pod}`} empty={null} columns={[
             { title: "Pod", cell: (stay) => <Name sub={stay.namespace}>{stay.pod}</Name> },
             { title: "On", cell: (stay) => stay.node },
             { title: "Why", cell: (stay) => <Prose text={stay.why} /> },
@@ -124,7 +129,9 @@ function Plan({ plan: { moves, stays = [], failures = [] }, may }: { plan: Rebal
 }
 
 const outcomes = {
-  moved: { text: "Moved", tone: "good" }, skipped: { text: "Left out", tone: "idle" }, failed: { text: "Failed", tone: "bad" },
+  moved: { text: "Moved", tone: "good" },
+  skipped: { text: "Left out", tone: "idle" },
+  failed: { text: "Failed", tone: "bad" },
 } as const;
 
 function Progress({ now: { running, active }, request, may }: { now: Rebalancing; request: Request; may: boolean }) {
@@ -162,10 +169,12 @@ function Moves({ label, rows }: { label: string; rows: Row[] }) {
   return (
     <Table label={label} rows={rows} rowKey={([move]) => move.uid} empty={null} columns={[
       { title: "Pod", cell: ([move]) => <Name sub={move.namespace}>{move.pod}</Name> },
-      { title: "Move", cell: ([{ from, to }]) => <span class="number">{from} <ArrowRight size={13} role="img" aria-label="to" /> {to}</span> },
+      { title: "Move", cell: ([{ from, to }]) =>
+        <span class="number">{from} <ArrowRight size={13} role="img" aria-label="to" /> {to}</span> },
       {
         title: "State",
-        cell: ([, state]) => <><StateMark state={state} />{state.detail && <p class="soft small"><Prose text={state.detail} /></p>}</>,
+        cell: ([, state]) =>
+          <><StateMark state={state} />{state.detail && <p class="soft small"><Prose text={state.detail} /></p>}</>,
       },
     ]} />
   );

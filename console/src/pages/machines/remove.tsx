@@ -31,7 +31,8 @@ function stateOf({ fate, copy, atRisk, warning }: Fate): State {
   const age = duration((Date.now() - Date.parse(copy?.at ?? "")) / 1000);
   const [text, detail] = ({
     failsOver: ["Fails over", `It goes on from its copy on ${where}, which is ${age} old.`],
-    outdated: ["Waits", `Its copy on ${where} is outdated (${age} old). Promote that to go on without what was written later.`],
+    outdated: ["Waits",
+      `Its copy on ${where} is outdated (${age} old). Promote that to go on without what was written later.`],
     unknown: ["Waits", `Nothing is known of its copy on ${where} (${copy?.unknown ?? ""}); ${files}.`],
     local: ["Is lost", `It is a local volume; ${files}.`],
     noCopy: ["Is lost", `It has no copy; ${files}.`],
@@ -52,8 +53,13 @@ export function RemoveDialog({ machine, onClose }: Props) {
       <p>Only a machine whose daemon has stopped can be removed.</p>
       <ol class="steps">
         {machine.node && <li>Drain it, so that its pods and volumes move away with all their data.</li>}
-        <li>Stop its daemon for good. Without systemd, run <code>rookery down</code>.<Command text="systemctl disable --now rookery" /></li>
-        <li>Remove it here{machine.peer.self && ", in the console of another peer: this page comes from the one that stops"}.</li>
+        <li>
+          Stop its daemon for good. Without systemd, run <code>rookery down</code>.
+          <Command text="systemctl disable --now rookery" />
+        </li>
+        <li>
+          Remove it here{machine.peer.self && ", in the console of another peer: this page comes from the one that stops"}.
+        </li>
       </ol>
     </Dialog>
   );
@@ -71,13 +77,15 @@ function Removal({ machine: { name, peer }, onClose }: Props) {
     <Dialog title={`Remove ${name}?`} onClose={onClose}
       action={{ label: "Remove", danger: true, run, disabled: typed.trim() !== name || !settled(fates) }}>
       <p>
-        It can never come back as this peer{!peer?.witness && ", and its pods are replaced elsewhere"}. To use the machine again,
-        wipe it with <code>rookery reset</code> and add it anew. If it was stolen, rotate the keys too.
+        It can never come back as this peer{!peer?.witness && ", and its pods are replaced elsewhere"}. To use
+        the machine again, wipe it with <code>rookery reset</code> and add it anew.
+        If it was stolen, rotate the keys too.
       </p>
       {!settled(fates) && <Loading />}
       {fates.failure && <Note tone="warn" title="It is not known which volumes are on it">{fates.failure.message}</Note>}
       {fates.value?.length === 0 && <Note tone="good">No volume lives on it.</Note>}
-      <Items title="Its volumes" items={(fates.value ?? []).map((v) => ({ key: v.name, name: v.claim ?? v.name, state: stateOf(v) }))} />
+      <Items title="Its volumes"
+        items={(fates.value ?? []).map((v) => ({ key: v.name, name: v.claim ?? v.name, state: stateOf(v) }))} />
       <TypedName name={name} value={typed} onValue={setTyped} />
     </Dialog>
   );

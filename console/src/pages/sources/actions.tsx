@@ -71,9 +71,11 @@ export function SourceActions({ source, inRow }: { source: Source; inRow?: boole
   return (
     <>
       {changes && (
-        <Button small={inRow} look={inRow ? undefined : "primary"} icon={RefreshCw} onClick={() => syncSource(namespace, name)}>Sync now</Button>
+        <Button small={inRow} look={inRow ? undefined : "primary"} icon={RefreshCw}
+          onClick={() => syncSource(namespace, name)}>Sync now</Button>
       )}
-      {!inRow && usual.map((item) => item && <Button key={item.label} icon={item.icon} onClick={item.run}>{item.label}</Button>)}
+      {!inRow && usual.map((item) => item &&
+        <Button key={item.label} icon={item.icon} onClick={item.run}>{item.label}</Button>)}
       <Menu small={inRow} label={`Actions for ${name}`} items={[
         ...(inRow ? usual : []),
         deletes && { label: "Remove…", icon: Trash2, danger: true, run: () => { removeSource(namespace, name); } },

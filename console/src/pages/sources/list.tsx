@@ -20,7 +20,8 @@ export function Sources() {
     <ButtonLink look="primary" icon={Plus} href="#/deploy/git">Follow a repository</ButtonLink>;
   const empty = (
     <Empty icon={GitBranch} title={namespace.value ? `No sources in ${namespace.value}` : "No sources"} action={add}>
-      A source is a Git repository that the site follows. Each commit is applied and watched, and undone with its data if it fails.
+      A source is a Git repository that the site follows. Each commit is applied and watched,
+      and undone with its data if it fails.
     </Empty>
   );
   return (
@@ -29,10 +30,12 @@ export function Sources() {
       <Card flush>
         <Await live={live}>
           {(all) => (
-            <Table label="Sources" rows={all.toSorted((a, b) => byText(titleOf(a), titleOf(b)))} rowKey={titleOf} empty={empty} columns={[
+            <Table label="Sources"
+              rows={all.toSorted((a, b) => byText(titleOf(a), titleOf(b)))} rowKey={titleOf} empty={empty} columns={[
               {
                 title: "Source", sort: titleOf,
-                cell: ({ metadata: { namespace = "", name } }) => <Name href={url`#/source/${namespace}/${name}`} sub={namespace}>{name}</Name>,
+                cell: ({ metadata: { namespace = "", name } }) =>
+                  <Name href={url`#/source/${namespace}/${name}`} sub={namespace}>{name}</Name>,
               },
               { title: "State", sort: (source) => sourceState(source).text, cell: (source) => <Condition source={source} /> },
               { title: "Revision", cell: (source) => <Current source={source} /> },
@@ -54,5 +57,5 @@ function Condition({ source }: { source: Source }) {
 function Current({ source }: { source: Source }) {
   const current = source.status?.current;
   if (!current) return <span class="soft">–</span>;
-  return <div class="name"><span class="mono">{current.name}</span><span class="soft small">applied <Ago time={current.applied} /></span></div>;
+  return <Name sub={<>applied <Ago time={current.applied} /></>}><span class="mono">{current.name}</span></Name>;
 }

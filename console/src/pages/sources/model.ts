@@ -97,9 +97,15 @@ export function historyOf({ status: { next, update, rejected, current, previous 
     },
     rejected && rejected.digest !== update?.digest && {
       revision: rejected, verb: "undone", time: rejected.at,
-      state: { text: "Undone", tone: rejected.byHand ? "warn" : "bad", detail: [rejected.reason, rejected.data].filter(Boolean).join("\n") },
+      state: {
+        text: "Undone", tone: rejected.byHand ? "warn" : "bad",
+        detail: [rejected.reason, rejected.data].filter(Boolean).join("\n"),
+      },
     },
-    current && { revision: current, state: { text: update ? "Last good" : "Current", tone: "good" }, verb: "applied", time: current.applied },
+    current && {
+      revision: current, state: { text: update ? "Last good" : "Current", tone: "good" },
+      verb: "applied", time: current.applied,
+    },
     previous && { revision: previous, state: { text: "Previous", tone: "idle" }, verb: "applied", time: previous.applied },
   ];
   return entries.filter((entry) => !!entry);

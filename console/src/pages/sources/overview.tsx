@@ -41,7 +41,8 @@ function Condition({ source }: { source: Source }) {
     <>
       {tone !== "good" && <Note tone={tone} title={text} action={action}><Prose text={detail} /></Note>}
       {failures.slice(reason === "Failing" ? 1 : 0).map((failure) => (
-        <Note key={failure.step} tone="bad" title={<>The step {failure.step} has failed for <Ago bare time={failure.since} /></>}>
+        <Note key={failure.step} tone="bad"
+          title={<>The step {failure.step} has failed for <Ago bare time={failure.since} /></>}>
           <Prose text={failure.message} />
         </Note>
       ))}
@@ -56,7 +57,7 @@ function Revision({ entry: { revision, state, verb, time } }: { entry: Entry }) 
     <li class={state.tone}>
       <div class="row apart"><strong>{message ?? name}</strong><Badge tone={state.tone}>{state.text}</Badge></div>
       <p class="soft small">
-        <code title={id}>{name}</code> {time && <>{verb} <Ago time={time} /></>}
+        {message && <code title={id}>{name}</code>} {time && <>{verb} <Ago time={time} /></>}
         {signer && ` · signed by ${signer}`}
         {checkpoints && ` · the data of ${checkpoints.map((c) => c.namespace).join(", ")} was saved before it`}
       </p>
@@ -68,7 +69,8 @@ function Revision({ entry: { revision, state, verb, time } }: { entry: Entry }) 
 
 const prunes = { Safe: "is deleted, unless it holds data", All: "is deleted, with its data", Never: "stays" };
 const undos = {
-  Auto: "is undone, with the data if that loses nothing", Data: "is undone, with the data",
+  Auto: "is undone, with the data if the new version was never ready",
+  Data: "is undone, with the data also if the old version has served meanwhile",
   Version: "is undone, without the data", Never: "stays in place",
 };
 
@@ -76,7 +78,8 @@ function Settings({ source }: { source: Source }) {
   const { metadata: { namespace }, spec } = source;
   const link = (kind: string, name: string) => <a key={kind + name} href={linkTo({ kind, namespace, name })}>{name}</a>;
   const variables = [
-    ...(spec.variablesFrom ?? []).map(({ secret, configMap = "" }) => (secret ? link("Secret", secret) : link("ConfigMap", configMap))),
+    ...(spec.variablesFrom ?? []).map(({ secret, configMap = "" }) =>
+      (secret ? link("Secret", secret) : link("ConfigMap", configMap))),
     ...Object.entries(spec.variables ?? {}).map(([key, value]) => <code key={key}>{key}={value}</code>),
   ];
   return (
@@ -84,13 +87,13 @@ function Settings({ source }: { source: Source }) {
       <Facts facts={[
         ["Origin", <span key="origin" class="source-origin">{originOf(source)}</span>],
         ["Path", spec.path],
-        ["Asked", `every ${spec.interval ?? "1m"}`],
+        ["Asked", `every ${spec.interval?.replace(/(?<=[hm])(0[ms])+$/, "") ?? "1m"}`],
         ["Window", spec.window ?? "always"],
         ["Account", link("ServiceAccount", spec.serviceAccountName)],
         ["Login", spec.secretName && link("Secret", spec.secretName)],
         ["Signature", !!spec.keys?.length && "required"],
         ["Variables", variables.length > 0 && <div class="row">{variables}</div>],
-        ["A failure", undos[spec.undo ?? "Auto"]],
+        ["A bad update", undos[spec.undo ?? "Auto"]],
         ["What leaves", prunes[spec.prune ?? "Safe"]],
       ]} />
     </Card>

@@ -33,7 +33,7 @@ export async function answer(namespace: string, name: string, id: string): Promi
       return;
     }
     if (!source.metadata.annotations?.[requestAnnotation]?.includes(id)) {
-      throw new Failure(409, `Somebody else has asked something of ${name} meanwhile, in place of this. Look at it, and ask again.`);
+      throw new Failure(409, `Somebody else's request to ${name} has replaced this one. Look at it, and ask again.`);
     }
   }
   toast(`${name}: the leader has not taken up the request yet. It stays in the source until it does.`, "warn");

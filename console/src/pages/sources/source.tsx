@@ -26,7 +26,8 @@ export function SourcePage({ parts: [namespace = "", name = "", tab = ""] }: Pag
   const state = source && sourceState(source), base = url`#/source/${namespace}/${name}`;
   return (
     <>
-      <PageHeader title={name} above={[["Sources", "#/sources"]]} badges={state && <Badge tone={state.tone}>{state.text}</Badge>}
+      <PageHeader title={name} above={[["Sources", "#/sources"]]}
+        badges={state && <Badge tone={state.tone}>{state.text}</Badge>}
         actions={source && <SourceActions source={source} />}>
         Source in {namespace}
       </PageHeader>
@@ -35,13 +36,15 @@ export function SourcePage({ parts: [namespace = "", name = "", tab = ""] }: Pag
           <>
             <Tabs label="Parts of the source" tabs={[
               { label: "Overview", href: base, current: tab !== "objects" && tab !== "yaml" },
-              { label: "Objects", href: `${base}/objects`, current: tab === "objects", count: found.status?.inventory?.length },
+              { label: "Objects", href: `${base}/objects`, current: tab === "objects",
+                count: found.status?.inventory?.length },
               { label: "YAML", href: `${base}/yaml`, current: tab === "yaml" },
             ]} />
             {tab === "objects" ? <Objects source={found} /> : tab !== "yaml" && <Overview source={found} />}
             {tab === "yaml" && <SourceYaml namespace={namespace} name={name} />}
           </>
-        ) : <Empty icon={GitBranch} title="There is no such source" action={<ButtonLink href="#/sources">All sources</ButtonLink>} />)}
+        ) : <Empty icon={GitBranch} title="There is no such source"
+          action={<ButtonLink href="#/sources">All sources</ButtonLink>} />)}
       </Await>
     </>
   );
@@ -52,7 +55,8 @@ function Objects({ source: { status } }: { source: Source }) {
   const shown = (items: Item[] = []) => items.filter((item) => matches(filter, item.kind, item.namespace, item.name));
   return (
     <>
-      <Card title="Managed by the source" flush actions={<Filter label="Filter objects" value={filter} onValue={setFilter} />}>
+      <Card title="Managed by the source" flush
+        actions={<Filter label="Filter objects" value={filter} onValue={setFilter} />}>
         <Items label="Objects" items={shown(status?.inventory)} />
       </Card>
       {status?.retained && (
@@ -64,11 +68,13 @@ function Objects({ source: { status } }: { source: Source }) {
   );
 }
 
-const hrefOf = (item: Item) => (item.kind === "ComposeProject" ? url`#/project/${item.namespace ?? ""}/${item.name}` : linkTo(item));
+const hrefOf = (item: Item) =>
+  (item.kind === "ComposeProject" ? url`#/project/${item.namespace ?? ""}/${item.name}` : linkTo(item));
 
 function Items({ label, items }: { label: string; items: Item[] }) {
   return (
-    <Table label={label} rows={items} rowKey={(item) => JSON.stringify(item)} empty={<Empty icon={Shapes} title="No objects" />} columns={[
+    <Table label={label} rows={items} rowKey={(item) => JSON.stringify(item)}
+      empty={<Empty icon={Shapes} title="No objects" />} columns={[
       { title: "Name", sort: (item) => item.name, cell: (item) => <Name href={hrefOf(item)}>{item.name}</Name> },
       { title: "Kind", sort: (item) => item.kind, cell: (item) => item.kind },
       { title: "Namespace", sort: (item) => item.namespace ?? "", cell: (item) => item.namespace },

@@ -32,7 +32,8 @@ function usePreview(path: string, dataIn: string[]): Live<Undoing> {
   useEffect(() => {
     let wanted = true;
     const show = (live: Live<Undoing>) => { if (wanted) setPreview({ ...live, of: body }); };
-    post<Undoing>(path, body).then((value) => { show({ value }); }, (thrown: unknown) => { show({ failure: failureOf(thrown) }); });
+    post<Undoing>(path, body)
+      .then((value) => { show({ value }); }, (thrown: unknown) => { show({ failure: failureOf(thrown) }); });
     return () => { wanted = false; };
   }, [path, body]);
   return preview.of === body ? preview : {};
@@ -52,7 +53,8 @@ export function UndoDialog({ source, onClose }: { source: Source; onClose: () =>
   return (
     <Dialog title={`Undo the last update of ${name}?`} onClose={onClose}
       action={{ label: "Undo", run, danger: true, disabled: !undoing || (destroys && typed.trim() !== name) }}>
-      {undoing ? <Effects undoing={undoing} /> : failure ? <Note tone="warn"><Prose text={failure.message} /></Note> : <Loading />}
+      {undoing ? <Effects undoing={undoing} />
+        : failure ? <Note tone="warn"><Prose text={failure.message} /></Note> : <Loading />}
       {choices.map((choice) => (
         <CheckField key={choice} label={`Take the data in ${choice} back too`} value={dataIn.includes(choice)}
           onValue={(on) => { setDataIn(choices.filter((other) => (other === choice ? on : dataIn.includes(other)))); }} />
@@ -66,7 +68,10 @@ function Effects({ undoing: { from, to, dataOnly, at, restored, kept, emptyClaim
   return (
     <>
       {dataOnly ? <p><code>{from}</code> was undone, and the site stays at <code>{to}</code>.</p> : (
-        <p>The site goes back from <code>{from}</code> to <code>{to}</code>. That revision is not applied again, but the next one is.</p>
+        <p>
+          The site goes back from <code>{from}</code> to <code>{to}</code>, and stays there until the origin has a newer
+          revision.
+        </p>
       )}
       {restored && at && (
         <Note tone="warn" title={`The source's pods in ${restored.join(", ")} stop`}>
