@@ -71,7 +71,7 @@ test("a viewer finds no Secret, and no page that deploys", async ({ viewer, name
   const refused: string[] = [];
   viewer.on("response", (answer) => { if (answer.url().includes("/secrets")) refused.push(answer.url()); });
   await search(viewer, "/", namespace);
-  await expect(inGroup(viewer, "Configuration")).toHaveText([/-settings/]);
+  await expect(inGroup(viewer, "Configuration")).toHaveText([/-settings/, /kube-root-ca/]);
   await dialogOf(viewer).getByRole("combobox").fill("deploy pages");
   await expect(inGroup(viewer, "Pages").filter({ hasText: "Deploy" })).toHaveCount(0);
   expect(refused).toEqual([]);
