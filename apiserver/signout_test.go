@@ -209,13 +209,16 @@ func TestSignOutSaysWhatItCouldNotDo(t *testing.T) {
 	store := &unwritable{Store: raftstore.NewMemory()}
 	p := start(t, store, func(c *apiserver.Config) {
 		c.ConsolePeers = func() []apiserver.ConsolePeer {
-			return []apiserver.ConsolePeer{{Name: "h1", Self: true, Alive: true}, {Name: "h2"}, {Name: "h3", Alive: true, OtherVersion: true}}
+			return []apiserver.ConsolePeer{
+				{Name: "h1", Self: true, Alive: true}, {Name: "h2"}, {Name: "h3", Alive: true, OtherVersion: true},
+			}
 		}
 	})
 	b := tab{t, p.listen(t).Host}
 	var ended apiserver.SessionEnded
 	b.session(http.MethodDelete, p.sessionToken(t, authentication.Session, time.Hour, "ann"), http.StatusOK, &ended)
-	if w := ended.Warning; strings.Contains(w, "h1") || !strings.Contains(w, "h2 does not answer") || !strings.Contains(w, "h3 runs another") {
+	if w := ended.Warning; strings.Contains(w, "h1") || !strings.Contains(w, "h2 does not answer") ||
+		!strings.Contains(w, "h3 runs another") {
 		t.Errorf("the warning: %q", w)
 	}
 
@@ -267,7 +270,8 @@ func TestSessionInfo(t *testing.T) {
 			return strings.Join(got.Namespaces, " ") == c.namespaces
 		})
 		peers := []apiserver.SessionPeer{
-			{Name: "h2", URL: "https://192.0.2.2:6443/console/", Alive: true}, {Name: "h3", URL: "https://[2001:db8::3]:7443/console/"},
+			{Name: "h2", URL: "https://192.0.2.2:6443/console/", Alive: true},
+			{Name: "h3", URL: "https://[2001:db8::3]:7443/console/"},
 		}
 		if got.User != c.name || got.Admin != c.admin || got.Everywhere != c.admin || got.Kind != "session" ||
 			time.Until(got.Expires).Round(time.Hour) != time.Hour || got.Peer != "h1" || !reflect.DeepEqual(got.Peers, peers) {

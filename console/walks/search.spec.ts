@@ -3,13 +3,24 @@ import { accessible, asEachRole, expect, test } from "./fixtures";
 
 /** Objects whose names all begin with that of their namespace, which no other walk has. */
 const objects = (name: string) => `
-{ apiVersion: apps/v1, kind: Deployment, metadata: { name: ${name}-web }, spec: { replicas: 0, selector: { matchLabels: { app: web } },
-  template: { metadata: { labels: { app: web } }, spec: { containers: [{ name: web, image: "localhost/hello:1" }] } } } }
+apiVersion: apps/v1
+kind: Deployment
+metadata: { name: ${name}-web }
+spec:
+  replicas: 0
+  selector: { matchLabels: { app: web } }
+  template: { metadata: { labels: { app: web } }, spec: { containers: [{ name: web, image: "localhost/hello:1" }] } }
 ---
-{ apiVersion: v1, kind: Service, metadata: { name: ${name}-front }, spec: { selector: { app: web }, ports: [{ port: 8080 }] } }
+{ apiVersion: v1, kind: Service, metadata: { name: ${name}-front },
+  spec: { selector: { app: web }, ports: [{ port: 8080 }] } }
 ---
-{ apiVersion: networking.k8s.io/v1, kind: Ingress, metadata: { name: web }, spec: { rules: [{ host: ${name}.example, http: { paths: [
-  { path: /, pathType: Prefix, backend: { service: { name: ${name}-front, port: { number: 8080 } } } }] } }] } }
+apiVersion: networking.k8s.io/v1
+kind: Ingress
+metadata: { name: web }
+spec:
+  rules:
+  - host: ${name}.example
+    http: { paths: [{ path: /, pathType: Prefix, backend: { service: { name: ${name}-front, port: { number: 8080 } } } }] }
 ---
 { apiVersion: v1, kind: ConfigMap, metadata: { name: ${name}-settings } }
 ---
@@ -17,7 +28,7 @@ const objects = (name: string) => `
 ---
 { apiVersion: v1, kind: PersistentVolumeClaim, metadata: { name: ${name}-files },
   spec: { storageClassName: "", accessModes: [ReadWriteOnce], resources: { requests: { storage: 1Mi } } } }
-`.replace(/^\{/gm, "# in flow style\n{");
+`;
 
 const dialogOf = (page: Page) => page.getByRole("dialog", { name: "Search" });
 const inGroup = (page: Page, name: string) => dialogOf(page).getByRole("group", { name }).getByRole("option");
@@ -38,7 +49,8 @@ asEachRole((role) => {
     await expect(user.getByLabel("Show namespace")).toContainText(namespace);
     await search(user, "Control+k", namespace);
     for (const [group, name] of Object.entries({
-      Applications: "-web", Services: "-front", Addresses: ".example", Volumes: "-files", Configuration: "-password", Namespaces: "",
+      Applications: "-web", Services: "-front", Addresses: ".example", Volumes: "-files",
+      Configuration: "-password", Namespaces: "",
     })) {
       await expect(inGroup(user, group).filter({ hasText: namespace + name })).toHaveCount(1);
     }
@@ -74,5 +86,7 @@ test("a viewer finds no Secret, and no page that deploys", async ({ viewer, name
   await expect(inGroup(viewer, "Configuration")).toHaveText([/-settings/, /kube-root-ca/]);
   await dialogOf(viewer).getByRole("combobox").fill("deploy pages");
   await expect(inGroup(viewer, "Pages").filter({ hasText: "Deploy" })).toHaveCount(0);
+  await dialogOf(viewer).getByRole("combobox").fill("secret kinds");
+  await expect(dialogOf(viewer)).toContainText("Nothing matches");
   expect(refused).toEqual([]);
 });

@@ -16,9 +16,11 @@ async function statusAt(page: Page, host: string, bearer: string) {
 
 /** Opens a shell that no page looks after, so that only the peer can close it. The page's title tells its state. */
 function openShell(page: Page, namespace: string, bearer: string, protocol: string) {
-  return page.evaluate(([path, shown, version]) => {
+  return page.evaluate(async ([path, shown, version]) => {
+    await fetch("/version"); // Chromium opens no WebSocket before it has declined to show a client certificate
     const credential = btoa(shown).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
-    const socket = new WebSocket(`wss://${location.host}${path}`, [version, `base64url.bearer.authorization.k8s.io.${credential}`]);
+    const protocols = [version, `base64url.bearer.authorization.k8s.io.${credential}`];
+    const socket = new WebSocket(`wss://${location.host}${path}`, protocols);
     socket.onopen = () => { document.title = "open"; };
     socket.onclose = () => { document.title = "closed"; };
   }, [`/api/v1/namespaces/${namespace}/pods/box/exec?command=sh&stdin=true&stdout=true`, bearer, protocol] as const);
@@ -29,7 +31,9 @@ test("one link signs all tabs in, and signing out ends it everywhere", async ({ 
 apiVersion: v1
 kind: Pod
 metadata: { name: box }
-spec: { terminationGracePeriodSeconds: 1, containers: [{ name: box, image: "localhost/busybox:1", command: [sleep, "600"] }] }`);
+spec:
+  terminationGracePeriodSeconds: 1
+  containers: [{ name: box, image: "localhost/busybox:1", command: [sleep, "600"] }]`);
   const waiting = await page.context().newPage();
   await waiting.goto("#/apps");
   await expect(signInPage(waiting)).toBeVisible();
@@ -43,8 +47,8 @@ spec: { terminationGracePeriodSeconds: 1, containers: [{ name: box, image: "loca
 
   const session = await tokenOf(page), elsewhere = await newPage();
   await signInByToken(elsewhere, session, "h2");
-  await expect.poll(async () => (await api<{ status: { phase: string } }>("GET", `/api/v1/namespaces/${namespace}/pods/box`)).status.phase)
-    .toBe("Running");
+  await expect.poll(() => api("GET", `/api/v1/namespaces/${namespace}/pods/box`))
+    .toMatchObject({ status: { phase: "Running" } });
   const shells = await Promise.all(["v4", "v5"].map(async (version) => {
     const shell = await newPage();
     await shell.goto(consoleOf("h3"));
@@ -124,7 +128,9 @@ test("when the peer hangs, both kinds of user go on at another", { tag: "@fault"
   await lab("freeze", "h3");
   for (const page of [admin, member]) {
     await expect(connection(page)).toContainText("h3 does not answer", { timeout: 20_000 });
-    const [other] = await Promise.all([page.waitForEvent("popup"), page.getByRole("link", { name: "Continue on h2" }).click()]);
+    const opened = page.waitForEvent("popup");
+    await page.getByRole("link", { name: "Continue on h2" }).click();
+    const other = await opened;
     await expect(signOut(other)).toBeVisible();
     await expect(other).toHaveURL(`${consoleOf("h2")}#/apps`);
     await expect(other.getByLabel("Show namespace")).toHaveValue(namespace);
@@ -148,7 +154,8 @@ test("signing out says what it could not do, and outlasts restarts", { tag: "@fa
   expect(await statusAt(admin, "h1", session)).toBe(401);
 
   for (const host of ["h2", "h3"]) await lab("start", host);
-  const refused = (host: string) => expect(async () => { expect(await statusAt(admin, host, session)).toBe(401); }).toPass();
+  const refused = (host: string) =>
+    expect(async () => { expect(await statusAt(admin, host, session)).toBe(401); }).toPass();
   await refused("h2");
   await lab("kill", "h1");
   await lab("start", "h1");

@@ -62,7 +62,8 @@ function stored(): Stored | null {
 /** The expiry that a JWT claims, unverified. */
 function expiryOf(jwt: string): string | undefined {
   try {
-    const { exp } = JSON.parse(atob((jwt.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/"))) as { exp?: number };
+    const claims = (jwt.split(".")[1] ?? "").replaceAll("-", "+").replaceAll("_", "/");
+    const { exp } = JSON.parse(atob(claims)) as { exp?: number };
     return exp ? new Date(exp * 1000).toISOString() : undefined;
   } catch {
     return undefined;
@@ -78,7 +79,9 @@ export async function identify(shown: string, signal?: AbortSignal): Promise<Use
 /** Signs all tabs in with a token, or with a new session if it is a link's. It throws if it is not accepted. */
 export async function signIn(shown: string): Promise<void> {
   const who = await identify(shown);
-  if (who.kind === "link") return signIn((await read<{ token: string }>("/session", { method: "POST", token: shown })).token);
+  if (who.kind === "link") {
+    return signIn((await read<{ token: string }>("/session", { method: "POST", token: shown })).token);
+  }
   const before = stored(), name = JSON.stringify([who.name, who.groups]);
   const kept = before?.holder === name ? before.sessions.filter((earlier) => earlier !== shown) : [];
   const sessions = [...(who.kind === "session" ? [shown] : []), ...kept.filter((t) => !isPast(expiryOf(t)))];
@@ -117,6 +120,10 @@ export function endOfSession(): number | undefined {
 
 const expired: Notice = { tone: "busy", title: "Your session has expired", text: "Sign in again to go on where you were." };
 
+const ended: Notice = {
+  tone: "busy", title: "Your session has ended", text: "It was signed out elsewhere, or its token was revoked.",
+};
+
 /** Signs out if the browser has kept the token for as long as it may. */
 export function forgetIfOld(): void {
   if ((stored()?.until ?? Infinity) <= Date.now()) forget(expired);
@@ -139,7 +146,7 @@ export function followSession(): void {
     if (refused === null) return;
     if (stored()?.token !== refused) takeUp(); // another tab has signed in anew just now
     else if (isPast(expiryOf(refused))) forget(expired);
-    else forget({ tone: "busy", title: "Your session has ended", text: "It was signed out elsewhere, or its token was revoked." });
+    else forget(ended);
   });
 }
 
@@ -166,7 +173,8 @@ async function end(sessions: string[], done: Notice | null = null): Promise<void
   } catch (thrown) {
     const { code, message } = failureOf(thrown);
     const why = code === 0 ? "this peer does not answer" : message;
-    const text = `This browser has forgotten it, but ${why}. It may stay valid until ${moment(expiryOf(sessions[0] ?? "") ?? 0)}.`;
+    const until = moment(expiryOf(sessions[0] ?? "") ?? 0);
+    const text = `This browser has forgotten it, but ${why}. It may stay valid until ${until}.`;
     notice.value = { tone: "warn", title: "The session could not be ended", text, retry: () => end(sessions, done) };
   }
 }

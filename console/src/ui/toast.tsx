@@ -1,5 +1,6 @@
 import { signal } from "@preact/signals";
 import { CircleCheck, CircleX, TriangleAlert, X } from "lucide-preact";
+import { useEffect } from "preact/hooks";
 import "./overlays.css";
 
 interface Toast {
@@ -22,6 +23,7 @@ export function toast(text: string, tone: Toast["tone"] = "good"): void {
 }
 
 export function Toasts() {
+  useEffect(() => () => { shown.value = []; }, []); // they are not for whoever signs in next
   return (
     <div class="toasts" role="status">
       {shown.value.map((t) => {

@@ -51,6 +51,7 @@ export function usePages(): { main: Item[]; within: Item[] } {
     entries.some((entry) => route.startsWith(`${entry.route}/`)) && (route !== "volumes/backups" || here.admin);
   return {
     main: entries.map(({ route, label }) => ({ group: "Pages", name: label, href: `#/${route}`, words: pageWords[route] })),
-    within: subpages.filter(([route]) => offered(route)).map(([route, name, words]) => ({ group: "Pages", name, href: `#/${route}`, words })),
+    within: subpages.filter(([route]) => offered(route))
+      .map(([route, name, words]) => ({ group: "Pages", name, href: `#/${route}`, words })),
   };
 }

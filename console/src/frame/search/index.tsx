@@ -11,7 +11,8 @@ const apple = /Mac|iPhone|iPad/.test(navigator.userAgent);
 function opens(event: KeyboardEvent): boolean {
   if (event.defaultPrevented || document.querySelector("dialog[open]")) return false;
   if (event.ctrlKey || event.metaKey) return event.key.toLowerCase() === "k" && !event.shiftKey && !event.altKey;
-  const typing = event.target instanceof HTMLElement && (event.target.isContentEditable || event.target.matches("input, textarea"));
+  const { target } = event;
+  const typing = target instanceof HTMLElement && (target.isContentEditable || target.matches("input, textarea"));
   return event.key === "/" && !typing;
 }
 

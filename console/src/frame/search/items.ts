@@ -10,8 +10,10 @@ import type { Item } from "./rank";
 const projectLabel = "compose.rookery.io/project";
 
 /** An object that is found by its name and kind. */
-export function ofObject(group: Item["group"], { kind = "", metadata: { name, namespace } }: kinds.Stored, words = ""): Item {
-  return { group, name, namespace, detail: kind, words: `${kind}s ${words}`, href: linkTo({ kind, namespace, name }) ?? "#/objects" };
+export function ofObject(group: Item["group"], object: kinds.Stored, words = ""): Item {
+  const { kind = "", metadata: { name, namespace } } = object;
+  const href = linkTo({ kind, namespace, name }) ?? "#/objects";
+  return { group, name, namespace, href, detail: kind, words: `${kind}s ${words}` };
 }
 
 /** The applications, their pods, and the Compose projects that they belong to. */
@@ -29,16 +31,17 @@ export function ofApplications(all: Application[]): Item[] {
   ])];
 }
 
-export const ofService = (service: kinds.Service): Item => ({
-  ...ofObject("Services", service, [service.spec?.clusterIP, ...service.status?.loadBalancer?.ingress?.map((i) => i.ip) ?? []].join(" ")),
-  detail: service.spec?.type,
-});
+export function ofService(service: kinds.Service): Item {
+  const addresses = [service.spec?.clusterIP, ...service.status?.loadBalancer?.ingress?.map((i) => i.ip) ?? []];
+  return { ...ofObject("Services", service, addresses.join(" ")), detail: service.spec?.type };
+}
 
 /** The hosts of an Ingress or an HTTPRoute. Each leads to the application that answers there, if there is just one. */
 export function ofHosts(object: kinds.Stored, hosts: (string | undefined)[], all: Application[]): Item[] {
   const own = ofObject("Addresses", object, object.metadata.name);
+  const neighbours = all.filter((app) => app.namespace === own.namespace);
   return [...new Set(hosts)].filter((host) => host !== undefined).map((name) => {
-    const [app, another] = all.filter((a) => a.namespace === own.namespace && a.addresses.some((at) => hostOf(at.text) === name));
+    const [app, another] = neighbours.filter((a) => a.addresses.some((at) => hostOf(at.text) === name));
     return app && !another
       ? { ...own, name, detail: app.name, href: linkTo(app) ?? own.href }
       : { ...own, name, detail: `${object.kind ?? ""} ${own.name}` };
@@ -49,9 +52,10 @@ const hostOf = (address: string) => address.replace(/^\w+:\/\//, "").split(/[/:]
 
 /** Pages within pages, and other words for those of the navigation. They are offered with the entry that they are under. */
 export const pageWords: Record<string, string> = {
-  "": "home site dashboard", apps: "workloads deployments containers", volumes: "storage claims pvc", sources: "git sync gitops",
-  config: "configmaps secrets", objects: "kinds resources yaml", machines: "nodes peers drain cordon rebalance add join",
-  alerts: "notifications receivers", deploy: "new create add", problems: "status health warnings",
+  "": "home site dashboard", apps: "workloads deployments containers", volumes: "storage claims pvc",
+  sources: "git sync gitops", config: "configmaps secrets", objects: "kinds resources yaml",
+  machines: "nodes peers drain cordon rebalance add join", alerts: "notifications receivers",
+  deploy: "new create add", problems: "status health warnings",
 };
 
 export const subpages: [route: string, name: string, words?: string][] = [

@@ -1,8 +1,8 @@
 // The search's dialog: a combobox whose options are links.
 
 import {
-  ArrowRight, Box, Boxes, Database, FileCog, GitBranch, Globe, Layers, LoaderCircle, Network, Package, Search, Server, Shapes,
-  type LucideIcon,
+  ArrowRight, Box, Boxes, Database, FileCog, GitBranch, Globe, Layers, LoaderCircle, Network, Package,
+  Search, Server, Shapes, type LucideIcon,
 } from "lucide-preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { count } from "../../model/format";
@@ -18,8 +18,10 @@ const icons: Record<Item["group"], LucideIcon> = {
   Sources: GitBranch, Configuration: FileCog, Namespaces: Layers, Services: Network, Pods: Box, Kinds: Shapes,
 };
 
-const iconOf = ({ group, href }: Item) =>
-  (group === "Pages" && navigation.flatMap((n) => n.entries).find((e) => href.split("/")[1] === e.route)?.icon) || icons[group];
+function iconOf({ group, href }: Item) {
+  const entries = group === "Pages" ? navigation.flatMap((n) => n.entries) : [];
+  return entries.find((entry) => entry.route === href.split("/")[1])?.icon ?? icons[group];
+}
 
 /** It stays the same while more results arrive, so that the selection does. */
 const idOf = (item: Item) => `search-${encodeURIComponent([item.group, item.name, item.href, item.detail].join())}`;
@@ -80,9 +82,13 @@ export function Palette({ close }: { close: () => void }) {
       ))}
       <p class="hidden-text" role="status">{terms.length > 0 && !loading && count(ids.length, "result")}</p>
       {failures.length > 0 && (
-        <p class="search-failure warn toned" role="alert">Could not read {failures.map(([part]) => part).join(", ")}. {failures[0]?.[1]}</p>
+        <p class="search-failure warn toned" role="alert">
+          Could not read {failures.map(([part]) => part).join(", ")}. {failures[0]?.[1]}
+        </p>
       )}
-      <p class="search-keys soft" aria-hidden><kbd>↑</kbd><kbd>↓</kbd> select <kbd>Enter</kbd> open <kbd>Esc</kbd> close</p>
+      <p class="search-keys soft" aria-hidden>
+        <kbd>↑</kbd><kbd>↓</kbd> select <kbd>Enter</kbd> open <kbd>Esc</kbd> close
+      </p>
     </dialog>
   );
 }
@@ -101,7 +107,9 @@ function Option({ item, terms, active, pick, go }: OptionProps) {
     <a id={id} role="option" aria-selected={active} tabIndex={-1} href={item.href}
       onPointerMove={() => { pick(id); }} onClick={() => { go(item); }}>
       <Icon size={16} aria-hidden />
-      <span class="search-name clip">{marked(item.name, terms).map((part, i) => (i % 2 ? <mark key={i}>{part}</mark> : part))}</span>{" "}
+      <span class="search-name clip">
+        {marked(item.name, terms).map((part, i) => (i % 2 ? <mark key={i}>{part}</mark> : part))}
+      </span>{" "}
       <span class="search-detail soft clip">{[item.namespace, item.detail].filter(Boolean).join(" · ")}</span>{" "}
       {item.state && <StateMark state={item.state} />}
     </a>

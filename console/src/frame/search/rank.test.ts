@@ -18,7 +18,8 @@ const site = [
 ];
 
 const cases: [query: string, near: string, found: string][] = [
-  ["web", "", "Applications:office/web Applications:shop/web Applications:office/cobweb Services:shop/web Pods:shop/web-5d9-x2 Configuration:shop/old-web"],
+  ["web", "", "Applications:office/web Applications:shop/web Applications:office/cobweb "
+    + "Services:shop/web Pods:shop/web-5d9-x2 Configuration:shop/old-web"],
   ["deploy web", "shop", "Applications:shop/web Applications:office/web"],
   ["office/WEB", "", "Applications:office/web Applications:office/cobweb"],
   ["secret web", "", "Configuration:shop/old-web"],
@@ -38,7 +39,8 @@ test("ranks by the name, then by the group, then by the namespace", () => {
 
 test("shows few of each group, and more of the only one", () => {
   const pods = Array.from({ length: 1000 }, (_, i) => item("Pods", `shop/web-${String(i)}`));
-  const counts = (query: string) => rank([...site, ...pods], query).filter((f) => f.group === "Pods").map((f) => [f.items.length, f.total]);
+  const counts = (query: string) =>
+    rank([...site, ...pods], query).filter((f) => f.group === "Pods").map((f) => [f.items.length, f.total]);
   expect(counts("web")).toEqual([[5, 1001]]);
   expect(counts("pods web")).toEqual([[50, 1001]]);
 });

@@ -31,7 +31,8 @@ export interface Found {
 /** The words of a query. "shop/orders" is two, and a pasted URL is its host and the parts of its path. */
 export const termsOf = (query: string) => query.toLowerCase().replace(/https?:\/\//g, "").split(/[\s/]+/).filter(Boolean);
 
-const beginsAWord = (text: string, term: string) => ` ${text}`.split(term).slice(0, -1).some((before) => /[^a-z0-9]$/.test(before));
+const beginsAWord = (text: string, term: string) =>
+  ` ${text}`.split(term).slice(0, -1).some((before) => /[^a-z0-9]$/.test(before));
 
 /** How well an item matches all terms; 0: one does not match. The name counts more than what is beside it. */
 function scoreOf(item: Item, terms: string[]): number {

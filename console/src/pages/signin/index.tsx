@@ -27,7 +27,8 @@ export function SignIn() {
       <div class="signin-ways">
         {issuer && (
           <>
-            <Form onSubmit={leaveForIssuer} buttons={<Button look="primary" icon={LogIn} submit>Sign in with {issuer}</Button>} />
+            <Form onSubmit={leaveForIssuer}
+              buttons={<Button look="primary" icon={LogIn} submit>Sign in with {issuer}</Button>} />
             <p class="signin-or">or</p>
           </>
         )}
@@ -50,7 +51,8 @@ function TokenForm({ primary }: { primary: boolean }) {
       await signIn(tokenIn(typed));
       renewing.value = false;
     } catch (thrown) {
-      throw failureOf(thrown).message === "Unauthorized" ? new Error("This token is not accepted: it is wrong, or has expired.") : thrown;
+      if (failureOf(thrown).message !== "Unauthorized") throw thrown; // the peer names a setting that is at fault
+      throw new Error("This token is not accepted: it is wrong, or has expired.", { cause: thrown });
     }
   };
   return (
