@@ -41,14 +41,17 @@ asEachRole(() => {
     await user.getByRole("link", { name: "database" }).click();
     await expect(user.getByRole("region", { name: "Used by" })).toContainText("all keys as variables");
     await expect(user.getByRole("main")).not.toContainText("hunter2");
-    await user.context().grantPermissions(["clipboard-read", "clipboard-write"]);
+    await user.evaluate(() => { // a walk cannot read the clipboard
+      navigator.clipboard.writeText = (text) => Promise.resolve(sessionStorage.setItem("copied", text));
+    });
     await button(user, "Copy password").click();
-    await expect.poll(() => user.evaluate(() => navigator.clipboard.readText())).toBe("hunter2");
+    expect(await user.evaluate(() => sessionStorage.getItem("copied"))).toBe("hunter2");
     await button(user, "Reveal password").click();
     await expect(key(user, "password")).toContainText("hunter2");
 
     await button(user, "Edit").click();
-    await key(user, "password").getByRole("textbox", { name: "Value" }).fill("hunter3 é");
+    const value = key(user, "password").getByRole("textbox", { name: "Value" });
+    await value.fill("hunter3 é");
     await button(user, "Remove user").click();
     await api("PATCH", path, { stringData: { theirs: "kept" } });
     await accessible(user);
@@ -59,7 +62,9 @@ asEachRole(() => {
     await expect(dialog).not.toContainText(/hunter|aHVudGVy/);
     await button(user, "Save").click();
     await expect(dialog).toBeHidden();
-    expect((await api<Config>("GET", path)).data).toEqual({ password: base64("hunter3 é"), keystore: "/wCAAQ==", theirs: base64("kept") });
+    expect((await api<Config>("GET", path)).data).toEqual({
+      password: base64("hunter3 é"), keystore: "/wCAAQ==", theirs: base64("kept"),
+    });
 
     await user.getByRole("link", { name: "YAML" }).click();
     await expect(user.getByRole("textbox", { name: "YAML" })).toContainText("password: (hidden)");
@@ -80,7 +85,9 @@ asEachRole(() => {
     await button(user, "Create").click();
     await expect(user.getByRole("alert")).toContainText("A value has no key");
     await user.getByRole("textbox", { name: "Key" }).fill("open");
-    await user.locator("input[type=file][multiple]").setInputFiles({ name: "my logo.png", mimeType: "image/png", buffer: Buffer.from([0x89, 0, 0xff]) });
+    await user.locator("input[type=file][multiple]").setInputFiles({
+      name: "my logo.png", mimeType: "image/png", buffer: Buffer.from([0x89, 0, 0xff]),
+    });
     await expect(key(user, "my_logo.png")).toContainText("binary, 3 B");
     await accessible(user);
     await button(user, "Create").click();

@@ -54,14 +54,22 @@ asEachRole(() => {
     await accessible(user);
     await user.getByLabel("Replace their values with mine").check();
     await api("PATCH", `${path}/status`, {
-      status: { conditions: [{ type: "Seen", status: "True", reason: "Walk", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" }] },
+      status: {
+        conditions: [
+          { type: "Seen", status: "True", reason: "Walk", message: "", lastTransitionTime: "2026-01-01T00:00:00Z" },
+        ],
+      },
     });
     await button(user, "Save").click();
     await expect(dialog).toBeHidden();
-    expect(await api("GET", path)).toMatchObject({ metadata: { labels: { team: "blue", theirs: "kept" } }, status: { conditions: [{ type: "Seen" }] } });
+    expect(await api("GET", path)).toMatchObject({
+      metadata: { labels: { team: "blue", theirs: "kept" } }, status: { conditions: [{ type: "Seen" }] },
+    });
 
     await api("POST", `/api/v1/namespaces/${namespace}/events`, {
-      metadata: { name: "seen" }, involvedObject: { kind: "Service", namespace, name: "web" }, reason: "Seen", message: "<i>by a walk</i>",
+      metadata: { name: "seen" }, involvedObject: {
+        kind: "Service", namespace, name: "web",
+      }, reason: "Seen", message: "<i>by a walk</i>",
     });
     await user.getByRole("link", { name: "Events" }).click();
     await expect(user.getByRole("table")).toContainText("<i>by a walk</i>");

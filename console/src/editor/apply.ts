@@ -13,7 +13,7 @@ const manager = "kubectl-client-side-apply";
 
 export const changes = ({ live, after }: Step) => !live || !after || !same(essence(live), essence(after));
 
-/** The steps of a manifest after their dry runs. With `createOnly` an object that exists fails; a Namespace is used as it is. */
+/** The steps of a manifest after their dry runs. With `createOnly` an object that exists fails, except a Namespace. */
 export async function plan(objects: Manifest[], namespace: string, createOnly = false): Promise<Step[]> {
   const steps = stepsOf(objects, namespace, await discover());
   const sound = steps.filter((step) => !step.failure);
@@ -51,7 +51,9 @@ async function send(step: Step, dryRun: boolean, createOnly: boolean): Promise<W
       if (step.ref.kind === "Namespace") return { object: live, warnings: [] };
       throw new Failure(409, "It exists already. Choose another name.");
     }
-    const [method, path] = live ? ["PUT" as const, pathTo(step)] : ["POST" as const, pathOf(servedKind(step), step.ref.namespace)];
+    const [method, path] = live
+      ? ["PUT" as const, pathTo(step)]
+      : ["POST" as const, pathOf(servedKind(step), step.ref.namespace)];
     try {
       return await write(method, path, bodyOf(step.manifest, live), manager, dryRun);
     } catch (thrown) {
@@ -62,7 +64,8 @@ async function send(step: Step, dryRun: boolean, createOnly: boolean): Promise<W
   }
 }
 
-const outdated = "The manifest is a copy of an earlier state. Remove metadata.resourceVersion and metadata.uid to apply it all the same.";
+const outdated =
+  "The manifest is a copy of an earlier state. Remove metadata.resourceVersion and metadata.uid to apply it all the same.";
 
 /** Makes the dry run, and returns its HTTP status. */
 async function check(step: Step, createOnly: boolean): Promise<number> {

@@ -33,7 +33,8 @@ function ChangeDialog({ change, close }: { change: Change; close: () => void }) 
   const [overwrite, setOverwrite] = useState(false);
   const check = async () => {
     setOverwrite(false);
-    setState(await preview(change).then((made) => ({ draft: made }), (thrown: unknown) => ({ failure: failureOf(thrown).message })));
+    setState(await preview(change)
+      .then((made) => ({ draft: made }), (thrown: unknown) => ({ failure: failureOf(thrown).message })));
   };
   // eslint-disable-next-line react-hooks/exhaustive-deps -- a dialog is for one change
   useEffect(() => { void check(); }, []);
@@ -61,7 +62,9 @@ function ChangeDialog({ change, close }: { change: Change; close: () => void }) 
           </div>
         </Note>
       )}
-      {draft?.overtaken && conflicts.length === 0 && <Note tone="idle">Other fields have changed since you began. These changes are kept.</Note>}
+      {draft?.overtaken && conflicts.length === 0 && (
+        <Note tone="idle">Other fields have changed since you began. These changes are kept.</Note>
+      )}
       {!!draft?.warnings.length && <Note tone="warn"><Prose text={draft.warnings.join("\n")} /></Note>}
       {draft && change.note}
       {texts && <Diff {...texts} />}

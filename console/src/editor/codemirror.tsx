@@ -4,7 +4,9 @@ import { bracketMatching, HighlightStyle, indentOnInput, syntaxHighlighting } fr
 import { linter, lintKeymap } from "@codemirror/lint";
 import { search, searchKeymap } from "@codemirror/search";
 import { EditorState, type Extension } from "@codemirror/state";
-import { EditorView, highlightActiveLineGutter, highlightSpecialChars, keymap, lineNumbers, placeholder } from "@codemirror/view";
+import {
+  EditorView, highlightActiveLineGutter, highlightSpecialChars, keymap, lineNumbers, placeholder,
+} from "@codemirror/view";
 import { tags } from "@lezer/highlight";
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import type { EditorProps } from "./editor";
@@ -32,7 +34,9 @@ const theme = EditorView.theme({
   ".cm-searchMatch": { background: "var(--warn-tint)", outline: "1px solid var(--warn-fill)" },
 });
 
-const editing = [history(), indentOnInput(), highlightActiveLineGutter(), keymap.of([indentWithTab, ...historyKeymap, ...lintKeymap])];
+const editing = [
+  history(), indentOnInput(), highlightActiveLineGutter(), keymap.of([indentWithTab, ...historyKeymap, ...lintKeymap]),
+];
 
 function marking(find: (text: string) => Mistake[], found: (first?: Mistake) => void): Extension {
   return linter(({ state: { doc } }) => {
@@ -77,13 +81,21 @@ export function CodeMirror({ label, value, onValue, language = "yaml", placehold
     });
     const find = language === "manifest" ? (text: string) => readManifest(text).errors : syntaxErrors;
     const extensions = [
-      theme, lineNumbers(), highlightSpecialChars(), EditorView.lineWrapping, search({ top: true }), placeholder(hint), report,
+      theme, lineNumbers(), highlightSpecialChars(), EditorView.lineWrapping, search({
+        top: true,
+      }), placeholder(hint), report,
       editable ? editing : EditorState.readOnly.of(true),
       keymap.of([...searchKeymap, ...defaultKeymap]),
-      EditorView.contentAttributes.of({ "aria-label": label, tabindex: "0", ...(editable ? { "aria-describedby": id } : { inputmode: "none" }) }),
-      language === "text" ? [] : [yaml(), syntaxHighlighting(colours), bracketMatching(), editable ? marking(find, setMistake) : []],
+      EditorView.contentAttributes.of({
+        "aria-label": label, tabindex: "0", ...(editable ? { "aria-describedby": id } : { inputmode: "none" }),
+      }),
+      language === "text"
+        ? []
+        : [yaml(), syntaxHighlighting(colours), bracketMatching(), editable ? marking(find, setMistake) : []],
     ];
-    const made = (view.current = new EditorView({ parent: parent.current ?? undefined, doc: latest.current.value, extensions }));
+    const made = (view.current = new EditorView({
+      parent: parent.current ?? undefined, doc: latest.current.value, extensions,
+    }));
     return () => { made.destroy(); setMistake(undefined); };
   }, [label, language, hint, editable, id]);
 

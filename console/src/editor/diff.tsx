@@ -10,7 +10,7 @@ export function Diff({ before, after, label = "Difference" }: { before: string; 
   if (before === after) return <p class="soft">No difference.</p>;
   return (
     <div class="diff mono" role="group" aria-label={label}>
-      {runs.map((run, i) => <Lines key={`${i} ${run.folded} ${run.lines.length}`} run={run} />)}
+      {runs.map((run, i) => <Lines key={`${i} ${String(run.folded)} ${run.lines.length}`} run={run} />)}
     </div>
   );
 }

@@ -33,7 +33,10 @@ export async function discover(signal?: AbortSignal): Promise<Served[]> {
   return lists.flatMap((list) => list.items).flatMap(({ metadata: { name: group = "" }, versions = [] }) =>
     versions.flatMap(({ version, resources = [] }) =>
       resources.map(({ resource, responseKind, scope, verbs, shortNames = [] }) =>
-        ({ group, version, resource, kind: responseKind?.kind ?? "", namespaced: scope === "Namespaced", verbs: verbs ?? [], shortNames }))));
+        ({
+          group, version, resource, kind: responseKind?.kind ?? "", namespaced: scope === "Namespaced",
+          verbs: verbs ?? [], shortNames,
+        }))));
 }
 
 /** Every kind once, in its preferred version. */

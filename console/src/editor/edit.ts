@@ -24,14 +24,17 @@ export interface Draft {
   overtaken: boolean;
 }
 
-const pathTo = ({ kind, base }: Edit) => pathOf(kind, textAt(base, "metadata", "namespace"), textAt(base, "metadata", "name"));
+const pathTo = ({ kind, base }: Edit) =>
+  pathOf(kind, textAt(base, "metadata", "namespace"), textAt(base, "metadata", "name"));
 
 async function draftOf(edit: Edit): Promise<Draft> {
   const { kind } = edit, live = await current(pathTo(edit));
   if (!live) throw new Failure(404, `This ${kind.kind} has been deleted meanwhile. Your version is still on the page.`);
   const typed = (object: object) => essence({ ...object, apiVersion: apiVersionOf(kind), kind: kind.kind });
   const { object, conflicts } = rebased(typed(edit.base), typed(edit.edited), typed(live));
-  const annotations = { ...without(at(object, "metadata", "annotations")), [lastApplied]: at(live, "metadata", "annotations", lastApplied) };
+  const annotations = {
+    ...without(at(object, "metadata", "annotations")), [lastApplied]: at(live, "metadata", "annotations", lastApplied),
+  };
   const bookkeeping = without(live.metadata, "managedFields", ...keysOf(essence(live).metadata));
   const body = { ...object, status: live.status, metadata: { ...bookkeeping, ...without(object.metadata), annotations } };
   return { live, body, conflicts, overtaken: !same(typed(edit.base), typed(live)) };

@@ -5,7 +5,9 @@ export async function textOf(file: Blob & { name?: string }): Promise<string> {
   const little = (first === 0xff && second === 0xfe) || (!!first && second === 0);
   const big = (first === 0xfe && second === 0xff) || (first === 0 && !!second);
   const text = decoded(bytes, little ? "utf-16le" : big ? "utf-16be" : "utf-8");
-  if (text === undefined || text.includes("\0")) throw new Error(`${file.name ?? "The file"} is not text in UTF-8 or UTF-16.`);
+  if (text === undefined || text.includes("\0")) {
+    throw new Error(`${file.name ?? "The file"} is not text in UTF-8 or UTF-16.`);
+  }
   return text.replace(/^\ufeff/, "");
 }
 

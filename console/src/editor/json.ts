@@ -3,7 +3,8 @@
 export type Json = null | boolean | number | bigint | string | Json[] | Fields;
 export interface Fields { [key: string]: Json | undefined }
 
-export const isFields = (value: unknown): value is Fields => typeof value === "object" && value !== null && !Array.isArray(value);
+export const isFields = (value: unknown): value is Fields =>
+  typeof value === "object" && value !== null && !Array.isArray(value);
 
 /** The value below some keys. A key such as "constructor" is a key like any other. */
 export function at(value: unknown, ...keys: string[]): Json | undefined {
@@ -18,7 +19,8 @@ export function textAt(value: unknown, ...keys: string[]): string {
 }
 
 /** The keys of several maps, each once. */
-export const keysOf = (...maps: unknown[]) => [...new Set(maps.flatMap((map) => (isFields(map) ? Object.keys(map) : [])))];
+export const keysOf = (...maps: unknown[]) =>
+  [...new Set(maps.flatMap((map) => (isFields(map) ? Object.keys(map) : [])))];
 
 export const integer = (n: bigint) => (Number.isSafeInteger(Number(n)) ? Number(n) : n);
 
@@ -29,7 +31,8 @@ export function fromJson(text: string): Json {
   if (!/\d{16}/.test(text)) return JSON.parse(text) as Json;
   const mark = `integer ${Math.random()} `;
   const marked = text.replace(token, (found) => (/^-?\d{16,}$/.test(found) ? `"${mark}${found}"` : found));
-  const revive = (_: string, v: unknown) => (typeof v === "string" && v.startsWith(mark) ? integer(BigInt(v.slice(mark.length))) : v);
+  const revive = (_: string, v: unknown) =>
+    (typeof v === "string" && v.startsWith(mark) ? integer(BigInt(v.slice(mark.length))) : v);
   return JSON.parse(marked, revive) as Json;
 }
 
@@ -41,7 +44,8 @@ export function toJson(value: unknown): string {
     const keys = Object.keys(value).filter((key) => value[key] !== undefined).sort();
     return `{${keys.map((key) => `${toJson(key)}:${toJson(value[key])}`).join(",")}}`;
   }
-  return JSON.stringify(value ?? null).replace(/[<>&\u2028\u2029]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  return JSON.stringify(value ?? null)
+    .replace(/[<>&\u2028\u2029]/g, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
 export const same = (a: unknown, b: unknown) => toJson(a) === toJson(b);

@@ -38,7 +38,9 @@ export function compare(before: string, after: string): Line[] {
     pieces: [text.replace(/\n$/, "")],
   })));
   blocks.forEach((block, i) => {
-    if (block[0]?.sign === "-" && blocks[i + 1]?.[0]?.sign === "+") block.forEach((line, j) => { markWords(line, blocks[i + 1]?.[j]); });
+    if (block[0]?.sign === "-" && blocks[i + 1]?.[0]?.sign === "+") {
+      block.forEach((line, j) => { markWords(line, blocks[i + 1]?.[j]); });
+    }
   });
   return blocks.flat();
 }

@@ -12,24 +12,35 @@ export interface Manager {
 }
 
 /** The manager that has the last word: a Source may run Helm or Compose, and their labels are copied to pods. */
-export function managerOf({ namespace, labels = {}, annotations = {}, ownerReferences }: ObjectMeta): Manager | undefined {
+export function managerOf(
+  { namespace, labels = {}, annotations = {}, ownerReferences }: ObjectMeta,
+): Manager | undefined {
   const owner = ownerReferences?.find((one) => one.controller);
   if (owner) {
     const href = linkTo({ kind: owner.kind, namespace, name: owner.name }) ?? url`#/objects?kind=${owner.kind}`;
-    return { what: `the ${owner.kind}`, name: owner.name, href, consequence: "Its controller may overwrite or replace it. Change the owner instead." };
+    return {
+      what: `the ${owner.kind}`, name: owner.name, href,
+      consequence: "Its controller may overwrite or replace it. Change the owner instead.",
+    };
   }
   const [, home, source] = /^([^.]+)\.(.+)$/.exec(labels["delivery.rookery.io/source"] ?? "") ?? [];
   if (home && source) {
     const whole = !source.includes("_"); // a name that is too long for a label ends in _HASH
     return {
-      what: "the Source", name: source, href: whole ? linkTo({ kind: "Source", namespace: home, name: source }) : "#/sources",
-      consequence: "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
+      what: "the Source", name: source, href: whole
+        ? linkTo({ kind: "Source", namespace: home, name: source })
+        : "#/sources",
+      consequence:
+        "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
     };
   }
   const release = annotations["meta.helm.sh/release-name"];
   if (release) {
     const href = url`#/objects/secrets?filter=${`sh.helm.release.v1.${release}.`}`;
-    return { what: "the Helm release", name: release, href, consequence: "The next helm upgrade may overwrite a change. Change the release's values instead." };
+    return {
+      what: "the Helm release", name: release, href,
+      consequence: "The next helm upgrade may overwrite a change. Change the release's values instead.",
+    };
   }
   const project = labels["compose.rookery.io/project"];
   return project === undefined ? undefined : {

@@ -6,7 +6,8 @@ import { readManifest } from "./manifest";
 import { toYaml } from "./yaml";
 
 const map = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\n`;
-const json = (name: string) => JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { a: '"}{' } }, null, "\t");
+const json = (name: string) =>
+  JSON.stringify({ apiVersion: "v1", kind: "ConfigMap", metadata: { name }, data: { a: '"}{' } }, null, "\t");
 
 function field(yaml: string) {
   const { objects, errors } = readManifest(`${map("a")}${yaml}`);
@@ -31,7 +32,8 @@ for (const [name, text] of Object.entries({
   test(`reads ${name}`, () => {
     const { objects, errors } = readManifest(text);
     expect(errors).toEqual([]);
-    expect(objects.map((o) => `${o.apiVersion} ${o.kind} ${o.metadata.name}`)).toEqual(["v1 ConfigMap a", "v1 ConfigMap b"]);
+    expect(objects.map((o) =>
+      `${o.apiVersion} ${o.kind} ${o.metadata.name}`)).toEqual(["v1 ConfigMap a", "v1 ConfigMap b"]);
   });
 }
 
@@ -67,18 +69,27 @@ for (const [text, line, message] of [
   ["- 1", 5, /not an object/],
 ] as const) {
   test(`says where: ${message.source}`, () => {
-    expect(readManifest(`${map("a")}---\n${text}`).errors).toEqual([{ document: 2, line, message: expect.stringMatching(message) }]);
+    expect(readManifest(`${map("a")}---\n${text}`).errors).toEqual([
+      { document: 2, line, message: expect.stringMatching(message) },
+    ]);
   });
 }
 
 test("what is written is read back the same", () => {
-  const texts = ["yes", "n", "0644", "08", "1_0", "1e3", "0o7", "~", "", " ", "\n", "<<", "a: b", "a\r\nb\r\n", " a\n b", "a \n\n", "\ta\n", "\u0085", "---"];
-  const x = { texts, keys: Object.fromEntries([...texts, "__proto__"].map((text) => [text, 1])), numbers: [2n ** 63n - 1n, 0.5, -3] };
+  const texts = [
+    "yes", "n", "0644", "08", "1_0", "1e3", "0o7", "~", "", " ", "\n", "<<", "a: b", "a\r\nb\r\n", " a\n b", "a \n\n",
+    "\ta\n", "\u0085", "---",
+  ];
+  const x = {
+    texts, keys: Object.fromEntries([...texts, "__proto__"].map((text) => [text, 1])),
+    numbers: [2n ** 63n - 1n, 0.5, -3],
+  };
   expect(toJson(field(toYaml({ x })))).toBe(toJson(x));
 });
 
 test("JSON keeps large integers, and is written as Go writes it", () => {
-  const text = '{"a":9223372036854775807,"b":"\\u003c 9223372036854775807 \\"","c":[0.12345678901234568,-9007199254740993]}';
+  const text =
+    '{"a":9223372036854775807,"b":"\\u003c 9223372036854775807 \\"","c":[0.12345678901234568,-9007199254740993]}';
   expect(toJson(fromJson(text))).toBe(text);
 });
 

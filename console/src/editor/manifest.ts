@@ -36,7 +36,7 @@ export function readManifest(written: string): { objects: Manifest[]; errors: Mi
 /** The errors of syntax in any YAML. */
 export const syntaxErrors = (written: string) => eachDocument(written, () => undefined);
 
-function eachDocument(written: string, use: (document: Document.Parsed) => void): Mistake[] {
+function eachDocument(written: string, visit: (document: Document.Parsed) => void): Mistake[] {
   const text = written.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
   const errors: Mistake[] = [];
   let number = 0;
@@ -49,7 +49,7 @@ function eachDocument(written: string, use: (document: Document.Parsed) => void)
       const [first] = document.errors; // the others mostly follow from it
       try {
         if (first) fail(first.pos[0], messageOf(first));
-        else use(document);
+        else visit(document);
       } catch (thrown) {
         if (!(thrown instanceof Unreadable)) throw thrown;
         fail(thrown.offset, thrown.message);
@@ -60,7 +60,9 @@ function eachDocument(written: string, use: (document: Document.Parsed) => void)
 }
 
 const messageOf = ({ code, message }: YAMLError) =>
-  (code === "DUPLICATE_KEY" ? "This key is there twice; remove one, or begin a new document with ---" : message).replace(/\.$/, "");
+  (code === "DUPLICATE_KEY"
+    ? "This key is there twice; remove one, or begin a new document with ---"
+    : message).replace(/\.$/, "");
 
 /** The text with its offset; or, if it is several JSON objects in a row, as jq prints them, each with its own. */
 function parts(text: string): [number, string][] {
@@ -85,7 +87,9 @@ function unpacked(value: Json): Json[] {
 function lackOf(object: Json): string | undefined {
   if (!isFields(object)) return "This is not an object with apiVersion, kind and metadata";
   if (!object.kind && isFields(object.services)) return "This looks like a Compose file, not a Kubernetes manifest";
-  if (!at(object, "metadata", "name") && at(object, "metadata", "generateName")) return "Apply needs metadata.name, not generateName";
+  if (!at(object, "metadata", "name") && at(object, "metadata", "generateName")) {
+    return "Apply needs metadata.name, not generateName";
+  }
   for (const path of ["apiVersion", "kind", "metadata.name", "metadata.namespace"]) {
     const value = at(object, ...path.split(".")) ?? "";
     if (typeof value !== "string") return `${path} must be text; put it in quotes`;

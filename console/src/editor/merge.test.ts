@@ -6,7 +6,9 @@ import { lastApplied } from "./shown";
 import { bodyOf, needs, stepsOf } from "./steps";
 
 function object(rest: string, apiVersion = "apps/v1", kind = "Deployment", metadata = "{name: a}"): Manifest {
-  const { objects: [one], errors } = readManifest(`apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: ${metadata}\n${rest}`);
+  const { objects: [one], errors } = readManifest(
+    `apiVersion: ${apiVersion}\nkind: ${kind}\nmetadata: ${metadata}\n${rest}`,
+  );
   if (!one) throw new Error(JSON.stringify(errors));
   return one;
 }
@@ -25,11 +27,19 @@ for (const [name, last, manifest, live, want, apiVersion] of [
   ["other lists are replaced", "args: [a]", "args: [b]", "args: [a, c]", "args: [b]"],
   ["a strategy drops the defaults of the old one", "", "strategy: {type: Recreate}",
     "strategy: {type: RollingUpdate, rollingUpdate: {maxSurge: 1}}", "strategy: {type: Recreate}"],
-  ["a volume drops its old source", "", "volumes: [{name: a, secret: {}}]", "volumes: [{name: a, emptyDir: {}}]", "volumes: [{name: a, secret: {}}]"],
-  ["lists of custom resources are replaced", "", "env: [{name: a}]", "env: [{name: b}]", "env: [{name: a}]", "example.com/v1"],
+  [
+    "a volume drops its old source", "", "volumes: [{name: a, secret: {}}]", "volumes: [{name: a, emptyDir: {}}]",
+    "volumes: [{name: a, secret: {}}]",
+  ],
+  [
+    "lists of custom resources are replaced", "", "env: [{name: a}]", "env: [{name: b}]", "env: [{name: a}]",
+    "example.com/v1",
+  ],
 ] as const) {
   test(`apply: ${name}`, () => {
-    expect(applied(spec(last, apiVersion), spec(manifest, apiVersion), spec(live, apiVersion))).toEqual(spec(want, apiVersion));
+    expect(
+      applied(spec(last, apiVersion), spec(manifest, apiVersion), spec(live, apiVersion)),
+    ).toEqual(spec(want, apiVersion));
   });
 }
 
@@ -37,7 +47,10 @@ for (const [name, base, edited, live, want, conflicts] of [
   ["other fields are kept", "a: 1, b: 1, c: 1", "a: 2, b: 1, c: 1", "a: 1, b: 2", "a: 2, b: 2", []],
   ["the same change is no conflict", "a: 1", "a: 2", "a: 2", "a: 2", []],
   ["the same field is one", "a: 1", "a: 2", "a: 3", "a: 2", ["spec.a"]],
-  ["both add items", "env: [{name: a}]", "env: [{name: a}, {name: b}]", "env: [{name: c}, {name: a}]", "env: [{name: c}, {name: a}, {name: b}]", []],
+  [
+    "both add items", "env: [{name: a}]", "env: [{name: a}, {name: b}]", "env: [{name: c}, {name: a}]",
+    "env: [{name: c}, {name: a}, {name: b}]", [],
+  ],
   ["removing what another has changed", "env: [{name: a}]", "", "env: [{name: a, value: x}]", "env: []", ["spec.env[a]"]],
   ["changing what another has removed", "probe: {a: 1}", "probe: {a: 2}", "", "probe: {a: 2}", ["spec.probe"]],
   ["removing the last key keeps another's new one", "data: {a: 1}", "", "data: {a: 1, b: 1}", "data: {b: 1}", []],
@@ -64,11 +77,16 @@ test("a field that the earlier console applied goes when it leaves the manifest"
 
 test("steps have their namespace, and refuse unknown kinds and repeats", () => {
   const kinds = [{ group: "apps", version: "v1", kind: "Deployment", resource: "deployments", namespaced: true }];
-  const definition = object("spec: {group: example.com, scope: Cluster, names: {kind: Bird}}", "apiextensions.k8s.io/v1", "CustomResourceDefinition");
+  const definition = object(
+    "spec: {group: example.com, scope: Cluster, names: {kind: Bird}}", "apiextensions.k8s.io/v1",
+    "CustomResourceDefinition",
+  );
   const bird = object("", "example.com/v1", "Bird");
   const steps = stepsOf([spec(""), spec(""), spec("", "extensions/v1beta1"), bird, definition], "shop", kinds);
   expect(steps.slice(0, 4).map(({ ref, failure }) => [ref.namespace, failure])).toEqual([
-    ["shop", undefined], ["shop", expect.stringContaining("twice")], ["shop", expect.stringContaining("Use Deployment in apps/v1")], [undefined, undefined],
+    ["shop", undefined], ["shop", expect.stringContaining("twice")], [
+      "shop", expect.stringContaining("Use Deployment in apps/v1"),
+    ], [undefined, undefined],
   ]);
   expect([needs(bird, definition), needs(spec(""), definition)]).toEqual([true, false]);
 });

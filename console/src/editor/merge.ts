@@ -5,7 +5,8 @@ import { at, isFields, keysOf, same, textAt, toJson, type Fields, type Json } fr
 type Value = Json | undefined;
 
 /** The groups with lists that merge item by item. In custom resources, as in kubectl, a list is one value. */
-const strategic = (object: Fields) => /^(v1$|(apps|batch|admissionregistration\.k8s\.io)\/)/.test(textAt(object, "apiVersion"));
+const strategic = (object: Fields) =>
+  /^(v1$|(apps|batch|admissionregistration\.k8s\.io)\/)/.test(textAt(object, "apiVersion"));
 
 /** The fields that tell the items of a list apart (`patchMergeKey` in Kubernetes' types), by the list's name. */
 const mergeKeys = new Map<string, string[]>([
@@ -14,7 +15,9 @@ const mergeKeys = new Map<string, string[]>([
     "schedulingGates", "secrets", "webhooks", "matchConditions", "variables",
   ].map((list): [string, string[]] => [list, ["name"]]),
   ["ports", ["containerPort", "port", "protocol"]], ["volumeMounts", ["mountPath"]], ["volumeDevices", ["devicePath"]],
-  ["hostAliases", ["ip"]], ["topologySpreadConstraints", ["topologyKey"]], ["ownerReferences", ["uid"]], ["finalizers", []],
+  ["hostAliases", ["ip"]], [
+    "topologySpreadConstraints", ["topologyKey"],
+  ], ["ownerReferences", ["uid"]], ["finalizers", []],
 ]);
 
 type Items = Map<string, Json>;
@@ -24,7 +27,9 @@ function itemsOf(name: string, ...lists: [Value, Value, Value]): [Items, Items, 
   const keys = mergeKeys.get(name), [base = [], mine, theirs] = lists;
   if (!keys || !Array.isArray(mine) || !Array.isArray(theirs)) return undefined;
   const identity = (item: Json) =>
-    (isFields(item) ? keys.map((key) => item[key] ?? "").filter((v) => v !== "" && v !== "TCP") : [item]).map(toJson).join("/");
+    (isFields(item)
+      ? keys.map((key) => item[key] ?? "").filter((v) => v !== "" && v !== "TCP")
+      : [item]).map(toJson).join("/");
   const all = [Array.isArray(base) ? base : [], mine, theirs];
   const maps = all.map((list) => new Map(list.map((item) => [identity(item), item])));
   return maps.every((map, i) => map.size === all[i]?.length) ? (maps as [Items, Items, Items]) : undefined;
@@ -58,11 +63,13 @@ export function applied(last: Value, manifest: Fields, live: Fields): Fields {
     if (isFields(mine)) {
       // One choice among several, such as a volume's source: the fields of the earlier choice go (`retainKeys`).
       const choice = byItem && ["volumes", "strategy", "resourceClaims"].includes(name) && keysOf(mine).length > 0;
-      return fieldsBy(choice ? keysOf(mine) : keysOf(mine, theirs), (key) => merge(key, at(base, key), at(mine, key), at(theirs, key)));
+      return fieldsBy(choice ? keysOf(mine) : keysOf(mine, theirs), (key) =>
+        merge(key, at(base, key), at(mine, key), at(theirs, key)));
     }
     const items = byItem && itemsOf(name, base, mine, theirs);
     if (!items) return mine;
-    return present(ordered(items[1], items[2]).map((id) => merge(name, items[0].get(id), items[1].get(id), items[2].get(id))));
+    return present(ordered(items[1], items[2])
+      .map((id) => merge(name, items[0].get(id), items[1].get(id), items[2].get(id))));
   }
   return merge("", last, manifest, live) as Fields;
 }
@@ -71,10 +78,13 @@ export function applied(last: Value, manifest: Fields, live: Fields): Fields {
 export function owned(value: Value, set: Value): Value {
   const names = keysOf(set).filter((name) => name !== ".");
   if (names.length === 0 || typeof value !== "object") return value;
-  if (!Array.isArray(value)) return fieldsBy(names.map((name) => name.slice(2)), (key) => owned(at(value, key), at(set, `f:${key}`)));
+  if (!Array.isArray(value)) {
+    return fieldsBy(names.map((name) => name.slice(2)), (key) => owned(at(value, key), at(set, `f:${key}`)));
+  }
   return present(names.map((name) => {
     const id = JSON.parse(name.slice(2)) as Json;
-    const item = value.find((one) => (isFields(id) ? keysOf(id).every((key) => same(at(one, key), id[key])) : same(one, id)));
+    const item = value.find((one) =>
+      (isFields(id) ? keysOf(id).every((key) => same(at(one, key), id[key])) : same(one, id)));
     return owned(item, at(set, name));
   }));
 }
@@ -92,7 +102,8 @@ export function rebased(base: Fields, edited: Fields, live: Fields): { object: F
     if (same(was, mine)) return theirs;
     if (same(was, theirs) || same(mine, theirs)) return mine;
     if ([mine, theirs].every((v) => isFields(v) || (v === undefined && collections.includes(name)))) {
-      return fieldsBy(keysOf(mine, theirs), (key) => merge(path ? `${path}.${key}` : key, key, at(was, key), at(mine, key), at(theirs, key)));
+      return fieldsBy(keysOf(mine, theirs), (key) =>
+        merge(path ? `${path}.${key}` : key, key, at(was, key), at(mine, key), at(theirs, key)));
     }
     const items = byItem && itemsOf(name, was, mine ?? [], theirs ?? []);
     if (!items) {

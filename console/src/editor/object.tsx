@@ -36,7 +36,9 @@ export function ObjectYaml({ kind, namespace, name }: Props) {
   const edit = async () => { setBase(await current(path)); };
   return (
     <Await live={live}>
-      {(object) => (object ? <YamlCard object={object} path={path} edit={editable ? edit : undefined} /> : <Empty title={`There is no ${kind.kind} ${name}`} />)}
+      {(object) => (object
+        ? <YamlCard object={object} path={path} edit={editable ? edit : undefined} />
+        : <Empty title={`There is no ${kind.kind} ${name}`} />)}
     </Await>
   );
 }
@@ -47,13 +49,25 @@ export function YamlCard({ object, path, edit }: { object: Stored; path: string;
   const exact = useExact(object, path), hidden = isSecret(object) && !revealed;
   const text = useMemo(() => {
     if (hidden) return comparable(null, exact).after;
-    return toYaml({ ...exact, metadata: { ...without(at(exact, "metadata"), "managedFields", "annotations"), ...without(essence(exact).metadata) } });
+    return toYaml({
+      ...exact,
+      metadata: {
+        ...without(at(exact, "metadata"), "managedFields", "annotations"), ...without(essence(exact).metadata),
+      },
+    });
   }, [exact, hidden]);
   const actions = (
     <>
       {!hidden && <CopyButton text={text} label="Copy the YAML" />}
-      {!hidden && <Button look="quiet" small icon={Download} label="Download the YAML" onClick={() => { download(`${object.metadata.name}.yaml`, text); }} />}
-      {isSecret(object) && <Button small icon={hidden ? Eye : EyeOff} onClick={() => { setRevealed(hidden); }}>{hidden ? "Reveal" : "Hide"}</Button>}
+      {!hidden && (
+        <Button look="quiet" small icon={Download} label="Download the YAML"
+          onClick={() => { download(`${object.metadata.name}.yaml`, text); }} />
+      )}
+      {isSecret(object) && (
+        <Button small icon={hidden ? Eye : EyeOff} onClick={() => { setRevealed(hidden); }}>
+          {hidden ? "Reveal" : "Hide"}
+        </Button>
+      )}
       {edit && <Button small icon={Pencil} onClick={edit}>{hidden ? "Reveal and edit" : "Edit"}</Button>}
     </>
   );
@@ -89,7 +103,9 @@ function Editing({ kind, base, now, close }: { kind: Kind; base: Fields; now?: S
   return (
     <Card title="YAML" actions={actions}>
       <ManagedNote object={base as unknown as Stored} />
-      {now === null && <Note tone="bad" title={`This ${kind.kind} has been deleted`}>Copy your text if you want to keep it.</Note>}
+      {now === null && (
+        <Note tone="bad" title={`This ${kind.kind} has been deleted`}>Copy your text if you want to keep it.</Note>
+      )}
       {failure && <Note tone="bad">{failure}</Note>}
       <Editor label="YAML" language="manifest" value={text} onValue={(value) => { setText(value); setFailure(""); }} />
     </Card>
@@ -102,6 +118,7 @@ function editedObject(text: string, base: Fields): Fields | string {
   if (errors.length > 0) return errors.map(describe).join("\n");
   if (!object || more.length > 0) return "The text must have exactly one object. Use Deploy for several.";
   if ("status" in object) return "The status is written by the cluster. Remove it from the text.";
-  const moved = ["apiVersion", "kind", "metadata.name", "metadata.namespace"].find((path) => !same(at(object, ...path.split(".")), at(base, ...path.split("."))));
+  const moved = ["apiVersion", "kind", "metadata.name", "metadata.namespace"].find((path) =>
+    !same(at(object, ...path.split(".")), at(base, ...path.split("."))));
   return moved ? `${moved} cannot be changed. To make another object, paste the text into Deploy.` : object;
 }

@@ -22,7 +22,9 @@ export interface Written {
 export type Manager = "kubectl-client-side-apply" | "console";
 
 /** Creates or replaces an object. Unknown fields are refused. */
-export async function write(method: "POST" | "PUT", path: string, object: Fields, manager: Manager, dryRun: boolean): Promise<Written> {
+export async function write(
+  method: "POST" | "PUT", path: string, object: Fields, manager: Manager, dryRun: boolean,
+): Promise<Written> {
   const query = `?fieldValidation=Strict&fieldManager=${manager}${dryRun ? "&dryRun=All" : ""}`;
   const answer = await ask(path + query, { method, body: toJson(object) });
   return { object: fromJson(await answer.text()) as Fields, warnings: warningsIn(answer.headers.get("Warning") ?? "") };

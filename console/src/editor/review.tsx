@@ -48,7 +48,8 @@ interface State {
   failure?: string;
 }
 
-function OneReview({ text, namespace, createOnly = false, action = "Apply", onBack, onApplied }: Omit<Props, "manifest"> & { text: string }) {
+function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
+  const { text, namespace, createOnly = false, action = "Apply", onBack, onApplied } = props;
   const [{ phase, steps, failure }, setState] = useState<State>({ phase: "checking", steps: [] });
   const shown = useRef(true);
   const check = async (then: State["phase"] = "checked") => {
@@ -77,11 +78,14 @@ function OneReview({ text, namespace, createOnly = false, action = "Apply", onBa
   const failed = failure !== undefined || steps.some((step) => step.failure) || (ended && !whole);
   return (
     <div class="stack">
-      {phase === "checking" ? <Loading /> : failure ? <Note tone="bad" title="Nothing was applied">{failure}</Note> : <Summary phase={phase} steps={steps} />}
+      {phase === "checking" ? <Loading /> : <Summary phase={phase} steps={steps} failure={failure} />}
       {steps.length > 0 && (
         <Card flush>
           <ul class="plain" aria-label="Objects">
-            {steps.map((step, i) => <OneStep key={`${i} ${ended}`} step={step} ended={ended} alone={steps.length === 1} />)}
+            {steps.map((step, i) => (
+              <OneStep key={`${i} ${String(ended)}`} step={step} ended={ended}
+                unfolded={!ended && !failed && (steps.length === 1 || !!step.live)} />
+            ))}
           </ul>
         </Card>
       )}
@@ -101,30 +105,46 @@ function verdict(step: Step, ended: boolean): [string, Tone | "accent"] {
   return !step.live ? ["new", "accent"] : changes(step) ? ["to change", "warn"] : ["unchanged", "idle"];
 }
 
-function Summary({ phase, steps }: State) {
+function Summary({ phase, steps, failure }: State) {
+  if (failure !== undefined) return <Note tone="bad" title="Nothing was applied">{failure}</Note>;
   const verdicts = groupBy(steps, (step) => verdict(step, phase === "ended")[0]);
   const tally = `${[...verdicts].map(([word = "", some]) => `${some.length} ${word}`).join(", ")}.`;
   const done = steps.filter((step) => step.done).length, refused = verdicts.get("refused")?.length ?? 0;
-  const note = (tone: Tone, title: string, text: string) => <div role="status"><Note tone={tone} title={title}>{text}</Note></div>;
-  if (phase === "applying") return note("busy", "Applying…", `${done} of ${count(steps.length, "object")}. Keep this page open.`);
+  const note = (tone: Tone, title: string, text: string) => (
+    <div role="status"><Note tone={tone} title={title}>{text}</Note></div>
+  );
+  if (phase === "applying") {
+    return note("busy", "Applying…", `${done} of ${count(steps.length, "object")}. Keep this page open.`);
+  }
   if (phase === "ended" && done === steps.length) return note("good", "Applied", tally);
   if (done > 0) return note("bad", "Applied only in part", `${tally} Applying the manifest again does the rest.`);
   if (phase === "ended") return note("bad", "The manifest could not be applied", tally);
-  if (refused > 0) return note("bad", "Nothing was applied", `The server refuses ${refused} of ${count(steps.length, "object")}.`);
-  if (phase === "overtaken") return note("warn", "Somebody has changed these objects meanwhile", `Nothing was applied. Look at the difference again: ${tally}`);
+  if (refused > 0) {
+    return note("bad", "Nothing was applied", `The server refuses ${refused} of ${count(steps.length, "object")}.`);
+  }
+  if (phase === "overtaken") {
+    return note(
+      "warn", "Somebody has changed these objects meanwhile",
+      `Nothing was applied. Look at the difference again: ${tally}`,
+    );
+  }
   return note("idle", steps.some(changes) ? "Ready to apply" : "The cluster already matches the manifest", tally);
 }
 
-function OneStep({ step, ended, alone }: { step: Step; ended: boolean; alone: boolean }) {
+function OneStep({ step, ended, unfolded }: { step: Step; ended: boolean; unfolded: boolean }) {
   const { manifest, ref, kind, live, after, failure, warnings, awaits, done } = step;
   const [toggled, setToggled] = useState(false);
-  const texts = useMemo(() => (live && !after ? null : comparable(live, (live && after) ?? manifest)), [live, after, manifest]);
+  const texts = useMemo(() => {
+    if (!live) return comparable(null, manifest); // without the server's defaults
+    return after ? comparable(live, after) : null;
+  }, [live, after, manifest]);
   const differs = !failure && texts !== null && texts.before !== texts.after;
-  const open = differs && toggled !== (!ended && (alone || !!live));
+  const open = differs && toggled !== unfolded;
   const [word, tone] = verdict(step, ended);
   const href = done && kind && (linkTo(ref) ?? url`#/object/${ref.namespace ?? "-"}/${idOf(kind)}/${ref.name}`);
   // What can be validated in another namespace has been.
-  const unchecked = awaits.filter((other) => other.ref.kind !== "Namespace").map((other) => `${other.ref.kind} ${other.ref.name}`);
+  const unchecked = awaits.filter((other) => other.ref.kind !== "Namespace")
+    .map((other) => `${other.ref.kind} ${other.ref.name}`);
   return (
     <li class="review-step stack tight" aria-label={`${ref.kind} ${ref.name}`}>
       <div class="row">
@@ -133,11 +153,14 @@ function OneStep({ step, ended, alone }: { step: Step; ended: boolean; alone: bo
           {ref.namespace && <span class="soft"> in {ref.namespace}</span>}
         </span>
         <Badge tone={tone}>{word}</Badge>
-        <Button look="quiet" small icon={open ? ChevronDown : ChevronRight} label={`Difference of ${ref.kind} ${ref.name}`}
+        <Button look="quiet" small icon={open ? ChevronDown : ChevronRight}
+          label={`Difference of ${ref.kind} ${ref.name}`}
           pressed={open} disabled={!differs} onClick={() => { setToggled(!toggled); }} />
       </div>
       {failure && <Note tone="bad"><Prose text={failure} /></Note>}
-      {!failure && !ended && unchecked.length > 0 && <p class="soft small">Its dry run follows when {unchecked.join(" and ")} has been applied.</p>}
+      {!failure && !ended && unchecked.length > 0 && (
+        <p class="soft small">Its dry run follows when {unchecked.join(" and ")} has been applied.</p>
+      )}
       {warnings.length > 0 && <Note tone="warn"><Prose text={warnings.join("\n")} /></Note>}
       {!ended && differs && live && <ManagedNote object={live as unknown as Stored} />}
       {open && <Diff {...texts} />}

@@ -14,10 +14,13 @@ export const without = (map: unknown, ...keys: string[]): Fields =>
 export function essence(object: unknown): Fields {
   const annotations = without(at(object, "metadata", "annotations"), lastApplied);
   const metadata = without(at(object, "metadata"), "annotations", ...bookkeeping);
-  return { ...without(object, "status"), metadata: keysOf(annotations).length > 0 ? { ...metadata, annotations } : metadata };
+  return {
+    ...without(object, "status"), metadata: keysOf(annotations).length > 0 ? { ...metadata, annotations } : metadata,
+  };
 }
 
-export const isSecret = (object: unknown) => at(object, "kind") === "Secret" && (at(object, "apiVersion") ?? "v1") === "v1";
+export const isSecret = (object: unknown) =>
+  at(object, "kind") === "Secret" && (at(object, "apiVersion") ?? "v1") === "v1";
 
 /** Two versions of an object as texts for a Diff; null stands for none. */
 export function comparable(before: object | null, after: object | null): { before: string; after: string } {

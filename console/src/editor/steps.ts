@@ -39,19 +39,27 @@ export function stepsOf(objects: Manifest[], namespace: string, kinds: Kind[]): 
   return objects.map((object) => {
     const kind = kindOf(object, kinds), definition = objects.find((other) => defines(other, object));
     const namespaced = kind?.namespaced ?? textAt(definition, "spec", "scope") !== "Cluster";
-    const ref = { kind: object.kind, name: object.metadata.name, namespace: namespaced ? textAt(object, "metadata", "namespace") || namespace : undefined };
+    const ref = {
+      kind: object.kind, name: object.metadata.name,
+      namespace: namespaced ? textAt(object, "metadata", "namespace") || namespace : undefined,
+    };
     const id = toJson([groupOf(object), ref]);
     const failure = seen.has(id) ? "It is in the manifest twice. Remove one."
       : ref.namespace === "" ? "It has no namespace. Choose one, or add metadata.namespace."
       : kind || definition ? undefined : unknown(object, kinds);
     seen.add(id);
-    return { manifest: { ...object, metadata: { ...object.metadata, namespace: ref.namespace } }, ref, kind, live: null, warnings: [], awaits: [], failure };
+    return {
+      manifest: { ...object, metadata: { ...object.metadata, namespace: ref.namespace } }, ref, kind, live: null,
+      warnings: [], awaits: [], failure,
+    };
   });
 }
 
 function unknown({ kind, apiVersion }: Manifest, kinds: Kind[]): string {
   const near = kinds.find((one) => one.kind.toLowerCase() === kind.toLowerCase());
-  const cure = near ? `Use ${near.kind} in ${apiVersionOf(near)}.` : "Check the spelling, or add its CustomResourceDefinition.";
+  const cure = near
+    ? `Use ${near.kind} in ${apiVersionOf(near)}.`
+    : "Check the spelling, or add its CustomResourceDefinition.";
   return `The cluster has no kind ${kind} in ${apiVersion}. ${cure}`;
 }
 
@@ -65,7 +73,9 @@ export function needs(object: Manifest, other: Manifest): boolean {
     case "PriorityClass": return podNames("priorityClassName");
     case "RuntimeClass": return podNames("runtimeClassName");
     case "Role": case "ClusterRole":
-      return (near || !namespace) && at(object, "roleRef", "kind") === other.kind && at(object, "roleRef", "name") === name;
+      return (near || !namespace) && at(
+        object, "roleRef", "kind",
+      ) === other.kind && at(object, "roleRef", "name") === name;
     default: return defines(other, object);
   }
 }
@@ -76,7 +86,8 @@ const largestRecord = 250_000;
 /** The object to send: the manifest with kubectl's record of it, merged into the live object if there is one. */
 export function bodyOf(manifest: Manifest, live: Fields | null): Fields {
   const annotations = without(manifest.metadata.annotations, lastApplied);
-  const annotated = (more: Fields) => ({ ...manifest, metadata: { ...manifest.metadata, annotations: { ...annotations, ...more } } });
+  const annotated = (more: Fields) =>
+    ({ ...manifest, metadata: { ...manifest.metadata, annotations: { ...annotations, ...more } } });
   const record = `${toJson(annotated({}))}\n`;
   const fits = new Blob([record]).size <= largestRecord;
   if (!live) {
@@ -92,6 +103,7 @@ export function bodyOf(manifest: Manifest, live: Fields | null): Fields {
 function lastManifest(live: Fields): Json | undefined {
   const record = textAt(live, "metadata", "annotations", lastApplied);
   if (record) return fromJson(record);
-  const entry = [at(live, "metadata", "managedFields")].flat(1).find((one) => at(one, "manager") === "console" && at(one, "operation") === "Apply");
+  const entry = [at(live, "metadata", "managedFields")].flat(1)
+    .find((one) => at(one, "manager") === "console" && at(one, "operation") === "Apply");
   return entry && owned(live, at(entry, "fieldsV1"));
 }

@@ -42,7 +42,9 @@ export function valueOf(document: Document): Json {
     if (isMap(node)) return fields(node);
     if (!isAlias(node)) return null;
     if (!targets.has(node)) targets.set(node, node.resolve(document));
-    if (!targets.get(node)) throw new Unreadable(node, `There is no anchor &${node.source} above this alias in its document`);
+    if (!targets.get(node)) {
+      throw new Unreadable(node, `There is no anchor &${node.source} above this alias in its document`);
+    }
     if (open.has(node)) throw new Unreadable(node, `The anchor &${node.source} contains itself`);
     if (values > mostValues) throw new Unreadable(node, "The aliases expand to too many values");
     open.add(node);
@@ -65,7 +67,9 @@ export function valueOf(document: Document): Json {
         return merged.flatMap((one) => Object.entries(one));
       }
       const name = read(key);
-      if (typeof name === "object") throw new Unreadable(isScalar(key) ? key : map, "A key must be text; put it in quotes");
+      if (typeof name === "object") {
+        throw new Unreadable(isScalar(key) ? key : map, "A key must be text; put it in quotes");
+      }
       return [[String(name), counted(value)]];
     }));
   }
@@ -92,5 +96,7 @@ export function toYaml(value: unknown): string {
       if (misread || /^\s*$|[\u0085\u2028\u2029\ufeff]/.test(node.value)) node.type = Scalar.QUOTE_DOUBLE;
     },
   });
-  return document.toString({ lineWidth: 0, blockQuote: "literal", indentSeq: false, doubleQuotedMinMultiLineLength: Infinity });
+  return document.toString({
+    lineWidth: 0, blockQuote: "literal", indentSeq: false, doubleQuotedMinMultiLineLength: Infinity,
+  });
 }

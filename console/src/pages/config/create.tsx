@@ -14,13 +14,18 @@ import { registryLogin, valuesOf, type ConfigKind } from "./entries";
 import { checked, fieldsOf, KeyFields } from "./keys";
 import { kindsByName } from "./one";
 
-const types = [["Opaque", "Any keys"], ["kubernetes.io/dockerconfigjson", "Registry login"], ["kubernetes.io/tls", "TLS certificate"]] as const;
+const types = [
+  ["Opaque", "Any keys"], ["kubernetes.io/dockerconfigjson", "Registry login"],
+  ["kubernetes.io/tls", "TLS certificate"],
+] as const;
 
 const blank = (...keys: string[]) => fieldsOf(keys.map((key) => ({ key, value: "" })), () => true);
 
 export function NewConfig({ kind }: { kind: ConfigKind }) {
   const namespaces = user.value?.namespaces ?? [];
-  const [namespace, setNamespace] = useState(chosen.peek() || (namespaces.includes("default") ? "default" : namespaces[0] ?? ""));
+  const [namespace, setNamespace] = useState(chosen.peek() || (namespaces.includes("default")
+    ? "default"
+    : namespaces[0] ?? ""));
   const [name, setName] = useState("");
   const [type, setType] = useState<(typeof types)[number][0]>("Opaque");
   const [plain, setPlain] = useState(blank("")), [tls, setTls] = useState(blank("tls.crt", "tls.key"));
@@ -30,21 +35,33 @@ export function NewConfig({ kind }: { kind: ConfigKind }) {
   const [fields, setFields] = type === "kubernetes.io/tls" ? [tls, setTls] : [plain, setPlain];
   const isLogin = type === "kubernetes.io/dockerconfigjson";
   const create = async () => {
-    const entries = isLogin ? [{ key: ".dockerconfigjson", value: registryLogin(login.server.trim(), login.username, login.password) }] : checked(fields);
-    const object = { apiVersion: "v1", kind, metadata: { name: name.trim() }, type: kind === "Secret" ? type : undefined, ...valuesOf(kind, entries) };
+    const entries = isLogin
+      ? [{ key: ".dockerconfigjson", value: registryLogin(login.server.trim(), login.username, login.password) }]
+      : checked(fields);
+    const object = {
+      apiVersion: "v1", kind, metadata: { name: name.trim() }, type: kind === "Secret" ? type : undefined,
+      ...valuesOf(kind, entries),
+    };
     const { warnings } = await write("POST", pathOf(kindsByName[kind], namespace), object, "console", false);
     toast([`Created ${kind} ${object.metadata.name}`, ...warnings].join("\n"), warnings.length > 0 ? "warn" : "good");
     go(linkTo({ kind, namespace, name: object.metadata.name }) ?? "#/config");
   };
-  const part = (field: keyof typeof login) => ({ value: login[field], onValue: (value: string) => { setLogin({ ...login, [field]: value }); } });
-  const buttons = <div class="row end"><ButtonLink href="#/config">Cancel</ButtonLink><Button submit look="primary">Create</Button></div>;
+  const part = (field: keyof typeof login) =>
+    ({ value: login[field], onValue: (value: string) => { setLogin({ ...login, [field]: value }); } });
+  const buttons = (
+    <div class="row end">
+      <ButtonLink href="#/config">Cancel</ButtonLink>
+      <Button submit look="primary">Create</Button>
+    </div>
+  );
   return (
     <div class="stack config-form">
       <PageHeader title={`New ${kind}`} above={[["Configuration", "#/config"]]} />
       <Form onSubmit={create} buttons={buttons}>
         <Card>
           <div class="grid">
-            <TextField label="Name" required value={name} onValue={setName} hint="Lower-case letters, digits, '-' and '.'." />
+            <TextField label="Name" required value={name} onValue={setName}
+              hint="Lower-case letters, digits, '-' and '.'." />
             <SelectField label="Namespace" value={namespace} onValue={setNamespace} options={namespaces} />
           </div>
           {kind === "Secret" && <Segments label="Type" value={type} onValue={setType} options={types} />}

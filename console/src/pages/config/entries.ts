@@ -19,7 +19,8 @@ export const bytesOf = (value: Entry["value"]) => (typeof value === "string" ? n
 
 const fromBase64 = (text: string) => Uint8Array.from(atob(text), (c) => c.charCodeAt(0));
 
-export const toBase64 = (value: Entry["value"]) => btoa(Array.from(bytesOf(value), (byte) => String.fromCharCode(byte)).join(""));
+export const toBase64 = (value: Entry["value"]) =>
+  btoa(Array.from(bytesOf(value), (byte) => String.fromCharCode(byte)).join(""));
 
 /** Bytes are text if they are UTF-8 without control characters. */
 export function valueOf(bytes: Uint8Array<ArrayBuffer>): Entry["value"] {

@@ -21,17 +21,23 @@ export function Key({ entry, revealed, reveal }: { entry: Entry; revealed: boole
   return (
     <li class="config-key stack tight" aria-label={key}>
       <div class="row">
-        <span class="config-title"><strong class="mono">{key}</strong> <span class="soft small number">{sizeOf(entry)}</span></span>
+        <span class="config-title">
+          <strong class="mono">{key}</strong> <span class="soft small number">{sizeOf(entry)}</span>
+        </span>
         {text !== undefined && (
           <>
-            <Button look="quiet" small icon={revealed ? EyeOff : Eye} label={`${revealed ? "Hide" : "Reveal"} ${key}`} onClick={() => { reveal(!revealed); }} />
+            <Button look="quiet" small icon={revealed ? EyeOff : Eye} label={`${revealed ? "Hide" : "Reveal"} ${key}`}
+              onClick={() => { reveal(!revealed); }} />
             <CopyButton text={text} label={`Copy ${key}`} />
           </>
         )}
-        <Button look="quiet" small icon={Download} label={`Download ${key}`} onClick={() => { download(key, new Blob([bytesOf(value)])); }} />
+        <Button look="quiet" small icon={Download} label={`Download ${key}`}
+          onClick={() => { download(key, new Blob([bytesOf(value)])); }} />
       </div>
       {revealed && text !== undefined && (
-        text.includes("\n") ? <Editor label={`Value of ${key}`} language={languageOf(key)} value={text} /> : <pre>{text || <i class="soft">empty</i>}</pre>
+        text.includes("\n")
+          ? <Editor label={`Value of ${key}`} language={languageOf(key)} value={text} />
+          : <pre>{text || <i class="soft">empty</i>}</pre>
       )}
     </li>
   );
@@ -56,13 +62,18 @@ export function checked(fields: Field[]): Entry[] {
   return entries;
 }
 
-export function KeyFields({ fields, onFields }: { fields: Field[]; onFields: (change: (fields: Field[]) => Field[]) => void }) {
+export function KeyFields(
+  { fields, onFields }: { fields: Field[]; onFields: (change: (fields: Field[]) => Field[]) => void },
+) {
   const [next] = useState(() => ({ id: 1_000_000 }));
   const fresh = (entry: Entry, revealed: boolean): Field => ({ ...entry, id: next.id++, revealed });
-  const set = (id: number, change: Partial<Field>) => { onFields((all) => all.map((f) => (f.id === id ? { ...f, ...change } : f))); };
+  const set = (id: number, change: Partial<Field>) => {
+    onFields((all) => all.map((f) => (f.id === id ? { ...f, ...change } : f)));
+  };
   const addFiles = (files: Entry[]) => {
     const added = files.map((file) => fresh({ ...file, key: file.key.replace(/[^\w.-]/g, "_") }, false));
-    onFields((all) => [...all.filter((f) => (f.key !== "" || f.value !== "") && !added.some((file) => file.key === f.key)), ...added]);
+    onFields((all) =>
+      [...all.filter((f) => (f.key !== "" || f.value !== "") && !added.some((file) => file.key === f.key)), ...added]);
   };
   return (
     <ul class="plain" aria-label="Keys">
@@ -71,15 +82,22 @@ export function KeyFields({ fields, onFields }: { fields: Field[]; onFields: (ch
         return (
           <li key={id} class="config-key stack tight" aria-label={name}>
             <div class="config-line">
-              <TextField label="Key" bare mono placeholder="Key" value={key} onValue={(typed) => { set(id, { key: typed }); }} error={key !== "" && keyError(key, fields)} />
-              <FileButton label={`Read ${name} from a file`} onFiles={([file]) => { if (file) set(id, { value: file.value, key: key || file.key }); }} />
-              <Button look="quiet" icon={Trash2} label={`Remove ${name}`} onClick={() => { onFields((all) => all.filter((f) => f.id !== id)); }} />
+              <TextField label="Key" bare mono placeholder="Key" value={key}
+                onValue={(typed) => { set(id, { key: typed }); }} error={key !== "" && keyError(key, fields)} />
+              <FileButton label={`Read ${name} from a file`}
+                onFiles={([file]) => { if (file) set(id, { value: file.value, key: key || file.key }); }} />
+              <Button look="quiet" icon={Trash2} label={`Remove ${name}`}
+                onClick={() => { onFields((all) => all.filter((f) => f.id !== id)); }} />
             </div>
             {typeof value === "string" && revealed
-              ? <Editor label="Value" placeholder="Value" language={languageOf(key)} value={value} onValue={(typed) => { set(id, { value: typed }); }} />
+              ? <Editor label="Value" placeholder="Value" language={languageOf(key)} value={value}
+                onValue={(typed) => { set(id, { value: typed }); }} />
               : (
                 <div class="row soft">
-                  {typeof value === "string" && <Button small icon={Eye} label={`Reveal and edit ${name}`} onClick={() => { set(id, { revealed: true }); }}>Reveal and edit</Button>}
+                  {typeof value === "string" && (
+                    <Button small icon={Eye} label={`Reveal and edit ${name}`}
+                      onClick={() => { set(id, { revealed: true }); }}>Reveal and edit</Button>
+                  )}
                   <span class="small">{sizeOf(field)}</span>
                 </div>
               )}
@@ -87,7 +105,10 @@ export function KeyFields({ fields, onFields }: { fields: Field[]; onFields: (ch
         );
       })}
       <li class="config-key row">
-        <Button small icon={Plus} onClick={() => { const added = fresh({ key: "", value: "" }, true); onFields((all) => [...all, added]); }}>Add a key</Button>
+        <Button small icon={Plus} onClick={() => {
+          const added = fresh({ key: "", value: "" }, true);
+          onFields((all) => [...all, added]);
+        }}>Add a key</Button>
         <FileButton text="Add files" onFiles={addFiles} />
       </li>
     </ul>
@@ -101,13 +122,18 @@ function FileButton({ label, text, onFiles }: { label?: string; text?: string; o
   const read = async (element: HTMLInputElement) => {
     const files = Array.from(element.files ?? []), large = files.find((file) => file.size > largest);
     element.value = ""; // so that the same file can be chosen again
-    if (large) throw new Error(`${large.name} has ${bytes(large.size)}, and the limit is ${bytes(largest)}. Put it on a volume.`);
-    onFiles(await Promise.all(files.map(async (file) => ({ key: file.name, value: valueOf(new Uint8Array(await file.arrayBuffer())) }))));
+    if (large) {
+      throw new Error(`${large.name} has ${bytes(large.size)}, and the limit is ${bytes(largest)}. Put it on a volume.`);
+    }
+    onFiles(await Promise.all(files.map(async (file) =>
+      ({ key: file.name, value: valueOf(new Uint8Array(await file.arrayBuffer())) }))));
   };
   return (
     <>
-      <Button look={text ? undefined : "quiet"} small={!!text} icon={Upload} label={label} onClick={() => input.current?.click()}>{text}</Button>
-      <input ref={input} type="file" hidden multiple={!!text} onChange={({ currentTarget }) => { run(() => read(currentTarget)); }} />
+      <Button look={text ? undefined : "quiet"} small={!!text} icon={Upload} label={label}
+        onClick={() => input.current?.click()}>{text}</Button>
+      <input ref={input} type="file" hidden multiple={!!text}
+        onChange={({ currentTarget }) => { run(() => read(currentTarget)); }} />
     </>
   );
 }

@@ -29,9 +29,12 @@ function groupOf({ kind, name, cells }: Item): Group {
   return internal ? "internal" : kind;
 }
 
-const within = (only: Group | "all") => (item: Item) => (only === "all" ? groupOf(item) !== "internal" : groupOf(item) === only);
+const within = (only: Group | "all") =>
+  (item: Item) => (only === "all" ? groupOf(item) !== "internal" : groupOf(item) === only);
 
-const types = new Map([["Opaque", ""], ["kubernetes.io/tls", "TLS certificate"], ["kubernetes.io/dockerconfigjson", "registry login"]]);
+const types = new Map([
+  ["Opaque", ""], ["kubernetes.io/tls", "TLS certificate"], ["kubernetes.io/dockerconfigjson", "registry login"],
+]);
 
 function typeOf({ kind, cells }: Item): string {
   const type = cells.get("Type") ?? "";
@@ -40,7 +43,8 @@ function typeOf({ kind, cells }: Item): string {
 
 export function ConfigList() {
   const { may, known } = useRights(namespace.value), withSecrets = may("list", secrets);
-  const maps = useListing(configMaps, namespace.value), hidden = useListing(secrets, withSecrets ? namespace.value : null);
+  const maps = useListing(configMaps, namespace.value);
+  const hidden = useListing(secrets, withSecrets ? namespace.value : null);
   const [filter, setFilter] = useState("");
   const [only, setOnly] = useState<Group | "all">("all");
   const all = [
@@ -50,7 +54,9 @@ export function ConfigList() {
   const ready = known && maps.value && (!withSecrets || settled(hidden));
   const option = (group: typeof only, text: string) => [group, `${text} ${all.filter(within(group)).length}`] as const;
   const options = [
-    ...(withSecrets ? [option("all", "Both"), option("ConfigMap", "ConfigMaps"), option("Secret", "Secrets")] : [option("all", "ConfigMaps")]),
+    ...(withSecrets
+      ? [option("all", "Both"), option("ConfigMap", "ConfigMaps"), option("Secret", "Secrets")]
+      : [option("all", "ConfigMaps")]),
     option("internal", "Internal"),
   ];
   const shown = all.filter(within(only)).filter((item) => matches(filter, item.name, item.namespace, typeOf(item)));
@@ -62,7 +68,9 @@ export function ConfigList() {
   );
   return (
     <>
-      <PageHeader title="Configuration" actions={actions}>{known && !withSecrets && "Your role does not allow listing Secrets."}</PageHeader>
+      <PageHeader title="Configuration" actions={actions}>
+        {known && !withSecrets && "Your role does not allow listing Secrets."}
+      </PageHeader>
       <Await live={{ value: ready ? all : undefined, failure: maps.failure ?? hidden.failure }}>
         {() => (
           <>
@@ -88,19 +96,28 @@ function NoConfig() {
 
 function Items({ items }: { items: Item[] }) {
   const usersOf = useUsers(namespace.value).value;
-  const keys = (item: Item) => Number(item.cells.get("Data")), age = (item: Item) => secondsIn(item.cells.get("Age") ?? "") ?? 0;
+  const keys = (item: Item) => Number(item.cells.get("Data"));
+  const age = (item: Item) => secondsIn(item.cells.get("Age") ?? "") ?? 0;
   const name = (item: Item) => (
     <div class="config-name">
-      {item.kind === "Secret" ? <KeyRound size={16} class="soft" aria-hidden /> : <FileText size={16} class="soft" aria-hidden />}
-      <Name href={linkTo(item)} sub={namespace.value ? typeOf(item) : `${item.namespace} · ${typeOf(item)}`}>{item.name}</Name>
+      {item.kind === "Secret"
+        ? <KeyRound size={16} class="soft" aria-hidden />
+        : <FileText size={16} class="soft" aria-hidden />}
+      <Name href={linkTo(item)} sub={namespace.value ? typeOf(item) : `${item.namespace} · ${typeOf(item)}`}>
+        {item.name}
+      </Name>
     </div>
   );
   return (
-    <Table label="ConfigMaps and Secrets" rows={items} rowKey={(item) => linkTo(item) ?? ""} empty={<Empty title="Nothing matches" />} columns={[
+    <Table label="ConfigMaps and Secrets" rows={items} rowKey={(item) => linkTo(item) ?? ""}
+      empty={<Empty title="Nothing matches" />} columns={[
       { title: "Name", sort: (item) => item.name, cell: name },
       { title: "Used by", cell: (item) => usersOf && <UserLinks users={usersOf(item)} /> },
       { title: "Keys", numeric: true, minor: true, sort: keys, cell: keys },
-      { title: "Age", numeric: true, minor: true, sort: age, cell: (item) => <span class="soft">{duration(age(item))}</span> },
+      {
+        title: "Age", numeric: true, minor: true, sort: age,
+        cell: (item) => <span class="soft">{duration(age(item))}</span>,
+      },
     ]} />
   );
 }

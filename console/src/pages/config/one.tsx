@@ -23,19 +23,38 @@ type Config = ConfigMap | Secret;
 
 export const kindsByName: Record<ConfigKind, Kind<Config>> = { ConfigMap: configMaps, Secret: secrets };
 
-export function OneConfig({ kind, namespace, name, tab }: { kind: ConfigKind; namespace: string; name: string; tab?: string }) {
-  const of = kindsByName[kind], live = useObject(of, namespace, name), object = live.value, { may } = useRights(namespace);
+export function OneConfig(
+  { kind, namespace, name, tab }: { kind: ConfigKind; namespace: string; name: string; tab?: string },
+) {
+  const of = kindsByName[kind];
+  const live = useObject(of, namespace, name);
+  const object = live.value;
+  const { may } = useRights(namespace);
   const lookUp = useUsers(namespace), users = lookUp.value?.({ kind, namespace, name }) ?? [];
   const [editing, setEditing] = useState<{ base: Config; revealed: string[] }>();
   const here = url`#/config/${namespace}/${kind}/${name}`;
   const used = users.length > 0 && <Note tone="warn" title="It is in use"><UserLinks users={users} most={10} /></Note>;
-  const remove = () => { removeObject(of, { namespace, name, metadata: object?.metadata }, () => { go("#/config"); }, used); };
+  const remove = () => {
+    removeObject(of, { namespace, name, metadata: object?.metadata }, () => { go("#/config"); }, used);
+  };
   const keys = (shown: Config | null) => {
     // The form outlives the object, so that what was typed is not lost.
-    if (editing) return <Editing kind={kind} {...editing} users={users} gone={!shown} close={() => { setEditing(undefined); }} />;
-    if (!shown) return <Card flush><Empty icon={FileCog} title={`There is no ${kind} ${name} in ${namespace}`} action={<ButtonLink href="#/config">Configuration</ButtonLink>} /></Card>;
+    if (editing) {
+      return <Editing kind={kind} {...editing} users={users} gone={!shown} close={() => { setEditing(undefined); }} />;
+    }
+    if (!shown) {
+      return (
+        <Card flush>
+          <Empty icon={FileCog} title={`There is no ${kind} ${name} in ${namespace}`}
+            action={<ButtonLink href="#/config">Configuration</ButtonLink>} />
+        </Card>
+      );
+    }
     const editable = may("update", of, { name }) && !shown.immutable;
-    return <Keys kind={kind} object={shown} edit={editable ? (revealed) => { setEditing({ base: shown, revealed }); } : undefined} />;
+    return (
+      <Keys kind={kind} object={shown}
+        edit={editable ? (revealed) => { setEditing({ base: shown, revealed }); } : undefined} />
+    );
   };
   useEffect(() => { setEditing(undefined); }, [tab]);
   return (
@@ -46,7 +65,11 @@ export function OneConfig({ kind, namespace, name, tab }: { kind: ConfigKind; na
         {kind} in {namespace}{object && "type" in object && object.type !== "Opaque" && ` · ${object.type ?? ""}`}
         {object && <> · created <Ago time={object.metadata.creationTimestamp} /></>}
       </PageHeader>
-      <Tabs label={`Parts of this ${kind}`} tabs={[{ label: "Keys", href: here, current: tab !== "yaml" }, { label: "YAML", href: `${here}/yaml`, current: tab === "yaml" }]} />
+      <Tabs label={`Parts of this ${kind}`}
+        tabs={[
+          { label: "Keys", href: here, current: tab !== "yaml" },
+          { label: "YAML", href: `${here}/yaml`, current: tab === "yaml" },
+        ]} />
       {tab === "yaml" ? <ObjectYaml kind={of} namespace={namespace} name={name} /> : (
         <Await live={live}>
           {(shown) => (
@@ -54,7 +77,9 @@ export function OneConfig({ kind, namespace, name, tab }: { kind: ConfigKind; na
               <div class="stack">{shown && <ManagedNote object={shown} />}{keys(shown)}</div>
               <Card title="Used by">
                 <Await live={lookUp}>
-                  {() => (users.length > 0 ? <UserList users={users} /> : <p class="soft">No application, Ingress, Gateway or Source in {namespace} names it.</p>)}
+                  {() => (users.length > 0
+                    ? <UserList users={users} />
+                    : <p class="soft">No application, Ingress, Gateway or Source in {namespace} names it.</p>)}
                 </Await>
               </Card>
             </div>
@@ -68,10 +93,15 @@ export function OneConfig({ kind, namespace, name, tab }: { kind: ConfigKind; na
 function Keys({ kind, object, edit }: { kind: ConfigKind; object: Config; edit?: (revealed: string[]) => void }) {
   const entries = useMemo(() => entriesOf(kind, object), [kind, object]);
   const [revealed, setRevealed] = useState<string[]>([]);
-  const texts = entries.filter(({ value }) => typeof value === "string").map(({ key }) => key), all = texts.every((key) => revealed.includes(key));
+  const texts = entries.filter(({ value }) => typeof value === "string").map(({ key }) => key);
+  const all = texts.every((key) => revealed.includes(key));
   const actions = (
     <>
-      {texts.length > 0 && <Button small icon={all ? EyeOff : Eye} onClick={() => { setRevealed(all ? [] : texts); }}>{all ? "Hide all" : "Reveal all"}</Button>}
+      {texts.length > 0 && (
+        <Button small icon={all ? EyeOff : Eye} onClick={() => { setRevealed(all ? [] : texts); }}>
+          {all ? "Hide all" : "Reveal all"}
+        </Button>
+      )}
       {edit && <Button small icon={Pencil} onClick={() => { edit(kind === "Secret" ? revealed : texts); }}>Edit</Button>}
     </>
   );
@@ -81,7 +111,9 @@ function Keys({ kind, object, edit }: { kind: ConfigKind; object: Config; edit?:
       <ul class="plain">
         {entries.map((entry) => (
           <Key key={entry.key} entry={entry} revealed={revealed.includes(entry.key)}
-            reveal={(on) => { setRevealed(on ? [...revealed, entry.key] : revealed.filter((key) => key !== entry.key)); }} />
+            reveal={(on) => {
+              setRevealed(on ? [...revealed, entry.key] : revealed.filter((key) => key !== entry.key));
+            }} />
         ))}
       </ul>
     </Card>
@@ -100,11 +132,18 @@ interface EditingProps {
 function Editing({ kind, base, revealed, users, gone, close }: EditingProps) {
   const [first] = useState(() => fieldsOf(entriesOf(kind, base), (key) => revealed.includes(key)));
   const [fields, setFields] = useState(first);
-  const dirty = fields.length !== first.length || fields.some(({ key, value }, i) => key !== first[i]?.key || value !== first[i].value);
+  const dirty = fields.length !== first.length || fields.some(({ key, value }, i) =>
+    key !== first[i]?.key || value !== first[i].value);
   useEffect(() => (dirty ? hold() : undefined), [dirty]);
   const late = users.filter((user) => user.uses.some((use) => use.atStart));
-  const note = late.length > 0 && <Note tone="idle">Running pods see this change only after a restart: <UserLinks users={late} most={10} />.</Note>;
-  const review = () => { reviewChange({ kind: kindsByName[kind], base, edited: { ...base, ...valuesOf(kind, checked(fields)) }, note, onSaved: close }); };
+  const note = late.length > 0 && (
+    <Note tone="idle">Running pods see this change only after a restart: <UserLinks users={late} most={10} />.</Note>
+  );
+  const review = () => {
+    reviewChange({
+      kind: kindsByName[kind], base, edited: { ...base, ...valuesOf(kind, checked(fields)) }, note, onSaved: close,
+    });
+  };
   const actions = (
     <>
       <Button small onClick={close}>{dirty ? "Discard changes" : "Cancel"}</Button>

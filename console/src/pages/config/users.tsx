@@ -25,7 +25,8 @@ const keyOf = ({ namespace = "", kind, name }: Reference) => `${namespace}/${kin
 export function useUsers(namespace: string): Live<(used: Reference) => User[]> {
   const { may, known } = useRights(namespace), where = (kind: kinds.Kind) => (may("list", kind) ? namespace : null);
   const { value: applications, failure } = useApplications(namespace);
-  const ingresses = useList(kinds.ingresses, where(kinds.ingresses)), accounts = useList(serviceAccounts, where(serviceAccounts));
+  const ingresses = useList(kinds.ingresses, where(kinds.ingresses));
+  const accounts = useList(serviceAccounts, where(serviceAccounts));
   const sources = useList(kinds.sources, where(kinds.sources)), gates = useList(gateways, where(gateways));
   const value = useMemo(() => {
     const others = [ingresses, accounts, sources, gates].flatMap<kinds.Stored>((list) => list.value ?? []);
@@ -33,7 +34,11 @@ export function useUsers(namespace: string): Live<(used: Reference) => User[]> {
       // Pods of an earlier version count as long as they run.
       ...(applications ?? []).map(({ kind, namespace: space, name, template, pods }) =>
         ({ kind, namespace: space, name, uses: [template, ...pods].flatMap(({ spec }) => usesOfPod(spec)) })),
-      ...others.map((object) => ({ kind: object.kind ?? "", namespace: object.metadata.namespace, name: object.metadata.name, uses: usesOfObject(object) })),
+      ...others.map((object) =>
+        ({
+          kind: object.kind ?? "", namespace: object.metadata.namespace, name: object.metadata.name,
+          uses: usesOfObject(object),
+        })),
     ];
     const pairs = users.flatMap((user) => [...groupBy(user.uses, (use) => keyOf({ ...use, namespace: user.namespace }))]
       .map(([key, uses]) => ({ key, user: { ...user, uses } })));
@@ -49,7 +54,9 @@ export function UserList({ users }: { users: User[] }) {
     <ul class="plain stack tight">
       {users.map((user) => (
         <li key={keyOf(user)}>
-          <Name href={linkTo(user)} sub={`${user.kind} · ${[...new Set(user.uses.map((use) => use.how))].join(", ")}`}>{user.name}</Name>
+          <Name href={linkTo(user)} sub={`${user.kind} · ${[...new Set(user.uses.map((use) => use.how))].join(", ")}`}>
+            {user.name}
+          </Name>
         </li>
       ))}
     </ul>
@@ -60,7 +67,9 @@ export function UserList({ users }: { users: User[] }) {
 export function UserLinks({ users, most = 3 }: { users: User[]; most?: number }) {
   return (
     <>
-      {users.slice(0, most).map((user, i) => <span key={keyOf(user)}>{i > 0 && ", "}<a href={linkTo(user)} title={user.kind}>{user.name}</a></span>)}
+      {users.slice(0, most).map((user, i) => (
+        <span key={keyOf(user)}>{i > 0 && ", "}<a href={linkTo(user)} title={user.kind}>{user.name}</a></span>
+      ))}
       {users.length > most && <span class="soft"> and {users.length - most} more</span>}
     </>
   );

@@ -28,7 +28,10 @@ function WithKind({ id, children }: { id: string; children: (kind: Served) => Co
     <Await live={useKinds()}>
       {(all) => {
         const kind = all.find((one) => idOf(one) === id);
-        return kind ? children(kind) : <Empty icon={Shapes} title={`The API does not serve ${id}`} action={<ButtonLink href="#/objects">All kinds</ButtonLink>} />;
+        return kind
+          ? children(kind)
+          : <Empty icon={Shapes} title={`The API does not serve ${id}`}
+            action={<ButtonLink href="#/objects">All kinds</ButtonLink>} />;
       }}
     </Await>
   );

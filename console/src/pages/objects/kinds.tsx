@@ -44,14 +44,20 @@ function Topics({ kinds }: { kinds: Served[] }) {
   if (kinds.length === 0) return <Card flush><Empty title="No kind matches" /></Card>;
   // The group is said only where the name alone does not tell.
   const hint = (kind: Served) =>
-    (topicOf(kind) === "Custom resources" || kinds.some((other) => other !== kind && other.kind === kind.kind) ? kind.group : kind.shortNames[0]);
+    (topicOf(kind) === "Custom resources" || kinds.some((other) => other !== kind && other.kind === kind.kind)
+      ? kind.group
+      : kind.shortNames[0]);
   return (
     <div class="objects-topics">
       {topics.map(([topic]) => byTopic.has(topic) && (
         <Card key={topic} title={topic} flush>
           <ul class="plain objects-kinds">
             {byTopic.get(topic)?.map((kind) => (
-              <li key={idOf(kind)}><a href={url`#/objects/${idOf(kind)}`}><span>{kind.kind}</span> <span class="soft small clip">{hint(kind)}</span></a></li>
+              <li key={idOf(kind)}>
+                <a href={url`#/objects/${idOf(kind)}`}>
+                  <span>{kind.kind}</span> <span class="soft small clip">{hint(kind)}</span>
+                </a>
+              </li>
             ))}
           </ul>
         </Card>

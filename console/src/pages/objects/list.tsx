@@ -26,31 +26,43 @@ export function List({ kind }: { kind: Served }) {
     title: "Name", sort: (row) => row.name,
     cell: (row) => (
       <div class="row">
-        <Name href={url`#/object/${row.namespace || "-"}/${idOf(kind)}/${row.name}`} sub={!within && row.namespace}>{row.name}</Name>
+        <Name href={url`#/object/${row.namespace || "-"}/${idOf(kind)}/${row.name}`} sub={!within && row.namespace}>
+          {row.name}
+        </Name>
         {row.metadata?.deletionTimestamp && <Badge tone="busy">Deleting</Badge>}
       </div>
     ),
   };
   const buttons: Column<Row> = {
     title: "", minor: true,
-    cell: (row) => <Button look="quiet" small icon={Trash2} label={`Delete ${row.name}`} onClick={() => { removeObject(kind, row); }} />,
+    cell: (row) => (
+      <Button look="quiet" small icon={Trash2} label={`Delete ${row.name}`}
+        onClick={() => { removeObject(kind, row); }} />
+    ),
   };
+  const none = <Card flush><Empty icon={Shapes} title={`There is no ${kind.kind}${within && ` in ${within}`}`} /></Card>;
   return (
     <>
       <PageHeader title={kind.kind} above={[["All objects", "#/objects"]]}>
         {apiVersionOf(kind)} · {kind.namespaced ? within || "all namespaces" : "the whole cluster"}
       </PageHeader>
       <Await live={useListing(kind, within)}>
-        {({ headings, rows }) => rows.length === 0 ? <Card flush><Empty icon={Shapes} title={`There is no ${kind.kind}${within && ` in ${within}`}`} /></Card> : (
+        {({ headings, rows }) => rows.length === 0 ? none : (
           <>
             <div class="row objects-bar">
               <Filter label={`Filter ${count(rows.length, "object")}`} value={filter} onValue={setFilter} />
-              {headings.some((heading) => heading.priority) && <CheckField label="All columns" value={wide} onValue={setWide} />}
+              {headings.some((heading) => heading.priority) && (
+                <CheckField label="All columns" value={wide} onValue={setWide} />
+              )}
             </div>
             <Card flush>
-              <Table label={kind.kind} rowKey={(row) => `${row.namespace}/${row.name}`} empty={<Empty title="No object matches" />}
+              <Table label={kind.kind} rowKey={(row) => `${row.namespace}/${row.name}`}
+                empty={<Empty title="No object matches" />}
                 rows={rows.filter((row) => matches(filter, row.name, row.namespace, ...row.cells.values()))}
-                columns={[name, ...headings.filter((h) => h.name !== "Name" && (wide || !h.priority)).map(columnOf), deletable && buttons]} />
+                columns={[
+                  name, ...headings.filter((h) => h.name !== "Name" && (wide || !h.priority)).map(columnOf),
+                  deletable && buttons,
+                ]} />
             </Card>
           </>
         )}

@@ -42,29 +42,38 @@ export function One({ kind, namespace, name, tab }: Props & { tab?: string }) {
   const metadata = useObject(kind, namespace, name).value?.metadata, { may } = useRights(namespace);
   const here = url`#/object/${namespace || "-"}/${idOf(kind)}/${name}`;
   // A custom kind may have the name of one that has its own page.
-  const page = /^(|apps|batch|delivery\.rookery\.io)$/.test(kind.group) ? linkTo({ kind: kind.kind, namespace, name }) : undefined;
+  const page = /^(|apps|batch|delivery\.rookery\.io)$/.test(kind.group)
+    ? linkTo({ kind: kind.kind, namespace, name })
+    : undefined;
   const actions = metadata && (
     <>
       {page && !page.startsWith("#/object/") && <ButtonLink href={page}>Open its page</ButtonLink>}
       {kind.verbs.includes("delete") && may("delete", kind, { name }) && !metadata.deletionTimestamp && (
-        <Button icon={Trash2} onClick={() => { removeObject(kind, { namespace, name, metadata }, () => { go(listOf(kind)); }); }}>Delete</Button>
+        <Button icon={Trash2} onClick={() => {
+          removeObject(kind, { namespace, name, metadata }, () => { go(listOf(kind)); });
+        }}>Delete</Button>
       )}
     </>
   );
   return (
     <>
       <PageHeader title={name} above={above(kind)} actions={actions}>
-        {metadata && <>{kind.kind}{namespace && ` in ${namespace}`} · created <Ago time={metadata.creationTimestamp} /></>}
+        {metadata && (
+          <>{kind.kind}{namespace && ` in ${namespace}`} · created <Ago time={metadata.creationTimestamp} /></>
+        )}
       </PageHeader>
       {metadata?.deletionTimestamp && (
-        <Note tone="busy" title="It is being deleted">{metadata.finalizers && `It waits for the finalizers ${metadata.finalizers.join(", ")}.`}</Note>
+        <Note tone="busy" title="It is being deleted">
+          {metadata.finalizers && `It waits for the finalizers ${metadata.finalizers.join(", ")}.`}
+        </Note>
       )}
       <Tabs label="Parts of this object" tabs={[
         { label: "YAML", href: here, current: tab !== "events" },
         may("list", events) && { label: "Events", href: `${here}/events`, current: tab === "events" },
       ]} />
       {tab === "events"
-        ? <Card flush><Events namespace={namespace} about={(object) => object.kind === kind.kind && object.name === name} /></Card>
+        ? <Card flush><Events namespace={namespace}
+          about={(object) => object.kind === kind.kind && object.name === name} /></Card>
         : <ObjectYaml kind={kind} namespace={namespace} name={name} />}
     </>
   );

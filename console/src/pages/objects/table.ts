@@ -34,7 +34,8 @@ interface Table {
 
 const accept = "application/json;as=Table;v=v1;g=meta.k8s.io";
 
-const textOf = (cell: unknown) => (typeof cell === "string" ? cell.replace(/^<none>$/, "") : cell == null ? "" : JSON.stringify(cell));
+const textOf = (cell: unknown) =>
+  (typeof cell === "string" ? cell.replace(/^<none>$/, "") : cell == null ? "" : JSON.stringify(cell));
 
 /**
  * The objects of a kind in a namespace, or in all if it is empty; null asks for nothing.
@@ -48,8 +49,12 @@ export function useListing(kind: Kind, namespace: string | null): Live<Listing> 
   const key = namespace === null ? null : `table ${pathOf(kind)} ${spaces.join()}`;
   return useRepeated(key, 5 + spaces.length / 2, async (signal) => {
     const listings = await Promise.all(spaces.map(async (space) =>
-      listingOf(await read<Table>(`${pathOf(kind, space)}?includeObject=${secret ? "None" : "Metadata"}`, { accept, signal }), space)));
-    const rows = listings.flatMap((listing) => listing.rows).sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
+      listingOf(
+        await read<Table>(`${pathOf(kind, space)}?includeObject=${secret ? "None" : "Metadata"}`, { accept, signal }),
+        space,
+      )));
+    const rows = listings.flatMap((listing) => listing.rows)
+      .sort((a, b) => byText(a.namespace, b.namespace) || byText(a.name, b.name));
     return { headings: listings[0]?.headings ?? [], rows };
   });
 }
