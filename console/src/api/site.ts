@@ -2,6 +2,7 @@
 // An administrator may ask for all namespaces at once; others get that of one namespace.
 
 import { url } from "./client";
+import { namespaces, pathOf, type Stored } from "./kinds";
 import type { Live } from "./live";
 import { usePoll } from "./poll";
 import { user } from "./session";
@@ -147,5 +148,9 @@ export function useUsage(namespace: string, query: UsageQuery): Live<Usage> {
   return usePoll<Usage>(open ? routeOf(`usage?${String(new URLSearchParams({ ...query, ...within }))}`, namespace) : null, 30);
 }
 
-/** When the oldest peer joined; undefined if the user may not know. */
-export const useFounded = () => useStatus().value?.peers.map((peer) => peer.joined).sort()[0];
+/** Since when problems can be known: when the oldest peer joined, or for other users when the namespace was made. */
+export function useFounded(namespace: string): string | undefined {
+  const joined = useStatus().value?.peers.map((peer) => peer.joined).sort()[0];
+  const own = usePoll<Stored>(user.value?.admin || !namespace ? null : pathOf(namespaces, "", namespace), 600).value;
+  return joined ?? own?.metadata.creationTimestamp;
+}

@@ -56,7 +56,7 @@ function Problems({ problems }: { problems: Problem[] }) {
 }
 
 function LastWeeks() {
-  const history = useProblemHistory(namespace.value).value, founded = useFounded();
+  const history = useProblemHistory(namespace.value).value, founded = useFounded(namespace.value);
   if (history === undefined) return null;
   return (
     <Card title="The last six weeks" actions={<a href="#/problems">Past problems</a>}>

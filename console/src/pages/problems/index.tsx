@@ -42,7 +42,7 @@ const lasted = ({ since = "", ended }: Problem) => ((ended ? Date.parse(ended) :
 
 function Past({ namespace }: { namespace: string }) {
   const [filter, setFilter] = useState("");
-  const founded = useFounded();
+  const founded = useFounded(namespace);
   return (
     <Card title="The last six weeks" flush actions={<Filter label="Filter past problems" value={filter} onValue={setFilter} />}>
       <Await live={useProblemHistory(namespace)}>
