@@ -68,7 +68,7 @@ console/node_modules/.package-lock.json: console/package-lock.json
 	cd console && npm ci --ignore-scripts
 
 # kubectl is compiled apart, so that the daemon has none of its memory.
-cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/kubectl/*.go cmd/kubectl/*/*.go cmd/rookery/cli/*.go compose/*.go compose/*/*.go podoptions/*.go published/*.go peer/admin/*.go rollout/*.go volume/*.go volume/transfer/*.go))
+cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/kubectl/*.go cmd/kubectl/*/*.go cmd/rookery/cli/*.go compose/*.go compose/*/*.go podoptions/*.go published/*.go peer/admin/*.go rollout/*.go rollout/steer/*.go checkpoint/*.go checkpoint/undo/*.go drain/*.go volume/*.go volume/transfer/*.go))
 	$(GO) build -ldflags '$(STAMP)' -o bin/.kubectl ./cmd/kubectl
 	zstd -q -12 -f bin/.kubectl -o $@ && rm bin/.kubectl
 
