@@ -168,7 +168,8 @@ async function end(sessions: string[], done: Notice | null = null): Promise<void
   if (sessions.length === 0) return;
   try {
     const text = (await Promise.all(sessions.map(endOne))).find(Boolean);
-    if (text) notice.value = { tone: "warn", title: "Other peers may still accept the session", text };
+    const title = `${done?.title ?? "The earlier session has ended"}, but not yet on every peer`;
+    if (text) notice.value = { tone: "warn", title, text };
     else notice.value = token.peek() === null ? done : null;
   } catch (thrown) {
     const { code, message } = failureOf(thrown);
