@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
@@ -23,6 +24,8 @@ import (
 const (
 	manager     = "rookery-undo"
 	changeCause = "kubernetes.io/change-cause"
+	// composeServices says which container of the template is which service of a Compose project.
+	composeServices = "compose.rookery.io/services"
 )
 
 // Version gives a workload the template of the revision with a number, and leaves its data. 0 is the stable version of
@@ -43,6 +46,9 @@ func (c Client) Version(ctx context.Context, w checkpoint.Workload, number int64
 	plan, err := c.plan(ctx, []checkpoint.Step{step}, time.Time{})
 	if err != nil {
 		return Plan{}, err
+	}
+	if h.Object.GetAnnotations()[composeServices] != "" && h.Object.GetLabels()[delivery.SourceLabel] == "" {
+		plan.Notes = append(plan.Notes, "the Compose file stays as it is, and brings the new version again when it is applied")
 	}
 	// First as a dry run, so that no connections are taken back for an undo that is then refused.
 	if err := c.revert(ctx, step, []string{metav1.DryRunAll}); err != nil || dryRun {
@@ -115,21 +121,23 @@ func (c Client) revert(ctx context.Context, step checkpoint.Step, dryRun []strin
 	return err
 }
 
-// revertPatch has the template, and for a Deployment the cause of that version: Kubernetes would write the present one
-// over it. Unlike kubectl it leaves the other annotations, which are settings of the workload and not of a version.
+// revertPatch has the template, and for a Deployment the annotations that describe that version: Kubernetes would write
+// the present ones over them. Unlike kubectl it leaves the others, which are settings of the workload.
 func revertPatch(step checkpoint.Step) ([]byte, error) {
 	type operation struct {
 		Op    string `json:"op"`
 		Path  string `json:"path"`
 		Value any    `json:"value,omitempty"`
 	}
-	const causePath = "/metadata/annotations/kubernetes.io~1change-cause"
 	operations := []operation{{"replace", "/spec/template", step.To.Template}}
 	if now := step.History.Object.GetAnnotations(); step.To.Set != nil && len(now) > 0 {
-		if cause := step.To.Set.Annotations[changeCause]; cause != "" {
-			operations = append(operations, operation{"add", causePath, cause})
-		} else if now[changeCause] != "" {
-			operations = append(operations, operation{Op: "remove", Path: causePath})
+		for _, key := range []string{changeCause, composeServices} {
+			path := "/metadata/annotations/" + strings.ReplaceAll(key, "/", "~1")
+			if was := step.To.Set.Annotations[key]; was != "" {
+				operations = append(operations, operation{"add", path, was})
+			} else if now[key] != "" {
+				operations = append(operations, operation{Op: "remove", Path: path})
+			}
 		}
 	}
 	return json.Marshal(operations)

@@ -44,7 +44,7 @@ func TestVersion(t *testing.T) {
 		change func(*appsv1.Deployment, sets)
 		number int64
 		dryRun bool
-		want   string // image, change cause and the new version's share afterwards; or a part of the error
+		want   string // image, change cause, Compose services and the new version's share afterwards; or a part of the error
 	}{
 		"the one before":        {want: "v2 2"},
 		"by number":             {number: 1, want: "v1 1"},
@@ -55,6 +55,9 @@ func TestVersion(t *testing.T) {
 		"a canary, by number":   {change: canary, number: 1, want: "v1 1 0%"},
 		"a dry run of a canary": {change: canary, dryRun: true, want: "v3 3 10%"},
 		"paused":                {change: func(d *appsv1.Deployment, _ sets) { d.Spec.Paused = true }, want: "resume it first"},
+		"of a Compose project": {change: func(d *appsv1.Deployment, s sets) {
+			d.Annotations[composeServices], s[1].Annotations[composeServices] = " web,vpn", " web"
+		}, want: "v2 2 web"},
 		"its ConfigMap is gone": {change: func(_ *appsv1.Deployment, s sets) {
 			gone := &corev1.ConfigMapEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: "old"}}
 			s[1].Spec.Template.Spec.Containers[0].EnvFrom = []corev1.EnvFromSource{{ConfigMapRef: gone}}
@@ -80,7 +83,11 @@ func TestVersion(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := h.Template.Spec.Containers[0].Image + " " + h.Object.GetAnnotations()[changeCause]
+		has := h.Object.GetAnnotations()
+		if has[rollout.UpdateAnnotation] != d.Annotations[rollout.UpdateAnnotation] {
+			t.Errorf("%s: the strategy has become %q", name, has[rollout.UpdateAnnotation])
+		}
+		got := h.Template.Spec.Containers[0].Image + " " + has[changeCause] + has[composeServices]
 		if m := rollout.MarkOf(h.Versions[0].Set); m != nil {
 			got += fmt.Sprintf(" %d%%", m.Weight)
 		}
