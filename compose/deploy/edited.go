@@ -68,6 +68,10 @@ func (p *Project) rehearseEdit(ctx context.Context, e Edit) (*upgrade, error) {
 	if _, err := p.storedFiles(ctx); err != nil {
 		return nil, err
 	}
+	if len(e.Model.Services) == 0 {
+		return nil, p.judge([]compose.Finding{refusal("services",
+			"the files have none, or each needs a profile: name the profiles in .env, as COMPOSE_PROFILES=a,b")})
+	}
 	u, err := p.rehearseAll(ctx, e.Model)
 	if err != nil {
 		return nil, err

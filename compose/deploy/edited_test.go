@@ -110,6 +110,13 @@ func TestAnEditDoesNotMakeAnEmptyDirectoryOfAMissingFile(t *testing.T) {
 	u.wantNoWrites()
 }
 
+func TestTheRefusalOfAnEditNamesNoFlag(t *testing.T) {
+	t.Parallel()
+	u := newEditor(t, "edit-flags")
+	u.fails(u.edit("", "services: {web: {image: a, profiles: [b]}}"), "COMPOSE_PROFILES")
+	u.wantNoWrites()
+}
+
 func TestUpStoresItsFilesOrDeletesOutdatedOnes(t *testing.T) {
 	t.Parallel()
 	const text = "services: {web: {image: a}}"

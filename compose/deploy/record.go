@@ -61,10 +61,7 @@ func (c Client) Open(ctx context.Context, name string) (*Project, error) {
 // checkNamespace refuses a namespace that is in other use, and says whether it is there. One that the user may not
 // read is taken to be there: it was made for that user.
 func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bool, _ error) {
-	cure := "choose another project name with -p or `name:`"
-	if p.edited != nil {
-		cure = "give the project a namespace of its own"
-	}
+	cure := p.moveCure("choose another project name with -p or `name:`")
 	if p.Namespace == metav1.NamespaceDefault || slices.Contains(systemNamespaces(), p.Namespace) {
 		return false, fmt.Errorf("project %s would take over the cluster's own namespace %s: %s", p.Name, p.Namespace, cure)
 	}
@@ -101,8 +98,17 @@ func (p *Project) warnOfNamesake(model *types.Project) {
 	}
 	if before := p.record[recordDirectory]; before != "" && before != p.client.directory(model) {
 		p.warn("", "project %s was last brought up from %s, and these files take over its services and volumes. "+
-			"If they are another project, delete no claim, and give that its own name with -p or `name:`", p.Name, before)
+			"If they are another project, delete no claim, and %s", p.Name, before,
+			p.moveCure("give that its own name with -p or `name:`"))
 	}
+}
+
+// moveCure says how a project gets another namespace. An [Edit] has no flags, and its name is that of its namespace.
+func (p *Project) moveCure(byName string) string {
+	if p.edited != nil {
+		return "give the project a namespace of its own"
+	}
+	return byName
 }
 
 func systemNamespaces() []string {

@@ -54,8 +54,8 @@ func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(
 		c.planned = first(chosen, func(w *workload) bool { return w.key() == keyOf(o) })
 		// A claim that was restored has no labels, and a namespace may have been made for the project.
 		if c.live != nil && !u.made(c.live) && o.GetKind() != kindClaim && o.GetKind() != kindNamespace {
-			taken = append(taken, refusal(c.path(), "namespace %s has a %s that is not the project's: delete that, or choose "+
-				"another project name with -p", u.Namespace, c.key()))
+			taken = append(taken, refusal(c.path(), "namespace %s has a %s that is not the project's: delete that, or %s",
+				u.Namespace, c.key(), u.moveCure("choose another project name with -p")))
 			continue
 		}
 		taken = append(taken, u.lacking(c)...)

@@ -35,6 +35,7 @@ type project struct {
 	report
 	config         *rest.Config
 	namespace, dir string
+	name           string // known once it is opened
 }
 
 func (p *project) do(ctx context.Context, verb string, request errand.Project) (outcome errand.Outcome, err error) {
@@ -55,7 +56,8 @@ func (p *project) do(ctx context.Context, verb string, request errand.Project) (
 			p.Finding(f)
 		}
 	} else if late, is := errors.AsType[*deploy.NotStartedError](err); is {
-		outcome.NotStarted = late.Error()
+		// The user has no directory in which the command would find the project.
+		outcome.NotStarted = strings.ReplaceAll(late.Error(), "`rookery compose logs", "`rookery compose -p "+p.name+" logs")
 	} else if err != nil {
 		return outcome, err
 	}
@@ -97,6 +99,7 @@ func (p *project) checkSource(ctx context.Context, record *corev1.ConfigMap) err
 
 // open leaves it to the daemon whether the peers may be asked: it refuses that to all but administrators.
 func (p *project) open(ctx context.Context, name string, dryRun bool) (*deploy.Project, error) {
+	p.name = name
 	return deploy.Client{Config: p.config, DryRun: dryRun, Report: p, Unattended: &deploy.Unattended{
 		Origin: origin, Admin: &facts.Client{Base: p.config.Host, HTTP: &http.Client{Transport: p.config.Transport}},
 		Login: func(string) ([]byte, error) { return nil, nil },
