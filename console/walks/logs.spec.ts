@@ -57,7 +57,7 @@ asEachRole(() => {
     });
   });
 
-  test("a log goes on through a restart, and has the previous run", async ({ user, namespace }) => {
+  test("a log goes on through a restart, and has the lines before it", async ({ user, namespace }) => {
     const script = `
       if [ -e /run/seen/it ]; then echo second run; sleep 999; fi
       echo first run; until [ -e /run/seen/it ]; do sleep 0.2; done; printf dying; sleep 2; exit 1`;
@@ -73,7 +73,7 @@ asEachRole(() => {
     await expect(texts(user)).toHaveText(["first run"]);
     await rookery(`-n ${namespace} exec crasher -- touch /run/seen/it`);
     await expect(texts(user)).toHaveText(["first run", "dying", "second run"]);
-    await user.getByRole("button", { name: "Previous run" }).click();
+    await user.getByRole("button", { name: "Before the last restart" }).click();
     await expect(texts(user)).toHaveText(["first run", "dying"]);
     await api("DELETE", `/api/v1/namespaces/${namespace}/pods/crasher`);
     await expect(user.getByText("Deleted")).toBeVisible();

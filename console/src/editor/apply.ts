@@ -13,12 +13,12 @@ const manager = "kubectl-client-side-apply";
 
 export const changes = ({ live, after }: Step) => !live || !after || !same(essence(live), essence(after));
 
-/** The steps of a manifest after their dry runs. With `createOnly` an object that exists fails, except a Namespace. */
-export async function plan(objects: Manifest[], namespace: string, createOnly = false): Promise<Step[]> {
-  const steps = stepsOf(objects, namespace, await discover());
+/** The steps of a manifest after their dry runs. `createOnly` is asked for each object, by its index. */
+export async function plan(objects: Manifest[], namespace: string, createOnly: (index: number) => boolean): Promise<Step[]> {
+  const steps = stepsOf(objects, namespace, await discover()).map((step, i): Step => ({ ...step, createOnly: createOnly(i) }));
   const sound = steps.filter((step) => !step.failure);
   const codes = new Map<Step, number>();
-  await each(sound, async (step) => { codes.set(step, await check(step, createOnly)); });
+  await each(sound, async (step) => { codes.set(step, await check(step)); });
   await each(sound.filter((step) => step.failure), async (step) => {
     const refusedAsInvalid = [400, 422].includes(codes.get(step) ?? 0);
     step.awaits = steps.filter((other) => other !== step && needs(step.manifest, other.manifest) &&
@@ -44,12 +44,12 @@ function servedKind({ kind, manifest }: Step): Kind {
 const pathTo = (step: Step) => pathOf(servedKind(step), step.ref.namespace, step.ref.name);
 
 /** Merges the manifest into the object as it is now, and again if a controller writes in between. */
-async function send(step: Step, dryRun: boolean, createOnly: boolean): Promise<Written> {
+async function send(step: Step, dryRun: boolean): Promise<Written> {
   for (let tries = 1; ; tries++) {
     const live = (step.live = await current(pathTo(step)));
-    if (live && createOnly) {
+    if (live && step.createOnly) {
       if (step.ref.kind === "Namespace") return { object: live, warnings: [] };
-      throw new Failure(409, "It exists already. Choose another name.");
+      throw new Failure(409, "It exists already. Choose another name, or delete it first.");
     }
     const [method, path] = live
       ? ["PUT" as const, pathTo(step)]
@@ -68,9 +68,9 @@ const outdated =
   "The manifest is a copy of an earlier state. Remove metadata.resourceVersion and metadata.uid to apply it all the same.";
 
 /** Makes the dry run, and returns its HTTP status. */
-async function check(step: Step, createOnly: boolean): Promise<number> {
+async function check(step: Step): Promise<number> {
   try {
-    const { object, warnings } = await send(step, true, createOnly);
+    const { object, warnings } = await send(step, true);
     Object.assign(step, { after: object, warnings, failure: undefined, awaits: [] });
     return 200;
   } catch (thrown) {
@@ -109,11 +109,11 @@ export async function overtaken(steps: Step[]): Promise<boolean> {
  * Applies steps that have no failure, and notes the outcome in each. What others await goes first; then these get their
  * dry run, and if one fails, nothing more is applied.
  */
-export async function apply(steps: Step[], createOnly: boolean, progress: () => void): Promise<void> {
+export async function apply(steps: Step[], progress: () => void): Promise<void> {
   const carryOut = async (some: Step[]) => {
     for (const step of some.filter((one) => !one.done)) {
       try {
-        const { object, warnings } = await send(step, false, createOnly);
+        const { object, warnings } = await send(step, false);
         Object.assign(step, { after: object, warnings });
         step.done = !step.live ? "created" : changes(step) ? "changed" : "unchanged";
       } catch (thrown) {
@@ -128,17 +128,17 @@ export async function apply(steps: Step[], createOnly: boolean, progress: () => 
   while (steps.some(waits)) {
     const next = steps.filter((step) => waits(step) && !step.awaits.some(waits));
     await carryOut(steps.filter((step) => next.some((other) => other.awaits.includes(step))));
-    if (!failed()) await each(next, (step) => checkOnceServed(step, createOnly));
+    if (!failed()) await each(next, checkOnceServed);
     if (failed()) return;
   }
   await carryOut(steps);
 }
 
 /** A new kind is served, and a new namespace has its ServiceAccount, only after a moment. */
-async function checkOnceServed(step: Step, createOnly: boolean): Promise<void> {
+async function checkOnceServed(step: Step): Promise<void> {
   for (let tries = 1; ; tries++) {
     step.kind ??= kindOf(step.manifest, await discover());
-    const code = await check(step, createOnly);
+    const code = await check(step);
     if (code === 200 || tries >= (code === 404 ? 40 : 6)) return;
     await pause(500);
   }

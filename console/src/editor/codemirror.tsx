@@ -81,9 +81,7 @@ export function CodeMirror({ label, value, onValue, language = "yaml", placehold
     });
     const find = language === "manifest" ? (text: string) => readManifest(text).errors : syntaxErrors;
     const extensions = [
-      theme, lineNumbers(), highlightSpecialChars(), EditorView.lineWrapping, search({
-        top: true,
-      }), placeholder(hint), report,
+      theme, lineNumbers(), highlightSpecialChars(), EditorView.lineWrapping, search({ top: true }), placeholder(hint), report,
       editable ? editing : EditorState.readOnly.of(true),
       keymap.of([...searchKeymap, ...defaultKeymap]),
       EditorView.contentAttributes.of({

@@ -27,9 +27,7 @@ export function managerOf(
   if (home && source) {
     const whole = !source.includes("_"); // a name that is too long for a label ends in _HASH
     return {
-      what: "the Source", name: source, href: whole
-        ? linkTo({ kind: "Source", namespace: home, name: source })
-        : "#/sources",
+      what: "the Source", name: source, href: whole ? linkTo({ kind: "Source", namespace: home, name: source }) : "#/sources",
       consequence:
         "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
     };

@@ -15,9 +15,7 @@ const mergeKeys = new Map<string, string[]>([
     "schedulingGates", "secrets", "webhooks", "matchConditions", "variables",
   ].map((list): [string, string[]] => [list, ["name"]]),
   ["ports", ["containerPort", "port", "protocol"]], ["volumeMounts", ["mountPath"]], ["volumeDevices", ["devicePath"]],
-  ["hostAliases", ["ip"]], [
-    "topologySpreadConstraints", ["topologyKey"],
-  ], ["ownerReferences", ["uid"]], ["finalizers", []],
+  ["hostAliases", ["ip"]], ["topologySpreadConstraints", ["topologyKey"]], ["ownerReferences", ["uid"]], ["finalizers", []],
 ]);
 
 type Items = Map<string, Json>;

@@ -5,7 +5,7 @@ import { useEffect, useMemo, useState } from "preact/hooks";
 import { pathOf, type Kind, type Stored } from "../api/kinds";
 import { useRights } from "../api/rights";
 import { useObject } from "../api/watch";
-import { hold } from "../frame/place";
+import { useHold } from "../frame/place";
 import { Button } from "../ui/button";
 import { download } from "../ui/download";
 import { CopyButton } from "../ui/marks";
@@ -88,7 +88,7 @@ function Editing({ kind, base, now, close }: { kind: Kind; base: Fields; now?: S
   const [text, setText] = useState(first);
   const [failure, setFailure] = useState("");
   const dirty = text !== first;
-  useEffect(() => (dirty ? hold() : undefined), [dirty]);
+  useHold(dirty);
   const review = () => {
     const edited = editedObject(text, base);
     if (typeof edited === "string") setFailure(edited);

@@ -52,12 +52,13 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
   const { text, namespace, createOnly = false, action = "Apply", onBack, onApplied } = props;
   const [{ phase, steps, failure }, setState] = useState<State>({ phase: "checking", steps: [] });
   const shown = useRef(true);
+  const made = useRef(new Set<number>()); // by an attempt that has failed half-way: the next one goes on from there
   const check = async (then: State["phase"] = "checked") => {
     try {
       const { objects, errors } = readManifest(text);
       if (errors.length > 0) throw new Error(errors.map(describe).join("\n"));
       if (objects.length === 0) throw new Error("The manifest has no objects.");
-      setState({ phase: then, steps: await plan(objects, namespace, createOnly) });
+      setState({ phase: then, steps: await plan(objects, namespace, (i) => createOnly && !made.current.has(i)) });
     } catch (thrown) {
       setState({ phase: "checked", steps: [], failure: failureOf(thrown).message });
     }
@@ -71,7 +72,8 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
     if (await overtaken(steps)) return check("overtaken");
     const release = hold(), show = (now: State["phase"]) => { setState({ phase: now, steps }); };
     show("applying");
-    await apply(steps, createOnly, () => { show("applying"); }).finally(() => { release(); show("ended"); });
+    await apply(steps, () => { show("applying"); }).finally(() => { release(); show("ended"); });
+    steps.forEach((step, i) => { if (step.done) made.current.add(i); });
     if (shown.current && steps.every((step) => step.done)) onApplied?.(steps.map((step) => step.ref));
   };
   const ended = phase === "ended", whole = ended && steps.every((step) => step.done);
@@ -117,7 +119,7 @@ function Summary({ phase, steps, failure }: State) {
     return note("busy", "Applying…", `${done} of ${count(steps.length, "object")}. Keep this page open.`);
   }
   if (phase === "ended" && done === steps.length) return note("good", "Applied", tally);
-  if (done > 0) return note("bad", "Applied only in part", `${tally} Applying the manifest again does the rest.`);
+  if (done > 0) return note("bad", "Applied only in part", `${tally} Checking and applying it again does the rest.`);
   if (phase === "ended") return note("bad", "The manifest could not be applied", tally);
   if (refused > 0) {
     return note("bad", "Nothing was applied", `The server refuses ${refused} of ${count(steps.length, "object")}.`);

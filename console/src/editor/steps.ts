@@ -19,6 +19,8 @@ export interface Step {
   after?: Fields;
   warnings: string[];
   failure?: string;
+  /** It is refused if it exists, unless it is a Namespace. */
+  createOnly?: boolean;
   /** Its dry run has to wait until these exist. */
   awaits: Step[];
   done?: "created" | "changed" | "unchanged";
@@ -73,9 +75,7 @@ export function needs(object: Manifest, other: Manifest): boolean {
     case "PriorityClass": return podNames("priorityClassName");
     case "RuntimeClass": return podNames("runtimeClassName");
     case "Role": case "ClusterRole":
-      return (near || !namespace) && at(
-        object, "roleRef", "kind",
-      ) === other.kind && at(object, "roleRef", "name") === name;
+      return (near || !namespace) && at(object, "roleRef", "kind") === other.kind && at(object, "roleRef", "name") === name;
     default: return defines(other, object);
   }
 }

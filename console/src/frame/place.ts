@@ -1,6 +1,7 @@
 // Where the user is: the hash route, and the namespace that lists show.
 
 import { signal } from "@preact/signals";
+import { useEffect } from "preact/hooks";
 
 function decoded(part: string): string {
   try {
@@ -27,10 +28,15 @@ addEventListener("hashchange", ({ oldURL }) => {
 
 addEventListener("beforeunload", (event) => { if (unsaved > 0) event.preventDefault(); });
 
-/** Has the user asked before they leave, until the returned function is called: `useEffect(() => dirty ? hold() : undefined)`. */
+/** Has the user asked before they leave, until the returned function is called. */
 export function hold(): () => void {
   unsaved++;
   return () => { unsaved--; };
+}
+
+/** The same for as long as a form has something that is not saved. */
+export function useHold(dirty: boolean): void {
+  useEffect(() => (dirty ? hold() : undefined), [dirty]);
 }
 
 /** Goes to a hash route, without asking: for after an action. */

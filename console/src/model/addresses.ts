@@ -44,7 +44,8 @@ function web(via: Address["via"], secure: boolean, host: string, path = "/"): Ad
 }
 
 function ofIngress({ metadata: { namespace = "" }, spec }: Ingress, peer: string) {
-  const secure = (host = "") => spec?.tls?.some(({ hosts }) => !hosts || hosts.some((h) => h === host || h === host.replace(/^[^.]+/, "*")));
+  const secure = (host = "") =>
+    spec?.tls?.some(({ hosts }) => !hosts || hosts.some((h) => h === host || h === host.replace(/^[^.]+/, "*")));
   const paths = (spec?.rules ?? []).flatMap(({ host, http }) => (http?.paths ?? []).map(({ path, backend }) => ({ host, path, backend })));
   if (spec?.defaultBackend) paths.push({ host: undefined, path: "/", backend: spec.defaultBackend });
   return paths.map(({ host, path, backend }) => ({
@@ -53,8 +54,8 @@ function ofIngress({ metadata: { namespace = "" }, spec }: Ingress, peer: string
 }
 
 function ofRoute({ metadata, spec }: HTTPRoute, peer: string) {
-  return (spec.rules ?? []).flatMap(({ matches, backendRefs = [] }) => backendRefs.flatMap(({ name, namespace = metadata.namespace ?? "" }) =>
-    (spec.hostnames ?? [peer]).map((host) => ({
+  return (spec.rules ?? []).flatMap(({ matches, backendRefs = [] }) =>
+    backendRefs.flatMap(({ name, namespace = metadata.namespace ?? "" }) => (spec.hostnames ?? [peer]).map((host) => ({
       service: `${namespace}/${name}`, address: web("HTTPRoute", false, host, matches?.[0]?.path?.value),
     }))));
 }

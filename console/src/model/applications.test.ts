@@ -37,6 +37,9 @@ for (const [want, workloads] of Object.entries({
   "busy Updating": web(1, "readyReplicas: 1, replicas: 2, updatedReplicas: 1"),
   "bad Pods refused": web(1, "conditions: [{type: ReplicaFailure, status: 'True'}]"),
   "warn Update failed": web(1, "readyReplicas: 1, conditions: [{type: Progressing, status: 'False'}]"),
+  "warn Not ready": `
+- {kind: StatefulSet, name: db, spec: {updateStrategy: {type: OnDelete}}, status: {replicas: 1, updatedReplicas: 0}}
+- {kind: Pod, name: db-0, of: db, status: {phase: Running}}`,
   "idle Stopped": web(0, ""),
   "bad Last run failed": `
 - {kind: CronJob, name: nightly}

@@ -91,6 +91,7 @@ function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State
   return pods.some((pod) => podState(pod).tone === "warn") ? { text: "Not ready", tone: "warn" } : { text: "Starting", tone: "busy" };
 }
 
+/** Old pods that a partition or the strategy OnDelete leaves are no update: they may stay for ever. */
 function updateState(object: Workload): State | undefined {
   const updating: State = { text: "Updating", tone: "busy" };
   switch (object.kind) {
@@ -101,8 +102,13 @@ function updateState(object: Workload): State | undefined {
       const { replicas = 0, updatedReplicas = 0 } = object.status ?? {};
       return updatedReplicas < replicas ? { ...updating, detail: progress?.message } : undefined;
     }
-    case "StatefulSet": return (object.status?.updatedReplicas ?? 0) < (object.status?.replicas ?? 0) ? updating : undefined;
+    case "StatefulSet": {
+      const { type, rollingUpdate: { partition = 0 } = {} } = object.spec?.updateStrategy ?? {};
+      const { replicas = 0, updatedReplicas = 0 } = object.status ?? {};
+      return type !== "OnDelete" && updatedReplicas < replicas - partition ? updating : undefined;
+    }
     case "DaemonSet": {
+      if (object.spec?.updateStrategy?.type === "OnDelete") return undefined;
       const { updatedNumberScheduled = 0, currentNumberScheduled = 0 } = object.status ?? {};
       return updatedNumberScheduled < currentNumberScheduled ? updating : undefined;
     }

@@ -7,7 +7,11 @@ test("a graph has gaps where nothing was measured", () => {
 });
 
 test("a young application fills its graph, and a limit is its top only when it is near", () => {
-  const young = [...Array<null>(200).fill(null), ...Array<number>(20).fill(10)];
-  expect(scale(young).values).toHaveLength(20);
+  const young = { values: [...Array<null>(200).fill(null), ...Array<number>(20).fill(10)], now: 10 };
+  expect(scale(young).values).toHaveLength(21);
   expect([scale(young, 20).top, scale(young, 100).top, scale(young, 5).top]).toEqual([20, 12, 12]);
+});
+
+test("a graph ends at the figure above it", () => {
+  expect(scale({ values: [1, 1], now: 5 })).toEqual({ values: [1, 1, 5], top: 6 });
 });

@@ -1,13 +1,16 @@
 // The geometry of a graph. A value of null was not measured.
 
+import type { Metric } from "../api/site";
+
 /** A graph shows at least so many steps. */
 const fewest = 6;
 
 /**
- * What a graph shows: the values from the first that was measured, so that a young application fills it, and the value
- * at its top. That is the limit once the use is above a quarter of it.
+ * What a graph shows: the values from the first that was measured, so that a young application fills it, up to the
+ * present one, which the samples lag behind. And the value at its top: the limit once the use is above a quarter of it.
  */
-export function scale(all: (number | null)[], limit = 0) {
+export function scale(metric: Pick<Metric, "values" | "now"> | undefined, limit = 0) {
+  const all = metric ? [...metric.values, metric.now] : [];
   const first = all.findIndex((value) => value !== null);
   const values = all.slice(Math.max(0, Math.min(first, all.length - fewest)));
   const peak = Math.max(0, ...values.map((value) => value ?? 0));

@@ -20,9 +20,10 @@ export const isReady = (pod: Pod) => condition(pod, "Ready")?.status === "True";
 
 export const isFinished = (pod: Pod) => pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
 
-const containersOf = (pod: Pod) => [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
+/** Of its init containers, and then of the others. */
+export const statusesOf = (pod: Pod) => [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
 
-export const restarts = (pod: Pod) => containersOf(pod).reduce((n, c) => n + c.restartCount, 0);
+export const restarts = (pod: Pod) => statusesOf(pod).reduce((n, c) => n + c.restartCount, 0);
 
 /** A pod's state, in kubectl's words where it has some. */
 export function podState(pod: Pod): State {
@@ -30,7 +31,7 @@ export function podState(pod: Pod): State {
   if (pod.metadata.deletionTimestamp) return { text: "Terminating", tone: "busy" };
   if (phase === "Succeeded") return { text: "Completed", tone: "idle" };
   if (reason) return { text: reason, tone: "bad", detail: message };
-  for (const { state } of containersOf(pod)) {
+  for (const { state } of statusesOf(pod)) {
     const why = state?.waiting ?? (state?.terminated?.exitCode ? state.terminated : undefined);
     if (why?.reason && !["ContainerCreating", "PodInitializing"].includes(why.reason)) {
       return { text: why.reason, tone: "bad", detail: why.message };

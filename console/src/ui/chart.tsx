@@ -19,9 +19,9 @@ const clock = (ms: number) => new Date(ms).toLocaleTimeString(undefined, { hour:
 /** A graph with its present value. Pointing at it shows the value of that time. */
 export function Chart({ title, metric, usage, format, limit }: Props) {
   const [pointed, setPointed] = useState<number>();
-  const { values, top } = scale(metric?.values ?? [], limit);
+  const { values, top } = scale(metric, limit);
   const last = values.length - 1;
-  const timeOf = (i: number) => clock(Date.parse(usage.end) - (last - i) * usage.stepSeconds * 1000);
+  const timeOf = (i: number) => clock(Date.parse(usage.end) - (last - 1 - i) * usage.stepSeconds * 1000);
   const value = pointed === undefined ? metric?.now : values[pointed];
   const point = (event: PointerEvent & { currentTarget: HTMLElement }) => {
     const { left, width } = event.currentTarget.getBoundingClientRect();
@@ -33,7 +33,7 @@ export function Chart({ title, metric, usage, format, limit }: Props) {
       <figcaption>
         <span class="soft">{title}</span>
         <strong class="number">{typeof value === "number" ? format(value) : "–"}</strong>
-        <span class="soft small">{pointed === undefined ? summary : `at ${timeOf(pointed)}`}</span>
+        <span class="soft small">{pointed === undefined ? summary : pointed === last ? "now" : `at ${timeOf(pointed)}`}</span>
       </figcaption>
       {metric && values.some((v) => v !== null) ? (
         <>
@@ -53,7 +53,7 @@ export function Chart({ title, metric, usage, format, limit }: Props) {
 
 /** A graph without numbers, as wide as its parent. */
 export function Sparkline({ metric }: { metric: Metric | undefined }) {
-  return <div class="sparkline"><Curve {...scale(metric?.values ?? [])} /></div>;
+  return <div class="sparkline"><Curve {...scale(metric)} /></div>;
 }
 
 function Curve({ values, top }: { values: (number | null)[]; top: number }) {

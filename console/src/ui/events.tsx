@@ -34,6 +34,6 @@ export function Events({ namespace, about, most }: Props) {
   );
 }
 
-function Message({ event: { message, count = 1, involvedObject: { kind, name } } }: { event: kinds.Event }) {
+function Message({ event: { message, series, count = series?.count ?? 1, involvedObject: { kind, name } } }: { event: kinds.Event }) {
   return <><div>{message}</div><div class="soft small">{kind} {name}{count > 1 && `, ${count} times`}</div></>;
 }

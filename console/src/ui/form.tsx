@@ -1,14 +1,20 @@
 import type { ComponentChildren, InputHTMLAttributes } from "preact";
-import { useId, useState } from "preact/hooks";
+import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { useAction, type Action } from "./action";
 import { Submitting } from "./button";
 import { Note } from "./notes";
+import { toast } from "./toast";
 import "./form.css";
 
-/** A column of fields. What `onSubmit` throws is shown between them and the `buttons`. */
+/** A column of fields. What `onSubmit` throws is shown between them and the `buttons`, or as a toast if the form is gone. */
 export function Form({ onSubmit, buttons, children }: { onSubmit: Action; buttons?: ComponentChildren; children?: ComponentChildren }) {
   const [failure, setFailure] = useState("");
-  const [busy, run] = useAction(setFailure);
+  const gone = useRef(false);
+  useEffect(() => () => { gone.current = true; }, []);
+  const [busy, run] = useAction((message) => {
+    if (gone.current) toast(message, "bad");
+    else setFailure(message);
+  });
   const submit = (event: Event) => {
     event.preventDefault();
     event.stopPropagation(); // a dialog's form may be inside the page's
@@ -59,9 +65,13 @@ interface Valued<T> {
   onValue: (value: T) => void;
 }
 
-type Input = Pick<InputHTMLAttributes, "type" | "placeholder" | "required" | "disabled" | "min" | "max" | "pattern" | "list" | "inputMode">;
+type Input = Pick<
+  InputHTMLAttributes,
+  "type" | "placeholder" | "required" | "disabled" | "min" | "max" | "pattern" | "list" | "inputMode" | "onPaste" | "onFocus" | "onBlur"
+>;
 
-export function TextField({ label, bare, hint, error, value, onValue, mono, ...input }: Labelled & Valued<string> & Input & { mono?: boolean }) {
+export function TextField(props: Labelled & Valued<string> & Input & { mono?: boolean }) {
+  const { label, bare, hint, error, value, onValue, mono, ...input } = props;
   return (
     <Field {...{ label, bare, hint, error }}>
       {(control) => (
@@ -72,8 +82,10 @@ export function TextField({ label, bare, hint, error, value, onValue, mono, ...i
   );
 }
 
-/** `options` are values, or pairs of a value and its text. */
-export function SelectField<T extends string>(props: Labelled & Valued<T> & { options: readonly (T | readonly [T, string])[]; disabled?: boolean }) {
+/** A value and its text. */
+type Option<T> = readonly [T, string];
+
+export function SelectField<T extends string>(props: Labelled & Valued<T> & { options: readonly (T | Option<T>)[]; disabled?: boolean }) {
   const { value, onValue, options, disabled, ...labelled } = props;
   return (
     <Field {...labelled}>
@@ -86,7 +98,8 @@ export function SelectField<T extends string>(props: Labelled & Valued<T> & { op
   );
 }
 
-export function CheckField({ label, hint, value, onValue, disabled }: Pick<Labelled, "label" | "hint"> & Valued<boolean> & { disabled?: boolean }) {
+export function CheckField(props: Pick<Labelled, "label" | "hint"> & Valued<boolean> & { disabled?: boolean }) {
+  const { label, hint, value, onValue, disabled } = props;
   return (
     <label class="check">
       <input type="checkbox" checked={value} disabled={disabled} onChange={(event) => { onValue(event.currentTarget.checked); }} />
@@ -96,7 +109,7 @@ export function CheckField({ label, hint, value, onValue, disabled }: Pick<Label
 }
 
 /** A few choices side by side, of which one is on. */
-export function Segments<T extends string>({ label, value, onValue, options }: Valued<T> & { label: string; options: readonly (readonly [T, string])[] }) {
+export function Segments<T extends string>({ label, value, onValue, options }: Valued<T> & { label: string; options: readonly Option<T>[] }) {
   return (
     <div class="segments" role="group" aria-label={label}>
       {options.map(([v, text]) => <button key={v} type="button" aria-pressed={v === value} onClick={() => { onValue(v); }}>{text}</button>)}

@@ -22,7 +22,8 @@ export function lazy<P extends object>(load: () => Promise<Component<P>>): Compo
     if (Loaded) return <Loaded {...props} />;
     if (!failed) return <Loading />;
     return (
-      <Note tone="warn" title="This part of the console could not be loaded" action={<Button onClick={() => { location.reload(); }}>Reload</Button>}>
+      <Note tone="warn" title="This part of the console could not be loaded"
+        action={<Button onClick={() => { location.reload(); }}>Reload</Button>}>
         The peer does not answer, or has been updated since this page was opened.
       </Note>
     );

@@ -19,8 +19,16 @@ export function StateMark({ state: { text, tone, detail } }: { state: State }) {
   return <span class={`state ${tone}`} title={detail}>{text}</span>;
 }
 
+interface MeterProps {
+  label: string;
+  value: number;
+  max: number;
+  text?: string;
+  tone?: Tone | "accent";
+}
+
 /** How much of something is used. It turns amber at 80 % and red at 95 %, unless it has a tone, as progress has. */
-export function Meter({ label, value, max, text, tone }: { label: string; value: number; max: number; text?: string; tone?: Tone | "accent" }) {
+export function Meter({ label, value, max, text, tone }: MeterProps) {
   const share = max > 0 ? Math.min(1, value / max) : 0;
   const percent = Math.round(100 * share);
   return (
@@ -61,5 +69,9 @@ export function Command({ text }: { text: string }) {
 /** An application's address; it opens in a new tab if a browser can open it. */
 export function AddressLink({ address: { text, link } }: { address: Address }) {
   if (!link) return <span class="soft">{text}</span>;
-  return <a class="address" href={link} target="_blank" rel="noreferrer"><span class="clip">{text}</span><ExternalLink size={12} aria-hidden /></a>;
+  return (
+    <a class="address" href={link} target="_blank" rel="noreferrer">
+      <span class="clip">{text}</span><ExternalLink size={12} aria-hidden />
+    </a>
+  );
 }

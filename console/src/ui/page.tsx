@@ -24,7 +24,9 @@ export function PageHeader({ title, above, badges, actions, children }: Header) 
       <div class="page-title">
         {above && (
           <nav class="crumbs" aria-label="Pages above this one">
-            {above.map(([text, href]) => <Fragment key={href + text}><a href={href}>{text}</a><ChevronRight size={13} aria-hidden /></Fragment>)}
+            {above.map(([text, href]) => (
+              <Fragment key={href + text}><a href={href}>{text}</a><ChevronRight size={13} aria-hidden /></Fragment>
+            ))}
           </nav>
         )}
         <div class="row"><h1>{title}</h1>{badges}</div>
@@ -77,7 +79,8 @@ export function Card({ title, actions, flush, class: more = "", children }: Card
 export function Facts({ facts }: { facts: [string, ComponentChildren][] }) {
   return (
     <dl class="facts">
-      {facts.filter(([, value]) => value === 0 || !!value).map(([name, value]) => <Fragment key={name}><dt>{name}</dt><dd>{value}</dd></Fragment>)}
+      {facts.filter(([, value]) => value === 0 || !!value)
+        .map(([name, value]) => <Fragment key={name}><dt>{name}</dt><dd>{value}</dd></Fragment>)}
     </dl>
   );
 }

@@ -43,9 +43,11 @@ export function Table<T>({ label, columns: offered, rows, rowKey, empty }: Props
     const { title, sort } = column, sign = sort && title === order.title ? order.sign : 0, Arrow = sign > 0 ? ArrowUp : ArrowDown;
     return (
       <th key={title} class={classOf(column)} aria-sort={sign ? (sign > 0 ? "ascending" : "descending") : undefined}>
-        {sort
-          ? <button type="button" onClick={() => { setOrder({ title, sign: -sign || 1 }); }}>{title}{!!sign && <Arrow size={12} aria-hidden />}</button>
-          : title || <span class="hidden-text">Actions</span>}
+        {sort ? (
+          <button type="button" onClick={() => { setOrder({ title, sign: -sign || 1 }); }}>
+            {title}{!!sign && <Arrow size={12} aria-hidden />}
+          </button>
+        ) : title || <span class="hidden-text">Actions</span>}
       </th>
     );
   };
@@ -55,12 +57,16 @@ export function Table<T>({ label, columns: offered, rows, rowKey, empty }: Props
         <thead><tr>{columns.map(head)}</tr></thead>
         <tbody>
           {sorted.slice(0, shown).map((row) => (
-            <tr key={rowKey(row)}>{columns.map((c) => <td key={c.title} class={classOf(c)} data-title={c.title}><div>{c.cell(row)}</div></td>)}</tr>
+            <tr key={rowKey(row)}>
+              {columns.map((c) => <td key={c.title} class={classOf(c)} data-title={c.title}><div>{c.cell(row)}</div></td>)}
+            </tr>
           ))}
         </tbody>
       </table>
       {rows.length > shown && (
-        <div class="table-more soft">{shown} of {rows.length} <Button small onClick={() => { setShown(shown + page); }}>Show more</Button></div>
+        <div class="table-more soft">
+          {shown} of {rows.length} <Button small onClick={() => { setShown(shown + page); }}>Show more</Button>
+        </div>
       )}
     </div>
   );
@@ -74,7 +80,8 @@ export function Filter({ label, value, onValue }: { label: string; value: string
   return (
     <label class="filter">
       <Search size={15} aria-hidden />
-      <input type="search" aria-label={label} placeholder={label} value={value} onInput={(event) => { onValue(event.currentTarget.value); }} />
+      <input type="search" aria-label={label} placeholder={label} value={value}
+        onInput={(event) => { onValue(event.currentTarget.value); }} />
     </label>
   );
 }
@@ -87,5 +94,9 @@ export function matches(filter: string, ...texts: (string | undefined)[]): boole
 
 /** The first cell of a row: a name that is a link, and a line below it. */
 export function Name({ href, sub, children }: { href?: string; sub?: ComponentChildren; children: ComponentChildren }) {
-  return <div class="name">{href ? <a href={href}>{children}</a> : <strong>{children}</strong>}{sub && <span class="soft small">{sub}</span>}</div>;
+  return (
+    <div class="name">
+      {href ? <a href={href}>{children}</a> : <strong>{children}</strong>}{sub && <span class="soft small">{sub}</span>}
+    </div>
+  );
 }

@@ -31,7 +31,9 @@ export function Toasts() {
         return (
           <div key={t.text} class={`toast ${t.tone}`}>
             <Icon size={18} aria-hidden /><p>{t.text}</p>
-            <button class="button quiet compact icon-only" aria-label="Dismiss" onClick={() => { dismiss(t); }}><X size={14} aria-hidden /></button>
+            <button class="button quiet compact icon-only" aria-label="Dismiss" onClick={() => { dismiss(t); }}>
+              <X size={14} aria-hidden />
+            </button>
           </div>
         );
       })}

@@ -1,6 +1,7 @@
 // The settings of one container.
 
 import { Fragment } from "preact";
+import { withoutPull } from "../../model/images";
 import { TextField } from "../../ui/form";
 import { Card, Facts } from "../../ui/page";
 import { allAmounts, amountMistake, amounts, imageMistake, type ContainerValues } from "./form";
@@ -17,7 +18,7 @@ export function ContainerFields(props: ContainerProps) {
   const { was, values, change } = props;
   return (
     <Card title={`${values.role} ${values.name}`}>
-      <TextField label="Image" mono value={values.image} onValue={(image) => { change({ image }); }}
+      <TextField label="Image" mono value={values.image} onValue={(text) => { change({ image: withoutPull(text) }); }}
         error={imageMistake(was.image, values.image)} />
       <div class="stack tight">
         <div class="grid app-fields">

@@ -4,6 +4,7 @@ import type { Container, EnvFromSource, EnvVar } from "kubernetes-types/core/v1"
 import { same } from "../../editor/json";
 import { templateOf, type Workload } from "../../model/applications";
 import { quantity } from "../../model/format";
+import { imageError } from "../../model/images";
 import { isCount, scalingDeletes } from "./removal";
 
 export interface Values {
@@ -83,7 +84,7 @@ export function edited(base: Workload, values: Values): Workload {
 }
 
 /** A row that was added and left empty. */
-const isBlank = ({ name, value, valueFrom }: EnvVar) => !name && !value && !valueFrom;
+export const isBlank = ({ name, value, valueFrom }: EnvVar) => !name && !value && !valueFrom;
 
 function editContainer(container: Container, before: ContainerValues, after: ContainerValues) {
   const env = after.env.filter((variable) => !isBlank(variable));
@@ -107,6 +108,8 @@ export function replicasMistake(live: Workload, was: string, text: string): stri
 export function imageMistake(was: string, text: string): string | undefined {
   const [name, digest] = text.trim().split("@"), [oldName, oldDigest] = was.split("@");
   if (!name) return "It needs an image.";
+  const invalid = text !== was && imageError(text);
+  if (invalid) return invalid;
   const tagOf = (image = "") => /:[^/]*$/.exec(image)?.[0];
   const pinned = digest !== undefined && digest === oldDigest && !!tagOf(name) && tagOf(name) !== tagOf(oldName);
   return pinned ? "The digest still names the old image. Remove the @ and what follows it." : undefined;

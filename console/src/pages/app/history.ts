@@ -4,6 +4,7 @@ import type { Container, PodTemplateSpec } from "kubernetes-types/core/v1";
 import type { Pod, Stored } from "../../api/kinds";
 import { same } from "../../editor/json";
 import { templateOf, type Application } from "../../model/applications";
+import { withShortDigest } from "../../model/images";
 import { isFinished } from "../../model/pods";
 import { ownedBy } from "./family";
 
@@ -53,8 +54,6 @@ export function versionsOf(app: Application, revisions: readonly ControllerRevis
     };
   });
 }
-
-export const withShortDigest = (image: string) => image.replace(/@sha256:(.{8}).*/, "@$1…");
 
 /** An image without its registry and path. */
 const shortImage = (image = "") => withShortDigest(image.replace(/^.*\//, ""));

@@ -8,7 +8,7 @@ import { useRights, type Rights } from "../../api/rights";
 import type { Application } from "../../model/applications";
 import { bytes, cores, quantity } from "../../model/format";
 import { linkTo } from "../../model/links";
-import { podState, restarts, type State } from "../../model/pods";
+import { podState, restarts, statusesOf, type State } from "../../model/pods";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Ago, StateMark } from "../../ui/marks";
@@ -18,7 +18,7 @@ import { Name, Table, type Column } from "../../ui/table";
 import { toast } from "../../ui/toast";
 import { discard } from "./delete";
 import { useVersions } from "./related";
-import { containerState, stateOf, statusesOf } from "./states";
+import { containerState, stateOf } from "./states";
 
 export const hasShell = ({ may }: Rights, pod: kinds.Pod) =>
   pod.status?.phase === "Running" && may("create", kinds.pods, { subresource: "exec", name: pod.metadata.name });

@@ -1,10 +1,10 @@
 // The form for what people change most. It follows the workload until the user types.
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { reviewChange } from "../../editor/change";
 import { same } from "../../editor/json";
 import { ManagedNote } from "../../editor/managed";
-import { hold } from "../../frame/place";
+import { useHold } from "../../frame/place";
 import { templateOf, type Workload } from "../../model/applications";
 import { Button } from "../../ui/button";
 import { CheckField, Form, SelectField, TextField } from "../../ui/form";
@@ -39,7 +39,7 @@ function SettingsForm({ app }: { app: Subject }) {
   const [draft, setDraft] = useState<{ base: Workload; values: Values }>();
   const base = draft?.base ?? app.object, was = valuesOf(base), values = draft?.values ?? was;
   const dirty = !!draft, valid = isValid(app.object, was, values);
-  useEffect(() => (dirty ? hold() : undefined), [dirty]);
+  useHold(dirty);
   const change = (some: Partial<Values>) => {
     const next = { ...values, ...some };
     setDraft(same(next, was) ? undefined : { base, values: next });

@@ -2,10 +2,7 @@
 
 import type { ContainerStatus } from "kubernetes-types/core/v1";
 import type { Pod } from "../../api/kinds";
-import { podState, type State } from "../../model/pods";
-
-export const statusesOf = ({ status }: Pod) =>
-  [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
+import { podState, statusesOf, type State } from "../../model/pods";
 
 /** How a container that waits for its restart has ended. */
 function lastEnd({ name, lastState }: ContainerStatus): string | undefined {

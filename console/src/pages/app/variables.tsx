@@ -6,10 +6,12 @@ import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
 import { useRights } from "../../api/rights";
+import { expansionOf, literal } from "../../model/variables";
 import { Button } from "../../ui/button";
 import { Field, SelectField, TextField } from "../../ui/form";
+import { pasteHint, pastingEnv } from "../../ui/paste";
 import type { ContainerProps } from "./container";
-import { variableMistake } from "./form";
+import { isBlank, variableMistake } from "./form";
 import { useNames } from "./related";
 
 const holders = { ConfigMap: kinds.configMaps, Secret: kinds.secrets };
@@ -31,6 +33,10 @@ export function Variables({ namespace, was, values: { env, envFrom }, change }: 
     added.current = true;
     change({ env: [...env, { name: "" }] });
   };
+  const paste = (at: number, row: EnvVar) => pastingEnv((pasted) => {
+    const made = pasted.map(({ name, value }) => ({ name, value: literal(value) || undefined }));
+    change({ env: env.toSpliced(at, 1, ...(isBlank(row) ? [] : [row]), ...made) });
+  });
   return (
     <fieldset class="app-group stack tight">
       <legend>Variables</legend>
@@ -41,7 +47,7 @@ export function Variables({ namespace, was, values: { env, envFrom }, change }: 
         ))}
         {env.map((variable, i) => (
           <Variable key={i} namespace={namespace} variable={variable} mistake={variableMistake(was.env, env, variable)}
-            set={(to) => { change({ env: to ? env.with(i, to) : env.toSpliced(i, 1) }); }} />
+            onPaste={paste(i, variable)} set={(to) => { change({ env: to ? env.with(i, to) : env.toSpliced(i, 1) }); }} />
         ))}
       </div>
       <div class="row">
@@ -49,6 +55,7 @@ export function Variables({ namespace, was, values: { env, envFrom }, change }: 
         <Button small icon={Plus} onClick={() => { change({ envFrom: [...envFrom, { configMapRef: { name: "" } }] }); }}>
           Add a ConfigMap or Secret
         </Button>
+        {env.some(isBlank) && <span class="soft small">{pasteHint}</span>}
       </div>
     </fieldset>
   );
@@ -63,7 +70,13 @@ interface Row<T> {
 const keyRef = (holder: Holder, reference: { name?: string; key: string }): EnvVarSource =>
   (holder === "Secret" ? { secretKeyRef: reference } : { configMapKeyRef: reference });
 
-function Variable({ namespace, variable, mistake, set }: Row<EnvVar> & { variable: EnvVar; mistake?: string }) {
+interface VariableProps extends Row<EnvVar> {
+  variable: EnvVar;
+  mistake?: string;
+  onPaste: (event: ClipboardEvent) => void;
+}
+
+function Variable({ namespace, variable, mistake, set, onPaste }: VariableProps) {
   const { name, value = "", valueFrom } = variable, title = name || "the new variable";
   const reference = valueFrom?.secretKeyRef ?? valueFrom?.configMapKeyRef;
   const holder = valueFrom?.secretKeyRef ? "Secret" : "ConfigMap";
@@ -73,7 +86,7 @@ function Variable({ namespace, variable, mistake, set }: Row<EnvVar> & { variabl
   };
   return (
     <div class="app-variable" role="group" aria-label={`Variable ${name}`}>
-      <TextField label="Name" bare mono placeholder="NAME" value={name} error={mistake}
+      <TextField label="Name" bare mono placeholder="NAME" value={name} error={mistake} onPaste={onPaste}
         onValue={(to) => { set({ ...variable, name: to }); }} />
       <SelectField label="Comes from" bare value={from} onValue={choose}
         options={["Value", "ConfigMap", "Secret", ...(from === "The pod" ? [from] : [])]} />
@@ -85,7 +98,7 @@ function Variable({ namespace, variable, mistake, set }: Row<EnvVar> & { variabl
             onValue={(key) => { set({ name, valueFrom: keyRef(holder, { ...reference, key }) }); }} />
         </div>
       ) : valueFrom ? <p class="mono soft">{originOf(valueFrom)}</p> : (
-        <Field label="Value" bare>
+        <Field label="Value" bare hint={expansionOf(value)}>
           {(control) => ( // an input would drop the line breaks of a value
             <textarea {...control} class="mono" placeholder="Value" value={value}
               rows={Math.min(8, value.split("\n").length)} spellcheck={false} autocapitalize="off"

@@ -10,6 +10,7 @@ import { useUsage, type Series } from "../../api/site";
 import { namespace } from "../../frame/place";
 import { needsAttention, projectOf, type Application } from "../../model/applications";
 import { bytes, cores } from "../../model/format";
+import { withoutDigest } from "../../model/images";
 import { linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
 import { Segments } from "../../ui/form";
@@ -50,7 +51,8 @@ export function DeployButton() {
 
 export function NoApplications() {
   return (
-    <Empty icon={Boxes} title={namespace.value ? `Nothing runs in ${namespace.value} yet` : "Nothing runs here yet"} action={<DeployButton />}>
+    <Empty icon={Boxes} title={namespace.value ? `Nothing runs in ${namespace.value} yet` : "Nothing runs here yet"}
+      action={<DeployButton />}>
       An application starts from an image, a Compose file, a manifest or a Git repository.
     </Empty>
   );
@@ -64,13 +66,17 @@ export function ApplicationTable({ applications, brief }: { applications: Applic
   const series = new Map(usage?.workloads?.map((s) => [keyOf(s), s]));
   const use = (title: string, of: "cpu" | "memory", format: (n: number) => string) => {
     const now = (app: Application) => series.get(keyOf(app))?.[of]?.now ?? -1;
-    return { title, numeric: true, minor: true, sort: now, cell: (app: Application) => <span class="soft">{now(app) < 0 ? "–" : format(now(app))}</span> };
+    const cell = (app: Application) => <span class="soft">{now(app) < 0 ? "–" : format(now(app))}</span>;
+    return { title, numeric: true, minor: true, sort: now, cell };
   };
   return (
     <Table label="Applications" rows={applications} rowKey={keyOf} empty={<Empty title="No application matches" />} columns={[
       { title: "Name", sort: (app) => app.name, cell: (app) => <Name href={linkTo(app)} sub={<Origin app={app} />}>{app.name}</Name> },
       { title: "State", sort: (app) => app.state.text, cell: (app) => <StateMark state={app.state} /> },
-      { title: "Pods", sort: (app) => app.wanted, cell: (app) => app.kind !== "CronJob" && <span class="number">{app.ready} of {app.wanted}</span> },
+      {
+        title: "Pods", sort: (app) => app.wanted,
+        cell: (app) => app.kind !== "CronJob" && <span class="number">{app.ready} of {app.wanted}</span>,
+      },
       { title: "Address", cell: (app) => app.addresses[0] && <Addresses app={app} /> },
       !brief && { title: "Image", minor: true, sort: (app) => app.images.join(), cell: (app) => <Images images={app.images} /> },
       use("CPU", "cpu", cores),
@@ -99,7 +105,7 @@ function Addresses({ app: { addresses } }: { app: Application }) {
 }
 
 function Images({ images: [first = "", ...more] }: { images: string[] }) {
-  const short = first.replace(/^docker\.io\/(library\/)?/, "").replace(/@sha256:.*/, "");
+  const short = withoutDigest(first).replace(/^docker\.io\/(library\/)?/, "");
   return <div class="apps-line"><span class="clip soft" title={first}>{short}</span><More texts={more} /></div>;
 }
 

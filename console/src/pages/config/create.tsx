@@ -1,10 +1,10 @@
 // The form for a new ConfigMap or Secret.
 
-import { useEffect, useState } from "preact/hooks";
+import { useState } from "preact/hooks";
 import { pathOf } from "../../api/kinds";
 import { user } from "../../api/session";
 import { write } from "../../editor/requests";
-import { go, hold, namespace as chosen } from "../../frame/place";
+import { go, namespace as chosen, useHold } from "../../frame/place";
 import { linkTo } from "../../model/links";
 import { Button, ButtonLink } from "../../ui/button";
 import { Form, Segments, SelectField, TextField } from "../../ui/form";
@@ -23,15 +23,13 @@ const blank = (...keys: string[]) => fieldsOf(keys.map((key) => ({ key, value: "
 
 export function NewConfig({ kind }: { kind: ConfigKind }) {
   const namespaces = user.value?.namespaces ?? [];
-  const [namespace, setNamespace] = useState(chosen.peek() || (namespaces.includes("default")
-    ? "default"
-    : namespaces[0] ?? ""));
+  const [namespace, setNamespace] = useState(chosen.peek() || (namespaces.includes("default") ? "default" : namespaces[0] ?? ""));
   const [name, setName] = useState("");
   const [type, setType] = useState<(typeof types)[number][0]>("Opaque");
   const [plain, setPlain] = useState(blank("")), [tls, setTls] = useState(blank("tls.crt", "tls.key"));
   const [login, setLogin] = useState({ server: "", username: "", password: "" });
   const dirty = [...plain, ...tls].some(({ value }) => value !== "") || login.password !== "";
-  useEffect(() => (dirty ? hold() : undefined), [dirty]);
+  useHold(dirty);
   const [fields, setFields] = type === "kubernetes.io/tls" ? [tls, setTls] : [plain, setPlain];
   const isLogin = type === "kubernetes.io/dockerconfigjson";
   const create = async () => {

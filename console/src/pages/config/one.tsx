@@ -9,7 +9,7 @@ import { useObject } from "../../api/watch";
 import { reviewChange } from "../../editor/change";
 import { ManagedNote } from "../../editor/managed";
 import { ObjectYaml } from "../../editor/object";
-import { go, hold } from "../../frame/place";
+import { go, useHold } from "../../frame/place";
 import { Button, ButtonLink } from "../../ui/button";
 import { Ago, Badge } from "../../ui/marks";
 import { Await, Empty, Note } from "../../ui/notes";
@@ -134,7 +134,7 @@ function Editing({ kind, base, revealed, users, gone, close }: EditingProps) {
   const [fields, setFields] = useState(first);
   const dirty = fields.length !== first.length || fields.some(({ key, value }, i) =>
     key !== first[i]?.key || value !== first[i].value);
-  useEffect(() => (dirty ? hold() : undefined), [dirty]);
+  useHold(dirty);
   const late = users.filter((user) => user.uses.some((use) => use.atStart));
   const note = late.length > 0 && (
     <Note tone="idle">Running pods see this change only after a restart: <UserLinks users={late} most={10} />.</Note>

@@ -25,9 +25,8 @@ export function usesOfPod(spec: PodSpec | undefined): Use[] {
       ...use("Secret", valueFrom?.secretKeyRef?.name, `variable ${name}`, true),
     ]),
     ...envFrom.flatMap(({ configMapRef, secretRef }) => [
-      ...use(
-        "ConfigMap", configMapRef?.name, "all keys as variables", true,
-      ), ...use("Secret", secretRef?.name, "all keys as variables", true),
+      ...use("ConfigMap", configMapRef?.name, "all keys as variables", true),
+      ...use("Secret", secretRef?.name, "all keys as variables", true),
     ]),
   ]);
   const files = (spec?.volumes ?? []).flatMap((volume) => {

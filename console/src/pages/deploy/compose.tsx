@@ -4,14 +4,13 @@ import { useState } from "preact/hooks";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useList } from "../../api/watch";
-import { go } from "../../frame/place";
+import { go, useHold } from "../../frame/place";
 import { ButtonLink } from "../../ui/button";
 import { Note } from "../../ui/notes";
 import { Edit } from "../project/edit";
 import { declaredName, noFiles, recordName, secretName, storedIn } from "../project/files";
 import { begin, type Draft } from "../project/work";
 import { nameError, toName } from "./names";
-import { useHold } from "./section";
 import { checkTarget, reveal, TargetField, useTarget } from "./target";
 
 export function FromCompose() {

@@ -11,7 +11,9 @@ export function ProjectsDown() {
   const within = namespace.value, selector = { labelSelector: projectLabel };
   const records = useList(kinds.configMaps, within, { ...selector, fieldSelector: `metadata.name=${recordName}` });
   const asked = records.value?.length ? within : null;
-  const lists = [useList(kinds.deployments, asked, selector), useList(kinds.daemonSets, asked, selector), useList(kinds.jobs, asked, selector)];
+  const lists = [
+    useList(kinds.deployments, asked, selector), useList(kinds.daemonSets, asked, selector), useList(kinds.jobs, asked, selector),
+  ];
   if (lists.some((list) => !list.value)) return null;
   const up = new Set(lists.flatMap<kinds.Stored>((list) => list.value ?? []).map((workload) => workload.metadata.namespace));
   const down = (records.value ?? []).flatMap(({ metadata: { namespace: own = "" }, data }) =>

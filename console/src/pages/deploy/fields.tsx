@@ -4,6 +4,7 @@ import { useId, useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { useList } from "../../api/watch";
 import { byText } from "../../model/format";
+import { imageError, withoutPull } from "../../model/images";
 import { CheckField, SelectField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { Section } from "./section";
@@ -19,11 +20,14 @@ export interface Fields {
 /** It suggests the images that the machines have, to those who may know. */
 export function ImageField({ wish, set, target }: Fields) {
   const id = useId();
+  const [typing, setTyping] = useState(false); // "nginx:" is on the way to a name
   const nodes = useList(kinds.nodes, target.rights.admin ? "" : null).value ?? [];
   const names = nodes.flatMap((node) => node.status?.images ?? []).flatMap((image) => image.names ?? []);
   return (
     <>
-      <TextField label="Image" required mono placeholder="nginx:1.27" list={id} value={wish.image} onValue={set("image")}
+      <TextField label="Image" required mono placeholder="nginx:1.27" list={id} value={wish.image}
+        onValue={(text) => { set("image")(withoutPull(text)); }} error={!typing && imageError(wish.image)}
+        onFocus={() => { setTyping(true); }} onBlur={() => { setTyping(false); }}
         hint="Without a registry's name, it comes from Docker Hub." />
       <datalist id={id}>
         {[...new Set(names)].filter((name) => !name.includes("@")).sort(byText).map((name) => <option key={name} value={name} />)}
@@ -65,14 +69,16 @@ export function Network({ wish, set, target }: Fields) {
   return (
     <Section title="Network" about="It gets requests once its port answers.">
       <div class="deploy-fields">
-        <TextField label="Port" {...port} placeholder="none" value={wish.port} onValue={set("port")} hint="The TCP port that the container listens on." />
+        <TextField label="Port" {...port} placeholder="none" value={wish.port} onValue={set("port")}
+          hint="The TCP port that the container listens on." />
         {wish.port !== "" && (
           <SelectField label="Reached" value={wish.reach} onValue={set("reach")} hint={reachHints[wish.reach]} options={[
             ["nodePort", "At a port of every machine"], ...published, ["host", "At a host name"], ["cluster", "Only in the cluster"],
           ]} />
         )}
         {wish.port !== "" && wish.reach === "published" && (
-          <TextField label="Port of the machines" {...port} placeholder={wish.port} value={wish.publishedPort} onValue={set("publishedPort")} />
+          <TextField label="Port of the machines" {...port} placeholder={wish.port} value={wish.publishedPort}
+            onValue={set("publishedPort")} />
         )}
         {wish.port !== "" && wish.reach === "host" && (
           <>
@@ -96,7 +102,8 @@ export function Data({ wish, set, kept }: Fields & { kept: boolean }) {
         <TextField label="Directory to keep" mono placeholder="none, or such as /data" pattern="/.+" value={wish.path} onValue={set("path")}
           error={wish.path !== "" && !wish.path.startsWith("/") && "It begins with /."} />
         {wish.path !== "" && !kept && (
-          <TextField label="Size in GiB" required type="number" min={1} value={wish.gibibytes} onValue={set("gibibytes")} hint="It can grow later." />
+          <TextField label="Size in GiB" required type="number" min={1} value={wish.gibibytes} onValue={set("gibibytes")}
+            hint="It can grow later." />
         )}
       </div>
       {kept && <Note tone="warn">The volume {wish.name}-data exists. The application gets it, with its data.</Note>}
@@ -109,9 +116,10 @@ export function Running({ wish, set }: Fields) {
   return (
     <Section title="Running">
       <div class="deploy-fields">
-        <TextField label="Replicas" required type="number" min={1} disabled={one} value={one ? "1" : wish.replicas} onValue={set("replicas")}
-          hint={one && "With a volume, one runs at a time."} />
-        <TextField label="Memory limit in MiB" type="number" min={8} placeholder="none" value={wish.mebibytes} onValue={set("mebibytes")} />
+        <TextField label="Replicas" required type="number" min={1} disabled={one} value={one ? "1" : wish.replicas}
+          onValue={set("replicas")} hint={one && "With a volume, one runs at a time."} />
+        <TextField label="Memory limit in MiB" type="number" min={8} placeholder="none" value={wish.mebibytes}
+          onValue={set("mebibytes")} />
       </div>
       <TextField label="Arguments" mono placeholder="those of the image" value={wish.args} onValue={set("args")}
         error={!words(wish.args) && "A quote is not closed."} hint="What follows the image in docker run." />

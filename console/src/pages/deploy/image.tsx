@@ -6,15 +6,16 @@ import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useList } from "../../api/watch";
 import { Review } from "../../editor/review";
-import { go } from "../../frame/place";
+import { go, useHold } from "../../frame/place";
 import { notWeb } from "../../model/addresses";
+import { imageError } from "../../model/images";
 import { Button } from "../../ui/button";
 import { Form, TextField } from "../../ui/form";
 import { Card } from "../../ui/page";
 import { toast } from "../../ui/toast";
 import { Data, ImageField, Login, Network, Running, type Fields } from "./fields";
 import { nameError, nameOfImage } from "./names";
-import { Section, useHold } from "./section";
+import { Section } from "./section";
 import { checkTarget, namespaceObjects, reveal, TargetField, useTarget } from "./target";
 import { Variables } from "./variables";
 import { blank, objectsOf, variableError, words, type Wish } from "./wish";
@@ -44,6 +45,8 @@ export function FromImage() {
   }
   const review = () => {
     checkTarget(target);
+    const wrongImage = imageError(wish.image);
+    if (wrongImage) throw new Error(wrongImage);
     if (nameError(wish.name) || !words(wish.args) || wish.variables.some((v) => variableError(v, wish.variables))) {
       throw new Error("Correct the marked fields first.");
     }

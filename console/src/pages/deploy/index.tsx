@@ -2,6 +2,7 @@
 
 import { ArrowRight, Box, FileCode, GitBranch, Layers, type LucideIcon } from "lucide-preact";
 import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { useRights, type Rights } from "../../api/rights";
 import { namespace } from "../../frame/place";
@@ -60,9 +61,13 @@ export function Deploy({ parts: [route] }: PageProps) {
   const rights = useRights(namespace.value);
   const way = ways.find((w) => w.route === route);
   const offered = (way ? [way] : ways).filter((w) => w.allowed(rights));
+  // An open form has a namespace of its own, and keeps what was typed when another is chosen at the top.
+  const open = useRef<Way>();
+  if (offered.length > 0 || open.current !== way) open.current = offered.length > 0 ? way : undefined;
   const body = () => {
+    if (way && open.current) return <way.page key={route} />;
     if (!rights.known) return <Loading />;
-    if (offered.length > 0) return way ? <way.page key={route} /> : <><Ways ways={offered} /><ProjectsDown /></>;
+    if (offered.length > 0) return <><Ways ways={offered} /><ProjectsDown /></>;
     return (
       <NotAllowed>
         It takes the role {route === "git" ? "admin" : "edit"} in {namespace.value || "a namespace"}. Ask an administrator,

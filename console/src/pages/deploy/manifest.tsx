@@ -5,10 +5,10 @@ import { useState } from "preact/hooks";
 import { Editor } from "../../editor/editor";
 import { readManifest } from "../../editor/manifest";
 import { Review } from "../../editor/review";
+import { useHold } from "../../frame/place";
 import { Button } from "../../ui/button";
 import { Form } from "../../ui/form";
 import { Card } from "../../ui/page";
-import { useHold } from "./section";
 import { checkTarget, namespaceObjects, TargetField, useTarget } from "./target";
 import { DropZone, UploadButton, type TextFile } from "./upload";
 

@@ -1,7 +1,5 @@
 import { Lock } from "lucide-preact";
 import type { ComponentChildren } from "preact";
-import { useEffect } from "preact/hooks";
-import { hold } from "../../frame/place";
 import { Empty } from "../../ui/notes";
 import "./deploy.css";
 
@@ -17,9 +15,4 @@ export function Section({ title, about, children }: { title: string; about?: str
 
 export function NotAllowed({ children }: { children: ComponentChildren }) {
   return <Empty icon={Lock} title="Your role does not allow this">{children}</Empty>;
-}
-
-/** Has the user asked before they leave what they have typed. */
-export function useHold(dirty: boolean): void {
-  useEffect(() => (dirty ? hold() : undefined), [dirty]);
 }

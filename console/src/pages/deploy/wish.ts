@@ -3,6 +3,7 @@
 import type { Deployment } from "kubernetes-types/apps/v1";
 import type { Container, PersistentVolumeClaim, Secret, Service } from "kubernetes-types/core/v1";
 import type { Ingress } from "kubernetes-types/networking/v1";
+import { literal } from "../../model/variables";
 
 export interface Variable {
   name: string;
@@ -42,9 +43,6 @@ export function words(line: string): string[] | undefined {
   if (line.replace(word, "").trim() !== "") return undefined;
   return (line.match(word) ?? []).map((found) => found.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
 }
-
-/** Kubernetes would expand $(NAME), and make $ of $$. */
-const literal = (text: string) => text.replace(/\$(?=[$(])/g, "$$$$");
 
 /** The rows that are not empty. */
 export const filled = (variables: Variable[]) =>

@@ -67,8 +67,8 @@ function targetOf({ metadata }: Pod, status: ContainerStatus, previous: boolean)
 /** Why none of the chosen containers has a log. */
 export function whyNone(pods: readonly Pod[], choice: Choice): string {
   const pod = pods.find((p) => !choice.pod || p.metadata?.name === choice.pod);
-  if (!pod) return choice.pod ? `The pod ${choice.pod} is gone.` : "There are no pods. Lines appear when one starts.";
-  if (choice.previous) return "No container has been restarted, so there is no previous run.";
+  if (!pod) return `${choice.pod ? `The pod ${choice.pod} is gone` : "There are no pods"}. A log lasts as long as its pod.`;
+  if (choice.previous) return "No container has been restarted.";
   const waiting = statusesOf(pod).map(({ state }) => state?.waiting).find((w) => w && w.reason !== "PodInitializing");
   const why = waiting ?? pod.status?.conditions?.find((c) => c.type === "PodScheduled" && c.status === "False");
   return `No container has started yet${why ? `: ${why.message ?? why.reason ?? ""}` : "."}`;

@@ -52,9 +52,11 @@ export function Logs({ pods, name, initial }: Props) {
         <Chooser what="Container" among={containerNames(pods)} value={choice.container}
           onValue={(container) => { choose({ container }); }} />
         <SelectField bare label="How far back" options={tails} value={tail} onValue={setTail} />
-        <Button icon={History} pressed={choice.previous} onClick={() => { choose({ previous: !choice.previous }); }}>
-          Previous run
-        </Button>
+        {(choice.previous || targetsOf(readable, { ...choice, previous: true }).length > 0) && (
+          <Button icon={History} pressed={choice.previous} onClick={() => { choose({ previous: !choice.previous }); }}>
+            Before the last restart
+          </Button>
+        )}
       </div>
       {targets.length > mostStreams && (
         <Note tone="warn">

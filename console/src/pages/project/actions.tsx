@@ -20,9 +20,13 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
   };
   return (
     <>
-      {patches && !source && services.some(isStopped) && <Button icon={Play} onClick={() => { begin(namespace, "start"); }}>Start</Button>}
+      {patches && !source && services.some(isStopped) && (
+        <Button icon={Play} onClick={() => { begin(namespace, "start"); }}>Start</Button>
+      )}
       {patches && runs && (
-        <Button icon={RotateCw} onClick={ask("restart", "Restart", "Each service gets new containers. Volumes keep their data.")}>Restart</Button>
+        <Button icon={RotateCw} onClick={ask("restart", "Restart", "Each service gets new containers. Volumes keep their data.")}>
+          Restart
+        </Button>
       )}
       {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
       <Menu label="More actions" items={[
@@ -36,7 +40,9 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
             ? "So does the Compose file, which brings it up again."
             : "The cluster does not have its Compose file: you need yours to bring it up again."}`),
         },
-        deletes && rights.may("delete", kinds.claims) && { label: "Delete", icon: Trash2, danger: true, run: () => { askToDelete(project, name); } },
+        deletes && rights.may("delete", kinds.claims) && {
+          label: "Delete", icon: Trash2, danger: true, run: () => { askToDelete(project, name); },
+        },
       ]} />
     </>
   );

@@ -58,7 +58,9 @@ const isService = (change: Change) => Object.hasOwn(kinds.workloads, objectOf(ch
 
 /** The workloads that go, and do not come back as another kind. */
 export const removedServices = (changes: Change[]) => changes.filter(isService).flatMap(({ before, after }) =>
-  (!after && before && !changes.some((other) => isService(other) && other.after?.metadata.name === before.metadata.name) ? before.metadata.name : []));
+  (!after && before && !changes.some((other) => isService(other) && other.after?.metadata.name === before.metadata.name)
+    ? before.metadata.name
+    : []));
 
 /** `unexplained`: the files are the same, so the objects are all there is to read. */
 export function ObjectChanges({ changes, unexplained }: { changes: Change[]; unexplained: boolean }) {

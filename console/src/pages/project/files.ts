@@ -36,7 +36,7 @@ const decoded = (base64: string) => new TextDecoder().decode(Uint8Array.from(ato
 export function storedIn(secret: Secret | null | undefined): StoredFiles | undefined {
   if (secret?.type !== "compose.rookery.io/files") return undefined;
   const { "files.json": json = "", version = "", unfinished } = secret.data ?? {};
-  return { files: parsed(decoded(json)) ?? noFiles, version: decoded(version), unfinished: unfinished === undefined ? undefined : decoded(unfinished) };
+  return { files: parsed(decoded(json)) ?? noFiles, version: decoded(version), unfinished: unfinished && decoded(unfinished) };
 }
 
 function parsed(json: string): Files | undefined {
@@ -51,7 +51,8 @@ function parsed(json: string): Files | undefined {
 const defaultName = /^(docker-)?compose\.ya?ml$/;
 
 /** The file that the project begins with. It cannot be removed. */
-export const mainOf = ({ files, compose }: Files) => files.find((f) => (compose?.[0] ? f.name === compose[0] : defaultName.test(f.name))) ?? files[0];
+export const mainOf = ({ files, compose }: Files) =>
+  files.find((f) => (compose?.[0] ? f.name === compose[0] : defaultName.test(f.name))) ?? files[0];
 
 /** Whether a file is one that people keep passwords in. Only Compose files are shown without being asked for. */
 export const isPrivate = (files: Files, name: string) => name !== mainOf(files)?.name && !files.compose?.includes(name);

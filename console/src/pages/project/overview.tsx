@@ -5,6 +5,7 @@ import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import type { Application } from "../../model/applications";
 import { byText } from "../../model/format";
+import { withoutDigest } from "../../model/images";
 import { ButtonLink } from "../../ui/button";
 import { AddressLink, Ago, StateMark } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
@@ -33,7 +34,10 @@ export function Overview({ project, coming, edit }: { project: ProjectState; com
               { title: "Ready", cell: (s) => <span class="number">{s.ready} of {s.wanted}</span> },
               { title: "Addresses", cell: (s) => <Addresses of={s} /> },
               { title: "Machines", minor: true, cell: (s) => [...new Set(s.pods.flatMap((pod) => pod.spec?.nodeName ?? []))].join(", ") },
-              logs && { title: "", cell: (s) => <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={`${pageOf(s)}/logs`} /> },
+              logs && {
+                title: "",
+                cell: (s) => <ButtonLink small look="quiet" icon={ScrollText} label={`Logs of ${s.name}`} href={`${pageOf(s)}/logs`} />,
+              },
             ]} />
           )}
         </Await>
@@ -42,8 +46,6 @@ export function Overview({ project, coming, edit }: { project: ProjectState; com
     </>
   );
 }
-
-const withoutDigest = (image: string) => image.replace(/@sha256:.*/, "");
 
 function Addresses({ of: { addresses, name } }: { of: Application }) {
   const outside = addresses.filter(({ via }) => via !== "cluster");

@@ -26,7 +26,9 @@ export function Progress({ project, work, edit }: { project: ProjectState; work?
       {work && failure !== undefined && (
         <Note tone="bad" title={verbs[work.verb].failed} action={draft ? again : dismiss}><Prose text={failure} /></Note>
       )}
-      {outcome?.notStarted && <Note tone="warn" title="It was applied, and has not started" action={dismiss}><Prose text={outcome.notStarted} /></Note>}
+      {outcome?.notStarted && (
+        <Note tone="warn" title="It was applied, and has not started" action={dismiss}><Prose text={outcome.notStarted} /></Note>
+      )}
       <Findings findings={outcome?.findings?.filter((f) => f.severity === "refusal" || (f.severity === "warning" && !draft))} />
       {failure === undefined && unfinished !== undefined && (
         <Note tone="warn" title="The files are not all applied" action={again}>

@@ -1,10 +1,9 @@
 // The stored files of a project, to be edited.
 
 import { useMemo, useState } from "preact/hooks";
-import { go } from "../../frame/place";
+import { go, useHold } from "../../frame/place";
 import { Button } from "../../ui/button";
 import { Await, Note } from "../../ui/notes";
-import { useHold } from "../deploy/section";
 import { Edit } from "./edit";
 import { noFiles, same, toEdit, type StoredFiles } from "./files";
 import type { ProjectState } from "./state";

@@ -3,7 +3,7 @@
 import { effect, signal } from "@preact/signals";
 import { failureOf, post, url } from "../../api/client";
 import type { Stored } from "../../api/kinds";
-import { token } from "../../api/token";
+import { holder } from "../../api/token";
 import { toast } from "../../ui/toast";
 import { toSend, type Files } from "./files";
 
@@ -54,7 +54,7 @@ export interface Work {
 export const works = signal(new Map<string, Work>());
 
 effect(() => {
-  void token.value; // a draft is not for the next user
+  void holder.value; // a draft is not for the next user
   works.value = new Map();
 });
 
