@@ -21,7 +21,7 @@ type Phase string
 // The phases.
 const (
 	Planned  Phase = "planned" // nobody has asked for it
-	Asked    Phase = "asked"   // no leader has taken it up yet
+	Asked    Phase = "asked"   // pods are to be evicted, and no leader is at it
 	Draining Phase = "draining"
 	Blocked  Phase = "blocked" // nothing more leaves until somebody acts
 	Drained  Phase = "drained"
@@ -36,6 +36,8 @@ type Report struct {
 	Pods     []Pod    `json:"pods"`
 	Volumes  []Volume `json:"volumes"`
 	Warnings []string `json:"warnings,omitempty"`
+	// OldLeader names a leader whose version evicts nothing. [Look] leaves it to its caller.
+	OldLeader string `json:"oldLeader,omitempty"`
 }
 
 // Pod is one that is still on the node.
@@ -99,10 +101,10 @@ func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDi
 func (r Report) phase(accepted bool) Phase {
 	outlooks := map[Outlook]bool{}
 	for _, p := range r.Pods {
+		if p.Outlook == Leaves && !p.Terminating && !accepted {
+			return Asked
+		}
 		outlooks[p.Outlook] = true
-	}
-	if outlooks[Leaves] && !accepted {
-		return Asked
 	}
 	for _, v := range r.Volumes {
 		outlooks[v.Outlook] = true

@@ -17,6 +17,9 @@ import (
 // SourcesFeature is declared by the Node of a peer that follows Sources while it leads.
 const SourcesFeature = "RookerySources"
 
+// DrainsFeature is declared by the Node of a peer that carries out the console's drains while it leads.
+const DrainsFeature = "RookeryDrains"
+
 const arch = goruntime.GOARCH
 
 // status sets this peer's own conditions and facts; conditions of others stay.
@@ -42,8 +45,8 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	}
 	// What the API or the scheduler would keep from a node that does not say that it can.
 	s.DeclaredFeatures = []string{ // sorted
-		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits", placement.OptionsFeature,
-		SourcesFeature,
+		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
+		DrainsFeature, placement.OptionsFeature, SourcesFeature,
 	}
 	short := r.pressure()
 	setNodeCondition(s, now, v1.NodeMemoryPressure, slices.Contains(short, v1.NodeMemoryPressure), "KubeletHasInsufficientMemory", "KubeletHasSufficientMemory",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/maintenance"
@@ -35,7 +36,7 @@ func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler
 	}).Register(mux)
 
 	// Machines, Sources and alerts.
-	maintenance.New(as, own.Volumes.List).Register(mux)
+	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
 	sourceverbs.Register(mux, as)
 
 	return mux

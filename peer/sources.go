@@ -52,13 +52,25 @@ func newErrands(p *Peer, as *caller.Caller) *errands.Routes {
 
 // unfollowedSources is asked on every peer, since the leader that it is about knows nothing of Sources.
 func unfollowedSources(p *Peer) func() []admin.Problem {
-	nodes := p.api.Informers().Core().V1().Nodes().Lister()
+	tooOld := leaderWithout(p, node.SourcesFeature)
 	return func() []admin.Problem {
-		leader, err := nodes.Get(p.store.Leader())
-		if err != nil || slices.Contains(leader.Status.DeclaredFeatures, node.SourcesFeature) {
+		leader := tooOld()
+		if leader == "" {
 			return nil
 		}
 		sources, _ := p.sources.Sources() // the leader reports what cannot be read
-		return status.Unfollowed(leader.Name, len(sources))
+		return status.Unfollowed(leader, len(sources))
+	}
+}
+
+// leaderWithout returns a function that names the leader if its Node does not declare a feature, and else returns "".
+func leaderWithout(p *Peer, feature string) func() string {
+	nodes := p.api.Informers().Core().V1().Nodes().Lister()
+	return func() string {
+		leader, err := nodes.Get(p.store.Leader())
+		if err != nil || slices.Contains(leader.Status.DeclaredFeatures, feature) {
+			return ""
+		}
+		return leader.Name
 	}
 }

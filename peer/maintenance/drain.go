@@ -17,12 +17,12 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
-func showDrain(r *http.Request, client kubernetes.Interface) (any, error) {
-	return report(r.Context(), client, r.PathValue("name"), r.URL.Query().Has("plan"))
+func (m *Routes) showDrain(r *http.Request, client kubernetes.Interface) (any, error) {
+	return m.report(r.Context(), client, r.PathValue("name"), r.URL.Query().Has("plan"))
 }
 
 // report is on the node's drain; on a new one if it has none, or if anew is set.
-func report(ctx context.Context, client kubernetes.Interface, name string, anew bool) (_ drain.Report, err error) {
+func (m *Routes) report(ctx context.Context, client kubernetes.Interface, name string, anew bool) (drain.Report, error) {
 	core, all := client.CoreV1(), metav1.ListOptions{}
 	node, err := core.Nodes().Get(ctx, name, metav1.GetOptions{})
 	var request *drain.Request
@@ -43,7 +43,13 @@ func report(ctx context.Context, client kubernetes.Interface, name string, anew 
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return drain.Report{}, fmt.Errorf("read what is on %s: %w", name, err)
 	}
-	return drain.Look(node, request, drain.State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}, budgets.Items)
+	old := m.oldLeader()
+	if request != nil && old != "" {
+		request.Accepted = false // whatever an earlier leader has done
+	}
+	r, err := drain.Look(node, request, drain.State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}, budgets.Items)
+	r.OldLeader = old
+	return r, err
 }
 
 // beginDrain cordons the node and leaves the request in one write, so that no fault leaves one without the other.
@@ -56,9 +62,13 @@ func (m *Routes) beginDrain(r *http.Request, client kubernetes.Interface) (any, 
 		return nil, err
 	}
 	ctx, name := r.Context(), r.PathValue("name")
-	plan, err := report(ctx, client, name, true)
+	plan, err := m.report(ctx, client, name, true)
 	if err != nil {
 		return nil, err
+	}
+	if plan.OldLeader != "" { // the request would lie in wait, and evict when nobody expects it any more
+		return nil, caller.Errorf(http.StatusConflict, "%[1]s is not drained, because the leader %[2]s is too old for drains "+
+			"from the console: upgrade %[2]s, or run `rookery drain %[1]s --ignore-daemonsets`", name, plan.OldLeader)
 	}
 	request, allowed := drain.Request{Since: metav1.Now(), Pods: []types.UID{}}, map[string]bool{}
 	for _, pod := range plan.Pods {

@@ -17,18 +17,20 @@ import (
 
 // Routes answers with the rights of the user who asks.
 type Routes struct {
-	as      *caller.Caller
-	volumes func(context.Context) ([]admin.Volume, error)
+	as        *caller.Caller
+	volumes   func(context.Context) ([]admin.Volume, error)
+	oldLeader func() string
 }
 
 // New returns the routes. volumes lists all volumes with their copies; only administrators get to see them.
-func New(as *caller.Caller, volumes func(context.Context) ([]admin.Volume, error)) *Routes {
-	return &Routes{as, volumes}
+// oldLeader names the leader if it is too old to carry out drains, and else returns "".
+func New(as *caller.Caller, volumes func(context.Context) ([]admin.Volume, error), oldLeader func() string) *Routes {
+	return &Routes{as, volumes, oldLeader}
 }
 
 // Register adds the routes to mux.
 func (m *Routes) Register(mux *http.ServeMux) {
-	mux.Handle("GET /rookery/v1/nodes/{name}/drain", m.handle(showDrain))
+	mux.Handle("GET /rookery/v1/nodes/{name}/drain", m.handle(m.showDrain))
 	mux.Handle("POST /rookery/v1/nodes/{name}/drain", m.handle(m.beginDrain))
 	mux.Handle("GET /rookery/v1/rebalance", m.handle(showRebalance))
 	mux.Handle("POST /rookery/v1/rebalance", m.handle(beginRebalance))
