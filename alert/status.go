@@ -66,7 +66,7 @@ func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 	if s.err != nil {
 		all = append(all, plan.Problem{
 			ID: "alerts/settings", Severity: plan.Warning, What: "the settings of alerts cannot be used: " + s.err.Error(),
-			Do: "correct them, then try them: rookery alerts test",
+			Do: "correct them, then try them: `rookery alerts test`",
 		})
 	}
 	if a.cfg.Own != nil && s.source == fromConfigMap {
@@ -85,7 +85,7 @@ func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 }
 
 func (s Status) failing() (all []plan.Problem) {
-	const cure = "check the uplink and the settings, then try them: rookery alerts test"
+	const cure = "check the uplink and the settings, then try them: `rookery alerts test`"
 	for _, o := range s.Receivers {
 		if o.Problem {
 			all = append(all, plan.Problem{

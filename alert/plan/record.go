@@ -156,7 +156,7 @@ func (m *Machine) drop(key string) {
 	lost, noticeKey := m.ledger.Incidents[key], ""
 	notice := incident{Peer: m.self, Stage: ended, Told: map[string]stage{}, Problem: Problem{
 		ID: droppedID, Severity: Warning, Since: lost.Problem.Since,
-		What: "the queue of alerts was full: the oldest problems that have ended are left out", Do: "see what is wrong now: rookery status",
+		What: "the queue of alerts was full: the oldest problems that have ended are left out", Do: "see what is wrong now: `rookery status`",
 	}}
 	for _, k := range m.ledger.inOrder() {
 		if in := m.ledger.Incidents[k]; in.Problem.ID == droppedID {

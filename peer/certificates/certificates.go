@@ -132,7 +132,7 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 			"and delete the ConfigMap kube-system/"+acme.Records, k.leftover.Load())
 	status := k.cfg.CA.Status()
 	failed("lan-ca", "the CA of the LAN is not used, so browsers warn",
-		"restore the Secret, or make a new CA: rookery rotate lan-ca", &status.Err)
+		"restore the Secret, or make a new CA: `rookery rotate lan-ca`", &status.Err)
 	if status.Scope == nil {
 		return all
 	}

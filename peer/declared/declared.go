@@ -69,7 +69,7 @@ func New(api API, log *slog.Logger) (*Reader, error) {
 	return &Reader{api: api, client: client, dynamic: others, log: log}, nil
 }
 
-// Read returns the objects, with Now and Events. revision is that of the state now. With an error, the kinds that could
+// Read returns the objects, with Now, Events and Revisions. revision is that of the state now. With an error, the kinds that could
 // not be read are as they were last time.
 func (r *Reader) Read(ctx context.Context, revision int64) (status.Objects, error) {
 	r.mu.Lock()
@@ -91,6 +91,7 @@ func (r *Reader) Read(ctx context.Context, revision int64) (status.Objects, erro
 		cached(&o.Claims, core.PersistentVolumeClaims().Lister().List), cached(&o.Volumes, core.PersistentVolumes().Lister().List),
 		cached(&o.Slices, f.Discovery().V1().EndpointSlices().Lister().List), cached(&o.Ingresses, f.Networking().V1().Ingresses().Lister().List))
 	o.Now, o.Events = time.Now(), func(obj metav1.Object) []corev1.Event { return r.Events(ctx, obj) }
+	o.Revisions = func(obj metav1.Object) []appsv1.ControllerRevision { return r.revisions(ctx, obj) }
 	return o, errors.Join(errs...)
 }
 
@@ -198,6 +199,16 @@ func (r *Reader) listCheckpoints(ctx context.Context, o *status.Objects) error {
 	}
 	o.Checkpoints = all
 	return nil
+}
+
+// revisions are those of a workload; none if they cannot be read, which is logged.
+func (r *Reader) revisions(ctx context.Context, obj metav1.Object) []appsv1.ControllerRevision {
+	list, err := r.client.AppsV1().ControllerRevisions(obj.GetNamespace()).List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		r.log.Warn("revisions are not readable", "object", obj.GetNamespace()+"/"+obj.GetName(), "err", err)
+		return nil
+	}
+	return slices.DeleteFunc(list.Items, func(rev appsv1.ControllerRevision) bool { return !metav1.IsControlledBy(&rev, obj) })
 }
 
 // Events are those about an object; none if they cannot be read, which is logged.

@@ -97,7 +97,7 @@ func unreported(p admin.PeerInfo, err error) admin.Problem {
 		return admin.Problem{
 			ID: admin.PeerID(p.Name, "report"), Severity: admin.Remark,
 			What: fmt.Sprintf("peer %s has an older rookery (%s), which does not tell the others of its problems", p.Name, p.Version),
-			Do:   "run `rookery status` there, or update it: rookery upgrade",
+			Do:   "run `rookery status` there, or update it: `rookery upgrade`",
 		}
 	}
 	return admin.Problem{

@@ -49,7 +49,7 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		}
 		all = append(all, admin.Problem{
 			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime,
-			What: what, Do: fmt.Sprintf("rookery -n %s describe pvc %s", claim.Namespace, claim.Name),
+			What: what, Do: fmt.Sprintf("`rookery -n %s describe pvc %s`", claim.Namespace, claim.Name),
 		})
 	}
 	return all

@@ -72,7 +72,7 @@ func (c comparison) storage() (all []admin.Problem) {
 			problems = append(problems, admin.Problem{
 				ID: "claim/" + name + "/size", Early: admin.Hidden, Patience: busyTime,
 				What: reasoned(fmt.Sprintf("claim %s asks for %s and has %s", name, want, has), c.warning(claim)),
-				Do:   fmt.Sprintf("rookery -n %s describe pvc %s", claim.Namespace, claim.Name),
+				Do:   fmt.Sprintf("`rookery -n %s describe pvc %s`", claim.Namespace, claim.Name),
 			})
 		}
 		for _, p := range problems {

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -33,8 +34,8 @@ func (c comparison) updateCure(w workload) admin.Cure {
 	troubled := func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName))
 	}
-	if justUpdated(w.meta, c.Now) && w.meta.GetLabels()[delivery.SourceLabel] == "" &&
-		(w.refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) {
+	if w.meta.GetLabels()[delivery.SourceLabel] == "" &&
+		(w.refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.meta) {
 		return admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
 	}
 	return admin.Cure{}
@@ -45,21 +46,32 @@ func (c comparison) updateCure(w workload) admin.Cure {
 const suspectTime = 24 * time.Hour
 
 // justUpdated tells whether a workload has an earlier version, and its update is not complete, or only lately.
-func justUpdated(workload metav1.Object, now time.Time) bool {
+func (c comparison) justUpdated(workload metav1.Object) bool {
 	switch w := workload.(type) {
 	case *appsv1.Deployment:
 		revision := w.Annotations["deployment.kubernetes.io/revision"]
-		done := slices.ContainsFunc(w.Status.Conditions, func(c appsv1.DeploymentCondition) bool {
-			return c.Type == appsv1.DeploymentProgressing && c.Reason == "NewReplicaSetAvailable" &&
-				now.Sub(c.LastUpdateTime.Time) > suspectTime
+		done := slices.ContainsFunc(w.Status.Conditions, func(cond appsv1.DeploymentCondition) bool {
+			return cond.Type == appsv1.DeploymentProgressing && cond.Reason == "NewReplicaSetAvailable" &&
+				c.Now.Sub(cond.LastUpdateTime.Time) > suspectTime
 		})
 		return revision != "" && revision != "1" && !done && !w.Spec.Paused
 	case *appsv1.StatefulSet:
-		return w.Status.CurrentRevision != "" && w.Status.CurrentRevision != w.Status.UpdateRevision
+		return w.Status.CurrentRevision != "" && w.Status.CurrentRevision != w.Status.UpdateRevision || c.justRevised(w)
 	case *appsv1.DaemonSet:
-		return w.Status.UpdatedNumberScheduled < w.Status.CurrentNumberScheduled
+		return w.Status.UpdatedNumberScheduled < w.Status.CurrentNumberScheduled || c.justRevised(w)
 	}
 	return false
+}
+
+// justRevised tells whether the newest of several revisions was made lately. The status of a StatefulSet or DaemonSet
+// says nothing of an update that is complete.
+func (c comparison) justRevised(workload metav1.Object) bool {
+	all := c.revisions(workload)
+	if len(all) < 2 {
+		return false
+	}
+	newest := slices.MaxFunc(all, func(a, b appsv1.ControllerRevision) int { return cmp.Compare(a.Revision, b.Revision) })
+	return c.Now.Sub(newest.CreationTimestamp.Time) <= suspectTime
 }
 
 // endedCure is for a pod that has ended and is not restarted: its workload makes another.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 )
@@ -19,6 +20,24 @@ func TestObjectsAndCures(t *testing.T) {
 		unready(o, time.Hour)
 		return d
 	}
+	// revised makes a workload of that kind of the Deployment. Its update is complete, and its revisions are so old.
+	revised := func(o *Objects, kind string, ages ...time.Duration) {
+		const meta = `metadata: {namespace: shop, name: web}`
+		if o.Deployments, o.Services = nil, nil; kind == "StatefulSet" {
+			o.StatefulSets = append(o.StatefulSets, parse[appsv1.StatefulSet](`{`+meta+`}`))
+		} else {
+			o.DaemonSets = append(o.DaemonSets, parse[appsv1.DaemonSet](`{`+meta+`, status: {desiredNumberScheduled: 1}}`))
+		}
+		owner := &unready(o, time.Hour).OwnerReferences[0]
+		owner.Kind, owner.Name = kind, "web"
+		o.Revisions = func(metav1.Object) (all []appsv1.ControllerRevision) {
+			for i, age := range ages {
+				all = append(all, appsv1.ControllerRevision{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: ago(age)}, Revision: int64(i)})
+			}
+			return all
+		}
+	}
+	const week = 7 * 24 * time.Hour
 	for name, c := range map[string]struct {
 		change func(*Objects)
 		want   string // object, action, and the peer that it would be lost with
@@ -29,6 +48,10 @@ func TestObjectsAndCures(t *testing.T) {
 		"ready between two crashes": {func(o *Objects) {
 			updated(o, "2", "NewReplicaSetAvailable").Status.Conditions[0].LastUpdateTime = ago(time.Hour)
 		}, "Deployment shop/web undo"},
+		"a StatefulSet, updated lately": {func(o *Objects) { revised(o, "StatefulSet", week, time.Hour) }, "StatefulSet shop/web undo"},
+		"a DaemonSet, updated lately":   {func(o *Objects) { revised(o, "DaemonSet", week, time.Hour) }, "DaemonSet shop/web undo"},
+		"a new StatefulSet":             {func(o *Objects) { revised(o, "StatefulSet", time.Hour) }, "StatefulSet shop/web"},
+		"a StatefulSet, undone lately":  {func(o *Objects) { revised(o, "StatefulSet", time.Hour, week) }, "StatefulSet shop/web"},
 		"an update of a Source": {func(o *Objects) {
 			updated(o, "2", "ReplicaSetUpdated").Labels = map[string]string{delivery.SourceLabel: "site"}
 		}, "Deployment shop/web"},

@@ -43,7 +43,7 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
 		return admin.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
-			Do: fmt.Sprintf("its last lines: rookery crashes -n %s %s; this is shown until that Job is deleted or a later run succeeds",
+			Do: fmt.Sprintf("its last lines: `rookery crashes -n %s %s`; this is shown until that Job is deleted or a later run succeeds",
 				job.Namespace, workloadOf(job)),
 			Cure: failedJobCure(job),
 		}, end.Type == batchv1.JobFailed
@@ -152,7 +152,7 @@ func unsuccessful(cron *batchv1.CronJob) (p admin.Problem, is bool) {
 	}
 	p = admin.Problem{
 		What: "has had no successful run since " + success.Local().Format(time.DateTime), Early: admin.Hidden,
-		Do: fmt.Sprintf("rookery crashes -n %[1]s %[2]s; rookery -n %[1]s describe cronjob %[2]s", cron.Namespace, cron.Name),
+		Do: fmt.Sprintf("`rookery crashes -n %[1]s %[2]s`; `rookery -n %[1]s describe cronjob %[2]s`", cron.Namespace, cron.Name),
 	}
 	if len(cron.Status.Active) == 0 {
 		p.Cure = runNow()

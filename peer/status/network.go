@@ -55,7 +55,7 @@ func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
 			f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard)
 	case other.Silent:
 		p.What = fmt.Sprintf("pods of %s and of %s do not reach each other: WireGuard's handshakes were not answered when there was last something to send", a, b)
-		p.Do = fmt.Sprintf("let %d/udp pass in both directions between the two machines, then look again: rookery net check", f.Ports.WireGuard)
+		p.Do = fmt.Sprintf("let %d/udp pass in both directions between the two machines, then look again: `rookery net check`", f.Ports.WireGuard)
 	case f.Status.Network == "wireguard" || !peer.Hidden && other.Undialled == "":
 		return nil
 	default:

@@ -31,6 +31,8 @@ type Objects struct {
 	Alive func(peer string) bool
 	// Events are those about an object. They are asked for only where something is wrong.
 	Events func(metav1.Object) []corev1.Event
+	// Revisions are the ControllerRevisions of a StatefulSet or DaemonSet. They too are asked for only then.
+	Revisions func(metav1.Object) []appsv1.ControllerRevision
 	// Lacks is why a peer could not start a pod of [Exposed] without a registry; empty: it could, or has not said.
 	Lacks func(peer string, pod *corev1.Pod) string
 	// IngressPorts are those on which the peer of a Node serves Ingresses.
@@ -85,7 +87,7 @@ type comparison struct {
 	Objects
 	podsOf, failedOf map[owner][]*corev1.Pod
 	accepting        map[string]bool // namespaces
-	asked            *int            // how often Events was
+	asked            *int            // how often Events and Revisions were
 }
 
 // maxAsked bounds the objects whose events are read in one look: each read walks through all events of a namespace.
@@ -96,6 +98,13 @@ func (c comparison) events(obj metav1.Object) []corev1.Event {
 		return nil
 	}
 	return c.Events(obj)
+}
+
+func (c comparison) revisions(obj metav1.Object) []appsv1.ControllerRevision {
+	if *c.asked++; *c.asked > maxAsked || c.Revisions == nil {
+		return nil
+	}
+	return c.Revisions(obj)
 }
 
 // warning is what the newest Warning event of an object says; empty: there is none.
@@ -117,7 +126,7 @@ func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin
 	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
 	p.Object = objectOf(kind, obj)
 	if p.Do == "" {
-		p.Do = fmt.Sprintf("rookery %sdescribe %s %s", in, lower, obj.GetName())
+		p.Do = fmt.Sprintf("`rookery %sdescribe %s %s`", in, lower, obj.GetName())
 	}
 	if accepted(obj) || c.accepting[obj.GetNamespace()] {
 		p.Severity = admin.Remark

@@ -40,7 +40,7 @@ func (f Facts) peers() (all []admin.Problem) {
 		switch peer.State {
 		case admin.Dead, admin.Left:
 			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
-			away.Do = "look at its power, cable and `systemctl status rookery`; if it is gone for good: rookery peers remove " + peer.Name
+			away.Do = "look at its power, cable and `systemctl status rookery`; if it is gone for good: `rookery peers remove " + peer.Name + "`"
 			all = append(all, away)
 		case admin.Suspect:
 			away.What, away.Do = fmt.Sprintf("peer %s answers badly", peer.Name), "look at its network if that stays so"
@@ -98,7 +98,7 @@ func (f Facts) nodes() (all []admin.Problem) {
 		if f.Nodes[i].Spec.Unschedulable {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer.Name, "cordoned"), Severity: admin.Remark,
-				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "rookery uncordon " + peer.Name,
+				What: fmt.Sprintf("peer %s is cordoned: it gets no new pods", peer.Name), Do: "`rookery uncordon " + peer.Name + "`",
 				Cure: admin.Cure{Action: admin.CureUncordon, Label: "Uncordon"},
 			})
 		}

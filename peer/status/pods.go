@@ -157,17 +157,17 @@ func unreadyReason(pod *corev1.Pod) string {
 
 // podCure is what to do about a pod that waits for this reason.
 func podCure(namespace, name, reason string) string {
-	do := fmt.Sprintf("rookery -n %s describe pod %s", namespace, name)
+	do := fmt.Sprintf("`rookery -n %s describe pod %s`", namespace, name)
 	switch {
 	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
-		do += "; where its registry cannot be reached: rookery image load FILE"
+		do += "; where its registry cannot be reached: `rookery image load FILE`"
 	case strings.Contains(reason, "hostPath type check failed"):
 		do = "mount or create that path on the pod's peer; for a Compose project, `rookery compose up` looks for it on all peers"
 	case strings.HasSuffix(reason, notRestarted):
-		do = fmt.Sprintf("read its last lines: rookery crashes -n %s %s; then start it again by `rookery compose up`, "+
+		do = fmt.Sprintf("read its last lines: `rookery crashes -n %s %s`; then start it again by `rookery compose up`, "+
 			"or by deleting the pod. With `restart: unless-stopped` it restarts by itself", namespace, name)
 	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
-		do += fmt.Sprintf("; its last lines: rookery crashes -n %s %s", namespace, name)
+		do += fmt.Sprintf("; its last lines: `rookery crashes -n %s %s`", namespace, name)
 	}
 	return do
 }

@@ -172,7 +172,7 @@ func Certificates(served map[string]*x509.Certificate, now time.Time) (all []adm
 			ID: "certificate/" + name, Severity: admin.Critical,
 			What: fmt.Sprintf("the certificate of Secret %s (%s) ", name, cmp.Or(strings.Join(cert.DNSNames, ", "), cert.Subject.CommonName)),
 			Do: "put a new one into that Secret; if it comes by ACME, the events of its Ingress or Gateway say why none does; " +
-				"if cert-manager made it and is gone, annotate the Ingress or Gateway with ingress.rookery.io/acme=true",
+				"if cert-manager made it and is gone, annotate the Ingress or Gateway with `ingress.rookery.io/acme=true`",
 		}
 		switch left := cert.NotAfter.Sub(now); {
 		case left < 0:

@@ -118,7 +118,7 @@ func (f Facts) machine() (all []admin.Problem) {
 	switch e := f.Engine; {
 	case e.Down():
 		all = append(all, f.own("podman", admin.Critical, fmt.Sprintf("Podman on %s does not answer: %v", self, e.Ping),
-			"there: systemctl restart podman.socket podman.service"))
+			"there: `systemctl restart podman.socket podman.service`"))
 	case len(e.Hanging) > 0:
 		all = append(all, f.own("podman", admin.Warning,
 			fmt.Sprintf("Podman does not answer in time about %s on %s", strings.Join(e.Hanging, ", "), self), check.Hangs))

@@ -17,7 +17,7 @@ func (c comparison) strategies() (all []admin.Problem) {
 		if _, err := rollout.ParseWay(d.Annotations); err != nil && d.DeletionTimestamp == nil {
 			all = append(all, c.about("Deployment", d, admin.Problem{
 				ID: "update", What: reasoned("gets rolling updates only", err.Error()),
-				Do: fmt.Sprintf("rookery -n %s edit deployment %s", d.Namespace, d.Name),
+				Do: fmt.Sprintf("`rookery -n %s edit deployment %s`", d.Namespace, d.Name),
 			}))
 		}
 	}

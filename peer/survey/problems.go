@@ -53,7 +53,7 @@ const ending = time.Minute
 // ofClaim is what is not as the owner of a claim may think.
 func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now time.Time) (all []admin.Problem) {
 	name := claim.Namespace + "/" + claim.Name
-	edit := fmt.Sprintf("rookery -n %s edit pvc %s", claim.Namespace, claim.Name)
+	edit := fmt.Sprintf("`rookery -n %s edit pvc %s`", claim.Namespace, claim.Name)
 	if err := volume.CheckClaim(claim); err != nil {
 		all = append(all, admin.Problem{ID: "claim/" + name + "/settings",
 			What: "claim " + name + " is treated as by default: " + strings.ReplaceAll(err.Error(), "\n", "; "), Do: edit})
@@ -73,7 +73,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 			all = append(all, admin.Problem{
 				ID: "kept/" + k.ID + "/" + name, Object: claimObject(name),
 				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + k.Left.Round(time.Minute).String(),
-				Do:   fmt.Sprintf("to go back to it: rookery volumes restore %[1]s; if it is not needed: rookery volumes discard %[1]s", k.ID),
+				Do:   fmt.Sprintf("to go back to it: `rookery volumes restore %[1]s`; if it is not needed: `rookery volumes discard %[1]s`", k.ID),
 			})
 		}
 	}
@@ -188,7 +188,7 @@ func (t *site) orphans(kept []admin.Kept) (all []admin.Problem) {
 			all = append(all, admin.Problem{
 				ID:   "kept/" + k.ID,
 				What: fmt.Sprintf("the files of a claim %s that the cluster does not know are kept on %s", k.Claim, k.Peers[0]),
-				Do:   fmt.Sprintf("to have it again: rookery volumes restore %[1]s; if it was deleted: rookery volumes discard %[1]s", k.ID),
+				Do:   fmt.Sprintf("to have it again: `rookery volumes restore %[1]s`; if it was deleted: `rookery volumes discard %[1]s`", k.ID),
 			})
 		}
 	}
@@ -217,7 +217,7 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 				ID: "kept/" + k.ID, Object: claimObject(k.Claim),
 				What: fmt.Sprintf("%s went back to the kept data %s, which still takes room on %s",
 					strings.Join(claims[k.ID], " and "), k.ID, strings.Join(k.Peers, " and ")),
-				Do: "the restore is done; if all is well with the data: rookery volumes discard " + k.ID,
+				Do: "the restore is done; if all is well with the data: `rookery volumes discard " + k.ID + "`",
 			})
 			continue
 		}
@@ -225,8 +225,8 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 			ID: "kept/" + k.ID, Object: claimObject(k.Claim),
 			What: fmt.Sprintf("%s went on from a copy; the last changes before that are kept on %s", strings.Join(claims[k.ID], " and "),
 				strings.Join(k.Peers, " and ")),
-			Do: fmt.Sprintf("to look at them: rookery volumes restore %[1]s --as NAME; to go back to them: rookery volumes restore %[1]s; "+
-				"if they are not needed: rookery volumes discard %[1]s", k.ID),
+			Do: fmt.Sprintf("to look at them: `rookery volumes restore %[1]s --as NAME`; to go back to them: `rookery volumes restore %[1]s`; "+
+				"if they are not needed: `rookery volumes discard %[1]s`", k.ID),
 		})
 	}
 	return all

@@ -90,7 +90,7 @@ func (c *Checker) paths(ctx context.Context) (all []admin.Problem) {
 	for _, path := range c.cfg.Paths(ctx, false) {
 		if why := netcheck.TooSmall(c.cfg.Settings, path); why != "" {
 			all = append(all, c.problem("mtu/"+path.Peer, admin.Warning, why,
-				"raise the MTU on the way there (a tunnel, a VPN, a router's uplink), then look again: rookery net check"))
+				"raise the MTU on the way there (a tunnel, a VPN, a router's uplink), then look again: `rookery net check`"))
 		}
 	}
 	return all

@@ -164,7 +164,7 @@ func (c *Checker) disks() (all []admin.Problem) {
 func (c *Checker) trial() (all []admin.Problem) {
 	for _, step := range c.cfg.Agent.Tried().Failed() {
 		problem := c.problem("trial/"+step.Name, admin.Warning, step.Found,
-			step.Cure+"; then try again there: rookery check --pod")
+			step.Cure+"; then try again there: `rookery check --pod`")
 		if step.Fatal {
 			problem.Severity, problem.What = admin.Critical, problem.What+". It takes no new pods"
 		}
