@@ -1,5 +1,5 @@
 // The site at a glance, the list of applications, and the frame around them.
-import { accessible, api, asEachRole, expect, test } from "./fixtures";
+import { accessible, api, asEachRole, expect, signInByToken, test, token } from "./fixtures";
 
 const application = (name: string, spec = "") => `
 apiVersion: apps/v1
@@ -57,6 +57,26 @@ test("a viewer on a phone is offered only what the role allows", async ({ viewer
   await pages.getByRole("link", { name: "Applications" }).click();
   await expect(pages).toBeHidden();
   await expect(viewer).toHaveTitle("Applications · Rookery");
+});
+
+test("a viewer of all namespaces sees the problems and volumes of all", async ({ page, namespace, apply }) => {
+  const bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
+  await api("POST", bindings, {
+    metadata: { name: namespace }, roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "view" },
+    subjects: [{ kind: "Group", name: `system:serviceaccounts:${namespace}` }],
+  });
+  try {
+    await apply(`{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ${namespace}},
+      spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Mi}}}}`);
+    await signInByToken(page, await token(namespace, "view"));
+    await page.getByLabel("Show namespace").selectOption("");
+    await page.goto("#/volumes");
+    await expect(page.getByRole("link", { name: namespace })).toBeVisible();
+    await page.goto("#/problems");
+    await expect(page.getByRole("region", { name: "Now" })).toBeVisible();
+  } finally {
+    await api("DELETE", `${bindings}/${namespace}`);
+  }
 });
 
 test("addresses of earlier versions work, and a deleted namespace is left", async ({ admin, namespace }) => {

@@ -43,7 +43,8 @@ asEachRole(() => {
     await user.goto("#/problems");
     const problem = problemOf(user, `Job ${namespace}/import`);
     await expect(problem).toContainText("exit code 3", found);
-    await expect(problem.getByRole("link")).toHaveAttribute("href", `#/app/${namespace}/Job/import`);
+    await expect(problem.getByRole("link").first()).toHaveAttribute("href", `#/app/${namespace}/Job/import`);
+    await expect(problem.getByRole("link", { name: "Show logs" })).toHaveAttribute("href", `#/app/${namespace}/Job/import/logs`);
     await accessible(user);
     await press(user, problem, "Delete the Job", "Delete");
     await expect(problem).toBeHidden(found);

@@ -93,7 +93,7 @@ test("a token signs the user of one namespace in, until the browser forgets it",
   await expect(page.getByLabel("Show namespace").getByRole("option")).toHaveText([namespace]);
   await expect(page).toHaveURL(/#\/apps$/);
 
-  await page.clock.setFixedTime(Date.now() + 55 * 60_000); // the token is good for an hour
+  await page.clock.setFixedTime(Date.now() + (12 * 60 - 5) * 60_000); // a browser keeps a token for twelve hours
   await expect(page.getByText(/Your session ends in \d minutes/)).toBeVisible();
   await accessible(page);
   await signOut(page).click();

@@ -1,5 +1,6 @@
 // Asks the API of this peer, with the token of whoever has signed in.
 
+import { setClock } from "./clock";
 import { token } from "./token";
 
 /** A request that has failed. `code` is the HTTP status, or 0 if the peer did not answer. */
@@ -39,9 +40,11 @@ export async function ask(path: string, options: Options = {}): Promise<Response
   if (shown) headers.set("Authorization", `Bearer ${shown}`);
   if (body !== undefined) headers.set("Content-Type", type);
   const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
+  const sent = Date.now();
   const answer = await fetch(path, { method, headers, signal, keepalive, body: text, cache: "no-store" }).catch((thrown: unknown) => {
     throw signal?.aborted ? thrown : new Failure(0, unanswered(method));
   });
+  setClock(answer.headers.get("Date"), sent, Date.now());
   if (answer.ok) return answer;
   if (answer.status === 401 && shown === token.peek()) token.value = null;
   throw new Failure(answer.status, said(await answer.text()) || `${path}: status ${answer.status}`);

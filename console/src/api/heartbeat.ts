@@ -3,6 +3,7 @@
 
 import { effect, signal } from "@preact/signals";
 import { failureOf, pause } from "./client";
+import { peerTime } from "./clock";
 import { refresh } from "./poll";
 import { forgetIfOld, identify, user } from "./session";
 import { token } from "./token";
@@ -38,7 +39,7 @@ async function follow(shown: string, stop: AbortSignal) {
 
 /** Asks once, and tells whether the peer has answered. A single failure is no silence: connections are renewed. */
 async function beat(shown: string, stop: AbortSignal, failedBefore: boolean): Promise<boolean> {
-  const since = silence.peek()?.since ?? new Date().toISOString();
+  const since = silence.peek()?.since ?? new Date(peerTime()).toISOString();
   const request = new AbortController();
   const abort = () => { request.abort(); };
   const timers = [

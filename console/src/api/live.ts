@@ -1,7 +1,7 @@
 // Values that follow the cluster while a component shows them. Components that want the same value share its requests.
 
 import { effect, signal, type Signal } from "@preact/signals";
-import { useEffect } from "preact/hooks";
+import { useLayoutEffect } from "preact/hooks";
 import type { Failure } from "./client";
 import { holder } from "./token";
 
@@ -44,7 +44,8 @@ const nothing = {};
 /** The value with that key. `follow` must depend on the key alone. A null key asks for nothing. */
 export function useLive<T>(key: string | null, follow: Follower<T>): Live<T> {
   const entry = key === null ? null : entryOf(key);
-  useEffect(() => {
+  // At once, or the entry could be given up as idle between this render and its effect.
+  useLayoutEffect(() => {
     if (!entry || key === null) return;
     clearTimeout(entry.idle);
     entry.users++;
@@ -63,6 +64,10 @@ export function useLive<T>(key: string | null, follow: Follower<T>): Live<T> {
   }, [entry]);
   return (entry?.state.value ?? nothing) as Live<T>;
 }
+
+/** What is known after a failure: the last value, unless the user may no longer see it. */
+export const failed = <T>({ value }: Live<T>, failure: Failure): Live<T> =>
+  ({ value: failure.code === 403 ? undefined : value, failure });
 
 /** Whether a value has been read, or has failed to be. */
 export const settled = (live: Live<unknown>) => live.value !== undefined || live.failure !== undefined;

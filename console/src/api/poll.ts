@@ -1,7 +1,7 @@
 // Follows what cannot be watched, such as the routes of /rookery/v1, by asking again.
 
 import { failureOf, read, type Options } from "./client";
-import { useLive, type Live } from "./live";
+import { failed, useLive, type Live } from "./live";
 
 const wakeUp = new EventTarget();
 
@@ -23,9 +23,10 @@ export function useRepeated<T>(key: string | null, seconds: number, get: (signal
       const asked = next(signal); // from now on, so that a refresh during the request counts
       state.value = await get(signal).then(
         (value): Live<T> => ({ value }),
-        (thrown: unknown) => ({ value: state.peek().value, failure: failureOf(thrown) }),
+        (thrown: unknown) => failed(state.peek(), failureOf(thrown)),
       );
-      await asked.after(state.peek().failure?.code === 0 ? Math.min(seconds, 3) : seconds);
+      const code = state.peek().failure?.code ?? 200;
+      await asked.after(code === 0 || code >= 500 ? Math.min(seconds, 3) : seconds);
     }
   });
 }

@@ -26,7 +26,8 @@ const everywhere = "*";
 /** The user's rights in a namespace. If it is empty: in all namespaces at once, and on kinds that have none. */
 export function useRights(namespace: string): Rights {
   const admin = user.value?.admin ?? false;
-  const review = usePoll<{ status?: { resourceRules: ResourceRule[] | null } }>(admin ? null : "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews", 60, {
+  const path = admin ? null : "/apis/authorization.k8s.io/v1/selfsubjectrulesreviews";
+  const review = usePoll<{ status?: { resourceRules: ResourceRule[] | null } }>(path, 60, {
     method: "POST",
     body: { apiVersion: "authorization.k8s.io/v1", kind: "SelfSubjectRulesReview", spec: { namespace: namespace || everywhere } },
   });

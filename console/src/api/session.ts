@@ -3,6 +3,7 @@
 import { batch, effect, signal } from "@preact/signals";
 import { moment } from "../model/format";
 import { failureOf, read } from "./client";
+import { peerTime, toPeerTime } from "./clock";
 import { holder, token } from "./token";
 
 export interface User {
@@ -93,7 +94,7 @@ export async function signIn(shown: string): Promise<void> {
   if (before && before.holder !== name) void end(before.sessions);
 }
 
-const isPast = (time: string | undefined) => time !== undefined && Date.parse(time) <= Date.now();
+const isPast = (time: string | undefined) => time !== undefined && Date.parse(time) <= peerTime();
 
 /** Makes this tab's session the stored one. */
 function takeUp(): void {
@@ -112,10 +113,10 @@ function forget(why: Notice): void {
   notice.value = why;
 }
 
-/** When this browser is signed out without the user's doing, in milliseconds; undefined if nobody is signed in. */
+/** When this browser is signed out without the user's doing, by the peer's clock; undefined if nobody is signed in. */
 export function endOfSession(): number | undefined {
   const now = stored();
-  return now ? Math.min(now.until, Date.parse(expiryOf(now.token) ?? "") || Infinity) : undefined;
+  return now ? Math.min(toPeerTime(now.until), Date.parse(expiryOf(now.token) ?? "") || Infinity) : undefined;
 }
 
 const expired: Notice = { tone: "busy", title: "Your session has expired", text: "Sign in again to go on where you were." };

@@ -1,10 +1,10 @@
 // What only Rookery knows, from /rookery/v1. The types follow those of package peer/admin.
-// An administrator may ask for all namespaces at once; others get that of one namespace.
+// An administrator may ask for all namespaces at once; others get what is in theirs.
 
-import { url } from "./client";
 import { namespaces, pathOf, type Stored } from "./kinds";
 import type { Live } from "./live";
 import { usePoll } from "./poll";
+import { useScoped } from "./scoped";
 import { user } from "./session";
 
 export type Severity = "critical" | "warning" | "remark";
@@ -113,25 +113,27 @@ export interface Volume {
   importing?: boolean;
 }
 
-/** A route's path for an administrator, or else that for the namespace; null if the user has neither. */
-function routeOf(route: string, namespace: string): string | null {
-  if (user.value?.admin) return `/rookery/v1/${route}`;
-  return namespace ? url`/rookery/v1/namespaces/${namespace}/` + route : null;
-}
-
 /** What `rookery status` shows. Only an administrator gets a value. */
 export const useStatus = () => usePoll<Status>(user.value?.admin ? "/rookery/v1/status" : null);
 
 /** Problems and remarks, the gravest first: the site's for an administrator, else the namespace's. */
 export function useProblems(namespace: string): Live<Problems> {
-  return usePoll<Problems>(routeOf(user.value?.admin ? "status" : "problems", namespace));
+  return useScoped<Problems>(namespace, {
+    route: "problems", ofSite: "status",
+    join: (all) => ({ problems: all.flatMap((one) => one.problems ?? []), remarks: all.flatMap((one) => one.remarks ?? []) }),
+  });
 }
 
+const concatenated = <T>(lists: (T[] | null)[]) => lists.flatMap((list) => list ?? []);
+
 /** The problems of the last six weeks, the oldest first. */
-export const useProblemHistory = (namespace: string) => usePoll<Problem[] | null>(routeOf("problems/history", namespace), 30);
+export const useProblemHistory = (namespace: string) => useScoped<Problem[] | null>(namespace, {
+  route: "problems/history", seconds: 30,
+  join: (all) => concatenated(all).sort((a, b) => Date.parse(a.since ?? "") - Date.parse(b.since ?? "")),
+});
 
 /** An administrator gets those of all namespaces. */
-export const useVolumes = (namespace: string) => usePoll<Volume[] | null>(routeOf("volumes", namespace));
+export const useVolumes = (namespace: string) => useScoped<Volume[] | null>(namespace, { route: "volumes", join: concatenated });
 
 export interface UsageQuery {
   of: "nodes" | "workloads" | "volumes";
@@ -145,7 +147,12 @@ export interface UsageQuery {
 export function useUsage(namespace: string, query: UsageQuery): Live<Usage> {
   const within = user.value?.admin && namespace ? { namespace } : undefined;
   const open = query.of !== "nodes" || user.value?.admin;
-  return usePoll<Usage>(open ? routeOf(`usage?${String(new URLSearchParams({ ...query, ...within }))}`, namespace) : null, 30);
+  return useScoped<Usage>(namespace, {
+    route: open ? `usage?${String(new URLSearchParams({ ...query, ...within }))}` : null, seconds: 30,
+    join: (all) => ({
+      ...all[0], workloads: all.flatMap((one) => one.workloads ?? []), volumes: all.flatMap((one) => one.volumes ?? []),
+    }),
+  });
 }
 
 /** Since when problems can be known: when the oldest peer joined, or for other users when the namespace was made. */

@@ -3,7 +3,7 @@
 import type { Signal } from "@preact/signals";
 import { ask, Failure, failureOf, lines, pause, read } from "./client";
 import { apiVersionOf, pathOf, type Kind, type Stored } from "./kinds";
-import { useLive, type Live } from "./live";
+import { failed, useLive, type Live } from "./live";
 
 export interface Selector {
   labelSelector?: string;
@@ -55,7 +55,7 @@ async function follow<T extends Stored>(kind: Kind<T>, path: string, state: Sign
       clearTimeout(due);
       if (stop.aborted) return;
       const failure = failureOf(thrown);
-      if (failure.code !== 410) state.value = { value: failure.code === 403 ? undefined : state.peek().value, failure };
+      if (failure.code !== 410) state.value = failed(state.peek(), failure);
       await pause(failure.code === 403 || failure.code === 404 ? 30_000 : wait, stop); // a role may be given
     }
   }

@@ -2,7 +2,7 @@ import type { ComponentChildren, InputHTMLAttributes } from "preact";
 import { useEffect, useId, useRef, useState } from "preact/hooks";
 import { useAction, type Action } from "./action";
 import { Submitting } from "./button";
-import { Note } from "./notes";
+import { Note, Prose } from "./notes";
 import { toast } from "./toast";
 import "./form.css";
 
@@ -25,7 +25,7 @@ export function Form({ onSubmit, buttons, children }: { onSubmit: Action; button
     <form class="stack" onSubmit={submit}>
       <Submitting.Provider value={busy}>
         {children}
-        {failure && <Note tone="bad">{failure}</Note>}
+        {failure && <Note tone="bad"><Prose text={failure} /></Note>}
         {buttons}
       </Submitting.Provider>
     </form>

@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { Check, Copy as CopyIcon, ExternalLink } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
+import { peerTime } from "../api/clock";
 import type { Address } from "../model/addresses";
 import { duration, moment } from "../model/format";
 import type { State, Tone } from "../model/pods";
@@ -39,14 +40,15 @@ export function Meter({ label, value, max, text, tone }: MeterProps) {
   );
 }
 
-/** The time in milliseconds. Who reads it is drawn again every second. */
-export const now = signal(Date.now());
-setInterval(() => { if (!document.hidden) now.value = Date.now(); }, 1000);
+/** The peer's time in milliseconds. Who reads it is drawn again every second. */
+export const now = signal(peerTime());
+setInterval(() => { if (!document.hidden) now.value = peerTime(); }, 1000);
 
 /** "5 min ago", or "5 min" if `bare`; the date is its tooltip. */
 export function Ago({ time, bare }: { time: string | undefined; bare?: boolean }) {
   if (!time) return null;
-  const seconds = (now.value - Date.parse(time)) / 1000;
+  void now.value; // which may be a second old, and from before the clock was set
+  const seconds = (peerTime() - Date.parse(time)) / 1000;
   const text = bare ? duration(seconds) : seconds < -5 ? `in ${duration(-seconds)}` : `${duration(seconds)} ago`;
   return <time class="number" dateTime={time} title={moment(time)}>{text}</time>;
 }

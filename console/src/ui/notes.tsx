@@ -50,7 +50,7 @@ export function Await<T>({ live: { value, failure }, children }: { live: Live<T>
   }
   if (!failure) return <Loading />;
   if (failure.code === 403) return <Empty icon={Lock} title="Your role does not allow this">{failure.message}</Empty>;
-  return <Note tone="bad" title="This cannot be read">{failure.message}</Note>;
+  return <Note tone="bad" title="This cannot be read"><Prose text={failure.message} /></Note>;
 }
 
 /** Text from the cluster in which `commands` are between backticks. */

@@ -1,6 +1,7 @@
 import { signal } from "@preact/signals";
 import { CircleCheck, CircleX, TriangleAlert, X } from "lucide-preact";
 import { useEffect } from "preact/hooks";
+import { Prose } from "./notes";
 import "./overlays.css";
 
 interface Toast {
@@ -30,7 +31,7 @@ export function Toasts() {
         const Icon = icons[t.tone];
         return (
           <div key={t.text} class={`toast ${t.tone}`}>
-            <Icon size={18} aria-hidden /><p>{t.text}</p>
+            <Icon size={18} aria-hidden /><p><Prose text={t.text} /></p>
             <button class="button quiet compact icon-only" aria-label="Dismiss" onClick={() => { dismiss(t); }}>
               <X size={14} aria-hidden />
             </button>

@@ -65,19 +65,19 @@ function Administered() {
     setResults(await post<Result[]>("/rookery/v1/alerts/test"));
   };
   const add = <Button look="primary" icon={Plus} onClick={() => { setAdding(true); }}>Add a receiver</Button>;
+  // Settings that cannot be read are not in force, and need editing most.
   const actions = (
     <>
       {settings && <ButtonLink icon={FileCog} href={`#/config/${namespace}/ConfigMap/${name}`}>Edit the settings</ButtonLink>}
-      <Button icon={Send} onClick={test}>Send a test</Button>
-      {add}
+      {status?.source && <><Button icon={Send} onClick={test}>Send a test</Button>{add}</>}
     </>
   );
   return (
     <>
-      <PageHeader title="Alerts" actions={status?.source && actions}>{status?.source && summary(status)}</PageHeader>
+      <PageHeader title="Alerts" actions={actions}>{status?.source && summary(status)}</PageHeader>
       {settings && <ManagedNote object={settings} />}
       {status?.problems?.map((problem) => (
-        <Note key={problem.id} tone={problem.severity === "remark" ? "idle" : "warn"} title={problem.what}>
+        <Note key={problem.id} tone={problem.severity === "remark" ? "idle" : "warn"} title={<Prose text={problem.what} />}>
           <Prose text={problem.do} />
         </Note>
       ))}

@@ -13,8 +13,11 @@ import { drain } from "./drain";
 import { drainAnnotation, hasDrain, isCordoned, type Machine } from "./model";
 import { RemoveDialog } from "./remove";
 
+/** A leader of an older version leaves the request of an earlier drain on the Node, which would now count again. */
 async function cordon(name: string) {
-  await merge(kinds.pathOf(kinds.nodes, "", name), { spec: { unschedulable: true } });
+  await merge(kinds.pathOf(kinds.nodes, "", name), {
+    metadata: { annotations: { [drainAnnotation]: null } }, spec: { unschedulable: true },
+  });
   toast(`${name} gets no new pods. Those that it has keep running, and replicated volumes that no pod uses leave it.`);
 }
 

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { post, remove, url } from "../../api/client";
+import { peerTime } from "../../api/clock";
 import { usePoll } from "../../api/poll";
 import { Button } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
@@ -73,7 +74,7 @@ export function AddDialog({ machines, onClose }: { machines: Machine[]; onClose:
 /** It shows nothing while no token is valid. */
 export function Tokens() {
   const live = usePoll<Token[]>(tokens, 15);
-  const valid = live.value?.filter((token) => Date.parse(token.expires) > Date.now()) ?? [];
+  const valid = live.value?.filter((token) => Date.parse(token.expires) > peerTime()) ?? [];
   if (valid.length === 0 && !live.failure) return null;
   const ask = (token: Token) => {
     confirmThen({

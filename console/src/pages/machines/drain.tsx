@@ -7,20 +7,22 @@ import { go } from "../../frame/place";
 import { count } from "../../model/format";
 import type { State } from "../../model/pods";
 import { Button } from "../../ui/button";
-import { confirmThen } from "../../ui/confirm";
-import { Ago, Badge, Meter, now } from "../../ui/marks";
+import { confirmThen, openDialog } from "../../ui/confirm";
+import { Dialog } from "../../ui/dialog";
+import { Ago, Badge, Command, Meter, now } from "../../ui/marks";
 import { Await, Note, Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { Items, type Item } from "./items";
 import { drainPath, useDrain, type Drain } from "./live";
 import { hasDrain, isCordoned, type Machine } from "./model";
 
-function podFate({ outlook, why, loses, terminating }: Drain["pods"][number], planned: boolean): State {
+function podFate({ outlook, why, loses, terminating }: Drain["pods"][number], phase: Drain["phase"]): State {
+  const planned = phase === "planned";
   if (outlook === "stays") return { text: "Stays", tone: "idle", detail: why };
   if (outlook === "stuck") return { text: "Stuck", tone: "bad", detail: why };
   if (terminating) return { text: "Stopping", tone: why ? "warn" : "busy", detail: why };
   if (planned && loses) return { text: "Loses data", tone: "bad", detail: [loses, why].filter(Boolean).join("; ") };
-  if (why) return { text: planned ? "May wait" : "Waits", tone: "warn", detail: why };
+  if (why || phase === "asked") return { text: planned ? "May wait" : "Waits", tone: "warn", detail: why };
   return { text: planned ? "Is evicted" : "Evicting", tone: "busy" };
 }
 
@@ -39,9 +41,20 @@ function Remaining({ report: { phase, pods, volumes, warnings } }: { report: Dra
     <>
       {phase !== "drained" && warnings?.map((text) => <Note key={text} tone="warn"><Prose text={text} /></Note>)}
       <Items title={planned ? "Pods" : "Pods still here"} items={gravestFirst(pods.map((pod) => (
-        { key: pod.uid, name: `${pod.namespace}/${pod.name}`, state: podFate(pod, planned) })))} />
+        { key: pod.uid, name: `${pod.namespace}/${pod.name}`, state: podFate(pod, phase) })))} />
       <Items title={planned ? "Volumes" : "Volumes still here"} items={gravestFirst(volumes.map((volume) => (
         { key: volume.name, name: volume.claim ?? volume.name, state: volumeFate(volume, planned) })))} />
+    </>
+  );
+}
+
+function ByCommand({ name, report: { oldLeader } }: { name: string; report: Drain }) {
+  return (
+    <>
+      <Note tone="warn" title={oldLeader ? `The leader ${oldLeader} is too old to drain` : "No leader has taken up the drain"}>
+        {oldLeader ? "No pod is evicted while it leads. Upgrade it, or use the command:" : "There may be no quorum."}
+      </Note>
+      {oldLeader && <Command text={`rookery drain ${name} --ignore-daemonsets`} />}
     </>
   );
 }
@@ -49,6 +62,10 @@ function Remaining({ report: { phase, pods, volumes, warnings } }: { report: Dra
 /** Shows what a drain would do, and begins it if the user agrees. */
 export async function drain(name: string): Promise<void> {
   const plan = await read<Drain>(`${drainPath(name)}?plan`);
+  if (plan.oldLeader) {
+    openDialog((close) => <Dialog title={`Drain ${name}`} onClose={close}><ByCommand name={name} report={plan} /></Dialog>);
+    return;
+  }
   const lose = plan.pods.filter((pod) => pod.loses).map((pod) => pod.uid);
   confirmThen({
     title: `Drain ${name}?`,
@@ -79,9 +96,16 @@ const phases: Record<Drain["phase"], State> = {
   drained: { text: "Drained", tone: "warn" },
 };
 
+/** A leader takes a request up at once, or after an election. In milliseconds. */
+const leaderPatience = 30_000;
+
+const stalls = ({ phase, since = "", oldLeader }: Drain) =>
+  phase === "asked" && (!!oldLeader || now.value - Date.parse(since) > leaderPatience);
+
 /** Says that a machine is cordoned, and how far its drain is. */
 export function CordonBadge({ machine }: { machine: Machine }) {
-  const { text, tone } = phases[useDrain(machine).value?.phase ?? "planned"];
+  const report = useDrain(machine).value;
+  const { text, tone } = phases[report && stalls(report) ? "blocked" : report?.phase ?? "planned"];
   return isCordoned(machine) ? <Badge tone={tone}>{text}</Badge> : null;
 }
 
@@ -97,10 +121,8 @@ export function DrainProgress({ machine }: { machine: Machine }) {
   );
 }
 
-/** A leader takes a request up at once, or after an election. In milliseconds. */
-const leaderPatience = 30_000;
-
-function Summary({ name, report: { phase, since, gone, pods, volumes } }: { name: string; report: Drain }) {
+function Summary({ name, report }: { name: string; report: Drain }) {
+  const { phase, since, gone, pods, volumes } = report;
   if (phase === "drained") {
     return (
       <Note tone="good" title={`${name} is drained`}>
@@ -112,13 +134,7 @@ function Summary({ name, report: { phase, since, gone, pods, volumes } }: { name
   if (phase === "blocked") {
     return <Note tone="bad" title="The drain is not complete">Nothing more can leave {name} by itself.</Note>;
   }
-  if (phase === "asked" && now.value - Date.parse(since ?? "") > leaderPatience) {
-    return (
-      <Note tone="warn" title="The leader has not taken up the drain">
-        There may be no quorum, or the leader runs an older version. <code>rookery drain</code> works with any version.
-      </Note>
-    );
-  }
+  if (stalls(report)) return <ByCommand name={name} report={report} />;
   const all = gone + pods.filter((pod) => pod.outlook === "leaves").length;
   const moving = volumes.filter((volume) => volume.outlook === "leaves").length;
   const text = `${gone} of ${count(all, "pod")} gone${moving > 0 ? `, ${count(moving, "volume")} to move` : ""}`;

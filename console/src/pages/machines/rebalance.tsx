@@ -5,7 +5,6 @@ import { post, remove, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
 import { useRights, type Rights } from "../../api/rights";
-import { go } from "../../frame/place";
 import { count } from "../../model/format";
 import type { State } from "../../model/pods";
 import { Button } from "../../ui/button";
@@ -48,11 +47,6 @@ interface Rebalancing {
 }
 
 const path = "/rookery/v1/rebalance";
-
-/** Goes to the plan. */
-export function rebalance(): void {
-  go("#/machines/rebalance");
-}
 
 export const mayRebalance = ({ may }: Rights) => may("update", kinds.configMaps, { name: "rookery-rebalance" });
 

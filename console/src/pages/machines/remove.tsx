@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { remove, url } from "../../api/client";
+import { peerTime } from "../../api/clock";
 import { settled } from "../../api/live";
 import { usePoll } from "../../api/poll";
 import type { Copy } from "../../api/site";
@@ -28,7 +29,7 @@ interface Fate {
 
 function stateOf({ fate, copy, atRisk, warning }: Fate): State {
   const files = "its files stay on that machine's disk", where = copy?.peer ?? "";
-  const age = duration((Date.now() - Date.parse(copy?.at ?? "")) / 1000);
+  const age = duration((peerTime() - Date.parse(copy?.at ?? "")) / 1000);
   const [text, detail] = ({
     failsOver: ["Fails over", `It goes on from its copy on ${where}, which is ${age} old.`],
     outdated: ["Waits",

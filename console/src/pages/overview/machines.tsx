@@ -61,7 +61,13 @@ function Title({ peer, node }: { peer: Peer; node: kinds.Node | undefined }) {
 function Use({ series }: { series: Series | undefined }) {
   const line = (label: string, metric: Metric | undefined, format: (now: number, capacity: number) => string) => {
     const { now = null, capacity = 0 } = metric ?? {}, text = now === null ? "–" : format(now, capacity);
-    return <><span class="soft">{label}</span><Meter label={label} value={now ?? 0} max={capacity} text={text} /><span class="number">{text}</span></>;
+    return (
+      <>
+        <span class="soft">{label}</span>
+        <Meter label={label} value={now ?? 0} max={capacity} text={text} />
+        <span class="number">{text}</span>
+      </>
+    );
   };
   const room = (now: number, capacity: number) => `${bytes(now)} of ${bytes(capacity)}`;
   return (
@@ -77,14 +83,16 @@ const trouble: Record<Tone, number> = { bad: 0, warn: 1, busy: 2, good: 3, idle:
 
 /** A square for each pod. Keyboards and screen readers get the count, and the list on the machine's page. */
 function Pods({ pods, away }: { pods: kinds.Pod[] | undefined; away: boolean }) {
-  const all = (pods ?? []).map((pod) => ({ ...pod.metadata, state: away ? { text: "Unknown", tone: "idle" as const } : podState(pod) }))
+  const all = (pods ?? [])
+    .map((pod) => ({ ...pod.metadata, state: away ? { text: "Unknown", tone: "idle" as const } : podState(pod) }))
     .sort((a, b) => trouble[a.state.tone] - trouble[b.state.tone] || byText(a.name, b.name));
   const unready = away ? 0 : all.filter(({ state }) => state.tone !== "good").length;
   return (
     <Part title={pods ? count(pods.length, "pod") : "Pods"} note={unready > 0 && `${unready} not ready`}>
       <div class="glance-pods" aria-hidden>
         {all.slice(0, mostPods).map(({ uid, namespace = "", name, state }) => (
-          <a key={uid} class={state.tone} tabIndex={-1} href={linkTo({ kind: "Pod", namespace, name })} title={`${namespace}/${name}: ${state.text}`} />
+          <a key={uid} class={state.tone} tabIndex={-1} href={linkTo({ kind: "Pod", namespace, name })}
+            title={`${namespace}/${name}: ${state.text}`} />
         ))}
         {all.length > mostPods && <span class="soft small">+{all.length - mostPods}</span>}
       </div>
@@ -99,14 +107,17 @@ function Volumes({ peer, volumes }: { peer: string; volumes: Volume[] }) {
   const all = [...held, ...copies].sort((a, b) => Number(b.wrong) - Number(a.wrong));
   if (all.length === 0) return null;
   return (
-    <Part title={`${count(held.length, "volume")}, ${count(copies.length, "copy", "copies")}`} note={all.length > mostVolumes && `${all.length - mostVolumes} not shown`}>
+    <Part title={`${count(held.length, "volume")}, ${count(copies.length, "copy", "copies")}`}
+      note={all.length > mostVolumes && `${all.length - mostVolumes} not shown`}>
       <ul class="plain glance-volumes small">
         {all.slice(0, mostVolumes).map(({ volume, copy, wrong }) => {
           const [namespace, name] = volume.claim?.split("/") ?? [], Icon = copy ? Copy : Database;
           return (
             <li key={volume.name}>
               <Icon size={13} aria-hidden />
-              <a class="clip" href={name ? linkTo({ kind: "PersistentVolumeClaim", namespace, name }) : "#/volumes"}>{volume.claim ?? volume.name}</a>
+              <a class="clip" href={name ? linkTo({ kind: "PersistentVolumeClaim", namespace, name }) : "#/volumes"}>
+                {volume.claim ?? volume.name}
+              </a>
               <span class={wrong ? "warn toned" : "soft"} title={copy?.unknown ?? volume.waits}>
                 {!copy ? (volume.waits ? "waits" : volume.used ? bytes(volume.used) : "primary")
                   : copy.at ? <>copy, <Ago time={copy.at} bare /> old</> : copy.unknown ? "copy unknown" : "no copy yet"}
@@ -120,5 +131,10 @@ function Volumes({ peer, volumes }: { peer: string; volumes: Volume[] }) {
 }
 
 function Part({ title, note, children }: { title: string; note: string | false; children: ComponentChildren }) {
-  return <div class="glance-part"><div class="row apart small"><strong>{title}</strong><span class="soft">{note}</span></div>{children}</div>;
+  return (
+    <div class="glance-part">
+      <div class="row apart small"><strong>{title}</strong><span class="soft">{note}</span></div>
+      {children}
+    </div>
+  );
 }

@@ -7,7 +7,7 @@ import type { Application } from "../../model/applications";
 import { count } from "../../model/format";
 import type { Tone } from "../../model/pods";
 import { Prose } from "../../ui/notes";
-import { ObjectLink } from "../problems/list";
+import { ObjectLink, scopeOf } from "../problems/list";
 
 interface Props {
   status: Status | undefined;
@@ -17,9 +17,11 @@ interface Props {
 
 export function Summary({ status, problems, applications }: Props) {
   const volumes = useVolumes(namespace.value).value;
-  const own = volumes === undefined ? undefined : (volumes ?? []).filter((v) => !namespace.value || v.claim?.startsWith(`${namespace.value}/`));
+  const own = volumes === undefined ? undefined
+    : (volumes ?? []).filter((v) => !namespace.value || v.claim?.startsWith(`${namespace.value}/`));
   const copied = own?.filter((v) => v.copies?.some((copy) => copy.at && !copy.outdated && !copy.unknown));
   const active = applications?.filter((app) => app.state.tone !== "idle");
+  const healthy = active?.filter((app) => app.state.tone === "good");
   const alive = status?.peers.filter((peer) => peer.state === "alive");
   const tone = problems?.some((p) => p.severity === "critical") ? "bad" : problems?.length ? "warn" : "good";
   return (
@@ -27,9 +29,10 @@ export function Summary({ status, problems, applications }: Props) {
       {status?.survival ? <Verdict survival={status.survival} quorum={status.quorum} /> : <Health problems={problems} tone={tone} />}
       <div class="summary-numbers">
         {status && <Share href="#/machines" label="Machines" some={alive} all={status.peers} are="online" short="bad" />}
-        <Share href="#/apps" label="Applications" some={active?.filter((app) => app.state.tone === "good")} all={active} are="healthy" short="warn" />
+        <Share href="#/apps" label="Applications" some={healthy} all={active} are="healthy" short="warn" />
         <Share href="#/volumes" label="Volumes" some={copied} all={own} are="have a copy" short="warn" />
-        <Figure href="#/problems" label="Problems" tone={problems && tone} value={problems?.length} text={problems?.length ? "to look at" : "right now"} />
+        <Figure href="#/problems" label="Problems" tone={problems && tone} value={problems?.length}
+          text={problems?.length ? "to look at" : "right now"} />
       </div>
     </section>
   );
@@ -58,11 +61,10 @@ function Verdict({ survival: { survives, summary, risks = [] }, quorum }: { surv
 function Health({ problems, tone }: { problems: Problem[] | undefined; tone: Tone }) {
   if (!problems) return <div class="verdict idle"><span class="verdict-icon" /></div>;
   const Icon = problems.length > 0 ? TriangleAlert : CircleCheck;
-  const where = namespace.value && ` in ${namespace.value}`;
   return (
     <div class={`verdict ${tone}`}>
       <span class="verdict-icon"><Icon size={24} aria-hidden /></span>
-      <h2>{problems.length > 0 ? count(problems.length, "problem") : "Nothing is wrong"}{where}.</h2>
+      <h2>{problems.length > 0 ? count(problems.length, "problem") : "Nothing is wrong"}{scopeOf(namespace.value)}.</h2>
     </div>
   );
 }

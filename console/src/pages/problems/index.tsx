@@ -2,6 +2,7 @@
 
 import { CircleCheck, History } from "lucide-preact";
 import { useState } from "preact/hooks";
+import { peerTime } from "../../api/clock";
 import { useFounded, useProblemHistory, useProblems, type Problem } from "../../api/site";
 import { namespace } from "../../frame/place";
 import { duration, moment } from "../../model/format";
@@ -10,7 +11,7 @@ import { Badge } from "../../ui/marks";
 import { Await, Empty, Prose } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Filter, matches, Table } from "../../ui/table";
-import { ObjectLink, ProblemList } from "./list";
+import { ObjectLink, ProblemList, scopeOf } from "./list";
 import { Weeks } from "./weeks";
 
 export function Problems() {
@@ -26,7 +27,7 @@ export function Problems() {
             <>
               <Card title="Now" flush actions={elsewhere > 0 && <span class="soft">{elsewhere} more in other namespaces</span>}>
                 <ProblemList problems={problems} />
-                {problems.length === 0 && <Empty icon={CircleCheck} title={chosen ? `Nothing is wrong in ${chosen}` : "Nothing is wrong"} />}
+                {problems.length === 0 && <Empty icon={CircleCheck} title={`Nothing is wrong${scopeOf(chosen)}`} />}
               </Card>
               {remarks.length > 0 && <Card title="Worth knowing" flush><ProblemList problems={remarks} /></Card>}
             </>
@@ -38,7 +39,7 @@ export function Problems() {
   );
 }
 
-const lasted = ({ since = "", ended }: Problem) => ((ended ? Date.parse(ended) : Date.now()) - Date.parse(since)) / 1000;
+const lasted = ({ since = "", ended }: Problem) => ((ended ? Date.parse(ended) : peerTime()) - Date.parse(since)) / 1000;
 
 function Past({ namespace }: { namespace: string }) {
   const [filter, setFilter] = useState("");

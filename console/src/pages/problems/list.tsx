@@ -1,10 +1,12 @@
 import { CircleAlert, Info, TriangleAlert } from "lucide-preact";
+import { user } from "../../api/session";
 import type { Problem, Reference } from "../../api/site";
 import { linkTo } from "../../model/links";
 import { gravestFirst, severityOf, tones } from "../../model/problems";
 import { Ago, Badge } from "../../ui/marks";
 import { Prose } from "../../ui/notes";
 import { Cure } from "./cures";
+import { Leads } from "./leads";
 import "./problems.css";
 
 const icons = { critical: CircleAlert, warning: TriangleAlert, remark: Info };
@@ -28,10 +30,13 @@ function Item({ problem }: { problem: Problem }) {
         <p class="problem-what"><Prose text={problem.what} /></p>
         {problem.do && <p class="soft">What to do: <Prose text={problem.do} /></p>}
       </div>
-      <Cure problem={problem} />
+      <div class="row problem-actions"><Leads problem={problem} /><Cure problem={problem} /></div>
     </li>
   );
 }
+
+/** Where problems were looked for, as the end of a sentence. Those of machines only an administrator sees. */
+export const scopeOf = (namespace: string) => (namespace ? ` in ${namespace}` : user.value?.admin ? "" : " in any namespace");
 
 const kindNames: Record<string, string> = { Peer: "Machine", PersistentVolumeClaim: "Volume" };
 

@@ -110,7 +110,7 @@ async function follow({ namespace, name }: Reference, checkpoint: string) {
     const found = await read<Checkpoint>(pathOf(checkpoints, namespace, checkpoint)).catch(failureOf);
     if (found instanceof Error) {
       if (found.code === 0 || found.code >= 500) continue;
-      toast(`The undo of ${name} cannot be followed: ${found.message}`, "warn");
+      if (found.code !== 401) toast(`The undo of ${name} cannot be followed: ${found.message}`, "warn");
       return;
     }
     const undone = found.status?.outcome?.undone;

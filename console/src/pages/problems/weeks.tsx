@@ -1,3 +1,4 @@
+import { peerTime } from "../../api/clock";
 import type { Problem } from "../../api/site";
 import { count } from "../../model/format";
 import { days, severityOf, tones } from "../../model/problems";
@@ -8,7 +9,7 @@ const kept = 42;
 
 /** A bar for each day of the last weeks, in the colour of its gravest problem. Days before `founded` are blank. */
 export function Weeks({ history, founded }: { history: readonly Problem[]; founded: string | undefined }) {
-  const all = days(history, kept, new Date());
+  const all = days(history, kept, new Date(peerTime()));
   const troubled = all.filter((day) => day.problems.length > 0).length;
   const first = founded ? new Date(founded).setHours(0, 0, 0, 0) : 0;
   const summary = troubled ? `${count(history.length, "problem")} on ${count(troubled, "day")}` : "No problems";

@@ -3,6 +3,7 @@
 import { CirclePause, CirclePlay, RefreshCw, Trash2, Undo2 } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { merge, remove, url } from "../../api/client";
+import { peerTime } from "../../api/clock";
 import { pathOf } from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { go } from "../../frame/place";
@@ -89,7 +90,7 @@ export function SourceActions({ source, inRow }: { source: Source; inRow?: boole
 function HoldDialog({ source: { metadata: { namespace, name } }, onClose }: { source: Source; onClose: () => void }) {
   const [reason, setReason] = useState("");
   const run = async () => {
-    await merge(pathOf(sources, namespace, name), { spec: { hold: reason.trim() || `set on ${moment(Date.now())}` } });
+    await merge(pathOf(sources, namespace, name), { spec: { hold: reason.trim() || `set on ${moment(peerTime())}` } });
     toast(`The source ${name} is on hold.`);
   };
   return (

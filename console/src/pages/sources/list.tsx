@@ -6,7 +6,7 @@ import { namespace } from "../../frame/place";
 import { byText } from "../../model/format";
 import { ButtonLink } from "../../ui/button";
 import { Ago, StateMark } from "../../ui/marks";
-import { Await, Empty } from "../../ui/notes";
+import { Await, Empty, Prose } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
 import { SourceActions } from "./actions";
@@ -51,7 +51,8 @@ export function Sources() {
 
 function Condition({ source }: { source: Source }) {
   const state = sourceState(source);
-  return <><StateMark state={state} />{state.tone !== "good" && <p class="soft small source-why">{state.detail}</p>}</>;
+  const why = state.tone !== "good" && <p class="soft small source-why"><Prose text={state.detail ?? ""} /></p>;
+  return <><StateMark state={state} />{why}</>;
 }
 
 function Current({ source }: { source: Source }) {

@@ -62,7 +62,7 @@ function Revision({ entry: { revision, state, verb, time } }: { entry: Entry }) 
         {checkpoints && ` · the data of ${checkpoints.map((c) => c.namespace).join(", ")} was saved before it`}
       </p>
       {state.detail && <p class="source-detail"><Prose text={state.detail} /></p>}
-      {warnings?.map((warning) => <p key={warning} class="small warn toned">{warning}</p>)}
+      {warnings?.map((warning) => <p key={warning} class="small warn toned"><Prose text={warning} /></p>)}
     </li>
   );
 }

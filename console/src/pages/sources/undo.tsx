@@ -1,8 +1,8 @@
 // Goes back to the revision before. The peer says what that would do, by the code that does it.
 
-import { useEffect, useState } from "preact/hooks";
-import { failureOf, post, url } from "../../api/client";
-import type { Live } from "../../api/live";
+import { useState } from "preact/hooks";
+import { post, url } from "../../api/client";
+import { usePlan } from "../../api/plan";
 import { moment } from "../../model/format";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
@@ -25,25 +25,11 @@ interface Undoing {
   id?: string;
 }
 
-/** It is asked once for each choice: what the user has read must not change under their hand. */
-function usePreview(path: string, dataIn: string[]): Live<Undoing> {
-  const body = JSON.stringify({ dryRun: true, dataIn });
-  const [preview, setPreview] = useState<Live<Undoing> & { of?: string }>({});
-  useEffect(() => {
-    let wanted = true;
-    const show = (live: Live<Undoing>) => { if (wanted) setPreview({ ...live, of: body }); };
-    post<Undoing>(path, body)
-      .then((value) => { show({ value }); }, (thrown: unknown) => { show({ failure: failureOf(thrown) }); });
-    return () => { wanted = false; };
-  }, [path, body]);
-  return preview.of === body ? preview : {};
-}
-
 export function UndoDialog({ source, onClose }: { source: Source; onClose: () => void }) {
   const [{ metadata: { namespace = "", name }, status }] = useState(source);
   const path = url`/rookery/v1/namespaces/${namespace}/sources/${name}/undo`;
   const [dataIn, setDataIn] = useState<string[]>([]), [typed, setTyped] = useState("");
-  const { value: undoing, failure } = usePreview(path, dataIn);
+  const { value: undoing, failure } = usePlan<Undoing>(path, { dataIn });
   const choices = (status?.update ?? status?.rejected ?? status?.current)?.checkpoints?.map((c) => c.namespace) ?? [];
   const destroys = dataIn.length > 0 || undoing?.emptyClaims;
   const run = async () => {

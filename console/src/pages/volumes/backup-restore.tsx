@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { post, url } from "../../api/client";
 import { settled } from "../../api/live";
+import { usePlan } from "../../api/plan";
 import { usePoll } from "../../api/poll";
 import { bytes, moment } from "../../model/format";
 import { openDialog } from "../../ui/confirm";
@@ -10,7 +11,6 @@ import { Dialog } from "../../ui/dialog";
 import { CheckField, SelectField, TextField } from "../../ui/form";
 import { Command } from "../../ui/marks";
 import { Note } from "../../ui/notes";
-import { usePlan } from "./api";
 import { changes, Preview } from "./backup-plan";
 import { nameFault, split } from "./model";
 import { Planned, type Closing } from "./dialogs";

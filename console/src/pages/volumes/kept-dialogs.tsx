@@ -2,13 +2,13 @@
 
 import { useState } from "preact/hooks";
 import { post, remove, url } from "../../api/client";
+import { usePlan } from "../../api/plan";
 import { bytes, moment } from "../../model/format";
 import { confirmThen, openDialog, TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { Segments, TextField } from "../../ui/form";
 import { Note, Prose } from "../../ui/notes";
 import { toast } from "../../ui/toast";
-import { usePlan } from "./api";
 import { nameFault, split } from "./model";
 import { Planned, type Closing } from "./dialogs";
 import type { Kept } from "./types";

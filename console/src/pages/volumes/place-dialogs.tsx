@@ -3,6 +3,7 @@
 import { useState } from "preact/hooks";
 import { post, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
+import { usePlan } from "../../api/plan";
 import { useList } from "../../api/watch";
 import { go } from "../../frame/place";
 import { byText, moment } from "../../model/format";
@@ -13,7 +14,6 @@ import { SelectField } from "../../ui/form";
 import { Ago } from "../../ui/marks";
 import { Await, Note, Prose } from "../../ui/notes";
 import { Facts } from "../../ui/page";
-import { usePlan } from "./api";
 import type { Holding } from "./model";
 import { Planned, type ClaimDialog } from "./dialogs";
 import type { Promotion } from "./types";

@@ -2,6 +2,7 @@
 
 import { useState } from "preact/hooks";
 import { ask, failureOf, merge, post, read, remove, url } from "../../api/client";
+import { peerTime } from "../../api/clock";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
@@ -21,7 +22,7 @@ import type { ClaimDialog, Closing } from "./dialogs";
 import type { Snapshot } from "./types";
 
 /** 20261220-102736, in the browser's zone. */
-const stamp = (now = new Date()) => new Date(now.getTime() - now.getTimezoneOffset() * 60_000)
+const stamp = (now = new Date(peerTime())) => new Date(now.getTime() - now.getTimezoneOffset() * 60_000)
   .toISOString().slice(0, 19).replace(/[-:]/g, "").replace("T", "-");
 
 export const TakeSnapshot: ClaimDialog = ({ holding: { namespace, name: claim }, close }) => {

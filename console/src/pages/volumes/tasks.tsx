@@ -3,6 +3,7 @@
 import { X } from "lucide-preact";
 import { useEffect, useRef } from "preact/hooks";
 import { remove, url } from "../../api/client";
+import { peerTime } from "../../api/clock";
 import { refresh, usePoll } from "../../api/poll";
 import { bytes } from "../../model/format";
 import { Button } from "../../ui/button";
@@ -22,7 +23,7 @@ export function Tasks({ about }: { about: (task: Task) => boolean }) {
   useEndings(all);
   const here = all?.filter(about) ?? [];
   const shown = here.filter((t, i) => !t.ended || !!t.error || !!t.notes ||
-    (i === 0 && Date.now() - Date.parse(t.ended) < news));
+    (i === 0 && peerTime() - Date.parse(t.ended) < news));
   return (
     <div class="stack tight" role="log" aria-label="Tasks" style={shown.length ? undefined : { display: "none" }}>
       {shown.map((task) => <Progress key={task.id} task={task} />)}
