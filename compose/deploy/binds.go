@@ -85,7 +85,11 @@ func (u *upgrade) lacking(c *change) (found []compose.Finding) {
 			if had == "" || had == c.planned.contentAt(m.Container, mount.Target) {
 				continue
 			}
-			if _, err := os.Stat(mount.Source); errors.Is(err, fs.ErrNotExist) && u.client.Unattended != nil {
+			if _, err := os.Stat(mount.Source); errors.Is(err, fs.ErrNotExist) && u.edited != nil {
+				found = append(found, refusal(servicePath(m.Service)+".volumes", "%s is not among the files, and the service "+
+					"would lose what it has at %s. `rookery compose up` stores no directory, and no private, binary or large "+
+					"file: add it here, or make the edit in the project's directory", mount.Source, mount.Target))
+			} else if errors.Is(err, fs.ErrNotExist) && u.client.Unattended != nil {
 				found = append(found, refusal(servicePath(m.Service)+".volumes", "%s is not among the files, and the service "+
 					"has files at %s now: correct the path, or add it (Git keeps no empty directory)", mount.Source, mount.Target))
 			} else if errors.Is(err, fs.ErrNotExist) {

@@ -1,6 +1,7 @@
 // Reads and writes whole objects, without rounding their integers.
 
-import { ask, failureOf } from "../api/client";
+import { ask, Failure, failureOf } from "../api/client";
+import { explained } from "./decoding";
 import { fromJson, toJson, type Fields } from "./json";
 
 /** The object at a path; null if there is none. */
@@ -26,7 +27,10 @@ export async function write(
   method: "POST" | "PUT", path: string, object: Fields, manager: Manager, dryRun: boolean,
 ): Promise<Written> {
   const query = `?fieldValidation=Strict&fieldManager=${manager}${dryRun ? "&dryRun=All" : ""}`;
-  const answer = await ask(path + query, { method, body: toJson(object) });
+  const answer = await ask(path + query, { method, body: toJson(object) }).catch((thrown: unknown) => {
+    const { code, message } = failureOf(thrown);
+    throw new Failure(code, code === 400 ? explained(message, object) : message);
+  });
   return { object: fromJson(await answer.text()) as Fields, warnings: warningsIn(answer.headers.get("Warning") ?? "") };
 }
 

@@ -82,6 +82,18 @@ export function TextField(props: Labelled & Valued<string> & Input & { mono?: bo
   );
 }
 
+/** For code that may have line breaks, which an input would drop. */
+export function LinesField({ value, onValue, placeholder, ...labelled }: Labelled & Valued<string> & { placeholder?: string }) {
+  return (
+    <Field {...labelled}>
+      {(control) => (
+        <textarea {...control} class="mono lines" placeholder={placeholder} value={value} rows={Math.min(8, value.split("\n").length)}
+          spellcheck={false} autocapitalize="off" onInput={(event) => { onValue(event.currentTarget.value); }} />
+      )}
+    </Field>
+  );
+}
+
 /** A value and its text. */
 type Option<T> = readonly [T, string];
 

@@ -12,7 +12,7 @@ import { AddressLink, Ago, Badge, CopyButton } from "../../ui/marks";
 import { Card, Facts } from "../../ui/page";
 import { configurationOf, type Subject, type Use } from "./family";
 import { Machine } from "./pods";
-import { useAutoscaler, useNames, useVersions, useWays } from "./related";
+import { linkOf, useAutoscaler, useNames, useVersions, useWays } from "./related";
 import { tabOf } from "./tabs";
 
 const ways: Record<Address["via"], string> = {
@@ -52,8 +52,6 @@ function strategyOf(object: Workload): string | undefined {
     default: return undefined;
   }
 }
-
-const linkOf = ({ kind = "", metadata }: kinds.Stored) => linkTo({ ...metadata, kind });
 
 function Links({ objects }: { objects: kinds.Stored[] }) {
   const link = (one: kinds.Stored) => <a key={one.metadata.uid} href={linkOf(one)}>{one.kind} {one.metadata.name}</a>;

@@ -145,12 +145,12 @@ test("the form changes only what was changed in it", () => {
   expect(edited(base, changed((_, first) => first.env.push({ name: "" })))).toEqual(base);
   const object = edited(base, changed((values, first) => {
     first.amounts.memoryLimit = "";
-    Object.assign(values.containers[1] ?? {}, { image: " p:2 " });
+    Object.assign(values.containers[1] ?? {}, { image: " p:2 ", args: "-c 'a b'" });
     values.strategy = "blue-green";
   }));
   expect(templateOf(object).spec).toEqual({
     containers: [{ ...main, resources: { limits: { "example.org/gpu": "1" } } }],
-    initContainers: [{ ...sidecar, image: "p:2" }],
+    initContainers: [{ ...sidecar, image: "p:2", args: ["-c", "a b"] }],
   });
   expect(object.metadata.annotations).toEqual({ "rookery.io/update": "blue-green" });
 });
@@ -165,6 +165,7 @@ test("the form finds the mistakes that the user has made, and no older ones", ()
     const mistake = amountMistake(before, { ...before, amounts: { ...before.amounts, memoryRequest } }, "memoryRequest");
     expect(mistake, memoryRequest).toEqual(said && expect.stringContaining(said));
   }
+  expect(amountMistake(before, { ...before, amounts: { ...before.amounts, cpuLimit: "500" } }, "cpuLimit")).toContain("500 cores");
   for (const variable of [
     { name: "A" }, { name: "", value: "x" }, { name: "B=1" }, { name: "B " },
     { name: "B", valueFrom: { secretKeyRef: { name: "", key: "B" } } },

@@ -1,8 +1,10 @@
 // The settings of one container.
 
-import { Fragment } from "preact";
+import { Fragment, type ComponentChildren } from "preact";
 import { withoutPull } from "../../model/images";
-import { TextField } from "../../ui/form";
+import { expansionOf } from "../../model/variables";
+import { lineError } from "../../model/words";
+import { LinesField, TextField } from "../../ui/form";
 import { Card, Facts } from "../../ui/page";
 import { allAmounts, amountMistake, amounts, imageMistake, type ContainerValues } from "./form";
 import { originOf, Variables } from "./variables";
@@ -14,12 +16,20 @@ export interface ContainerProps {
   change: (some: Partial<ContainerValues>) => void;
 }
 
+const lines = [["command", "Command"], ["args", "Arguments"]] as const;
+
 export function ContainerFields(props: ContainerProps) {
   const { was, values, change } = props;
   return (
     <Card title={`${values.role} ${values.name}`}>
       <TextField label="Image" mono value={values.image} onValue={(text) => { change({ image: withoutPull(text) }); }}
         error={imageMistake(was.image, values.image)} />
+      <div class="app-command">
+        {lines.map(([key, label]) => (
+          <LinesField key={key} label={label} placeholder="As in the image" value={values[key]} error={lineError(values[key])}
+            hint={expansionOf(values[key])} onValue={(text) => { change({ [key]: text }); }} />
+        ))}
+      </div>
       <div class="stack tight">
         <div class="grid app-fields">
           {allAmounts.map((key) => (
@@ -44,6 +54,7 @@ export function ContainerFacts({ values }: { values: ContainerValues }) {
     <Card title={`${role} ${name}`}>
       <Facts facts={[
         ["Image", <code key="image">{image}</code>],
+        ...lines.map(([key, label]): [string, ComponentChildren] => [label, values[key] && <code key={key}>{values[key]}</code>]),
         ...allAmounts.map((key): [string, string] => [amounts[key].label, values.amounts[key]]),
       ]} />
       {env.length + envFrom.length > 0 && <h3>Variables</h3>}

@@ -5,6 +5,7 @@ import { same } from "../../editor/json";
 import { templateOf, type Workload } from "../../model/applications";
 import { quantity } from "../../model/format";
 import { imageError } from "../../model/images";
+import { lineError, lineOf, words } from "../../model/words";
 import { isCount, scalingDeletes } from "./removal";
 
 export interface Values {
@@ -23,6 +24,9 @@ export interface ContainerValues {
   name: string;
   role: "Container" | "Sidecar" | "Init container";
   image: string;
+  /** These two as command lines. */
+  command: string;
+  args: string;
   env: EnvVar[];
   envFrom: EnvFromSource[];
   amounts: Record<Amount, string>;
@@ -55,7 +59,10 @@ export function valuesOf(object: Workload): Values {
       const { name, image = "", env = [], envFrom = [], resources, restartPolicy } = container;
       const texts = allAmounts.map((key) => [key, resources?.[amounts[key].bound]?.[amounts[key].of] ?? ""]);
       const role = main?.includes(container) ? "Container" : restartPolicy === "Always" ? "Sidecar" : "Init container";
-      return { name, role, image, env, envFrom, amounts: Object.fromEntries(texts) as Record<Amount, string> };
+      return {
+        name, role, image, env, envFrom, command: lineOf(container.command), args: lineOf(container.args),
+        amounts: Object.fromEntries(texts) as Record<Amount, string>,
+      };
     }),
   };
 }
@@ -89,6 +96,9 @@ export const isBlank = ({ name, value, valueFrom }: EnvVar) => !name && !value &
 function editContainer(container: Container, before: ContainerValues, after: ContainerValues) {
   const env = after.env.filter((variable) => !isBlank(variable));
   if (after.image !== before.image) container.image = after.image.trim();
+  for (const key of ["command", "args"] as const) {
+    if (after[key] !== before[key]) container[key] = after[key].trim() ? words(after[key]) : undefined;
+  }
   if (!same(env, before.env)) container.env = env;
   if (!same(after.envFrom, before.envFrom)) container.envFrom = after.envFrom;
   for (const key of allAmounts.filter((one) => after.amounts[one] !== before.amounts[one])) {
@@ -122,6 +132,8 @@ export function amountMistake(was: ContainerValues, { amounts: texts }: Containe
   if (n === undefined || n < 0) return of === "cpu" ? "Write it as 250m or 1.5." : "Write it as 128Mi or 2Gi.";
   const tiny = of === "memory" && n > 0 && n < 1e6; // "128" is bytes, and "128m" thousandths of one
   if (tiny && texts[key] !== was.amounts[key]) return "That is below 1 MB. Write it as 128Mi.";
+  const huge = of === "cpu" && n > 32 && !text.endsWith("m"); // the m is easily forgotten
+  if (huge && texts[key] !== was.amounts[key]) return `That is ${n} cores. Write ${n}m, or ${n * 1000}m if you mean that.`;
   return bound === "requests" && n > (quantity(texts[limit].trim()) ?? Infinity) ? "It is above the limit." : undefined;
 }
 
@@ -139,7 +151,7 @@ export function variableMistake(was: readonly EnvVar[], all: readonly EnvVar[], 
 export function isValid(live: Workload, was: Values, values: Values): boolean {
   return !replicasMistake(live, was.replicas, values.replicas) && values.containers.every((container, i) => {
     const before = was.containers[i] ?? container;
-    return !imageMistake(before.image, container.image) &&
+    return !imageMistake(before.image, container.image) && !lineError(container.command) && !lineError(container.args) &&
       !allAmounts.some((key) => amountMistake(before, container, key)) &&
       !container.env.some((variable) => variableMistake(before.env, container.env, variable)) &&
       container.envFrom.every(({ configMapRef, secretRef }) => (configMapRef ?? secretRef)?.name);

@@ -8,6 +8,7 @@ import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
 import type { Application } from "../../model/applications";
 import { byText } from "../../model/format";
+import { linkTo } from "../../model/links";
 import { backendsOf, concerns } from "./family";
 import { entryOf, hasVersions, versionsOf, type Checkpoint, type ControllerRevision, type Version } from "./history";
 
@@ -15,6 +16,8 @@ const revisions = kinds.kind<ControllerRevision>("apps/v1", "ControllerRevision"
 export const checkpoints = kinds.kind<Checkpoint>("rookery.io/v1", "Checkpoint", "checkpoints");
 
 export const kindOf = ({ kind }: Application): kinds.Kind => kinds.workloads[kind];
+
+export const linkOf = ({ kind = "", metadata }: kinds.Stored) => linkTo({ ...metadata, kind });
 
 export const pathTo = (app: Application, subresource = "") =>
   kinds.pathOf(kindOf(app), app.namespace, app.name, subresource);

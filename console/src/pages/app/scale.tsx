@@ -53,11 +53,16 @@ function useLoss(app: Application, fewest: number) {
   return { question, deletes, agreed: !deletes || typed.trim() === app.name };
 }
 
+/** Warns if a second pod would mount the volumes that one has had to itself. */
+export function SharedNote({ app, replicas }: { app: Application; replicas: number }) {
+  const shared = app.kind === "Deployment" && app.claims.length > 0 && app.wanted <= 1 && replicas > 1;
+  return shared && <Note tone="warn">All of its pods mount {app.claims.join(", ")}. Most databases must not share files.</Note>;
+}
+
 function Fixed({ app, close, autoscaler }: Props & { autoscaler?: kinds.Autoscaler }) {
   const [text, setText] = useState(String(app.wanted));
   const to = isCount(text) ? Number(text) : app.wanted;
   const { question, deletes, agreed } = useLoss(app, to);
-  const shared = app.kind === "Deployment" && app.claims.length > 0 && app.wanted <= 1 && to > 1;
   const action = { label: "Scale", danger: deletes, disabled: to === app.wanted || !agreed, run: () => scale(app, to) };
   return (
     <Dialog title={`Scale ${app.name}`} onClose={close} action={action}>
@@ -69,7 +74,7 @@ function Fixed({ app, close, autoscaler }: Props & { autoscaler?: kinds.Autoscal
       <p class={isCount(text) ? "soft" : "bad toned"}>
         {isCount(text) ? `It has ${count(app.wanted, "replica")} now. With 0 it stops.` : "Give a whole number, 0 or more."}
       </p>
-      {shared && <Note tone="warn">All of its pods mount {app.claims.join(", ")}. Most databases must not share files.</Note>}
+      <SharedNote app={app} replicas={to} />
       {autoscaler && <Note tone="warn">The autoscaler {autoscaler.metadata.name} changes any number but 0 again.</Note>}
       <ManagedNote object={app.object} />
       {question}

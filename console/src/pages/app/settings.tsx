@@ -1,5 +1,6 @@
 // The form for what people change most. It follows the workload until the user types.
 
+import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { reviewChange } from "../../editor/change";
 import { same } from "../../editor/json";
@@ -15,7 +16,8 @@ import { ContainerFacts, ContainerFields } from "./container";
 import { effectOf } from "./effect";
 import type { Subject } from "./family";
 import { edited, isValid, replicasMistake, valuesOf, type Values } from "./form";
-import { kindOf, scales, useAutoscaler, useMay } from "./related";
+import { kindOf, linkOf, scales, useAutoscaler, useMay, useWays } from "./related";
+import { SharedNote } from "./scale";
 import { inWords } from "./schedule";
 import { tabOf } from "./tabs";
 
@@ -48,7 +50,8 @@ function SettingsForm({ app }: { app: Subject }) {
   const review = () => {
     if (!dirty || !valid) return;
     const object = edited(base, values), replaces = !same(templateOf(base), templateOf(object));
-    reviewChange({ kind: kindOf(app), base, edited: object, onSaved: reset, note: replaces && <p>{effectOf(object)}</p> });
+    const note = <><SharedNote app={app} replicas={Number(values.replicas)} />{replaces && <p>{effectOf(object)}</p>}</>;
+    reviewChange({ kind: kindOf(app), base, edited: object, onSaved: reset, note });
   };
   const overtaken = dirty && !same(was, valuesOf(app.object));
   const bar = dirty && (
@@ -63,6 +66,7 @@ function SettingsForm({ app }: { app: Subject }) {
       </div>
     </div>
   );
+  const network = [...useWays(app), ...app.services];
   const part = { app, was, values, change };
   return (
     <Form onSubmit={review} buttons={bar}>
@@ -72,7 +76,12 @@ function SettingsForm({ app }: { app: Subject }) {
           was={was.containers[i] ?? container} values={container}
           change={(some) => { change({ containers: values.containers.with(i, { ...container, ...some }) }); }} />
       ))}
-      <p class="soft">Ports, probes, volumes and all the rest are in the <a href={tabOf(app, "yaml")}>YAML</a>.</p>
+      <p class="soft">
+        Ports, probes, volumes and all the rest are in the <a href={tabOf(app, "yaml")}>YAML</a>.
+        {network.length > 0 && <> Its addresses are in those of {network.map((one, i) => (
+          <Fragment key={one.metadata.uid}>{i > 0 && ", "}<a href={linkOf(one)}>{one.kind} {one.metadata.name}</a></Fragment>
+        ))}.</>}
+      </p>
     </Form>
   );
 }
@@ -121,6 +130,7 @@ function PodFields({ app, was, values: { replicas, strategy, undo }, change }: P
         {stepped && way === "canary" && <TextField label="Steps" {...detail} hint="One without a time waits for you." />}
         {stepped && way === "blue-green" && <TextField label="Keep the old version for" placeholder="10m" {...detail} />}
       </div>
+      <SharedNote app={app} replicas={Number(replicas)} />
       {app.kind !== "ReplicaSet" && !(stepped && way) && (
         <CheckField label="Roll back an update that fails" value={undo} onValue={(value) => { change({ undo: value }); }} />
       )}

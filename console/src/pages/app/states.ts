@@ -8,6 +8,7 @@ import { podState, statusesOf, type State } from "../../model/pods";
 function lastEnd({ name, lastState }: ContainerStatus): string | undefined {
   const end = lastState?.terminated;
   if (!end) return undefined;
+  if (end.reason === "StartError") return `${name} could not start: ${end.message ?? end.reason}`;
   return end.reason === "OOMKilled" ? `${name} ran out of memory.` : `${name} ended with exit code ${end.exitCode}.`;
 }
 

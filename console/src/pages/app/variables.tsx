@@ -8,7 +8,7 @@ import { usePoll } from "../../api/poll";
 import { useRights } from "../../api/rights";
 import { expansionOf, literal } from "../../model/variables";
 import { Button } from "../../ui/button";
-import { Field, SelectField, TextField } from "../../ui/form";
+import { LinesField, SelectField, TextField } from "../../ui/form";
 import { pasteHint, pastingEnv } from "../../ui/paste";
 import type { ContainerProps } from "./container";
 import { isBlank, variableMistake } from "./form";
@@ -98,13 +98,8 @@ function Variable({ namespace, variable, mistake, set, onPaste }: VariableProps)
             onValue={(key) => { set({ name, valueFrom: keyRef(holder, { ...reference, key }) }); }} />
         </div>
       ) : valueFrom ? <p class="mono soft">{originOf(valueFrom)}</p> : (
-        <Field label="Value" bare hint={expansionOf(value)}>
-          {(control) => ( // an input would drop the line breaks of a value
-            <textarea {...control} class="mono" placeholder="Value" value={value}
-              rows={Math.min(8, value.split("\n").length)} spellcheck={false} autocapitalize="off"
-              onInput={({ currentTarget }) => { set({ name, value: currentTarget.value || undefined }); }} />
-          )}
-        </Field>
+        <LinesField label="Value" bare placeholder="Value" hint={expansionOf(value)} value={value}
+          onValue={(to) => { set({ name, value: to || undefined }); }} />
       )}
       <Button look="quiet" icon={X} label={`Remove ${title}`} onClick={() => { set(null); }} />
     </div>

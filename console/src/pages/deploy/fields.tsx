@@ -5,11 +5,12 @@ import * as kinds from "../../api/kinds";
 import { useList } from "../../api/watch";
 import { byText } from "../../model/format";
 import { imageError, withoutPull } from "../../model/images";
+import { lineError } from "../../model/words";
 import { CheckField, SelectField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { Section } from "./section";
 import type { Target } from "./target";
-import { registryOf, words, type Wish } from "./wish";
+import { registryOf, type Wish } from "./wish";
 
 export interface Fields {
   wish: Wish;
@@ -122,7 +123,7 @@ export function Running({ wish, set }: Fields) {
           onValue={set("mebibytes")} />
       </div>
       <TextField label="Arguments" mono placeholder="those of the image" value={wish.args} onValue={set("args")}
-        error={!words(wish.args) && "A quote is not closed."} hint="What follows the image in docker run." />
+        error={lineError(wish.args)} hint="What follows the image in docker run." />
     </Section>
   );
 }

@@ -9,6 +9,7 @@ import { Review } from "../../editor/review";
 import { go, useHold } from "../../frame/place";
 import { notWeb } from "../../model/addresses";
 import { imageError } from "../../model/images";
+import { lineError } from "../../model/words";
 import { Button } from "../../ui/button";
 import { Form, TextField } from "../../ui/form";
 import { Card } from "../../ui/page";
@@ -18,7 +19,7 @@ import { nameError, nameOfImage } from "./names";
 import { Section } from "./section";
 import { checkTarget, namespaceObjects, reveal, TargetField, useTarget } from "./target";
 import { Variables } from "./variables";
-import { blank, objectsOf, variableError, words, type Wish } from "./wish";
+import { blank, objectsOf, variableError, type Wish } from "./wish";
 
 export function FromImage() {
   const [form, setForm] = useState<Partial<Wish>>({});
@@ -47,7 +48,7 @@ export function FromImage() {
     checkTarget(target);
     const wrongImage = imageError(wish.image);
     if (wrongImage) throw new Error(wrongImage);
-    if (nameError(wish.name) || !words(wish.args) || wish.variables.some((v) => variableError(v, wish.variables))) {
+    if (nameError(wish.name) || lineError(wish.args) || wish.variables.some((v) => variableError(v, wish.variables))) {
       throw new Error("Correct the marked fields first.");
     }
     const objects = objectsOf(wish, target.name).filter(({ kind }) => !kept || kind !== "PersistentVolumeClaim");

@@ -1,6 +1,7 @@
 import { expect, test } from "@playwright/test";
+import { lineOf, words } from "../../model/words";
 import { nameError, nameOfImage, nameOfRepository } from "./names";
-import { blank, objectsOf, registryOf, variableError, words, type Wish } from "./wish";
+import { blank, objectsOf, registryOf, variableError, type Wish } from "./wish";
 
 const made = (wish: Partial<Wish>) => objectsOf({ ...blank, name: "web", image: "nginx:1", ...wish }, "shop");
 
@@ -13,6 +14,8 @@ test("names come from images and repositories", () => {
 });
 
 test("arguments are split as a shell would", () => {
+  const odd = ["-c", "", "a b", "it's", `"it's"`, "two\nlines", "$1"];
+  expect(words(lineOf(odd))).toEqual(odd);
   expect(words(` sh -c 'echo "a b"' --x="c d" "" `)).toEqual(["sh", "-c", 'echo "a b"', "--x=c d", ""]);
   expect(words("echo it's")).toBeUndefined();
 });

@@ -4,6 +4,7 @@ import type { Deployment } from "kubernetes-types/apps/v1";
 import type { Container, PersistentVolumeClaim, Secret, Service } from "kubernetes-types/core/v1";
 import type { Ingress } from "kubernetes-types/networking/v1";
 import { literal } from "../../model/variables";
+import { words } from "../../model/words";
 
 export interface Variable {
   name: string;
@@ -36,13 +37,6 @@ export const blank: Wish = {
   image: "", username: "", password: "", name: "", port: "", reach: "nodePort", publishedPort: "", host: "", tls: "lan",
   variables: [], path: "", gibibytes: "1", replicas: "1", mebibytes: "", args: "",
 };
-
-/** Splits a command line at spaces outside of quotes; undefined if a quote is not closed. */
-export function words(line: string): string[] | undefined {
-  const word = /(?:[^\s"']|"[^"]*"|'[^']*')+/g;
-  if (line.replace(word, "").trim() !== "") return undefined;
-  return (line.match(word) ?? []).map((found) => found.replace(/"([^"]*)"|'([^']*)'/g, "$1$2"));
-}
 
 /** The rows that are not empty. */
 export const filled = (variables: Variable[]) =>

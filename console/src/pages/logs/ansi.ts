@@ -19,11 +19,12 @@ const controls = /(\x1b\[[\d;]*m)|[\x00-\x08\x0a-\x1f]/g;
 const anyControl = /[\x00-\x08\x0a-\x1f]/;
 /* eslint-enable no-control-regex */
 
-/** Keeps styles and drops other escape sequences. Any other control character but a tab becomes its picture. */
+/** Keeps styles and drops other escape sequences. Any other control character but tab and CR becomes its picture. */
 export function tame(raw: string): string {
   if (!anyControl.test(raw)) return raw;
   return raw
     .replace(/\r+$/, "")
+    .replaceAll("\r", " ") // the steps of a progress bar
     .replace(sequences, "$1")
     .replace(controls, (found, style?: string) => style ?? String.fromCharCode(0x2400 + found.charCodeAt(0)));
 }

@@ -15,7 +15,7 @@ test("escape sequences become styles or nothing, and other control characters th
     ["\x1b[1;31mred\x1b[0m plain\r", "red plain"],
     ["\x1b[2K\x1b[1Aup\x1b(B", "up"],
     ["\x1b]8;;https://example.org\x07link\x1b]8;;\x1b\\", "link"],
-    ["10%\r20%\x00\tend\x1b", "10%␍20%␀\tend␛"],
+    ["10%\r20%\x00\tend\x1b", "10% 20%␀\tend␛"],
     ["\x1b[38;5mhalf\x1b[m", "half"],
   ] as const) {
     expect(plain(tame(raw))).toBe(want);
@@ -90,4 +90,7 @@ test("containers that have a log are read, those that run first", () => {
     expect(targetsOf(pods, { ...all, ...choice }).map((target) => target.pod)).toEqual(want);
   }
   expect(whyNone([pulling], all)).toBe("No container has started yet: no such image");
+  const lastState = { terminated: { exitCode: 128, reason: "StartError", message: "no sh" } };
+  const unstarted = [pod("unstarted", { state: { waiting: { reason: "CrashLoopBackOff" } }, lastState })];
+  expect([targetsOf(unstarted, all), whyNone(unstarted, all)]).toEqual([[], "main could not start: no sh"]);
 });

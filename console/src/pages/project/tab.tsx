@@ -50,7 +50,8 @@ function Stored({ project: { namespace, record }, stored, home }: { project: Pro
       {stored && directory.startsWith("/") && (
         <Note tone="idle">
           These are copies from <code>{directory}</code>. An edit here does not change that directory, and the
-          next <code>rookery compose up</code> there replaces it.
+          next <code>rookery compose up</code> there replaces it. Mounted directories, and private, binary or large files,
+          are not copied: a project that reads any needs them added before it can be applied from here.
         </Note>
       )}
       <Edit namespace={namespace} draft={draft} onFiles={(files) => { setEdited({ files, base: draft.base }); }} before={stored?.files}
