@@ -68,6 +68,8 @@ func managers(workload metav1.Object) (notes []string) {
 	}
 	if source := workload.GetLabels()[delivery.SourceLabel]; source != "" {
 		notes = append(notes, "the Source "+source+" applies its own revision again, unless it is on hold or deleted")
+	} else if workload.GetAnnotations()[composeServices] != "" {
+		notes = append(notes, "the Compose file stays as it is, and brings the new version again when it is applied")
 	}
 	return notes
 }

@@ -16,7 +16,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
@@ -46,9 +45,6 @@ func (c Client) Version(ctx context.Context, w checkpoint.Workload, number int64
 	plan, err := c.plan(ctx, []checkpoint.Step{step}, time.Time{})
 	if err != nil {
 		return Plan{}, err
-	}
-	if h.Object.GetAnnotations()[composeServices] != "" && h.Object.GetLabels()[delivery.SourceLabel] == "" {
-		plan.Notes = append(plan.Notes, "the Compose file stays as it is, and brings the new version again when it is applied")
 	}
 	// First as a dry run, so that no connections are taken back for an undo that is then refused.
 	if err := c.revert(ctx, step, []string{metav1.DryRunAll}); err != nil || dryRun {

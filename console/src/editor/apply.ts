@@ -74,8 +74,11 @@ async function check(step: Step): Promise<number> {
     Object.assign(step, { after: object, warnings, failure: undefined, awaits: [] });
     return 200;
   } catch (thrown) {
-    step.failure = failureOf(thrown).message;
-    return failureOf(thrown).code;
+    const { code, message } = failureOf(thrown), { namespace = "" } = step.ref;
+    step.failure = message === `namespaces "${namespace}" not found`
+      ? `There is no namespace ${namespace}. Correct the name, or go back and make it with "A new namespace…".`
+      : message;
+    return code;
   }
 }
 

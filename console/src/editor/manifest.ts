@@ -2,6 +2,7 @@
 
 import { parseAllDocuments, type Document, type YAMLError } from "yaml";
 import { at, isFields, textAt, type Fields, type Json } from "./json";
+import { slipIn } from "./slips";
 import { Unreadable, valueOf } from "./yaml";
 
 /** An object as its author has written it. */
@@ -37,15 +38,18 @@ export function readManifest(written: string): { objects: Manifest[]; errors: Mi
 export const syntaxErrors = (written: string) => eachDocument(written, () => undefined);
 
 function eachDocument(written: string, visit: (document: Document.Parsed) => void): Mistake[] {
-  const text = written.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");
+  const text = written.replace(/\r\n?/g, "\n").replace(/^\ufeff/gm, ""); // files that were joined have a mark each
   const errors: Mistake[] = [];
   let number = 0;
   for (const [start, part] of parts(text)) {
-    const fail = (offset: number, message: string) => {
-      errors.push({ document: number, line: text.slice(0, start + offset).split("\n").length, message });
-    };
     for (const document of parseAllDocuments(part, { schema: "failsafe", prettyErrors: false })) {
       number++;
+      const [from, , to] = document.range;
+      const fail = (where: number, what: string) => {
+        const slip = slipIn(part.slice(from, Math.min(to, endOfLine(part, where, document.contents?.range[0]))));
+        const offset = start + (slip ? from + slip.offset : where);
+        errors.push({ document: number, line: text.slice(0, offset).split("\n").length, message: slip?.message ?? what });
+      };
       const [first] = document.errors; // the others mostly follow from it
       try {
         if (first) fail(first.pos[0], messageOf(first));
@@ -58,6 +62,9 @@ function eachDocument(written: string, visit: (document: Document.Parsed) => voi
   }
   return errors;
 }
+
+/** An error's cause is not below its line, unless the error is about the whole object, which begins at `first`. */
+const endOfLine = (text: string, offset: number, first?: number) => (offset === first ? Infinity : `${text}\n`.indexOf("\n", offset));
 
 const messageOf = ({ code, message }: YAMLError) =>
   (code === "DUPLICATE_KEY"
@@ -87,6 +94,9 @@ function unpacked(value: Json): Json[] {
 function lackOf(object: Json): string | undefined {
   if (!isFields(object)) return "This is not an object with apiVersion, kind and metadata";
   if (!object.kind && isFields(object.services)) return "This looks like a Compose file, not a Kubernetes manifest";
+  if (textAt(object, "apiVersion").startsWith("kustomize.config.k8s.io/") || (!object.kind && object.resources)) {
+    return "This is a kustomization.yaml; remove it, or deploy its directory from Git, which runs Kustomize";
+  }
   if (!at(object, "metadata", "name") && at(object, "metadata", "generateName")) {
     return "Apply needs metadata.name, not generateName";
   }

@@ -1,8 +1,9 @@
 // What is decided about applying a manifest without asking the server.
 
-import { apiVersionOf, type Kind } from "../api/kinds";
+import { apiVersionOf, workloads, type Kind } from "../api/kinds";
 import type { Reference } from "../api/site";
-import { at, fromJson, textAt, toJson, type Fields, type Json } from "./json";
+import { imageError } from "../model/images";
+import { at, fromJson, isFields, textAt, toJson, type Fields, type Json } from "./json";
 import type { Manifest } from "./manifest";
 import { applied, owned } from "./merge";
 import { lastApplied, without } from "./shown";
@@ -48,13 +49,22 @@ export function stepsOf(objects: Manifest[], namespace: string, kinds: Kind[]): 
     const id = toJson([groupOf(object), ref]);
     const failure = seen.has(id) ? "It is in the manifest twice. Remove one."
       : ref.namespace === "" ? "It has no namespace. Choose one, or add metadata.namespace."
-      : kind || definition ? undefined : unknown(object, kinds);
+      : kind ? wrongImage(object) : definition ? undefined : unknown(object, kinds);
     seen.add(id);
     return {
       manifest: { ...object, metadata: { ...object.metadata, namespace: ref.namespace } }, ref, kind, live: null,
       warnings: [], awaits: [], failure,
     };
   });
+}
+
+/** The API takes any text for the image of a workload, and its pods then never start. */
+function wrongImage({ kind, spec }: Manifest): string | undefined {
+  if (!Object.hasOwn(workloads, kind) || !isFields(spec)) return undefined;
+  const pod = at(spec, "jobTemplate", "spec", "template", "spec") ?? at(spec, "template", "spec") ?? spec;
+  const images = [at(pod, "containers"), at(pod, "initContainers")].flat(1).map((container) => textAt(container, "image"));
+  const wrong = images.find(imageError);
+  return wrong && `No image can be called ${wrong}. ${imageError(wrong) || ""}`;
 }
 
 function unknown({ kind, apiVersion }: Manifest, kinds: Kind[]): string {

@@ -16,7 +16,7 @@ function dismiss(gone: Toast) {
   shown.value = shown.value.filter((t) => t !== gone);
 }
 
-/** Says what became of an action. Good news goes by itself; the rest stays until it is dismissed. */
+/** Says what became of an action. Good news goes by itself; the rest stays until it is dismissed, or the page left. */
 export function toast(text: string, tone: Toast["tone"] = "good"): void {
   const added = { text, tone };
   shown.value = [...shown.value.filter((t) => t.text !== text).slice(-3), added];
@@ -24,7 +24,14 @@ export function toast(text: string, tone: Toast["tone"] = "good"): void {
 }
 
 export function Toasts() {
-  useEffect(() => () => { shown.value = []; }, []); // they are not for whoever signs in next
+  useEffect(() => {
+    const leave = () => { shown.value = shown.value.filter(({ tone }) => tone === "good"); };
+    addEventListener("hashchange", leave);
+    return () => {
+      removeEventListener("hashchange", leave);
+      shown.value = []; // they are not for whoever signs in next
+    };
+  }, []);
   return (
     <div class="toasts" role="status">
       {shown.value.map((t) => {

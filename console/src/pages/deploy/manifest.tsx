@@ -31,7 +31,7 @@ export function FromManifest() {
     checkTarget(target);
     const { objects, errors: [error] } = readManifest(text);
     if (error && /^services:/m.test(text)) throw new Error("This is a Compose file: go back to Deploy, and choose that.");
-    if (error) throw new Error(`Line ${error.line}: ${error.message}`);
+    if (error) throw new Error(`Line ${error.line} has a mistake: correct it first.`);
     if (objects.length === 0) throw new Error("Paste or upload a manifest first.");
     const declared = objects.some((object) => object.kind === "Namespace" && object.metadata.name === target.name);
     setReviewed({ manifest: target.isNew && !declared ? [...namespaceObjects(target), ...objects] : text, namespace: target.name });

@@ -56,6 +56,10 @@ const objectOf = ({ before, after }: Change) => after ?? before;
 
 const isService = (change: Change) => Object.hasOwn(kinds.workloads, objectOf(change)?.kind ?? "");
 
+/** The workloads that stay, and change. */
+export const changedServices = (changes: Change[]) =>
+  changes.filter(isService).flatMap(({ before, after }) => (before && after ? after.metadata.name : []));
+
 /** The workloads that go, and do not come back as another kind. */
 export const removedServices = (changes: Change[]) => changes.filter(isService).flatMap(({ before, after }) =>
   (!after && before && !changes.some((other) => isService(other) && other.after?.metadata.name === before.metadata.name)

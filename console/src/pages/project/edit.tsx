@@ -3,12 +3,13 @@
 import { ArrowLeft, ArrowRight } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
+import { slipIn } from "../../editor/slips";
 import { Button } from "../../ui/button";
 import { Form } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { FileChanges, ObjectChanges, removedServices } from "./changes";
 import { FilesEditor } from "./editor";
-import { mainOf, same, type Files } from "./files";
+import { mainOf, same, unused, type Files } from "./files";
 import { Findings } from "./findings";
 import { isRefused, preview, type Draft, type Outcome } from "./work";
 
@@ -38,16 +39,31 @@ export function Edit({ namespace, draft, onFiles, before, check, action, onApply
   if (reviewing) {
     return <Reviewed {...asked} before={before} action={action} onBack={() => { setAsked(undefined); }} onApply={onApply} />;
   }
+  const text = mainOf(draft.files)?.text ?? "", slip = current && slipIn(text);
   const review = async () => {
-    if (!mainOf(draft.files)?.text.trim()) throw new Error("Paste or upload a Compose file first.");
+    if (!text.trim()) throw new Error("Paste or upload a Compose file first.");
+    if (/^apiVersion:/m.test(text) && !/^services:/m.test(text)) {
+      throw new Error("This is a Kubernetes manifest: go back to Deploy, and choose that.");
+    }
     check?.();
     setAsked({ namespace, draft, outcome: await preview(namespace, draft) });
   };
   return (
     <Form onSubmit={review} buttons={<div class="row end">{buttons}<Button submit look="primary" icon={ArrowRight}>Review</Button></div>}>
       <FilesEditor files={draft.files} onFiles={onFiles}>{children}</FilesEditor>
+      <Unused files={draft.files} />
       {isRefused(asked?.outcome) && <Findings findings={asked?.outcome.findings} />}
+      {slip && <Note tone="warn">Line {text.slice(0, slip.offset).split("\n").length}: {slip.message}.</Note>}
     </Form>
+  );
+}
+
+function Unused({ files }: { files: Files }) {
+  const names = unused(files);
+  return names.length > 0 && (
+    <Note tone="warn" title={`The Compose file does not name ${names.join(", ")}`}>
+      If a service is to read a file, rename it to the path that the service mounts, as conf/nginx.conf for ./conf.
+    </Note>
   );
 }
 
@@ -57,6 +73,7 @@ function Reviewed(props: Pick<Props, "draft" | "before" | "action" | "onApply"> 
   return (
     <>
       {removed.length > 0 && <Note tone="warn" title={`This removes ${removed.join(", ")}`}>Volumes stay, with their data.</Note>}
+      <Unused files={draft.files} />
       <Findings findings={findings} />
       {before && <FileChanges before={before} after={draft.files} />}
       <ObjectChanges changes={changes} unexplained={!before || same(before, draft.files)} />

@@ -1,6 +1,6 @@
 // The files of a project in an editor, one at a time.
 
-import { Plus, Trash2 } from "lucide-preact";
+import { Pencil, Plus, Trash2 } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { Editor } from "../../editor/editor";
@@ -10,14 +10,14 @@ import { Dialog } from "../../ui/dialog";
 import { Segments, TextField } from "../../ui/form";
 import { Card } from "../../ui/page";
 import { DropZone, UploadButton, type TextFile } from "../deploy/upload";
-import { fileNameError, mainOf, withFiles, withoutFile, type Files } from "./files";
+import { fileNameError, mainOf, withFiles, withoutFile, withRenamed, type Files } from "./files";
 
 const composeHint = "Paste a Compose file here, or drop it with the files that it needs.";
 const envHint = "NAME=value\nThese fill in ${NAME} in the Compose file.";
 
 export function FilesEditor({ files, onFiles, children }: { files: Files; onFiles: (files: Files) => void; children?: ComponentChildren }) {
   const [chosen, setChosen] = useState("");
-  const [adding, setAdding] = useState(false);
+  const [naming, setNaming] = useState<"Add" | "Rename">();
   const main = mainOf(files), file = files.files.find((f) => f.name === chosen) ?? main;
   if (!file) return null;
   const { name } = file;
@@ -28,6 +28,11 @@ export function FilesEditor({ files, onFiles, children }: { files: Files; onFile
       run: () => { onFiles(withoutFile(files, name)); },
     });
   };
+  const named = (to: string) => {
+    const others = withoutFile(files, to);
+    onFiles(naming === "Rename" ? withRenamed(files, name, to) : { ...others, files: [...others.files, { name: to, text: "" }] });
+    setChosen(to);
+  };
   const write = (text: string) => { onFiles({ ...files, files: files.files.map((f) => (f === file ? { ...f, text } : f)) }); };
   return (
     <DropZone onFiles={add}>
@@ -35,8 +40,13 @@ export function FilesEditor({ files, onFiles, children }: { files: Files; onFile
         <div class="row apart">
           <Segments label="File" value={name} onValue={setChosen} options={files.files.map((f) => [f.name, f.name] as const)} />
           <div class="row">
-            {file !== main && name !== ".env" && <Button small look="quiet" icon={Trash2} label={`Remove ${name}`} onClick={remove} />}
-            <Button small icon={Plus} onClick={() => { setAdding(true); }}>Add a file</Button>
+            {file !== main && name !== ".env" && (
+              <>
+                <Button small look="quiet" icon={Pencil} label={`Rename ${name}`} onClick={() => { setNaming("Rename"); }} />
+                <Button small look="quiet" icon={Trash2} label={`Remove ${name}`} onClick={remove} />
+              </>
+            )}
+            <Button small icon={Plus} onClick={() => { setNaming("Add"); }}>Add a file</Button>
             <UploadButton onFiles={add} />
           </div>
         </div>
@@ -45,20 +55,22 @@ export function FilesEditor({ files, onFiles, children }: { files: Files; onFile
           placeholder={file === main ? composeHint : name === ".env" ? envHint : ""} />
         {children}
       </Card>
-      {adding && (
-        <NewFile files={files} onClose={() => { setAdding(false); }}
-          onName={(added) => { onFiles({ ...files, files: [...files.files, { name: added, text: "" }] }); setChosen(added); }} />
+      {naming && (
+        <NameDialog files={files} from={naming === "Rename" ? name : ""} onName={named} onClose={() => { setNaming(undefined); }} />
       )}
     </DropZone>
   );
 }
 
-function NewFile({ files, onName, onClose }: { files: Files; onName: (name: string) => void; onClose: () => void }) {
-  const [typed, setTyped] = useState("");
-  const name = typed.trim().replace(/^\.\//, ""), error = name !== "" && fileNameError(files, name);
+/** Asks for the path of the file `from`, or of a new one if that is empty. */
+function NameDialog({ files, from, onName, onClose }: { files: Files; from: string; onName: (name: string) => void; onClose: () => void }) {
+  const [typed, setTyped] = useState(from);
+  const name = typed.trim().replace(/^\.\//, ""), unchanged = name === "" || name === from;
+  const error = !unchanged && fileNameError(files, name);
   return (
-    <Dialog title="Add a file" onClose={onClose} action={{ label: "Add", disabled: name === "" || !!error, run: () => { onName(name); } }}>
-      <TextField label="Path" mono placeholder="nginx.conf" value={typed} onValue={setTyped} error={error}
+    <Dialog title={from ? `Rename ${from}` : "Add a file"} onClose={onClose}
+      action={{ label: from ? "Rename" : "Add", disabled: unchanged || !!error, run: () => { onName(name); } }}>
+      <TextField label="Path" mono placeholder="conf/nginx.conf" value={typed} onValue={setTyped} error={error}
         hint="A file that the Compose file mounts, includes, or names as an env_file." />
     </Dialog>
   );

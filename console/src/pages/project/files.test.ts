@@ -1,6 +1,6 @@
 import { expect, test } from "@playwright/test";
 import type { Secret } from "../../api/kinds";
-import { declaredName, fileNameError, noFiles, storedIn, toEdit, toSend, withFiles, withoutFile, type Files } from "./files";
+import { declaredName, fileNameError, noFiles, storedIn, toEdit, toSend, unused, withFiles, withoutFile, withRenamed, type Files } from "./files";
 
 const texts = ({ files }: Files) => Object.fromEntries(files.map((f) => [f.name, f.text]));
 const stack = "name: my_app # mine\nservices: {}";
@@ -30,5 +30,13 @@ test("what the command has stored is sent back as it was", () => {
 });
 
 test("a file stays in the project's directory", () => {
-  expect(["conf/a", "../a", "/a", "a/", ".env"].map((name) => !!fileNameError(noFiles, name))).toEqual([false, true, true, true, true]);
+  expect(["conf/a", "../a", "/a", "a/", "compose.yaml"].map((name) => !!fileNameError(noFiles, name)))
+    .toEqual([false, true, true, true, true]);
+});
+
+test("a file that nothing names is found, and is used once it has the right path", () => {
+  const text = "services: {a: {volumes: ['./conf:/etc/conf'], command: --config=/etc/conf/a.yml, env_file: b.env}}";
+  const files = withFiles(noFiles, [{ name: "compose.yaml", text }, { name: "a.yml", text: "" }, { name: "b.env", text: "" }]);
+  expect(unused(files)).toEqual(["a.yml"]);
+  expect(unused(withRenamed(files, "a.yml", "conf/a.yml"))).toEqual([]);
 });

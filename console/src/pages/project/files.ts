@@ -74,6 +74,23 @@ export function withFiles(was: Files, added: ProjectFile[]): Files {
 export const withoutFile = (was: Files, name: string): Files =>
   ({ ...was, files: was.files.filter((f) => f.name !== name), compose: was.compose?.filter((other) => other !== name) });
 
+/** Gives a file another path. */
+export const withRenamed = (was: Files, from: string, to: string): Files => ({
+  ...was, files: was.files.filter((f) => f.name !== to).map((f) => (f.name === from ? { ...f, name: to } : f)),
+  compose: was.compose?.map((name) => (name === from ? to : name)),
+});
+
+/** The files that no other one names, by their path or by a directory that they are in. */
+export function unused(all: Files): string[] {
+  const { files, compose } = toSend(all);
+  const paths = (text: string) =>
+    (text.replace(/\$\{?PWD\}?/g, ".").match(/[\w./@+-]+/g) ?? []).map((path) => path.replace(/^\.\/(?=.)|\/$/g, ""));
+  const named = (name: string) => files.some((other) => other.name !== name && /\.ya?ml$/.test(other.name) &&
+    paths(other.text).some((path) => path === name || name.startsWith(`${path}/`) || path === "."));
+  return files.map((f) => f.name).filter((name) =>
+    name !== ".env" && name !== mainOf(all)?.name && !compose?.includes(name) && !name.includes("compose.override.") && !named(name));
+}
+
 /** What is sent and stored. An empty .env is only a place to type, and an override counts also if the files are named. */
 export function toSend({ files, compose, ...rest }: Files): Files {
   const overrides = files.map((f) => f.name).filter((name) => /^(docker-)?compose\.override\.ya?ml$/.test(name));
@@ -93,7 +110,7 @@ export const same = (a: Files, b: Files) => JSON.stringify(toSend(toEdit(a))) ==
 
 /** What is wrong with the name of a further file. */
 export function fileNameError(files: Files, name: string): string | false {
-  if (files.files.some((f) => f.name === name)) return "The project has this file.";
+  if (files.files.some((f) => f.name === name && (name !== ".env" || f.text !== ""))) return "The project has this file.";
   return name.split("/").some((part) => ["", ".", ".."].includes(part)) && "Write it as nginx.conf or conf/site.conf.";
 }
 

@@ -1,8 +1,9 @@
-// A Compose project: #/project/NS/NAME[/files|events].
+// A Compose project: #/project/NS/NAME[/files|logs|events].
 
 import { Layers } from "lucide-preact";
 import { useEffect } from "preact/hooks";
 import { url } from "../../api/client";
+import * as kinds from "../../api/kinds";
 import { go } from "../../frame/place";
 import type { PageProps } from "../../frame/routes";
 import { ButtonLink } from "../../ui/button";
@@ -18,6 +19,7 @@ import { overall, useProject, type ProjectState } from "./state";
 import { isRunning, note, works } from "./work";
 
 const FilesTab = lazy<{ project: ProjectState; home: string }>(async () => (await import("./tab")).FilesTab);
+const Logs = lazy(async () => (await import("../logs/logs")).Logs);
 
 const above: [string, string][] = [["Applications", "#/apps"]];
 
@@ -34,7 +36,8 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
   if (!record.value && !work) {
     return <><PageHeader title={name} above={above} /><Await live={record}>{() => <Missing namespace={namespace} />}</Await></>;
   }
-  const shown = tab === "events" || (tab === "files" && editable) ? tab : "";
+  const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
+  const shown = tab === "events" || (tab === "files" && editable) || (tab === "logs" && logs) ? tab : "";
   const edit = editable && shown !== "files" ? `${home}/files` : undefined;
   return (
     <>
@@ -44,6 +47,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
       <Tabs label="Parts of the project" tabs={[
         { label: "Overview", href: home, current: shown === "" },
         editable && { label: "Compose file", href: `${home}/files`, current: shown === "files" },
+        logs && { label: "Logs", href: `${home}/logs`, current: shown === "logs" },
         { label: "Events", href: `${home}/events`, current: shown === "events" },
       ]} />
       <Progress project={project} work={work} edit={edit} />
@@ -55,6 +59,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
       )}
       {shown === "" && <Overview project={project} coming={isRunning(work) && work?.verb === "up"} edit={edit} />}
       {shown === "files" && !isRunning(work) && <FilesTab project={project} home={home} />}
+      {shown === "logs" && <Await live={services}>{(all) => <Logs name={name} pods={all.flatMap(({ pods }) => pods)} />}</Await>}
       {shown === "events" && <Card flush><Events namespace={namespace} about={() => true} /></Card>}
     </>
   );

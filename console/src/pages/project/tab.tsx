@@ -4,6 +4,7 @@ import { useMemo, useState } from "preact/hooks";
 import { go, useHold } from "../../frame/place";
 import { Button } from "../../ui/button";
 import { Await, Note } from "../../ui/notes";
+import { Drift } from "./drift";
 import { Edit } from "./edit";
 import { noFiles, same, toEdit, type StoredFiles } from "./files";
 import type { ProjectState } from "./state";
@@ -13,8 +14,8 @@ export function FilesTab({ project, home }: { project: ProjectState; home: strin
   return <Await live={project.stored}>{(stored) => <Stored project={project} stored={stored} home={home} />}</Await>;
 }
 
-function Stored({ project: { namespace, record }, stored, home }: { project: ProjectState; stored: StoredFiles | null; home: string }) {
-  const version = stored?.version ?? "";
+function Stored({ project, stored, home }: { project: ProjectState; stored: StoredFiles | null; home: string }) {
+  const { namespace, record, services } = project, version = stored?.version ?? "";
   const [edited, setEdited] = useState<Draft | undefined>(works.peek().get(namespace)?.draft);
   // eslint-disable-next-line react-hooks/exhaustive-deps -- the version stands for the files
   const untouched = useMemo(() => ({ files: toEdit(stored?.files ?? noFiles), base: version }), [version]);
@@ -50,10 +51,10 @@ function Stored({ project: { namespace, record }, stored, home }: { project: Pro
       {stored && directory.startsWith("/") && (
         <Note tone="idle">
           These are copies from <code>{directory}</code>. An edit here does not change that directory, and the
-          next <code>rookery compose up</code> there replaces it. Mounted directories, and private, binary or large files,
-          are not copied: a project that reads any needs them added before it can be applied from here.
+          next <code>rookery compose up</code> there replaces it.
         </Note>
       )}
+      {stored && stored.unfinished === undefined && !!services.value?.length && <Drift namespace={namespace} stored={untouched} />}
       <Edit namespace={namespace} draft={draft} onFiles={(files) => { setEdited({ files, base: draft.base }); }} before={stored?.files}
         action="Apply" onApply={apply} buttons={dirty && <Button onClick={discard}>Discard the edit</Button>} />
     </>

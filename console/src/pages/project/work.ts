@@ -1,7 +1,7 @@
 // Asks the peer for the verbs of Compose. They go on there when this page is left, and here too, for whoever comes back.
 
 import { effect, signal } from "@preact/signals";
-import { failureOf, post, url } from "../../api/client";
+import { failureOf, read, url } from "../../api/client";
 import type { Stored } from "../../api/kinds";
 import { holder } from "../../api/token";
 import { toast } from "../../ui/toast";
@@ -74,10 +74,12 @@ addEventListener("beforeunload", (event) => {
 
 export const isRefused = (outcome?: Outcome) => outcome?.findings?.some((f) => f.severity === "refusal") ?? false;
 
-const ask = (namespace: string, verb: string, draft?: Draft) =>
-  post<Outcome>(url`/rookery/v1/namespaces/${namespace}/compose/${verb}`, draft && { ...toSend(draft.files), base: draft.base });
+const ask = (namespace: string, verb: string, draft?: Draft, signal?: AbortSignal) =>
+  read<Outcome>(url`/rookery/v1/namespaces/${namespace}/compose/${verb}`, {
+    method: "POST", body: draft ? { ...toSend(draft.files), base: draft.base } : {}, signal,
+  });
 
-export const preview = (namespace: string, draft: Draft) => ask(namespace, "preview", draft);
+export const preview = (namespace: string, draft: Draft, signal?: AbortSignal) => ask(namespace, "preview", draft, signal);
 
 /** Begins a verb and returns. The project's page shows how it goes, and a toast how it has ended. */
 export function begin(namespace: string, verb: Verb, draft?: Draft): void {
