@@ -26,7 +26,7 @@ RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/console ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/operators ./test/packages ./test/release ./test/restore)
+LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/operators ./test/packages ./test/release ./test/restore)
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -45,7 +45,7 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test system-test soak kills check bench fuzz packages npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test console-test system-test soak kills check bench fuzz packages npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -123,7 +123,7 @@ deps-test deps-soak: deps-%:
 deps-go:
 	@command -v go >/dev/null || { echo "there is no Go on PATH: run \`sudo make deps\`" >&2; exit 1; }
 
-test: deps-test build in-process lab-test system-test
+test: deps-test build in-process lab-test console-test system-test
 
 # Where one of them waits the other works.
 in-process: deps-go bin/gotestsum
@@ -202,9 +202,13 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum console/node_modules/.package-lock.json $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
+
+# The web console in Chromium. It takes two cores, so no other lab runs beside it. WALKS=logs runs the walks that match.
+console-test: build console/node_modules/.package-lock.json
+	ROOKERY_WALKS='$(WALKS)' ROOKERY_LAB_LOGS='$(CURDIR)/bin/tests/console.logs' go test -vet=off -v -count=1 -timeout 40m ./test/console
 
 # The runtime's tests and the labs on newer systems: with -short on Debian 13, and those that lean most on Podman and systemd.
 # test/packages boots machines of its own; test/operators reads Go's module cache, which those systems do not see.
@@ -226,7 +230,7 @@ bin/guest: $(wildcard runtime/runtimetest/guest*/*.go) go.mod
 # Every test in full: each network with each IP family, long walks, hundreds of kills; then fuzzing. It takes hours.
 soak: deps-soak build
 	$(MAKE) unit-race
-	$(MAKE) in-process lab-test system-test kills vm-test fuzz SHORT=
+	$(MAKE) in-process lab-test console-test system-test kills vm-test fuzz SHORT=
 
 # Debian 13 on its own kernel in QEMU, one machine after the other (docs/lab.md). RUN=TestSELinux runs that one alone.
 .PHONY: vm-test

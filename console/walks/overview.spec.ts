@@ -80,7 +80,7 @@ test("a viewer of all namespaces sees the problems and volumes of all", async ({
 });
 
 test("addresses of earlier versions work, and a deleted namespace is left", async ({ admin, namespace }) => {
-  for (const [address, title] of [["#/peers", "Machines"], ["#/apply", "Deploy"]] as const) {
+  for (const [address, title] of [["#/peers", "Machines"], ["#/apply", "Deploy a manifest"]] as const) {
     await admin.goto(address);
     await expect(admin.getByRole("heading", { level: 1 })).toHaveText(title);
   }

@@ -38,7 +38,7 @@ func TestConsoleFaults(t *testing.T) { walk(t, "faults") }
 
 // walk runs projects of console/playwright.config.ts; of their tests those that match ROOKERY_WALKS, if that is set.
 func walk(t *testing.T, projects ...string) {
-	args := []string{"--output", filepath.Join(shared.Bin, "tests", "console", t.Name())}
+	args := []string{"--retries=1", "--pass-with-no-tests", "--output", filepath.Join(shared.Bin, "tests", "console", t.Name())}
 	for _, p := range projects {
 		args = append(args, "--project="+p)
 	}

@@ -6,8 +6,7 @@ import { namespace } from "../../frame/place";
 import type { Application } from "../../model/applications";
 import { count } from "../../model/format";
 import type { Tone } from "../../model/pods";
-import { Prose } from "../../ui/notes";
-import { ObjectLink, scopeOf } from "../problems/list";
+import { Sentence, scopeOf } from "../problems/list";
 
 interface Props {
   status: Status | undefined;
@@ -41,10 +40,11 @@ export function Summary({ status, problems, applications }: Props) {
 /** So many risks are listed before the rest is folded. */
 const mostRisks = 3;
 
-function Verdict({ survival: { survives, summary, risks = [] }, quorum }: { survival: Survival; quorum: boolean }) {
+function Verdict({ survival, quorum }: { survival: Survival; quorum: boolean }) {
+  const { survives, summary } = survival, risks = survival.risks?.filter((risk) => risk.what !== summary) ?? [];
   const Icon = survives ? ShieldCheck : ShieldAlert;
   const list = (some: typeof risks) => (
-    <ul class="plain soft">{some.map(({ what, object }) => <li key={what}><Prose text={what} /> <ObjectLink object={object} /></li>)}</ul>
+    <ul class="plain soft">{some.map(({ what, object }) => <li key={what}><Sentence text={what} about={object} /></li>)}</ul>
   );
   return (
     <div class={`verdict ${survives ? "good" : quorum ? "warn" : "bad"}`}>

@@ -46,3 +46,11 @@ export function ObjectLink({ object }: { object: Reference | undefined }) {
   const text = `${kindNames[kind] ?? kind} ${namespace ? `${namespace}/` : ""}${name}`, href = linkTo(object);
   return href ? <a class="clip" href={href}>{text}</a> : <span class="clip soft">{text}</span>;
 }
+
+/** A sentence in which the name of its object is a link. If it does not name that, the link follows it. */
+export function Sentence({ text, about }: { text: string; about: Reference | undefined }) {
+  const name = about?.namespace ? `${about.namespace}/${about.name}` : "", href = about && linkTo(about);
+  const at = name ? text.indexOf(` ${name} `) + 1 : 0;
+  if (!href || !at) return <><Prose text={text} /> <ObjectLink object={about} /></>;
+  return <><Prose text={text.slice(0, at)} /><a href={href}>{name}</a><Prose text={text.slice(at + name.length)} /></>;
+}
