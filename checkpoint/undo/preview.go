@@ -4,10 +4,13 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -49,7 +52,7 @@ func (c Client) plan(ctx context.Context, steps []checkpoint.Step, began time.Ti
 			if err != nil {
 				return Plan{}, err
 			}
-			w.Revision, plan.Notes = step.To.Number, append(plan.Notes, notes...)
+			w.Revision, plan.Notes = step.To.Number, slices.Concat(plan.Notes, notes, otherClaims(step))
 			for _, container := range step.To.Template.Spec.Containers {
 				w.Images = append(w.Images, container.Image)
 			}
@@ -59,6 +62,31 @@ func (c Client) plan(ctx context.Context, steps []checkpoint.Step, began time.Ti
 	slices.Sort(plan.Notes)
 	plan.Notes = slices.Compact(plan.Notes)
 	return plan, nil
+}
+
+// otherClaims has a note if the old version mounts other claims in the place of the present ones, as after the restore
+// of a snapshot.
+func otherClaims(step checkpoint.Step) []string {
+	if step.History.Template == nil {
+		return nil
+	}
+	now, then := claimsOf(step.History.Template), claimsOf(&step.To.Template)
+	left, taken := sets.List(now.Difference(then)), sets.List(then.Difference(now))
+	if len(left) == 0 || len(taken) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s gets other data: it mounts claim %s again, in the place of %s",
+		step.Name, strings.Join(taken, ", "), strings.Join(left, ", "))}
+}
+
+func claimsOf(template *corev1.PodTemplateSpec) sets.Set[string] {
+	names := sets.New[string]()
+	for _, v := range template.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			names.Insert(v.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	return names
 }
 
 // managers has notes on what else writes a workload.

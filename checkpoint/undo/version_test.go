@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -93,6 +94,30 @@ func TestVersion(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAPlanNamesOtherClaims(t *testing.T) {
+	mounting := func(claims string) *corev1.PodTemplateSpec {
+		template := &corev1.PodTemplateSpec{}
+		for _, name := range strings.Fields(claims) {
+			source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}}
+			template.Spec.Volumes = append(template.Spec.Volumes, corev1.Volume{VolumeSource: source})
+		}
+		return template
+	}
+	for _, c := range []struct{ now, then, want string }{
+		{"data", "data", ""},
+		{"data cache", "data", ""},
+		{"restored cache", "data cache", "web gets other data: it mounts claim data again, in the place of restored"},
+	} {
+		plan, err := Client{}.plan(t.Context(), []checkpoint.Step{{
+			Workload: checkpoint.Workload{Name: "web"}, To: &checkpoint.Version{Template: *mounting(c.then)},
+			History: checkpoint.History{Object: &appsv1.Deployment{}, Template: mounting(c.now)},
+		}}, time.Time{})
+		if got := strings.Join(plan.Notes, "; "); err != nil || got != c.want {
+			t.Errorf("%+v: %q (%v)", c, got, err)
 		}
 	}
 }
