@@ -74,6 +74,8 @@ asEachRole(() => {
     await problem.getByRole("button", { name: "Undo the update" }).click(found);
     const dialog = user.getByRole("dialog"), confirm = dialog.getByRole("button", { name: "Undo with data" });
     await expect(dialog).toContainText("Deployment db goes back to revision 1");
+    await dialog.getByText(/^What changes/).click();
+    await expect(dialog).toContainText("echo ruined");
     await dialog.getByLabel("Take the data back too").check();
     await expect(dialog).toContainText("Volume data loses all that was written since");
     await expect(confirm).toBeDisabled();

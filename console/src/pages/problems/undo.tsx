@@ -1,11 +1,13 @@
 // Takes an update back, after showing what goes back and what is lost. The peer decides both.
 
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { failureOf, pause, post, read, url } from "../../api/client";
 import { pathOf, type Stored } from "../../api/kinds";
 import { refresh } from "../../api/poll";
 import type { Reference } from "../../api/site";
 import { moment } from "../../model/format";
+import { linkTo } from "../../model/links";
 import { openDialog, TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { CheckField } from "../../ui/form";
@@ -37,7 +39,7 @@ const routeOf = ({ kind, namespace = "", name }: Reference) =>
 
 /**
  * Opens the dialog for a Deployment, StatefulSet or DaemonSet, or throws why there is nothing to go back to.
- * Without `withData` it offers the data too where a Checkpoint has it.
+ * Without `withData` it offers the data too where a Checkpoint has that of the same revision.
  */
 export async function undo(workload: Reference, { revision, withData }: { revision?: number; withData?: boolean } = {}) {
   const preview = (withData: boolean) => post<Plan>(routeOf(workload), { revision, withData, dryRun: true });
@@ -45,20 +47,35 @@ export async function undo(workload: Reference, { revision, withData }: { revisi
     ? [undefined, await preview(true)]
     : await Promise.all([preview(false), preview(true).catch(unlessRefused)]);
   if (data?.underWay) throw new Error(`${workload.name} is going back to its earlier data already: wait for that.`);
-  openDialog((close) => <Undo workload={workload} plain={plain} data={data} revision={revision} close={close} />);
+  const { Difference } = await import("./difference"); // before the dialog opens, whose buttons would jump
+  const difference = (to: number) => <Difference workload={workload} revision={to} />;
+  openDialog((close) => <Undo {...{ workload, plain, data, revision, difference, close }} />);
 }
 
 function unlessRefused(thrown: unknown): undefined {
   if (![403, 409].includes(failureOf(thrown).code)) throw thrown;
 }
 
-function Undo(props: { workload: Reference; plain?: Plan; data?: Plan; revision?: number; close: () => void }) {
-  const { workload, plain, data, revision, close } = props;
+const revisionOf = ({ kind, name }: Reference, plan?: Plan) =>
+  plan?.workloads.find((one) => one.kind === kind && one.name === name)?.revision;
+
+interface Props {
+  workload: Reference;
+  plain?: Plan;
+  data?: Plan;
+  /** The one that the user has chosen, if any. */
+  revision?: number;
+  difference: (to: number) => ComponentChildren;
+  close: () => void;
+}
+
+function Undo({ workload, plain, data, revision, difference, close }: Props) {
   const [withData, setWithData] = useState(!plain);
   const [typed, setTyped] = useState("");
-  const plan = withData ? data : plain;
+  const plan = withData ? data : plain, to = revisionOf(workload, plan); // what is shown, and nothing that comes later
+  // The newest Checkpoint may be of an earlier update: with it, more would go back than the user has come for.
+  const saved = revisionOf(workload, data), alike = saved === revisionOf(workload, plain);
   const run = async () => {
-    const to = plan?.workloads[0]?.revision; // what was shown, and nothing that has come since
     await post(routeOf(workload), withData ? { withData, revision, checkpoint: plan?.checkpoint } : { revision: to });
     toast(withData ? `${workload.name} is stopped, and its volumes go back.` : `${workload.name} goes back to revision ${to ?? ""}.`);
     if (withData) void follow(workload, plan?.checkpoint ?? "");
@@ -67,7 +84,14 @@ function Undo(props: { workload: Reference; plain?: Plan; data?: Plan; revision?
   return (
     <Dialog title={`Undo the update of ${workload.name}`} onClose={close} action={{ label, run, danger: withData, disabled }}>
       {plan && <Effects plan={plan} />}
-      {plain && data && (
+      {to !== undefined && difference(to)}
+      {plain && data && !alike && (
+        <p class="soft">
+          The data stays as it is. It was last saved <Ago time={data.takenAt} />, before an earlier update
+          {saved !== undefined && <>: see <a href={`${linkTo(workload) ?? ""}/versions/${saved}`}>revision {saved}</a></>}.
+        </p>
+      )}
+      {plain && data && alike && (
         <CheckField label="Take the data back too" value={withData} onValue={setWithData}
           hint={<>The volumes were saved <Ago time={data.takenAt} />, just before the update.</>} />
       )}

@@ -1,7 +1,7 @@
 import { expect, test } from "@playwright/test";
 import type { Claim } from "../../api/kinds";
 import type { Application } from "../../model/applications";
-import { claimFrom, claimState, fate, freeName, holding, nameFault, sizeFault, switchable, type Holding } from "./model";
+import { claimFrom, claimState, fate, freeName, holding, nameFault, sizeFault, switchable, takenAt, type Holding } from "./model";
 import type { Snapshot, Volume } from "./types";
 
 const claim = (metadata: object = {}, rest: object = {}) => ({
@@ -91,4 +91,15 @@ test("sizes and names", () => {
     .toEqual([true, false, false, false, false, false]);
   expect([[], ["data"], ["data", "data-restored"]].map((taken) => freeName("data", taken)))
     .toEqual(["data", "data-restored", "data-restored-2"]);
+});
+
+test("a snapshot of an idle volume is of the time at which it was taken", () => {
+  const at = (hour: number) => `2027-03-01T${hour}:00:00Z`;
+  const taken = (stated: number, persistentVolumeClaimName?: string) => takenAt({
+    metadata: { name: "s", uid: "1", resourceVersion: "1", creationTimestamp: at(12) },
+    spec: { source: { persistentVolumeClaimName } }, status: { creationTime: at(stated) },
+  });
+  expect(taken(10, "data")).toBe(at(12));
+  expect(taken(13, "data"), "it had to wait").toBe(at(13));
+  expect(taken(10), "it was made for a content that existed").toBe(at(10));
 });

@@ -131,7 +131,11 @@ export function split(claim: string): [namespace: string, name: string] {
   return [namespace, name];
 }
 
-export const takenAt = (s: Snapshot) => s.status?.creationTime ?? s.metadata.creationTimestamp;
+/** The time of a snapshot's files. Of a volume that was idle when it was taken, its status has that of an earlier copy. */
+export function takenAt({ metadata: { creationTimestamp: asked }, spec, status }: Snapshot): string {
+  const stated = status?.creationTime ?? asked;
+  return spec.source.persistentVolumeClaimName && Date.parse(stated) < Date.parse(asked) ? asked : stated;
+}
 
 export function originOf({ metadata: { labels = {} } }: Snapshot) {
   if (labels["rookery.io/checkpoint-of"]) return "Checkpoint";
