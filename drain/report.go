@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // Phase is how far the drain of a node is.
@@ -49,6 +50,8 @@ type Pod struct {
 	Terminating bool      `json:"terminating,omitempty"`
 	// Why it stays or is stuck, or what may keep it or its successor waiting.
 	Why string `json:"why,omitempty"`
+	// Down, in a plan: its successor will not run while the node is cordoned. Why has the reason.
+	Down bool `json:"down,omitempty"`
 	// Loses is what its eviction destroys: that for which kubectl wants --force or --delete-emptydir-data.
 	Loses string `json:"loses,omitempty"`
 }
@@ -75,7 +78,7 @@ func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDi
 		switch {
 		case p.Outlook == Stays:
 		case request == nil:
-			p.Why = foresee(pod, site, budgets)
+			p.Why, p.Down = foresee(pod, site, state.Volumes, budgets)
 		case slices.Contains(request.Pods, pod.UID):
 			r.Gone--
 			p.Why = hindrance(pod, node, request)
@@ -142,13 +145,18 @@ func ending(pod *v1.Pod) bool {
 }
 
 // foresee says what would keep a pod or its successor waiting. It puts the successor into site, where it takes room.
-func foresee(pod *v1.Pod, site *placement.Site, budgets []policyv1.PodDisruptionBudget) string {
+func foresee(pod *v1.Pod, site *placement.Site, pvs []v1.PersistentVolume, budgets []policyv1.PodDisruptionBudget) (
+	why string, down bool) {
 	if ending(pod) {
-		return ""
+		return "", false
 	}
 	held := holdingBudget(pod, budgets)
 	if metav1.GetControllerOf(pod) == nil {
-		return held
+		return held, false
+	}
+	if pv := LocalVolumeOf(pod, pointers(pvs)); pv != nil {
+		return strings.TrimSuffix(fmt.Sprintf("claim %s is local, so its successor waits until %s is uncordoned; %s",
+			pv.Spec.ClaimRef.Name, volume.Home(pv), held), "; "), true
 	}
 	var refusals []string
 	for _, name := range site.Nodes() {
@@ -158,12 +166,12 @@ func foresee(pod *v1.Pod, site *placement.Site, budgets []policyv1.PodDisruption
 		err := site.Fits(pod, name)
 		if err == nil {
 			site.Move(pod, name)
-			return held
+			return held, false
 		}
 		refusals = append(refusals, name+" "+err.Error())
 	}
-	why := cmp.Or(strings.Join(refusals, "; "), "there is no other machine")
-	return cmp.Or(held, "its successor will wait, with nowhere to run: "+why)
+	why = cmp.Or(strings.Join(refusals, "; "), "there is no other machine")
+	return cmp.Or(held, "its successor will wait, with nowhere to run: "+why), held == ""
 }
 
 // hindrance says what keeps a pod of the request on the node; "": nothing is known to.

@@ -67,6 +67,8 @@ func TestLook(t *testing.T) {
 			[]string{"planned 0", "web leaves ||"}},
 		"nowhere to go": {func(s *site) { s.Nodes[1].Spec.Unschedulable = true },
 			[]string{"planned 0", "web leaves ||its successor will wait, with nowhere to run: h2 is cordoned"}},
+		"tied by a local volume": {func(s *site) { s.mount(t, 1) },
+			[]string{"planned 0", "web leaves ||claim data is local, so its successor waits until h1", "shop/data stays"}},
 		"a budget": {func(s *site) { s.budgets = append(s.budgets, budget) },
 			[]string{"planned 0", "web leaves ||PodDisruptionBudget all"}},
 		"an older leader": {func(s *site) { s.begin(); s.request.Accepted = false }, []string{"asked 0", "web leaves"}},

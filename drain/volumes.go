@@ -131,6 +131,24 @@ func usersAtHome(pv *v1.PersistentVolume, pods []v1.Pod) (users []*v1.Pod) {
 	return users
 }
 
+// LocalVolumeOf returns a local volume that ties a pod and its successors to one node; nil: there is none. That of an
+// ephemeral volume does not: each pod gets a new one.
+func LocalVolumeOf(pod *v1.Pod, pvs []*v1.PersistentVolume) *v1.PersistentVolume {
+	for _, pv := range pvs {
+		claim := pv.Spec.ClaimRef
+		if claim == nil || claim.Namespace != pod.Namespace || pv.Status.Phase == v1.VolumeReleased ||
+			volume.Home(pv) == "" || volume.Kind(pv) != volume.KindLocal {
+			continue
+		}
+		if slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool {
+			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+		}) {
+			return pv
+		}
+	}
+	return nil
+}
+
 func isReady(node v1.Node) bool {
 	return slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
 		return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 func TestObjectsAndCures(t *testing.T) {
@@ -59,6 +61,16 @@ func TestObjectsAndCures(t *testing.T) {
 			updated(o, "2", "ReplicaSetUpdated")
 			o.Alive = func(peer string) bool { return peer != "a" }
 		}, "Deployment shop/web"},
+		"drained away from its local volume": {func(o *Objects) {
+			updated(o, "2", "ReplicaSetUpdated")
+			claim := parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data}}`)
+			pv, err := volume.Provision(claim, volume.Classes()[1], "a", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			o.Volumes, o.Nodes[0].Spec.Unschedulable, o.Pods[0].Spec.NodeName = append(o.Volumes, pv), true, ""
+			o.Pods[0].Spec.Volumes = *parse[[]corev1.Volume](`[{persistentVolumeClaim: {claimName: data}}]`)
+		}, "Deployment shop/web uncordon"},
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{
 				Type: "Progressing", Status: "False", Reason: "ProgressDeadlineExceeded", Message: "Version 2 was taken back: it crashes",

@@ -9,8 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // initialising names an init container of the pods that runs and is no sidecar; empty if there is none.
@@ -57,6 +59,9 @@ func (c comparison) terminating(of owner) bool {
 // stuck is the problem of the first of the pods that does not get on.
 func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 	for _, pod := range pods {
+		if p, is := c.cordonedOff(pod); is {
+			return p, true
+		}
 		if why, patience := c.trouble(pod); why != "" {
 			return admin.Problem{
 				What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience,
@@ -65,6 +70,24 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 		}
 	}
 	return admin.Problem{}, false
+}
+
+// cordonedOff is the problem of a pod that has no node, because that of its local volume is cordoned, as after a drain.
+func (c comparison) cordonedOff(pod *corev1.Pod) (admin.Problem, bool) {
+	if pod.Spec.NodeName != "" {
+		return admin.Problem{}, false
+	}
+	pv := drain.LocalVolumeOf(pod, c.Volumes)
+	cordoned := func(n *corev1.Node) bool { return n.Name == volume.Home(pv) && n.Spec.Unschedulable && c.Alive(n.Name) }
+	if pv == nil || !slices.ContainsFunc(c.Nodes, cordoned) {
+		return admin.Problem{}, false
+	}
+	home := volume.Home(pv)
+	return admin.Problem{
+		What: fmt.Sprintf("pod %s: its claim %s is local to %s, which is cordoned", pod.Name, pv.Spec.ClaimRef.Name, home),
+		Do:   "when " + home + " is to take pods again: `rookery uncordon " + home + "`", Patience: settleTime,
+		Cure: admin.Cure{Action: admin.CureUncordon, Label: "Uncordon " + home, Object: admin.Object{Kind: "Peer", Name: home}},
+	}, true
 }
 
 // trouble is why a pod does not get on, and how long that may pass by itself; empty: it runs, or takes its time.

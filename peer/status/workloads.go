@@ -90,7 +90,9 @@ func (c comparison) replicated() (all []workload) {
 func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 	for _, w := range sets {
 		if p, is := c.compare(w); is {
-			p.Cure = cmp.Or(c.updateCure(w), p.Cure)
+			if p.Cure.Action != admin.CureUncordon { // then no update is to blame
+				p.Cure = cmp.Or(c.updateCure(w), p.Cure)
+			}
 			all = append(all, c.about(w.kind, w.meta, p))
 		}
 	}
