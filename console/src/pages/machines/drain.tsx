@@ -16,12 +16,13 @@ import { Items, type Item } from "./items";
 import { drainPath, useDrain, type Drain } from "./live";
 import { hasDrain, isCordoned, type Machine } from "./model";
 
-function podFate({ outlook, why, loses, terminating }: Drain["pods"][number], phase: Drain["phase"]): State {
+function podFate({ outlook, why, loses, down, terminating }: Drain["pods"][number], phase: Drain["phase"]): State {
   const planned = phase === "planned";
   if (outlook === "stays") return { text: "Stays", tone: "idle", detail: why };
   if (outlook === "stuck") return { text: "Stuck", tone: "bad", detail: why };
   if (terminating) return { text: "Stopping", tone: why ? "warn" : "busy", detail: why };
   if (planned && loses) return { text: "Loses data", tone: "bad", detail: [loses, why].filter(Boolean).join("; ") };
+  if (down) return { text: "Stays down", tone: "bad", detail: why };
   if (why || phase === "asked") return { text: planned ? "May wait" : "Waits", tone: "warn", detail: why };
   return { text: planned ? "Is evicted" : "Evicting", tone: "busy" };
 }
@@ -75,7 +76,7 @@ export async function drain(name: string): Promise<void> {
       <>
         <p>
           This cordons {name} and evicts its pods, as their disruption budgets allow. Each stops here, and is replaced
-          on another machine. Replicated volumes move with all their data.
+          on another machine if it can run there. Replicated volumes move with all their data.
         </p>
         {plan.pods.length + plan.volumes.length === 0 && <p class="soft">It has no pods and no volumes now.</p>}
         <Remaining report={plan} />

@@ -25,7 +25,7 @@ export interface Drain {
   phase: "planned" | "asked" | "draining" | "blocked" | "drained";
   since?: string;
   gone: number;
-  pods: (Leaving & { namespace: string; name: string; uid: string; terminating?: boolean; loses?: string })[];
+  pods: (Leaving & { namespace: string; name: string; uid: string; terminating?: boolean; down?: boolean; loses?: string })[];
   volumes: (Leaving & { name: string; claim?: string })[];
   warnings?: string[];
   /** A leader whose version evicts nothing. */

@@ -45,5 +45,6 @@ function CureButton({ action, label, target }: { action: CureAction; label: stri
   const rights = useRights(action === "promote" ? "" : target.namespace ?? ""); // a PersistentVolume is in none
   if (!allowed[action](rights, target)) return null;
   const cure = async () => { await (await import("./remedies")).remedies[action](target); };
-  return <Button small label={`${label}: ${target.name}`} onClick={cure}>{label}</Button>;
+  const name = label.endsWith(` ${target.name}`) ? label : `${label}: ${target.name}`;
+  return <Button small label={name} onClick={cure}>{label}</Button>;
 }

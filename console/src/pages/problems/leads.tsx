@@ -1,15 +1,28 @@
-// Where in the console an application's problem is looked into: what its "What to do" has commands for.
+// The pages that do what a problem's "What to do" has commands for.
 
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import { user } from "../../api/session";
 import type { Problem, Reference } from "../../api/site";
+import { choose, namespace } from "../../frame/place";
 import { linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
 
 export function Leads({ problem: { object, what, do: advice, ended } }: { problem: Problem }) {
-  if (!object || ended || !Object.hasOwn(kinds.workloads, object.kind)) return null;
-  return <Links object={object} what={what} advice={advice} />;
+  if (ended) return null;
+  if (object && Object.hasOwn(kinds.workloads, object.kind)) return <Links object={object} what={what} advice={advice} />;
+  const page = pages.find(({ command, admin }) => command.test(advice) && (!admin || user.value?.admin));
+  if (!page) return null;
+  // Lists show the chosen namespace, and the overview has the problems of all.
+  const widen = () => { if (namespace.peek() && object?.namespace) choose(object.namespace); };
+  return <span onClick={widen}><ButtonLink small href={page.href}>{page.text}</ButtonLink></span>;
 }
+
+const pages = [
+  { command: /rookery volumes (kept|discard)/, href: "#/volumes/deleted", text: "Show kept data", admin: false },
+  { command: /rookery backup (restore|save)/, href: "#/volumes/backups", text: "Show backups", admin: true },
+  { command: /rookery alerts test/, href: "#/alerts", text: "Show alerts", admin: true },
+];
 
 /** The reasons for which Kubernetes has a container wait for its image. */
 const noImage = /\b(InvalidImageName|ErrImagePull|ImagePullBackOff|ErrImageNeverPull)\b/;

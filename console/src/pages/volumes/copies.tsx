@@ -5,7 +5,7 @@ import { linkTo } from "../../model/links";
 import { Ago, Badge, StateMark } from "../../ui/marks";
 import { Card } from "../../ui/page";
 import { Name } from "../../ui/table";
-import { copyState } from "./model";
+import { copyState, lacksFiles } from "./model";
 import { Reading } from "./tasks";
 import type { Volume } from "./types";
 
@@ -16,7 +16,7 @@ export function Copies({ volume }: { volume: Volume }) {
   return (
     <Card title="Machines">
       <div class="row apart">
-        <Name href={hrefOf(volume.peer)} sub="has the files">{volume.peer}</Name>
+        <Name href={hrefOf(volume.peer)} sub={lacksFiles(volume) ? "waits for the files" : "has the files"}>{volume.peer}</Name>
         <Badge tone={volume.waits ? "bad" : "accent"}>Primary</Badge>
       </div>
       {volume.copies?.map((copy) => (
@@ -30,7 +30,7 @@ export function Copies({ volume }: { volume: Volume }) {
       ))}
       {volume.transfers?.map(({ peer, sent, total }) => <Reading key={peer} label={`Sending to ${peer}`}
         bytes={sent} total={total} />)}
-      {!volume.waits && <p class="soft small">{cost(volume)}</p>}
+      {!volume.waits && !lacksFiles(volume) && <p class="soft small">{cost(volume)}</p>}
     </Card>
   );
 }

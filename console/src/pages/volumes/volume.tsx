@@ -4,6 +4,7 @@ import { Database } from "lucide-preact";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import { user } from "../../api/session";
 import { useUsage } from "../../api/site";
 import type { PageProps } from "../../frame/routes";
 import { bytes } from "../../model/format";
@@ -91,7 +92,8 @@ function Trouble({ holding }: { holding: Holding }) {
   }
   if (lacksFiles(volume)) {
     return (
-      <Note tone="warn" title="No pod gets this volume until it has its files">
+      <Note tone="warn" title="No pod gets this volume until it has its files"
+        action={volume?.restoring && user.value?.admin && <ButtonLink href="#/volumes/backups">Show backups</ButtonLink>}>
         {volume?.restoring
           ? "They come from a backup. If that restore was cut off, ask for it again: it goes on with what is missing."
           : <Prose text="They come from `rookery volumes import` or `rookery compose up`." />}
