@@ -2,10 +2,11 @@ import type { Stored } from "../api/kinds";
 import { Note } from "../ui/notes";
 import { managerOf } from "./manager";
 
-/** Says that a Source, Helm, a Compose project or a controller may overwrite an edit of an object. */
-export function ManagedNote({ object }: { object: Pick<Stored, "metadata"> }) {
+/** Says that a Source, Helm, a Compose project or a controller may overwrite an edit of an object, or undo its deletion. */
+export function ManagedNote({ object, deleting }: { object: Pick<Stored, "metadata">; deleting?: boolean }) {
   const manager = managerOf(object.metadata);
   if (!manager) return null;
-  const { what, name, href, consequence } = manager;
-  return <Note tone="warn" title={<>Managed by {what} {href ? <a href={href}>{name}</a> : name}</>}>{consequence}</Note>;
+  const { what, name, href, consequence, returns } = manager;
+  const title = <>Managed by {what} {href ? <a href={href}>{name}</a> : name}</>;
+  return <Note tone="warn" title={title}>{deleting ? returns : consequence}</Note>;
 }

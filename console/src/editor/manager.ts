@@ -9,6 +9,8 @@ export interface Manager {
   href?: string;
   /** What becomes of an edit, and where to make it instead. */
   consequence: string;
+  /** What becomes of a deletion. */
+  returns: string;
 }
 
 /** The manager that has the last word: a Source may run Helm or Compose, and their labels are copied to pods. */
@@ -21,6 +23,7 @@ export function managerOf(
     return {
       what: `the ${owner.kind}`, name: owner.name, href,
       consequence: "Its controller may overwrite or replace it. Change the owner instead.",
+      returns: "Its controller may create it again.",
     };
   }
   const [, home, source] = /^([^.]+)\.(.+)$/.exec(labels["delivery.rookery.io/source"] ?? "") ?? [];
@@ -30,6 +33,7 @@ export function managerOf(
       what: "the Source", name: source, href: whole ? linkTo({ kind: "Source", namespace: home, name: source }) : "#/sources",
       consequence:
         "The Source sets back the fields that its files have. Change the files, or put the Source on hold first.",
+      returns: "The Source creates it again at its next check, and a deleted volume comes back empty. Remove it from the files instead.",
     };
   }
   const release = annotations["meta.helm.sh/release-name"];
@@ -38,11 +42,13 @@ export function managerOf(
     return {
       what: "the Helm release", name: release, href,
       consequence: "The next helm upgrade may overwrite a change. Change the release's values instead.",
+      returns: "The next helm upgrade creates it again, and a deleted volume comes back empty.",
     };
   }
   const project = labels["compose.rookery.io/project"];
   return project === undefined ? undefined : {
     what: "the Compose project", name: project, href: url`#/project/${project}/${project}`,
     consequence: "The next compose up overwrites a change. Change the Compose file instead.",
+    returns: "The next compose up creates it again, and a deleted volume comes back empty. Remove it from the Compose file instead.",
   };
 }

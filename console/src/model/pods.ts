@@ -1,5 +1,6 @@
 // How a pod is.
 
+import type { ContainerStateTerminated } from "kubernetes-types/core/v1";
 import type { Pod } from "../api/kinds";
 
 /** The colour of a state: it works, it is on its way, it needs a look, it is broken, or it rests. */
@@ -24,6 +25,12 @@ export const isFinished = (pod: Pod) => pod.status?.phase === "Succeeded" || pod
 export const statusesOf = (pod: Pod) => [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
 
 export const restarts = (pod: Pod) => statusesOf(pod).reduce((n, c) => n + c.restartCount, 0);
+
+/** Why the program of a container could not be started, without the runtime's preamble; undefined if it could. */
+export function startError(container: string, end?: ContainerStateTerminated): string | undefined {
+  const why = end?.message?.replace(/^.*unable to start container process: |: OCI runtime attempted.*/gs, "");
+  return end?.reason === "StartError" ? `${container} could not start: ${why ?? end.reason}` : undefined;
+}
 
 /** A pod's state, in kubectl's words where it has some. */
 export function podState(pod: Pod): State {

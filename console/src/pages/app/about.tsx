@@ -10,7 +10,7 @@ import { withShortDigest } from "../../model/images";
 import { linkTo } from "../../model/links";
 import { AddressLink, Ago, Badge, CopyButton } from "../../ui/marks";
 import { Card, Facts } from "../../ui/page";
-import { configurationOf, type Subject, type Use } from "./family";
+import { configurationOf, type Subject } from "./family";
 import { Machine } from "./pods";
 import { linkOf, useAutoscaler, useNames, useVersions, useWays } from "./related";
 import { tabOf } from "./tabs";
@@ -103,7 +103,7 @@ export function NewestVersions({ app }: { app: Application }) {
 
 export function Configuration({ app }: { app: Application }) {
   const uses = configurationOf(app), { namespace } = app;
-  const has = (wanted: Use["kind"]) => uses.some(({ kind }) => kind === wanted);
+  const has = (wanted: string) => uses.some(({ kind }) => kind === wanted);
   const names = {
     ConfigMap: useNames(kinds.configMaps, namespace, has("ConfigMap")),
     Secret: useNames(kinds.secrets, namespace, has("Secret")),

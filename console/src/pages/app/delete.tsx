@@ -81,7 +81,7 @@ export function DeleteDialog({ app: opened, close }: { app: Subject; close: () =
   return (
     <Dialog title={`Delete ${app.name}?`} onClose={close} action={{ label: "Delete", danger: true, disabled, run }}>
       <p>This deletes the {app.kind}, with {parts}its logs. It cannot be undone.</p>
-      <ManagedNote object={app.object} />
+      <ManagedNote deleting object={app.object} />
       <Await live={live}>
         {(all) => all.length > 0 && (
           <fieldset class="app-group stack tight"><legend>Also delete</legend>{all.map(choice)}</fieldset>

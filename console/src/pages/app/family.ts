@@ -2,6 +2,7 @@
 
 import type { HTTPRoute, Ingress, Stored } from "../../api/kinds";
 import { applications, type Application } from "../../model/applications";
+import { usesOfPod } from "../../model/uses";
 
 /** What a page is about. `owner` is the application that it is part of, for a pod, a run or a ReplicaSet. */
 export interface Subject extends Application {
@@ -80,41 +81,11 @@ export function concerns(app: Application, around: readonly Stored[], object: Na
   return isPart(app, object) || app.services.some(is) || around.some(is);
 }
 
-export interface Use {
-  kind: "ConfigMap" | "Secret";
-  name: string;
-  /** Such as "variables" and "files". */
-  as: string[];
-  /** The pods start without it. */
-  optional: boolean;
-}
-
-/** The ConfigMaps and Secrets that the pods of an application need. */
-export function configurationOf({ template: { spec } }: Pick<Application, "template">): Use[] {
-  const uses = new Map<string, Use>();
-  const add = (kind: Use["kind"], as: string, { name, optional = false }: { name?: string; optional?: boolean } = {}) => {
-    if (!name) return;
-    const known = uses.get(`${kind}/${name}`) ?? { as: [], optional };
-    uses.set(`${kind}/${name}`, { kind, name, as: [...new Set([...known.as, as])], optional: optional && known.optional });
-  };
-  for (const { env = [], envFrom = [] } of [...(spec?.containers ?? []), ...(spec?.initContainers ?? [])]) {
-    for (const from of envFrom) {
-      add("ConfigMap", "variables", from.configMapRef);
-      add("Secret", "variables", from.secretRef);
-    }
-    for (const { valueFrom } of env) {
-      add("ConfigMap", "variables", valueFrom?.configMapKeyRef);
-      add("Secret", "variables", valueFrom?.secretKeyRef);
-    }
-  }
-  for (const { name, configMap, secret, projected } of spec?.volumes ?? []) {
-    if (name.startsWith("kube-api-access-")) continue; // every pod gets it
-    const own = { configMap, secret: secret && { name: secret.secretName, optional: secret.optional } };
-    for (const source of [own, ...(projected?.sources ?? [])]) {
-      add("ConfigMap", "files", source.configMap);
-      add("Secret", "files", source.secret);
-    }
-  }
-  for (const { name } of spec?.imagePullSecrets ?? []) add("Secret", "registry login", { name, optional: true });
-  return [...uses.values()];
+/** The ConfigMaps and Secrets that the pods of an application need, each once. */
+export function configurationOf({ template }: Pick<Application, "template">) {
+  const all = usesOfPod(template.spec);
+  return [...new Map(all.map((use) => [`${use.kind}/${use.name}`, use])).values()].map(({ kind, name }) => {
+    const own = all.filter((use) => use.kind === kind && use.name === name);
+    return { kind, name, as: [...new Set(own.map((use) => use.as))], optional: own.every((use) => use.optional) };
+  });
 }

@@ -1,6 +1,5 @@
 // An application on one page.
 
-import { Pencil } from "lucide-preact";
 import { useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
@@ -8,7 +7,6 @@ import { useProblems, useUsage } from "../../api/site";
 import type { Application } from "../../model/applications";
 import { bytes, cores, quantity } from "../../model/format";
 import { isFinished } from "../../model/pods";
-import { ButtonLink } from "../../ui/button";
 import { Chart } from "../../ui/chart";
 import { Events } from "../../ui/events";
 import { Segments } from "../../ui/form";
@@ -20,7 +18,7 @@ import { Addresses, Configuration, Details, NewestVersions } from "./about";
 import { Crashes } from "./crashes";
 import type { Subject } from "./family";
 import { Containers, Pods } from "./pods";
-import { useCheckpoints, useConcern, useMay } from "./related";
+import { useCheckpoints, useConcern } from "./related";
 import { RunTable, Schedule } from "./runs";
 import { tabOf } from "./tabs";
 import { Update } from "./update";
@@ -33,10 +31,6 @@ export function Overview({ app }: { app: Subject }) {
   const own = [...problems, ...remarks].filter((p) => p.object?.namespace === namespace && about(p.object));
   const single = app.kind === "Pod" || app.kind === "Job"; // others have the reason in a row of pods or runs
   const unexplained = single && own.length === 0 && state.tone === "bad" && state.detail;
-  const lacksImage = ["InvalidImageName", "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"].includes(state.text);
-  const toImage = useMay(app)("update") && lacksImage && !single && !owner
-    ? <ButtonLink small icon={Pencil} href={tabOf(app, "settings")}>Change the image</ButtonLink>
-    : undefined;
   const scheduled = object.kind === "CronJob";
   const beside = scheduled
     ? <Schedule cronJob={object} />
@@ -44,7 +38,7 @@ export function Overview({ app }: { app: Subject }) {
   return (
     <>
       {unexplained && <Note tone="bad" title={state.text}>{state.detail}</Note>}
-      {own.length > 0 && <Card title="Problems" flush actions={toImage}><ProblemList problems={own} /></Card>}
+      {own.length > 0 && <Card title="Problems" flush><ProblemList problems={own} /></Card>}
       <Undoing app={app} />
       <Update app={app} />
       {!owner && (

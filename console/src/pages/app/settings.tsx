@@ -78,7 +78,7 @@ function SettingsForm({ app }: { app: Subject }) {
       ))}
       <p class="soft">
         Ports, probes, volumes and all the rest are in the <a href={tabOf(app, "yaml")}>YAML</a>.
-        {network.length > 0 && <> Its addresses are in those of {network.map((one, i) => (
+        {network.length > 0 && <> Its addresses are set in {network.map((one, i) => (
           <Fragment key={one.metadata.uid}>{i > 0 && ", "}<a href={linkOf(one)}>{one.kind} {one.metadata.name}</a></Fragment>
         ))}.</>}
       </p>

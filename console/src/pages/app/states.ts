@@ -2,14 +2,14 @@
 
 import type { ContainerStatus } from "kubernetes-types/core/v1";
 import type { Pod } from "../../api/kinds";
-import { podState, statusesOf, type State } from "../../model/pods";
+import { podState, startError, statusesOf, type State } from "../../model/pods";
 
 /** How a container that waits for its restart has ended. */
 function lastEnd({ name, lastState }: ContainerStatus): string | undefined {
   const end = lastState?.terminated;
   if (!end) return undefined;
-  if (end.reason === "StartError") return `${name} could not start: ${end.message ?? end.reason}`;
-  return end.reason === "OOMKilled" ? `${name} ran out of memory.` : `${name} ended with exit code ${end.exitCode}.`;
+  if (end.reason === "OOMKilled") return `${name} ran out of memory.`;
+  return startError(name, end) ?? `${name} ended with exit code ${end.exitCode}.`;
 }
 
 /** Also says what a pod waits for that is held back or not ready. */

@@ -1,6 +1,6 @@
 import { expect, test } from "@playwright/test";
 import { entriesOf, keyError, valuesOf } from "./entries";
-import { usesOfPod } from "./uses";
+import { usesOfPod } from "../../model/uses";
 
 const base64 = (bytes: string | number[]) =>
   Buffer.from(typeof bytes === "string" ? new TextEncoder().encode(bytes) : bytes).toString("base64");

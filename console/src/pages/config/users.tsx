@@ -9,8 +9,9 @@ import type { Reference } from "../../api/site";
 import { useList } from "../../api/watch";
 import { groupBy } from "../../model/format";
 import { linkTo } from "../../model/links";
+import { usesOfPod, type Use } from "../../model/uses";
 import { Name } from "../../ui/table";
-import { usesOfObject, usesOfPod, type Use } from "./uses";
+import { usesOfObject } from "./uses";
 
 export interface User extends Reference {
   uses: Use[];

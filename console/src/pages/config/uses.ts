@@ -1,53 +1,10 @@
-// Who refers to a ConfigMap or Secret, and how.
+// Which objects beside pods refer to a ConfigMap or Secret, and how.
 
-import type { PodSpec } from "kubernetes-types/core/v1";
 import type { Stored } from "../../api/kinds";
 import { at, textAt } from "../../editor/json";
-import type { ConfigKind } from "./entries";
+import { referred, type Use } from "../../model/uses";
 
-export interface Use {
-  kind: ConfigKind;
-  name: string;
-  /** Such as "the variable PASSWORD". */
-  how: string;
-  /** A running pod does not see a change. */
-  atStart?: boolean;
-}
-
-const use = (kind: ConfigKind, name: string | undefined, how: string, atStart?: boolean): Use[] =>
-  (name ? [{ kind, name, how, atStart }] : []);
-
-export function usesOfPod(spec: PodSpec | undefined): Use[] {
-  const containers = [...spec?.initContainers ?? [], ...spec?.containers ?? []];
-  const variables = containers.flatMap(({ env = [], envFrom = [] }) => [
-    ...env.flatMap(({ name, valueFrom }) => [
-      ...use("ConfigMap", valueFrom?.configMapKeyRef?.name, `variable ${name}`, true),
-      ...use("Secret", valueFrom?.secretKeyRef?.name, `variable ${name}`, true),
-    ]),
-    ...envFrom.flatMap(({ configMapRef, secretRef }) => [
-      ...use("ConfigMap", configMapRef?.name, "all keys as variables", true),
-      ...use("Secret", secretRef?.name, "all keys as variables", true),
-    ]),
-  ]);
-  const files = (spec?.volumes ?? []).flatMap((volume) => {
-    const mounts = containers.flatMap((container) => container.volumeMounts ?? [])
-      .filter((mount) => mount.name === volume.name);
-    const how = mounts.length > 0
-      ? `mounted at ${[...new Set(mounts.map((mount) => mount.mountPath))].join(", ")}`
-      : `volume ${volume.name}`;
-    const atStart = mounts.some((mount) => mount.subPath ?? mount.subPathExpr);
-    return [
-      ...use("Secret", volume.secret?.secretName, how, atStart),
-      ...use("ConfigMap", volume.configMap?.name, how, atStart),
-      ...(volume.projected?.sources ?? []).flatMap(({ configMap, secret }) =>
-        [...use("ConfigMap", configMap?.name, how, atStart), ...use("Secret", secret?.name, how, atStart)]),
-    ];
-  });
-  return [
-    ...variables, ...files,
-    ...(spec?.imagePullSecrets ?? []).flatMap(({ name }) => use("Secret", name, "registry login")),
-  ];
-}
+const use = (kind: Use["kind"], name: string, how: string) => referred(kind, { name }, { how });
 
 /** The uses of an Ingress, a Gateway, a ServiceAccount or a Source, in its own namespace. */
 export function usesOfObject(object: Stored): Use[] {

@@ -1,5 +1,6 @@
 // Which containers of some pods have a log to read.
 import type { ContainerStatus, Pod } from "kubernetes-types/core/v1";
+import { startError } from "../../model/pods";
 import type { Origin } from "./lines";
 
 /**
@@ -35,15 +36,12 @@ export function containerNames(pods: readonly Pod[]): string[] {
   return [...new Set(all.flatMap((containers) => containers?.map(({ name }) => name) ?? []))];
 }
 
-/** Why the program of a container could not be started the last time; undefined if it could. */
-function startError({ name, state, lastState }: ContainerStatus): string | undefined {
-  const end = state?.running ? undefined : state?.terminated ?? lastState?.terminated;
-  return end?.reason === "StartError" ? `${name} could not start: ${end.message ?? end.reason}` : undefined;
-}
+const unstarted = ({ name, state, lastState }: ContainerStatus) =>
+  (state?.running ? undefined : startError(name, state?.terminated ?? lastState?.terminated));
 
 function hasLog(status: ContainerStatus, previous: boolean): boolean {
   const { state, lastState } = status;
-  if (startError(status)) return false;
+  if (unstarted(status)) return false;
   return Boolean(lastState?.terminated ?? (previous ? undefined : state?.running ?? state?.terminated));
 }
 
@@ -76,7 +74,7 @@ function targetOf({ metadata }: Pod, status: ContainerStatus, previous: boolean)
 export function whyNone(pods: readonly Pod[], choice: Choice): string {
   const pod = pods.find((p) => !choice.pod || p.metadata?.name === choice.pod);
   if (!pod) return `${choice.pod ? `The pod ${choice.pod} is gone` : "There are no pods"}. A log lasts as long as its pod.`;
-  const failed = statusesOf(pod).map(startError).find(Boolean);
+  const failed = statusesOf(pod).map(unstarted).find(Boolean);
   if (failed) return failed;
   if (choice.previous) return "No container has been restarted.";
   const waiting = statusesOf(pod).map(({ state }) => state?.waiting).find((w) => w && w.reason !== "PodInitializing");

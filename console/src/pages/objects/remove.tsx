@@ -46,7 +46,7 @@ export function removeObject(
           {loss ?? "What it owns is deleted too. This cannot be undone."}
         </p>
         {more}
-        {metadata && <ManagedNote object={{ metadata }} />}
+        {metadata && <ManagedNote deleting object={{ metadata }} />}
       </>
     ),
     run: async () => {
