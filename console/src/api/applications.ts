@@ -1,7 +1,9 @@
 import { useMemo } from "preact/hooks";
 import { applications, type Application } from "../model/applications";
+import { doubted } from "../model/pods";
 import * as kinds from "./kinds";
 import { settled, type Live } from "./live";
+import { user } from "./session";
 import { useList } from "./watch";
 
 /** The applications of a namespace, or of all, by namespace and name. A kind that the user may not list is left out. */
@@ -12,17 +14,19 @@ export function useApplications(namespace: string | null): Live<Application[]> {
     useList(kinds.jobs, namespace), useList(kinds.services, namespace), useList(kinds.ingresses, namespace),
     useList(kinds.httpRoutes, namespace),
   ] as const;
+  const away = user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
   return useMemo(() => {
     const failure = lists.map((list) => list.failure).find((f) => f && f.code !== 403 && f.code !== 404);
     if (!lists.every(settled)) return { failure };
     if (lists.every((list) => !list.value)) return { failure: failure ?? lists[0].failure };
     const [pods, deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs, services, ingresses, routes] = lists;
-    const workloads = [pods, deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs];
+    const workloads = [deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs];
     const value = applications({
-      workloads: workloads.flatMap<Application["object"]>((list) => list.value ?? []),
+      workloads: workloads.flatMap<Application["object"]>((list) => list.value ?? [])
+        .concat(pods.value?.map((pod) => doubted(pod, away)) ?? []),
       services: services.value ?? [], ingresses: ingresses.value ?? [], routes: routes.value ?? [], host: location.hostname,
     });
     return { value, failure };
-    // eslint-disable-next-line react-hooks/exhaustive-deps -- these are the lists
-  }, lists);
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- these stand for the lists and away
+  }, [...lists, away.join()]);
 }

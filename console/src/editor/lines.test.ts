@@ -41,6 +41,7 @@ test("the manager is the one with the last word", () => {
     {}, { labels }, { annotations }, { annotations, labels: { ...labels, "delivery.rookery.io/source": "ops.site.a" } },
     { labels: { "delivery.rookery.io/source": "ops.long_0123" } }, { labels, ownerReferences, namespace: "shop" },
   ].map((metadata) => managerOf(metadata)?.href)).toEqual([
-    undefined, "#/project/shop/shop", "#/objects/secrets?filter=sh.helm.release.v1.web.", "#/source/ops/site.a", "#/sources", "#/app/shop/ReplicaSet/web-1",
+    undefined, "#/project/shop/shop", "#/objects/secrets?filter=sh.helm.release.v1.web.",
+    "#/source/ops/site.a", "#/sources", "#/app/shop/ReplicaSet/web-1",
   ]);
 });

@@ -1,6 +1,7 @@
 import { expect, test } from "@playwright/test";
 import { parse } from "yaml";
 import { applications } from "./applications";
+import { doubted } from "./pods";
 
 /** Objects from YAML. An object's uid is its name, and `of` names its controller. */
 function objects(text = "[]") {
@@ -50,6 +51,13 @@ for (const [want, workloads] of Object.entries({
     expect(build(workloads).map(({ state }) => `${state.tone} ${state.text}`)).toEqual([want]);
   });
 }
+
+test("what runs on a machine that does not answer is not known to run", () => {
+  const pods = objects(["h1", "h2"].map((on) => `- {kind: Pod, name: ${on}, of: web-1, spec: {nodeName: ${on}}, ${ready}}`).join("\n"));
+  const workloads = [...objects(web(2, "readyReplicas: 2")), ...pods.map((pod) => doubted(pod, ["h2"]))];
+  expect(applications({ workloads, services: [], ingresses: [], routes: [], host: "" }))
+    .toMatchObject([{ ready: 1, state: { text: "Unknown", tone: "warn" } }]);
+});
 
 test("addresses are links where a browser can open them", () => {
   const backend = "backend: {service: {name: web}}";

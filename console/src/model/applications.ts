@@ -4,7 +4,7 @@ import type { PodTemplateSpec } from "kubernetes-types/core/v1";
 import type * as api from "../api/kinds";
 import { addressBook, type Address, type Ways } from "./addresses";
 import { byText, groupBy } from "./format";
-import { condition, isFinished, isReady, podState, type State } from "./pods";
+import { condition, isFinished, isReady, isUnknown, podState, type State } from "./pods";
 
 export type Workload = api.Deployment | api.StatefulSet | api.DaemonSet | api.ReplicaSet | api.CronJob | api.Job | api.Pod;
 
@@ -41,7 +41,8 @@ export function applications({ workloads, ...ways }: Ways & { workloads: Workloa
     const pods = family.filter((w): w is api.Pod => w.kind === "Pod").sort((a, b) => byText(a.metadata.name, b.metadata.name));
     const template = templateOf(object);
     const volumes = [template, ...pods].flatMap((t) => t.spec?.volumes ?? []);
-    const [ready, wanted] = numbers(object);
+    const [reported, wanted] = numbers(object);
+    const ready = object.kind?.endsWith("Job") || !pods.some(isUnknown) ? reported : Math.min(reported, pods.filter(isReady).length);
     return {
       kind: object.kind ?? "Pod", namespace, name, object, template, children, pods, ready, wanted,
       state: stateOf(object, pods, children),
@@ -75,6 +76,8 @@ function numbers(object: Workload): [ready: number, wanted: number] {
 function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State {
   if (object.metadata.deletionTimestamp) return { text: "Deleting", tone: "busy" };
   const broken = pods.filter((pod) => !isFinished(pod)).map(podState).find((state) => state.tone === "bad");
+  const unknown = pods.filter((pod) => isUnknown(pod) && !pod.metadata.deletionTimestamp).map(podState)[0];
+  if (unknown && !broken) return unknown;
   switch (object.kind) {
     case "Pod": return podState(object);
     case "Job": return broken ?? jobState(object);
@@ -98,7 +101,8 @@ function updateState(object: Workload): State | undefined {
     case "Deployment": {
       const progress = condition(object, "Progressing");
       if (object.spec?.paused) return { text: "Paused", tone: "warn" };
-      if (progress?.status === "False") return { text: "Update failed", tone: "warn", detail: progress.message };
+      const aborted = progress?.message?.includes("somebody has asked for that"); // the reason of package rollout/steer
+      if (progress?.status === "False") return { text: `Update ${aborted ? "aborted" : "failed"}`, tone: "warn", detail: progress.message };
       const { replicas = 0, updatedReplicas = 0 } = object.status ?? {};
       return updatedReplicas < replicas ? { ...updating, detail: progress?.message } : undefined;
     }

@@ -32,12 +32,23 @@ export function startError(container: string, end?: ContainerStateTerminated): s
   return end?.reason === "StartError" ? `${container} could not start: ${why ?? end.reason}` : undefined;
 }
 
+/** A pod that was last reported ready by one of the machines that are `away` is not known to be. */
+export function doubted(pod: Pod, away: readonly string[]): Pod {
+  const machine = pod.spec?.nodeName ?? "";
+  if (!away.includes(machine) || !isReady(pod)) return pod;
+  return { ...pod, status: { ...pod.status, conditions: [], reason: unknown, message: `Its machine ${machine} does not answer.` } };
+}
+
+const unknown = "Unknown";
+
+export const isUnknown = (pod: Pod) => pod.status?.reason === unknown;
+
 /** A pod's state, in kubectl's words where it has some. */
 export function podState(pod: Pod): State {
   const { phase = "Pending", reason, message } = pod.status ?? {};
   if (pod.metadata.deletionTimestamp) return { text: "Terminating", tone: "busy" };
   if (phase === "Succeeded") return { text: "Completed", tone: "idle" };
-  if (reason) return { text: reason, tone: "bad", detail: message };
+  if (reason) return { text: reason, tone: isUnknown(pod) ? "warn" : "bad", detail: message };
   for (const { state } of statusesOf(pod)) {
     const why = state?.waiting ?? (state?.terminated?.exitCode ? state.terminated : undefined);
     if (why?.reason && !["ContainerCreating", "PodInitializing"].includes(why.reason)) {

@@ -12,7 +12,8 @@ test("a problem is on each day that it lasted into, the gravest first", () => {
 });
 
 test("a machine's problem concerns every namespace", () => {
-  const all = ["shop", "home", undefined].map((namespace) => ({ what: namespace ?? "site", do: "", object: { kind: "", name: "", namespace } }));
+  const all = ["shop", "home", undefined]
+    .map((namespace) => ({ what: namespace ?? "site", do: "", object: { kind: "", name: "", namespace } }));
   expect(within("shop", all).map((p) => p.what)).toEqual(["shop", "site"]);
   expect(within("", all)).toEqual(all);
 });

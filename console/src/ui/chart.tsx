@@ -14,7 +14,7 @@ interface Props {
   limit?: number;
 }
 
-const clock = (ms: number) => new Date(ms).toLocaleTimeString(undefined, { hour: "2-digit", minute: "2-digit" });
+const clock = (ms: number) => new Date(ms).toLocaleTimeString(undefined, { hour: "2-digit", minute: "2-digit", hourCycle: "h23" });
 
 /** A graph with its present value. Pointing at it shows the value of that time. */
 export function Chart({ title, metric, usage, format, limit }: Props) {

@@ -121,7 +121,8 @@ export function CheckField(props: Pick<Labelled, "label" | "hint"> & Valued<bool
 }
 
 /** A few choices side by side, of which one is on. */
-export function Segments<T extends string>({ label, value, onValue, options }: Valued<T> & { label: string; options: readonly Option<T>[] }) {
+export function Segments<T extends string>(props: Valued<T> & { label: string; options: readonly Option<T>[] }) {
+  const { label, value, onValue, options } = props;
   return (
     <div class="segments" role="group" aria-label={label}>
       {options.map(([v, text]) => <button key={v} type="button" aria-pressed={v === value} onClick={() => { onValue(v); }}>{text}</button>)}

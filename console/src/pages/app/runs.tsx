@@ -3,7 +3,7 @@
 import { CalendarClock, ScrollText } from "lucide-preact";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
-import { jobState, type Application } from "../../model/applications";
+import type { Application } from "../../model/applications";
 import { byText, duration } from "../../model/format";
 import { linkTo } from "../../model/links";
 import { condition } from "../../model/pods";
@@ -15,6 +15,7 @@ import { Name, Table } from "../../ui/table";
 import { ownedBy } from "./family";
 import { StateCell } from "./pods";
 import { inWords } from "./schedule";
+import { runState } from "./states";
 import { Logs, tabOf } from "./tabs";
 
 const runsOf = ({ children }: Application) =>
@@ -31,7 +32,7 @@ export function Schedule({ cronJob: { spec, status } }: { cronJob: kinds.CronJob
       <strong>{inWords(schedule) ?? schedule}{suspend && <span class="soft">, but suspended</span>}</strong>
       <Facts facts={[
         ["Cron", <code key="cron">{schedule}</code>],
-        ["Time zone", timeZone ?? "That of the leader"],
+        ["Time zone", timeZone ?? "Not set, so the machines' own"],
         ["Overlap", overlaps[concurrencyPolicy]],
         ["Last success", status?.lastSuccessfulTime ? <Ago time={status.lastSuccessfulTime} /> : "None yet"],
       ]} />
@@ -60,7 +61,7 @@ export function RunTable({ app, most }: { app: Application; most?: number }) {
             </Name>
           ),
         },
-        { title: "State", cell: (job) => <StateCell state={jobState(job)} /> },
+        { title: "State", cell: (job) => <StateCell state={runState(job, app.pods.filter((pod) => ownedBy(pod, job)))} /> },
         { title: "Started", numeric: true, cell: (job) => <Ago time={job.metadata.creationTimestamp} /> },
         { title: "Took", numeric: true, cell: (job) => <Took job={job} /> },
         logs && {

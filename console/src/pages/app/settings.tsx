@@ -99,7 +99,7 @@ function ScheduleFields({ values: { schedule, timeZone }, change }: Part) {
       <div class="grid app-fields app-few">
         <TextField label="Schedule" mono required value={schedule} onValue={(value) => { change({ schedule: value }); }}
           hint={inWords(schedule) ?? "Minute, hour, day, month and weekday, as in 30 2 * * *"} />
-        <TextField label="Time zone" list="app-zones" placeholder="That of the leader" value={timeZone}
+        <TextField label="Time zone" list="app-zones" placeholder="The machines' own" value={timeZone}
           onValue={(value) => { change({ timeZone: value }); }} />
       </div>
       <datalist id="app-zones">

@@ -1,8 +1,9 @@
 // The states of pods and containers, with their reasons.
 
 import type { ContainerStatus } from "kubernetes-types/core/v1";
-import type { Pod } from "../../api/kinds";
-import { podState, startError, statusesOf, type State } from "../../model/pods";
+import type { Job, Pod } from "../../api/kinds";
+import { jobState } from "../../model/applications";
+import { condition, podState, startError, statusesOf, type State } from "../../model/pods";
 
 /** How a container that waits for its restart has ended. */
 function lastEnd({ name, lastState }: ContainerStatus): string | undefined {
@@ -21,6 +22,13 @@ export function stateOf(pod: Pod): State {
   if (gates.length > 0) return { ...state, detail: `It waits for ${gates.join(", ")}.` };
   const unmet = state.tone === "warn" ? pod.status?.conditions?.find((c) => c.status !== "True" && c.message) : undefined;
   return { ...state, detail: unmet?.message };
+}
+
+/** The state of a run. If it has failed and a pod of it is left, that says why. */
+export function runState(job: Job, pods: readonly Pod[]): State {
+  const state = jobState(job), failed = pods.flatMap(statusesOf).find((status) => status.state?.terminated?.exitCode);
+  const exhausted = condition(job, "Failed")?.reason === "BackoffLimitExceeded";
+  return exhausted && failed ? { ...state, detail: lastEnd({ ...failed, lastState: failed.state }) } : state;
 }
 
 export function containerState(status: ContainerStatus | undefined): State {

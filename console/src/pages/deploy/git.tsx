@@ -14,7 +14,7 @@ import { Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { toast } from "../../ui/toast";
 import { nameError, nameOfRepository } from "./names";
-import { blank, isSSH, requestOf, type Added, type Repository } from "./repository";
+import { blank, isSSH, requestOf, unpacked, type Added, type Repository } from "./repository";
 import { Section } from "./section";
 import { checkTarget, reveal, TargetField, useTarget } from "./target";
 import { Variables } from "./variables";
@@ -35,7 +35,7 @@ export function FromGit() {
   const [typed, setTyped] = useState<string>();
   const [scope, setScope] = useState<"namespace" | "site">("namespace");
   const [waiting, setWaiting] = useState<{ key: string; href: string }>();
-  const name = typed ?? nameOfRepository(form.address);
+  const name = typed ?? nameOfRepository(unpacked(form).address);
   const target = useTarget(name);
   const maySite = useRights("").may("create", rbac("clusterrolebindings"));
   const set: Fields["set"] = (key) => (value) => { setForm((was) => ({ ...was, [key]: value })); };
@@ -45,7 +45,8 @@ export function FromGit() {
     if (scope === "namespace") checkTarget(target);
     if (form.variables.some((v) => variableError(v, form.variables))) throw new Error("Correct the variables first.");
     const namespace = scope === "site" ? site : target.name, href = url`#/source/${namespace}/${name}`;
-    const { hostKey, deployKey } = await post<Added>(url`/rookery/v1/namespaces/${namespace}/sources`, requestOf(form, name, knownHosts));
+    const request = requestOf(unpacked(form), name, knownHosts);
+    const { hostKey, deployKey } = await post<Added>(url`/rookery/v1/namespaces/${namespace}/sources`, request);
     if (hostKey) askForTrust(hostKey.fingerprints, () => add(hostKey.knownHosts));
     else if (deployKey) setWaiting({ key: deployKey, href });
     else {
@@ -61,7 +62,7 @@ export function FromGit() {
     <div class="deploy-form">
       <Form onSubmit={() => add()} buttons={buttons}>
         <Card flush>
-          <Origin form={form} set={set} />
+          <Origin form={form} set={set} onBlur={() => { setForm(unpacked); }} />
           <Login form={form} set={set} />
           <Section title="Rights" about="Whoever can push to the repository gets them.">
             {maySite && (
@@ -90,11 +91,11 @@ export function FromGit() {
   );
 }
 
-function Origin({ form, set }: Fields) {
+function Origin({ form, set, onBlur }: Fields & { onBlur: () => void }) {
   return (
     <Section title="Repository" about="With manifests, Kustomize, Helm charts or Compose files. It is asked every minute.">
       <TextField label="Address" required mono placeholder="https://git.example.org/team/site.git" value={form.address}
-        onValue={set("address")} hint="By HTTPS, or by SSH as git@git.example.org:team/site.git." />
+        onValue={set("address")} onBlur={onBlur} hint="By HTTPS, or by SSH as git@git.example.org:team/site.git." />
       <div class="deploy-fields">
         <SelectField label="Follow" value={form.refKind} onValue={set("refKind")}
           options={[["branch", "A branch"], ["tag", "A tag"], ["commit", "One commit"]]} />

@@ -20,6 +20,13 @@ export const blank: Repository = {
 
 export const isSSH = (address: string) => /^(ssh:\/\/|[^\s/@:]+@[^\s/]+:)/.test(address.trim());
 
+/** Takes the branch and the directory out of the address of a page of GitHub, GitLab or Gitea. */
+export function unpacked(form: Repository): Repository {
+  const page = /^(https?:\/\/[^/]+\/[^/]+\/.+?)\/(?:-\/)?(?:tree|blob|src\/branch)\/([^/?#]+)\/?([^?#]*)/;
+  const [, address, ref = "", path = ""] = page.exec(form.address.trim()) ?? [];
+  return address && !form.address.trim().endsWith(".git") ? { ...form, address, refKind: "branch", ref, path } : form;
+}
+
 /** The body for POST …/sources. `knownHosts` is the SSH server's key, once the user trusts it. */
 export function requestOf(form: Repository, name: string, knownHosts?: string) {
   const [url = "", branch = ""] = form.address.trim().split("#"); // as `rookery sync list` prints it

@@ -1,6 +1,7 @@
 import { expect, test } from "@playwright/test";
 import { lineOf, words } from "../../model/words";
 import { nameError, nameOfImage, nameOfRepository } from "./names";
+import { blank as noRepository, unpacked } from "./repository";
 import { blank, objectsOf, registryOf, variableError, type Wish } from "./wish";
 
 const made = (wish: Partial<Wish>) => objectsOf({ ...blank, name: "web", image: "nginx:1", ...wish }, "shop");
@@ -11,6 +12,15 @@ test("names come from images and repositories", () => {
   const repositories = ["https://example.org/team/site.git/", "git@example.org:site.git", "https://example.org/a#main"];
   expect(repositories.map(nameOfRepository)).toEqual(["site", "site", "a"]);
   expect(["a-1", "A", "a-", "a".repeat(64)].map((name) => !!nameError(name))).toEqual([false, true, true, true]);
+});
+
+test("the address of a repository's page has its branch and directory", () => {
+  const of = (address: string) => unpacked({ ...noRepository, address });
+  for (const page of ["tree/main/a/b", "-/tree/main/a/b?ref_type=heads", "src/branch/main/a/b"]) {
+    expect(of(`https://git.example/team/site/${page}`))
+      .toMatchObject({ address: "https://git.example/team/site", ref: "main", path: "a/b" });
+  }
+  for (const plain of ["https://git.example/tree/site", "https://git.example/a/b/tree/site.git"]) expect(of(plain).address).toBe(plain);
 });
 
 test("arguments are split as a shell would", () => {
@@ -39,7 +49,8 @@ test("values stay text, and secret ones are only in the Secret", () => {
 });
 
 test("a login is for the image's registry", () => {
-  expect(["nginx:1.2", "team/app", "host:5000/app", "ghcr.io/a/b"].map(registryOf)).toEqual(["docker.io", "docker.io", "host:5000", "ghcr.io"]);
+  expect(["nginx:1.2", "team/app", "host:5000/app", "ghcr.io/a/b"].map(registryOf))
+    .toEqual(["docker.io", "docker.io", "host:5000", "ghcr.io"]);
   expect(made({ username: "bot", password: "x" })).toMatchObject([
     { stringData: { ".dockerconfigjson": '{"auths":{"docker.io":{"username":"bot","password":"x"}}}' } },
     { spec: { template: { spec: { imagePullSecrets: [{ name: "web-registry" }] } } } },

@@ -1,6 +1,8 @@
 import { expect, test } from "@playwright/test";
 import type { Secret } from "../../api/kinds";
-import { declaredName, fileNameError, noFiles, storedIn, toEdit, toSend, unused, withFiles, withoutFile, withRenamed, type Files } from "./files";
+import {
+  declaredName, fileNameError, noFiles, storedIn, toEdit, toSend, unused, withFiles, withoutFile, withRenamed, type Files,
+} from "./files";
 
 const texts = ({ files }: Files) => Object.fromEntries(files.map((f) => [f.name, f.text]));
 const stack = "name: my_app # mine\nservices: {}";
@@ -19,7 +21,9 @@ test("a further Compose file does not replace what is typed", () => {
 });
 
 test("what the command has stored is sent back as it was", () => {
-  const files = { files: [{ name: "a.yml", text: "é" }, { name: "run.sh", text: "", executable: true }], compose: ["a.yml"], profiles: ["x"] };
+  const files = {
+    files: [{ name: "a.yml", text: "é" }, { name: "run.sh", text: "", executable: true }], compose: ["a.yml"], profiles: ["x"],
+  };
   const data = { "files.json": Buffer.from(JSON.stringify(files)).toString("base64"), version: btoa("1"), unfinished: "" };
   const stored = storedIn({ type: "compose.rookery.io/files", data } as unknown as Secret);
   expect(stored).toEqual({ files, version: "1", unfinished: "" });
