@@ -51,6 +51,8 @@ type Config struct {
 	ConsolePath string
 	// ConsolePeers are the peers that serve that page, this one too. It must not block. nil: none is known.
 	ConsolePeers func() []ConsolePeer
+	// Leader names the leader, or is "" while this peer knows none. It must not block. nil: there always is one.
+	Leader func() string
 
 	// FrontProxy makes what the API shows to extension servers. It is called once, again
 	// after [Server.RenewFrontProxy], and where there are none only by the leader. nil: there can be no extension servers.

@@ -46,6 +46,8 @@ type SessionInfo struct {
 	// Peer is the one that answers, and Peers are the others.
 	Peer  string        `json:"peer"`
 	Peers []SessionPeer `json:"peers"`
+	// NoLeader says that this peer knows none: for the moment of an election, or because it has no quorum.
+	NoLeader bool `json:"noLeader,omitempty"`
 }
 
 // SessionPeer is another peer at which a browser can go on.
@@ -60,6 +62,7 @@ func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, err
 	info := SessionInfo{
 		User: u.GetName(), Groups: u.GetGroups(), Admin: slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup),
 		Kind: "other", Expires: latest(u, r.TLS), Everywhere: s.mayList(r.Context(), u, "pods"), Peers: []SessionPeer{},
+		NoLeader: s.cfg.Leader != nil && s.cfg.Leader() == "",
 	}
 	if shown, ok := authentication.SessionOf(u); ok {
 		info.Kind, info.Expires = shown.Use, shown.Expires
