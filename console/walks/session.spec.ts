@@ -149,6 +149,7 @@ test("signing out says what it could not do, and outlasts restarts", { tag: "@fa
 
   await lab("start", "h1");
   await expect(() => api("GET", "/readyz")).toPass();
+  expect(await api("GET", "/session")).toMatchObject({ noLeader: true });
   await admin.getByRole("button", { name: "Try again" }).click();
   await expect(admin.getByText(/has ended on this peer only \(no quorum/)).toBeVisible();
   expect(await statusAt(admin, "h1", session)).toBe(401);

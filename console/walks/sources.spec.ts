@@ -59,6 +59,13 @@ for (const who of ["the site's", "a namespace's"]) {
     await confirm(page, "Apply now");
     await expect.poll(() => price(namespace)).toBe("3");
 
+    await button(page, "Edit").click();
+    await page.getByLabel("Directory or file").fill("prices.yaml");
+    await accessible(page);
+    await button(page, "Save and sync").click();
+    await expect(page.getByRole("dialog")).toBeHidden();
+    await expect(page.getByRole("region", { name: "Settings" })).toContainText("prices.yaml");
+
     await page.getByRole("link", { name: /^Objects/ }).click();
     await expect(page.getByRole("link", { name: "prices" })).toBeVisible();
     await button(page, "Actions for shop").click();

@@ -11,6 +11,9 @@ import { token } from "./token";
 /** Since when this peer has not answered, and what it said if it refused. null: it answers. */
 export const silence = signal<{ since: string; said?: string } | null>(null);
 
+/** Whether this peer has been without a leader for longer than an election takes. */
+export const noQuorum = signal(false);
+
 /** In milliseconds: between two requests, and after one that has failed. */
 const interval = 3000, retry = 1000;
 
@@ -22,6 +25,7 @@ export function followPeer(): void {
   effect(() => {
     const shown = token.value, stop = new AbortController();
     silence.value = null;
+    noQuorum.value = false;
     if (shown !== null) void follow(shown, stop.signal);
     return () => { stop.abort(); };
   });
@@ -50,6 +54,7 @@ async function beat(shown: string, stop: AbortSignal, failedBefore: boolean): Pr
   try {
     const who = await identify(shown, request.signal);
     if (stop.aborted) return false;
+    noQuorum.value = !!who.noLeader && !!user.peek()?.noLeader;
     if (JSON.stringify(who) !== JSON.stringify(user.peek())) user.value = who;
     if (silence.peek()) refresh();
     silence.value = null;

@@ -22,6 +22,8 @@ export interface User {
   /** The peer that serves this page, and the others. */
   peer: string;
   peers: { name: string; url: string; alive: boolean }[];
+  /** This peer knows no leader. If that lasts, there is no quorum. */
+  noLeader?: boolean;
 }
 
 /** Whoever has signed in; null until the peer has said so. heartbeat.ts keeps it current. */

@@ -1,6 +1,7 @@
 // What only Rookery knows, from /rookery/v1. The types follow those of package peer/admin.
 // An administrator may ask for all namespaces at once; others get what is in theirs.
 
+import { withAway } from "../model/volumes";
 import { namespaces, pathOf, type Stored } from "./kinds";
 import type { Live } from "./live";
 import { usePoll } from "./poll";
@@ -98,6 +99,8 @@ export interface Copy {
   at?: string;
   unknown?: string;
   outdated?: boolean;
+  /** Set by `useVolumes`: its peer does not answer. It is `unknown` then. */
+  away?: boolean;
 }
 
 export interface Volume {
@@ -111,6 +114,8 @@ export interface Volume {
   copies?: Copy[];
   waits?: string;
   importing?: boolean;
+  /** Set by `useVolumes`: its peer does not answer. */
+  away?: boolean;
 }
 
 /** What `rookery status` shows. Only an administrator gets a value. */
@@ -133,7 +138,11 @@ export const useProblemHistory = (namespace: string) => useScoped<Problem[] | nu
 });
 
 /** An administrator gets those of all namespaces. */
-export const useVolumes = (namespace: string) => useScoped<Volume[] | null>(namespace, { route: "volumes", join: concatenated });
+export function useVolumes(namespace: string): Live<Volume[] | null> {
+  const { value, failure } = useScoped<Volume[] | null>(namespace, { route: "volumes", join: concatenated });
+  const away = user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
+  return { value: value && away.length > 0 ? value.map((volume) => withAway(volume, away)) : value, failure };
+}
 
 export interface UsageQuery {
   of: "nodes" | "workloads" | "volumes";

@@ -2,7 +2,7 @@
 
 import { ArrowUpRight, Clock, Unplug, X } from "lucide-preact";
 import { useComputed } from "@preact/signals";
-import { silence } from "../api/heartbeat";
+import { noQuorum, silence } from "../api/heartbeat";
 import { endOfSession, notice, user, type User } from "../api/session";
 import { token } from "../api/token";
 import { count } from "../model/format";
@@ -14,7 +14,7 @@ import { place } from "./place";
 import "./connection.css";
 
 export function Connection() {
-  return <><Silence /><Expiry /><SessionNotice dismissible /></>;
+  return <><Silence /><NoQuorum /><Expiry /><SessionNotice dismissible /></>;
 }
 
 /** Says so when this peer does not answer, and offers the others. */
@@ -32,6 +32,19 @@ function Silence() {
         {silent.said && `It says: ${silent.said}. `}
         {!navigator.onLine && "This device is offline. "}
         What you see is from <Ago time={silent.since} />. This page goes on by itself when {name} is back.
+      </Note>
+    </section>
+  );
+}
+
+function NoQuorum() {
+  if (!noQuorum.value || silence.value || !user.value) return null;
+  const { peer, admin } = user.value;
+  return (
+    <section class="connection" aria-label="Quorum">
+      <Note tone="bad" title="No quorum: nothing can be changed">
+        {peer} does not reach a majority of the peers. What you see is what it last knew: pods may have stopped since.
+        {admin && <> <a href="#/problems">The problems</a> say what to do.</>}
       </Note>
     </section>
   );

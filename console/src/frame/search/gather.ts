@@ -11,6 +11,8 @@ import type { Item } from "./rank";
 /** Has the API answer with names and labels only, so that the values of Secrets stay there. */
 const metadataOnly = "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1";
 
+const snapshots = kinds.kind("snapshot.storage.k8s.io/v1", "VolumeSnapshot", "volumesnapshots");
+
 type List = <T extends kinds.Stored>(kind: kinds.Kind<T>, accept?: string) => Promise<T[]>;
 
 /** Each part is shown as soon as it has come, and fails by itself. */
@@ -29,6 +31,7 @@ export function gather(user: User, signal: AbortSignal): Record<string, Promise<
     }))),
     volumes: named("Volumes", kinds.claims, "claims pvc")
       .then((all) => all.map((item) => ({ ...item, detail: undefined }))),
+    snapshots: named("Volumes", snapshots).then((all) => all.map((item) => ({ ...item, href: "#/volumes/snapshots", listed: true }))),
     ConfigMaps: named("Configuration", kinds.configMaps),
     Secrets: named("Configuration", kinds.secrets),
     Sources: named("Sources", kinds.sources),

@@ -16,6 +16,9 @@ export function ofObject(group: Item["group"], object: kinds.Stored, words = "")
   return { group, name, namespace, href, detail: kind, words: `${kind}s ${words}` };
 }
 
+/** Those at which it is reached from outside. */
+const portsOf = ({ addresses }: Application) => addresses.flatMap(({ text }) => /:(\d+)\b[^:]*$/.exec(text)?.[1] ?? []);
+
 /** The applications, their pods, and the Compose projects that they belong to. */
 export function ofApplications(all: Application[]): Item[] {
   const projects = new Map<string, Item>();
@@ -24,7 +27,7 @@ export function ofApplications(all: Application[]): Item[] {
     if (name) projects.set(href, { group: "Projects", name, namespace, detail: "Compose", href });
   }
   return [...projects.values(), ...all.flatMap((app): Item[] => [
-    { ...ofObject("Applications", app.object, app.images.join(" ")), state: app.state },
+    { ...ofObject("Applications", app.object, [...app.images, ...portsOf(app)].join(" ")), state: app.state },
     ...(app.kind === "Pod" ? [] : app.pods).map((pod) => ({
       ...ofObject("Pods", pod, pod.status?.podIP), detail: pod.spec?.nodeName, state: podState(pod),
     })),
@@ -53,7 +56,7 @@ const hostOf = (address: string) => address.replace(/^\w+:\/\//, "").split(/[/:]
 /** Pages within pages, and other words for those of the navigation. They are offered with the entry that they are under. */
 export const pageWords: Record<string, string> = {
   "": "home site dashboard", apps: "workloads deployments containers", volumes: "storage claims pvc",
-  sources: "git sync gitops", config: "configmaps secrets", objects: "kinds resources yaml",
+  sources: "git sync gitops", config: "configmaps secrets new create", objects: "kinds resources yaml",
   machines: "nodes peers drain cordon rebalance add join", alerts: "notifications receivers",
   deploy: "new create add", problems: "status health warnings",
 };

@@ -56,6 +56,7 @@ export function Palette({ close }: { close: () => void }) {
   };
   const go = (item: Item) => {
     if (item.group === "Namespaces") choose(item.name);
+    else if (item.listed && namespace.peek()) choose(item.namespace ?? ""); // or the list would not have it
     close();
   };
   return (

@@ -12,6 +12,8 @@ export const groups = [
 export interface Item {
   group: (typeof groups)[number];
   name: string;
+  /** It has no page of its own: `href` is a list. */
+  listed?: boolean;
   href: string;
   /** Shown beside the name, and searched. */
   detail?: string;

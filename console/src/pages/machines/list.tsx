@@ -46,14 +46,7 @@ function summary({ peers, leader = "being elected" }: Status): string {
 }
 
 function Safety({ status: { quorum, survival } }: { status: Status }) {
-  if (!quorum) {
-    return (
-      <Note tone="bad" title="No quorum: nothing can be changed">
-        This peer does not reach a majority of the voters. <a href="#/problems">The problems</a> say what to do.
-      </Note>
-    );
-  }
-  return survival ? <Note tone={survival.survives ? "good" : "warn"}><Prose text={survival.summary} /></Note> : null;
+  return survival && <Note tone={survival.survives ? "good" : quorum ? "warn" : "bad"}><Prose text={survival.summary} /></Note>;
 }
 
 function MachineTable({ machines, status }: { machines: Machine[]; status?: Status }) {

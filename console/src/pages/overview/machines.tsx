@@ -101,7 +101,8 @@ function Pods({ pods, away }: { pods: kinds.Pod[] | undefined; away: boolean }) 
 }
 
 function Volumes({ peer, volumes }: { peer: string; volumes: Volume[] }) {
-  const held = volumes.filter((volume) => volume.peer === peer).map((volume) => ({ volume, copy: undefined, wrong: !!volume.waits }));
+  const held = volumes.filter((volume) => volume.peer === peer)
+    .map((volume) => ({ volume, copy: undefined, wrong: !!volume.waits || !!volume.away }));
   const copies = volumes.flatMap((volume) => (volume.copies ?? []).filter((copy) => copy.peer === peer)
     .map((copy) => ({ volume, copy, wrong: !copy.at || !!copy.outdated || !!copy.unknown })));
   const all = [...held, ...copies].sort((a, b) => Number(b.wrong) - Number(a.wrong));
@@ -119,8 +120,9 @@ function Volumes({ peer, volumes }: { peer: string; volumes: Volume[] }) {
                 {volume.claim ?? volume.name}
               </a>
               <span class={wrong ? "warn toned" : "soft"} title={copy?.unknown ?? volume.waits}>
-                {!copy ? (volume.waits ? "waits" : volume.used ? bytes(volume.used) : "primary")
-                  : copy.at ? <>copy, <Ago time={copy.at} bare /> old</> : copy.unknown ? "copy unknown" : "no copy yet"}
+                {!copy ? (volume.waits ? "waits" : volume.away ? "away" : volume.used ? bytes(volume.used) : "primary")
+                  : copy.at ? <>copy, <Ago time={copy.at} bare /> old</> : copy.away ? "copy, away"
+                    : copy.unknown ? "copy unknown" : "no copy yet"}
               </span>
             </li>
           );

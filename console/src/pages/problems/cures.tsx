@@ -1,5 +1,6 @@
 // The button that cures a problem. What it does is loaded when it is pressed.
 
+import { noQuorum } from "../../api/heartbeat";
 import * as kinds from "../../api/kinds";
 import { useRights, type Rights } from "../../api/rights";
 import type { Problem, Reference } from "../../api/site";
@@ -37,7 +38,7 @@ const known = (action: string): action is CureAction => Object.hasOwn(allowed, a
 /** The button that cures a problem, if there is one and the user may press it. */
 export function Cure({ problem: { cure, object, ended } }: { problem: Problem }) {
   const target = cure?.object ?? object;
-  if (!cure || !target || ended || !known(cure.action)) return null;
+  if (!cure || !target || ended || noQuorum.value || !known(cure.action)) return null;
   return <CureButton action={cure.action} label={cure.label} target={target} />;
 }
 

@@ -1,6 +1,7 @@
 // How a Source is, its revisions and its settings.
 
-import { GitCommitHorizontal } from "lucide-preact";
+import { GitCommitHorizontal, Pencil } from "lucide-preact";
+import { useState } from "preact/hooks";
 import { ManagedNote } from "../../editor/managed";
 import { linkTo } from "../../model/links";
 import { Button } from "../../ui/button";
@@ -8,6 +9,7 @@ import { Ago, Badge } from "../../ui/marks";
 import { Empty, Note, Prose } from "../../ui/notes";
 import { Card, Facts } from "../../ui/page";
 import { syncSource, useMayChange } from "./actions";
+import { EditDialog } from "./edit";
 import { historyOf, originOf, reasonOf, sourceState, type Entry, type Source } from "./model";
 
 export function Overview({ source }: { source: Source }) {
@@ -76,6 +78,7 @@ const undos = {
 
 function Settings({ source }: { source: Source }) {
   const { metadata: { namespace }, spec } = source;
+  const editable = useMayChange(source) && !!spec.git, [editing, setEditing] = useState(false);
   const link = (kind: string, name: string) => <a key={kind + name} href={linkTo({ kind, namespace, name })}>{name}</a>;
   const variables = [
     ...(spec.variablesFrom ?? []).map(({ secret, configMap = "" }) =>
@@ -83,7 +86,8 @@ function Settings({ source }: { source: Source }) {
     ...Object.entries(spec.variables ?? {}).map(([key, value]) => <code key={key}>{key}={value}</code>),
   ];
   return (
-    <Card title="Settings">
+    <Card title="Settings" actions={editable && <Button small icon={Pencil} onClick={() => { setEditing(true); }}>Edit</Button>}>
+      {editing && <EditDialog source={source} onClose={() => { setEditing(false); }} />}
       <Facts facts={[
         ["Origin", <span key="origin" class="source-origin">{originOf(source)}</span>],
         ["Path", spec.path],

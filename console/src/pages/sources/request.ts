@@ -14,7 +14,7 @@ export interface Request {
 const patience = 20_000;
 
 /** Leaves a request, in one write with a change of the spec, and says what the leader answers. */
-export async function ask(namespace: string, name: string, request: Request, spec?: { hold: null }): Promise<void> {
+export async function ask(namespace: string, name: string, request: Request, spec?: object): Promise<void> {
   const id = crypto.randomUUID();
   const annotations = { [requestAnnotation]: JSON.stringify({ id, ...request }) };
   await merge(pathOf(sources, namespace, name), { metadata: { annotations }, spec });

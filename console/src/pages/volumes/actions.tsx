@@ -1,6 +1,7 @@
 // What can be done to a claim. Each function opens its dialog, on any page.
 
 import { ArrowRightLeft, Camera, Expand, Trash2 } from "lucide-preact";
+import { noQuorum } from "../../api/heartbeat";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import type { Item } from "../../ui/menu";
@@ -20,6 +21,7 @@ export function useActions({ namespace, name, claim, volume, size }: Holding) {
   const lives = !claim.metadata.deletionTimestamp;
   const replicated = lives && volume?.kind === "replicated" && !lacksFiles(volume);
   const places = replicated && cluster.may("patch", persistentVolumes), waits = !!volume?.waits;
+  const promotable = !noQuorum.value && !volume?.copies?.every((copy) => copy.away);
   const item = (offered: boolean, open: typeof growClaim, look: Omit<Item, "run">): Item | false =>
     offered && { ...look, run: () => { open(namespace, name); } };
   return {
@@ -28,7 +30,7 @@ export function useActions({ namespace, name, claim, volume, size }: Holding) {
     grow: item(lives && size > 0 && claim.status?.phase === "Bound" && here.may("patch", kinds.claims, { name }),
       growClaim, { label: "Grow", icon: Expand }),
     move: item(places && !waits, opener(MoveClaim), { label: "Move", icon: ArrowRightLeft }),
-    promote: item(places && waits, promoteClaim, { label: "Promote a copy" }),
+    promote: item(places && waits && promotable, promoteClaim, { label: "Promote a copy" }),
     remove: item(lives && here.may("delete", kinds.claims, { name }), opener(DeleteClaim),
       { label: "Delete", icon: Trash2, danger: true }),
   };

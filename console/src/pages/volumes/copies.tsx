@@ -17,7 +17,7 @@ export function Copies({ volume }: { volume: Volume }) {
     <Card title="Machines">
       <div class="row apart">
         <Name href={hrefOf(volume.peer)} sub={lacksFiles(volume) ? "waits for the files" : "has the files"}>{volume.peer}</Name>
-        <Badge tone={volume.waits ? "bad" : "accent"}>Primary</Badge>
+        <Badge tone={volume.waits || volume.away ? "bad" : "accent"}>{volume.away ? "Primary, away" : "Primary"}</Badge>
       </div>
       {volume.copies?.map((copy) => (
         <div key={copy.peer} class="row apart">
@@ -30,14 +30,16 @@ export function Copies({ volume }: { volume: Volume }) {
       ))}
       {volume.transfers?.map(({ peer, sent, total }) => <Reading key={peer} label={`Sending to ${peer}`}
         bytes={sent} total={total} />)}
-      {!volume.waits && !lacksFiles(volume) && <p class="soft small">{cost(volume)}</p>}
+      {(!volume.waits || volume.away) && !lacksFiles(volume) && <p class="soft small">{cost(volume)}</p>}
     </Card>
   );
 }
 
-function cost({ kind, peer, copies, maxLag }: Volume): string {
+function cost({ kind, peer, copies, maxLag, away }: Volume): string {
   if (kind === "local") return `A local volume has no copies. While ${peer} is away, its pods wait.`;
   if (!copies?.length) return `There is no copy: that takes a second machine. If ${peer} is lost, so are the files.`;
+  if (away) return `While ${peer} is away, a copy's age is that of the last change that it got. There may have been none since.`;
+  if (copies.every((copy) => copy.away)) return `No copy can be reached: if ${peer} died now, its pods would wait.`;
   const bound = maxLag ? ` One that is more than ${duration(maxLag / 1e9)} old takes over only on a person's word.` : "";
   return `The age of a copy is what would be lost if ${peer} died now.${bound}`;
 }

@@ -33,7 +33,7 @@ export function Volumes({ parts: [part] }: PageProps) {
       <Tabs label="Kinds of data" tabs={tabs.map((tab) => offered[tab.part] &&
         { label: tab.label, href: tab.part ? `#/volumes/${tab.part}` : "#/volumes", current: tab === current })} />
       <Tasks about={({ claims }) => current.part === "backups" ||
-        (claims?.some((claim) => !namespace || claim.startsWith(`${namespace}/`)) ?? false)} />
+        current.part !== "snapshots" && !!claims?.some((claim) => !namespace || claim.startsWith(`${namespace}/`))} />
       <current.List namespace={namespace} />
     </>
   );

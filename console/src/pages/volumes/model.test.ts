@@ -1,6 +1,7 @@
 import { expect, test } from "@playwright/test";
 import type { Claim } from "../../api/kinds";
 import type { Application } from "../../model/applications";
+import { withAway } from "../../model/volumes";
 import { claimFrom, claimState, fate, freeName, holding, nameFault, sizeFault, switchable, takenAt, type Holding } from "./model";
 import type { Snapshot, Volume } from "./types";
 
@@ -102,4 +103,11 @@ test("a snapshot of an idle volume is of the time at which it was taken", () => 
   expect(taken(10, "data")).toBe(at(12));
   expect(taken(13, "data"), "it had to wait").toBe(at(13));
   expect(taken(10), "it was made for a content that existed").toBe(at(10));
+});
+
+test("what is on a machine that is away does not count", () => {
+  const copied: Volume = { name: "v", kind: "replicated", bytes: 0, peer: "h1", copies: [{ peer: "h2", at: "2027-03-01T12:00:00Z" }] };
+  const stateWithout = (peer: string) => claimState(holding(claim({}, { status: { phase: "Bound" } }), withAway(copied, [peer]), [])).text;
+  expect(["h1", "h2", "h3"].map(stateWithout)).toEqual(["Machine away", "Copy away", "Not in use"]);
+  expect(withAway(copied, ["h2"]).copies?.[0]?.at).toBeUndefined();
 });

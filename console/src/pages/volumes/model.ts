@@ -55,14 +55,17 @@ export function claimState({ claim, volume, size, used = 0, pods }: Holding): St
   }
   if (lacksFiles(volume)) return { text: "Waits for its files", tone: "warn" };
   if (volume?.waits) return { text: "Waiting", tone: "bad", detail: volume.waits };
+  if (volume?.away) return { text: "Machine away", tone: "bad", detail: `${volume.peer} does not answer` };
   if (size > 0 && used >= 0.9 * size) return { text: "Nearly full", tone: "warn" };
   const copies = volume?.copies ?? [];
+  if (copies.some((c) => c.away)) return { text: "Copy away", tone: "warn" };
   if (copies.some((c) => c.unknown ?? (c.at && c.outdated))) return { text: "Copy behind", tone: "warn" };
   if (copies.some((c) => !c.at)) return { text: "First copy", tone: "busy" };
   return inUse ? { text: "In use", tone: "good" } : { text: "Not in use", tone: "idle" };
 }
 
-export function copyState({ at, outdated, unknown }: Copy): State {
+export function copyState({ at, outdated, unknown, away }: Copy): State {
+  if (away) return { text: "Away", tone: "warn", detail: unknown };
   if (unknown) return { text: "Not known", tone: "warn", detail: unknown };
   if (!at) return { text: "Not yet", tone: "busy" };
   return outdated ? { text: "Outdated", tone: "warn" } : { text: "In sync", tone: "good" };

@@ -30,6 +30,7 @@ const above: [string, string][] = [["Volumes", "#/volumes"]];
 
 export function Volume({ parts: [namespace = "", name = ""] }: PageProps) {
   const live = useHolding(namespace, name), holding = live.value;
+  const created = Date.parse(holding?.claim.metadata.creationTimestamp ?? ""); // earlier tasks were about another claim
   usePromptAnswers(namespace);
   const missing = (
     <Card flush>
@@ -40,7 +41,7 @@ export function Volume({ parts: [namespace = "", name = ""] }: PageProps) {
   return (
     <>
       {holding ? <Header holding={holding} /> : <PageHeader title={name} above={above} />}
-      <Tasks about={({ claims }) => claims?.includes(`${namespace}/${name}`) ?? false} />
+      <Tasks about={({ claims, ended }) => !!claims?.includes(`${namespace}/${name}`) && !(ended && Date.parse(ended) < created)} />
       <Await live={live}>{(found) => (found ? <Details holding={found} /> : missing)}</Await>
       {holding === null && <KeptOf namespace={namespace} name={name} />}
     </>
@@ -103,7 +104,7 @@ function Trouble({ holding }: { holding: Holding }) {
   if (volume?.waits) {
     return (
       <Note tone="bad" title="No pod gets this volume" action={<Offer item={promote} />}>
-        <Prose text={`It ${volume.waits}.`} />{!promote && " An administrator can decide how it goes on."}
+        <Prose text={`It ${volume.waits}.`} />{!promote && !user.value?.admin && " An administrator can decide how it goes on."}
       </Note>
     );
   }
