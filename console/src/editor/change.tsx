@@ -4,6 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { failureOf } from "../api/client";
 import type { Stored } from "../api/kinds";
+import { changeDeletes } from "../model/loss";
 import { openDialog } from "../ui/confirm";
 import { Dialog } from "../ui/dialog";
 import { CheckField } from "../ui/form";
@@ -12,6 +13,7 @@ import { toast } from "../ui/toast";
 import { Diff } from "./diff";
 import { preview, save, type Draft, type Edit } from "./edit";
 import { textAt } from "./json";
+import { useLoss } from "./loss";
 import { ManagedNote } from "./managed";
 import type { Written } from "./requests";
 import { comparable } from "./shown";
@@ -49,9 +51,10 @@ function ChangeDialog({ change, close }: { change: Change; close: () => void }) 
     change.onSaved?.();
   };
   const conflicts = draft?.conflicts ?? [];
-  const disabled = !texts || texts.before === texts.after || (conflicts.length > 0 && !overwrite);
+  const loss = useLoss(changeDeletes(draft?.live, draft?.object) ? [textAt(change.base, "metadata", "name")] : []);
+  const disabled = !loss.agreed || !texts || texts.before === texts.after || (conflicts.length > 0 && !overwrite);
   return (
-    <Dialog wide title={change.title ?? `Change ${name}`} onClose={close} action={{ label: "Save", run, disabled }}>
+    <Dialog wide title={change.title ?? `Change ${name}`} onClose={close} action={{ label: "Save", run, disabled, danger: loss.deletes }}>
       {failure ? <Note tone="bad" title="This cannot be saved"><Prose text={failure} /></Note> : !draft && <Loading />}
       {draft && <ManagedNote object={draft.live as unknown as Stored} />}
       {conflicts.length > 0 && (
@@ -68,6 +71,7 @@ function ChangeDialog({ change, close }: { change: Change; close: () => void }) 
       {!!draft?.warnings.length && <Note tone="warn"><Prose text={draft.warnings.join("\n")} /></Note>}
       {draft && change.note}
       {texts && <Diff {...texts} />}
+      {loss.question}
     </Dialog>
   );
 }

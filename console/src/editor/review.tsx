@@ -8,6 +8,7 @@ import type { Reference } from "../api/site";
 import { hold } from "../frame/place";
 import { count, groupBy } from "../model/format";
 import { linkTo } from "../model/links";
+import { changeDeletes } from "../model/loss";
 import type { Tone } from "../model/pods";
 import { Button } from "../ui/button";
 import { Badge } from "../ui/marks";
@@ -17,6 +18,7 @@ import { apply, changes, overtaken, plan } from "./apply";
 import { Diff } from "./diff";
 import { idOf } from "./discovery";
 import { toJson } from "./json";
+import { useLoss } from "./loss";
 import { ManagedNote } from "./managed";
 import { describe, readManifest } from "./manifest";
 import { comparable } from "./shown";
@@ -78,6 +80,7 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
   };
   const ended = phase === "ended", whole = ended && steps.every((step) => step.done);
   const failed = failure !== undefined || steps.some((step) => step.failure) || (ended && !whole);
+  const loss = useLoss(steps.filter(({ live, after }) => changeDeletes(live, after)).map(({ ref }) => ref.name));
   return (
     <div class="stack">
       {phase === "checking" ? <Loading /> : <Summary phase={phase} steps={steps} failure={failure} />}
@@ -91,10 +94,15 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
           </ul>
         </Card>
       )}
+      {!ended && !failed && loss.question}
       <div class="row end">
         <Button icon={ArrowLeft} onClick={onBack} disabled={phase === "applying"}>Back</Button>
         {failed && phase !== "applying" ? <Button onClick={() => check()}>Check again</Button>
-          : !ended && <Button look="primary" disabled={phase === "checking"} onClick={run}>{action}</Button>}
+          : !ended && (
+            <Button look={loss.deletes ? "danger" : "primary"} disabled={phase === "checking" || !loss.agreed} onClick={run}>
+              {action}
+            </Button>
+          )}
       </div>
     </div>
   );

@@ -5,6 +5,8 @@ import type { PodSpec } from "kubernetes-types/core/v1";
 export interface Use {
   kind: "ConfigMap" | "Secret";
   name: string;
+  /** If it is about one key only. */
+  key?: string;
   /** Such as "variable PASSWORD". */
   how: string;
   /** The same in a word, for a pod. */
@@ -16,8 +18,8 @@ export interface Use {
 }
 
 /** The use by a reference, if there is one. */
-export const referred = (kind: Use["kind"], to: Partial<Pick<Use, "name" | "optional">> = {}, way: Omit<Use, "kind" | "name">): Use[] =>
-  (to.name ? [{ kind, name: to.name, optional: to.optional, ...way }] : []);
+export const referred = (kind: Use["kind"], { name, key, optional }: Partial<Use> = {}, way: Omit<Use, "kind" | "name">): Use[] =>
+  (name ? [{ kind, name, key, optional, ...way }] : []);
 
 export function usesOfPod(spec: PodSpec | undefined): Use[] {
   const containers = [...spec?.initContainers ?? [], ...spec?.containers ?? []];

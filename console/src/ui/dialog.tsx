@@ -23,7 +23,9 @@ export function Dialog({ title, onClose, wide, action, children }: Props) {
   useLayoutEffect(() => {
     const dialog = element.current;
     dialog?.showModal();
-    dialog?.querySelector<HTMLElement>("input:enabled, select:enabled, textarea:enabled")?.focus();
+    const first = dialog?.querySelector<HTMLElement>("input:enabled, select:enabled, textarea:enabled");
+    first?.focus();
+    if (first instanceof HTMLInputElement) first.select(); // so that typing 2 at 1 replica does not make 12
     return () => dialog?.close();
   }, []);
   const submit = async () => {

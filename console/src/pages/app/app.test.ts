@@ -2,10 +2,11 @@ import { expect, test } from "@playwright/test";
 import type { Container } from "kubernetes-types/core/v1";
 import type * as kinds from "../../api/kinds";
 import { applications, templateOf, type Application, type Workload } from "../../model/applications";
+import { scalingDeletes } from "../../model/loss";
 import { configurationOf, find, isPart } from "./family";
 import { amountMistake, edited, imageMistake, isValid, valuesOf, variableMistake, type Values } from "./form";
 import { summary, versionsOf, type ControllerRevision } from "./history";
-import { companionsOf, scalingDeletes } from "./removal";
+import { companionsOf } from "./removal";
 import { inWords } from "./schedule";
 
 function made(kind: string, name: string, spec: object = {}, owner?: string, labels = {}) {

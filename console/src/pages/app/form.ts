@@ -5,8 +5,9 @@ import { same } from "../../editor/json";
 import { templateOf, type Workload } from "../../model/applications";
 import { quantity } from "../../model/format";
 import { imageError } from "../../model/images";
+import { scalingDeletes } from "../../model/loss";
 import { lineError, lineOf, words } from "../../model/words";
-import { isCount, scalingDeletes } from "./removal";
+import { isCount } from "./removal";
 
 export interface Values {
   replicas: string;

@@ -1,15 +1,10 @@
-// What goes when an application is deleted or scaled down.
+// What goes when an application is deleted.
 
 import type { Autoscaler, Claim, HTTPRoute, Ingress, Stored } from "../../api/kinds";
 import type { Application, Workload } from "../../model/applications";
 import { backendsOf, ordinalOf, ownedBy, usesClaim } from "./family";
 
 export const isCount = (text: string) => /^\d{1,6}$/.test(text.trim());
-
-/** Whether scaling to so many pods deletes claims. */
-export const scalingDeletes = (object: Workload, replicas: number) =>
-  object.kind === "StatefulSet" && !!object.spec?.volumeClaimTemplates?.length &&
-  object.spec.persistentVolumeClaimRetentionPolicy?.whenScaled === "Delete" && replicas < (object.spec.replicas ?? 1);
 
 /** Whether deleting a workload deletes the claims of its templates. */
 export const deletingDeletes = (object: Workload) =>

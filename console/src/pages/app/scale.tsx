@@ -6,18 +6,19 @@ import { useApplications } from "../../api/applications";
 import { merge } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import { useLoss } from "../../editor/loss";
 import { ManagedNote } from "../../editor/managed";
 import type { Application } from "../../model/applications";
 import { count } from "../../model/format";
+import { scalingDeletes } from "../../model/loss";
 import { Button } from "../../ui/button";
-import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { CheckField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { find } from "./family";
 import { pathTo, useAutoscaler } from "./related";
-import { isCount, scalingDeletes } from "./removal";
+import { isCount } from "./removal";
 
 interface Props {
   app: Application;
@@ -38,20 +39,7 @@ async function scale(app: Application, replicas: number) {
   toast(replicas === 0 ? `Stopping ${app.name}` : `Scaling ${app.name} to ${count(replicas, "pod")}`);
 }
 
-/** The question before fewer pods delete their volumes. `agreed` is true if they do not. */
-function useLoss(app: Application, fewest: number) {
-  const [typed, setTyped] = useState("");
-  const deletes = scalingDeletes(app.object, fewest);
-  const question = deletes && (
-    <>
-      <Note tone="bad" title="The volumes of the pods that go are deleted">
-        The claim retention policy of this StatefulSet says so.
-      </Note>
-      <TypedName name={app.name} value={typed} onValue={setTyped} />
-    </>
-  );
-  return { question, deletes, agreed: !deletes || typed.trim() === app.name };
-}
+const useScaleLoss = (app: Application, fewest: number) => useLoss(scalingDeletes(app.object, fewest) ? [app.name] : []);
 
 /** Warns if a second pod would mount the volumes that one has had to itself. */
 export function SharedNote({ app, replicas }: { app: Application; replicas: number }) {
@@ -62,7 +50,7 @@ export function SharedNote({ app, replicas }: { app: Application; replicas: numb
 function Fixed({ app, close, autoscaler }: Props & { autoscaler?: kinds.Autoscaler }) {
   const [text, setText] = useState(String(app.wanted));
   const to = isCount(text) ? Number(text) : app.wanted;
-  const { question, deletes, agreed } = useLoss(app, to);
+  const { question, deletes, agreed } = useScaleLoss(app, to);
   const action = { label: "Scale", danger: deletes, disabled: to === app.wanted || !agreed, run: () => scale(app, to) };
   return (
     <Dialog title={`Scale ${app.name}`} onClose={close} action={action}>
@@ -87,7 +75,7 @@ function Range({ app, close, autoscaler: { metadata, spec } }: Props & { autosca
   const [min, setMin] = useState(was.min), [max, setMax] = useState(was.max), [stop, setStop] = useState(false);
   const valid = isCount(min) && isCount(max) && Number(min) <= Number(max) && Number(max) > 0;
   const fewest = Number(Number(min) < Number(was.min) ? min : max);
-  const { question, deletes, agreed } = useLoss(app, stop ? 0 : valid ? fewest : app.wanted);
+  const { question, deletes, agreed } = useScaleLoss(app, stop ? 0 : valid ? fewest : app.wanted);
   const adjust = async () => {
     const changed = (now: string, before: string) => (now === before ? undefined : Number(now));
     await merge(kinds.pathOf(kinds.autoscalers, app.namespace, metadata.name), {

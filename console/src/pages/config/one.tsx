@@ -15,6 +15,7 @@ import { Ago, Badge } from "../../ui/marks";
 import { Await, Empty, Note } from "../../ui/notes";
 import { Card, PageHeader, Tabs } from "../../ui/page";
 import { removeObject } from "../objects/remove";
+import { Effects } from "./effects";
 import { entriesOf, valuesOf, type ConfigKind } from "./entries";
 import { checked, fieldsOf, Key, KeyFields } from "./keys";
 import { UserLinks, UserList, useUsers, type User } from "./users";
@@ -135,14 +136,9 @@ function Editing({ kind, base, revealed, users, gone, close }: EditingProps) {
   const dirty = fields.length !== first.length || fields.some(({ key, value }, i) =>
     key !== first[i]?.key || value !== first[i].value);
   useHold(dirty);
-  const late = users.filter((user) => user.uses.some((use) => use.atStart));
-  const note = late.length > 0 && (
-    <Note tone="idle">Running pods see this change only after a restart: <UserLinks users={late} most={10} />.</Note>
-  );
   const review = () => {
-    reviewChange({
-      kind: kindsByName[kind], base, edited: { ...base, ...valuesOf(kind, checked(fields)) }, note, onSaved: close,
-    });
+    const entries = checked(fields), note = <Effects before={first} after={entries} users={users} />;
+    reviewChange({ kind: kindsByName[kind], base, edited: { ...base, ...valuesOf(kind, entries) }, note, onSaved: close });
   };
   const actions = (
     <>

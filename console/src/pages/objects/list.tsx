@@ -14,7 +14,7 @@ import { Badge } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Filter, matches, Name, Table, type Column } from "../../ui/table";
-import { removeObject } from "./remove";
+import { isPermanent, removeObject } from "./remove";
 import { secondsIn, useListing, type Heading, type Row } from "./table";
 
 export function List({ kind }: { kind: Served }) {
@@ -35,7 +35,7 @@ export function List({ kind }: { kind: Served }) {
   };
   const buttons: Column<Row> = {
     title: "", minor: true,
-    cell: (row) => (
+    cell: (row) => !isPermanent(kind, row.name) && (
       <Button look="quiet" small icon={Trash2} label={`Delete ${row.name}`}
         onClick={() => { removeObject(kind, row); }} />
     ),

@@ -16,7 +16,7 @@ import { Events } from "../../ui/events";
 import { Ago } from "../../ui/marks";
 import { Await, Note } from "../../ui/notes";
 import { Card, PageHeader, Tabs } from "../../ui/page";
-import { removeObject } from "./remove";
+import { isPermanent, removeObject } from "./remove";
 
 interface Props {
   kind: Served;
@@ -48,7 +48,7 @@ export function One({ kind, namespace, name, tab }: Props & { tab?: string }) {
   const actions = metadata && (
     <>
       {page && !page.startsWith("#/object/") && <ButtonLink href={page}>Open its page</ButtonLink>}
-      {kind.verbs.includes("delete") && may("delete", kind, { name }) && !metadata.deletionTimestamp && (
+      {kind.verbs.includes("delete") && may("delete", kind, { name }) && !metadata.deletionTimestamp && !isPermanent(kind, name) && (
         <Button icon={Trash2} onClick={() => {
           removeObject(kind, { namespace, name, metadata }, () => { go(listOf(kind)); });
         }}>Delete</Button>

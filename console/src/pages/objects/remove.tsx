@@ -25,6 +25,10 @@ const losses = new Map(Object.entries({
     "Its pods are deleted too. So are its claims and their data, if its retention policy has whenDeleted: Delete.",
 }));
 
+/** The API refuses to delete the cluster's own namespaces. */
+export const isPermanent = (kind: Kind, name: string) =>
+  idOf(kind) === "namespaces" && ["default", "kube-system", "kube-public"].includes(name);
+
 interface Doomed {
   namespace: string;
   name: string;

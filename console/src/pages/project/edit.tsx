@@ -70,9 +70,15 @@ function Unused({ files }: { files: Files }) {
 function Reviewed(props: Pick<Props, "draft" | "before" | "action" | "onApply"> & { outcome: Outcome; onBack: () => void }) {
   const { draft, before, outcome: { findings, changes = [] }, action, onBack, onApply } = props;
   const removed = removedServices(changes);
+  const fresh = changes.flatMap(({ before: was, after }) => (!was && after?.kind === "PersistentVolumeClaim" ? after.metadata.name : []));
   return (
     <>
-      {removed.length > 0 && <Note tone="warn" title={`This removes ${removed.join(", ")}`}>Volumes stay, with their data.</Note>}
+      {removed.length > 0 && (
+        <Note tone="warn" title={`This removes ${removed.join(", ")}`}>
+          Volumes are not deleted.
+          {fresh.length > 0 && ` But ${fresh.join(", ")} will be new: an anonymous volume does not follow a renamed service.`}
+        </Note>
+      )}
       <Unused files={draft.files} />
       <Findings findings={findings} />
       {before && <FileChanges before={before} after={draft.files} />}

@@ -1,7 +1,7 @@
 import { expect, test } from "@playwright/test";
 import type { Secret } from "../../api/kinds";
 import {
-  declaredName, fileNameError, noFiles, storedIn, toEdit, toSend, unused, withFiles, withoutFile, withRenamed, type Files,
+  declaredName, fileNameError, noFiles, rebased, storedIn, toEdit, toSend, unused, withFiles, withoutFile, withRenamed, type Files,
 } from "./files";
 
 const texts = ({ files }: Files) => Object.fromEntries(files.map((f) => [f.name, f.text]));
@@ -43,4 +43,9 @@ test("a file that nothing names is found, and is used once it has the right path
   const files = withFiles(noFiles, [{ name: "compose.yaml", text }, { name: "a.yml", text: "" }, { name: "b.env", text: "" }]);
   expect(unused(files)).toEqual(["a.yml"]);
   expect(unused(withRenamed(files, "a.yml", "conf/a.yml"))).toEqual([]);
+});
+
+test("an edit keeps what somebody else has changed in other files", () => {
+  const of = (text: string, env: string) => withFiles(noFiles, [{ name: "compose.yaml", text }, { name: ".env", text: env }]);
+  expect(rebased(of("a", "A"), of("mine", "A"), of("theirs", "B"))).toEqual(of("mine", "B"));
 });

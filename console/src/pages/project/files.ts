@@ -74,6 +74,15 @@ export function withFiles(was: Files, added: ProjectFile[]): Files {
 export const withoutFile = (was: Files, name: string): Files =>
   ({ ...was, files: was.files.filter((f) => f.name !== name), compose: was.compose?.filter((other) => other !== name) });
 
+/** Makes the edit from `from` to `mine` in their files: they keep each file that it has not touched. */
+export function rebased(from: Files, mine: Files, theirs: Files): Files {
+  const of = ({ files }: Files, name: string) => files.find((f) => f.name === name);
+  const names = new Set([...mine.files, ...theirs.files].map((f) => f.name));
+  const files = [...names].flatMap((name) => of(of(mine, name)?.text === of(from, name)?.text ? theirs : mine, name) ?? []);
+  const { compose } = String(mine.compose) === String(from.compose) && mainOf(mine)?.name === mainOf(theirs)?.name ? theirs : mine;
+  return { ...theirs, files, compose };
+}
+
 /** Gives a file another path. */
 export const withRenamed = (was: Files, from: string, to: string): Files => ({
   ...was, files: was.files.filter((f) => f.name !== to).map((f) => (f.name === from ? { ...f, name: to } : f)),

@@ -28,6 +28,8 @@ export interface Outcome {
 export interface Draft {
   files: Files;
   base: string;
+  /** The files of that version. */
+  from?: Files;
 }
 
 export const verbs = {
