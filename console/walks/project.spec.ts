@@ -62,7 +62,7 @@ asEachRole((role) => {
     await act(user, "Take down");
     await user.getByRole("dialog").getByRole("button", { name: "Take down" }).click();
     await expect(user.getByText(`The project ${namespace} is down.`)).toBeVisible({ timeout: 60_000 });
-    await user.goto("#/deploy");
+    await user.goto("#/apps");
     await user.getByRole("table", { name: "Projects that are down" }).getByRole("link", { name: namespace, exact: true }).click();
 
     await act(user, "Delete");

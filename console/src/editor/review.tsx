@@ -10,6 +10,7 @@ import { count, groupBy } from "../model/format";
 import { linkTo } from "../model/links";
 import { changeDeletes } from "../model/loss";
 import type { Tone } from "../model/pods";
+import type { Action } from "../ui/action";
 import { Button } from "../ui/button";
 import { Badge } from "../ui/marks";
 import { Loading, Note, Prose } from "../ui/notes";
@@ -54,13 +55,14 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
   const { text, namespace, createOnly = false, action = "Apply", onBack, onApplied } = props;
   const [{ phase, steps, failure }, setState] = useState<State>({ phase: "checking", steps: [] });
   const shown = useRef(true);
-  const made = useRef(new Set<number>()); // by an attempt that has failed half-way: the next one goes on from there
+  // The objects that may exist: the user has said so, or an attempt that has failed half-way has made them.
+  const exempt = useRef(new Set<number>());
   const check = async (then: State["phase"] = "checked") => {
     try {
       const { objects, errors } = readManifest(text);
       if (errors.length > 0) throw new Error(errors.map(describe).join("\n"));
       if (objects.length === 0) throw new Error("The manifest has no objects.");
-      setState({ phase: then, steps: await plan(objects, namespace, (i) => createOnly && !made.current.has(i)) });
+      setState({ phase: then, steps: await plan(objects, namespace, (i) => createOnly && !exempt.current.has(i)) });
     } catch (thrown) {
       setState({ phase: "checked", steps: [], failure: failureOf(thrown).message });
     }
@@ -75,7 +77,7 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
     const release = hold(), show = (now: State["phase"]) => { setState({ phase: now, steps }); };
     show("applying");
     await apply(steps, () => { show("applying"); }).finally(() => { release(); show("ended"); });
-    steps.forEach((step, i) => { if (step.done) made.current.add(i); });
+    steps.forEach((step, i) => { if (step.done) exempt.current.add(i); });
     if (shown.current && steps.every((step) => step.done)) onApplied?.(steps.map((step) => step.ref));
   };
   const ended = phase === "ended", whole = ended && steps.every((step) => step.done);
@@ -88,7 +90,7 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
         <Card flush>
           <ul class="plain" aria-label="Objects">
             {steps.map((step, i) => (
-              <OneStep key={`${i} ${String(ended)}`} step={step} ended={ended}
+              <OneStep key={`${i} ${String(ended)}`} step={step} ended={ended} replace={() => { exempt.current.add(i); return check(); }}
                 unfolded={!ended && !failed && (steps.length === 1 || !!step.live)} />
             ))}
           </ul>
@@ -141,7 +143,7 @@ function Summary({ phase, steps, failure }: State) {
   return note("idle", steps.some(changes) ? "Ready to apply" : "The cluster already matches the manifest", tally);
 }
 
-function OneStep({ step, ended, unfolded }: { step: Step; ended: boolean; unfolded: boolean }) {
+function OneStep({ step, ended, unfolded, replace }: { step: Step; ended: boolean; unfolded: boolean; replace: Action }) {
   const { manifest, ref, kind, live, after, failure, warnings, awaits, done } = step;
   const [toggled, setToggled] = useState(false);
   const texts = useMemo(() => {
@@ -152,6 +154,7 @@ function OneStep({ step, ended, unfolded }: { step: Step; ended: boolean; unfold
   const open = differs && toggled !== unfolded;
   const [word, tone] = verdict(step, ended);
   const href = done && kind && (linkTo(ref) ?? url`#/object/${ref.namespace ?? "-"}/${idOf(kind)}/${ref.name}`);
+  const left = step.createOnly && live && ref.kind === "Secret"; // deleting an application leaves its Secrets
   // What can be validated in another namespace has been.
   const unchecked = awaits.filter((other) => other.ref.kind !== "Namespace")
     .map((other) => `${other.ref.kind} ${other.ref.name}`);
@@ -167,7 +170,9 @@ function OneStep({ step, ended, unfolded }: { step: Step; ended: boolean; unfold
           label={`Difference of ${ref.kind} ${ref.name}`}
           pressed={open} disabled={!differs} onClick={() => { setToggled(!toggled); }} />
       </div>
-      {failure && <Note tone="bad"><Prose text={failure} /></Note>}
+      {failure && (
+        <Note tone="bad" action={left && <Button small onClick={replace}>Replace its values</Button>}><Prose text={failure} /></Note>
+      )}
       {!failure && !ended && unchecked.length > 0 && (
         <p class="soft small">Its dry run follows when {unchecked.join(" and ")} has been applied.</p>
       )}

@@ -14,11 +14,14 @@ import { withoutDigest } from "../../model/images";
 import { linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
 import { Segments } from "../../ui/form";
+import { lazy } from "../../ui/lazy";
 import { AddressLink, Ago, StateMark } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Filter, matches, Name, Table } from "../../ui/table";
 import "./applications.css";
+
+const ProjectsDown = lazy(async () => (await import("../deploy/down")).ProjectsDown);
 
 export function Applications() {
   const [filter, setFilter] = useState("");
@@ -40,6 +43,7 @@ export function Applications() {
           </>
         )}
       </Await>
+      <ProjectsDown />
     </>
   );
 }

@@ -20,7 +20,7 @@ export function ProjectsDown() {
     (up.has(own) ? [] : { own, name: data?.project ?? own, from: data?.directory }));
   if (down.length === 0) return null;
   return (
-    <Card title="Projects that are down" flush class="deploy-form">
+    <Card title="Projects that are down" flush>
       <Table label="Projects that are down" rows={down} rowKey={({ own }) => own} empty={null} columns={[
         { title: "Project", cell: ({ own, name }) => <Name href={url`#/project/${own}/${name}`}>{name}</Name> },
         { title: "Applied from", cell: ({ from }) => <span class="soft">{from}</span> },

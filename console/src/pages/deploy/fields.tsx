@@ -2,6 +2,7 @@
 
 import { useId, useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
+import { user } from "../../api/session";
 import { useList } from "../../api/watch";
 import { byText } from "../../model/format";
 import { imageError, withoutPull } from "../../model/images";
@@ -65,7 +66,16 @@ const reachHints = {
   host: "For HTTP, at the ports 80 and 443 of every machine.",
 };
 
+/** Says which Ingress has a host name already, among those that the user may list. */
+function useRival(host: string, { name, isNew }: Target): string | undefined {
+  const within = user.value?.everywhere ? "" : isNew ? null : name;
+  const { metadata } = useList(kinds.ingresses, host ? within : null).value
+    ?.find(({ spec }) => spec?.rules?.some((rule) => rule.host === host)) ?? {};
+  return metadata && `The Ingress ${metadata.namespace ?? ""}/${metadata.name} has this name already, and keeps its requests.`;
+}
+
 export function Network({ wish, set, target }: Fields) {
+  const rival = useRival(wish.reach === "host" ? wish.host.trim().toLowerCase() : "", target);
   const published = target.rights.admin ? [["published", "At a port of your choice"] as const] : [];
   return (
     <Section title="Network" about="It gets requests once its port answers.">
@@ -83,8 +93,9 @@ export function Network({ wish, set, target }: Fields) {
         )}
         {wish.port !== "" && wish.reach === "host" && (
           <>
-            <TextField label="Host name" required placeholder={`${wish.name || "app"}.home.arpa`} value={wish.host} onValue={set("host")}
-              hint="Point it at the machines in your DNS." />
+            <TextField label="Host name" required placeholder={`${wish.name || "app"}.home.arpa`} value={wish.host}
+              onValue={(text) => { set("host")(text.replace(/^\s*https?:\/\//, "").replace(/([^:/])\/\s*$/, "$1")); }}
+              hint={rival ? <span class="warn toned">{rival}</span> : "Point it at the machines in your DNS."} />
             <SelectField label="Certificate" value={wish.tls} onValue={set("tls")}
               hint={wish.tls === "acme" && "It needs the setting ingress-acme, and a public name."}
               options={[["lan", "From the LAN's CA"], ["acme", "By ACME (Let's Encrypt)"], ["none", "None: plain HTTP"]]} />

@@ -67,7 +67,7 @@ export function Deploy({ parts: [route] }: PageProps) {
   const body = () => {
     if (way && open.current) return <way.page key={route} />;
     if (!rights.known) return <Loading />;
-    if (offered.length > 0) return <><Ways ways={offered} /><ProjectsDown /></>;
+    if (offered.length > 0) return <><Ways ways={offered} /><div class="deploy-form"><ProjectsDown /></div></>;
     return (
       <NotAllowed>
         It takes the role {route === "git" ? "admin" : "edit"} in {namespace.value || "a namespace"}. Ask an administrator,

@@ -38,11 +38,15 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
   }
   const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
   const shown = tab === "events" || (tab === "files" && editable) || (tab === "logs" && logs) ? tab : "";
+  const incomplete = project.stored.value?.unfinished !== undefined && !source && !isRunning(work)
+    ? { text: "Not all applied", tone: "warn" } as const
+    : undefined;
+  const state = record.value && services.value && (incomplete ?? overall(services.value));
   const edit = editable && shown !== "files" ? `${home}/files` : undefined;
   return (
     <>
       <PageHeader title={name} above={above}
-        badges={<><Badge>Compose project</Badge>{record.value && services.value && <StateMark state={overall(services.value)} />}</>}
+        badges={<><Badge>Compose project</Badge>{state && <StateMark state={state} />}</>}
         actions={record.value && !isRunning(work) && shown !== "files" && <Actions project={project} name={name} edit={edit} />} />
       <Tabs label="Parts of the project" tabs={[
         { label: "Overview", href: home, current: shown === "" },
