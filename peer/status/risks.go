@@ -36,6 +36,9 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	case len(machines) == 1:
 		return total(machines[0], sentence(away, "only "+machines[0]+" runs pods: nothing would survive its loss"))
 	}
+	local = slices.DeleteFunc(slices.Clone(local), func(r admin.Risk) bool { // it is lost already, which is a problem
+		return !slices.ContainsFunc(s.Peers, func(peer admin.PeerInfo) bool { return peer.Name == r.Peer })
+	})
 	risks := slices.Concat(quorumRisks(s.Peers), problemRisks(slices.Concat(s.Problems, s.Remarks)), local)
 	if len(risks) > 0 {
 		told := slices.DeleteFunc(slices.Clone(risks), func(r admin.Risk) bool { return slices.Contains(away, r.Peer) })

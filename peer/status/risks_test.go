@@ -36,6 +36,8 @@ func TestSurvival(t *testing.T) {
 			want: "Everything would survive the loss of any one machine."},
 		{peers: "a:leader", want: "This site is one machine: nothing would survive its loss.", risks: 1},
 		{peers: "a:leader b:replica", want: "The quorum would not survive the loss of a.", risks: 1},
+		{peers: "a:leader b:voter c:voter", local: []admin.Risk{{Peer: "removed", Object: data}},
+			want: "Everything would survive the loss of any one machine."},
 		{peers: "a:leader b:voter c:voter:away", local: []admin.Risk{{Peer: "c", Object: data}}, risks: 3,
 			want: "While c is away, the quorum would not survive the loss of a or b."},
 		{peers: "a:leader b:voter:away w:voter:witness", risks: 1,
