@@ -1,7 +1,7 @@
 // What only Rookery knows, from /rookery/v1. The types follow those of package peer/admin.
 // An administrator may ask for all namespaces at once; others get what is in theirs.
 
-import { withAway } from "../model/volumes";
+import { withMachines } from "../model/volumes";
 import { namespaces, pathOf, type Stored } from "./kinds";
 import type { Live } from "./live";
 import { usePoll } from "./poll";
@@ -114,8 +114,9 @@ export interface Volume {
   copies?: Copy[];
   waits?: string;
   importing?: boolean;
-  /** Set by `useVolumes`: its peer does not answer. */
+  /** Set by `useVolumes`: its peer does not answer, or is none of the site any more. */
   away?: boolean;
+  removed?: boolean;
 }
 
 /** What `rookery status` shows. Only an administrator gets a value. */
@@ -140,8 +141,8 @@ export const useProblemHistory = (namespace: string) => useScoped<Problem[] | nu
 /** An administrator gets those of all namespaces. */
 export function useVolumes(namespace: string): Live<Volume[] | null> {
   const { value, failure } = useScoped<Volume[] | null>(namespace, { route: "volumes", join: concatenated });
-  const away = user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
-  return { value: value && away.length > 0 ? value.map((volume) => withAway(volume, away)) : value, failure };
+  const { peer = "", peers = [] } = user.value ?? {}, machines = [{ name: peer, alive: true }, ...peers];
+  return { value: value && value.map((volume) => withMachines(volume, machines)), failure };
 }
 
 export interface UsageQuery {

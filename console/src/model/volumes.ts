@@ -3,12 +3,16 @@
 import type { Volume } from "../api/site";
 
 /**
- * Marks what is on the machines that are `away`. The copy of an idle volume lacks nothing, and so has no age, even on a
+ * Marks what is on machines that are away or removed. The copy of an idle volume lacks nothing, and so has no age, even on a
  * dead machine; but it protects against nothing there.
  */
-export const withAway = (volume: Volume, away: readonly string[]): Volume => ({
-  ...volume,
-  away: away.includes(volume.peer),
-  copies: volume.copies?.map((copy) =>
-    (away.includes(copy.peer) ? { peer: copy.peer, away: true, unknown: "it does not answer" } : copy)),
-});
+export function withMachines(volume: Volume, machines: readonly { name: string; alive: boolean }[]): Volume {
+  const find = (peer: string) => machines.find(({ name }) => name === peer), home = find(volume.peer);
+  return {
+    ...volume,
+    away: home?.alive === false,
+    removed: !home && volume.peer !== "",
+    copies: volume.copies?.map((copy) =>
+      (find(copy.peer)?.alive === false ? { peer: copy.peer, away: true, unknown: "it does not answer" } : copy)),
+  };
+}

@@ -42,6 +42,11 @@ export function Palette({ close }: { close: () => void }) {
     element?.showModal();
     return () => element?.close();
   }, []);
+  // An Enter before there is any result waits for all of them.
+  const [entered, setEntered] = useState(false);
+  useLayoutEffect(() => {
+    if (entered && !loading) document.getElementById(active ?? "")?.click();
+  }, [entered, loading, active]);
   const onKeyDown = (event: KeyboardEvent) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (event.isComposing) return;
@@ -49,7 +54,8 @@ export function Palette({ close }: { close: () => void }) {
       const next = ids.at((ids.indexOf(active ?? "") + step) % ids.length) ?? "";
       pick(next);
       document.getElementById(next)?.scrollIntoView({ block: "nearest" });
-    } else if (event.key === "Enter") document.getElementById(active ?? "")?.click();
+    } else if (event.key === "Enter" && !active) setEntered(true);
+    else if (event.key === "Enter") document.getElementById(active ?? "")?.click();
     else if (event.key === "k" && (event.ctrlKey || event.metaKey)) close();
     else return;
     event.preventDefault();
@@ -67,7 +73,7 @@ export function Palette({ close }: { close: () => void }) {
         <input role="combobox" aria-label="Search" aria-expanded={ids.length > 0} aria-controls="search-results"
           aria-activedescendant={active} aria-autocomplete="list" placeholder="An application, a host, a machine, a page…"
           autocomplete="off" autocapitalize="off" spellcheck={false} enterkeyhint="go" value={query} onKeyDown={onKeyDown}
-          onInput={(event) => { setQuery(event.currentTarget.value); pick(""); }} />
+          onInput={(event) => { setQuery(event.currentTarget.value); pick(""); setEntered(false); }} />
         <button type="button" class="button quiet compact" onClick={close}>Close</button>
       </div>
       <div key={query} id="search-results" role="listbox" aria-label="Results" aria-busy={loading} hidden={ids.length === 0}>

@@ -5,7 +5,7 @@ import { remove, url } from "../../api/client";
 import { peerTime } from "../../api/clock";
 import { settled } from "../../api/live";
 import { usePoll } from "../../api/poll";
-import type { Copy } from "../../api/site";
+import { useStatus, type Copy } from "../../api/site";
 import { go } from "../../frame/place";
 import { duration } from "../../model/format";
 import type { State } from "../../model/pods";
@@ -68,6 +68,7 @@ export function RemoveDialog({ machine, onClose }: Props) {
 
 function Removal({ machine: { name, peer }, onClose }: Props) {
   const fates = usePoll<Fate[]>(url`/rookery/v1/peers/${name}/removal`);
+  const left = useStatus().value?.peers.filter((other) => other.name !== name).length;
   const [typed, setTyped] = useState("");
   const run = async () => {
     await remove(url`/rookery/v1/peers/${name}`);
@@ -82,6 +83,11 @@ function Removal({ machine: { name, peer }, onClose }: Props) {
         the machine again, wipe it with <code>rookery reset</code> and add it anew.
         If it was stolen, rotate the keys too.
       </p>
+      {left === 2 && (
+        <Note tone="warn" title="Two peers are left">
+          With two, nothing is sure to fail over when one of them is lost. Add a third machine, or a witness.
+        </Note>
+      )}
       {!settled(fates) && <Loading />}
       {fates.failure && <Note tone="warn" title="It is not known which volumes are on it">{fates.failure.message}</Note>}
       {fates.value?.length === 0 && <Note tone="good">No volume lives on it.</Note>}

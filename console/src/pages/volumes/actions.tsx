@@ -7,7 +7,7 @@ import { useRights } from "../../api/rights";
 import type { Item } from "../../ui/menu";
 import { persistentVolumes, snapshots } from "./api";
 import { DeleteClaim, GrowClaim } from "./claim-dialogs";
-import { lacksFiles, type Holding } from "./model";
+import { isLost, lacksFiles, type Holding } from "./model";
 import { MoveClaim, PromoteClaim } from "./place-dialogs";
 import { opener } from "./dialogs";
 import { TakeSnapshot } from "./snapshot-dialogs";
@@ -27,7 +27,7 @@ export function useActions({ namespace, name, claim, volume, size }: Holding) {
   return {
     snapshot: item(replicated && !waits && here.may("create", snapshots), opener(TakeSnapshot),
       { label: "Take a snapshot", icon: Camera }),
-    grow: item(lives && size > 0 && claim.status?.phase === "Bound" && here.may("patch", kinds.claims, { name }),
+    grow: item(lives && !isLost(volume) && size > 0 && claim.status?.phase === "Bound" && here.may("patch", kinds.claims, { name }),
       growClaim, { label: "Grow", icon: Expand }),
     move: item(places && !waits, opener(MoveClaim), { label: "Move", icon: ArrowRightLeft }),
     promote: item(places && waits && promotable, promoteClaim, { label: "Promote a copy" }),

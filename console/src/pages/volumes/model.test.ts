@@ -1,7 +1,7 @@
 import { expect, test } from "@playwright/test";
 import type { Claim } from "../../api/kinds";
 import type { Application } from "../../model/applications";
-import { withAway } from "../../model/volumes";
+import { withMachines } from "../../model/volumes";
 import { claimFrom, claimState, fate, freeName, holding, nameFault, sizeFault, switchable, takenAt, type Holding } from "./model";
 import type { Snapshot, Volume } from "./types";
 
@@ -107,7 +107,10 @@ test("a snapshot of an idle volume is of the time at which it was taken", () => 
 
 test("what is on a machine that is away does not count", () => {
   const copied: Volume = { name: "v", kind: "replicated", bytes: 0, peer: "h1", copies: [{ peer: "h2", at: "2027-03-01T12:00:00Z" }] };
-  const stateWithout = (peer: string) => claimState(holding(claim({}, { status: { phase: "Bound" } }), withAway(copied, [peer]), [])).text;
-  expect(["h1", "h2", "h3"].map(stateWithout)).toEqual(["Machine away", "Copy away", "Not in use"]);
-  expect(withAway(copied, ["h2"]).copies?.[0]?.at).toBeUndefined();
+  const without = (away: string, volume = copied) =>
+    withMachines(volume, ["h1", "h2", "h3"].map((name) => ({ name, alive: name !== away })));
+  const state = (volume: Volume) => claimState(holding(claim({}, { status: { phase: "Bound" } }), volume, [])).text;
+  expect(["h1", "h2", "h3"].map((away) => state(without(away)))).toEqual(["Machine away", "Copy away", "Not in use"]);
+  expect(without("h2").copies?.[0]?.at).toBeUndefined();
+  expect(state(without("", { ...copied, kind: "local", peer: "h9", copies: [] }))).toBe("Lost");
 });

@@ -45,6 +45,9 @@ export function holding(claim: Claim, volume: Volume | undefined, all: Applicati
 
 export const lacksFiles = (volume?: Volume) => !!volume?.importing || !!volume?.restoring;
 
+/** Whether its only files were on a machine that was removed. */
+export const isLost = (volume?: Volume) => volume?.kind === "local" && !!volume.removed && !lacksFiles(volume);
+
 /** The gravest thing that there is to say. */
 export function claimState({ claim, volume, size, used = 0, pods }: Holding): State {
   const inUse = pods.some((pod) => !pod.finished);
@@ -54,6 +57,7 @@ export function claimState({ claim, volume, size, used = 0, pods }: Holding): St
     return inUse ? { text: "Pending", tone: "warn" } : { text: "Waits for a pod", tone: "idle" };
   }
   if (lacksFiles(volume)) return { text: "Waits for its files", tone: "warn" };
+  if (isLost(volume)) return { text: "Lost", tone: "bad", detail: `${volume?.peer ?? ""} was removed` };
   if (volume?.waits) return { text: "Waiting", tone: "bad", detail: volume.waits };
   if (volume?.away) return { text: "Machine away", tone: "bad", detail: `${volume.peer} does not answer` };
   if (size > 0 && used >= 0.9 * size) return { text: "Nearly full", tone: "warn" };

@@ -21,7 +21,7 @@ import { persistentVolumes } from "./api";
 import { Copies } from "./copies";
 import { useHolding, usePromptAnswers } from "./holdings";
 import { KeptOf } from "./kept";
-import { claimState, lacksFiles, makerOf, type Holding } from "./model";
+import { claimState, isLost, lacksFiles, makerOf, type Holding } from "./model";
 import { Offer, Use, UsedBy } from "./parts";
 import { SnapshotsOf } from "./snapshots";
 import { Tasks } from "./tasks";
@@ -73,7 +73,7 @@ function Details({ holding }: { holding: Holding }) {
           <KeptOf namespace={namespace} name={name} />
         </div>
         <div class="stack">
-          {volume && <Copies volume={volume} />}
+          {volume && !isLost(volume) && <Copies volume={volume} />}
           <About holding={holding} />
         </div>
       </div>
@@ -87,17 +87,24 @@ function Details({ holding }: { holding: Holding }) {
 /** Why the volume is not at work, with the way out. */
 function Trouble({ holding }: { holding: Holding }) {
   const { claim, volume, pods } = holding, { promote, grow } = useActions(holding), { text } = claimState(holding);
+  const backups = user.value?.admin && <ButtonLink href="#/volumes/backups">Show backups</ButtonLink>;
   if (claim.metadata.deletionTimestamp) {
     const names = pods.map((pod) => pod.name).join(", ");
     return <Note tone="warn" title="It is being deleted">It goes with its last pod{names && `: ${names}`}.</Note>;
   }
   if (lacksFiles(volume)) {
     return (
-      <Note tone="warn" title="No pod gets this volume until it has its files"
-        action={volume?.restoring && user.value?.admin && <ButtonLink href="#/volumes/backups">Show backups</ButtonLink>}>
+      <Note tone="warn" title="No pod gets this volume until it has its files" action={volume?.restoring && backups}>
         {volume?.restoring
           ? "They come from a backup. If that restore was cut off, ask for it again: it goes on with what is missing."
           : <Prose text="They come from `rookery volumes import` or `rookery compose up`." />}
+      </Note>
+    );
+  }
+  if (isLost(volume)) {
+    return (
+      <Note tone="bad" title={`Its files were on ${volume?.peer ?? ""}, which was removed`} action={backups}>
+        A local volume has no copy. Delete the claim, and restore it from a backup or begin with an empty one.
       </Note>
     );
   }
