@@ -138,7 +138,7 @@ test("no line is lost or repeated when a daemon is killed", { tag: "@fault" }, a
   await api("POST", `/api/v1/namespaces/${namespace}/pods`, {
     metadata: { name: "counter" },
     spec: {
-      nodeName: "h2", terminationGracePeriodSeconds: 0,
+      nodeName: "h2", terminationGracePeriodSeconds: 0, tolerations: [{ operator: "Exists" }], // however slow the restart
       containers: [container("main", "n=0; while sleep 0.1; do echo $((n += 1)); done")],
     },
   });
