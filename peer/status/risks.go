@@ -16,7 +16,7 @@ import (
 
 // Survival says whether everything would survive the loss of any one machine. Of workloads and replicated volumes it
 // believes the problems and remarks of s, which are there from the first look on, whatever their patience. local are
-// the risks of [LocalVolumes].
+// the risks of [LocalVolumes] and [VolumesOfTwo].
 func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	var machines, away []string
 	for _, peer := range s.Peers {
@@ -37,7 +37,7 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 		return total(machines[0], sentence(away, "only "+machines[0]+" runs pods: nothing would survive its loss"))
 	}
 	local = slices.DeleteFunc(slices.Clone(local), func(r admin.Risk) bool { // it is lost already, which is a problem
-		return !slices.ContainsFunc(s.Peers, func(peer admin.PeerInfo) bool { return peer.Name == r.Peer })
+		return r.Peer != "" && !slices.ContainsFunc(s.Peers, func(peer admin.PeerInfo) bool { return peer.Name == r.Peer })
 	})
 	risks := slices.Concat(quorumRisks(s.Peers), problemRisks(slices.Concat(s.Problems, s.Remarks)), local)
 	if len(risks) > 0 {
@@ -98,17 +98,29 @@ func unknown(p admin.Problem) bool {
 
 // LocalVolumes are the claims whose files are on one machine only. That is as they ask, and so no problem. Those that
 // end with their pod do not count.
-func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) (all []admin.Risk) {
+func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
+	return volumeRisks(pvs, claims, volume.KindLocal, "claim %s is local: only %s has its files")
+}
+
+// VolumesOfTwo are the further risks of a site of two peers, which promotes no copy by itself: its replicated volumes.
+func VolumesOfTwo(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
+	return volumeRisks(pvs, claims, volume.KindReplicated,
+		"claim %s would wait for %s, or for a person: two peers without a witness promote no copy by themselves")
+}
+
+// volumeRisks has a risk for each claim with a volume of that kind. what is a format for the claim and its peer.
+func volumeRisks(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister, kind, what string) (
+	all []admin.Risk) {
 	for _, pv := range pvs {
 		claim, home := volume.ClaimOf(pv, claims), volume.Home(pv)
 		if claim == nil || claim.Spec.VolumeName != pv.Name || claim.DeletionTimestamp != nil ||
-			home == "" || volume.Kind(pv) != volume.KindLocal {
+			home == "" || volume.Kind(pv) != kind {
 			continue
 		}
 		if owner := metav1.GetControllerOfNoCopy(claim); owner == nil || owner.Kind != "Pod" {
 			all = append(all, admin.Risk{
 				Peer: home, Object: objectOf("PersistentVolumeClaim", claim),
-				What: fmt.Sprintf("claim %s/%s is local: only %s has its files", claim.Namespace, claim.Name, home),
+				What: fmt.Sprintf(what, claim.Namespace+"/"+claim.Name, home),
 			})
 		}
 	}

@@ -4,7 +4,12 @@ import (
 	"strings"
 	"testing"
 
+	corev1 "k8s.io/api/core/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // peersOf reads "NAME:ROLE[:away][:witness]" for each peer.
@@ -61,5 +66,23 @@ func TestSurvival(t *testing.T) {
 		if got.Summary != c.want || len(got.Risks) != c.risks || got.Survives != (c.risks == 0) {
 			t.Errorf("%s: %+v\nwant %q with %d risks", c.peers, got, c.want, c.risks)
 		}
+	}
+}
+
+func TestTwoPeersPromoteNoCopy(t *testing.T) {
+	claim := parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data, uid: u}}`)
+	pv, err := volume.Provision(claim, volume.Classes()[0], "b", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	claim.Spec.VolumeName = pv.Name
+	store := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
+	if err := store.Add(claim); err != nil {
+		t.Fatal(err)
+	}
+	risks := VolumesOfTwo([]*corev1.PersistentVolume{pv}, corelisters.NewPersistentVolumeClaimLister(store))
+	got := Survival(admin.Status{Peers: peersOf("a:leader b:replica"), Quorum: true}, risks).Summary
+	if want := "The quorum and 1 volume would not survive the loss of a or b."; got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -47,17 +47,22 @@ func (c *Collector) Status(ctx context.Context, judge Judge) admin.Status {
 			s.Problems = append(s.Problems, p.WithObject())
 		}
 	}
-	s.Survival = status.Survival(s, c.localVolumes())
+	s.Survival = status.Survival(s, c.volumeRisks(len(s.Peers)))
 	return s
 }
 
-func (c *Collector) localVolumes() []admin.Risk {
+func (c *Collector) volumeRisks(peers int) []admin.Risk {
 	core := c.cfg.Informers.Core().V1()
 	volumes, err := core.PersistentVolumes().Lister().List(labels.Everything())
 	if err != nil {
 		return []admin.Risk{{What: "it is not known which volumes are local: " + err.Error()}}
 	}
-	return status.LocalVolumes(volumes, core.PersistentVolumeClaims().Lister())
+	claims := core.PersistentVolumeClaims().Lister()
+	risks := status.LocalVolumes(volumes, claims)
+	if peers == 2 {
+		risks = append(risks, status.VolumesOfTwo(volumes, claims)...)
+	}
+	return risks
 }
 
 // summary is the part of a status that is known at once.
