@@ -28,7 +28,7 @@ export function Preview({ plan }: { plan: BackupPlan }) {
       {steps && <Steps steps={steps} />}
       {existing.length > 0 && (
         <Note tone="idle" title={`The data of ${existing.join(", ")} stays as it is`}>
-          To get the files in the backup, restore only that claim, under a name that is free.
+          To get the files in the backup, restore only that claim, under a name that is free. Or delete the claim first.
         </Note>
       )}
     </>

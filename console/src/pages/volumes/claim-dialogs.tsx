@@ -4,9 +4,10 @@ import { useState } from "preact/hooks";
 import { merge, remove } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import { useUsage } from "../../api/site";
 import { useObject } from "../../api/watch";
 import { go, place } from "../../frame/place";
-import { bytes } from "../../model/format";
+import { bytes, quantity } from "../../model/format";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { TextField } from "../../ui/form";
@@ -17,10 +18,11 @@ import { asQuantity, fate, makerOf, requestOf, sizeFault, type Holding } from ".
 import { UsedBy } from "./parts";
 import type { ClaimDialog } from "./dialogs";
 
-export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, used }, close }) => {
+export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, volume, used }, close }) => {
   const now = requestOf(claim), manager = makerOf(claim);
   const [text, setText] = useState(asQuantity(2 * now));
   const storage = text.trim(), fault = sizeFault(storage, now);
+  const disk = useUsage("", { of: "nodes", since: "5m" }).value?.nodes?.find((node) => node.name === volume?.peer)?.disk?.capacity;
   const run = async () => {
     const { resourceVersion } = claim.metadata;
     await merge(kinds.pathOf(kinds.claims, namespace, name),
@@ -31,6 +33,7 @@ export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, used
     <Dialog title={`Grow ${name}`} onClose={close} action={{ label: "Grow", run, disabled: !!fault }}>
       <p>It has {bytes(now)}{used !== undefined && `, of which ${bytes(used)} are used`}. Its pods keep running.</p>
       <TextField label="New size" value={text} onValue={setText} error={fault} hint="It cannot shrink again." />
+      {!!disk && (quantity(storage) ?? 0) > disk && <Note tone="warn">The whole disk of {volume?.peer} has only {bytes(disk)}.</Note>}
       {manager && <Note tone="warn">This claim comes from {manager}. Set the same size there.</Note>}
     </Dialog>
   );

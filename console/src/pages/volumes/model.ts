@@ -113,6 +113,7 @@ export function asQuantity(n: number): string {
 export function sizeFault(text: string, now: number): string | undefined {
   const size = quantity(text);
   if (size === undefined) return "Write a size such as 500Mi or 20Gi.";
+  if (/^[\d.]+$/.test(text) && size <= now) return `Add the unit, as in ${text}Gi.`;
   return size > now ? undefined : `A volume can only grow: it has ${bytes(now)}.`;
 }
 
