@@ -4,15 +4,20 @@ import { api, expect, test } from "./fixtures";
 
 const { ROOKERY_FIGURES: file = "", ROOKERY_PODS: pods = "" } = process.env;
 
-/** Runs in the page, before its own scripts. It marks the frame that has the verdict, machines and applications. */
+/**
+ * Runs in the page, before its own scripts. It marks the frame that has the verdict, machines and applications, and the
+ * one that has taken in all pods.
+ */
 function markWhenShown() {
-  const parts = ["[aria-label=Summary] h2", "a[href^='#/machine/']", "[aria-label=Applications] tbody tr"];
-  const observer = new MutationObserver(() => {
-    if (!parts.every((selector) => document.querySelector(selector))) return;
-    observer.disconnect();
-    requestAnimationFrame(() => setTimeout(() => performance.mark("shown")));
-  });
-  observer.observe(document, { childList: true, subtree: true });
+  const shown = ["[aria-label=Summary] h2", "a[href^='#/machine/']", "[aria-label=Applications] tbody tr"];
+  for (const [mark, parts] of Object.entries({ shown, complete: [...shown, "[aria-label=Applications] [aria-busy=false]"] })) {
+    const observer = new MutationObserver(() => {
+      if (!parts.every((selector) => document.querySelector(selector))) return;
+      observer.disconnect();
+      requestAnimationFrame(() => setTimeout(() => performance.mark(mark)));
+    });
+    observer.observe(document, { childList: true, subtree: true, attributeFilter: ["aria-busy"] });
+  }
 }
 
 test("the first page", async ({ admin, browser }) => {
@@ -20,14 +25,16 @@ test("the first page", async ({ admin, browser }) => {
   expect((await api<{ items: unknown[] }>("GET", "/api/v1/pods")).items.length).toBeGreaterThanOrEqual(Number(pods));
   const storageState = await admin.context().storageState();
   await admin.close();
-  const figures = { milliseconds: [] as number[], bytes: [] as number[] };
+  const figures = { shown: [] as number[], complete: [] as number[], bytes: [] as number[] };
   for (let run = 0; run < 5; run++) {
     const context = await browser.newContext({ storageState }); // with an empty cache
     const page = await context.newPage();
     await page.addInitScript(markWhenShown);
     await page.goto("#/");
-    const shown = await page.waitForFunction(() => performance.getEntriesByName("shown")[0]?.startTime, null, { polling: 500 });
-    figures.milliseconds.push(Number(await shown.jsonValue()));
+    for (const mark of ["shown", "complete"] as const) {
+      const at = await page.waitForFunction((name) => performance.getEntriesByName(name)[0]?.startTime, mark, { polling: 500 });
+      figures[mark].push(Number(await at.jsonValue()));
+    }
     figures.bytes.push(await page.evaluate(async () => {
       await document.fonts.ready;
       return (performance.getEntries() as PerformanceResourceTiming[])

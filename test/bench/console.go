@@ -67,12 +67,13 @@ func firstPage(ctx context.Context, l *lab.Lab, file string) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	var measured struct{ Milliseconds, Bytes []float64 }
+	var measured struct{ Shown, Complete, Bytes []float64 }
 	if err := json.Unmarshal(data, &measured); err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
 	return []figure{
-		{name: "console/first-page", value: median(measured.Milliseconds), unit: "ms", yardstick: "-", budget: 1000},
+		{name: "console/first-page", value: median(measured.Shown), unit: "ms", yardstick: "-", budget: 1000},
+		{name: "console/all-pods-read", value: median(measured.Complete), unit: "ms", yardstick: "-"},
 		{name: "console/first-page-size", value: median(measured.Bytes) / 1000, unit: "kB", yardstick: "-", budget: 150},
 	}, nil
 }

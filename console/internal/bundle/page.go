@@ -21,6 +21,7 @@ const (
 // page builds all files of the console. Each but index.html and licenses.txt has a hash of its content in its name.
 func page(root string) (files, error) {
 	o := sources(root, fromVendor(root))
+	o.Plugins = append(o.Plugins, oneFirstChunk(root))
 	o.EntryNames, o.ChunkNames, o.AssetNames = "[name]-[hash]", "[name]-[hash]", "[name]-[hash]"
 	made, meta, err := build(o)
 	if err != nil {
@@ -67,6 +68,25 @@ func fromVendor(root string) func(api.OnResolveArgs) (api.OnResolveResult, error
 		}
 		return api.OnResolveResult{Path: file}, nil
 	}
+}
+
+// oneFirstChunk has each module that is loaded later import the entry point. esbuild makes a chunk for each set of
+// importers; without this the first page's code comes in thirty pieces.
+func oneFirstChunk(root string) api.Plugin {
+	const namespace = "later"
+	return api.Plugin{Name: namespace, Setup: func(b api.PluginBuild) {
+		b.OnResolve(api.OnResolveOptions{Filter: `^\.`}, func(args api.OnResolveArgs) (api.OnResolveResult, error) {
+			if args.Kind != api.ResolveJSDynamicImport {
+				return api.OnResolveResult{}, nil
+			}
+			name, err := filepath.Rel(root, filepath.Join(args.ResolveDir, args.Path))
+			return api.OnResolveResult{Path: name, Namespace: namespace}, err
+		})
+		b.OnLoad(api.OnLoadOptions{Filter: ".", Namespace: namespace}, func(args api.OnLoadArgs) (api.OnLoadResult, error) {
+			code := fmt.Sprintf(`import "./%s"; export * from "./%s"`, entryPoint, args.Path)
+			return api.OnLoadResult{Contents: &code, ResolveDir: root}, nil
+		})
+	}}
 }
 
 // links has the browser ask for all files of the first page at once.

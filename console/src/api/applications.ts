@@ -6,8 +6,13 @@ import { settled, type Live } from "./live";
 import { user } from "./session";
 import { useList } from "./watch";
 
-/** The applications of a namespace, or of all, by namespace and name. A kind that the user may not list is left out. */
-export function useApplications(namespace: string | null): Live<Application[]> {
+/**
+ * The applications of a namespace, or of all, by namespace and name. A kind that the user may not list is left out.
+ *
+ * Pods are most of what has to be read. With `early` it does not wait for them while all machines answer: the value is
+ * then `partial` at first, with the states that the workloads themselves report.
+ */
+export function useApplications(namespace: string | null, early = false): Live<Application[]> & { partial?: boolean } {
   const lists = [
     useList(kinds.pods, namespace), useList(kinds.deployments, namespace), useList(kinds.replicaSets, namespace),
     useList(kinds.statefulSets, namespace), useList(kinds.daemonSets, namespace), useList(kinds.cronJobs, namespace),
@@ -17,7 +22,8 @@ export function useApplications(namespace: string | null): Live<Application[]> {
   const away = user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
   return useMemo(() => {
     const failure = lists.map((list) => list.failure).find((f) => f && f.code !== 403 && f.code !== 404);
-    if (!lists.every(settled)) return { failure };
+    const partial = !settled(lists[0]);
+    if (!lists.slice(1).every(settled) || (partial && (!early || away.length > 0))) return { failure };
     if (lists.every((list) => !list.value)) return { failure: failure ?? lists[0].failure };
     const [pods, deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs, services, ingresses, routes] = lists;
     const workloads = [deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs];
@@ -26,7 +32,7 @@ export function useApplications(namespace: string | null): Live<Application[]> {
         .concat(pods.value?.map((pod) => doubted(pod, away)) ?? []),
       services: services.value ?? [], ingresses: ingresses.value ?? [], routes: routes.value ?? [], host: location.hostname,
     });
-    return { value, failure };
+    return partial && value.length === 0 ? { failure } : { value, failure, partial };
     // eslint-disable-next-line react-hooks/exhaustive-deps -- these stand for the lists and away
-  }, [...lists, away.join()]);
+  }, [...lists, away.join(), early]);
 }

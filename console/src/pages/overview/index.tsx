@@ -21,7 +21,7 @@ const mostProblems = 4, mostApplications = 8;
 
 export function Overview() {
   const chosen = namespace.value;
-  const status = useStatus(), found = useProblems(chosen), applications = useApplications(chosen);
+  const status = useStatus(), found = useProblems(chosen), applications = useApplications(chosen, true);
   const problems = found.value && (found.value.problems ?? []);
   return (
     <>
@@ -31,9 +31,11 @@ export function Overview() {
       {!!problems?.length && <Problems problems={problems} />}
       {user.value?.admin && status.value && <MachineCards status={status.value} />}
       <Card title="Applications" flush actions={!!applications.value?.length && <a href="#/apps">All {applications.value.length}</a>}>
-        <Await live={applications}>
-          {(all) => (all.length > 0 ? <ApplicationTable brief applications={foremost(all)} /> : <NoApplications />)}
-        </Await>
+        <div aria-busy={applications.partial}>
+          <Await live={applications}>
+            {(all) => (all.length > 0 ? <ApplicationTable brief applications={foremost(all)} /> : <NoApplications />)}
+          </Await>
+        </div>
       </Card>
       <LastWeeks />
     </>
