@@ -52,7 +52,8 @@ func (c Client) plan(ctx context.Context, steps []checkpoint.Step, began time.Ti
 			if err != nil {
 				return Plan{}, err
 			}
-			w.Revision, plan.Notes = step.To.Number, slices.Concat(plan.Notes, notes, otherClaims(step))
+			w.Revision = step.To.Number
+			plan.Notes = append(plan.Notes, slices.Concat(notes, otherClaims(step))...) // never nil, which JSON has as null
 			for _, container := range step.To.Template.Spec.Containers {
 				w.Images = append(w.Images, container.Image)
 			}

@@ -46,9 +46,9 @@ async function follow<T extends Stored>(kind: Kind<T>, path: string, state: Sign
       list.items?.forEach(put);
       publish();
       wait = 250;
-      for await (const { type, object } of changes<T>(path, list.metadata.resourceVersion, stop)) {
+      for await (const { type, object } of changes(path, list.metadata.resourceVersion, stop)) {
         if (type === "DELETED") objects.delete(object.metadata.uid);
-        else put(object);
+        else put(object as T);
         due ??= setTimeout(publish, frame);
       }
     } catch (thrown) {
@@ -61,17 +61,17 @@ async function follow<T extends Stored>(kind: Kind<T>, path: string, state: Sign
   }
 }
 
-type Change<T> =
-  | { type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; object: T }
+type Change =
+  | { type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; object: Stored }
   | { type: "ERROR"; object: { code: number; message: string } };
 
 /** Yields changes for ever. It throws if the peer is gone, or with 410 if they can no longer be told. */
-async function* changes<T extends Stored>(path: string, from: string, signal: AbortSignal) {
+async function* changes(path: string, from: string, signal: AbortSignal) {
   for (;;) {
     const answer = await ask(`${path}&watch=true&allowWatchBookmarks=true&resourceVersion=${from}`, { signal });
     for await (const some of lines(answer)) {
       for (const line of some) {
-        const change = JSON.parse(line) as Change<T>;
+        const change = JSON.parse(line) as Change;
         if (change.type === "ERROR") throw new Failure(change.object.code, change.object.message);
         from = change.object.metadata.resourceVersion;
         if (change.type !== "BOOKMARK") yield change;
