@@ -38,7 +38,7 @@ func TestWhatAPeerMay(t *testing.T) {
 		must(created, err)
 		return created
 	}
-	mine, theirs := bound("mine", "n1"), bound("theirs", "n2")
+	theirs, mine := bound("theirs", "n2"), bound("mine", "n1") // in this order, the wait below is for both
 
 	token := func(pod *corev1.Pod) error {
 		_, err := agent.ServiceAccounts("default").CreateToken(ctx, pod.Name, &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{
