@@ -38,12 +38,12 @@ func TestConsoleFaults(t *testing.T) { walk(t, "faults") }
 
 // walk runs projects of console/playwright.config.ts; of their tests those that match ROOKERY_WALKS, if that is set.
 func walk(t *testing.T, projects ...string) {
-	args := []string{"--retries=1", "--pass-with-no-tests", "--output", filepath.Join(shared.Bin, "tests", "console", t.Name())}
+	args := []string{"--retries=1", "--output", filepath.Join(shared.Bin, "tests", "console", t.Name())}
 	for _, p := range projects {
 		args = append(args, "--project="+p)
 	}
 	if only := os.Getenv("ROOKERY_WALKS"); only != "" {
-		args = append(args, "--grep="+only)
+		args = append(args, "--grep="+only, "--pass-with-no-tests") // it may match in the other test only
 	}
 	if deadline, ok := t.Deadline(); ok { // so that it still says what has failed
 		left := max(time.Until(deadline)-time.Minute, time.Second)

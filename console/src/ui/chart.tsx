@@ -51,11 +51,6 @@ export function Chart({ title, metric, usage, format, limit }: Props) {
   );
 }
 
-/** A graph without numbers, as wide as its parent. */
-export function Sparkline({ metric }: { metric: Metric | undefined }) {
-  return <div class="sparkline"><Curve {...scale(metric)} /></div>;
-}
-
 function Curve({ values, top }: { values: (number | null)[]; top: number }) {
   const { line, area } = outline(values, top);
   return <svg class="curve" viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden><path d={area} /><path d={line} /></svg>;
