@@ -26,6 +26,8 @@ import (
 	"k8s.io/client-go/tools/remotecommand"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/node/eviction"
+	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/test/image"
 	"github.com/rundigitalplatform/rookery/test/poll"
@@ -189,7 +191,10 @@ func TestOnPodman(t *testing.T) {
 		agent, err = New(Config{
 			Name: "p1", Dir: dir, Client: client, Informers: factory, Runtime: rt, Network: network,
 			ClusterDNS: netip.MustParseAddr("10.43.0.10"), Version: "v1.37.2+rookery",
-			Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+			// How full the disk of this machine is says nothing about the agent.
+			Resources: Resources{Eviction: eviction.Settings{Hard: map[string]string{"nodefs.available": "0%", "imagefs.available": "0%"}}},
+			Images:    images.Policy{High: 100},
+			Logger:    slog.New(slog.NewTextHandler(t.Output(), nil)),
 		})
 		if err != nil {
 			t.Fatal(err)

@@ -70,6 +70,8 @@ func TestLostPeersFollowTheSurvivor(t *testing.T) {
 
 		s.Join(s.Peers()["b"])
 		s.Join(s.Peers()["c"])
+		// Two of three commit that. If b is not one of them, it refuses c its vote, and c has the longer log.
+		rafttest.Eventually(t, "b knows that c votes", func() bool { return slices.Equal(s.Peers()["b"].Status().Voters, three) })
 		s.Agree()
 		s.halt(three...)
 		s.Start("b", false)
