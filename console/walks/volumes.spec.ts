@@ -177,8 +177,7 @@ test("backs up, and restores a claim and a deleted namespace", async ({ admin, n
   await admin.goto("#/volumes/backups");
   await button(admin, "Back up now").click();
   await submit(admin, "Back up");
-  await expect(tasks(admin)).toContainText(`claim ${namespace}/data`, patient);
-  const saved = tasks(admin).locator("span", { hasText: "and was read back" });
+  const saved = tasks(admin).locator(".note", { hasText: `claim ${namespace}/data` }).locator("span", { hasText: "and was read back" });
   const [name = ""] = /rookery-\S+\.zst/.exec(await saved.innerText(patient)) ?? [];
   await write(namespace, "tuesday");
   await accessible(admin);
