@@ -207,8 +207,8 @@ lab-test: build bin/gotestsum $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKE
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
 # The web console in Chromium. It takes two cores, so no other lab runs beside it. WALKS=logs runs the walks that match.
-console-test: build console/node_modules/.package-lock.json
-	ROOKERY_WALKS='$(WALKS)' ROOKERY_LAB_LOGS='$(CURDIR)/bin/tests/console.logs' go test -vet=off -v -count=1 -timeout 40m ./test/console
+console-test: build bin/gotestsum console/node_modules/.package-lock.json
+	ROOKERY_WALKS='$(WALKS)' FORMAT=standard-verbose test/run.sh console ./test/console -- -count=1 -timeout 40m
 
 # The runtime's tests and the labs on newer systems: with -short on Debian 13, and those that lean most on Podman and systemd.
 # test/packages boots machines of its own; test/operators reads Go's module cache, which those systems do not see.

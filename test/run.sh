@@ -32,6 +32,7 @@ if [ -s "bin/tests/$name.again" ] && [ $code = 0 ]; then
   echo "=== $name: passed at the second try; why is said above"
   cat "bin/tests/$name.again"
 fi
+[ $code = 0 ] || touch "bin/tests/$name.failed" # for recap.sh
 if [ $code != 0 ] && [ -d "$ROOKERY_LAB_LOGS" ]; then
   tail -n +1 "$ROOKERY_LAB_LOGS"/* | tail -c 100000
 fi

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# Says once more what has failed in the tiers that test/run.sh has run: the last words of each test, and then the tiers.
+# In a whole run they are thousands of lines apart, and a CI service may keep only the end.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+shopt -s nullglob
+failed=(bin/tests/*.failed)
+for mark in "${failed[@]}"; do
+  bin/gotestsum --format none --hide-summary=skipped --raw-command -- cat "${mark%.failed}.json" |
+    awk 'function flush() { for (i = n > 12 ? n - 12 : 0; i < n; i++) print substr(line[i], 1, 240); n = 0 }
+         /^=== / { flush(); print; next } NF { line[n++] = $0 } END { flush() }'
+done
+[ ${#failed[@]} = 0 ] || echo "=== the tiers that have failed:" $(basename -s .failed "${failed[@]}")
