@@ -83,6 +83,8 @@ func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
 		var copies []string
 		for _, c := range v.Copies {
 			switch {
+			case c.Away: // that of an idle volume would seem fresh
+				copies = append(copies, c.Peer+": away")
 			case c.Unknown != "":
 				copies = append(copies, c.Peer+": not known ("+c.Unknown+")")
 			case c.At == nil:

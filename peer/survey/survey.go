@@ -195,7 +195,7 @@ func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r 
 		return states
 	})
 	for _, peer := range r.Copies {
-		c := admin.VolumeCopy{Peer: peer, Outdated: !slices.Contains(r.InSync, peer)}
+		c := admin.VolumeCopy{Peer: peer, Outdated: !slices.Contains(r.InSync, peer), Away: errors.Is(t.silent[peer], errAway)}
 		lag, known := t.inventories[r.Primary()].Lags[r.Name][peer]
 		i := -1
 		if !known && (errors.Is(t.silent[peer], copies.ErrNoInventory) || errors.Is(t.silent[r.Primary()], copies.ErrNoInventory)) {

@@ -51,6 +51,8 @@ type Copy struct {
 	Unknown string `json:"unknown,omitempty"`
 	// Outdated: it may lack more than the claim allows, and is promoted only on a person's word.
 	Outdated bool `json:"outdated,omitempty"`
+	// Away: its peer does not answer, so it could not be promoted now, however little it lacks.
+	Away bool `json:"away,omitempty"`
 }
 
 // KeptData is the data that belongs to no volume.

@@ -99,7 +99,7 @@ export interface Copy {
   at?: string;
   unknown?: string;
   outdated?: boolean;
-  /** Set by `useVolumes`: its peer does not answer. It is `unknown` then. */
+  /** Its peer does not answer. `useVolumes` makes it `unknown` then. */
   away?: boolean;
 }
 

@@ -13,6 +13,6 @@ export function withMachines(volume: Volume, machines: readonly { name: string; 
     away: home?.alive === false,
     removed: !home && volume.peer !== "",
     copies: volume.copies?.map((copy) =>
-      (find(copy.peer)?.alive === false ? { peer: copy.peer, away: true, unknown: "it does not answer" } : copy)),
+      (copy.away || find(copy.peer)?.alive === false ? { peer: copy.peer, away: true, unknown: "it does not answer" } : copy)),
   };
 }
