@@ -8,6 +8,10 @@ import (
 	"path"
 )
 
+// RecordName is the ConfigMap that says whose a namespace is: RecordProjectKey has the project's name. It outlasts `down`, as
+// the claims do.
+const RecordName, RecordProjectKey = "compose-project", "project"
+
 // FilesName is the Secret, in a project's namespace, that has the [Files] of the last `up`. It outlasts `down`.
 const FilesName = "compose-files"
 

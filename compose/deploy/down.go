@@ -49,6 +49,11 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	if err := p.sweep(ctx, live, staying); err != nil {
 		return err
 	}
+	if len(o.Services) == 0 {
+		if err := p.abandonUp(ctx, live); err != nil {
+			return err
+		}
+	}
 	if len(o.Services) == 0 && o.Model != nil {
 		p.warnOfStaying(staying, o.Model)
 	}

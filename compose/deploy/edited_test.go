@@ -103,6 +103,19 @@ func TestAnInterruptedEditKeepsItsFilesAndSaysSo(t *testing.T) {
 	u.wantStored(next, false)
 }
 
+func TestDownGivesUpAnInterruptedEdit(t *testing.T) {
+	t.Parallel()
+	u := newEditor(t, "edit-given-up")
+	u.must(u.edit("", oneService))
+	u.budget = 1
+	u.fails(u.edit(oneService, twoServices), "killed")
+	u.budget = -1
+	u.must(u.down(DownOptions{Services: []string{"web"}}))
+	u.wantStored(twoServices, true)
+	u.must(u.down(DownOptions{}))
+	u.wantStored(twoServices, false)
+}
+
 func TestAnEditDoesNotMakeAnEmptyDirectoryOfAMissingFile(t *testing.T) {
 	t.Parallel()
 	u := newEditor(t, "edit-mounts")

@@ -9,6 +9,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
 )
@@ -96,6 +98,24 @@ func (u *upgrade) closeFiles(ctx context.Context, failure error) {
 	}
 	_, err := u.api.CoreV1().Secrets(u.Namespace).Update(ctx, u.opened, metav1.UpdateOptions{FieldManager: applier})
 	if err != nil && failure == nil && !apierrors.IsConflict(err) { // else a later `up` has the word
-		u.warn("", "the console takes this `up` for unfinished until the next one: %v", err)
+		u.warn("", "`status` and the console take this `up` for unfinished until the next one: %v", err)
 	}
+}
+
+// abandonUp ends what the files say of an unfinished `up`, when the project has been taken down.
+func (p *Project) abandonUp(ctx context.Context, live inventory) error {
+	secret := live[key{kindSecret, compose.FilesName}]
+	if secret == nil || secret.Object["type"] != string(filesType) || p.client.DryRun {
+		return nil
+	}
+	if _, open, _ := unstructured.NestedFieldNoCopy(secret.Object, "data", compose.UnfinishedKey); !open {
+		return nil
+	}
+	patch := fmt.Appendf(nil, `{"data":{%q:null}}`, compose.UnfinishedKey)
+	options := metav1.PatchOptions{FieldManager: applier}
+	_, err := p.api.CoreV1().Secrets(p.Namespace).Patch(ctx, compose.FilesName, types.MergePatchType, patch, options)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return fmt.Errorf("note that the unfinished `up` is given up: %w", err)
+	}
+	return nil
 }

@@ -15,12 +15,11 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/translate"
 )
 
-// recordName is that of the ConfigMap that says whose the namespace is. It outlasts `down`, as the claims do.
-const recordName = "compose-project"
+const recordName = compose.RecordName
 
 // The keys of the record.
 const (
-	recordProject   = "project"
+	recordProject   = compose.RecordProjectKey
 	recordFiles     = "files" // one a line
 	recordDirectory = "directory"
 )

@@ -112,7 +112,7 @@ func (r *Reader) list(ctx context.Context, o *status.Objects) error {
 		listed(ctx, &o.StatefulSets, apps.StatefulSets("").List), listed(ctx, &o.DaemonSets, apps.DaemonSets("").List),
 		listed(ctx, &o.Jobs, batch.Jobs("").List), listed(ctx, &o.CronJobs, batch.CronJobs("").List),
 		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List),
-		r.listOthers(ctx, o), r.listSources(o), r.listCheckpoints(ctx, o), r.getRebalancing(ctx, o),
+		r.listOthers(ctx, o), r.listSources(o), r.listCheckpoints(ctx, o), r.getRebalancing(ctx, o), r.listUnfinishedProjects(ctx, o),
 	)
 }
 

@@ -14,6 +14,7 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -57,6 +58,8 @@ type Objects struct {
 	Checkpoints  []*checkpoint.Checkpoint
 	// Others are objects that say by their conditions whether they work: Gateways, routes, VolumeSnapshots, APIServices.
 	Others []*unstructured.Unstructured
+	// UnfinishedProjects are the Compose projects whose last `up` has begun to write, and has not ended well.
+	UnfinishedProjects []types.NamespacedName
 	// Faults are what the Ingress controller has found.
 	Faults []Fault
 	// Rebalancing is the ConfigMap with its state; nil: there is none.
@@ -79,7 +82,8 @@ func (o Objects) Problems() []admin.Problem {
 	}
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
-		c.conditions(), c.sources(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(), c.survival(sets), c.moves(sets), c.strategies(), c.outdatedPeers())
+		c.conditions(), c.sources(), c.unfinishedProjects(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
+		c.survival(sets), c.moves(sets), c.strategies(), c.outdatedPeers())
 }
 
 // comparison is one look at the objects.

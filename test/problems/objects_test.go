@@ -126,6 +126,10 @@ func objectFaults(t *testing.T) []fault {
 		{id: "pod/default/held/deleted", says: "example.com/hold", within: 2 * time.Minute,
 			manifest: object("v1", "Pod", "default/held finalizers: [example.com/hold]", podSpec(sleeps, "")),
 			then:     runs("rookery delete pod held --wait=false"), mend: runs(`rookery patch pod held -p {"metadata":{"finalizers":null}}`)},
+		{id: "project/half/half/unfinished", says: "only partly as its Compose files say", within: 2 * time.Minute,
+			manifest: object("v1", "Namespace", "half", "") + object("v1", "ConfigMap", "half/compose-project", "data: {project: half}") +
+				object("v1", "Secret", "half/compose-files", `type: compose.rookery.io/files, data: {unfinished: ""}`),
+			mend: runs("rookery compose -p half down")},
 		{id: "job/default/fails", says: "backoff limit: c ended with exit code 1", manifest: object("batch/v1", "Job", "fails", jobSpec(busybox+", command: [\"false\"]", ""))},
 		{id: "job/default/refused", says: `serviceaccount "none" not found`, manifest: object("batch/v1", "Job", "refused", jobSpec(sleeps, "serviceAccountName: none"))},
 		{id: "cronjob/default/dump", says: "that has failed", within: 2 * time.Minute,

@@ -20,6 +20,7 @@ export function linkTo({ kind, namespace = "", name }: Reference): string | unde
     case "Peer": case "Node": return url`#/machine/${name}`;
     case "PersistentVolumeClaim": return url`#/volume/${namespace}/${name}`;
     case "ConfigMap": case "Secret": return url`#/config/${namespace}/${kind}/${name}`;
+    case "Project": return url`#/project/${namespace}/${name}`;
     case "Source": return url`#/source/${namespace}/${name}`;
   }
   const resource = Object.hasOwn(others, kind) ? others[kind] : undefined;

@@ -1,0 +1,52 @@
+package declared
+
+import (
+	"context"
+	"fmt"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/peer/status"
+)
+
+// listUnfinishedProjects asks each namespace by name, since a list would decrypt all Secrets of the cluster.
+func (r *Reader) listUnfinishedProjects(ctx context.Context, o *status.Objects) error {
+	namespaces, err := r.api.Informers().Core().V1().Namespaces().Lister().List(labels.Everything())
+	if err != nil {
+		return fmt.Errorf("list namespaces: %w", err)
+	}
+	var all []types.NamespacedName
+	for _, ns := range namespaces {
+		switch name, err := r.unfinishedProject(ctx, ns.Name); {
+		case err != nil && !apierrors.IsNotFound(err):
+			return fmt.Errorf("read the Compose project of namespace %s: %w", ns.Name, err)
+		case name != "":
+			all = append(all, types.NamespacedName{Namespace: ns.Name, Name: name})
+		}
+	}
+	o.UnfinishedProjects = all
+	return nil
+}
+
+// unfinishedProject is the name of a namespace's project if its last `up` has not ended well, and else empty. A Source
+// has problems of its own, and leaves the files of an earlier `up` as they were.
+func (r *Reader) unfinishedProject(ctx context.Context, namespace string) (string, error) {
+	local := metav1.GetOptions{ResourceVersion: "0"}
+	record, err := r.client.CoreV1().ConfigMaps(namespace).Get(ctx, compose.RecordName, local)
+	if err != nil || record.Labels[delivery.SourceLabel] != "" {
+		return "", err
+	}
+	files, err := r.client.CoreV1().Secrets(namespace).Get(ctx, compose.FilesName, local)
+	if err != nil {
+		return "", err
+	}
+	if _, open := files.Data[compose.UnfinishedKey]; !open {
+		return "", nil
+	}
+	return record.Data[compose.RecordProjectKey], nil
+}
