@@ -19,7 +19,7 @@ import "./volumes.css";
 export function Tasks({ about }: { about: (task: Task) => boolean }) {
   const all = usePoll<Task[]>("/rookery/v1/storage/tasks", 1.5).value;
   useEndings(all);
-  const past = useRef<string[]>(undefined);
+  const past = useRef<string[] | undefined>(undefined);
   past.current ??= all?.filter((task) => task.ended).map((task) => task.id);
   const shown = news(all?.filter(about) ?? [], past.current ?? [], peerTime());
   return (
