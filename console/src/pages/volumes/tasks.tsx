@@ -11,17 +11,17 @@ import { confirmThen } from "../../ui/confirm";
 import { Ago, Meter } from "../../ui/marks";
 import { Note, Prose } from "../../ui/notes";
 import { toast } from "../../ui/toast";
-import { news } from "./news";
 import type { Task } from "./types";
 import "./volumes.css";
+
+/** For so many milliseconds a success is shown. A failure, or one with notes, stays until it is dismissed. */
+const news = 10 * 60_000;
 
 /** `about` picks those that belong on a page. */
 export function Tasks({ about }: { about: (task: Task) => boolean }) {
   const all = usePoll<Task[]>("/rookery/v1/storage/tasks", 1.5).value;
   useEndings(all);
-  const past = useRef<string[] | undefined>(undefined);
-  past.current ??= all?.filter((task) => task.ended).map((task) => task.id);
-  const shown = news(all?.filter(about) ?? [], past.current ?? [], peerTime());
+  const shown = all?.filter(about).filter((t) => !t.ended || !!t.error || !!t.notes || peerTime() - Date.parse(t.ended) < news) ?? [];
   return (
     <div class="stack tight" role="log" aria-label="Tasks" style={shown.length ? undefined : { display: "none" }}>
       {shown.map((task) => <Progress key={task.id} task={task} />)}
