@@ -76,8 +76,8 @@ func otherClaims(step checkpoint.Step) []string {
 	if len(left) == 0 || len(taken) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s gets other data: it mounts claim %s again, in the place of %s",
-		step.Name, strings.Join(taken, ", "), strings.Join(left, ", "))}
+	return []string{fmt.Sprintf("%s %s gets other data: it mounts claim %s again, in the place of %s",
+		step.Kind, step.Name, strings.Join(taken, ", "), strings.Join(left, ", "))}
 }
 
 func claimsOf(template *corev1.PodTemplateSpec) sets.Set[string] {

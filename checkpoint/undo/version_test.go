@@ -110,10 +110,10 @@ func TestAPlanNamesOtherClaims(t *testing.T) {
 	for _, c := range []struct{ now, then, want string }{
 		{"data", "data", ""},
 		{"data cache", "data", ""},
-		{"restored cache", "data cache", "web gets other data: it mounts claim data again, in the place of restored"},
+		{"restored cache", "data cache", "Deployment web gets other data: it mounts claim data again, in the place of restored"},
 	} {
 		plan, err := Client{}.plan(t.Context(), []checkpoint.Step{{
-			Workload: checkpoint.Workload{Name: "web"}, To: &checkpoint.Version{Template: *mounting(c.then)},
+			Workload: checkpoint.Workload{Kind: "Deployment", Name: "web"}, To: &checkpoint.Version{Template: *mounting(c.then)},
 			History: checkpoint.History{Object: &appsv1.Deployment{}, Template: mounting(c.now)},
 		}}, time.Time{})
 		if got := strings.Join(plan.Notes, "; "); err != nil || got != c.want {

@@ -32,7 +32,7 @@ func (c comparison) updateCure(w workload) admin.Cure {
 		return admin.Cure{Action: admin.CureRetry, Label: "Try the update again"}
 	}
 	troubled := func(pod *corev1.Pod) bool {
-		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName))
+		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) && c.volumeAway(pod) == nil
 	}
 	if w.meta.GetLabels()[delivery.SourceLabel] == "" &&
 		(w.refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.meta) {

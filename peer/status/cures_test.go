@@ -71,6 +71,16 @@ func TestObjectsAndCures(t *testing.T) {
 			o.Volumes, o.Nodes[0].Spec.Unschedulable, o.Pods[0].Spec.NodeName = append(o.Volumes, pv), true, ""
 			o.Pods[0].Spec.Volumes = *parse[[]corev1.Volume](`[{persistentVolumeClaim: {claimName: data}}]`)
 		}, "Deployment shop/web uncordon"},
+		"an update whose volume is on a peer that is away": {func(o *Objects) {
+			updated(o, "2", "ReplicaSetUpdated")
+			claim := parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data}}`)
+			pv, err := volume.Provision(claim, volume.Classes()[0], "far", nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			o.Volumes, o.Alive = append(o.Volumes, pv), func(peer string) bool { return peer != "far" }
+			o.Pods[0].Spec.Volumes = *parse[[]corev1.Volume](`[{persistentVolumeClaim: {claimName: data}}]`)
+		}, "Deployment shop/web"},
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{
 				Type: "Progressing", Status: "False", Reason: "ProgressDeadlineExceeded", Message: "Version 2 was taken back: it crashes",
@@ -92,6 +102,23 @@ func TestObjectsAndCures(t *testing.T) {
 		}
 		if strings.Join(got, "; ") != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestAPodThatWaitsForItsFilesSaysWhereTheyAre(t *testing.T) {
+	for home, want := range map[string]bool{"a": false, "b": true, "removed": true} {
+		o := site()
+		unready(o, time.Hour).Spec.Volumes = *parse[[]corev1.Volume](`[{persistentVolumeClaim: {claimName: data}}]`)
+		claim := parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data}}`)
+		pv, err := volume.Provision(claim, volume.Classes()[0], home, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		o.Volumes, o.Alive = append(o.Volumes, pv), func(peer string) bool { return peer != "b" }
+		said := fmt.Sprint(o.Problems())
+		if strings.Contains(said, "the files of its claim data are on "+home+", which does not answer") != want {
+			t.Errorf("on %s: %s", home, said)
 		}
 	}
 }

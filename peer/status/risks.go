@@ -150,10 +150,14 @@ func summary(risks []admin.Risk) string {
 		subjects = append(subjects, "the quorum")
 	}
 	for _, noun := range []string{"application", "volume"} {
+		var least string
+		if quorum && noun == "application" { // without a quorum others fail too, since no pod moves
+			least = "at least "
+		}
 		if n := len(objects[noun]); n == 1 {
-			subjects = append(subjects, "1 "+noun)
+			subjects = append(subjects, least+"1 "+noun)
 		} else if n > 1 {
-			subjects = append(subjects, fmt.Sprintf("%d %ss", n, noun))
+			subjects = append(subjects, fmt.Sprintf("%s%d %ss", least, n, noun))
 		}
 	}
 	if len(objects["snapshot"]) > 0 { // one problem stands for many

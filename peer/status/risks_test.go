@@ -55,7 +55,7 @@ func TestSurvival(t *testing.T) {
 			want: "1 volume would not survive the loss of b."},
 		{peers: "a:leader b:replica", problems: []admin.Problem{{Object: web, LostWith: "b"}},
 			local: []admin.Risk{{Peer: "b", Object: data}, {Peer: "a", Object: admin.ObjectOf(data.Kind, "shop/more")}}, risks: 4,
-			want: "The quorum, 1 application and 2 volumes would not survive the loss of a or b."},
+			want: "The quorum, at least 1 application and 2 volumes would not survive the loss of a or b."},
 		{peers: three, problems: []admin.Problem{{ID: "volumes/b/silent"}}, risks: 1,
 			want: "It is not known whether everything would survive the loss of a machine."},
 		{peers: three, problems: []admin.Problem{{ID: "deployment/shop/web/survival"}}, risks: 1,

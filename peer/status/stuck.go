@@ -63,6 +63,9 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 			return p, true
 		}
 		if why, patience := c.trouble(pod); why != "" {
+			if pv := c.volumeAway(pod); pv != nil && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) {
+				why = fmt.Sprintf("the files of its claim %s are on %s, which does not answer", pv.Spec.ClaimRef.Name, volume.Home(pv))
+			}
 			return admin.Problem{
 				What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience,
 				Cure: endedCure(pod),
@@ -70,6 +73,23 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 		}
 	}
 	return admin.Problem{}, false
+}
+
+// volumeAway is a volume of a pod whose files are on a peer that does not answer, or was removed; nil: it has none.
+func (c comparison) volumeAway(pod *corev1.Pod) *corev1.PersistentVolume {
+	for _, pv := range c.Volumes {
+		claim, home := pv.Spec.ClaimRef, volume.Home(pv)
+		if claim == nil || claim.Namespace != pod.Namespace || pv.Status.Phase == corev1.VolumeReleased || home == "" ||
+			c.Alive(home) && slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == home }) {
+			continue
+		}
+		if slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
+			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+		}) {
+			return pv
+		}
+	}
+	return nil
 }
 
 // cordonedOff is the problem of a pod that has no node, because that of its local volume is cordoned, as after a drain.
