@@ -288,6 +288,16 @@ test("scales by an autoscaler, and asks before that deletes volumes", async ({ m
   await accessible(member);
   await confirm(member, "Stop");
   expect((await api<StatefulSet>("GET", `/apis/apps/v1/namespaces/${namespace}/statefulsets/db`)).spec?.replicas).toBe(0);
+
+  await api("DELETE", path);
+  await rookery(`-n ${namespace} scale statefulset db --replicas=2`);
+  await member.goto("#/deploy/manifest");
+  await member.getByLabel("Manifest", { exact: true }).fill(`{apiVersion: autoscaling/v1, kind: HorizontalPodAutoscaler,
+    metadata: {name: db, namespace: ${namespace}},
+    spec: {maxReplicas: 1, scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}}}`);
+  await button(member, "Review").click();
+  await expect(member.getByRole("alert")).toContainText("The claim retention policy of db");
+  await expect(button(member, "Apply")).toBeDisabled();
 });
 
 test("a viewer is offered nothing that changes", async ({ viewer, namespace, apply }) => {

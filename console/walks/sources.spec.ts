@@ -91,3 +91,25 @@ test("a member and a viewer see why a source fails, and are offered no change", 
   }
   await accessible(member);
 });
+
+test("an undo asks for the source's name if fewer replicas would delete volumes", async ({ admin, namespace, git }) => {
+  const database = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {
+    selector: {matchLabels: {app: db}}, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete},
+    volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}}],
+    template: {metadata: {labels: {app: db}}, spec: {terminationGracePeriodSeconds: 1,
+      containers: [{name: db, image: "localhost/busybox:1", command: [sleep, infinity]}]}}}}`;
+  await git.commit({ ...files("1"), "db.yaml": database });
+  await follow(namespace, git.url);
+  await admin.goto(`#/source/${namespace}/shop`);
+  const revisions = admin.getByRole("region", { name: "Revisions" }).getByRole("listitem");
+  await expect(revisions).toContainText(["Current"]);
+  await git.commit({ ...files("2"), "db.yaml": database });
+  await button(admin, "Sync now").click();
+  await expect(revisions).toContainText(["Current", "Previous"]);
+  await button(admin, "Undo…").click();
+  await expect(admin.getByRole("dialog")).toContainText("The site goes back from");
+  await expect(admin.getByRole("dialog")).toContainText("The claim retention policy of db");
+  await expect(button(admin, "Undo")).toBeDisabled();
+  await admin.getByLabel("Type shop to confirm").fill("shop");
+  await expect(button(admin, "Undo")).toBeEnabled();
+});

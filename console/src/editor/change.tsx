@@ -4,7 +4,6 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { failureOf } from "../api/client";
 import type { Stored } from "../api/kinds";
-import { changeDeletes } from "../model/loss";
 import { openDialog } from "../ui/confirm";
 import { Dialog } from "../ui/dialog";
 import { CheckField } from "../ui/form";
@@ -13,7 +12,7 @@ import { toast } from "../ui/toast";
 import { Diff } from "./diff";
 import { preview, save, type Draft, type Edit } from "./edit";
 import { textAt } from "./json";
-import { useLoss } from "./loss";
+import { losers, useLoss } from "./loss";
 import { ManagedNote } from "./managed";
 import type { Written } from "./requests";
 import { comparable } from "./shown";
@@ -31,12 +30,13 @@ export function reviewChange(change: Change): void {
 }
 
 function ChangeDialog({ change, close }: { change: Change; close: () => void }) {
-  const [{ draft, failure }, setState] = useState<{ draft?: Draft & Written; failure?: string }>({});
+  const [{ draft, losing = [], failure }, setState] = useState<{ draft?: Draft & Written; losing?: string[]; failure?: string }>({});
   const [overwrite, setOverwrite] = useState(false);
   const check = async () => {
     setOverwrite(false);
     setState(await preview(change)
-      .then((made) => ({ draft: made }), (thrown: unknown) => ({ failure: failureOf(thrown).message })));
+      .then(async (made) => ({ draft: made, losing: await losers([{ live: made.live, after: made.object }]) }))
+      .catch((thrown: unknown) => ({ failure: failureOf(thrown).message })));
   };
   // eslint-disable-next-line react-hooks/exhaustive-deps -- a dialog is for one change
   useEffect(() => { void check(); }, []);
@@ -51,7 +51,7 @@ function ChangeDialog({ change, close }: { change: Change; close: () => void }) 
     change.onSaved?.();
   };
   const conflicts = draft?.conflicts ?? [];
-  const loss = useLoss(changeDeletes(draft?.live, draft?.object) ? [textAt(change.base, "metadata", "name")] : []);
+  const loss = useLoss(losing);
   const disabled = !loss.agreed || !texts || texts.before === texts.after || (conflicts.length > 0 && !overwrite);
   return (
     <Dialog wide title={change.title ?? `Change ${name}`} onClose={close} action={{ label: "Save", run, disabled, danger: loss.deletes }}>

@@ -1,6 +1,32 @@
 import { useState } from "preact/hooks";
+import { failureOf } from "../api/client";
+import { pathOf, statefulSets } from "../api/kinds";
+import type { Workload } from "../model/applications";
+import { autoscaling, changeDeletes, scalingDeletes } from "../model/loss";
 import { TypedName } from "../ui/confirm";
 import { Note } from "../ui/notes";
+import { textAt, type Fields } from "./json";
+import { current } from "./requests";
+
+/** The StatefulSets whose claims these changes may delete: by their own replicas, or by an autoscaler's. */
+export async function losers(changes: readonly { live: Fields | null; after?: Fields }[]): Promise<string[]> {
+  const names = await Promise.all(changes.map(async ({ live, after }) => {
+    if (changeDeletes(live, after)) return [textAt(after, "metadata", "name")];
+    const scaled = autoscaling(live, after);
+    if (!scaled) return [];
+    const namespace = textAt(after, "metadata", "namespace");
+    const isTarget = (one: Fields | undefined) => one?.kind === statefulSets.kind &&
+      textAt(one, "metadata", "namespace") === namespace && textAt(one, "metadata", "name") === scaled.name;
+    const target = changes.find((other) => other.live && isTarget(other.after))?.after ??
+      await current(pathOf(statefulSets, namespace, scaled.name)).catch(unlessForbidden);
+    return target && scalingDeletes(target as unknown as Workload, scaled.fewest) ? [scaled.name] : [];
+  }));
+  return [...new Set(names.flat())];
+}
+
+function unlessForbidden(thrown: unknown): undefined {
+  if (failureOf(thrown).code !== 403) throw thrown;
+}
 
 /** The question before fewer pods of StatefulSets with these names delete their volumes. Without any, it is `agreed`. */
 export function useLoss(names: string[]) {

@@ -8,7 +8,6 @@ import type { Reference } from "../api/site";
 import { hold } from "../frame/place";
 import { count, groupBy } from "../model/format";
 import { linkTo } from "../model/links";
-import { changeDeletes } from "../model/loss";
 import type { Tone } from "../model/pods";
 import type { Action } from "../ui/action";
 import { Button } from "../ui/button";
@@ -19,7 +18,7 @@ import { apply, changes, overtaken, plan } from "./apply";
 import { Diff } from "./diff";
 import { idOf } from "./discovery";
 import { toJson } from "./json";
-import { useLoss } from "./loss";
+import { losers, useLoss } from "./loss";
 import { ManagedNote } from "./managed";
 import { describe, readManifest } from "./manifest";
 import { comparable } from "./shown";
@@ -48,12 +47,14 @@ export function Review({ manifest, ...props }: Props) {
 interface State {
   phase: "checking" | "checked" | "overtaken" | "applying" | "ended";
   steps: Step[];
+  /** The StatefulSets whose claims the steps may delete. */
+  losing?: string[];
   failure?: string;
 }
 
 function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
   const { text, namespace, createOnly = false, action = "Apply", onBack, onApplied } = props;
-  const [{ phase, steps, failure }, setState] = useState<State>({ phase: "checking", steps: [] });
+  const [{ phase, steps, losing = [], failure }, setState] = useState<State>({ phase: "checking", steps: [] });
   const shown = useRef(true);
   // The objects that may exist: the user has said so, or an attempt that has failed half-way has made them.
   const exempt = useRef(new Set<number>());
@@ -62,7 +63,8 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
       const { objects, errors } = readManifest(text);
       if (errors.length > 0) throw new Error(errors.map(describe).join("\n"));
       if (objects.length === 0) throw new Error("The manifest has no objects.");
-      setState({ phase: then, steps: await plan(objects, namespace, (i) => createOnly && !exempt.current.has(i)) });
+      const planned = await plan(objects, namespace, (i) => createOnly && !exempt.current.has(i));
+      setState({ phase: then, steps: planned, losing: await losers(planned) });
     } catch (thrown) {
       setState({ phase: "checked", steps: [], failure: failureOf(thrown).message });
     }
@@ -74,7 +76,7 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
   }, []);
   const run = async () => {
     if (await overtaken(steps)) return check("overtaken");
-    const release = hold(), show = (now: State["phase"]) => { setState({ phase: now, steps }); };
+    const release = hold(), show = (now: State["phase"]) => { setState({ phase: now, steps, losing }); };
     show("applying");
     await apply(steps, () => { show("applying"); }).finally(() => { release(); show("ended"); });
     steps.forEach((step, i) => { if (step.done) exempt.current.add(i); });
@@ -82,7 +84,7 @@ function OneReview(props: Omit<Props, "manifest"> & { text: string }) {
   };
   const ended = phase === "ended", whole = ended && steps.every((step) => step.done);
   const failed = failure !== undefined || steps.some((step) => step.failure) || (ended && !whole);
-  const loss = useLoss(steps.filter(({ live, after }) => changeDeletes(live, after)).map(({ ref }) => ref.name));
+  const loss = useLoss(losing);
   return (
     <div class="stack">
       {phase === "checking" ? <Loading /> : <Summary phase={phase} steps={steps} failure={failure} />}

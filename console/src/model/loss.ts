@@ -1,5 +1,6 @@
 // Changes of a workload that delete data.
 
+import type { Autoscaler } from "../api/kinds";
 import type { Workload } from "./applications";
 
 /** Whether scaling to so many pods deletes claims. */
@@ -14,4 +15,15 @@ export function changeDeletes(before: object | null | undefined, after: object |
   const { replicas: had = 1, ordinals: { start: from = 0 } = {} } = was.spec, { replicas = 1, ordinals: { start = 0 } = {} } = is.spec;
   const staying = Math.min(from + had, start + replicas) - Math.max(from, start);
   return scalingDeletes({ ...is, spec: { ...is.spec, replicas: had } }, Math.max(0, staying));
+}
+
+/** The StatefulSet that a new or changed autoscaler may scale down, and to how many pods; undefined if it is no such change. */
+export function autoscaling(before: object | null | undefined, after: object | null | undefined) {
+  const range = (object: object | null | undefined) => {
+    const { kind, spec } = (object ?? {}) as Partial<Autoscaler>;
+    return kind === "HorizontalPodAutoscaler" && spec?.scaleTargetRef.kind === "StatefulSet"
+      ? { name: spec.scaleTargetRef.name, fewest: spec.minReplicas ?? 1, most: spec.maxReplicas } : undefined;
+  };
+  const was = range(before), is = range(after);
+  return is && (was?.name !== is.name || is.fewest < was.fewest || is.most < was.most) ? is : undefined;
 }

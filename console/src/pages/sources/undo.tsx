@@ -2,8 +2,13 @@
 
 import { useState } from "preact/hooks";
 import { post, url } from "../../api/client";
+import { statefulSets } from "../../api/kinds";
+import { settled } from "../../api/live";
 import { usePlan } from "../../api/plan";
+import { user } from "../../api/session";
+import { useList } from "../../api/watch";
 import { moment } from "../../model/format";
+import { scalingDeletes } from "../../model/loss";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { CheckField } from "../../ui/form";
@@ -31,16 +36,22 @@ export function UndoDialog({ source, onClose }: { source: Source; onClose: () =>
   const [dataIn, setDataIn] = useState<string[]>([]), [typed, setTyped] = useState("");
   const { value: undoing, failure } = usePlan<Undoing>(path, { dataIn });
   const choices = (status?.update ?? status?.rejected ?? status?.current)?.checkpoints?.map((c) => c.namespace) ?? [];
-  const destroys = dataIn.length > 0 || undoing?.emptyClaims;
+  const fragile = useFragile(namespace, name), scales = undoing?.dataOnly ? [] : fragile ?? [];
+  const destroys = dataIn.length > 0 || !!undoing?.emptyClaims || scales.length > 0;
   const run = async () => {
     const { id = "" } = await post<Undoing>(path, { dataIn, from: undoing?.digest });
     await answer(namespace, name, id);
   };
   return (
     <Dialog title={`Undo the last update of ${name}?`} onClose={onClose}
-      action={{ label: "Undo", run, danger: true, disabled: !undoing || (destroys && typed.trim() !== name) }}>
+      action={{ label: "Undo", run, danger: true, disabled: !undoing || !fragile || (destroys && typed.trim() !== name) }}>
       {undoing ? <Effects undoing={undoing} />
         : failure ? <Note tone="warn"><Prose text={failure.message} /></Note> : <Loading />}
+      {scales.length > 0 && (
+        <Note tone="bad" title="If that revision has fewer replicas, the volumes of the pods that go are deleted">
+          The claim retention policy of {scales.join(" and ")} says so.
+        </Note>
+      )}
       {choices.map((choice) => (
         <CheckField key={choice} label={`Take the data in ${choice} back too`} value={dataIn.includes(choice)}
           onValue={(on) => { setDataIn(choices.filter((other) => (other === choice ? on : dataIn.includes(other)))); }} />
@@ -48,6 +59,18 @@ export function UndoDialog({ source, onClose }: { source: Source; onClose: () =>
       {destroys && <TypedName name={name} value={typed} onValue={setTyped} />}
     </Dialog>
   );
+}
+
+const sourceLabel = "delivery.rookery.io/source";
+
+/** The StatefulSets of a Source that lose claims with fewer replicas; undefined while they are read. */
+function useFragile(namespace: string, name: string): string[] | undefined {
+  const sets = useList(statefulSets, user.value?.admin ? "" : namespace, { labelSelector: sourceLabel });
+  const owner = `${namespace}.${name}`;
+  const isOwn = (label = "") => label === owner || label.startsWith(`${owner.slice(0, 46)}_`); // a long one ends in a hash
+  if (!settled(sets)) return undefined;
+  return (sets.value ?? []).filter((set) => isOwn(set.metadata.labels?.[sourceLabel]) && scalingDeletes(set, 0))
+    .map((set) => set.metadata.name);
 }
 
 function Effects({ undoing: { from, to, dataOnly, at, restored, kept, emptyClaims } }: { undoing: Undoing }) {
