@@ -1,9 +1,11 @@
 import { useMemo } from "preact/hooks";
-import { applications, type Application } from "../model/applications";
+import { applications, stallsIn, withStall, type Application } from "../model/applications";
 import { doubted } from "../model/pods";
+import { noQuorum } from "./heartbeat";
 import * as kinds from "./kinds";
 import { settled, type Live } from "./live";
 import { user } from "./session";
+import { useProblems } from "./site";
 import { useList } from "./watch";
 
 /**
@@ -20,6 +22,7 @@ export function useApplications(namespace: string | null, early = false): Live<A
     useList(kinds.httpRoutes, namespace),
   ] as const;
   const away = user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
+  const leaderless = noQuorum.value, stalls = stallsIn(useProblems(namespace).value?.problems);
   return useMemo(() => {
     const failure = lists.map((list) => list.failure).find((f) => f && f.code !== 403 && f.code !== 404);
     const partial = !settled(lists[0]);
@@ -29,10 +32,10 @@ export function useApplications(namespace: string | null, early = false): Live<A
     const workloads = [deployments, replicaSets, statefulSets, daemonSets, cronJobs, jobs];
     const value = applications({
       workloads: workloads.flatMap<Application["object"]>((list) => list.value ?? [])
-        .concat(pods.value?.map((pod) => doubted(pod, away)) ?? []),
+        .concat(pods.value?.map((pod) => doubted(pod, away, leaderless)) ?? []),
       services: services.value ?? [], ingresses: ingresses.value ?? [], routes: routes.value ?? [], host: location.hostname,
-    });
+    }).map((app) => withStall(app, stalls));
     return partial && value.length === 0 ? { failure } : { value, failure, partial };
-    // eslint-disable-next-line react-hooks/exhaustive-deps -- these stand for the lists and away
-  }, [...lists, away.join(), early]);
+    // eslint-disable-next-line react-hooks/exhaustive-deps -- these stand for the lists, away and stalls
+  }, [...lists, away.join(), leaderless, JSON.stringify(stalls), early]);
 }

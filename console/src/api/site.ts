@@ -123,9 +123,9 @@ export interface Volume {
 export const useStatus = () => usePoll<Status>(user.value?.admin ? "/rookery/v1/status" : null);
 
 /** Problems and remarks, the gravest first: the site's for an administrator, else the namespace's. */
-export function useProblems(namespace: string): Live<Problems> {
-  return useScoped<Problems>(namespace, {
-    route: "problems", ofSite: "status",
+export function useProblems(namespace: string | null): Live<Problems> {
+  return useScoped<Problems>(namespace ?? "", {
+    route: namespace === null ? null : "problems", ofSite: "status",
     join: (all) => ({ problems: all.flatMap((one) => one.problems ?? []), remarks: all.flatMap((one) => one.remarks ?? []) }),
   });
 }

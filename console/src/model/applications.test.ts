@@ -1,6 +1,6 @@
 import { expect, test } from "@playwright/test";
 import { parse } from "yaml";
-import { applications } from "./applications";
+import { applications, stallsIn, withStall } from "./applications";
 import { doubted } from "./pods";
 
 /** Objects from YAML. An object's uid is its name, and `of` names its controller. */
@@ -57,6 +57,24 @@ test("what runs on a machine that does not answer is not known to run", () => {
   const workloads = [...objects(web(2, "readyReplicas: 2")), ...pods.map((pod) => doubted(pod, ["h2"]))];
   expect(applications({ workloads, services: [], ingresses: [], routes: [], host: "" }))
     .toMatchObject([{ ready: 1, state: { text: "Unknown", tone: "warn" } }]);
+});
+
+test("without a quorum, a pod that may be fenced is not known to run", () => {
+  const states = ["[{persistentVolumeClaim: {claimName: data}}]", "[{emptyDir: {}}]"].map((volumes) => {
+    const pods = objects(`- {kind: Pod, name: a, of: web-1, spec: {nodeName: h1, volumes: ${volumes}}, ${ready}}`);
+    const workloads = [...objects(web(1, "readyReplicas: 1")), ...pods.map((pod) => doubted(pod, ["h2", "h3"], true))];
+    return applications({ workloads, services: [], ingresses: [], routes: [], host: "" })[0]?.state.text;
+  });
+  expect(states).toEqual(["Unknown", "Running"]);
+});
+
+test("an application that the peers have given up waiting for is not starting", () => {
+  const stateWith = (status: string, id: string, severity?: "critical") =>
+    build(web(1, status)).map((app) => withStall(app, stallsIn([{ id, severity, what: "it waits", do: "" }])).state.text)[0];
+  expect(stateWith("", "deployment/shop/web", "critical")).toBe("Does not start");
+  expect(stateWith("", "deployment/shop/web")).toBe("Starting");
+  expect(stateWith("", "deployment/other/web", "critical")).toBe("Starting");
+  expect(stateWith("readyReplicas: 1", "deployment/shop/web", "critical")).toBe("Running");
 });
 
 test("addresses are links where a browser can open them", () => {

@@ -2,6 +2,7 @@
 
 import type { PodTemplateSpec } from "kubernetes-types/core/v1";
 import type * as api from "../api/kinds";
+import type { Problem } from "../api/site";
 import { addressBook, type Address, type Ways } from "./addresses";
 import { byText, groupBy } from "./format";
 import { condition, isFinished, isReady, isUnknown, podState, type State } from "./pods";
@@ -133,6 +134,16 @@ function scheduleState(cronJob: api.CronJob, runs: api.Job[]): State {
   if (state?.tone === "busy") return state;
   if (cronJob.spec?.suspend) return { text: "Suspended", tone: "idle" };
   return state?.tone === "bad" ? { ...state, text: "Last run failed" } : { text: "Scheduled", tone: "good" };
+}
+
+/** The texts of the critical problems, by their IDs. That of a workload without a ready pod is KIND/NAMESPACE/NAME. */
+export const stallsIn = (problems: readonly Problem[] = []): Record<string, string> =>
+  Object.fromEntries(problems.filter(({ severity }) => severity === "critical").map(({ id = "", what }) => [id, what]));
+
+/** A pod that waits for a volume looks like one that starts. The peers tell them apart by how long it takes. */
+export function withStall(app: Application, stalls: Record<string, string>): Application {
+  const detail = stalls[`${app.kind.toLowerCase()}/${app.namespace}/${app.name}`];
+  return detail && app.state.text === "Starting" ? { ...app, state: { text: "Does not start", tone: "bad", detail } } : app;
 }
 
 export const needsAttention = ({ state }: Application) => state.tone === "bad" || state.tone === "warn";

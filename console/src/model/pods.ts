@@ -32,12 +32,19 @@ export function startError(container: string, end?: ContainerStateTerminated): s
   return end?.reason === "StartError" ? `${container} could not start: ${why ?? end.reason}` : undefined;
 }
 
-/** A pod that was last reported ready by one of the machines that are `away` is not known to be. */
-export function doubted(pod: Pod, away: readonly string[]): Pod {
+/**
+ * A pod that was last reported ready is not known to be if its machine is `away`. Nor is one that may be fenced, while there
+ * is no quorum: its machine could not report that.
+ */
+export function doubted(pod: Pod, away: readonly string[], noQuorum = false): Pod {
   const machine = pod.spec?.nodeName ?? "";
-  if (!away.includes(machine) || !isReady(pod)) return pod;
-  return { ...pod, status: { ...pod.status, conditions: [], reason: unknown, message: `Its machine ${machine} does not answer.` } };
+  const message = away.includes(machine) ? `Its machine ${machine} does not answer.`
+    : noQuorum && mayBeFenced(pod) && "Without a quorum, pods that must not run twice are stopped. This may be one.";
+  return message && isReady(pod) ? { ...pod, status: { ...pod.status, conditions: [], reason: unknown, message } } : pod;
 }
+
+const mayBeFenced = ({ metadata, spec }: Pod) => !!metadata.ownerReferences?.some(({ kind }) => kind === "StatefulSet") ||
+  !!spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral);
 
 const unknown = "Unknown";
 

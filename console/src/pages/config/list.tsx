@@ -21,10 +21,10 @@ type Item = Row & { kind: ConfigKind };
 
 type Group = ConfigKind | "internal";
 
-/** What the cluster, Helm and Compose keep for themselves is set apart. */
+/** What the cluster, Helm, Compose and Sources keep for themselves is set apart. */
 function groupOf({ kind, name, cells }: Item): Group {
   const internal = kind === "Secret"
-    ? ["helm.sh/release.v1", "compose.rookery.io/files"].includes(cells.get("Type") ?? "")
+    ? ["helm.sh/release.v1", "compose.rookery.io/files", "delivery.rookery.io/revision"].includes(cells.get("Type") ?? "")
     : ["kube-root-ca.crt", "compose-project", "compose-site"].includes(name);
   return internal ? "internal" : kind;
 }

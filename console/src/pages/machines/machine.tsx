@@ -113,7 +113,7 @@ function About({ machine: { peer, node } }: { machine: Machine }) {
       <Facts facts={[
         ["Rookery", peer?.version],
         ["Joined", <Ago key="joined" time={peer?.joined ?? node?.metadata.creationTimestamp} />],
-        ["Round trip", !!peer?.roundTrip && `${(peer.roundTrip / 1e6).toFixed(1)} ms`],
+        ["Round trip", peer?.state === "alive" && !!peer.roundTrip && `${(peer.roundTrip / 1e6).toFixed(1)} ms`],
         ["Reached", peer?.hidden && "through a connection that it keeps open"],
         ["System", info && `${info.osImage}, ${info.architecture}`],
         ["Kernel", info?.kernelVersion],

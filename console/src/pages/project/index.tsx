@@ -41,7 +41,8 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
   const incomplete = project.stored.value?.unfinished !== undefined && !source && !isRunning(work)
     ? { text: "Not all applied", tone: "warn" } as const
     : undefined;
-  const state = record.value && services.value && (incomplete ?? overall(services.value));
+  const arriving = work?.verb === "up" && isRunning(work) && services.value?.length === 0; // it is not down
+  const state = record.value && services.value && !arriving ? incomplete ?? overall(services.value) : undefined;
   const edit = editable && shown !== "files" ? `${home}/files` : undefined;
   return (
     <>

@@ -53,10 +53,10 @@ function Addresses({ of: { addresses, name } }: { of: Application }) {
   return <div class="project-addresses">{outside.map((address) => <AddressLink key={address.text} address={address} />)}</div>;
 }
 
-function Volumes({ project: { claims, namespace } }: { project: ProjectState }) {
+function Volumes({ project: { volumes, namespace } }: { project: ProjectState }) {
   return (
     <Card title="Volumes" flush>
-      <Await live={claims}>
+      <Await live={volumes}>
         {(all) => (
           <Table label="Volumes" rows={all.toSorted((a, b) => byText(a.metadata.name, b.metadata.name))} rowKey={(c) => c.metadata.uid}
             empty={<Empty title="No volumes">What its services write is lost when they restart.</Empty>} columns={[

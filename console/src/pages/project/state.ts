@@ -15,14 +15,20 @@ export function useProject(namespace: string) {
   const rights = useRights(namespace);
   const record = useObject(kinds.configMaps, namespace, recordName);
   const all = useApplications(namespace);
-  const claims = useList(kinds.claims, namespace, { labelSelector: projectLabel });
+  const claims = useList(kinds.claims, namespace);
   const readsFiles = rights.may("list", kinds.secrets);
   const secrets = useList(kinds.secrets, readsFiles ? namespace : null, { fieldSelector: `metadata.name=${secretName}` });
   const source = useSource(record.value);
-  const isOwn = ({ object }: Application) => object.metadata.labels?.[projectLabel] === namespace;
+  const isOwn = ({ metadata }: kinds.Stored) => metadata.labels?.[projectLabel] === namespace;
+  const services = all.value?.filter(({ object }) => isOwn(object));
+  const isMounted = ({ metadata }: kinds.Claim) => !!services?.some((service) => service.claims.includes(metadata.name));
   return {
-    namespace, record, claims, source, rights,
-    services: { ...all, value: all.value?.filter(isOwn) },
+    namespace, record, source, rights,
+    services: { ...all, value: services },
+    /** Those that are deleted with it. */
+    claims: { ...claims, value: claims.value?.filter(isOwn) },
+    /** These, and the claims that it only mounts: external ones, and those restored from a snapshot. */
+    volumes: { ...claims, value: claims.value?.filter((claim) => isOwn(claim) || isMounted(claim)) },
     /** Its value is null if the project has none. */
     stored: { ...secrets, value: secrets.value && (storedIn(secrets.value[0]) ?? null) },
     /** A Source's project has its files there. */

@@ -6,6 +6,8 @@ import type { Copy, Volume as Listed } from "../../api/site";
 export interface Volume extends Listed {
   /** The most that a failover may lose. */
   maxLag?: number;
+  /** Its pods hold no lease, so no copy takes over by itself. */
+  unfenced?: boolean;
   /** Its files are still to come from a backup. */
   restoring?: boolean;
   transfers?: { peer: string; sent: number; total?: number }[];
