@@ -239,6 +239,10 @@ test("promotes the copy of a volume that waits", { tag: "@fault" }, async ({ adm
   expect((await volumeOf(namespace))?.peer).toBe("h3");
   await lab("crash", "h3");
 
+  await admin.goto(`#/app/${namespace}/Deployment/notes`);
+  await expect(admin.getByText("Does not start", { exact: true })).toBeVisible(patient);
+  await expect(admin.getByRole("main")).toContainText("the files of its claim data are on h3, which does not answer");
+  await expect(button(admin, "Undo the update")).toBeHidden();
   await admin.goto(`#/volume/${namespace}/data`);
   await expect(admin.getByRole("alert").filter({ hasText: "its claim says so" })).toBeVisible(patient);
   await accessible(admin);
