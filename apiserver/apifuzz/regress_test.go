@@ -19,7 +19,12 @@ func TestFound(t *testing.T) {
 		{"so is the question what a node uses", "/apis/metrics.k8s.io/v1beta1/nodes/f2?timeout=1ns", http.StatusGatewayTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := w.ask(call{caller: "admin", method: "GET", target: tt.target, patience: 10 * time.Second})
+			get := call{caller: "admin", method: "GET", target: tt.target, patience: 10 * time.Second}
+			a := w.ask(get)
+			// On a coarse clock a nanosecond has not always passed before the answer is there.
+			for try := 0; try < 10 && tt.code == http.StatusGatewayTimeout && (a.code == http.StatusOK || a.code == http.StatusNotFound); try++ {
+				a = w.ask(get)
+			}
 			if a.code != tt.code {
 				t.Errorf("%d, want %d: %s %v", a.code, tt.code, a.body, a.err)
 			}
