@@ -70,7 +70,7 @@ function Connected({ namespace, pod, container, running, onContainer }: Props) {
     if (element.current) session.current = new Session(element.current);
     return () => session.current?.dispose();
   }, []);
-  useEffect(() => {
+  useLayoutEffect(() => { // no frame may name the new container while the keys still go to the old one
     setState("connecting");
     session.current?.run({ namespace, pod, container, command }, { opened: () => { setState("open"); }, ended: setState });
   }, [namespace, pod, container, attempt]);
