@@ -73,6 +73,23 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 		s.Note = "it is not the claim that was saved, and its data stays as it is"
 		p.plan.Occupied = append(p.plan.Occupied, s.old.GetName())
 	}
+	return p.warnIfLost(ctx, s, now)
+}
+
+// warnIfLost tells of a claim that stays although its local volume has gone with its peer. pv may be nil.
+func (p *planner) warnIfLost(ctx context.Context, s *Step, pv *v1.PersistentVolume) error {
+	if pv == nil || s.Action != Keep || volume.Kind(pv) != volume.KindLocal || volume.Home(pv) == "" {
+		return nil
+	}
+	home := volume.Home(pv)
+	switch _, err := p.Client.CoreV1().Nodes().Get(ctx, home, metav1.GetOptions{}); {
+	case apierrors.IsNotFound(err):
+		s.Note = "its files were on " + home
+		p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("claim %s has no files: they were on %s, which was removed. "+
+			"To get those of the backup under this name, delete the claim, and restore again", s.Name, home))
+	case err != nil:
+		return fmt.Errorf("read node %s, which has the files of claim %s: %w", home, s.Name, err)
+	}
 	return nil
 }
 

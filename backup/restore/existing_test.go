@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // has puts an object of the core group into the cluster.
@@ -42,6 +43,25 @@ func TestAfterKeptDataWasRestored(t *testing.T) {
 	ns := s.get(plan, "shop")
 	if !maps.Equal(ns.GetLabels(), map[string]string{"team": "a", "tier": "new"}) || ns.GetAnnotations()["owner"] != "ann" {
 		t.Errorf("the namespace is %v", ns)
+	}
+}
+
+func TestPlanWarnsOfAClaimWhosePeerWasRemoved(t *testing.T) {
+	for home, warnings := range map[string]int{"two": 0, "removed": 1} {
+		from := saved(t, true)
+		pv := from.volumes["old"].DeepCopy()
+		pv.Spec.CSI.VolumeAttributes["kind"] = volume.KindLocal
+		pv.Spec.NodeAffinity = &v1.VolumeNodeAffinity{Required: &v1.NodeSelector{NodeSelectorTerms: []v1.NodeSelectorTerm{{
+			MatchExpressions: []v1.NodeSelectorRequirement{{Key: v1.LabelHostname, Operator: v1.NodeSelectorOpIn, Values: []string{home}}},
+		}}}}
+		s := newSite(t, pv)
+		s.has("persistentvolumeclaims", `{"apiVersion":"v1","kind":"PersistentVolumeClaim",
+			"metadata":{"name":"data","namespace":"shop","uid":"data"},"spec":{"volumeName":"old"}}`)
+		plan, err := s.restore(from, Request{})
+		must(t, err)
+		if len(plan.Warnings) != warnings || strings.Contains(rendered(plan), "stays as it is") != (warnings == 0) || len(s.filled) > 0 {
+			t.Errorf("on %s: warnings %q, filled %v, after\n%s", home, plan.Warnings, s.filled, rendered(plan))
+		}
 	}
 }
 

@@ -79,7 +79,8 @@ type Plan struct {
 	Intact   []string `json:"intact,omitempty"`
 	// Unserved are the kinds that the cluster does not have; their objects are skipped.
 	Unserved []string `json:"unserved,omitempty"`
-	// Warnings name the hosts and addresses that objects will not get back, because others hold them now.
+	// Warnings name the hosts and addresses that objects will not get back, because others hold them now, and the claims
+	// that stay although their files are lost.
 	Warnings []string `json:"warnings,omitempty"`
 
 	namespace, from string

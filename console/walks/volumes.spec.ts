@@ -190,7 +190,7 @@ test("backs up, and restores a claim and a deleted namespace", async ({ admin, n
 
   await button(admin, `Restore from ${name}`).click();
   await dialog(admin).getByLabel("Namespace").selectOption(namespace);
-  await expect(dialog(admin)).toContainText("Nothing is missing", patient);
+  await expect(dialog(admin)).toContainText("No object is missing", patient);
   await expect(button(dialog(admin), "Restore")).toBeDisabled();
   await dialog(admin).getByLabel("What").selectOption("data");
   await submit(admin, "Restore");

@@ -27,8 +27,9 @@ export function Preview({ plan }: { plan: BackupPlan }) {
       )}
       {steps && <Steps steps={steps} />}
       {existing.length > 0 && (
-        <Note tone="idle" title={`The data of ${existing.join(", ")} stays as it is`}>
-          To get the files in the backup, restore only that claim, under a name that is free. Or delete the claim first.
+        <Note tone="idle" title={`The files of ${existing.join(", ")} are not restored`}>
+          The data of a claim that exists is never overwritten. To get the files in the backup, restore only
+          that claim, under a name that is free. Or delete the claim first.
         </Note>
       )}
     </>
@@ -62,7 +63,7 @@ function Steps({ steps }: { steps: Step[] }) {
   const action = (step: Step) => <Badge tone={step.action === "skip" ? "idle" : "good"}>{words[step.action]}</Badge>;
   return (
     <div class="stack tight">
-      <h3>{n ? `${count(n, "object")} will be restored` : "Nothing is missing"}</h3>
+      <h3>{n ? `${count(n, "object")} will be restored` : "No object is missing"}</h3>
       {rows.length > 0 && (
         <div class="backup-steps">
           <Table label="Plan" rows={rows} rowKey={(step) => String(rows.indexOf(step))} empty={null} columns={[
