@@ -35,7 +35,9 @@ func (ro *Roster) Info() []admin.PeerInfo {
 			info.PodCIDRs = append(info.PodCIDRs, share.String())
 		}
 		if m, ok := ro.cfg.Gossip.Member(r.Name); ok {
-			info.RoundTrip, info.DiskFull = m.RTT, m.Full && (m.Self || m.State.Up())
+			if m.Self || m.State.Up() {
+				info.RoundTrip, info.DiskFull = m.RTT, m.Full
+			}
 			if info.State = stateOf(m.State, time.Since(r.Joined),
 				time.Since(ro.cfg.Started)); m.State != cluster.StateUnknown {
 				info.Version = m.Version
