@@ -147,7 +147,7 @@ func Tell(events record.EventRecorder, pv *v1.PersistentVolume, e lifecycle.Even
 		kind = v1.EventTypeWarning
 	}
 	if copied, err := ParseSnapshot(e.Snapshot); err == nil {
-		e.Message += ". The copy is of " + copied.Taken.Format(time.RFC3339)
+		e.Message += ". The last change in the copy is of " + copied.Taken.Format(time.RFC3339)
 	}
 	events.Event(pv, kind, e.Reason, e.Message)
 	if ref := pv.Spec.ClaimRef; ref != nil {

@@ -60,7 +60,8 @@ export function Unasked({ unasked = {} }: Pick<KeptData, "unasked">) {
 function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: Kept[]; namespace: string; one?: boolean }) {
   const admin = user.value?.admin ?? false;
   const left = (k: Kept) => (k.left < 0 ? "until discarded" : `${duration(k.left / 1e9)} more`);
-  const why = (k: Kept) => <><Badge tone={k.reason === "diverged" ? "warn" : "idle"}>{k.reason}</Badge>
+  const why = (k: Kept) => <><Badge tone={k.reason === "diverged" ? "warn" : "idle"}>{k.reason}</Badge>{" "}
+    <span class="soft small"><Ago time={k.since} /></span>
     <p class="soft small">{reasons[k.reason]}</p></>;
   return (
     <>
@@ -69,7 +70,7 @@ function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: K
           !one && { title: "Claim", sort: nameOf,
             cell: (k) => <Name sub={!namespace && split(k.claim)[0]}>{nameOf(k)}</Name> },
           { title: "Why", cell: why },
-          { title: "As of", sort: asOf, cell: (k) => <Ago time={asOf(k)} /> },
+          { title: "Last change", sort: asOf, cell: (k) => <Ago time={asOf(k)} /> },
           { title: "Kept for", sort: (k) => (k.left < 0 ? Number.MAX_VALUE : k.left),
             cell: (k) => <span class="number">{left(k)}</span> },
           !one && { title: "On", minor: true, cell: (k) => k.peers.join(", ") },
