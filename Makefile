@@ -141,8 +141,9 @@ unit: deps-go bin/gotestsum
 	cd third_party/inf && go test -vet=off -count=1 .
 
 # The others with the race detector, too. That takes too long for each run of the tests.
+# The detector needs cgo, with which the jail cannot drop the privileges of all its threads.
 unit-race:
-	$(MAKE) race RACE='$(UNIT)'
+	$(MAKE) race RACE='$(filter-out %/cmd/delivery/jail,$(UNIT))'
 
 # Helm 4 is `rookery helm`. Helm 3 is in a module of its own: nothing of it is in the binary or its go.mod.
 bin/helm3: bin/helm%: test/helm/go.mod test/helm/go.sum
