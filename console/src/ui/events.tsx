@@ -9,6 +9,10 @@ import { Table } from "./table";
 const timeOf = (event: kinds.Event) =>
   event.series?.lastObservedTime ?? event.lastTimestamp ?? event.eventTime ?? event.metadata.creationTimestamp;
 
+/** Times are whole seconds. Within one, the revision tells which came later. */
+const newestFirst = (a: kinds.Event, b: kinds.Event) =>
+  byText(timeOf(b), timeOf(a)) || byText(b.metadata.resourceVersion, a.metadata.resourceVersion);
+
 interface Props {
   namespace: string;
   about: (object: kinds.Event["involvedObject"]) => boolean;
@@ -22,7 +26,7 @@ export function Events({ namespace, about, most }: Props) {
     <Await live={useList(kinds.events, namespace)}>
       {(all) => (
         <Table label="Events" rowKey={(event) => event.metadata.uid}
-          rows={all.filter((event) => about(event.involvedObject)).sort((a, b) => byText(timeOf(b), timeOf(a))).slice(0, most)}
+          rows={all.filter((event) => about(event.involvedObject)).sort(newestFirst).slice(0, most)}
           empty={<Empty icon={History} title="No recent events">Events are kept for an hour.</Empty>}
           columns={[
             { title: "Reason", cell: (e) => <StateMark state={{ text: e.reason ?? "", tone: e.type === "Warning" ? "warn" : "idle" }} /> },
