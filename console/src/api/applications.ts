@@ -4,7 +4,7 @@ import { doubted } from "../model/pods";
 import { noQuorum } from "./heartbeat";
 import * as kinds from "./kinds";
 import { settled, type Live } from "./live";
-import { user } from "./session";
+import { peersAway } from "./session";
 import { useProblems } from "./site";
 import { useList } from "./watch";
 
@@ -21,8 +21,7 @@ export function useApplications(namespace: string | null, early = false): Live<A
     useList(kinds.jobs, namespace), useList(kinds.services, namespace), useList(kinds.ingresses, namespace),
     useList(kinds.httpRoutes, namespace),
   ] as const;
-  const away = user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
-  const leaderless = noQuorum.value, stalls = stallsIn(useProblems(namespace).value?.problems);
+  const away = peersAway(), leaderless = noQuorum.value, stalls = stallsIn(useProblems(namespace).value?.problems);
   return useMemo(() => {
     const failure = lists.map((list) => list.failure).find((f) => f && f.code !== 403 && f.code !== 404);
     const partial = !settled(lists[0]);

@@ -29,6 +29,9 @@ export interface User {
 /** Whoever has signed in; null until the peer has said so. heartbeat.ts keeps it current. */
 export const user = signal<User | null>(null);
 
+/** The names of the peers that do not answer. */
+export const peersAway = () => user.value?.peers.filter(({ alive }) => !alive).map(({ name }) => name) ?? [];
+
 export interface Notice {
   tone: "good" | "busy" | "warn" | "bad";
   title: string;

@@ -130,6 +130,12 @@ export function useProblems(namespace: string | null): Live<Problems> {
   });
 }
 
+/** The problems and remarks about some objects of a namespace. */
+export function useProblemsOf(namespace: string, about: (object: Reference) => boolean): Problem[] {
+  const { problems = [], remarks = [] } = useProblems(namespace).value ?? {};
+  return [...problems, ...remarks].filter(({ object }) => object?.namespace === namespace && about(object));
+}
+
 const concatenated = <T>(lists: (T[] | null)[]) => lists.flatMap((list) => list ?? []);
 
 /** The problems of the last six weeks, the oldest first. */

@@ -30,6 +30,15 @@ test("pods belong to the workload at the top, and what an operator has made is a
     .toEqual([["database-1", "database-1"], ["web", "web-2", "web-10"]]);
 });
 
+test("the images are those of the versions that have pods", () => {
+  const runs = (image: string) => `template: {spec: {containers: [{image: "${image}"}]}}`;
+  const images = (old: number, next: number) => build(`
+- {kind: Deployment, name: web, spec: {${runs("web:2")}}}
+- {kind: ReplicaSet, name: web-1, of: web, spec: {replicas: ${old}, ${runs("web:1")}}}
+- {kind: ReplicaSet, name: web-2, of: web, spec: {replicas: ${next}, ${runs("web:2")}}}`)[0]?.images;
+  expect([images(2, 0), images(2, 1), images(0, 2), images(0, 0)]).toEqual([["web:1"], ["web:1", "web:2"], ["web:2"], ["web:2"]]);
+});
+
 for (const [want, workloads] of Object.entries({
   "good Running": `${web(1, "readyReplicas: 1")}\n- {kind: Pod, name: a, of: web-1, ${ready}}`,
   "bad CrashLoopBackOff": `${web(1, "")}\n- {kind: Pod, name: a, of: web-1, ${crashing}}`,

@@ -21,6 +21,7 @@ export interface Application {
   ready: number;
   wanted: number;
   state: State;
+  /** Those that it runs, or would run if it has no pods. */
   images: string[];
   services: api.Service[];
   addresses: Address[];
@@ -47,7 +48,7 @@ export function applications({ workloads, ...ways }: Ways & { workloads: Workloa
     return {
       kind: object.kind ?? "Pod", namespace, name, object, template, children, pods, ready, wanted,
       state: stateOf(object, pods, children),
-      images: [...new Set(template.spec?.containers.flatMap((c) => c.image ?? []))],
+      images: [...new Set(templatesInUse(object, children).flatMap((t) => t.spec?.containers.flatMap((c) => c.image ?? []) ?? []))],
       claims: [...new Set(volumes.flatMap((v) => v.persistentVolumeClaim?.claimName ?? []))],
       ...lookUp(namespace, template.metadata?.labels ?? {}),
     };
@@ -62,6 +63,12 @@ export function templateOf(object: Workload): PodTemplateSpec {
     case "Deployment": case "StatefulSet": case "DaemonSet": case "ReplicaSet": case "Job": return object.spec?.template ?? {};
     default: return object as api.Pod;
   }
+}
+
+/** A Deployment runs two versions during an update, and after an aborted one not the version that it names. */
+function templatesInUse(object: Workload, children: Workload[]): PodTemplateSpec[] {
+  const scaled = children.filter((child) => child.kind === "ReplicaSet" && child.spec?.replicas);
+  return (scaled.length > 0 ? scaled : [object]).map(templateOf);
 }
 
 function numbers(object: Workload): [ready: number, wanted: number] {

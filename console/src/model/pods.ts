@@ -21,6 +21,9 @@ export const isReady = (pod: Pod) => condition(pod, "Ready")?.status === "True";
 
 export const isFinished = (pod: Pod) => pod.status?.phase === "Succeeded" || pod.status?.phase === "Failed";
 
+/** Whether a pod counts as one of its workload. One that is deleted does not: on a dead machine it stays for long. */
+export const isActive = (pod: Pod) => !isFinished(pod) && !pod.metadata.deletionTimestamp;
+
 /** Of its init containers, and then of the others. */
 export const statusesOf = (pod: Pod) => [...(pod.status?.initContainerStatuses ?? []), ...(pod.status?.containerStatuses ?? [])];
 

@@ -5,7 +5,7 @@ import type { Pod, Stored } from "../../api/kinds";
 import { same } from "../../editor/json";
 import { templateOf, type Application } from "../../model/applications";
 import { withShortDigest } from "../../model/images";
-import { isFinished } from "../../model/pods";
+import { isActive } from "../../model/pods";
 import { ownedBy } from "./family";
 
 export interface ControllerRevision extends Stored {
@@ -34,7 +34,7 @@ export function versionsOf(app: Application, revisions: readonly ControllerRevis
   const label = app.kind === "Deployment" ? "pod-template-hash" : "controller-revision-hash";
   const of = ({ metadata }: Stored, number: number, stored: PodTemplateSpec & { $patch?: string } = {}) => {
     const hash = app.kind === "StatefulSet" ? metadata.name : metadata.labels?.[label] ?? "";
-    const pods = app.pods.filter((pod) => pod.metadata.labels?.[label] === hash && !isFinished(pod));
+    const pods = app.pods.filter((pod) => pod.metadata.labels?.[label] === hash && isActive(pod));
     const template = structuredClone(stored);
     delete template.$patch;
     if (template.metadata) template.metadata = { ...template.metadata, creationTimestamp: undefined };

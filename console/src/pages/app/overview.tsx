@@ -3,17 +3,17 @@
 import { useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
-import { useProblems, useUsage } from "../../api/site";
+import { useProblemsOf, useUsage } from "../../api/site";
 import type { Application } from "../../model/applications";
 import { bytes, cores, quantity } from "../../model/format";
-import { isFinished } from "../../model/pods";
+import { isActive } from "../../model/pods";
 import { Chart } from "../../ui/chart";
 import { Events } from "../../ui/events";
 import { Segments } from "../../ui/form";
 import { now } from "../../ui/marks";
 import { Await, Note, Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
-import { ProblemList } from "../problems/list";
+import { ProblemCard } from "../problems/list";
 import { Addresses, Configuration, Details, NewestVersions } from "./about";
 import { Crashes } from "./crashes";
 import type { Subject } from "./family";
@@ -27,8 +27,7 @@ import { Volumes } from "./volumes";
 export function Overview({ app }: { app: Subject }) {
   const { object, namespace, owner, state } = app;
   const about = useConcern(app), { may } = useRights(namespace);
-  const { problems = [], remarks = [] } = useProblems(namespace).value ?? {};
-  const own = [...problems, ...remarks].filter((p) => p.object?.namespace === namespace && about(p.object));
+  const own = useProblemsOf(namespace, about);
   const single = app.kind === "Pod" || app.kind === "Job"; // others have the reason in a row of pods or runs
   const unexplained = single && own.length === 0 && state.tone === "bad" && state.detail;
   const scheduled = object.kind === "CronJob";
@@ -38,7 +37,7 @@ export function Overview({ app }: { app: Subject }) {
   return (
     <>
       {unexplained && <Note tone="bad" title={state.text}>{state.detail}</Note>}
-      {own.length > 0 && <Card title="Problems" flush><ProblemList problems={own} /></Card>}
+      <ProblemCard problems={own} />
       <Undoing app={app} />
       <Update app={app} />
       {!owner && (
@@ -86,7 +85,7 @@ function Undoing({ app }: { app: Application }) {
 
 /** The sum of the limits of its pods; 0 if a container has none. */
 function limitOf({ pods }: Application, of: "cpu" | "memory"): number {
-  const containers = pods.filter((pod) => !isFinished(pod)).flatMap(({ spec }) =>
+  const containers = pods.filter(isActive).flatMap(({ spec }) =>
     [...(spec?.containers ?? []), ...(spec?.initContainers ?? []).filter((c) => c.restartPolicy === "Always")]);
   const limits = containers.map(({ resources }) => quantity(resources?.limits?.[of]) ?? 0);
   return limits.includes(0) ? 0 : limits.reduce((sum, limit) => sum + limit, 0);

@@ -5,6 +5,7 @@ import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
 import { useRights, type Rights } from "../../api/rights";
+import { peersAway } from "../../api/session";
 import type { Application } from "../../model/applications";
 import { bytes, cores, quantity } from "../../model/format";
 import { linkTo } from "../../model/links";
@@ -20,8 +21,10 @@ import { discard } from "./delete";
 import { useVersions } from "./related";
 import { containerState, stateOf } from "./states";
 
+const isAway = (pod: kinds.Pod) => peersAway().includes(pod.spec?.nodeName ?? "");
+
 export const hasShell = ({ may }: Rights, pod: kinds.Pod) =>
-  pod.status?.phase === "Running" && may("create", kinds.pods, { subresource: "exec", name: pod.metadata.name });
+  pod.status?.phase === "Running" && !isAway(pod) && may("create", kinds.pods, { subresource: "exec", name: pod.metadata.name });
 
 export function deletePod(pod: kinds.Pod): void {
   const { name, ownerReferences = [] } = pod.metadata;
@@ -133,11 +136,12 @@ export function Containers({ pod }: { pod: kinds.Pod }) {
     role: initContainers.includes(container) && (container.restartPolicy === "Always" ? "Sidecar" : "Init container"),
   }));
   const use = useMetricColumns<{ name: string }>(pod.metadata.namespace ?? "", ({ name }) => [pod.metadata.name, name]);
+  const unknown: State = { text: "Unknown", tone: "warn", detail: "Its machine does not answer." };
   return (
     <Card title="Containers" flush>
       <Table label="Containers" rows={rows} rowKey={({ name }) => name} empty={null} columns={[
         { title: "Name", cell: ({ name, role }) => <Name sub={role}>{name}</Name> },
-        { title: "State", cell: ({ status }) => <StateCell state={containerState(status)} /> },
+        { title: "State", cell: ({ status }) => <StateCell state={isAway(pod) && status?.state?.running ? unknown : containerState(status)} /> },
         { title: "Image", cell: ({ image }) => <span class="app-wrap soft">{image}</span> },
         ...use,
         { title: "Restarts", numeric: true, cell: ({ status }) => status?.restartCount ?? 0 },

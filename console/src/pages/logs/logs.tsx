@@ -4,6 +4,7 @@ import { History, Lock } from "lucide-preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import { peersAway } from "../../api/session";
 import { byText, count } from "../../model/format";
 import { Button } from "../../ui/button";
 import { SelectField } from "../../ui/form";
@@ -63,7 +64,7 @@ export function Logs({ pods, name, initial }: Props) {
           These are the logs of {mostStreams} of {targets.length} containers. Choose a pod or a container to see others.
         </Note>
       )}
-      <Failures feed={feed} />
+      <Failures feed={feed} pods={pods} />
       <Stream key={JSON.stringify([choice, tail])} {...{ feed, sought, nothing }}
         file={`${choice.pod || name}${choice.previous ? "-previous" : ""}.log`} />
     </div>
@@ -84,13 +85,14 @@ function Chooser({ what, among, ...field }: { what: string; among: string[]; val
   return <SelectField bare label={what} options={[all, ...new Set([...among, field.value].filter(Boolean))]} {...field} />;
 }
 
-function Failures({ feed }: { feed: Feed }) {
+function Failures({ feed, pods }: { feed: Feed; pods: Props["pods"] }) {
   const [first, ...others] = feed.failures.value;
   if (!first) return null;
   const more = others.length > 0 ? ` and ${count(others.length, "other")}` : "";
+  const machine = pods.find(({ metadata }) => metadata.name === first.target.pod)?.spec?.nodeName ?? "";
   return (
     <Note tone="warn" title={`The log of ${first.target.pod}${more} cannot be read. Trying again…`}>
-      {first.failure.message}
+      {peersAway().includes(machine) ? `Its machine ${machine} does not answer.` : first.failure.message}
     </Note>
   );
 }

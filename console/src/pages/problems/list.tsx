@@ -5,6 +5,7 @@ import { linkTo } from "../../model/links";
 import { gravestFirst, severityOf, tones } from "../../model/problems";
 import { Ago, Badge } from "../../ui/marks";
 import { Prose } from "../../ui/notes";
+import { Card } from "../../ui/page";
 import { Cure } from "./cures";
 import { Leads } from "./leads";
 import "./problems.css";
@@ -15,6 +16,10 @@ const icons = { critical: CircleAlert, warning: TriangleAlert, remark: Info };
 export function ProblemList({ problems }: { problems: readonly Problem[] }) {
   return <ul class="plain">{gravestFirst(problems).map((problem) => <Item key={problem.id ?? problem.what} problem={problem} />)}</ul>;
 }
+
+/** For the page of what they are about. Without problems there is no card. */
+export const ProblemCard = ({ problems }: { problems: readonly Problem[] }) =>
+  problems.length > 0 && <Card title="Problems" flush><ProblemList problems={problems} /></Card>;
 
 function Item({ problem }: { problem: Problem }) {
   const severity = severityOf(problem), Icon = icons[severity];

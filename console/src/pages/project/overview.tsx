@@ -3,6 +3,7 @@
 import { Layers, ScrollText } from "lucide-preact";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
+import { useProblemsOf } from "../../api/site";
 import type { Application } from "../../model/applications";
 import { byText } from "../../model/format";
 import { withoutDigest } from "../../model/images";
@@ -11,6 +12,8 @@ import { AddressLink, Ago, StateMark } from "../../ui/marks";
 import { Await, Empty } from "../../ui/notes";
 import { Card, Facts } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
+import { concerns } from "../app/family";
+import { ProblemCard } from "../problems/list";
 import type { ProjectState } from "./state";
 
 const pageOf = ({ namespace, kind, name }: Application) => url`#/app/${namespace}/${kind}/${name}`;
@@ -23,8 +26,10 @@ export function Overview({ project, coming, edit }: { project: ProjectState; com
     </Empty>
   );
   const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
+  const problems = useProblemsOf(project.namespace, (object) => !!project.services.value?.some((s) => concerns(s, [], object)));
   return (
     <>
+      <ProblemCard problems={problems} />
       <Card title="Services" flush>
         <Await live={project.services}>
           {(services) => (

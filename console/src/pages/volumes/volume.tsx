@@ -5,7 +5,7 @@ import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { user } from "../../api/session";
-import { useUsage } from "../../api/site";
+import { useProblemsOf, useUsage } from "../../api/site";
 import type { PageProps } from "../../frame/routes";
 import { bytes } from "../../model/format";
 import { linkTo } from "../../model/links";
@@ -16,6 +16,7 @@ import { Ago, Badge } from "../../ui/marks";
 import { Menu } from "../../ui/menu";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card, Facts, PageHeader } from "../../ui/page";
+import { ProblemCard } from "../problems/list";
 import { useActions } from "./actions";
 import { persistentVolumes } from "./api";
 import { Copies } from "./copies";
@@ -63,12 +64,14 @@ function Header({ holding }: { holding: Holding }) {
 
 function Details({ holding }: { holding: Holding }) {
   const { namespace, name, claim, volume } = holding;
+  const problems = useProblemsOf(namespace, (object) => object.kind === kinds.claims.kind && object.name === name);
   return (
     <>
       <Trouble holding={holding} />
+      <ProblemCard problems={problems} />
       <div class="split">
         <div class="stack">
-          {volume && <History holding={holding} />}
+          {volume && !volume.away && !volume.removed && <History holding={holding} />}
           {volume?.kind === "replicated" && <SnapshotsOf holding={holding} />}
           <KeptOf namespace={namespace} name={name} />
         </div>
