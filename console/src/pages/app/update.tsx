@@ -144,7 +144,7 @@ function Steps({ steps, attempt }: { steps: Rollout["steps"]; attempt: Attempt }
 function Side({ app, title, revision, share }: { app: Application; title: string; revision: number; share?: number }) {
   const version = useVersions(app).value?.find(({ number }) => number === revision);
   if (!version) return null;
-  const { template, pods } = version;
+  const { pods, template } = version;
   return (
     <div class="app-side stack tight">
       <div class="row apart">
