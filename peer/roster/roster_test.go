@@ -39,8 +39,9 @@ func newRoster() *Roster {
 	return New(Config{
 		Self: "h1", Settings: identity.DefaultSettings(), Records: records, Raft: plain{}, Port: plain{},
 		Gossip: clustertest.Gossip{
-			{Name: "h1", Self: true, State: alive}, {Name: "h2", State: alive, Hidden: true, Index: 90},
-			{Name: "h3", State: cluster.StateDead}, {Name: "w", State: alive, Witness: true}, {Name: "stranger", State: alive},
+			{Name: "h1", Self: true, State: alive}, {Name: "h2", State: alive, Hidden: true, Index: 90, RTT: time.Millisecond},
+			{Name: "h3", State: cluster.StateDead, RTT: time.Millisecond},
+			{Name: "w", State: alive, Witness: true}, {Name: "stranger", State: alive},
 		},
 		Meeting:   func(string) cluster.Meeting { return cluster.Meeting{} },
 		Alive:     func(name string) bool { return name != "h3" },
@@ -82,6 +83,12 @@ func TestListsOfPeers(t *testing.T) {
 	}
 	if h2 := ro.Others([]string{"h2"})["h2"]; h2.Behind != 10 || !h2.Silent {
 		t.Errorf("%+v", h2)
+	}
+}
+
+func TestADeadPeerHasNoRoundTrip(t *testing.T) {
+	if all := newRoster().Info(); all[1].RoundTrip != time.Millisecond || all[2].RoundTrip != 0 {
+		t.Errorf("h2: %v, h3: %v", all[1].RoundTrip, all[2].RoundTrip)
 	}
 }
 

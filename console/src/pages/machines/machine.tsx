@@ -13,7 +13,7 @@ import { Events } from "../../ui/events";
 import { Ago, Badge, Meter } from "../../ui/marks";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card, Facts, PageHeader } from "../../ui/page";
-import { ProblemList } from "../problems/list";
+import { ProblemCard } from "../problems/list";
 import { MachineActions } from "./actions";
 import { Pods, Volumes } from "./contents";
 import { CordonBadge, DrainProgress } from "./drain";
@@ -72,7 +72,7 @@ function Troubles({ name }: { name: string }) {
   const risks = status?.survival?.risks?.filter((risk) => risk.peer === name) ?? [];
   return (
     <>
-      {problems.length > 0 && <Card flush><ProblemList problems={problems} /></Card>}
+      <ProblemCard problems={problems} />
       {risks.length > 0 && (
         <Note tone="idle" title="What depends on this machine">
           {risks.map((risk) => <p key={risk.what}><Prose text={risk.what} /></p>)}
@@ -113,7 +113,7 @@ function About({ machine: { peer, node } }: { machine: Machine }) {
       <Facts facts={[
         ["Rookery", peer?.version],
         ["Joined", <Ago key="joined" time={peer?.joined ?? node?.metadata.creationTimestamp} />],
-        ["Round trip", peer?.state === "alive" && !!peer.roundTrip && `${(peer.roundTrip / 1e6).toFixed(1)} ms`],
+        ["Round trip", !!peer?.roundTrip && `${(peer.roundTrip / 1e6).toFixed(1)} ms`],
         ["Reached", peer?.hidden && "through a connection that it keeps open"],
         ["System", info && `${info.osImage}, ${info.architecture}`],
         ["Kernel", info?.kernelVersion],

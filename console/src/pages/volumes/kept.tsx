@@ -10,7 +10,7 @@ import { Await, Empty, Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
 import { useKept, type KeptData } from "./api";
-import { asOf, discardKept, nameOf, restoreKept } from "./kept-dialogs";
+import { discardKept, nameOf, restoreKept } from "./kept-dialogs";
 import { split } from "./model";
 import type { Kept } from "./types";
 
@@ -70,7 +70,7 @@ function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: K
           !one && { title: "Claim", sort: nameOf,
             cell: (k) => <Name sub={!namespace && split(k.claim)[0]}>{nameOf(k)}</Name> },
           { title: "Why", cell: why },
-          { title: "Last change", sort: asOf, cell: (k) => <Ago time={asOf(k)} /> },
+          { title: "Last change", sort: (k) => k.at ?? "", cell: (k) => k.at && <Ago time={k.at} /> },
           { title: "Kept for", sort: (k) => (k.left < 0 ? Number.MAX_VALUE : k.left),
             cell: (k) => <span class="number">{left(k)}</span> },
           !one && { title: "On", minor: true, cell: (k) => k.peers.join(", ") },
