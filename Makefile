@@ -49,10 +49,18 @@ VULNDB     ?= https://vuln.go.dev
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
-SOURCES := go.mod go.sum $(shell find . -path ./bin -prune -o -name node_modules -prune -o -name '*.go' -not -name '*_test.go' -not -path './internal_seed/*' -print) $(shell find apiserver -name '*.gz' 2>/dev/null)
+# The checksums of all our files that a program is made of, embedded ones too. The list is written only when it changes.
+INPUTS := {{if and .Module (or .Module.Main (and .Module.Replace (not .Module.Replace.Version)))}}$(foreach kind,GoFiles SFiles \
+  EmbedFiles,{{range .$(kind)}}{{$$.Dir}}/{{.}}{{"\n"}}{{end -}}){{end}}
+.PHONY: always
+bin/.inputs/%: always | deps-go
+	@mkdir -p $(@D) && go list -deps -f '$(INPUTS)' ./$* | sed 's|^$(CURDIR)/||' | xargs -d '\n' sha256sum go.mod go.sum >$@.$$$$ && \
+	  if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
+
 PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard,cmd/rookery/$p/$p.zst)
 
-bin/rookery: $(SOURCES) delivery/sources.yaml checkpoint/definition.yaml $(PACKED) console/dist/index.html.gz
+bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
+bin/rookery: bin/.inputs/cmd/rookery
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
 
@@ -68,40 +76,38 @@ console/node_modules/.package-lock.json: console/package-lock.json
 	cd console && npm ci --ignore-scripts
 
 # kubectl is compiled apart, so that the daemon has none of its memory.
-cmd/rookery/kubectl/kubectl.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/kubectl/*.go cmd/kubectl/*/*.go cmd/rookery/cli/*.go compose/*.go compose/*/*.go podoptions/*.go published/*.go peer/admin/*.go rollout/*.go rollout/steer/*.go checkpoint/*.go checkpoint/undo/*.go drain/*.go volume/*.go volume/transfer/*.go))
+cmd/rookery/kubectl/kubectl.zst: bin/.inputs/cmd/kubectl
 	$(GO) build -ldflags '$(STAMP)' -o bin/.kubectl ./cmd/kubectl
 	zstd -q -12 -f bin/.kubectl -o $@ && rm bin/.kubectl
 
-DAEMON_ONLY := apiserver controller scheduler ingress dnsserver copies rebalance fence console test peer/status delivery/supervise
-
 # So is the program for Sources, bundles and Helm.
-cmd/rookery/delivery/delivery.zst: delivery/sources.yaml $(filter-out $(DAEMON_ONLY:%=./%/%),$(SOURCES))
+cmd/rookery/delivery/delivery.zst: bin/.inputs/cmd/delivery
 	$(GO) build -ldflags '$(STAMP)' -o bin/.delivery ./cmd/delivery
 	zstd -q -12 -f bin/.delivery -o $@ && rm bin/.delivery
 
 # So is the witness, for machines that have little.
-cmd/rookery/witness/witness.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/witness/*.go cmd/rookery/daemon/*.go machines/*.go machines/bundle/*.go machines/selfupdate/*.go peer/witness/*.go peer/memory/*.go raftstore/*.go spare/*.go backoff/*.go durable/*.go cluster/*.go cluster/*/*.go))
+cmd/rookery/witness/witness.zst: bin/.inputs/cmd/witness
 	$(GO) build -ldflags '-s -w' -o bin/.witness ./cmd/witness
 	zstd -q -12 -f bin/.witness -o $@ && rm bin/.witness
 
 # And the container of the trial pod, which becomes an image.
-cmd/rookery/trial/trial.zst: cmd/trial/main.go node/trial/guest/guest.go
+cmd/rookery/trial/trial.zst: bin/.inputs/cmd/trial
 	$(GO) build -ldflags '-s -w' -o bin/.trial ./cmd/trial
 	zstd -q -12 -f bin/.trial -o $@ && rm bin/.trial
 
 # And the two processes that outlive the daemon: the fencing guard, and userspace WireGuard.
-cmd/rookery/guard/guard.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/guard/*.go fence/*.go))
+cmd/rookery/guard/guard.zst: bin/.inputs/cmd/guard
 	$(GO) build -ldflags '-s -w' -o bin/.guard ./cmd/guard
 	zstd -q -12 -f bin/.guard -o $@ && rm bin/.guard
 
-cmd/rookery/wireguard/wireguard.zst: go.mod go.sum $(filter-out %_test.go,$(wildcard cmd/wireguard/*.go network/overlay/userwg/*.go))
+cmd/rookery/wireguard/wireguard.zst: bin/.inputs/cmd/wireguard
 	$(GO) build -ldflags '-s -w' -o bin/.wireguard ./cmd/wireguard
 	zstd -q -12 -f bin/.wireguard -o $@ && rm bin/.wireguard
 
-bin/lab: $(wildcard cmd/lab/*.go test/lab/*.go test/image/*.go) go.mod
+bin/lab: bin/.inputs/cmd/lab
 	$(GO) build -ldflags '-s -w' -o $@ ./cmd/lab
 
-bin/hello.tar: bin/lab $(wildcard configs/samples/hello/*.go)
+bin/hello.tar: bin/lab bin/.inputs/configs/samples/hello
 	$(GO) build -ldflags '-s -w' -o bin/hello ./configs/samples/hello
 	bin/lab image --name localhost/hello:1 --name localhost/hello:2 --entrypoint /hello --file /hello=bin/hello $@
 
@@ -225,7 +231,7 @@ system-test: build bin/gotestsum bin/guest $(SYSTEMS:%=bin/systems/%)
 	done; exit $$code
 
 # What runs in the containers of the runtime's tests: those systems have no Go to build it.
-bin/guest: $(wildcard runtime/runtimetest/guest*/*.go) go.mod
+bin/guest: bin/.inputs/runtime/runtimetest/guestcmd
 	$(GO) build -ldflags '-s -w' -o $@ ./runtime/runtimetest/guestcmd
 
 # Every test in full: each network with each IP family, long walks, hundreds of kills; then fuzzing. It takes hours.
