@@ -18,7 +18,7 @@ const AwaitsFiles = "files"
 // place, until [Filled]. Until then its home can change, and the pods of a local one may be anywhere.
 func Await(pv *v1.PersistentVolume, home string) {
 	for _, lost := range []string{MadeAnnotation, CopiesAnnotation, TargetAnnotation, FromAnnotation, SourceAnnotation,
-		StateAnnotation, PromoteAnnotation, RestoreAnnotation, abandonedAnnotation, ImportAnnotation} {
+		StateAnnotation, PromoteAnnotation, RestoreAnnotation, UnattendedAnnotation, abandonedAnnotation, ImportAnnotation} {
 		delete(pv.Annotations, lost)
 	}
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, AwaitsAnnotation, AwaitsFiles)

@@ -22,6 +22,8 @@ const (
 	PromoteAnnotation = "rookery.io/volume-promote"
 	// RestoreAnnotation asks for a volume to go on from kept data, as soon as no pod uses it: see [RestoreWord].
 	RestoreAnnotation = "rookery.io/volume-restore"
+	// UnattendedAnnotation has [lifecycle.Record.Unattended].
+	UnattendedAnnotation = "rookery.io/volume-unattended"
 )
 
 // RestoreWord is the value of a [RestoreAnnotation]; "": there is none.
@@ -39,7 +41,7 @@ func RecordOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) lifecycl
 		Name: Name(pv), Version: pv.ResourceVersion, Copies: Copies(pv), Wanted: Wanted(pv), Every: Every(pv),
 		Made: notes[MadeAnnotation] != "", Awaiting: notes[AwaitsAnnotation] != "", Ending: Ends(pv),
 		Importing: AwaitsImport(pv), Abandoned: Abandoned(pv),
-		Target: notes[TargetAnnotation], Promote: notes[PromoteAnnotation],
+		Target: notes[TargetAnnotation], Promote: notes[PromoteAnnotation], Unattended: notes[UnattendedAnnotation],
 		About: lifecycle.About{
 			Size: Size(pv), Local: Kind(pv) == KindLocal, KeepDeleted: lifecycle.KeepDeleted,
 			Retain: pv.Spec.PersistentVolumeReclaimPolicy != v1.PersistentVolumeReclaimDelete,

@@ -65,7 +65,9 @@ func (t *site) kept() []admin.Kept {
 			k.Kind = "snapshot"
 		}
 		for _, h := range holders {
-			k.Peers = append(k.Peers, h.peer)
+			if k.Peers = append(k.Peers, h.peer); h.Kept.Life < 0 && h.Head == best.Head { // peers may differ in version
+				k.Left = h.Kept.Life
+			}
 		}
 		all = append(all, k)
 	}

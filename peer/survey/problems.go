@@ -195,11 +195,11 @@ func (t *site) orphans(kept []admin.Kept) (all []admin.Problem) {
 	return all
 }
 
-// diverged is kept data that a volume went on without.
+// diverged is kept data that a volume went on without, after a failover or a restore that no person has asked for.
 func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 	claims, restored, first := map[string][]string{}, map[string][]string{}, []admin.Kept{}
 	for _, k := range kept {
-		if k.Reason != lifecycle.Diverged {
+		if k.Reason != lifecycle.Diverged && (k.Reason != lifecycle.Replaced || k.Left >= 0) {
 			continue
 		}
 		if claims[k.ID] == nil {
@@ -221,10 +221,14 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 			})
 			continue
 		}
+		what := "%s went on from a copy; the last changes before that are kept on %s"
+		if k.Reason == lifecycle.Replaced {
+			what = "%s went back to a checkpoint when an update failed; the writes since that checkpoint, " +
+				"which may have been acknowledged, are kept on %s"
+		}
 		all = append(all, admin.Problem{
 			ID: "kept/" + k.ID, Object: claimObject(k.Claim),
-			What: fmt.Sprintf("%s went on from a copy; the last changes before that are kept on %s", strings.Join(claims[k.ID], " and "),
-				strings.Join(k.Peers, " and ")),
+			What: fmt.Sprintf(what, strings.Join(claims[k.ID], " and "), strings.Join(k.Peers, " and ")),
 			Do: fmt.Sprintf("to look at them: `rookery volumes restore %[1]s --as NAME`; to go back to them: `rookery volumes restore %[1]s`; "+
 				"if they are not needed: `rookery volumes discard %[1]s`", k.ID),
 		})

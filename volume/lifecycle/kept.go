@@ -12,7 +12,7 @@ import (
 const (
 	Deleted  = "deleted"  // its claim was deleted
 	Diverged = "diverged" // its volume went on without it
-	Replaced = "replaced" // a person has had its volume go on from other kept data
+	Replaced = "replaced" // its volume was restored from other data
 	Retained = "retained" // its reclaim policy says so
 	Orphaned = "orphaned" // its record went while its peer did not look
 )
@@ -20,7 +20,8 @@ const (
 const (
 	// KeepDeleted is for how long the data of a deleted claim is kept, unless the claim said otherwise.
 	KeepDeleted = 24 * time.Hour
-	// KeepDiverged is for how long data is kept that its volume went on without.
+	// KeepDiverged is for how long replaced data and orphaned copies are kept. What may have acknowledged writes that no
+	// person has given up is kept without an end: diverged data, and see [Record.Unattended].
 	KeepDiverged = 30 * 24 * time.Hour
 )
 

@@ -105,6 +105,10 @@ type Record struct {
 	Target  string // move to this peer
 	Promote string // go on from this peer's copy, whatever that costs
 	Restore Source // go on from kept data
+
+	// Unattended names the data of the last restore that no person has asked for, and that may have replaced
+	// acknowledged writes. What it has replaced is kept until a person decides.
+	Unattended string
 }
 
 // Epoch is the current one.
@@ -158,6 +162,12 @@ func (r *Record) replaced(p Position) (is, whole bool) {
 		}
 	}
 	return false, false
+}
+
+// replacedUnattended tells whether a position is what the restore from [Record.Unattended] has replaced.
+func (r *Record) replacedUnattended(p Position) bool {
+	return r.Unattended != "" &&
+		slices.ContainsFunc(r.History, func(e Epoch) bool { return e.Source == r.Unattended && e.Replaced.Snapshot == p.Snapshot })
 }
 
 // ledBy tells whether a peer is known to have been the primary of an epoch.

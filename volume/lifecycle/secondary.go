@@ -71,11 +71,14 @@ func (p *planner) leave(g group) bool {
 		switch is, whole := r.replaced(p.Local[r.Name].Head); {
 		case !diverged[i]:
 		case !is:
-			a.Kept = &Kept{Reason: Diverged, Life: KeepDiverged}
+			a.Kept = &Kept{Reason: Diverged, Life: -1}
 			a.Event = Event{Reason: "ChangesKept", Warning: true,
 				Message: p.Self + " has data that the volume went on without. It is kept: `rookery volumes kept` lists it"}
 		case a.Kept == nil && whole && g.all(func(r *Record) bool { is, whole := r.replaced(p.Local[r.Name].Head); return whole || !is }):
 			a.Kept = &Kept{Reason: Replaced, Life: KeepDiverged}
+			if g.any(func(r *Record) bool { return r.replacedUnattended(p.Local[r.Name].Head) }) {
+				a.Kept.Life = -1
+			}
 		}
 	}
 	p.do(a)
