@@ -33,7 +33,7 @@ const (
 var Definition string
 
 // DefinitionSerial is raised with each change of [Definition], so that the leader updates it.
-const DefinitionSerial = 1
+const DefinitionSerial = 2
 
 // Resource is where the API serves Checkpoints.
 func Resource() schema.GroupVersionResource {
@@ -64,6 +64,8 @@ type Spec struct {
 
 	// Armed is true until the update is over. A Checkpoint that is disarmed before it is taken is deleted.
 	Armed bool `json:"armed,omitempty"`
+	// Required keeps the new version from starting if the snapshots cannot be taken: see [Checkpoint.Blocks].
+	Required bool `json:"required,omitempty"`
 	// Take asks for the snapshots now. It is set when the first pod of the new version waits at the [Gate].
 	Take bool `json:"take,omitempty"`
 	// Restore asks for the volumes to go back.
@@ -91,6 +93,14 @@ type Request struct {
 	// Namespaces are those of [Spec.Namespaces] that are restored together: all, once each has this ID, or none.
 	// Empty: only its own.
 	Namespaces []string `json:"namespaces,omitempty"`
+	// Claims narrows it to the groups of these. Empty: all that have not gone back.
+	Claims []string `json:"claims,omitempty"`
+	// Unattended narrows it to the groups that this policy restores at the moment when the leader begins.
+	// Empty: a person has asked.
+	Unattended Policy `json:"unattended,omitempty"`
+	// DataOnly says that no version goes back. Release is then set from the start, and withdraws nothing. So a leader of
+	// an earlier version, which would restore all claims, refuses the request.
+	DataOnly bool `json:"dataOnly,omitempty"`
 	// Release ends the hold. Before the restore has begun, it withdraws the request.
 	Release bool `json:"release,omitempty"`
 }
@@ -148,6 +158,9 @@ type Answer struct {
 	// Refused is why nothing was changed. Gone: that is for good, because the data or a claim is not there any more.
 	Refused string `json:"refused,omitempty"`
 	Gone    bool   `json:"gone,omitempty"`
+	// Part is what goes back, and whose pods stop for it; nil: all. Acknowledged is as in [Selection].
+	Part         *Part    `json:"part,omitempty"`
+	Acknowledged []string `json:"acknowledged,omitempty"`
 	// Kept are the IDs of the data that was replaced, as `rookery volumes kept` lists them.
 	Kept []string `json:"kept,omitempty"`
 }
@@ -170,6 +183,12 @@ func (c *Checkpoint) Pending() bool {
 	return early && c.Spec.Armed && c.DeletionTimestamp == nil
 }
 
+// Blocks tells whether it is required and could not be taken. Pods of the new version wait until it is disarmed, and
+// never start if their version was taken back by then.
+func (c *Checkpoint) Blocks() bool {
+	return c.Spec.Required && c.Status.Phase == Skipped && len(c.Status.Volumes) > 0
+}
+
 // Holding tells whether it is being restored, or has been and is not released. No pod that it [Checkpoint.Stops] may
 // start meanwhile, also if the Checkpoint is being deleted.
 func (c *Checkpoint) Holding() bool { return c.Status.Phase == Restoring || c.Status.Phase == Held }
@@ -177,24 +196,25 @@ func (c *Checkpoint) Holding() bool { return c.Status.Phase == Restoring || c.St
 // Asks tells whether it has a request for a restore that has no answer yet.
 func (c *Checkpoint) Asks() bool {
 	request, answer := c.Spec.Restore, c.Status.Restore
-	return request != nil && !c.Restored() && (answer == nil || answer.ID != request.ID)
+	return request != nil && (!c.Restored() || c.Restorable()) && (answer == nil || answer.ID != request.ID)
 }
 
-// Stops tells whether a pod of its namespace must not run during a restore: it is of one of the workloads, of a Job of
-// the update, or mounts one of the volumes.
+// Stops tells whether a pod of its namespace must not run during a restore: it is of one of the workloads or Jobs of
+// the update, or mounts one of the volumes. A restore of a part stops only the pods of that part.
 func (c *Checkpoint) Stops(pod *corev1.Pod) bool {
 	kind, name := workloads.Of(pod)
 	owns := func(w Workload) bool {
-		return w.Kind == kind && w.Name == name || w.Kind == "CronJob" && kind == "Job" && scheduledBy(name, w.Name)
+		return c.Affects(w.Kind, w.Name) &&
+			(w.Kind == kind && w.Name == name || w.Kind == "CronJob" && kind == "Job" && scheduledBy(name, w.Name))
 	}
-	return slices.ContainsFunc(c.Spec.Workloads, owns) || kind == "Job" && slices.Contains(c.Status.Outcome.Jobs, name) ||
-		c.Mounts(pod)
+	return slices.ContainsFunc(c.Spec.Workloads, owns) || c.Mounts(pod) ||
+		kind == "Job" && slices.Contains(c.Status.Outcome.Jobs, name) && c.Affects(kind, name)
 }
 
-// Mounts tells whether a pod of its namespace uses one of the volumes.
+// Mounts tells whether a pod of its namespace uses one of the [Checkpoint.Affected] volumes.
 func (c *Checkpoint) Mounts(pod *corev1.Pod) bool {
 	claims := claimsOf(&pod.Spec)
-	return slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool { return slices.Contains(claims, v.Claim) })
+	return slices.ContainsFunc(c.Affected(), func(v Volume) bool { return slices.Contains(claims, v.Claim) })
 }
 
 // Gated tells whether a pod has the [Gate].

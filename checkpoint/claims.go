@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/volume"
@@ -17,7 +18,7 @@ import (
 
 // Claims returns the bound claims that workloads of a namespace use now, sorted: those of their templates and of their
 // pods, and all that a StatefulSet has made. A workload that does not exist has none. Ephemeral volumes are left out.
-// Those of more that are bound are added.
+// Those of the workloads that they link ([LinkAnnotation]) are added, and those of more that are bound.
 func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload, more ...string) (
 	[]string, error) {
 	all, err := api.CoreV1().PersistentVolumeClaims(namespace).List(ctx, metav1.ListOptions{})
@@ -65,14 +66,20 @@ func (c *Client) Coverable(ctx context.Context, namespace string, of []Workload,
 // usedBy returns the claims that workloads and their pods name, and how the names of StatefulSets' claims begin.
 func usedBy(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload) (named, prefixes []string,
 	err error) {
-	for _, w := range of {
-		spec, templates, err := templateOf(ctx, api, namespace, w)
+	for i, all := 0, slices.Clone(of); i < len(all); i++ {
+		w := all[i]
+		template, templates, err := templateOf(ctx, api, namespace, w)
 		if apierrors.IsNotFound(err) {
 			continue
 		} else if err != nil {
 			return nil, nil, fmt.Errorf("read %s %s/%s: %w", w.Kind, namespace, w.Name, err)
 		}
-		named = append(named, claimsOf(spec)...)
+		named = append(named, claimsOf(&template.Spec)...)
+		for _, name := range Links(template.Annotations) {
+			if i < len(of) && len(validation.IsDNS1123Subdomain(name)) == 0 { // `status` reports a name that is none
+				all = append(all, Workload{Kind: "Deployment", Name: name}, Workload{Kind: "StatefulSet", Name: name})
+			}
+		}
 		for _, t := range templates {
 			prefixes = append(prefixes, t.Name+"-"+w.Name)
 		}
@@ -92,25 +99,25 @@ func usedBy(ctx context.Context, api kubernetes.Interface, namespace string, of 
 }
 
 // templateOf returns the pod template and the claim templates of a workload. They are undefined after an error.
-func templateOf(ctx context.Context, api kubernetes.Interface, namespace string, w Workload) (*corev1.PodSpec,
+func templateOf(ctx context.Context, api kubernetes.Interface, namespace string, w Workload) (*corev1.PodTemplateSpec,
 	[]corev1.PersistentVolumeClaim, error) {
 	var get metav1.GetOptions
 	switch w.Kind {
 	case "Deployment":
 		d, err := api.AppsV1().Deployments(namespace).Get(ctx, w.Name, get)
-		return &d.Spec.Template.Spec, nil, err
+		return &d.Spec.Template, nil, err
 	case "StatefulSet":
 		s, err := api.AppsV1().StatefulSets(namespace).Get(ctx, w.Name, get)
-		return &s.Spec.Template.Spec, s.Spec.VolumeClaimTemplates, err
+		return &s.Spec.Template, s.Spec.VolumeClaimTemplates, err
 	case "DaemonSet":
 		d, err := api.AppsV1().DaemonSets(namespace).Get(ctx, w.Name, get)
-		return &d.Spec.Template.Spec, nil, err
+		return &d.Spec.Template, nil, err
 	case "Job":
 		j, err := api.BatchV1().Jobs(namespace).Get(ctx, w.Name, get)
-		return &j.Spec.Template.Spec, nil, err
+		return &j.Spec.Template, nil, err
 	case "CronJob":
 		c, err := api.BatchV1().CronJobs(namespace).Get(ctx, w.Name, get)
-		return &c.Spec.JobTemplate.Spec.Template.Spec, nil, err
+		return &c.Spec.JobTemplate.Spec.Template, nil, err
 	}
 	return nil, nil, fmt.Errorf("a Checkpoint covers no workloads of the kind %s", w.Kind)
 }

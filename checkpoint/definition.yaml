@@ -51,6 +51,7 @@ spec:
                 items: {type: string, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'}
               by: {type: string, maxLength: 400, pattern: '^[ -~]*$', description: Who makes the update.}
               armed: {type: boolean, description: True until the update is over.}
+              required: {type: boolean, description: The new version does not start without the snapshots.}
               take: {type: boolean, description: Asks for the snapshots now.}
               keep:
                 type: string
@@ -63,6 +64,7 @@ spec:
                 properties:
                   id: {type: string, minLength: 1, maxLength: 100}
                   reason: {type: string, maxLength: 4000}
+                  workloads: {type: array, items: {type: string, maxLength: 2000}, description: 'Only these, as KIND/NAME.'}
               restore:
                 type: object
                 description: Asks for the volumes to go back.
@@ -72,6 +74,15 @@ spec:
                   namespaces:
                     type: array
                     items: {type: string, maxLength: 63, pattern: '^[a-z0-9]([-a-z0-9]*[a-z0-9])?$'}
+                  claims:
+                    type: array
+                    description: Only these, and those that are used together with them.
+                    items: {type: string, maxLength: 253}
+                  unattended:
+                    type: string
+                    enum: [Unserved, Failed]
+                    description: Only the claims that this policy restores without a person's command.
+                  dataOnly: {type: boolean, description: 'No version goes back, so release may be set from the start.'}
                   release: {type: boolean, description: Lets pods start again once the volumes are back.}
           status:
             type: object
@@ -110,5 +121,11 @@ spec:
                   at: {type: string, format: date-time}
                   refused: {type: string}
                   gone: {type: boolean}
+                  part:
+                    type: object
+                    properties:
+                      claims: {type: array, items: {type: string}}
+                      workloads: {type: array, items: {type: string}}
+                  acknowledged: {type: array, items: {type: string}}
                   kept: {type: array, items: {type: string}}
               outcome: {type: object, x-kubernetes-preserve-unknown-fields: true}

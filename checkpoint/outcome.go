@@ -16,28 +16,36 @@ import (
 )
 
 const (
-	// servedAfter is how long a pod is ready on end before it counts as having served. A container without a probe is
-	// ready from its start until it crashes.
+	// servedAfter is how long a new pod without a readiness probe is ready on end before it counts as having served.
+	// Such a pod is ready from its start until it crashes.
 	servedAfter = 10 * time.Second
 	// undecidedFor is how long after a Checkpoint was taken its data may still be restored without being asked for.
 	undecidedFor = 24 * time.Hour
 )
 
-// Observed is what the leader has seen of an update. No field goes back to false.
+// Observed is what the leader has seen of an update.
 type Observed struct {
-	// Started: a container of the new version has run. Served: a pod of it has been ready for 10 s, or may have been.
+	// Usage is by workload, as KIND/NAME. [Checkpoint.Groups] decides by it.
+	Usage map[string]Usage `json:"usage,omitempty"`
+	// Tracked: Usage goes back to the moment of the snapshots. Without that, nothing is restored unattended. It ends
+	// after a day, with a further update, and when a leader of an earlier version writes the status.
+	Tracked bool `json:"tracked,omitempty"`
+	// Restored is what its restores have taken back. In a Checkpoint that is restored, nil stands for all.
+	Restored *Part `json:"restored,omitempty"`
+
+	// The next six fields sum up Usage. Started: a container of a new version has run.
 	Started bool `json:"started,omitempty"`
-	Served  bool `json:"served,omitempty"`
-	// OldServed: the old version of a changed workload was ready 10 s or more after the snapshots. It is also set
-	// when they are too old to be restored without being asked for: after a day, or after a further update.
+	// Served and OldServed are false while a group is undecided. Then Served says that a new version has served, and
+	// OldServed that another pod has, or that this is not known.
+	Served    bool `json:"served,omitempty"`
 	OldServed bool `json:"oldServed,omitempty"`
-	// Changed are the workloads that had a version before and have got a pod of another, as KIND/NAME.
-	// So is a new one that has taken over a volume, as after a rename.
+	// Changed are the workloads that have got a pod of a new version, and Stayed those of the update whose version from
+	// before has served. Both are sorted, as KIND/NAME.
 	Changed []string `json:"changed,omitempty"`
-	// Stayed are those, sorted, whose version from before was ready 10 s or more after the snapshots.
-	Stayed []string `json:"stayed,omitempty"`
-	// Other is a pod that was ready with one of the volumes, and is no part of the update. It counts as the old version.
+	Stayed  []string `json:"stayed,omitempty"`
+	// Other is a pod that has served with one of the volumes, and is no part of the update.
 	Other string `json:"other,omitempty"`
+
 	// Jobs are those that came with the update. A restore stops their pods.
 	Jobs []string `json:"jobs,omitempty"`
 	// Pods are the new ones as they were last seen, so that a new leader knows what it has missed.
@@ -46,12 +54,12 @@ type Observed struct {
 	Undone *Undone `json:"undone,omitempty"`
 }
 
-// Outcome is how an update has gone so far.
+// Outcome is how an update has gone so far, for one [VolumeGroup] or for all together.
 type Outcome struct {
 	// Taken tells whether the snapshots were taken.
 	Taken bool
-	// Started and Served are as in [Observed]. OldServes: the old version is ready, or was for long enough, so the
-	// volumes have acknowledged writes that the snapshots lack.
+	// Started: a container of a new version has run. Served: a pod of it has served. OldServes: another pod has.
+	// After either, the volumes may have acknowledged writes that the snapshots lack.
 	Started, Served, OldServes bool
 	// Other is as in [Observed], and Deleted as in [Status].
 	Other   string
@@ -61,23 +69,33 @@ type Outcome struct {
 // Disposable tells whether all that was written since the snapshots is from a version that has never served.
 func (o Outcome) Disposable() bool { return o.Taken && o.Started && !o.Served && !o.OldServes }
 
-// Outcome looks at the pods itself, since the leader may be behind. That of a missing Checkpoint is the zero value.
+// Outcome is that of all groups of [Client.Observed]. That of a missing Checkpoint is the zero value.
 func (c *Client) Outcome(ctx context.Context, ref Ref) (Outcome, error) {
-	cp, err := c.Get(ctx, ref)
-	if apierrors.IsNotFound(err) {
-		return Outcome{}, nil
-	} else if err != nil {
-		return Outcome{}, fmt.Errorf("read Checkpoint %s: %w", ref, err)
-	}
-	pods, err := c.pods(ctx, ref.Namespace)
-	if err != nil {
+	cp, err := c.Observed(ctx, ref)
+	if cp == nil {
 		return Outcome{}, err
 	}
-	_, outcome := cp.Observe(pods, time.Now())
-	return outcome, nil
+	return cp.outcome(), nil
 }
 
-func (c *Client) pods(ctx context.Context, namespace string) (all []*corev1.Pod, err error) {
+// Observed reads a Checkpoint and adds what the pods show now, since the leader may be behind. A missing one is nil.
+func (c *Client) Observed(ctx context.Context, ref Ref) (*Checkpoint, error) {
+	cp, err := c.Get(ctx, ref)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	} else if err != nil {
+		return nil, fmt.Errorf("read Checkpoint %s: %w", ref, err)
+	}
+	pods, err := c.Pods(ctx, ref.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	cp.Status.Outcome, _ = cp.Observe(pods, time.Now())
+	return cp, nil
+}
+
+// Pods reads those of a namespace, for [Checkpoint.Observe].
+func (c *Client) Pods(ctx context.Context, namespace string) (all []*corev1.Pod, err error) {
 	list, err := c.api.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return nil, fmt.Errorf("list the pods of namespace %s: %w", namespace, err)
@@ -88,9 +106,9 @@ func (c *Client) pods(ctx context.Context, namespace string) (all []*corev1.Pod,
 	return all, nil
 }
 
-// Undecided tells whether it is taken, and neither version is known to have served since.
+// Undecided tells whether it is taken, and some of its update may still be undone unattended.
 func (c *Checkpoint) Undecided() bool {
-	return c.Status.Phase == Taken && !c.Status.Outcome.Served && !c.Status.Outcome.OldServed
+	return c.Restorable() && !c.Status.Outcome.Served && !c.Status.Outcome.OldServed
 }
 
 // Workload returns the one of its workloads with that kind and name.
@@ -114,81 +132,65 @@ func (c *Checkpoint) IsNew(pod *corev1.Pod) bool {
 	return is && RevisionOf(pod) != w.Revision
 }
 
+// Watched tells whether its pods still have to be observed.
+func (c *Checkpoint) Watched() bool {
+	return (c.Restorable() || c.Holding()) && (c.Spec.Armed || !c.Status.Outcome.Served)
+}
+
+// Baseline is the first observation, of the pods as they were just before the snapshots. So a pod that serves on for
+// only a moment is on record.
+func (c *Checkpoint) Baseline(pods []*corev1.Pod) Observed {
+	first := *c
+	first.Status.Outcome = Observed{Tracked: true, Jobs: c.Status.Outcome.Jobs}
+	return first.observe(pods, c.Status.TakenAt.Time)
+}
+
 // Observe adds what the pods of its namespace show now to what was observed before. It does not change c.
 func (c *Checkpoint) Observe(pods []*corev1.Pod, now time.Time) (Observed, Outcome) {
-	seen, oldServes, other := c.Status.Outcome, false, c.Status.Outcome.Other
-	if c.Status.Phase == Taken && !seen.Served {
-		seen.Changed, seen.Pods = slices.Clone(seen.Changed), nil
-		old := c.oldPods(pods)
-		for _, pod := range pods {
-			if c.IsNew(pod) {
-				c.observeNew(&seen, pod, old.claims, now)
-			}
-		}
-		changed := func(w string) bool { return slices.Contains(seen.Changed, w) }
-		age := now.Sub(c.Status.TakenAt.Time)
-		if age >= servedAfter { // a workload may be replaced long after the snapshots, as after a migration
-			seen.Stayed = slices.Compact(slices.Sorted(slices.Values(slices.Concat(seen.Stayed, old.ready))))
-			seen.OldServed = seen.OldServed || old.other != "" || slices.ContainsFunc(seen.Stayed, changed) ||
-				age > undecidedFor
-			seen.Other = cmp.Or(seen.Other, old.other)
-		}
-		stopped := func(w string) bool { return !slices.Contains(old.there, w) }
-		// If the update has replaced no workload, as when only a Job has run, all that is ready is the old version.
-		other = cmp.Or(other, old.other)
-		oldServes = other != "" || slices.ContainsFunc(old.ready, changed) || slices.ContainsFunc(seen.Stayed, stopped) ||
-			len(old.ready) > 0 && len(seen.Changed) == 0
-		if seen.Served {
-			seen.Pods = nil
-		}
+	next := *c
+	if c.Watched() {
+		next.Status.Outcome = c.observe(pods, now)
 	}
-	return seen, Outcome{
-		Taken: c.Status.Phase == Taken || c.Restored(), Deleted: c.Status.Deleted, Other: other,
-		Started: seen.Started, Served: seen.Served, OldServes: oldServes || seen.OldServed,
-	}
+	return next.Status.Outcome, next.outcome()
 }
 
-// observeNew adds a pod of the new version. shared are the claims that old pods have.
-func (c *Checkpoint) observeNew(seen *Observed, pod *corev1.Pod, shared []string, now time.Time) {
-	seen.Started = seen.Started || hasRun(pod)
-	kind, name := workloads.Of(pod)
-	if kind == "Job" { // its pod is ready while it runs, and serves nobody
-		return
+func (c *Checkpoint) observe(pods []*corev1.Pod, now time.Time) Observed {
+	next := *c
+	seen := &next.Status.Outcome
+	seen.Tracked = seen.Tracked && now.Sub(c.Status.TakenAt.Time) <= undecidedFor
+	seen.Usage, seen.Pods = map[string]Usage{}, map[types.UID]Sighting{}
+	for key, u := range c.Status.Outcome.Usage {
+		u.Probation = false
+		seen.Usage[key] = u
 	}
-	inherits := slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool {
-		return slices.Contains(claimsOf(&pod.Spec), v.Claim) && !slices.Contains(shared, v.Claim)
-	})
-	if w, _ := c.Workload(kind, name); (w.Revision != "" || inherits) && !slices.Contains(seen.Changed, kind+"/"+name) {
-		seen.Changed = append(seen.Changed, kind+"/"+name)
-	}
-	if sighting, runs := sight(pod); runs {
-		seen.Served = seen.Served || mayHaveServed(pod, c.Status.Outcome.Pods[pod.UID], sighting, now)
-		if seen.Pods == nil {
-			seen.Pods = map[types.UID]Sighting{}
-		}
-		seen.Pods[pod.UID] = sighting
-	}
-}
-
-// oldPods sums up the pods that a restore would stop, and that are neither new, nor of a Job, nor being deleted.
-type oldPods struct {
-	there, ready []string // their workloads
-	claims       []string
-	other        string // see [Observed.Other]
-}
-
-func (c *Checkpoint) oldPods(pods []*corev1.Pod) (old oldPods) {
 	for _, pod := range pods {
-		kind, name := workloads.Of(pod)
-		if kind == "Job" || pod.DeletionTimestamp != nil || c.IsNew(pod) || !c.Stops(pod) {
-			continue
+		c.observePod(seen, pod, now)
+	}
+	seen.Changed, seen.Stayed = nil, nil
+	for _, w := range c.Spec.Workloads {
+		key := w.Kind + "/" + w.Name
+		if seen.Usage[key].New && w.Kind != "Job" {
+			seen.Changed = union(seen.Changed, []string{key})
 		}
-		old.there, old.claims = append(old.there, kind+"/"+name), append(old.claims, claimsOf(&pod.Spec)...)
-		if _, listed := c.Workload(kind, name); serves(pod) && listed {
-			old.ready = append(old.ready, kind+"/"+name)
-		} else if serves(pod) {
-			old.other = pod.Name
+		if seen.Usage[key].Stayed != "" {
+			seen.Stayed = union(seen.Stayed, []string{key})
 		}
 	}
-	return old
+	all := next.outcome()
+	decided := !slices.ContainsFunc(next.Groups(), func(g VolumeGroup) bool { return g.Undecided(IfUnserved) })
+	seen.Started, seen.Other = all.Started, all.Other
+	seen.Served, seen.OldServed = decided && all.Served, decided && all.OldServes
+	return *seen
+}
+
+func (c *Checkpoint) outcome() Outcome {
+	all := Outcome{Taken: c.Status.Phase == Taken || c.Restored(), Deleted: c.Status.Deleted}
+	if seen := c.Status.Outcome; all.Taken && !seen.Tracked {
+		all.Started, all.Served, all.OldServes = seen.Started, seen.Served, true
+	}
+	for _, g := range c.Groups() {
+		all.Started, all.Served = all.Started || g.Started, all.Served || g.Served
+		all.OldServes, all.Other = all.OldServes || g.OldServes, cmp.Or(all.Other, g.Other)
+	}
+	return all
 }

@@ -23,7 +23,7 @@ func takenCheckpoint() *Checkpoint {
 			{Kind: "Deployment", Name: "web", Revision: "v1"}, {Kind: "Deployment", Name: "db", Revision: "v1"},
 			{Kind: "Deployment", Name: "added"},
 		}},
-		Status: Status{Phase: Taken, TakenAt: second(0), Volumes: []Volume{{Claim: "data"}}, Outcome: Observed{Jobs: []string{"migrate"}}},
+		Status: Status{Phase: Taken, TakenAt: second(0), Volumes: []Volume{{Claim: "data"}}, Outcome: Observed{Tracked: true, Jobs: []string{"migrate"}}},
 	}
 }
 
@@ -93,9 +93,9 @@ func TestOutcome(t *testing.T) {
 		}},
 		{"a probe that failed unseen", "started served", []look{{2, "web v2 ready@1 0-"}, {40, "web v2 unready@30 0-"}}},
 		{"a peer whose clock is ahead", "started served", []look{{2, "web v2 ready@500 500-"}}},
-		{"an unchanged database", "started", []look{{30, "web v2 unready@0 0-1, db v1 ready@0 0-"}}},
+		{"an unchanged database", "started old", []look{{30, "web v2 unready@0 0-1, db v1 ready@0 0-"}}},
 		{"the old version beside the new one", "started old", []look{{5, "web v2 unready@0 0-1, web v1 ready@0 0-"}}},
-		{"the old version that has gone at once", "started", []look{
+		{"the old version that has gone at once", "started old", []look{
 			{2, "web v2 unready@0 0-, web v1 ready@0 0-"}, {30, "web v2 unready@0 0-9"},
 		}},
 		{"the old version that has served for a while", "started old", []look{
@@ -139,8 +139,9 @@ func TestOutcomeOfARename(t *testing.T) {
 	db := podOf(t, "db v1 ready@0 0-")
 	db.Spec.Volumes = nil
 	pods := []*corev1.Pod{podOf(t, "added v1 unready@0 0-1"), db}
-	if _, o := takenCheckpoint().Observe(pods, second(30).Time); !o.Disposable() {
-		t.Errorf("it is %+v", o)
+	cp := takenCheckpoint()
+	if cp.Status.Outcome, _ = cp.Observe(pods, second(30).Time); !cp.GroupOf("Deployment", "added").GoesBack(IfUnserved) {
+		t.Errorf("it is %+v", cp.Groups())
 	}
 }
 

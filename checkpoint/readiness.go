@@ -6,6 +6,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // skewAllowed is how far a peer's clock may be ahead before the times of its pods say nothing.
@@ -46,8 +48,25 @@ func hasRun(pod *corev1.Pod) bool {
 	})
 }
 
-// mayHaveServed tells whether a pod is ready for servedAfter on end, or can have been between two sightings. was is the
-// zero value the first time. A doubt counts as yes, because no then lets data be replaced without anybody asking.
+// probed tells whether a pod is ready only when its application says so.
+func probed(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		return c.ReadinessProbe != nil || c.StartupProbe != nil || podoptions.StateOf(pod, c.Name).Health != ""
+	})
+}
+
+// servedSince tells whether a pod that is not new serves, or may have after a time. One that is being stopped may still
+// finish requests.
+func servedSince(pod *corev1.Pod, since time.Time) bool {
+	if pod.DeletionTimestamp != nil {
+		return pod.Status.Phase == corev1.PodRunning && !podoptions.Lost(pod)
+	}
+	s, _ := sight(pod)
+	return s.Ready || s.Since.After(since) && hasRun(pod)
+}
+
+// mayHaveServed tells whether a new pod has passed its probe or is ready for servedAfter on end, or can have been between
+// two sightings. was is the zero value the first time. A doubt counts as yes, because no lets data be replaced unattended.
 func mayHaveServed(pod *corev1.Pod, was, is Sighting, now time.Time) bool {
 	from, to := was.Since.Time, is.Since.Time
 	if from.IsZero() {
@@ -57,6 +76,8 @@ func mayHaveServed(pod *corev1.Pod, was, is Sighting, now time.Time) bool {
 		}
 	}
 	switch {
+	case probed(pod) && (is.Ready || hasRun(pod) && to.Sub(from) > time.Second): // or it has become unready again
+		return true
 	case is.Ready && (now.Sub(to) >= servedAfter || to.Sub(now) > skewAllowed):
 		return true
 	case to.Sub(from) < servedAfter:

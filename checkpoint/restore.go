@@ -21,12 +21,17 @@ var (
 )
 
 // Restore puts the volumes of Checkpoints of one name back, all or none, and returns the IDs of the kept data that
-// has what they had until then. It returns when they are [Held], until [Client.Release]. A Checkpoint is restored only
+// has what they had until then. It returns when they are [Held], until [Client.Release]. A volume is restored only
 // once: a further call waits for that restore, and changes nothing.
 //
 // After an error other than [ErrGone] and [ErrRefused] the restore may go on: call Restore again.
 func (c *Client) Restore(ctx context.Context, refs []Ref) (kept []string, err error) {
-	id, err := c.RequestRestore(ctx, refs)
+	return c.RestoreUnattended(ctx, refs, "")
+}
+
+// RestoreUnattended is [Client.Restore] for the groups that a policy restores. It is [ErrGone] if there is none.
+func (c *Client) RestoreUnattended(ctx context.Context, refs []Ref, policy Policy) (kept []string, err error) {
+	id, err := c.requestRestore(ctx, refs, policy)
 	if err != nil {
 		return nil, err
 	}
@@ -41,17 +46,43 @@ func (c *Client) Restore(ctx context.Context, refs []Ref) (kept []string, err er
 	return slices.Compact(kept), nil
 }
 
+// RestoreData puts the groups of some claims back, or without claims all that have not gone back, and leaves the
+// versions as they are. The leader stops and starts the pods, also if ctx ends. The results are those of [Client.Restore].
+func (c *Client) RestoreData(ctx context.Context, ref Ref, claims []string) (kept []string, err error) {
+	request, busy := Request{ID: rand.Text(), Claims: claims, DataOnly: true, Release: true}, false
+	err = c.Change(ctx, ref, func(cp *Checkpoint) bool {
+		busy = !cp.Restorable() || cp.Asks() || cp.Undoing()
+		cp.Spec.Restore = &request
+		return !busy
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ask for the restore of Checkpoint %s: %w", ref, err)
+	} else if busy {
+		return nil, inUse(ref)
+	}
+	return c.awaitHeld(ctx, ref, request.ID)
+}
+
+func inUse(ref Ref) error {
+	return fmt.Errorf("%w: another restore of Checkpoint %s has come first: see `rookery status`", ErrRefused, ref)
+}
+
 // RequestRestore is the first half of [Client.Restore]. It does not wait, and returns the ID that the [Answer] will have.
 func (c *Client) RequestRestore(ctx context.Context, refs []Ref) (id string, err error) {
+	return c.requestRestore(ctx, refs, "")
+}
+
+func (c *Client) requestRestore(ctx context.Context, refs []Ref, policy Policy) (id string, err error) {
 	request, err := c.request(ctx, refs)
 	if err != nil {
 		return "", err
 	}
+	request.Unattended = policy
 	for _, ref := range refs {
 		err := c.Change(ctx, ref, func(cp *Checkpoint) bool {
-			asked := cp.Spec.Restore != nil && cp.Spec.Restore.ID == request.ID
+			asked := cp.Spec.Restore != nil && cp.Spec.Restore.ID == request.ID && cp.Spec.Restore.Unattended == policy
 			cp.Spec.Restore = &request
-			return !asked && cp.Status.Phase == Taken
+			return !asked && cp.Restorable()
 		})
 		if err != nil {
 			return "", fmt.Errorf("ask for the restore of Checkpoint %s: %w", ref, err)
@@ -75,9 +106,11 @@ func (c *Client) request(ctx context.Context, refs []Ref) (Request, error) {
 			return fresh, fmt.Errorf("read Checkpoint %s: %w", ref, err)
 		case ref.Name != refs[0].Name:
 			return fresh, fmt.Errorf("the Checkpoints %s and %s are of different updates", refs[0], ref)
-		case cp.Restored():
+		case cp.Spec.Restore != nil && cp.Spec.Restore.DataOnly && (cp.Asks() || cp.Holding()):
+			return fresh, inUse(ref)
+		case cp.Restored() && !cp.Restorable():
 			return Request{ID: cp.Status.Restore.ID}, nil // the others follow by themselves
-		case cp.Status.Phase != Taken:
+		case !cp.Restorable():
 			lacks = fmt.Errorf("%w: Checkpoint %s was not taken", ErrGone, ref)
 		}
 		all, fresh.Namespaces = append(all, cp), append(fresh.Namespaces, ref.Namespace)
@@ -103,14 +136,18 @@ func (c *Client) awaitHeld(ctx context.Context, ref Ref, id string) (kept []stri
 			return nil, fmt.Errorf("follow the restore of Checkpoint %s (%s): %w", ref, waits, err)
 		}
 		switch answer := cp.Status.Restore; {
-		case cp.Status.Phase == Held || cp.Status.Phase == Released:
-			return answer.Kept, nil
+		case answer == nil || answer.ID != id:
+			if request := cp.Spec.Restore; request == nil || request.ID != id {
+				return nil, fmt.Errorf("the request to restore Checkpoint %s was withdrawn or replaced", ref)
+			}
+		case answer.Gone:
+			return nil, fmt.Errorf("%w: %s", ErrGone, answer.Refused)
+		case answer.Refused != "":
+			return nil, fmt.Errorf("%w: %s", ErrRefused, answer.Refused)
 		case cp.Status.Phase == Restoring:
 			waits = "it is under way. " + cp.Status.Message
-		case answer != nil && answer.ID == id && answer.Gone:
-			return nil, fmt.Errorf("%w: %s", ErrGone, answer.Refused)
-		case answer != nil && answer.ID == id:
-			return nil, fmt.Errorf("%w: %s", ErrRefused, answer.Refused)
+		default:
+			return answer.Kept, nil
 		}
 		if !backoff.Sleep(ctx, poll) {
 			return nil, fmt.Errorf("follow the restore of Checkpoint %s (%s): %w", ref, waits, ctx.Err())

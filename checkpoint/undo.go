@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -21,6 +22,13 @@ type Undo struct {
 	ID string `json:"id"`
 	// Reason is how the update has failed. It is empty if a user has asked.
 	Reason string `json:"reason,omitempty"`
+	// Workloads narrows it to these, as KIND/NAME. Empty: all.
+	Workloads []string `json:"workloads,omitempty"`
+}
+
+// Covers tells whether it is for a workload, as KIND/NAME.
+func (u *Undo) Covers(workload string) bool {
+	return len(u.Workloads) == 0 || slices.Contains(u.Workloads, workload)
 }
 
 // Undone says that the leader is through with an [Undo].
@@ -53,6 +61,20 @@ func (c *Checkpoint) AskForUndo(reason string, withData bool) {
 	}
 }
 
+// AskForGroupUndo is [Checkpoint.AskForUndo] for one group that has failed, with its data if nothing has served.
+func (c *Checkpoint) AskForGroupUndo(reason string, g VolumeGroup) {
+	c.AskForUndo(reason, false)
+	if c.Spec.Undo.Workloads = g.Workloads; g.GoesBack(IfUnserved) {
+		c.Spec.Restore = &Request{ID: c.Spec.Undo.ID, Claims: g.Claims, Unattended: IfUnserved}
+	}
+}
+
+// UndoRestores tells whether data goes back, or has, with the last [Undo].
+func (c *Checkpoint) UndoRestores() bool {
+	answer := c.Status.Restore
+	return c.Spec.Undo != nil && answer != nil && answer.ID == c.Spec.Undo.ID && answer.Refused == ""
+}
+
 // Step is what an undo does to one workload.
 type Step struct {
 	Workload
@@ -83,10 +105,10 @@ func (c *Client) Steps(ctx context.Context, cp *Checkpoint) (steps []Step, lacks
 }
 
 // RequestUndo is the first half of [Client.UndoWithData]. It does not wait, and changes nothing unless the Checkpoint
-// is [Taken] and no undo is under way.
+// is [Checkpoint.Restorable] and no undo is under way.
 func (c *Client) RequestUndo(ctx context.Context, ref Ref) error {
 	err := c.Change(ctx, ref, func(cp *Checkpoint) bool {
-		asks := cp.Status.Phase == Taken && !cp.Undoing() && cp.LeaderUndoes()
+		asks := cp.Restorable() && !cp.Undoing() && cp.LeaderUndoes()
 		if asks {
 			cp.AskForUndo("", true)
 		}
@@ -112,7 +134,7 @@ func (c *Client) UndoWithData(ctx context.Context, ref Ref) (*Checkpoint, error)
 			continue
 		case cp.Undoing():
 			err = ctx.Err()
-		case cp.Restored():
+		case cp.UndoRestores():
 			return cp, nil
 		case cp.Status.Outcome.Undone != nil && cp.Status.Outcome.Undone.Refused != "":
 			return nil, fmt.Errorf("nothing was changed: %s", cp.Status.Outcome.Undone.Refused)

@@ -162,7 +162,7 @@ func (h History) DataRevision(w Workload, last *Checkpoint, pods []*corev1.Pod) 
 	if oldest != nil {
 		return RevisionOf(oldest)
 	}
-	if last != nil && (last.Restored() || last.Undecided() && !last.Status.Outcome.Started) {
+	if last != nil && (last.RestoredFor(w.Kind, w.Name) || last.Undecided() && !last.Status.Outcome.Started) {
 		if was, _ := last.Workload(w.Kind, w.Name); h.Version(was.Revision) != nil {
 			return was.Revision
 		}
@@ -178,7 +178,7 @@ func (h History) DataRevision(w Workload, last *Checkpoint, pods []*corev1.Pod) 
 	return h.Versions[0].Revision
 }
 
-// Restored tells whether its volumes have gone back, or are going.
+// Restored tells whether some or all of its volumes have gone back, or are going.
 func (c *Checkpoint) Restored() bool { return c.Holding() || c.Status.Phase == Released }
 
 // Of returns those Checkpoints of a namespace that have a workload, the newest first.
@@ -205,7 +205,7 @@ func Last(all []*Checkpoint, kind, name string) *Checkpoint {
 
 // withRevisions returns the workloads of a namespace with their revisions, and apart from them those that opt out.
 func (c *Client) withRevisions(ctx context.Context, namespace string, of []Workload) (in, out []Workload, err error) {
-	pods, err := c.pods(ctx, namespace)
+	pods, err := c.Pods(ctx, namespace)
 	if err != nil {
 		return nil, nil, err
 	}

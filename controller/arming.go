@@ -75,14 +75,18 @@ func (a *checkpointAccess) in(ctx context.Context, namespace string) ([]*checkpo
 // holds tells whether a restore keeps the pods of a workload from starting.
 func (a *checkpointAccess) holds(ctx context.Context, w workload) (bool, error) {
 	all, err := a.in(ctx, w.GetNamespace())
-	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), (*checkpoint.Checkpoint).Holding), err
+	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
+		return cp.Holding() && cp.Affects(w.kind, w.GetName())
+	}), err
 }
 
 // armFor arms a Checkpoint before a workload gets pods of a revision, if that is an update of one with replicated
 // volumes. Only an error that a retry may mend holds the update up.
 func (a *checkpointAccess) armFor(ctx context.Context, w workload, revision string) error {
 	set, _ := w.Object.(*appsv1.StatefulSet)
-	if checkpoint.OptedOut(w) || !mountsClaim(&w.template.Spec) && (set == nil || len(set.Spec.VolumeClaimTemplates) == 0) {
+	hasData := mountsClaim(&w.template.Spec) || set != nil && len(set.Spec.VolumeClaimTemplates) > 0 ||
+		len(checkpoint.Links(w.template.Annotations)) > 0
+	if checkpoint.OptedOut(w) || !hasData {
 		return nil
 	}
 	admin, err := a.connect()
@@ -145,18 +149,19 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 // covered tells whether the change of a workload to a revision belongs to an update that has a Checkpoint.
 func covered(all []*checkpoint.Checkpoint, w checkpoint.Workload, revision string, now time.Time) bool {
 	if slices.ContainsFunc(checkpoint.Of(all, w.Kind, w.Name), func(cp *checkpoint.Checkpoint) bool {
-		open := cp.Spec.Armed && cp.Spec.By != "" && cp.DeletionTimestamp == nil && !cp.Restored()
-		return open || cp.Pending() || cp.Holding() || cp.Undoing()
+		open := cp.Spec.Armed && cp.Spec.By != "" && cp.DeletionTimestamp == nil && !cp.RestoredFor(w.Kind, w.Name)
+		return open || cp.Pending() || (cp.Holding() || cp.Undoing()) && cp.Affects(w.Kind, w.Name)
 	}) {
 		return true
 	}
 	last := checkpoint.Last(all, w.Kind, w.Name)
 	if last == nil || last.Status.Phase != checkpoint.Taken || last.DeletionTimestamp != nil || last.Status.Outcome.Served ||
-		now.Sub(last.Status.TakenAt.Time) > sameAttempt {
+		last.GroupOf(w.Kind, w.Name).Served || now.Sub(last.Status.TakenAt.Time) > sameAttempt {
 		return false
 	}
 	was, _ := last.Workload(w.Kind, w.Name)
-	mends := last.Undecided() && slices.Contains(last.Status.Outcome.Changed, w.Kind+"/"+w.Name)
+	mends := last.Undecided() && !last.GroupOf(w.Kind, w.Name).OldServes &&
+		slices.Contains(last.Status.Outcome.Changed, w.Kind+"/"+w.Name)
 	return was.Revision == revision || mends && last.LeaderUndoes() && last.Spec.Undo == nil
 }
 

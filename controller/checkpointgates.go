@@ -40,11 +40,12 @@ func cameWith(cp *checkpoint.Checkpoint, job *batchv1.Job) bool {
 
 // awaitsSnapshots tells whether a pod must not start before a Checkpoint is taken.
 func (g gateRules) awaitsSnapshots(cp *checkpoint.Checkpoint, pod *corev1.Pod) bool {
-	if kind, name := workloads.Of(pod); kind == "Job" && cp.Pending() {
+	lacks := cp.Pending() || cp.Blocks() && cp.Spec.Armed
+	if kind, name := workloads.Of(pod); kind == "Job" && lacks {
 		job, err := g.jobs.Jobs(cp.Namespace).Get(name)
 		return err != nil || cameWith(cp, job) // the cache is behind only for a new one
 	}
-	return cp.Pending() && cp.IsNew(pod)
+	return lacks && cp.IsNew(pod)
 }
 
 func (g gateRules) waits(all []*checkpoint.Checkpoint, pod *corev1.Pod) bool {
@@ -54,9 +55,11 @@ func (g gateRules) waits(all []*checkpoint.Checkpoint, pod *corev1.Pod) bool {
 }
 
 // restoredUnder returns the Checkpoint whose restored data a pod would get although it is of another version, or nil.
+// One that has blocked its update counts too: its data is as before.
 func restoredUnder(all []*checkpoint.Checkpoint, pod *corev1.Pod) *checkpoint.Checkpoint {
 	kind, name := workloads.Of(pod)
-	if last := checkpoint.Last(all, kind, name); kind != "Job" && last != nil && last.Restored() && last.IsNew(pod) {
+	last := checkpoint.Last(all, kind, name)
+	if kind != "Job" && last != nil && (last.RestoredFor(kind, name) || last.Blocks()) && last.IsNew(pod) {
 		return last
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,7 +23,9 @@ const (
 	// gatePoll is how often Checkpoints are read while a pod has waited for less than stopPatience.
 	gatePoll = 200 * time.Millisecond
 	// gathering is how long the snapshots of several workloads wait for the others to be changed too.
-	gathering = 500 * time.Millisecond
+	gathering = time.Second
+	// gatherPatience is how long they wait for a Source to change all of them. It may itself be waiting for the pod.
+	gatherPatience = 15 * time.Second
 	// stopPatience is how long they wait for old pods that are stopping, and may still acknowledge a write.
 	stopPatience = time.Minute
 )
@@ -39,11 +42,15 @@ type lifter struct {
 	timer *time.Timer
 	// since is when this leader first saw each gated pod.
 	since map[types.UID]time.Time
+	// applies tells whether a Source is changing a namespace, and applied is when it last did while a pod waited there.
+	applies func(ctx context.Context, namespace string) (bool, error)
+	applied map[string]time.Time
 }
 
 func runCheckpointGates(ctx context.Context, e *env) error {
 	w := newWaker()
 	l := &lifter{gateRules: newGateRules(e), timer: time.AfterFunc(time.Hour, w.wake)}
+	l.applies, l.applied = e.sourceApplies, map[string]time.Time{}
 	defer l.timer.Stop()
 	var err error
 	if l.adminClients, err = l.connect(); err != nil {
@@ -76,6 +83,7 @@ func (l *lifter) reconcile(ctx context.Context) error {
 		l.timer.Reset(next)
 	}
 	l.since = since
+	maps.DeleteFunc(l.applied, func(namespace string, _ time.Time) bool { return gated[namespace] == nil })
 	var errs []error
 	for namespace, waiting := range gated {
 		all, err := l.in(ctx, namespace)
@@ -93,10 +101,15 @@ func (l *lifter) reconcile(ctx context.Context) error {
 
 func (l *lifter) look(ctx context.Context, all []*checkpoint.Checkpoint, pod *corev1.Pod, pods []*corev1.Pod) error {
 	for _, cp := range all {
-		if l.awaitsSnapshots(cp, pod) && due(cp, pods, time.Since(l.since[pod.UID])) {
-			if err := l.take(ctx, cp); err != nil {
-				return err
-			}
+		if cp.Spec.Take || !l.awaitsSnapshots(cp, pod) {
+			continue
+		}
+		gathered, err := l.gathered(ctx, cp, pod)
+		if err == nil && gathered && (!stopping(cp, pods) || time.Since(l.since[pod.UID]) >= stopPatience) {
+			err = l.take(ctx, cp)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	if l.waits(all, pod) {
@@ -110,13 +123,30 @@ func (l *lifter) look(ctx context.Context, all []*checkpoint.Checkpoint, pod *co
 	return err
 }
 
-// due tells whether it is time for the snapshots, when a new pod has waited for so long.
-func due(cp *checkpoint.Checkpoint, pods []*corev1.Pod, waited time.Duration) bool {
-	stopping := slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-		return pod.Namespace == cp.Namespace && pod.DeletionTimestamp != nil && pod.Status.Phase == corev1.PodRunning &&
-			cp.Stops(pod) && !podoptions.Lost(pod)
+// gathered tells whether a new pod has waited for long enough that the update's other workloads are changed too. An old
+// pod that is stopped only after the snapshots has served since, and so keeps its volumes from going back.
+func (l *lifter) gathered(ctx context.Context, cp *checkpoint.Checkpoint, pod *corev1.Pod) (bool, error) {
+	waited := time.Since(l.since[pod.UID])
+	if kind, _ := workloads.Of(pod); !cp.LeaderUndoes() && kind != "Job" && waited < gatherPatience { // a hook is awaited
+		if applies, err := l.applies(ctx, cp.Namespace); applies || err != nil {
+			l.applied[cp.Namespace] = time.Now()
+			return false, err
+		}
+	}
+	return cp.Spec.By == "" || min(waited, time.Since(l.applied[cp.Namespace])) >= gathering, nil
+}
+
+// stopping tells whether an old pod of a Checkpoint, or one with a claim in another namespace of its set, has yet to end.
+func stopping(cp *checkpoint.Checkpoint, pods []*corev1.Pod) bool {
+	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
+		switch {
+		case pod.DeletionTimestamp == nil || pod.Status.Phase != corev1.PodRunning || podoptions.Lost(pod):
+			return false
+		case pod.Namespace == cp.Namespace:
+			return cp.Stops(pod)
+		}
+		return slices.Contains(cp.Spec.Namespaces, pod.Namespace) && mountsClaim(&pod.Spec)
 	})
-	return (cp.Spec.By == "" || waited >= gathering) && (!stopping || waited >= stopPatience)
 }
 
 // outdated tells whether a pod is of an update whose data was taken back, and must never start. It deletes such a pod

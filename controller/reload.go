@@ -197,7 +197,7 @@ func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Dura
 		return false, nil
 	}
 	if waited < delay+applyPatience {
-		if busy, err := r.sourceApplies(ctx, w); busy || err != nil { // it may be about to change the template too
+		if busy, err := r.sourceApplies(ctx, w.GetNamespace()); busy || err != nil { // it may be about to change the template too
 			return false, err
 		}
 	}

@@ -40,13 +40,13 @@ func (e *env) sources(ctx context.Context) ([]delivery.Source, error) {
 	return all, nil
 }
 
-// sourceApplies tells whether a Source is changing objects in a workload's namespace.
-func (e *env) sourceApplies(ctx context.Context, w workload) (bool, error) {
+// sourceApplies tells whether a Source is changing objects in a namespace.
+func (e *env) sourceApplies(ctx context.Context, namespace string) (bool, error) {
 	all, err := e.sources(ctx)
 	changing := []delivery.Phase{delivery.Applying, delivery.Restoring, delivery.Reverting}
 	return slices.ContainsFunc(all, func(s delivery.Source) bool {
 		return s.Status.Update != nil && slices.Contains(changing, s.Status.Update.Phase) &&
-			slices.ContainsFunc(s.Status.Inventory, func(i delivery.Item) bool { return i.Namespace == w.GetNamespace() })
+			slices.ContainsFunc(s.Status.Inventory, func(i delivery.Item) bool { return i.Namespace == namespace })
 	}), err
 }
 
@@ -80,14 +80,14 @@ func (u *undoer) adoptOrphans(ctx context.Context, all []*checkpoint.Checkpoint)
 }
 
 // orphaned tells whether a Checkpoint's Source is deleted, or knows nothing of one that waits for it, as after it was
-// created anew. A request for a restore gets its answer first.
+// created anew. A request for a restore gets its answer first, and a restore of data alone needs no Source.
 func orphaned(cp *checkpoint.Checkpoint, sources []delivery.Source) bool {
 	by := strings.TrimPrefix(cp.Spec.By, checkpoint.BySource)
 	i := slices.IndexFunc(sources, func(s delivery.Source) bool {
 		return by == s.Namespace+"/"+s.Name || by == s.Name && s.Namespace == delivery.SiteNamespace
 	})
-	if cp.Asks() || i < 0 {
-		return !cp.Asks()
+	if busy := cp.Asks() || cp.Holding() && cp.Spec.Restore != nil && cp.Spec.Restore.DataOnly; busy || i < 0 {
+		return !busy
 	}
 	status, known := sources[i].Status, []delivery.Checkpoint{}
 	if update := status.Update; update != nil {

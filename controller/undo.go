@@ -100,14 +100,14 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 	if cp.Spec.Undo != nil && cp.Status.Phase == checkpoint.Held && cp.Status.Restore.ID == cp.Spec.Undo.ID {
 		return u.checkpoints.Release(ctx, []checkpoint.Ref{cp.Ref()})
 	}
-	if !cp.Spec.Armed && (cp.Status.Phase != checkpoint.Taken || cp.Status.Outcome.Served) {
+	if !cp.Spec.Armed && !cp.Watched() {
 		return nil
 	}
 	pods, err := u.pods.Pods(cp.Namespace).List(labels.Everything())
 	if err != nil {
 		return fmt.Errorf("list pods: %w", err)
 	}
-	seen, outcome := u.observe(cp, all, pods)
+	seen := u.observe(cp, all, pods)
 	if !equality.Semantic.DeepEqual(seen, cp.Status.Outcome) {
 		cp.Status.Outcome = seen
 		_, err := u.checkpoints.UpdateStatus(ctx, cp)
@@ -119,12 +119,12 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 	if cp.Undecided() && (fresh || len(seen.Changed) > 0) || someReady {
 		u.timer.Reset(outcomePoll)
 	}
-	why, err := u.failure(ctx, cp, outcome, pods)
+	why, group, err := u.failure(ctx, cp, pods)
 	switch {
 	case err != nil:
 		return err
 	case why != "":
-		cp.AskForUndo(why, outcome.Disposable())
+		cp.AskForGroupUndo(why, group)
 	case u.over(cp):
 		cp.Spec.Armed = false
 	default:
@@ -134,26 +134,25 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 	return err
 }
 
-func (u *undoer) observe(cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint, pods []*corev1.Pod) (
-	checkpoint.Observed, checkpoint.Outcome) {
-	seen, outcome := cp.Observe(pods, time.Now())
+func (u *undoer) observe(cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint, pods []*corev1.Pod) checkpoint.Observed {
+	next := *cp
+	seen := &next.Status.Outcome
 	jobs, _ := u.jobs.Jobs(cp.Namespace).List(labels.Everything()) // the store of an informer has no errors
 	for _, job := range jobs {
 		if cameWith(cp, job) && !slices.Contains(seen.Jobs, job.Name) {
 			seen.Jobs = append(slices.Clip(seen.Jobs), job.Name)
 		}
 	}
-	if cp.Undecided() && superseded(cp, all) {
-		seen.OldServed = true
-	}
-	return seen, outcome
+	seen.Tracked = seen.Tracked && !superseded(cp, all)
+	*seen, _ = next.Observe(pods, time.Now())
+	return *seen
 }
 
-// superseded tells whether one of its workloads has had another update since.
+// superseded tells whether a workload that it has changed has had another update since.
 func superseded(cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint) bool {
 	return slices.ContainsFunc(cp.Spec.Workloads, func(w checkpoint.Workload) bool {
 		last := checkpoint.Last(all, w.Kind, w.Name)
-		return last != nil && cp.CreationTimestamp.Before(&last.CreationTimestamp)
+		return last != nil && cp.Status.Outcome.Usage[w.Kind+"/"+w.Name].New && cp.CreationTimestamp.Before(&last.CreationTimestamp)
 	})
 }
 

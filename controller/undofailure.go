@@ -15,18 +15,21 @@ import (
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
-// failure says why an update has to be undone now; "": it need not. While the old version serves, or once the new one
-// has, that is left to [rollout.Plan] and to statefulUndoer, which leave the data alone.
-func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, outcome checkpoint.Outcome,
-	pods []*corev1.Pod) (string, error) {
+// failure says why the update of a group has to be undone now; "": that of none has. Once something in a group has served,
+// that is left to [rollout.Plan] and to statefulUndoer, which leave the data alone.
+func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []*corev1.Pod) (
+	why string, g checkpoint.VolumeGroup, _ error) {
 	undone := cp.Status.Outcome.Undone
-	if !cp.Undecided() || !cp.LeaderUndoes() || outcome.OldServes || cp.DeletionTimestamp != nil ||
-		undone != nil && (undone.Refused == "" || time.Since(undone.At.Time) < undoRetry) {
-		return "", nil
+	if !cp.Undecided() || !cp.LeaderUndoes() || cp.Asks() || cp.DeletionTimestamp != nil ||
+		undone != nil && undone.Refused != "" && time.Since(undone.At.Time) < undoRetry {
+		return "", g, nil
 	}
 	for _, of := range cp.Spec.Workloads {
 		w, exists := u.workload(cp.Namespace, of.Kind, of.Name)
-		if !exists || !undoesItself(w) || !slices.Contains(cp.Status.Outcome.Changed, of.Kind+"/"+of.Name) {
+		if !exists || !undoesItself(w) {
+			continue
+		}
+		if g = cp.GroupOf(of.Kind, of.Name); !g.Undecided(checkpoint.IfUnserved) {
 			continue
 		}
 		if u.failureOf(cp, w, pods, cp.IsNew) == "" {
@@ -36,7 +39,7 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, outcome
 		of.Namespace = cp.Namespace
 		history, err := u.checkpoints.History(ctx, of)
 		if err != nil {
-			return "", err
+			return "", g, err
 		}
 		current := history.Current()
 		if w, exists = templated(history.Object); !exists || current == "" || current == of.Revision ||
@@ -44,10 +47,10 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, outcome
 			continue
 		}
 		if why := u.failureOf(cp, w, pods, func(pod *corev1.Pod) bool { return checkpoint.RevisionOf(pod) == current }); why != "" {
-			return fmt.Sprintf("%s %s: %s", of.Kind, of.Name, why), nil
+			return fmt.Sprintf("%s %s: %s", of.Kind, of.Name, why), g, nil
 		}
 	}
-	return "", nil
+	return "", g, nil
 }
 
 func undoesItself(w workload) bool {
@@ -87,7 +90,8 @@ func (a *checkpointAccess) decides(ctx context.Context, w workload) bool {
 		return true // the caller asks again
 	}
 	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
-		return cp.Undoing() || cp.Holding() ||
-			cp.Undecided() && cp.DeletionTimestamp == nil && (cp.LeaderUndoes() || cp.Spec.Armed)
+		return (cp.Undoing() || cp.Holding()) && cp.Affects(w.kind, w.GetName()) ||
+			cp.Watched() && cp.GroupOf(w.kind, w.GetName()).Undecided(checkpoint.IfUnserved) &&
+				cp.DeletionTimestamp == nil && (cp.LeaderUndoes() || cp.Spec.Armed)
 	})
 }

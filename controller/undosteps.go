@@ -43,8 +43,8 @@ func (u *undoer) undo(ctx context.Context, cached *checkpoint.Checkpoint) error 
 	answered := answer != nil && answer.ID == request.ID
 	withData := request.Reason == "" || answered || cp.Spec.Restore != nil && cp.Spec.Restore.ID == request.ID
 	switch {
-	case !withData || cp.Status.Phase == checkpoint.Held || cp.Status.Phase == checkpoint.Released:
-	case cp.Status.Phase == checkpoint.Restoring, cp.Status.Phase == checkpoint.Taken && asked && !answered:
+	case !withData || cp.UndoRestores() && cp.Status.Phase != checkpoint.Restoring:
+	case cp.Status.Phase == checkpoint.Restoring, cp.Restorable() && asked && !answered:
 		return nil
 	case !answered:
 		undone.Refused = "the restore was withdrawn, or the Checkpoint has no data"
@@ -56,20 +56,24 @@ func (u *undoer) undo(ctx context.Context, cached *checkpoint.Checkpoint) error 
 			return err
 		}
 	}
-	if err := u.answer(ctx, cp.Ref(), undone); err != nil {
+	if err := u.answer(ctx, cp.Ref(), request, undone); err != nil {
 		return err
 	}
-	u.env.logger.Info("update is undone", "checkpoint", cp.Ref().String(), "reason", request.Reason, "data", cp.Restored(),
+	u.env.logger.Info("update is undone", "checkpoint", cp.Ref().String(), "reason", request.Reason, "data", cp.UndoRestores(),
 		"refused", undone.Refused)
 	return nil
 }
 
 // answer outlasts conflicts, because a second pass would find nothing to take back, and so have nothing to report.
-func (u *undoer) answer(ctx context.Context, ref checkpoint.Ref, undone *checkpoint.Undone) error {
+func (u *undoer) answer(ctx context.Context, ref checkpoint.Ref, request *checkpoint.Undo, undone *checkpoint.Undone) error {
 	return clientretry.RetryOnConflict(clientretry.DefaultRetry, func() error {
 		cp, err := u.checkpoints.Get(ctx, ref)
 		if err == nil {
 			cp.Status.Outcome.Undone = undone
+			for key, usage := range cp.Status.Outcome.Usage {
+				usage.Undone = usage.Undone || undone.Refused == "" && request.Covers(key)
+				cp.Status.Outcome.Usage[key] = usage
+			}
 			_, err = u.checkpoints.UpdateStatus(ctx, cp)
 		}
 		return err
@@ -85,7 +89,10 @@ func (u *undoer) takeBack(ctx context.Context, cp *checkpoint.Checkpoint, undone
 	}
 	for _, step := range steps {
 		w, _ := templated(step.History.Object)
-		if !cp.Restored() && (step.To == nil || !undoesItself(w)) { // without the data, the others have no reason to
+		if !cp.Spec.Undo.Covers(step.Kind + "/" + step.Name) {
+			continue
+		}
+		if !cp.UndoRestores() && (step.To == nil || !undoesItself(w)) { // without the data, the others have no reason to
 			continue
 		}
 		did, err := u.carryOut(ctx, w, step, strings.TrimPrefix(cp.Spec.Undo.Reason, step.Kind+" "+step.Name+": "))
@@ -96,7 +103,7 @@ func (u *undoer) takeBack(ctx context.Context, cp *checkpoint.Checkpoint, undone
 			return fmt.Errorf("take back %s: %w", w, err)
 		}
 		undone.Workloads = append(undone.Workloads, step.Kind+"/"+step.Name+" "+did)
-		data := map[bool]string{true: "with", false: "without"}[cp.Restored()]
+		data := map[bool]string{true: "with", false: "without"}[cp.UndoRestores()]
 		w.tell(ctx, u.api, u.env.logger, corev1.EventTypeWarning, "UpdateUndone", "It %s, %s the data of Checkpoint %s. %s",
 			did, data, cp.Name, cp.Spec.Undo.Reason)
 	}
@@ -172,11 +179,13 @@ func revert(ctx context.Context, api kubernetes.Interface, w workload, to *check
 }
 
 // takenBack tells whether a Job is of an update that was undone, and has yet to get the [suspendedAnnotation]: one that
-// would run again on restored data, or one that has failed.
+// would run again on restored data or without its snapshots, or one that has failed.
 func takenBack(cp *checkpoint.Checkpoint, job *batchv1.Job) bool {
 	var at *metav1.Time
-	if undone := cp.Status.Outcome.Undone; cp.Restored() {
+	if undone := cp.Status.Outcome.Undone; cp.RestoredFor("Job", job.Name) {
 		at = &cp.Status.Restore.At
+	} else if cp.Blocks() {
+		at = &cp.Status.Since
 	} else if undone != nil && undone.Refused == "" && jobutil.IsJobFinished(job) {
 		at = &undone.At
 	}

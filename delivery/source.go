@@ -138,10 +138,10 @@ const (
 type UndoPolicy string
 
 const (
-	// UndoAuto applies the last good revision again. It also restores the data of a namespace in which the new version
-	// has run and was never ready, unless the old version still serves there.
+	// UndoAuto applies the last good revision again. It also restores each volume group on which the new version has
+	// run, and with which nothing has served since its checkpoint.
 	UndoAuto UndoPolicy = "Auto"
-	// UndoData is UndoAuto, also where the old version still serves.
+	// UndoData is UndoAuto, also where the old version has served with these volumes.
 	UndoData UndoPolicy = "Data"
 	// UndoVersion never restores data.
 	UndoVersion UndoPolicy = "Version"

@@ -52,11 +52,20 @@ type Revision struct {
 	Digest string `json:"digest"`
 	// Warnings say what of its files was left out, or is doubtful.
 	Warnings []string `json:"warnings,omitempty"`
-	// Applied is when its update began, and Checkpoints have the data of that moment.
+	// Applied is when its update began. Checkpoints have the data as it was at Snapshotted, before its first pod started.
 	Applied     metav1.Time  `json:"applied,omitzero"`
+	Snapshotted metav1.Time  `json:"snapshotted,omitzero"`
 	Checkpoints []Checkpoint `json:"checkpoints,omitempty"`
 	// Changed are the namespaces in which its update created or changed something.
 	Changed []string `json:"changed,omitempty"`
+}
+
+// DataTime is Snapshotted, or Applied if that is not on record.
+func (r Revision) DataTime() metav1.Time {
+	if r.Snapshotted.IsZero() {
+		return r.Applied
+	}
+	return r.Snapshotted
 }
 
 // Checkpoint names an object of that kind.

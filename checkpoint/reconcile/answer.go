@@ -1,10 +1,12 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -43,7 +45,11 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	together := s.only(func(other *checkpoint.Checkpoint) bool { return slices.Contains(namespaces, other.Namespace) })
 	for _, other := range together {
 		if first := other.Status.Restore; first != nil && first.ID == id && (first.Refused != "" || protected(cp)) {
-			return s.reply(ctx, cp, checkpoint.Answer{ID: id, At: first.At, Refused: first.Refused, Gone: first.Gone})
+			selection, err := s.selection(ctx, cp)
+			if err != nil {
+				return err
+			}
+			return s.reply(ctx, cp, checkpoint.Answer{ID: id, At: first.At, Refused: first.Refused, Gone: first.Gone}, selection)
 		}
 	}
 	s.beginning.Lock() // two restores of one volume must see each other
@@ -52,11 +58,13 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if err == nil && !complete {
 		return nil // the client has not asked all of them yet
 	}
-	for i := 0; err == nil && i < len(together); i++ {
-		err = s.restorable(ctx, together[i])
+	var selection checkpoint.Selection
+	if err == nil {
+		selection, err = s.reserve(ctx, together, cp)
 	}
-	for i := 0; err == nil && i < len(together); i++ {
-		err = s.protect(ctx, together[i])
+	if errors.Is(err, errProbation) && s.since("probation "+id) < probationTime {
+		s.within(250 * time.Millisecond)
+		return nil
 	}
 	answer := checkpoint.Answer{ID: id, At: metav1.Now()}
 	if o := new(obstacle); errors.As(err, &o) {
@@ -64,12 +72,67 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	} else if err != nil {
 		return err
 	}
-	return s.reply(ctx, cp, answer)
+	return s.reply(ctx, cp, answer, selection)
+}
+
+// probationTime is how long a request waits for ready pods to crash, or to count as having served.
+const probationTime = 30 * time.Second
+
+var errProbation = notNow("pods of the new version are ready, and may be serving")
+
+// selection is what a member's request restores by the pods as they are now. They may have begun to serve since it was made.
+func (s *set) selection(ctx context.Context, cp *checkpoint.Checkpoint) (checkpoint.Selection, error) {
+	pods, err := s.Checkpoints.Pods(ctx, cp.Namespace)
+	if err != nil {
+		return checkpoint.Selection{}, err
+	}
+	now := *cp
+	now.Status.Outcome, _ = cp.Observe(pods, time.Now())
+	return now.Select(*cp.Spec.Restore), nil
+}
+
+// reserve protects the selections of all members, and returns that of one. It is an [obstacle] unless all could go back now.
+func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of *checkpoint.Checkpoint) (
+	own checkpoint.Selection, _ error) {
+	claims := 0
+	for _, cp := range together {
+		selection, err := s.selection(ctx, cp)
+		if err != nil {
+			return own, err
+		} else if selection.Probation {
+			return own, errProbation
+		}
+		begun := *cp
+		begin(&begun.Status, checkpoint.Answer{}, selection)
+		if err := s.restorable(ctx, &begun); err != nil {
+			return own, err
+		}
+		if err := s.protect(ctx, cp, begun.Affected()); err != nil {
+			return own, err
+		}
+		if claims += len(selection.Claims); cp == of {
+			own = selection
+		}
+	}
+	switch {
+	case claims > 0:
+		return own, nil
+	case of.Spec.Restore.Unattended != "":
+		return own, gone("a pod has served with the volumes meanwhile, so they go back only on request")
+	}
+	return own, gone("Checkpoint %s has no such claim, or that was restored before", of.Ref())
+}
+
+// begin makes a status that of a restore which was accepted.
+func begin(status *checkpoint.Status, answer checkpoint.Answer, selection checkpoint.Selection) {
+	answer.Part, answer.Acknowledged = &selection.Part, selection.Acknowledged
+	status.Phase, status.Restore = checkpoint.Restoring, &answer
+	status.Outcome.Restored = new(cmp.Or(status.Outcome.Restored, answer.Part).With(selection.Part))
 }
 
 // protected tells whether a member was found restorable, and has been kept so.
 func protected(cp *checkpoint.Checkpoint) bool {
-	return cp.Status.Phase == checkpoint.Taken && slices.Contains(cp.Finalizers, protection)
+	return cp.Restorable() && slices.Contains(cp.Finalizers, protection)
 }
 
 // agreed tells whether the Checkpoints of all namespaces have a request. The error is why it cannot be carried out.
@@ -82,11 +145,11 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 		request := cp.Spec.Restore
 		has := request != nil && request.ID == id && slices.Equal(including(request.Namespaces, cp.Namespace), namespaces)
 		switch {
-		case has && request.Release:
+		case has && request.Release && !request.DataOnly:
 			return false, notNow("the request was withdrawn")
-		case cp.Restored():
+		case cp.Restored() && !cp.Restorable():
 			return false, gone("Checkpoint %s was restored before", cp.Ref())
-		case cp.Status.Phase != checkpoint.Taken:
+		case !cp.Restorable():
 			return false, gone("Checkpoint %s was not taken", cp.Ref())
 		case cp.DeletionTimestamp != nil:
 			return false, gone("Checkpoint %s is being deleted", cp.Ref())
@@ -98,10 +161,10 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 	return complete, nil
 }
 
-func (s *set) reply(ctx context.Context, cp *checkpoint.Checkpoint, answer checkpoint.Answer) error {
+func (s *set) reply(ctx context.Context, cp *checkpoint.Checkpoint, answer checkpoint.Answer, of checkpoint.Selection) error {
 	err := s.write(ctx, cp, func(status *checkpoint.Status) {
 		if status.Restore = &answer; answer.Refused == "" {
-			status.Phase = checkpoint.Restoring
+			begin(status, answer, of)
 		}
 	})
 	if err == nil && answer.Refused != "" {
@@ -110,7 +173,7 @@ func (s *set) reply(ctx context.Context, cp *checkpoint.Checkpoint, answer check
 	return err
 }
 
-// restorable returns an [obstacle] unless all volumes of a Checkpoint could go back now.
+// restorable returns an [obstacle] unless the affected volumes of a Checkpoint could go back now.
 func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	targets, err := s.targets(ctx, cp)
 	if err != nil {
@@ -128,8 +191,11 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	}
 	for _, other := range others {
 		begun := other.Holding() || other.Asks() && protected(other)
-		if other.Name != cp.Name && begun && shareVolume(cp, other) {
+		if other.Name != cp.Name && begun && shareVolume(cp.Affected(), other.Affected()) {
 			return notNow("Checkpoint %s is being restored, or is not released yet", other.Ref())
+		}
+		if cp.Spec.Restore.DataOnly && other.Spec.Armed && shareVolume(cp.Affected(), other.Affected()) {
+			return notNow("the update of Checkpoint %s is under way: wait for its end, or undo it", other.Ref())
 		}
 	}
 	pods, err := s.running(ctx, cp)
@@ -139,8 +205,8 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	return foreign(pods)
 }
 
-func shareVolume(a, b *checkpoint.Checkpoint) bool {
-	return slices.ContainsFunc(a.Status.Volumes, func(v checkpoint.Volume) bool {
-		return slices.ContainsFunc(b.Status.Volumes, func(w checkpoint.Volume) bool { return v.Name == w.Name })
+func shareVolume(a, b []checkpoint.Volume) bool {
+	return slices.ContainsFunc(a, func(v checkpoint.Volume) bool {
+		return slices.ContainsFunc(b, func(w checkpoint.Volume) bool { return v.Name == w.Name })
 	})
 }

@@ -89,7 +89,21 @@ func (s *set) cover(ctx context.Context, cp *checkpoint.Checkpoint) (c coverage,
 			c.volumes, c.pvs = append(c.volumes, checkpoint.Volume{Claim: name, Name: pv.Name}), append(c.pvs, pv)
 		}
 	}
-	return c, nil
+	return c, s.undisturbed(ctx, cp.Namespace, c.volumes)
+}
+
+// undisturbed fails while one of the volumes is being restored: a snapshot would have the data that is about to go.
+func (s *set) undisturbed(ctx context.Context, namespace string, volumes []checkpoint.Volume) error {
+	all, err := s.Checkpoints.List(ctx, namespace)
+	if err != nil {
+		return fmt.Errorf("list Checkpoints: %w", err)
+	}
+	for _, other := range all {
+		if other.Status.Phase == checkpoint.Restoring && shareVolume(volumes, other.Affected()) {
+			return fmt.Errorf("a volume is being restored from Checkpoint %s", other.Ref())
+		}
+	}
+	return nil
 }
 
 // volumeOf is the volume that is bound to a claim, as both say; nil: there is none, or the claim is being deleted.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	fakesnapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned/fake"
+	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -373,4 +374,73 @@ func TestGroupGoesBackOnOnePeer(t *testing.T) {
 	if want := []string{"h2 a,b", "h2 a,b", "h1 c", "h1 d", "h3 e"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+}
+
+// failing gives the Checkpoint of db a new version that has run on the claim data, beside a pod that serves with log.
+func (w *world) failing() {
+	w.change("db", func(cp *checkpoint.Checkpoint) {
+		cp.Spec.Workloads = []checkpoint.Workload{{Kind: "StatefulSet", Name: "db", Revision: "v1"}}
+	})
+	w.pod("db", "till", "")
+	w.changePod("till", func(pod *corev1.Pod) {
+		pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName = "log"
+		pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+	})
+	w.take()
+	w.changePod("db-0", func(pod *corev1.Pod) {
+		pod.Status.ContainerStatuses = []corev1.ContainerStatus{{State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}}}}
+	})
+	w.change("db", func(cp *checkpoint.Checkpoint) {
+		cp.Spec.Restore = &checkpoint.Request{ID: "1", Unattended: checkpoint.IfUnserved}
+	})
+}
+
+func (w *world) changePod(name string, change func(*corev1.Pod)) {
+	pod, err := w.API.CoreV1().Pods("db").Get(w.ctx, name, metav1.GetOptions{})
+	w.must(nil, err)
+	change(pod)
+	w.must(w.API.CoreV1().Pods("db").Update(w.ctx, pod, metav1.UpdateOptions{}))
+}
+
+// Wherever the leader dies, one group goes back unattended, and the other only on request. Each goes back once.
+func TestGroupsGoBackOneByOne(t *testing.T) {
+	for at, more := 1, true; more; at++ {
+		w := newWorld(t, "db")
+		w.failing()
+		w.dieAt = w.writes + at
+		w.settle()
+		if w.allAre(checkpoint.Held); w.restored["db-data"] != 1 || w.restored["db-log"] != 0 || w.pods("db") != 1 {
+			t.Fatalf("death at %d: %v went back, and %d pods run", at, w.restored, w.pods("db"))
+		}
+		w.must(nil, errors.Join(w.Checkpoints.Release(w.ctx, w.refs()), w.Checkpoints.Close(w.ctx, w.refs())))
+		w.must(nil, w.API.CoreV1().Pods("db").Delete(w.ctx, "till", metav1.DeleteOptions{}))
+		w.settle()
+		w.pod("db", "db-0", "apps/v1")
+		w.change("db", func(cp *checkpoint.Checkpoint) {
+			cp.Spec.Restore = &checkpoint.Request{ID: "2", Claims: []string{"log"}, DataOnly: true, Release: true}
+		})
+		w.settle()
+		w.unprotected()
+		if w.allAre(checkpoint.Released); w.restored["db-data"] != 1 || w.restored["db-log"] != 1 || w.pods("db") != 1 {
+			t.Fatalf("death at %d: %v went back, and %d pods run", at, w.restored, w.pods("db"))
+		}
+		more = w.dieAt == 0
+	}
+}
+
+func TestPodBeginsToServeAfterTheRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, "db")
+		w.failing()
+		w.changePod("db-0", func(pod *corev1.Pod) {
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: metav1.Now()}}
+		})
+		if w.settle(); !w.get("db").Asks() {
+			t.Fatalf("the leader does not wait: %+v", w.get("db").Status.Restore)
+		}
+		time.Sleep(11 * time.Second)
+		if w.settle(); !w.get("db").Status.Restore.Gone || len(w.restored) > 0 || w.pods("db") != 2 {
+			t.Errorf("%v went back, and the answer is %+v", w.restored, w.get("db").Status.Restore)
+		}
+	})
 }

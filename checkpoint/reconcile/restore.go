@@ -70,7 +70,7 @@ func (s *set) goBack(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		status.Phase, status.Message, status.Restore = checkpoint.Held, "", &answer
 	})
 	if err == nil {
-		message := "These claims have the data from before the update again: " + claimsOf(cp.Status.Volumes)
+		message := "These claims have the data from before the update again: " + claimsOf(cp.Affected())
 		if len(kept) > 0 {
 			message += ". What they had is kept as " + strings.Join(kept, ", ") + ": `rookery volumes kept`"
 		}
@@ -181,6 +181,9 @@ func (s *set) order(ctx context.Context, pending []*target, alive []string) erro
 			continue
 		}
 		metav1.SetMetaDataAnnotation(&t.pv.ObjectMeta, volume.RestoreAnnotation, volume.RestoreWord(from))
+		if t.acknowledged {
+			metav1.SetMetaDataAnnotation(&t.pv.ObjectMeta, volume.UnattendedAnnotation, from.Name)
+		}
 		if _, err := s.API.CoreV1().PersistentVolumes().Update(ctx, t.pv, metav1.UpdateOptions{}); err != nil {
 			return fmt.Errorf("order the restore of volume %s: %w", t.pv.Name, err)
 		}
@@ -220,7 +223,7 @@ func (s *set) keptOf(ctx context.Context, t *target) (string, error) {
 
 // abandon withdraws the orders of a Checkpoint that is being deleted, and lets it go.
 func (s *set) abandon(ctx context.Context, cp *checkpoint.Checkpoint) error {
-	for _, v := range cp.Status.Volumes {
+	for _, v := range cp.Affected() {
 		pv, err := s.API.CoreV1().PersistentVolumes().Get(ctx, v.Name, metav1.GetOptions{})
 		if err == nil && volume.RecordOf(pv, nil).Restore.Snapshot == v.ID {
 			delete(pv.Annotations, volume.RestoreAnnotation)

@@ -14,7 +14,7 @@ const (
 	newest = 3
 	// keptFor is how long. After a week, to go back costs more than it mends.
 	keptFor = 7 * 24 * time.Hour
-	// neededFor is how long one is kept that a failing update may need. Diverged data is kept as long.
+	// neededFor is how long one is kept that a failing update may need. Replaced data is kept as long.
 	neededFor = 30 * 24 * time.Hour
 	// emptyFor is how long one without data is kept: one that was skipped, or whose client has never closed it.
 	emptyFor = 24 * time.Hour

@@ -122,18 +122,18 @@ func (s *set) contentOf(ctx context.Context, cp *checkpoint.Checkpoint, v checkp
 const protection = volume.RestoringFinalizer
 
 // protect makes sure that no data of a Checkpoint is deleted when only some of its volumes are back.
-func (s *set) protect(ctx context.Context, cp *checkpoint.Checkpoint) error {
+func (s *set) protect(ctx context.Context, cp *checkpoint.Checkpoint, volumes []checkpoint.Volume) error {
 	if err := s.finalize(ctx, cp, true); err != nil {
 		return err
 	}
-	return s.finalizeSnapshots(ctx, cp, true)
+	return s.finalizeSnapshots(ctx, cp.Namespace, volumes, true)
 }
 
 func (s *set) unprotect(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if !slices.Contains(cp.Finalizers, protection) {
 		return nil
 	}
-	if err := s.finalizeSnapshots(ctx, cp, false); err != nil {
+	if err := s.finalizeSnapshots(ctx, cp.Namespace, cp.Status.Volumes, false); err != nil {
 		return err
 	}
 	return s.finalize(ctx, cp, false)
@@ -152,9 +152,9 @@ func (s *set) finalize(ctx context.Context, cp *checkpoint.Checkpoint, protected
 	return nil
 }
 
-func (s *set) finalizeSnapshots(ctx context.Context, cp *checkpoint.Checkpoint, protected bool) error {
-	all := s.Snapshots.SnapshotV1().VolumeSnapshots(cp.Namespace)
-	for _, v := range cp.Status.Volumes {
+func (s *set) finalizeSnapshots(ctx context.Context, namespace string, volumes []checkpoint.Volume, protected bool) error {
+	all := s.Snapshots.SnapshotV1().VolumeSnapshots(namespace)
+	for _, v := range volumes {
 		snapshot, err := all.Get(ctx, v.Snapshot, metav1.GetOptions{})
 		if err == nil && setProtection(&snapshot.ObjectMeta, protected) {
 			_, err = all.Update(ctx, snapshot, metav1.UpdateOptions{}) // the API refuses it for one that is being deleted

@@ -113,6 +113,12 @@ func (s *set) capture(ctx context.Context, pending []*checkpoint.Checkpoint) (er
 	if s.taking.captures++; s.taking.captures > captures {
 		return errTriedEnough
 	}
+	pods := make([][]*corev1.Pod, len(pending))
+	for i, cp := range pending {
+		if pods[i], err = s.Checkpoints.Pods(ctx, cp.Namespace); err != nil {
+			return err
+		}
+	}
 	ids, err := s.Peers.Capture(ctx, volumes)
 	if err != nil {
 		return err
@@ -134,6 +140,9 @@ func (s *set) capture(ctx context.Context, pending []*checkpoint.Checkpoint) (er
 				}
 			}
 			status.Capture, status.TakenAt, status.Volumes, status.Uncovered = id, now, c.volumes, c.uncovered
+			taken := *cp
+			taken.Status = *status
+			status.Outcome = taken.Baseline(pods[i])
 		})
 		if err != nil {
 			return err
@@ -181,7 +190,7 @@ func (s *set) settle(ctx context.Context, pending []*checkpoint.Checkpoint) erro
 	return nil
 }
 
-// skip lets the update go on without a Checkpoint.
+// skip gives the snapshots up. The update goes on without them, unless they are required.
 func (s *set) skip(ctx context.Context, pending []*checkpoint.Checkpoint) error {
 	why := words(s.taking.failure)
 	for _, cp := range pending {
@@ -192,11 +201,16 @@ func (s *set) skip(ctx context.Context, pending []*checkpoint.Checkpoint) error 
 		err := s.write(ctx, cp, func(status *checkpoint.Status) {
 			status.Phase, status.Message = checkpoint.Skipped, why
 			status.Volumes, status.Capture, status.TakenAt = volumes, "", metav1.Time{}
+			status.Outcome = checkpoint.Observed{Jobs: status.Outcome.Jobs}
 		})
 		if err != nil {
 			return err
 		}
-		s.tell(cp, corev1.EventTypeWarning, "CheckpointSkipped", "The update goes on without a checkpoint: "+why)
+		course := "goes on"
+		if cp.Blocks() {
+			course = "does not start"
+		}
+		s.tell(cp, corev1.EventTypeWarning, "CheckpointSkipped", "The update "+course+" without a checkpoint: "+why)
 		if _, err := s.tidy(ctx, cp); err != nil {
 			s.Log.Warn("snapshots stay until their Checkpoint expires", "checkpoint", cp.Ref().String(), "err", err)
 		}

@@ -22,9 +22,11 @@ type target struct {
 	group   string           // the first volume of its group
 	content lifecycle.Record // of the snapshot
 	holders []string         // living peers that have the snapshot, the best one first; see [set.findHolders]
+
+	acknowledged bool // see [checkpoint.Selection]
 }
 
-// targets reads the volumes and snapshots of a Checkpoint. It is an [obstacle] if one is gone.
+// targets reads the volumes and snapshots of a restore. It is an [obstacle] if one is gone.
 func (s *set) targets(ctx context.Context, cp *checkpoint.Checkpoint) (all []*target, err error) {
 	pvs, err := s.API.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -37,8 +39,8 @@ func (s *set) targets(ctx context.Context, cp *checkpoint.Checkpoint) (all []*ta
 		}
 	}
 	view.Records = volume.SortRecords(view.Records)
-	for _, v := range cp.Status.Volumes {
-		t := &target{Volume: v, pv: byName[v.Name]}
+	for _, v := range cp.Affected() {
+		t := &target{Volume: v, pv: byName[v.Name], acknowledged: slices.Contains(cp.Status.Restore.Acknowledged, v.Claim)}
 		if t.content, err = s.contentOf(ctx, cp, v); err != nil {
 			return nil, err
 		}

@@ -269,7 +269,13 @@ func (w *world) obeyOrders() {
 		if r.Restore.Name == "" || !slices.Contains(w.alive, r.Restore.Peer) {
 			continue
 		}
-		if namespace := pv.Spec.ClaimRef.Namespace; w.pods(namespace) > 0 || !w.get(namespace).Holding() {
+		cp := w.get(pv.Spec.ClaimRef.Namespace)
+		pods, err := w.Checkpoints.Pods(w.ctx, cp.Namespace)
+		w.must(nil, err)
+		uses := func(pod *corev1.Pod) bool {
+			return cp.Stops(pod) || pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName == pv.Spec.ClaimRef.Name
+		}
+		if slices.ContainsFunc(pods, uses) || !cp.Holding() {
 			w.t.Fatalf("volume %s is ordered back while pods run, or may start", r.Name)
 		}
 		w.restored[r.Name]++

@@ -55,11 +55,11 @@ func choose(own []*checkpoint.Checkpoint, w checkpoint.Workload, h checkpoint.Hi
 		return nil, fmt.Errorf("was updated by %s, which would apply the new version again: use `rookery sync undo --with-data`. "+
 			"If it has no good revision, `rookery sync remove` it, and try this again half a minute later",
 			cp.Spec.By)
-	case cp.Restored():
+	case cp.Restored() && !cp.Restorable():
 		return nil, fmt.Errorf("has gone back to Checkpoint %s already: --to-revision chooses an earlier one of %s", cp.Name, list)
 	case cp.Pending():
 		return nil, errors.New("has an update of which no pod has started, so its data is unchanged: leave out --with-data")
-	case cp.Status.Phase != checkpoint.Taken || cp.DeletionTimestamp != nil:
+	case !cp.Restorable() || cp.DeletionTimestamp != nil:
 		return nil, fmt.Errorf("was updated without snapshots (%s): --to-revision chooses an earlier one of %s",
 			cp.Status.Message, list)
 	case slices.ContainsFunc(own, (*checkpoint.Checkpoint).Holding):

@@ -28,9 +28,10 @@ func (c Client) Preview(ctx context.Context, cp *checkpoint.Checkpoint) (Plan, e
 		return Plan{}, err
 	}
 	plan, err := c.plan(ctx, steps, cp.CreationTimestamp.Time)
-	plan.Checkpoint, plan.TakenAt, plan.Served = cp.Name, cp.Status.TakenAt.Time, outcome.Served || outcome.OldServes
-	for _, v := range cp.Status.Volumes {
-		plan.Claims = append(plan.Claims, Claim{v.Claim, Restored})
+	plan.Checkpoint, plan.TakenAt = cp.Name, cp.Status.TakenAt.Time
+	plan.Served = outcome.Served || outcome.OldServes || len(cp.Status.Outcome.Stayed) > 0 // a linked one too
+	for _, claim := range cp.Select(checkpoint.Request{}).Claims {
+		plan.Claims = append(plan.Claims, Claim{claim, Restored})
 	}
 	for _, claim := range cp.Status.Uncovered {
 		plan.Claims = append(plan.Claims, Claim{claim, Stays})

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,15 +16,25 @@ func volumesRestoreCommand() *cobra.Command {
 	var as, only string
 	var yes bool
 	var timeout time.Duration
-	c := &cobra.Command{Use: "restore ID", Short: "Bring kept data back, in place or as a new claim",
+	c := &cobra.Command{Use: "restore ID", Short: "Bring back kept data, or a claim as a checkpoint has it",
 		Args: cobra.ExactArgs(1),
 		Long: `Brings back data that "rookery volumes kept" lists. If its claim is gone, it is
 created again. If the claim is there, its pods are restarted with the kept data,
-and what it has now is kept in turn. With --as it becomes a new claim instead.`,
+and what it has now is kept in turn. With --as it becomes a new claim instead.
+
+With the ID checkpoint/NAME, the claim of --claim goes back to its state before
+an update, with the claims that are used together with it. No version changes.`,
 		Example: `  rookery volumes restore 3f9a1c07be
   rookery volumes restore 3f9a1c07be --as data-before
-  rookery volumes restore 3f9a1c07be --claim shop/photos`}
+  rookery volumes restore 3f9a1c07be --claim shop/photos
+  rookery volumes restore checkpoint/site-4f2a91c07e --claim shop/data`}
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if name, is := strings.CutPrefix(args[0], "checkpoint/"); is && as != "" {
+			return errors.New("--as is for kept data: for a new claim from a checkpoint, name its VolumeSnapshot as the " +
+				"claim's dataSource; `rookery get volumesnapshots -A` lists them")
+		} else if is {
+			return restoreCheckpoint(c, name, only, yes, timeout)
+		}
 		if err := qualifyClaims(c, &as, &only); err != nil {
 			return err
 		}

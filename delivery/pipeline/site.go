@@ -53,7 +53,8 @@ type Data interface {
 	Arm(ctx context.Context, name string, workloads []delivery.Item) ([]delivery.Checkpoint, error)
 	Outcomes(context.Context, []delivery.Checkpoint) ([]plan.Outcome, error)
 	Close(context.Context, []delivery.Checkpoint) error
-	// Restore takes the data back, and holds the workloads' pods until Release.
+	// Restore takes the data back, and holds the workloads' pods until Release. Unless a person has asked, that is only
+	// the groups that the Source's policy restores.
 	// After an error other than a *NotRestoredError, the restore may go on.
 	Restore(context.Context, []delivery.Checkpoint) (kept []string, _ error)
 	Release(context.Context, []delivery.Checkpoint) error

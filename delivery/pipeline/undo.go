@@ -1,6 +1,7 @@
 package pipeline
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,12 +12,20 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/plan"
 )
 
+// probation is how many looks an undo waits for pods that are ready to crash, or to count as having served.
+const probation = 15
+
 func (r *run) giveUp(ctx context.Context, reason string) error {
 	checkpoints := r.status.Update.Checkpoints
 	outcomes, err := r.Outcomes(ctx, checkpoints)
-	if err != nil {
+	unsettled := func(o plan.Outcome) bool { return o.Probation && plan.AtStake(r.source, []plan.Outcome{o}) }
+	for i := 0; i < probation && slices.ContainsFunc(outcomes, unsettled) && backoff.Sleep(ctx, watchPause); i++ {
+		outcomes, err = r.Outcomes(ctx, checkpoints)
+	}
+	if err = cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
+	plan.Snapshotted(&r.status.Update.Revision, outcomes)
 	plan.GiveUp(r.source, reason, outcomes, time.Now())
 	r.follow()
 	r.memo.Done[plan.Watch] = true
@@ -35,7 +44,11 @@ func (r *run) restore(ctx context.Context) error {
 	switch not, unchanged := errors.AsType[*NotRestoredError](err); {
 	case ctx.Err() != nil:
 	case err == nil:
-		plan.Restored(r.status, kept, time.Now())
+		outcomes, err := r.Outcomes(ctx, update.Restore)
+		if err != nil {
+			return err
+		}
+		plan.RestoredInPart(r.status, outcomes, kept, time.Now())
 	case unchanged && plan.Refuse(r.status, err):
 		r.memo.Of, r.memo.Attempts = "", 0
 		return nil
@@ -52,8 +65,13 @@ func (r *run) restore(ctx context.Context) error {
 // revert applies the good revision, and lets its pods start. If a part of it cannot be applied, the rest runs.
 func (r *run) revert(ctx context.Context) error {
 	update := r.status.Update
+	outcomes, err := r.Outcomes(ctx, update.Checkpoints)
+	if err != nil {
+		return err
+	}
 	unused := slices.DeleteFunc(slices.Clone(update.Checkpoints), func(c delivery.Checkpoint) bool {
-		return slices.Contains(update.Restore, c)
+		blocks := func(o plan.Outcome) bool { return o.Checkpoint == c && o.Blocked != "" }
+		return slices.Contains(update.Restore, c) || slices.ContainsFunc(outcomes, blocks) // these hold pods back
 	})
 	if err := r.Close(ctx, unused); err != nil {
 		return err
@@ -65,7 +83,7 @@ func (r *run) revert(ctx context.Context) error {
 			return err
 		}
 	}
-	err := r.converge(ctx, *r.status.Current, true)
+	err = r.converge(ctx, *r.status.Current, true)
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -73,7 +91,7 @@ func (r *run) revert(ctx context.Context) error {
 		backoff.Sleep(ctx, retryPause)
 		return ctx.Err()
 	}
-	if err := errors.Join(r.Release(ctx, update.Restore), r.Close(ctx, update.Restore)); err != nil {
+	if err := errors.Join(r.Release(ctx, update.Restore), r.Close(ctx, update.Checkpoints)); err != nil {
 		return err
 	}
 	r.memo.Fingerprint = ""

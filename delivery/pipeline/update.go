@@ -37,6 +37,7 @@ func (r *run) begin(ctx context.Context) error {
 		}
 	}
 	plan.Started(r.status, preview, ailing, time.Now())
+	r.disposable = false
 	return ctx.Err()
 }
 
@@ -144,9 +145,17 @@ func (r *run) watch(ctx context.Context) error {
 	if !r.looked.IsZero() {
 		elapsed = min(time.Since(r.looked), 5*watchPause) // more was spent on something else, without looking
 	}
-	r.looked, r.disposable = time.Now(), !slices.ContainsFunc(outcomes, func(o plan.Outcome) bool { return o.Taken })
+	r.looked = time.Now()
 	r.follow()
-	switch verdict, why := plan.Judge(r.source, ailing, &r.memo.Watched, elapsed); {
+	plan.Snapshotted(&update.Revision, outcomes)
+	verdict, why := plan.Judge(r.source, ailing, &r.memo.Watched, elapsed)
+	replaced, undone := plan.Yields(r.source, outcomes, r.memo.Watched, time.Now())
+	blocked := slices.IndexFunc(outcomes, func(o plan.Outcome) bool { return o.Blocked != "" })
+	switch r.disposable = replaced; {
+	case update.Phase == delivery.Watching && blocked >= 0:
+		return r.giveUp(ctx, "its volumes could not be snapshotted, so it was not started: "+outcomes[blocked].Blocked)
+	case update.Phase == delivery.Watching && verdict == plan.Undecided && undone:
+		return r.giveUp(ctx, fmt.Sprintf("not healthy when %s came: %s", r.status.Next.Name, why))
 	case verdict == plan.Undecided:
 		update.Waiting = why
 	case update.Phase == delivery.Recovering:

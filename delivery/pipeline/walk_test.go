@@ -202,3 +202,29 @@ func TestWalk(t *testing.T) {
 		})
 	}
 }
+
+func TestNewerCommitEndsTheWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		w.edit(func(spec *delivery.Spec) { spec.Timeout.Duration = time.Hour })
+		for _, kind := range []string{good, hangs} {
+			w.push(kind)
+			w.pass(2 * time.Minute)
+		}
+		w.ruined = true
+		w.settled(w.push(good), plan.UpToDate)
+	})
+}
+
+func TestNoUpdateWithoutItsSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 0)
+		first := w.push(good)
+		w.pass(2 * time.Minute)
+		w.full = true
+		w.push(ruins)
+		if w.settled(first, plan.Undone); !strings.Contains(w.source.Status.Rejected.Reason, "the disk is full") {
+			w.fatalf("it does not say why")
+		}
+	})
+}

@@ -57,6 +57,7 @@ type world struct {
 	head     string
 	offline  bool
 	stateful bool
+	full     bool // no snapshot can be taken
 	busy     bool // a restore is refused
 	// deadly is the chance of a call to end the run, and calls how many there are until one does, if positive.
 	deadly float64
@@ -290,7 +291,9 @@ func (w *world) start() {
 		return
 	}
 	for _, s := range w.checkpoints {
-		if s.armed && !s.taken {
+		if s.armed && w.full {
+			return
+		} else if s.armed && !s.taken {
 			s.taken, s.ruined, s.of = true, w.ruined, w.web
 		}
 	}
@@ -353,13 +356,20 @@ func (w *world) each(ctx context.Context, name string, all []delivery.Checkpoint
 func (w *world) Outcomes(ctx context.Context, all []delivery.Checkpoint) (outcomes []plan.Outcome, _ error) {
 	err := w.each(ctx, "outcomes", all, func(c delivery.Checkpoint, s *snapshot) {
 		served := kindOf(s.of) == good || kindOf(s.of) == late
-		outcomes = append(outcomes, plan.Outcome{Checkpoint: c, Taken: s.taken, Started: s.taken, Served: served})
+		outcomes = append(outcomes, plan.Outcome{Checkpoint: c, Taken: s.taken, Started: s.taken, Served: served, Restored: s.restored})
+		if w.full && s.armed {
+			outcomes[len(outcomes)-1].Blocked = "the disk is full"
+		}
 	})
 	return outcomes, err
 }
 
 func (w *world) Close(ctx context.Context, all []delivery.Checkpoint) error {
-	return w.each(ctx, "close", all, func(_ delivery.Checkpoint, s *snapshot) { s.armed = false })
+	return w.each(ctx, "close", all, func(_ delivery.Checkpoint, s *snapshot) {
+		if s.armed = false; w.full {
+			w.start()
+		}
+	})
 }
 
 func (w *world) Restore(ctx context.Context, all []delivery.Checkpoint) ([]string, error) {

@@ -31,7 +31,7 @@ const (
 type Seen struct {
 	// Done has the actions that were taken in this interval. Those that need the origin or can fail are taken once in it.
 	Done map[Action]bool
-	// Disposable is true if the update that is being watched has caused no snapshot, so that no data depends on it.
+	// Disposable is true if a newer revision may replace the update that is being watched: see [Yields].
 	Disposable bool
 }
 
@@ -56,14 +56,11 @@ func Next(source *delivery.Source, seen Seen, now time.Time) Action {
 	case !seen.Done[Fetch]:
 		return Fetch
 	}
-	// A newer revision does not wait for the verdict on an update, unless that update's data may have to be taken back.
-	if next := status.Next; next != nil && next.Of == Of(source) && (phase != delivery.Watching || seen.Disposable) {
-		switch {
-		case !next.Pulled && !seen.Done[Pull]:
-			return Pull
-		case next.Pulled && !seen.Done[Begin] && source.Spec.Hold == "" && !Opens(source, now).After(now):
-			return Begin
-		}
+	switch next := status.Next; {
+	case next != nil && next.Of == Of(source) && !next.Pulled && !seen.Done[Pull]:
+		return Pull
+	case mayBegin(source, now) && !seen.Done[Begin] && (phase != delivery.Watching || seen.Disposable):
+		return Begin
 	}
 	switch {
 	case phase == delivery.Watching || phase == delivery.Recovering:
@@ -80,6 +77,29 @@ func Next(source *delivery.Source, seen Seen, now time.Time) Action {
 		return Mend
 	}
 	return Rest
+}
+
+// mayBegin tells whether Status.Next waits for nothing but the update before it.
+func mayBegin(source *delivery.Source, now time.Time) bool {
+	next := source.Status.Next
+	return next != nil && next.Of == Of(source) && next.Pulled && source.Spec.Hold == "" && !Opens(source, now).After(now)
+}
+
+// startTime is how long an update with a snapshot may be unhealthy before a newer revision ends it.
+const startTime = 20 * time.Second
+
+// Yields says how an update without a verdict makes way for a newer revision. It is replaced, or it is undone first if its
+// data is [AtStake]. One with a snapshot gets some time to start, and its verdict if it is healthy.
+func Yields(source *delivery.Source, outcomes []Outcome, watched Watched, now time.Time) (replaced, undone bool) {
+	switch {
+	case len(taken(outcomes)) == 0:
+		return true, false
+	case watched.Waiting < startTime || watched.Healthy > 0:
+		return false, false
+	case AtStake(source, outcomes):
+		return false, mayBegin(source, now)
+	}
+	return true, false
 }
 
 // PhaseOf is empty without an update.

@@ -67,6 +67,8 @@ func checkpointsIn(revision delivery.Revision, namespaces []string) (chosen []de
 		}
 	}
 	switch {
+	case len(all) == 0 && !revision.Snapshotted.IsZero():
+		return nil, fmt.Errorf("there is no data from before %s to go back to: it is back already, or %s", revision.Name, checkpointGone)
 	case len(all) == 0:
 		return nil, fmt.Errorf("there is no data from before %s to go back to: that update caused no snapshot, "+
 			"or its data is back already", revision.Name)
@@ -85,9 +87,11 @@ func Undo(status *delivery.Status, request delivery.Request, outcomes []Outcome,
 	kept := taken(outcomes)
 	restore := slices.DeleteFunc(u.Restore, func(c delivery.Checkpoint) bool { return !slices.Contains(kept, c) })
 	update := &delivery.Update{Revision: u.From}
+	Snapshotted(&update.Revision, outcomes)
 	if request.WithData {
 		if len(restore) == 0 {
-			return fmt.Errorf("the data from before %s is not kept: without --with-data, the version alone goes back", u.From.Name)
+			return fmt.Errorf("the data from before %s is not kept: it is back already, or %s. "+
+				"Without --with-data, the version alone goes back", u.From.Name, checkpointGone)
 		}
 		update.Before = &delivery.Status{
 			Current: status.Current, Previous: status.Previous, Update: status.Update, Rejected: status.Rejected,

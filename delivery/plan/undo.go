@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,28 +12,91 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
-// Outcome is what the new version did after a checkpoint was armed.
+// Outcome is what has happened to one volume group of a checkpoint since that was armed.
 type Outcome struct {
 	Checkpoint delivery.Checkpoint
-	// Taken is false if there is no snapshot.
-	Taken bool
-	// Started is true if a container of the new version has run, Served if a pod of it was ready, and OldServes if one
-	// of the old version still is, so that the data may have acknowledged writes that the snapshot lacks.
+	// Claims are those of the group.
+	Claims []string
+	// Taken is false if there is no snapshot, and At is its time. Blocked is why it could not be taken, if the new
+	// version waits for it.
+	Taken   bool
+	At      metav1.Time
+	Blocked string
+	// Started is true if a container of the new version has run, Served if a pod of it has served, and OldServes if
+	// another pod has, so that the data may have acknowledged writes that the snapshot lacks.
 	Started, Served, OldServes bool
-	// Other is a pod that is not the Source's and uses a volume, if that is why OldServes is true.
-	Other string
+	// Serving names the workload because of which OldServes is true, and Other a pod that is not the Source's.
+	Serving, Other string
+	// Pending is true while the new version has yet to prove itself, and Probation while it is ready meanwhile.
+	Pending, Probation bool
+	// Unknown is true if the pods were not watched all the time, and Restored if the group has gone back.
+	Unknown, Restored bool
 	// Deleted are the claims that the update has deleted before the snapshot.
 	Deleted []string
 }
 
+// stays says why the group does not go back unattended; "": it does, once the new version has run on it.
+func (o Outcome) stays(policy delivery.UndoPolicy) string {
+	switch {
+	case policy == delivery.UndoVersion || policy == delivery.UndoNever:
+		return "the policy is " + string(policy)
+	case o.Served:
+		return "the new version was ready, or has done its work"
+	case o.Other != "":
+		return "the pod " + o.Other + " has used it too"
+	case o.OldServes && (policy != delivery.UndoData || !o.Started && !o.Pending):
+		return cmp.Or(o.Serving, "the old version") + " has gone on serving"
+	case o.Unknown:
+		return "it is not known whether anything has served with it"
+	}
+	return ""
+}
+
+// AtStake tells whether data would go back if the update failed. Then nothing else may start on it.
+func AtStake(source *delivery.Source, outcomes []Outcome) bool {
+	return source.Status.Current != nil && slices.ContainsFunc(outcomes, func(o Outcome) bool {
+		return o.Taken && (o.Started || o.Pending) && o.stays(source.Spec.Undo) == ""
+	})
+}
+
+// taken are the checkpoints with data that has not gone back.
 func taken(outcomes []Outcome) (checkpoints []delivery.Checkpoint) {
 	for _, o := range outcomes {
-		if o.Taken {
+		if o.Taken && !o.Restored && !slices.Contains(checkpoints, o.Checkpoint) {
 			checkpoints = append(checkpoints, o.Checkpoint)
 		}
 	}
 	return checkpoints
 }
+
+// Snapshotted notes in a revision when its checkpoints were taken.
+func Snapshotted(revision *delivery.Revision, outcomes []Outcome) {
+	for _, o := range outcomes {
+		if o.Taken {
+			revision.Snapshotted = o.At
+		}
+	}
+}
+
+// RestoreCommand is the one that takes a claim back to a checkpoint, in backticks.
+func RestoreCommand(c delivery.Checkpoint, claim string) string {
+	return fmt.Sprintf("`rookery volumes restore checkpoint/%s --claim %s/%s`", c.Name, c.Namespace, claim)
+}
+
+// subject is as "The data in shop (claims a, b)", for groups of any namespaces.
+func subject(groups ...Outcome) string {
+	var parts []string
+	for _, o := range groups {
+		part := o.Checkpoint.Namespace
+		if len(o.Claims) > 0 {
+			part += " (claim " + strings.Join(o.Claims, " and ") + ")"
+		}
+		parts = append(parts, part)
+	}
+	return "The data in " + strings.Join(parts, ", ")
+}
+
+func stamp(t metav1.Time) string { return t.UTC().Format("2006-01-02 15:04:05 MST") }
 
 // GiveUp ends an update that has failed: it is undone if the policy allows that and there is a good revision.
 func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time.Time) {
@@ -44,29 +108,20 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 		}
 		return
 	}
-	var restore []delivery.Checkpoint
-	var notes []string
+	var back, left []Outcome
 	for _, o := range outcomes {
-		stays := ""
-		switch {
-		case !o.Taken || !o.Started:
-			continue
-		case policy == delivery.UndoVersion:
-			stays = "the policy is Version"
-		case o.Served:
-			stays = "the new version was ready"
-		case o.Other != "" && policy != delivery.UndoData:
-			stays = "the pod " + o.Other + ", which is no part of the update, has used a volume and has to be stopped first"
-		case o.OldServes && policy != delivery.UndoData:
-			stays = "the old version has gone on serving"
-		default:
-			restore = append(restore, o.Checkpoint)
-			continue
+		switch stays := o.stays(policy) != ""; {
+		case o.Taken && o.Started && stays:
+			left = slices.Insert(left, 0, o) // before those that the new version has reached only over the network
+		case o.Taken && o.Started:
+			back = append(back, o)
+		case o.Taken && o.OldServes && slices.Contains(status.Update.Changed, o.Checkpoint.Namespace):
+			left = append(left, o)
 		}
-		notes = append(notes, fmt.Sprintf("The data in %s was not taken back, because %s.", o.Checkpoint.Namespace, stays))
 	}
-	if len(notes) > 0 {
-		notes = append(notes, fmt.Sprintf("`rookery sync undo %s --with-data` takes it back.", Ref(source)))
+	notes := leftAlone(source, left)
+	if !status.Update.Snapshotted.IsZero() && len(taken(outcomes)) == 0 {
+		notes = append(notes, "The data was not taken back, because "+checkpointGone+".")
 	}
 	for _, o := range outcomes {
 		for _, claim := range o.Deleted {
@@ -74,9 +129,33 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 				"look for its data in `rookery volumes kept` today.", o.Checkpoint.Namespace, claim))
 		}
 	}
-	reject(status, restore, now)
+	reject(status, taken(back), now)
 	status.Rejected.Checkpoints = taken(outcomes)
 	status.Rejected.Reason, status.Rejected.Data = shorten(reason), strings.Join(notes, " ")
+}
+
+const checkpointGone = "its checkpoint has expired or was deleted, or the site was restored from a backup, which has none"
+
+// leftAlone says why groups have not gone back, how they can, and what that costs.
+func leftAlone(source *delivery.Source, groups []Outcome) (notes []string) {
+	const most = 3
+	if len(groups) == 0 {
+		return nil
+	}
+	for _, o := range groups[:min(most, len(groups))] {
+		why := cmp.Or(o.stays(source.Spec.Undo), "the new version has not run on it")
+		notes = append(notes, fmt.Sprintf("%s was not taken back, because %s.", subject(o), why))
+	}
+	if len(groups) > most {
+		notes = append(notes, fmt.Sprintf("Neither was that of %d more volume groups.", len(groups)-most))
+	}
+	first, claim := groups[0], "NAME"
+	if len(groups) == 1 && len(first.Claims) > 0 {
+		claim = first.Claims[0]
+	}
+	return append(notes, fmt.Sprintf("If the update has damaged data, %s takes one claim back, and "+
+		"`rookery sync undo %s --with-data` all; either sets aside what was written since %s.",
+		RestoreCommand(first.Checkpoint, claim), Ref(source), stamp(first.At)))
 }
 
 func reject(status *delivery.Status, restore []delivery.Checkpoint, now time.Time) {
@@ -98,17 +177,22 @@ func goBack(status *delivery.Status, restore []delivery.Checkpoint, now time.Tim
 	}
 }
 
-// Restored records that the data is back. Kept are the IDs of what it has replaced.
+// Restored is [RestoredInPart] where all groups have gone back.
 func Restored(status *delivery.Status, kept []string, now time.Time) {
-	note := fmt.Sprintf("is back as it was at %s, before the update. What any of the source's workloads there wrote "+
-		"since, updated or not, is only in `rookery volumes kept`", status.Update.Applied.UTC().Format("2006-01-02 15:04:05 MST"))
+	RestoredInPart(status, nil, kept, now)
+}
+
+// RestoredInPart records that data is back. The outcomes are those of Update.Restore afterwards, and kept the IDs of what
+// it has replaced.
+func RestoredInPart(status *delivery.Status, outcomes []Outcome, kept []string, now time.Time) {
+	note := fmt.Sprintf("is back as it was at %s, before the update", stamp(status.Update.DataTime()))
 	if len(kept) > 0 {
-		note += ": " + strings.Join(kept, ", ")
+		note += ". What was written to it since is in `rookery volumes kept`: " + strings.Join(kept, ", ")
 	}
 	status.Rejected.Checkpoints = slices.DeleteFunc(slices.Clone(status.Rejected.Checkpoints), func(c delivery.Checkpoint) bool {
-		return slices.Contains(status.Update.Restore, c)
+		return slices.Contains(status.Update.Restore, c) && !slices.Contains(taken(outcomes), c)
 	})
-	afterRestore(status, note, now)
+	afterRestore(status, slices.DeleteFunc(slices.Clone(outcomes), func(o Outcome) bool { return !o.Restored }), note, now)
 }
 
 // NotRestored lets the version alone go back. Later is true if the data can still follow.
@@ -117,16 +201,18 @@ func NotRestored(source *delivery.Source, why error, later bool, now time.Time) 
 	if later {
 		note += fmt.Sprintf(". `rookery sync undo %s --with-data` tries again", Ref(source))
 	}
-	afterRestore(&source.Status, note, now)
+	afterRestore(&source.Status, nil, note, now)
 	source.Status.Update.Restore = nil
 }
 
-func afterRestore(status *delivery.Status, note string, now time.Time) {
-	var namespaces []string
-	for _, c := range status.Update.Restore {
-		namespaces = append(namespaces, c.Namespace)
+// afterRestore notes something of groups, or without any of all that was to be restored.
+func afterRestore(status *delivery.Status, groups []Outcome, note string, now time.Time) {
+	if len(groups) == 0 {
+		for _, c := range status.Update.Restore {
+			groups = append(groups, Outcome{Checkpoint: c})
+		}
 	}
-	note = fmt.Sprintf("The data in %s %s. %s", strings.Join(namespaces, ", "), note, status.Rejected.Data)
+	note = fmt.Sprintf("%s %s. %s", subject(groups...), note, status.Rejected.Data)
 	status.Rejected.Data = strings.TrimSpace(note)
 	status.Update.Before = nil
 	Clear(status, delivery.StepUndo)

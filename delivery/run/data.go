@@ -10,10 +10,10 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/plan"
 )
 
-// data is a pipeline.Data. By names the Source in its checkpoints.
+// data is a pipeline.Data. Its Source is the one that the pipeline updates.
 type data struct {
 	client *checkpoint.Client
-	by     string
+	source *delivery.Source
 }
 
 func refs(checkpoints []delivery.Checkpoint) (all []checkpoint.Ref) {
@@ -33,23 +33,40 @@ func (d data) Arm(ctx context.Context, name string, items []delivery.Item) (arme
 			workloads = append(workloads, checkpoint.Workload{Namespace: item.Namespace, Kind: item.Kind, Name: item.Name})
 		}
 	}
-	all, err := d.client.Arm(ctx, name, d.by, workloads, claims...)
+	all, err := d.client.Arm(ctx, name, checkpoint.BySource+plan.Ref(d.source), workloads, claims...)
+	undo := d.source.Spec.Undo
+	required := d.source.Status.Current != nil && undo != delivery.UndoVersion && undo != delivery.UndoNever
 	for _, ref := range all {
-		armed = append(armed, delivery.Checkpoint(ref))
+		if armed = append(armed, delivery.Checkpoint(ref)); required && err == nil {
+			err = d.client.Change(ctx, ref, func(cp *checkpoint.Checkpoint) bool { cp.Spec.Required = true; return true })
+		}
 	}
 	return armed, err
 }
 
 func (d data) Outcomes(ctx context.Context, checkpoints []delivery.Checkpoint) (all []plan.Outcome, _ error) {
 	for _, c := range checkpoints {
-		o, err := d.client.Outcome(ctx, checkpoint.Ref(c))
+		cp, err := d.client.Observed(ctx, checkpoint.Ref(c))
 		if err != nil {
 			return nil, err
+		} else if cp == nil {
+			continue
 		}
-		all = append(all, plan.Outcome{
-			Checkpoint: c, Taken: o.Taken, Started: o.Started, Served: o.Served, OldServes: o.OldServes,
-			Other: o.Other, Deleted: o.Deleted,
-		})
+		whole := plan.Outcome{Checkpoint: c, Deleted: cp.Status.Deleted}
+		if cp.Blocks() {
+			whole.Blocked = cp.Status.Message
+		}
+		all = append(all, whole)
+		for _, g := range cp.Groups() {
+			if len(g.Claims) == 0 {
+				continue
+			}
+			all = append(all, plan.Outcome{
+				Checkpoint: c, Claims: g.Claims, Taken: g.Taken, At: cp.Status.TakenAt,
+				Started: g.Started, Served: g.Served || g.Started && !g.Pending, OldServes: g.OldServes, Serving: g.Serving,
+				Other: g.Other, Pending: g.Pending, Probation: g.Probation, Unknown: g.Unknown, Restored: g.Restored,
+			})
+		}
 	}
 	return all, nil
 }
@@ -59,7 +76,13 @@ func (d data) Close(ctx context.Context, checkpoints []delivery.Checkpoint) erro
 }
 
 func (d data) Restore(ctx context.Context, checkpoints []delivery.Checkpoint) ([]string, error) {
-	kept, err := d.client.Restore(ctx, refs(checkpoints))
+	policy := checkpoint.IfUnserved
+	if d.source.Status.Update.Before != nil { // by hand
+		policy = ""
+	} else if d.source.Spec.Undo == delivery.UndoData {
+		policy = checkpoint.IfFailed
+	}
+	kept, err := d.client.RestoreUnattended(ctx, refs(checkpoints), policy)
 	if later := errors.Is(err, checkpoint.ErrRefused); later || errors.Is(err, checkpoint.ErrGone) {
 		return nil, &pipeline.NotRestoredError{Later: later, Err: err}
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/client"
 	"github.com/rundigitalplatform/rookery/delivery/pipeline"
-	"github.com/rundigitalplatform/rookery/delivery/plan"
 )
 
 // Once works on the job's Source until it rests, or has had its turn. What fails for the Source is in its status; an
@@ -72,7 +71,7 @@ func newSite(ctx context.Context, f *files, own *rest.Config, log *slog.Logger) 
 	return pipeline.Site{
 		Revisions: f,
 		Cluster:   &cluster{Applier: applier, files: f, own: own},
-		Data:      data{checkpoints, checkpoint.BySource + plan.Ref(f.source)},
+		Data:      data{checkpoints, f.source},
 		Save:      f.sources.SaveStatus,
 		Edited: func(ctx context.Context, source *delivery.Source) bool {
 			latest, err := f.sources.Get(ctx, source.Namespace, source.Name)

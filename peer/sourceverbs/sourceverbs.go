@@ -79,7 +79,7 @@ func undo(r *http.Request, client *manage.Client, source *delivery.Source) (any,
 		return nil, caller.Errorf(http.StatusConflict, "%w", err)
 	}
 	answer := undoing{
-		From: u.From.Name, To: u.To.Name, Digest: u.From.Digest, DataOnly: u.DataOnly, At: u.From.Applied,
+		From: u.From.Name, To: u.To.Name, Digest: u.From.Digest, DataOnly: u.DataOnly, At: u.From.DataTime(),
 		EmptyClaims: u.BringsEmptyClaims(source),
 	}
 	for _, checkpoint := range u.From.Checkpoints {

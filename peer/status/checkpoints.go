@@ -23,7 +23,7 @@ func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
 		return fmt.Sprintf("rookery -n %s %s checkpoint %s", cp.Namespace, verb, cp.Name)
 	}
 	switch status := cp.Status; {
-	case status.Phase == checkpoint.Skipped && len(status.Volumes) > 0 && !c.superseded(cp):
+	case status.Phase == checkpoint.Skipped && len(status.Volumes) > 0 && !cp.Blocks() && !c.superseded(cp):
 		return admin.Problem{
 			ID: "skipped", What: reasoned("was not taken, so its update cannot be undone with its data", status.Message),
 			Do:   "correct that before the next update; `" + command("delete") + "` ends this warning, as a day does",

@@ -25,12 +25,12 @@ func TestUndone(t *testing.T) {
 		{"by hand", func(c *cp) { c.Spec.Undo.Reason = "" }, "", false},
 		{"refused", func(c *cp) { c.Status.Phase, c.Status.Outcome.Undone.Refused = checkpoint.Taken, "h2 is away" }, "h2 is away", false},
 		{"gone", func(c *cp) {
-			c.Status.Phase, c.Status.Restore = checkpoint.Taken, &checkpoint.Answer{Refused: "its snapshot was deleted", Gone: true}
+			c.Status.Phase, c.Status.Restore = checkpoint.Taken, &checkpoint.Answer{ID: c.Spec.Undo.ID, Refused: "its snapshot was deleted", Gone: true}
 		}, "the old version has the data that the failed one left", false},
 	} {
 		c := &cp{Spec: checkpoint.Spec{Workloads: []checkpoint.Workload{{Kind: "Deployment", Name: "web"}}}}
 		c.AskForUndo("container c has crashed 3 times", true)
-		c.Status.Phase = checkpoint.Released
+		c.Status.Phase, c.Status.Restore = checkpoint.Released, &checkpoint.Answer{ID: c.Spec.Undo.ID}
 		c.Status.Outcome = checkpoint.Observed{Started: true, Undone: &checkpoint.Undone{ID: c.Spec.Undo.ID, At: metav1.NewTime(now)}}
 		tt.change(c)
 		all := comparison{Objects: Objects{Now: now, Checkpoints: []*cp{c}}}.undone()

@@ -127,8 +127,10 @@ func describeUndo(c *cobra.Command, u plan.Undoable) {
 	}
 	for _, checkpoint := range u.From.Checkpoints {
 		if slices.Contains(u.Restore, checkpoint) {
+			at := u.From.DataTime().Time
 			say(c, "The source's pods in %s stop, and their volumes go back to %s (%s).", checkpoint.Namespace,
-				u.From.Applied.Local().Format(time.DateTime), ago(u.From.Applied.Time))
+				at.Local().Format(time.DateTime), ago(at))
+			say(c, "That includes workloads that were not updated. For one claim: %s.", plan.RestoreCommand(checkpoint, "NAME"))
 		} else {
 			say(c, "The data in %s stays as it is; --data-in %[1]s takes it back.", checkpoint.Namespace)
 		}

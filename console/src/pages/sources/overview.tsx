@@ -71,7 +71,7 @@ function Revision({ entry: { revision, state, verb, time } }: { entry: Entry }) 
 
 const prunes = { Safe: "is deleted, unless it holds data", All: "is deleted, with its data", Never: "stays" };
 const undos = {
-  Auto: "is undone, with the data if the new version was never ready",
+  Auto: "is undone, with the volumes that nothing has served with since",
   Data: "is undone, with the data also if the old version has served meanwhile",
   Version: "is undone, without the data", Never: "stays in place",
 };

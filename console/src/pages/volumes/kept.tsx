@@ -30,7 +30,8 @@ export function KeptList({ namespace }: { namespace: string }) {
           <Card flush>
             {items?.length ? <KeptTable rows={items} all={items} namespace={namespace} /> : (
               <Empty icon={ArchiveRestore} title="No data is kept">
-                The files of a deleted volume stay here for a day, and writes that a failover has left behind for 30 days.
+                The files of a deleted volume stay here for a day, and writes that a failover has left behind until you
+                decide.
               </Empty>
             )}
           </Card>

@@ -95,7 +95,7 @@ function Costs({ promotion: { peer, away, removed, waits = "", unfenced, volumes
         </p>
       ))}
       <Note tone="bad" title="What was written later, if anything, is missing">
-        {away && !removed ? `If ${peer} comes back with it, it is kept there for 30 days.` : "It cannot be brought back."}
+        {away && !removed ? `If ${peer} comes back with it, it is kept until you decide.` : "It cannot be brought back."}
         {new Set(chosen.map((c) => c.peer)).size > 1 && " No machine has all these copies, so they are not of one moment."}
       </Note>
       {unfenced && (

@@ -1,0 +1,40 @@
+package undo
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+)
+
+// PreviewData says what [checkpoint.Client.RestoreData] takes back for a claim, or why it would refuse.
+func (c Client) PreviewData(ctx context.Context, ref checkpoint.Ref, claim string) (
+	cp *checkpoint.Checkpoint, part checkpoint.Part, err error) {
+	list := fmt.Sprintf("`rookery -n %s get checkpoints`", ref.Namespace)
+	if cp, err = c.Checkpoints.Observed(ctx, ref); err != nil {
+		return nil, part, err
+	} else if cp == nil {
+		return nil, part, refuse("namespace %s has no Checkpoint %q: see %s", ref.Namespace, ref.Name, list)
+	}
+	var claims []string
+	for _, v := range cp.Status.Volumes {
+		claims = append(claims, v.Claim)
+	}
+	switch part = cp.Select(checkpoint.Request{Claims: []string{claim}}).Part; {
+	case cp.Holding():
+		err = refuse("Checkpoint %s is being restored: see `rookery status`", ref)
+	case !cp.Restorable() && !cp.Restored():
+		err = refuse("Checkpoint %s has no snapshots: choose another of %s", ref, list)
+	case !slices.Contains(claims, claim):
+		err = refuse("Checkpoint %s has no claim %q, only %s", ref, claim, strings.Join(claims, ", "))
+	case len(part.Claims) == 0:
+		err = refuse("claim %s has gone back to Checkpoint %s before. A new claim can begin with its VolumeSnapshot %s",
+			claim, ref, cp.Status.Volumes[slices.Index(claims, claim)].Snapshot)
+	case len(cp.Status.Outcome.Usage) == 0 && len(claims) > 1:
+		err = refuse("Checkpoint %s does not record which of its claims belong together: "+
+			"`rollout undo --with-data` or `sync undo --with-data` takes back all", ref)
+	}
+	return cp, part, err
+}
