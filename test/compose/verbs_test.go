@@ -32,6 +32,8 @@ services:
 	contains(t, p.must("ps", "--format", "json"), `"Name":"verbs-app-1"`, `"State":"running"`)
 	contains(t, shell(`echo in | $c exec -e A=b -w /bin app sh -c 'cat; echo $A $PWD; exit 5'; echo code $?`), "in\nb /bin\ncode 5")
 	contains(t, shell(`$c cp note.txt app:/tmp && $c cp app:/tmp/note.txt back.txt && cat back.txt`), "copied")
+	contains(t, shell(`mkdir d && cd d && echo x >a && ln a b && ln -s a c && chmod 751 a && touch -d @1000 a && cd .. &&
+		$c cp d app:/tmp && $c cp app:/tmp/d back && stat -c '%h %s %a %Y' back/b && readlink back/c`), "2 2 751 1000\na")
 
 	out := shell(`echo in | $c run --rm --no-deps check sh -c 'cat; echo noise >&2; exit 3' 2>/dev/null; echo code $?`)
 	if strings.TrimSpace(out) != "in\ncode 3" {

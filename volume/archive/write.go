@@ -44,9 +44,11 @@ type inode struct{ dev, ino uint64 }
 
 type writer struct {
 	*tar.Writer
-	out    *output
-	first  map[inode]string // the name by which a file with several was written
-	sparse int              // how many files had holes
+	out   *output
+	first map[inode]string // the name by which a file with several was written
+	// portable, if not nil, is for [Pack]: it may change each header, and holes are written as zeros.
+	portable func(*tar.Header)
+	sparse   int // how many files had holes
 }
 
 // output is where the archive goes, until ctx ends.
@@ -93,6 +95,9 @@ func (t *writer) add(name string, fd int, stat *unix.Stat_t) error {
 			return fmt.Errorf("read the ACL of %s: %w", name, err)
 		}
 	}
+	if t.portable != nil {
+		t.portable(h)
+	}
 	if !info.IsDir() && stat.Nlink > 1 {
 		id := inode{stat.Dev, stat.Ino}
 		if first := t.first[id]; first != "" {
@@ -113,6 +118,9 @@ func (t *writer) file(h *tar.Header, f *os.File) error {
 	extents, err := extentsOf(f, size, maxExtents)
 	if err != nil {
 		return fmt.Errorf("find the holes of %s: %w", name, err)
+	}
+	if t.portable != nil {
+		extents = []extent{{length: size}}
 	}
 	if size == 0 || len(extents) == 1 && extents[0].length == size {
 		err = t.WriteHeader(h)

@@ -1,0 +1,111 @@
+package filecopy
+
+import (
+	"context"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/volume/archive"
+)
+
+// shell is a container with this machine's files, whose tar is this script.
+type shell string
+
+const plainTar shell = `tar "$@"`
+
+func (s shell) Tar(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
+	c := exec.CommandContext(ctx, "sh", append([]string{"-c", string(s), "sh"}, args...)...)
+	c.Stdin, c.Stdout = stdin, stdout
+	return c.Run()
+}
+
+func (shell) Test(ctx context.Context, operator, file string) (bool, error) {
+	return exec.CommandContext(ctx, "test", operator, file).Run() == nil, nil
+}
+
+func sh(t *testing.T, script string) string {
+	t.Helper()
+	out, err := exec.Command("sh", "-ec", script).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", script, err, out)
+	}
+	return string(out)
+}
+
+// enter makes a working directory with sources and destinations, and returns its path with a slash.
+func enter(t *testing.T) string {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	sh(t, `mkdir -p src/sub dir; echo old >file; ln -s src link; ln -s dir dirlink; cd src
+		echo data >a; ln a sub/hard; ln -s /nowhere soft; mkfifo pipe; truncate -s 1M holes
+		chmod 751 a sub; touch -hd @1000000000 * .`)
+	return dir + "/"
+}
+
+func describe(t *testing.T, name string) string {
+	return sh(t, "find "+name+` -printf '%P %M %Ts %l\n' -type f -printf '%P %s\n' -name hard -printf '%n\n' | sort`)
+}
+
+func TestPathsMeanWhatTheyDoInDocker(t *testing.T) {
+	type direction func(context.Context, Container, string, string, *archive.Owner) error
+	for _, row := range []string{ // source and destination; then an original and its copy, unless it fails
+		"src new src new", "src new/ src new", "src dir src dir/src", "src/ dir src dir/src", "src dirlink src dir/src",
+		"src/. dir src/sub dir/sub", "src/. new src new", "link new link new", "link/ dir src dir/link",
+		"src/a new src/a new", "src/a file src/a file", "src/a dir src/a dir/a",
+		"src file", "src/a new/", "src/a/ new", "src/a no/new", "absent dir",
+	} {
+		for name, copy := range map[string]direction{"in": In, "out": Out} {
+			t.Run(name+" "+row, func(t *testing.T) {
+				dir, words := enter(t), strings.Fields(row)
+				err := copy(t.Context(), plainTar, dir+words[0], dir+words[1], nil)
+				if (err != nil) != (len(words) == 2) {
+					t.Fatalf("the error is %v", err)
+				}
+				if err == nil && describe(t, words[2]) != describe(t, words[3]) {
+					t.Errorf("got\n%swant\n%s", describe(t, words[3]), describe(t, words[2]))
+				}
+			})
+		}
+	}
+}
+
+func TestAnIncompleteArchiveReplacesNothing(t *testing.T) {
+	dir := enter(t)
+	for _, tar := range []shell{plainTar + "; exit 2", plainTar + "| head -c 1024", plainTar + "| head -c 514", "true"} {
+		if Out(t.Context(), tar, dir+"src/a", "file", nil) == nil || StreamOut(t.Context(), tar, dir+"src/a", io.Discard) == nil {
+			t.Errorf("%s: no error", tar)
+		}
+		if got := sh(t, "cat file; find . -name '.rookery*'"); got != "old\n" {
+			t.Errorf("%s has left %q", tar, got)
+		}
+	}
+}
+
+func TestNothingIsWrittenBesideTheTarget(t *testing.T) {
+	dir := enter(t)
+	sh(t, "ln -s .. up; mkdir dir/src; ln -s .. dir/src/sub")
+	for _, tar := range []shell{
+		plainTar, // through the link that is there
+		"tar -cf - src/a file", "tar -cPf - --transform 's,^,../../,' file",
+		"tar -cf - --transform 's,^up,src/up,;s,^file,src/up/file,' up file",
+	} {
+		err := Out(t.Context(), tar, dir+"src", "dir", nil)
+		if got := sh(t, "ls -A dir"); got != "src\n" {
+			t.Errorf("%s (%v) has made %q", tar, err, got)
+		}
+	}
+}
+
+func TestAnotherOwnerGetsNoSetuidProgram(t *testing.T) {
+	dir := enter(t)
+	owner := &archive.Owner{UID: os.Geteuid(), GID: os.Getegid()}
+	if err := Out(t.Context(), shell(`tar --owner=4711 --mode=4755 "$@"`), dir+"src/a", "new", owner); err != nil {
+		t.Fatal(err)
+	}
+	if got := sh(t, "test -O new; stat -c %a new"); got != "755\n" {
+		t.Errorf("its mode is %s", got)
+	}
+}
