@@ -18,7 +18,9 @@ type Plan struct {
 	// Fills are the claims that begin with the files of a directory.
 	Fills []Fill
 	// Creates has the peer on which each absolute path is created that none has.
-	Creates  map[string]string
+	Creates map[string]string
+	// Homes are those of the site, with what this plan adds and moves.
+	Homes    Homes
 	Findings []Finding
 }
 

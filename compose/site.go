@@ -31,6 +31,10 @@ type Site struct {
 	Devices map[string][]string
 	// Created are those of Paths that no peer had at some `up`. The others are the user's, and are never created.
 	Created []string
+	// Homes say where the project has written to absolute paths so far.
+	Homes Homes
+	// Nodes are by name. They are known only if Paths are needed, and the user may list them.
+	Nodes map[string]*v1.Node
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.

@@ -5,6 +5,10 @@ package compose
 // absolute by then.
 const RelativeSource = "x-rookery-relative"
 
+// ThisMachine is an extension that `run --volume` puts on a bind mount. Its source is that of the machine where the
+// command is typed, and has no [Home].
+const ThisMachine = "x-rookery-this-machine"
+
 // Annotations that keep what a Compose file says and a pod template has no field for.
 const (
 	// ImagesAnnotation of a pod has the IDs of its images, as CONTAINER=ID with commas between them, so that a new image

@@ -27,7 +27,7 @@ func (p *Project) bindHere(model *types.Project, o *RunOptions) (pins bool, _ er
 		switch {
 		case mount.Type != types.VolumeTypeBind || !slices.Contains(o.Mounts, mount.Target) || isMounted(model, mount.Source):
 		case p.client.LocalPeer != "":
-			service.Volumes[i].Extensions, pins = nil, true
+			service.Volumes[i].Extensions, pins = types.Extensions{compose.ThisMachine: true}, true
 		case relative && !mount.ReadOnly:
 			return false, fmt.Errorf("what the container writes would not reach %s, because this machine is no peer: run "+
 				"this on a peer, add :ro, or "+byPipe, mount.Source, service.Name)

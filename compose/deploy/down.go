@@ -43,6 +43,9 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	leaving := o.choose(s)
 	p.noteCompanions(leaving, o.Services)
 	staying := filter(slices.Concat(s.workloads, s.oneOffs), func(w *workload) bool { return !slices.Contains(leaving, w) })
+	if _, err := p.rememberHomes(ctx, s); err != nil {
+		return err
+	}
 	if err := p.remove(ctx, leaving, o.Grace); err != nil {
 		return err
 	}

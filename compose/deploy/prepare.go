@@ -80,6 +80,11 @@ func (c Client) Plan(ctx context.Context, model *types.Project) (*compose.Plan, 
 		if found.Site.Claims, err = fill.Claims(ctx, p.api, p.Namespace); err != nil && !apierrors.IsForbidden(err) {
 			return nil, err
 		}
+		if live, err := p.snapshot(ctx); err == nil {
+			found.Observe(live.homes())
+		} else if !apierrors.IsForbidden(err) {
+			return nil, err
+		}
 	}
 	plan := translateForLater(model, found.Site)
 	return plan, p.judge(slices.Concat(found.Findings, plan.Findings))
@@ -187,6 +192,7 @@ func (u *upgrade) translate() error {
 	for _, claim := range claims {
 		u.survey.Site.Claims[claim.Name] = claim
 	}
+	u.survey.Observe(u.before.homes())
 	u.plan = translate.Translate(u.model, u.survey.Site)
 	return nil
 }
@@ -223,6 +229,7 @@ func (u *upgrade) filler() fill.Filler {
 // beforeStart does what needs the namespace and the claims, and comes before any pod.
 func (u *upgrade) beforeStart(ctx context.Context) error {
 	u.survey.Expect(u.plan.Creates)
+	u.survey.Settle(u.plan.Homes)
 	if err := u.survey.Save(ctx); err != nil {
 		return err
 	}

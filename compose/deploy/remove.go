@@ -45,6 +45,9 @@ func (p *Project) Remove(ctx context.Context, services []string, o RemoveOptions
 	if o.Confirm != nil && !o.Confirm(names) {
 		return nil
 	}
+	if _, err := p.rememberHomes(ctx, s); err != nil {
+		return err
+	}
 	if err := p.remove(ctx, leaving, nil); err != nil {
 		return err
 	}

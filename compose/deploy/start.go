@@ -27,10 +27,17 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	if err != nil {
 		return err
 	}
+	homes, err := p.rememberHomes(ctx, s)
+	if err != nil {
+		return err
+	}
 	chosen = inOrder(withAll(chosen, s.workloads, (*workload).dependsOn))
 	for _, w := range chosen {
-		switch {
-		case w.kind == kindJob && (w.failure != "" || w.finished && w.runsAny(scope.Named)):
+		again := w.kind == kindJob && (w.failure != "" || w.finished && w.runsAny(scope.Named))
+		switch home := w.homeAffinity(homes); {
+		case home != nil && (again || !w.finished && !w.isActive() || w.hasPartlyEnded()):
+			err = p.startAtHome(ctx, s.objects[w.key()], w, home)
+		case again:
 			err = p.runAgain(ctx, s.objects[w.key()], w)
 		case w.stopped:
 			p.announce([]*workload{w}, "Starting")
@@ -54,10 +61,16 @@ func (p *Project) Restart(ctx context.Context, scope Scope, alone bool, grace *i
 	if err != nil {
 		return err
 	}
+	homes, err := p.rememberHomes(ctx, s)
+	if err != nil {
+		return err
+	}
 	chosen = inOrder(withAll(chosen, s.workloads, func(w, other *workload) bool { return !alone && other.restartsWith(w) }))
 	for _, w := range chosen {
 		p.announce([]*workload{w}, "Restarting")
-		switch {
+		switch home := w.homeAffinity(homes); {
+		case home != nil:
+			err = p.startAtHome(ctx, s.objects[w.key()], w, home)
 		case w.kind == kindJob:
 			err = p.runAgain(ctx, s.objects[w.key()], w)
 		case w.stopped:

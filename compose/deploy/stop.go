@@ -17,6 +17,9 @@ func (p *Project) Stop(ctx context.Context, services []string, grace *int64) err
 	if err != nil {
 		return err
 	}
+	if _, err := p.rememberHomes(ctx, s); err != nil {
+		return err
+	}
 	chosen := s.selected(services)
 	p.noteCompanions(chosen, services)
 	return p.stop(ctx, chosen, grace)

@@ -67,7 +67,7 @@ func TestProjectOfAnotherDirectoryIsToldOf(t *testing.T) {
 func TestNotesAreMergedAndToldOnce(t *testing.T) {
 	t.Parallel()
 	u := newUser(t, "notes")
-	const file = `services: {a: {image: a, volumes: ["/srv:/srv"]}, b: {image: %s, volumes: ["/srv:/srv"]}}`
+	const file = `services: {a: {image: a, volumes: ["/srv:/srv:ro"]}, b: {image: %s, volumes: ["/srv:/srv:ro"]}}`
 	u.must(u.up(fmt.Sprintf(file, "b"), UpOptions{}))
 	u.wantSaid("services.a.volumes, services.b.volumes: it is not known")
 	u.must(u.up(fmt.Sprintf(file, "c"), UpOptions{}))

@@ -26,7 +26,8 @@ type record struct {
 	Machines map[string]machine       `json:"machines,omitempty"`
 	Images   map[string]images.Choice `json:"images,omitempty"`
 	// Created is [compose.Site.Created].
-	Created []string `json:"created,omitempty"`
+	Created []string      `json:"created,omitempty"`
+	Homes   compose.Homes `json:"homes,omitempty"`
 
 	stored *v1.ConfigMap // nil: there is none
 }
@@ -77,10 +78,15 @@ func (s *Survey) Expect(creates map[string]string) {
 
 // Save records the survey in the project's namespace, which has to exist. It writes only if something has changed.
 func (s *Survey) Save(ctx context.Context) error {
-	if s.unasked != nil {
+	if s.unasked == nil {
+		s.record.Images = s.catalog.Choices
+	} else if len(s.record.Homes) == 0 {
 		return nil
 	}
-	s.record.Images = s.catalog.Choices
+	return s.writeRecord(ctx)
+}
+
+func (s *Survey) writeRecord(ctx context.Context) error {
 	text, err := json.Marshal(s.record)
 	if err != nil {
 		return err
@@ -98,7 +104,7 @@ func (s *Survey) Save(ctx context.Context) error {
 		next, err = all.Update(ctx, next, metav1.UpdateOptions{})
 	}
 	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("another command has changed the project %s meanwhile: run this again", s.catalog.Project.Name)
+		return fmt.Errorf("another command has changed the project %s meanwhile: run this again", s.options.Namespace)
 	}
 	if err != nil {
 		return fmt.Errorf("write the ConfigMap %s/%s: %w", s.options.Namespace, RecordName, err)

@@ -109,9 +109,11 @@ func take(ctx context.Context, project *types.Project, o Options, api corev1.Cor
 	all.Go(func() error { return s.ask(asking) })
 	all.Go(func() error { return s.readRecord(asking) })
 	all.Go(func() error { return s.readPodSecurity(asking) })
+	all.Go(func() error { return s.readNodes(asking) })
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}
+	s.Site.Homes = s.record.Homes
 	if s.record.Images != nil {
 		s.catalog.Choices = s.record.Images
 	}

@@ -125,7 +125,7 @@ func TestSecondUpAsksOnceAndWritesNothing(t *testing.T) {
 		t.Errorf("after %d surveys it is %+v, with %v", s.surveys, second.Site, second.Findings)
 	}
 	for _, action := range s.api.Actions() {
-		if action.GetVerb() != "get" {
+		if action.GetVerb() != "get" && action.GetVerb() != "list" {
 			t.Errorf("it did %v", action)
 		}
 	}

@@ -41,11 +41,11 @@ func ownershipOf(info fs.FileInfo) ownership {
 // fsPath is an absolute path as the site's file system takes it.
 func fsPath(name string) string { return cmp.Or(strings.TrimPrefix(path.Clean(name), "/"), ".") }
 
-func (m *mounting) stat(name string) (fs.FileInfo, error) {
-	if m.site.Files == nil {
+func (t *translation) stat(name string) (fs.FileInfo, error) {
+	if t.site.Files == nil {
 		return nil, fs.ErrNotExist
 	}
-	return fs.Stat(m.site.Files, fsPath(name))
+	return fs.Stat(t.site.Files, fsPath(name))
 }
 
 // read returns a file that fits a Secret.

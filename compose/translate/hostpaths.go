@@ -13,20 +13,30 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 )
 
+const unknownPeers = "it is not known which peers have %s: the service may run on any, and sees that one's"
+
 // hostPaths returns the paths of the machines that a service mounts, and that may pin it.
 func hostPaths(project *types.Project, s types.ServiceConfig) (paths []string) {
 	for _, mount := range s.Volumes {
-		source := ""
-		if _, relative := relativeSource(mount); mount.Type == types.VolumeTypeBind && !relative {
-			source = path.Clean(mount.Source)
-		} else if mount.Type == types.VolumeTypeVolume {
-			source = boundDirectory(project.Volumes[mount.Source].DriverOpts)
-		}
-		if path.IsAbs(source) && !ofEveryMachine(source) {
+		if source := absoluteSource(project, mount); path.IsAbs(source) && !ofEveryMachine(source) {
 			paths = append(paths, source)
 		}
 	}
 	return paths
+}
+
+// absoluteSource returns the path of the machine that a mount binds; "": none.
+func absoluteSource(project *types.Project, mount types.ServiceVolumeConfig) string {
+	if _, relative := relativeSource(mount); mount.Type == types.VolumeTypeBind && !relative {
+		return path.Clean(mount.Source)
+	} else if mount.Type == types.VolumeTypeVolume {
+		return boundDirectory(project.Volumes[mount.Source].DriverOpts)
+	}
+	return ""
+}
+
+func ofThisMachine(mount types.ServiceVolumeConfig) bool {
+	return mount.Extensions[compose.ThisMachine] == true
 }
 
 // ofEveryMachine tells the paths that describe the machine itself. Whichever a pod runs on, it is to see that one's.
@@ -86,7 +96,8 @@ func (mount mount) creates() bool {
 	return mount.Type == types.VolumeTypeBind && (mount.Bind == nil || bool(mount.Bind.CreateHostPath))
 }
 
-// pin restricts a pod to the peers that have a path, and returns what a peer has to find there; nil: anything.
+// pin restricts a pod to the peers that have a path, or leaves that to findHomes. It returns what a peer has to find
+// there; nil: anything.
 func (m *mounting) pin(u user, source string) *v1.HostPathType {
 	files, key := m.site.Paths[source], u.mount.key
 	directory := new(v1.HostPathDirectory)
@@ -94,28 +105,32 @@ func (m *mounting) pin(u user, source string) *v1.HostPathType {
 	if u.mount.creates() && (len(files) == 0 || slices.Contains(m.site.Created, source)) {
 		directory = new(v1.HostPathDirectoryOrCreate)
 	}
-	switch {
-	case len(m.site.Peers) == 0:
-		m.note(key, "it is not known which peers have %s: the service may run on any, and sees that one's", source)
-		return nil
-	case len(files) == 0 && (!u.mount.creates() || below(source, "/dev") || strings.HasSuffix(source, ".sock")):
+	peers, known := holders(files, u.pod.kind == kindDaemonSet), len(m.site.Peers) > 0
+	use := pathUse{user: u, path: source}
+	use.free = m.isFree(use, peers)
+	if use.free && !u.mount.ReadOnly && !ofThisMachine(u.mount.ServiceVolumeConfig) {
+		m.plan.Homes = m.plan.Homes.With(compose.Home{Path: source, Workload: u.pod.name, Free: true})
+	}
+	switch missing := known && len(files) == 0; {
+	case missing && (!u.mount.creates() || below(source, "/dev") || strings.HasSuffix(source, ".sock")):
 		m.refuse(key, "no peer has %s: create it on a machine that is to run the service, or remove the mount", source)
 		return nil
-	case len(files) == 0:
-		m.missing[source] = append(m.missing[source], u)
+	case missing && u.pod.kind == kindDaemonSet: // each peer creates its own
+	case missing || !use.free:
+		m.pathUses = append(m.pathUses, use)
+	case !known:
+		m.note(key, unknownPeers, source)
+	default:
+		if u.pod.restrict(peers, key); len(peers) < len(m.site.Peers) {
+			m.note(key, "%s pins the service to %s", source, listed(peers))
+		}
+	}
+	if !known {
+		return nil
+	} else if len(files) == 0 {
 		return directory
 	}
-	peers := holders(files, u.pod.kind == kindDaemonSet)
-	u.pod.restrict(peers, key)
 	kind := files[peers[0]].Type
-	apart := slices.ContainsFunc(peers, func(peer string) bool { return !files[peer].Network })
-	switch holdsData := kind.IsDir() && !below(source, "/dev") || kind.IsRegular(); {
-	case len(peers) > 1 && apart && holdsData && !u.mount.ReadOnly && u.pod.kind != kindDaemonSet && !u.namesItsPeer():
-		m.warn(key, "%s each have their own %s, and the service runs on any of them: what it writes stays behind when it "+
-			"moves. Use a named volume, or choose one by deploy.placement.constraints", strings.Join(peers, ", "), source)
-	case len(peers) < len(m.site.Peers):
-		m.note(key, "%s pins the service to %s", source, strings.Join(peers, ", "))
-	}
 	switch {
 	case slices.ContainsFunc(peers, func(peer string) bool { return files[peer].Type != kind }):
 		return nil
@@ -125,12 +140,20 @@ func (m *mounting) pin(u user, source string) *v1.HostPathType {
 	return hostPathTypes()[kind]
 }
 
-// namesItsPeer tells whether a constraint of the service chooses one peer.
-func (s *service) namesItsPeer() bool {
-	return slices.ContainsFunc(s.deployment().Placement.Constraints, func(text string) bool {
-		parts := constraintSyntax.FindStringSubmatch(text)
-		return parts != nil && strings.EqualFold(parts[1], "node.hostname") && parts[2] == "=="
-	})
+// isFree tells a use that has no home, and may run on any of the peers that have its path.
+func (m *mounting) isFree(u pathUse, peers []string) bool {
+	local := func(peer string) bool { return compose.LocalData(u.path, m.site.Paths[u.path][peer]) }
+	if u.mount.shared || u.pod.kind == kindDaemonSet || ofThisMachine(u.mount.ServiceVolumeConfig) ||
+		!compose.LocalData(u.path, compose.HostFile{}) || len(peers) > 0 && !slices.ContainsFunc(peers, local) {
+		return true
+	}
+	perPeer := u.deployment().Placement.MaxReplicas
+	spreads := perPeer > 0 && perPeer < uint64(u.pod.replicas)
+	if spreads && len(peers) > 1 && !u.mount.ReadOnly {
+		m.warn(u.mount.key, "%s each have their own %s, and max_replicas_per_node spreads the service over them: what a "+
+			"replica writes stays behind when it moves", listed(peers), u.path)
+	}
+	return spreads
 }
 
 func hostPathTypes() map[fs.FileMode]*v1.HostPathType {
@@ -155,37 +178,6 @@ func holders(files compose.HostPath, all bool) []string {
 func (m *mounting) directoryOnPeers(source string) bool {
 	files := slices.Collect(maps.Values(m.site.Paths[source]))
 	return !slices.ContainsFunc(files, func(file compose.HostFile) bool { return !file.Type.IsDir() })
-}
-
-// placeMissing chooses one peer for each directory that none has yet: this machine, if its users can run here. The
-// next `up` finds it there. A global service gets one on each peer.
-func (m *mounting) placeMissing() {
-	groups := m.volumeGroups()
-	for _, source := range slices.Sorted(maps.Keys(m.missing)) {
-		users := slices.DeleteFunc(m.missing[source], func(u user) bool { return u.pod.kind == kindDaemonSet })
-		peers := m.site.Peers
-		for _, group := range groups {
-			if slices.ContainsFunc(users, func(u user) bool { return slices.Contains(group, u.pod) }) {
-				for _, p := range group {
-					peers = intersection(p.peers, peers)
-				}
-			}
-		}
-		if len(peers) == 0 { // placement says which pins are in conflict
-			peers = m.site.Peers
-		}
-		peer := peers[max(slices.Index(peers, m.site.Local), 0)]
-		_, absent := m.stat(source)
-		for _, u := range users {
-			m.plan.Creates[source] = peer
-			if u.pod.restrict([]string{peer}, u.mount.key); absent != nil {
-				m.note(u.mount.key, "%s does not exist: it is created on %s, and pins the service there", source, peer)
-			} else {
-				m.warn(u.mount.key, "%s is on this machine and on no peer: the service gets an empty directory on %s. "+
-					"To send it the files, write a relative path", source, peer)
-			}
-		}
-	}
 }
 
 func (m *mounting) bindOptions(u user, vm *v1.VolumeMount, bind *types.ServiceVolumeBind) {

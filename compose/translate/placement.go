@@ -36,6 +36,7 @@ func (t *translation) placement() {
 	for _, s := range t.services() {
 		t.constrain(s)
 	}
+	t.findHomes()
 	for _, group := range t.volumeGroups() {
 		var all pod
 		for _, p := range group {

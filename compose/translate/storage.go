@@ -20,8 +20,6 @@ type mounting struct {
 	trees []*tree
 	// made are the names of the claims, ConfigMaps and Secrets that the plan has.
 	made map[string]bool
-	// missing are the users of each absolute path that no peer has.
-	missing map[string][]user
 	// toldOfNames: the note about volumes with a name of their own has been made.
 	toldOfNames bool
 }
@@ -33,6 +31,7 @@ type mount struct {
 	key      string   // for findings
 	implicit bool     // the image declares it
 	wishes   claimExtension
+	shared   bool // the user says that all peers have the same files under its absolute path
 }
 
 // user is a mount in the container of a service.
@@ -42,7 +41,7 @@ type user struct {
 }
 
 func (t *translation) storage() {
-	m := &mounting{translation: t, mounts: map[*service][]mount{}, made: map[string]bool{}, missing: map[string][]user{}}
+	m := &mounting{translation: t, mounts: map[*service][]mount{}, made: map[string]bool{}}
 	var users []user
 	for _, s := range t.services() {
 		for _, mount := range m.mountsOf(s) {
@@ -59,7 +58,6 @@ func (t *translation) storage() {
 		m.mountSecrets(s)
 	}
 	m.joinGroups()
-	m.placeMissing()
 	m.warnOfStranded()
 }
 
@@ -92,7 +90,12 @@ func (m *mounting) mountsOf(s *service) []mount {
 			m.refuse(own.key, "the target %q must be an absolute path other than /", config.Target)
 			continue
 		}
-		m.extension(own.key, config.Extensions, &own.wishes)
+		var given struct {
+			claimExtension
+			Shared bool `json:"shared"`
+		}
+		m.extension(own.key, config.Extensions, &given)
+		own.wishes, own.shared = given.claimExtension, given.Shared
 		delete(s.options.Tmpfs, own.Target)
 		byTarget[own.Target] = own
 	}
@@ -130,6 +133,9 @@ func (m *mounting) mount(u user, all []user) {
 	if !claimed && u.mount.wishes != (claimExtension{}) {
 		m.refuse(u.mount.key, "x-rookery of a mount is for a relative path or an anonymous volume, and %s is neither. "+
 			"A named volume has it in the top-level key volumes", u.mount.Target)
+	}
+	if u.mount.shared && absoluteSource(m.project, u.mount.ServiceVolumeConfig) == "" {
+		m.refuse(u.mount.key, "x-rookery.shared is for an absolute path, and the mount at %s has none: remove it", u.mount.Target)
 	}
 	switch kind := u.mount.Type; {
 	case kind == types.VolumeTypeVolume && u.mount.Source == "":

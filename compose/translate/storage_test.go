@@ -239,7 +239,7 @@ func TestAbsolutePaths(t *testing.T) {
 	}{
 		{"/media/:/m", "b", compose.Note, "/media pins the service to b"},
 		{"/both:/m:ro", "b c", compose.Note, "pins the service to b, c"},
-		{"/both:/m", "b c", compose.Warning, "each have their own /both"},
+		{"/both:/m", "", compose.Refusal, "each have their own /both"},
 		{"/nas:/m", "a b c", 0, ""},
 		{"/new:/n", "a", compose.Note, "is created on a"},
 		{"/a-new:/a, /media:/m", "b", compose.Note, "is created on b"},

@@ -17,7 +17,9 @@ import (
 func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t := &translation{
 		project: project, site: site,
-		plan: &compose.Plan{Project: project.Name, Namespace: Namespace(project.Name), Creates: map[string]string{}},
+		plan: &compose.Plan{
+			Project: project.Name, Namespace: Namespace(project.Name), Creates: map[string]string{}, Homes: site.Homes,
+		},
 	}
 	t.namespace = &v1.Namespace{ObjectMeta: metav1.ObjectMeta{
 		Name: t.plan.Namespace, Labels: map[string]string{compose.ProjectLabel: t.plan.Namespace},

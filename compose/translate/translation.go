@@ -19,6 +19,8 @@ type translation struct {
 	plan    *compose.Plan
 	// pods are in the order of their dependencies.
 	pods []*pod
+	// pathUses are pinned last, by findHomes.
+	pathUses []pathUse
 	// namespace is the project's. Steps may add labels and annotations.
 	namespace *v1.Namespace
 }
