@@ -59,16 +59,26 @@ func gatedByUs(pod *corev1.Pod, scheduled corev1.PodCondition) bool {
 		(pod.Annotations[podoptions.Annotation] != "" || checkpoint.Gated(pod))
 }
 
-// pinnedAway says that a pod with options has no peer because all to which it is pinned are away; empty: it is not so.
+// pinnedAway says that a pod with options has no peer because all to which it is pinned are away or cordoned;
+// empty: it is not so.
 func (c comparison) pinnedAway(pod *corev1.Pod) string {
 	if pod.Spec.NodeName != "" || pod.Annotations[podoptions.Annotation] == "" {
 		return ""
 	}
 	peers := pinOf(pod)
-	if len(peers) == 0 || slices.ContainsFunc(peers, c.Alive) {
+	if len(peers) == 0 {
 		return ""
 	}
 	why := "it is pinned, and waits until " + strings.Join(peers, " or ") + " is back"
+	for _, peer := range peers {
+		if !c.Alive(peer) {
+			continue
+		}
+		if !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == peer && n.Spec.Unschedulable }) {
+			return ""
+		}
+		why = "it is pinned, and waits for `rookery uncordon " + peer + "`"
+	}
 	if needs := needsOfMachine(pod); len(needs) > 0 {
 		why += ": it uses " + strings.Join(needs, ", ")
 	}
