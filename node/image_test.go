@@ -302,3 +302,22 @@ func TestRuntimeClass(t *testing.T) {
 	}, &nodev1.RuntimeClass{ObjectMeta: metav1.ObjectMeta{Name: "known"}, Handler: "other"},
 		&nodev1.RuntimeClass{ObjectMeta: metav1.ObjectMeta{Name: "unknown"}, Handler: "vm"})
 }
+
+func TestMachineLoginDoesNotMakeAProjectsImagePublic(t *testing.T) {
+	const ref = "reg.test/team/app:1"
+	secret := loginSecret("login", string(v1.SecretTypeDockerConfigJson), `{"auths":{"reg.test":{"auth":"dTpw"}}}`)
+	for _, private := range []bool{true, false} {
+		inWorld(t, func(w *world) {
+			w.pull = func(ctx context.Context, ref string, auth *runtime.RegistryAuth) error {
+				if auth == nil || !private { // nil is the machine's login
+					return nil
+				}
+				return members(ctx, ref, auth)
+			}
+			pulled := w.agent.PullImage(w.t.Context(), ref, secret)
+			if got, err := w.agent.PinImage(w.t.Context(), ref); pulled != nil || err != nil || got.Private != private {
+				w.t.Errorf("private %t: %+v, %v, %v", private, got, pulled, err)
+			}
+		})
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/pkg/credentialprovider"
 
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -19,15 +20,20 @@ func (a *Agent) PinImage(ctx context.Context, ref string) (images.Pinned, error)
 // PullImage gets the image that a registry has now, ahead of any pod. The imagePullSecret, which may be nil, is used
 // only if the registry gives nothing without it, so that a public image stays everybody's.
 func (a *Agent) PullImage(ctx context.Context, ref string, pullSecret *v1.Secret) error {
-	_, err := a.images.Update(ctx, ref, nil)
-	if err == nil || pullSecret == nil || ctx.Err() != nil || errors.Is(err, runtime.ErrUnavailable) {
+	if pullSecret == nil {
+		_, err := a.images.Update(ctx, ref, nil)
 		return err
 	}
 	logins, err := loginsFor(ref, []v1.Secret{*pullSecret})
 	if err != nil {
 		return fmt.Errorf("read the login: %w", err)
 	}
-	_, err = a.images.Update(ctx, ref, logins)
+	// The machine's login comes last: it would make a private image look public, and other peers may lack it.
+	anonymous := []credentialprovider.TrackedAuthConfig{{}}
+	_, err = a.images.Update(ctx, ref, append(anonymous, logins...))
+	if errors.Is(err, runtime.ErrUnreachable) && ctx.Err() == nil { // as by a rate limit for anonymous pulls
+		_, err = a.images.Update(ctx, ref, logins)
+	}
 	return err
 }
 

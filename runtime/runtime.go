@@ -114,8 +114,8 @@ type Runtime interface {
 	// Images returns all local images, without User and StopSignal.
 	Images(ctx context.Context) ([]Image, error)
 	// PullImage fetches an image from its registry, also if it is local already. auth nil: the
-	// login that the engine itself has for the registry, if any. The error is the cause in
-	// the registry's words and names the image.
+	// login that the machine has for all pods, if any. auth is sent only to the registry that ref
+	// names. The error is the cause in the registry's words and names the image.
 	PullImage(ctx context.Context, ref string, auth *RegistryAuth) (Image, error)
 	// RemoveImage removes an image with all its names. ErrInUse, and the image stays, if a
 	// container is made from it, anyone's. Idempotent.
@@ -424,5 +424,5 @@ type Healthcheck struct {
 	Retries                                       int
 }
 
-// RegistryAuth is a login at an image registry.
+// RegistryAuth is a login at an image registry. The zero value is anonymous access, without the machine's login.
 type RegistryAuth struct{ Username, Password string }

@@ -222,6 +222,10 @@ func (m *Manager) pullPlatform(ctx context.Context, o order, finder Finder, foun
 		if strings.HasPrefix(name, "localhost/") {
 			continue
 		}
+		o := o
+		if Registry(name) != Registry(o.Ref) { // an image may have names at several
+			o.logins = nil
+		}
 		has := false
 		_, err := eachLogin(o.logins, func(auth *runtime.RegistryAuth) (err error) {
 			call, cancel := context.WithTimeout(ctx, resolveTimeout)

@@ -112,7 +112,7 @@ func (r *Runtime) PullImage(ctx context.Context, ref string, auth *runtime.Regis
 		if strings.HasPrefix(name, "localhost/") && name != ref {
 			continue // of a short name: nothing is ever pulled from there
 		}
-		img, err := r.pull(ctx, name, auth)
+		img, err := r.pull(ctx, name, authAt(name, ref, auth))
 		if err == nil {
 			return img, nil
 		}
@@ -134,7 +134,10 @@ func (r *Runtime) learn(ctx context.Context) error {
 }
 
 func (r *Runtime) pull(ctx context.Context, name string, auth *runtime.RegistryAuth) (runtime.Image, error) {
-	opts := new(images.PullOptions).WithQuiet(true).WithPolicy("always")
+	if err := r.checkAccess(ctx, name, auth); err != nil {
+		return runtime.Image{}, err
+	}
+	opts := new(images.PullOptions).WithQuiet(true).WithPolicy("always").WithAuthfile(r.authFile)
 	if auth != nil {
 		opts = opts.WithUsername(auth.Username).WithPassword(auth.Password)
 	}

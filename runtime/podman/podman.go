@@ -54,6 +54,7 @@ type Runtime struct {
 	owner string
 	// registries is the path of a registries.conf; empty: the machine's.
 	registries string
+	authFile   string // see machineAuthFile
 	log        *slog.Logger
 	engine     *engine
 	pids       int64 // Config.PidsLimit
@@ -103,7 +104,7 @@ func New(cfg Config) (*Runtime, error) {
 		return nil, fmt.Errorf("configure podman: %w", err)
 	}
 	return &Runtime{
-		owner: cfg.Owner, registries: cfg.Registries, pids: cfg.PidsLimit,
+		owner: cfg.Owner, registries: cfg.Registries, authFile: machineAuthFile(), pids: cfg.PidsLimit,
 		log:       cmp.Or(cfg.Logger, slog.Default()),
 		engine:    newEngine(cmp.Or(cfg.Socket, DefaultSocket)),
 		starts:    make(chan struct{}, maxStarts),

@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
@@ -146,5 +147,58 @@ func TestPullWithoutSpace(t *testing.T) {
 	info, err := rt.Info(t.Context())
 	if err != nil || info.StoreDir != s.dir+"/root" || info.StoreFree < 12<<20 {
 		t.Errorf("info is %+v %v", info, err)
+	}
+}
+
+func TestWhichLoginIsSentWhere(t *testing.T) {
+	requirePodman(t)
+	reg, _ := newRegistry(t, 100, "home/a:1", "home/public:1", "machine/a:1")
+	reg.Set("", registry.Rule{User: "u", Password: "p"})
+	reg.Set("home/public", registry.Rule{})
+	origin := httptest.NewServer(reg)
+	defer origin.Close()
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "" {
+			t.Errorf("another registry got the password, at %s %s", r.Method, r.URL)
+		}
+		w.Header().Set("WWW-Authenticate", `Basic realm="other"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer other.Close()
+	address, dir := origin.Listener.Addr().String(), t.TempDir()
+	t.Setenv("DOCKER_CONFIG", dir)
+	for file, path := range map[string]string{"config.json": "home", "auth.json": "machine"} {
+		logins := fmt.Appendf(nil, `{"auths": {"%s/%s": {"auth": "dTpw"}}}`, address, path)
+		if err := os.WriteFile(filepath.Join(dir, file), logins, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s := startServiceWith(t, fmt.Sprintf(`unqualified-search-registries = [%[2]q]
+registry = [
+  {location = %[1]q, insecure = true, mirror = [{location = %[2]q, insecure = true}]},
+  {location = %[2]q, insecure = true},
+]`, address, other.Listener.Addr()), 0)
+	rt := newRuntime(t, s.socket, "pull")
+	rt.registries, rt.authFile = s.dir+"/registries.conf", dir+"/auth.json"
+	login, anonymous := &runtime.RegistryAuth{Username: "u", Password: "p"}, &runtime.RegistryAuth{}
+	for _, tt := range []struct {
+		ref  string
+		auth *runtime.RegistryAuth
+		gets bool
+	}{
+		{address + "/home/a:1", nil, false},
+		{address + "/home/a:1", anonymous, false},
+		{address + "/home/a:1", login, true},
+		{address + "/home/public:1", nil, true},
+		{address + "/home/public:1", anonymous, true},
+		{address + "/machine/a:1", anonymous, false},
+		{address + "/machine/a:1", nil, true},
+		{"short/a:1", login, false},
+	} {
+		_, asked := rt.Resolve(t.Context(), tt.ref, tt.auth)
+		_, pulled := rt.PullImage(t.Context(), tt.ref, tt.auth)
+		if (asked == nil) != tt.gets || (pulled == nil) != tt.gets || errors.Is(pulled, runtime.ErrUnreachable) {
+			t.Errorf("%s with %v: resolve: %v; pull: %v", tt.ref, tt.auth, asked, pulled)
+		}
 	}
 }

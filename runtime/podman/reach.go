@@ -71,10 +71,7 @@ func (f *failures) join() error {
 
 // HasPlatform asks a registry whether name, a full one by digest, is an index with an image for this machine.
 func (r *Runtime) HasPlatform(ctx context.Context, name string, auth *runtime.RegistryAuth) (bool, error) {
-	sys := &types.SystemContext{SystemRegistriesConfPath: r.registries}
-	if auth != nil {
-		sys.DockerAuthConfig = &types.DockerAuthConfig{Username: auth.Username, Password: auth.Password}
-	}
+	sys := r.system(auth)
 	data, kind, err := readManifest(ctx, sys, name)
 	if err != nil {
 		var failed failures

@@ -63,7 +63,7 @@ func (r *Runtime) Resolve(ctx context.Context, ref string, auth *runtime.Registr
 		if strings.HasPrefix(name, "localhost/") {
 			continue
 		}
-		found, err := resolve(ctx, r.registries, name, auth)
+		found, err := r.resolve(ctx, name, authAt(name, ref, auth))
 		if err == nil {
 			return found, nil
 		}
@@ -75,37 +75,32 @@ func (r *Runtime) Resolve(ctx context.Context, ref string, auth *runtime.Registr
 	return "", failed.join()
 }
 
-// resolve asks the mirrors of a name's registry, and then the registry itself.
-func resolve(ctx context.Context, registries, name string, auth *runtime.RegistryAuth) (string, error) {
-	named, err := reference.ParseNormalizedNamed(name)
+// sources are the mirrors of a name's registry, and then the registry itself.
+func (r *Runtime) sources(name string) (reference.Named, []sysregistriesv2.PullSource, error) {
+	named, err := reference.ParseDockerRef(name) // drops a tag beside a digest: containers/image takes only one
+	if err != nil {
+		return nil, nil, err
+	}
+	registry, err := sysregistriesv2.FindRegistry(r.system(nil), named.Name())
+	if err != nil || registry == nil {
+		return named, []sysregistriesv2.PullSource{{Reference: named}}, err
+	}
+	if registry.Blocked {
+		return nil, nil, fmt.Errorf("registry %s is blocked", registry.Prefix)
+	}
+	sources, err := registry.PullSourcesFromReference(named)
+	return named, sources, err
+}
+
+// resolve asks each source of a name, until one has it.
+func (r *Runtime) resolve(ctx context.Context, name string, auth *runtime.RegistryAuth) (string, error) {
+	named, sources, err := r.sources(name)
 	if err != nil {
 		return "", err
-	}
-	if digested, ok := named.(reference.Digested); ok { // with a tag beside it, containers/image takes neither
-		if named, err = reference.WithDigest(reference.TrimNamed(named), digested.Digest()); err != nil {
-			return "", err
-		}
-	}
-	sys := &types.SystemContext{SystemRegistriesConfPath: registries, DockerDisableV1Ping: true}
-	if auth != nil {
-		sys.DockerAuthConfig = &types.DockerAuthConfig{Username: auth.Username, Password: auth.Password}
-	}
-	registry, err := sysregistriesv2.FindRegistry(sys, named.Name())
-	if err != nil {
-		return "", err
-	}
-	sources := []sysregistriesv2.PullSource{{Reference: named}}
-	if registry != nil {
-		if registry.Blocked {
-			return "", fmt.Errorf("registry %s is blocked", registry.Prefix)
-		}
-		if sources, err = registry.PullSourcesFromReference(named); err != nil {
-			return "", err
-		}
 	}
 	errs := []error{}
 	for _, source := range sources {
-		at := *sys
+		at := r.system(authAt(source.Reference.Name(), name, auth))
 		if source.Endpoint.Insecure {
 			at.DockerInsecureSkipTLSVerify = types.OptionalBoolTrue
 		}
@@ -113,7 +108,7 @@ func resolve(ctx context.Context, registries, name string, auth *runtime.Registr
 		if err != nil {
 			return "", err
 		}
-		digest, err := docker.GetDigest(ctx, &at, to)
+		digest, err := docker.GetDigest(ctx, at, to)
 		if err == nil {
 			return named.Name() + "@" + digest.String(), nil
 		}
