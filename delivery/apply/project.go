@@ -2,10 +2,8 @@ package apply
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -18,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/compose/translate"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
 )
 
 func projectItem(model *types.Project) delivery.Item {
@@ -57,7 +56,7 @@ func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool)
 	unattended := &deploy.Unattended{
 		Origin: fmt.Sprintf("Source %s/%s", p.source.Namespace, p.source.Name),
 		Labels: map[string]string{delivery.SourceLabel: p.source.Owner()},
-		Login:  func(repository string) ([]byte, error) { return loginFor(p.cfg.Logins, repository) },
+		Login:  func(repository string) ([]byte, error) { return logins.For(p.cfg.Logins, repository) },
 	}
 	if isAdmin && p.cfg.Own != nil {
 		own, err := rest.HTTPClientFor(p.cfg.Own)
@@ -68,33 +67,6 @@ func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool)
 	}
 	client := deploy.Client{Config: p.cfg.REST, DryRun: dryRun, Report: projectReporter{p, item}, Unattended: unattended}
 	return client.Open(ctx, item.Name)
-}
-
-// loginFor returns a .dockerconfigjson with only the closest entry for a repository; nil if there is none.
-func loginFor(logins []byte, repository string) ([]byte, error) {
-	var all struct {
-		Auths map[string]json.RawMessage `json:"auths"`
-	}
-	if logins != nil && json.Unmarshal(logins, &all) != nil { // the error could quote a password
-		return nil, fmt.Errorf("the key %s of the Source's Secret is no Docker configuration", delivery.SecretRegistries)
-	}
-	var best string
-	var entry json.RawMessage
-	for key, value := range all.Auths {
-		if _, address, isURL := strings.Cut(key, "://"); isURL {
-			key, _, _ = strings.Cut(address, "/")
-		}
-		if key = strings.TrimSuffix(key, "/"); key == "index.docker.io" || key == "registry-1.docker.io" {
-			key = "docker.io"
-		}
-		if strings.HasPrefix(repository+"/", key+"/") && len(key) > len(best) {
-			best, entry = key, value
-		}
-	}
-	if entry == nil {
-		return nil, nil
-	}
-	return json.Marshal(map[string]any{"auths": map[string]any{repository: entry}})
 }
 
 func (p *pass) applyProject(ctx context.Context, model *types.Project) error {

@@ -63,18 +63,3 @@ func TestAProjectLivesItsLife(t *testing.T) {
 	s.must(err)
 	s.equal(retained, "[]")
 }
-
-func TestALoginIsForOneRepository(t *testing.T) {
-	logins := []byte(`{"auths": {"ghcr.io": {"auth": "all"}, "ghcr.io/shop": {"auth": "shop"},
-		"https://index.docker.io/v1/": {"auth": "hub"}}}`)
-	for repository, want := range map[string]string{
-		"ghcr.io/shop/web":     `{"auths":{"ghcr.io/shop/web":{"auth":"shop"}}}`,
-		"ghcr.io/shopping/web": `{"auths":{"ghcr.io/shopping/web":{"auth":"all"}}}`,
-		"docker.io/shop/web":   `{"auths":{"docker.io/shop/web":{"auth":"hub"}}}`,
-		"ghcr.io.example/web":  "",
-	} {
-		if got, err := loginFor(logins, repository); string(got) != want || err != nil {
-			t.Errorf("%s: got %s, %v, want %s", repository, got, err, want)
-		}
-	}
-}

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"oras.land/oras-go/v2/registry/remote/auth"
-	"oras.land/oras-go/v2/registry/remote/credentials"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 // Client downloads with the logins and the CA of a Source.
 type Client struct {
 	http   *http.Client
-	logins credentials.Store
+	logins []byte // a .dockerconfigjson
 }
 
 // New takes the data of a Source's Secret. Only the logins of delivery.SecretRegistries are used, each for its own
@@ -49,13 +49,19 @@ func New(secret map[string][]byte) (*Client, error) {
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true,
 		TLSHandshakeTimeout: 30 * time.Second, ResponseHeaderTimeout: time.Minute,
 	}
-	c := &Client{http: &http.Client{Transport: onlyHTTPS{transport}, Timeout: timeout}, logins: credentials.NewMemoryStore()}
-	if config := secret[delivery.SecretRegistries]; len(config) > 0 {
-		if c.logins, err = credentials.NewMemoryStoreFromDockerConfig(config); err != nil {
-			return nil, fmt.Errorf("%s of the Source's Secret is not a Docker configuration", delivery.SecretRegistries)
-		}
+	client := &http.Client{Transport: onlyHTTPS{transport}, Timeout: timeout, CheckRedirect: redirect}
+	return &Client{http: client, logins: secret[delivery.SecretRegistries]}, nil
+}
+
+// redirect keeps a login with its host. net/http would pass it on to other ports and to subdomains.
+func redirect(request *http.Request, via []*http.Request) error {
+	if request.URL.Host != via[0].URL.Host {
+		request.Header.Del("Authorization")
 	}
-	return c, nil
+	if len(via) >= 10 {
+		return errors.New("stopped after 10 redirects")
+	}
+	return nil
 }
 
 // onlyHTTPS also holds for redirects, and for the URLs in an index. It keeps a repository's authors from reading
@@ -69,20 +75,6 @@ func (o onlyHTTPS) RoundTrip(request *http.Request) (*http.Response, error) {
 	return o.next.RoundTrip(request)
 }
 
-// login returns that of a host, or auth.EmptyCredential.
-func (c *Client) login(ctx context.Context, host string) (auth.Credential, error) {
-	names := []string{host}
-	if host == "registry-1.docker.io" {
-		names = append(names, "index.docker.io", "docker.io")
-	}
-	for _, name := range names {
-		if login, err := c.logins.Get(ctx, name); err != nil || login != auth.EmptyCredential {
-			return login, err
-		}
-	}
-	return auth.EmptyCredential, nil
-}
-
 // File returns what an HTTPS URL has.
 func (c *Client) File(ctx context.Context, address string) ([]byte, error) {
 	return c.get(ctx, address, maxFile)
@@ -93,7 +85,7 @@ func (c *Client) get(ctx context.Context, address string, limit int64) ([]byte, 
 	if err != nil {
 		return nil, fmt.Errorf("the URL is not valid: %w", errors.Unwrap(err))
 	}
-	login, err := c.login(ctx, request.URL.Host)
+	login, err := logins.Credential(c.logins, request.URL.Host+request.URL.Path)
 	if err != nil {
 		return nil, err
 	} else if login != auth.EmptyCredential {

@@ -113,3 +113,17 @@ func TestChart(t *testing.T) {
 		}
 	}
 }
+
+func TestALoginDoesNotFollowARedirectToAnotherPort(t *testing.T) {
+	other, _ := serve(t, map[string]string{"/a": "there"})
+	host, secret := serve(t, map[string]string{"/a": "here", "/near": "-> /a", "/far": "-> https://" + other + "/a"})
+	client, err := New(secret)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for path, want := range map[string]string{"/near": "here", "/far": "answers 401"} {
+		if got, err := client.File(t.Context(), "https://"+host+path); !strings.Contains(fmt.Sprint(string(got), err), want) {
+			t.Errorf("%s: got %q, %v, want %q", path, got, err, want)
+		}
+	}
+}

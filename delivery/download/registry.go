@@ -15,6 +15,8 @@ import (
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
 	"oras.land/oras-go/v2/registry/remote/errcode"
+
+	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
 )
 
 // The media types of a chart's layer, since Helm 3.7 and before.
@@ -29,13 +31,17 @@ func (c *Client) registryChart(ctx context.Context, reference, version string) (
 	if err != nil {
 		return nil, err
 	}
-	repository.Client = &auth.Client{Client: c.http, Cache: auth.NewCache(), Credential: c.login}
+	host := repository.Reference.Registry
+	login, err := logins.Credential(c.logins, host+"/"+repository.Reference.Repository)
+	if err != nil {
+		return nil, err
+	}
+	repository.Client = &auth.Client{Client: c.http, Cache: auth.NewCache(), Credential: auth.StaticCredential(host, login)}
 	archive, err := pull(ctx, repository, version)
 	refusal, refused := errors.AsType[*errcode.ErrorResponse](err)
 	if errors.Is(err, auth.ErrBasicCredentialNotFound) ||
 		refused && (refusal.StatusCode == http.StatusUnauthorized || refusal.StatusCode == http.StatusForbidden) {
-		return nil, fmt.Errorf("%s denies access, or has no such chart: %s",
-			reference, loginCure(repository.Reference.Registry))
+		return nil, fmt.Errorf("%s denies access, or has no such chart: %s", reference, loginCure(host))
 	} else if err != nil {
 		return nil, withCure(err)
 	}

@@ -15,10 +15,10 @@ import (
 	"oras.land/oras-go/v2/errdef"
 	"oras.land/oras-go/v2/registry/remote"
 	"oras.land/oras-go/v2/registry/remote/auth"
-	"oras.land/oras-go/v2/registry/remote/credentials"
 	"oras.land/oras-go/v2/registry/remote/errcode"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
 )
 
 const (
@@ -46,37 +46,14 @@ func newArtifact(r Request) (*artifact, error) {
 	if err != nil {
 		return nil, err
 	}
-	login, err := r.registryLogin(repository.Reference.Registry)
-	repository.Client = &auth.Client{Client: client, Cache: auth.NewCache(), Credential: login}
-	return &artifact{repository, client}, err
-}
-
-func (r Request) registryLogin(registry string) (auth.CredentialFunc, error) {
-	config := r.Secret[delivery.SecretRegistries]
-	own := auth.Credential{
+	host := repository.Reference.Registry
+	login, err := logins.Credential(r.Secret[delivery.SecretRegistries], host+"/"+repository.Reference.Repository)
+	login = cmp.Or(login, auth.Credential{
 		Username: r.value(delivery.SecretUsername), Password: r.value(delivery.SecretPassword),
 		AccessToken: r.value(delivery.SecretToken),
-	}
-	if len(config) == 0 {
-		return auth.StaticCredential(registry, own), nil
-	}
-	store, err := credentials.NewMemoryStoreFromDockerConfig(config)
-	if err != nil { // which may quote the login
-		return nil, fmt.Errorf("%s of the Secret is malformed: make it with `rookery create secret docker-registry`",
-			delivery.SecretRegistries)
-	}
-	return func(ctx context.Context, host string) (auth.Credential, error) {
-		names := []string{host}
-		if host == "registry-1.docker.io" {
-			names = append(names, "index.docker.io", "docker.io")
-		}
-		for _, name := range names {
-			if login, err := store.Get(ctx, name); err != nil || login != auth.EmptyCredential {
-				return login, err
-			}
-		}
-		return auth.StaticCredential(registry, own)(ctx, host)
-	}, nil
+	})
+	repository.Client = &auth.Client{Client: client, Cache: auth.NewCache(), Credential: auth.StaticCredential(host, login)}
+	return &artifact{repository, client}, err
 }
 
 func (a *artifact) String() string { return a.Reference.String() }

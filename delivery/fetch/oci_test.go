@@ -49,7 +49,7 @@ func newRegistry(t *testing.T) (all recorded, request func(name string) Request)
 	}))
 	t.Cleanup(web.Close)
 	host := web.Listener.Addr().String()
-	login := fmt.Appendf(nil, `{"auths":{%q:{"username":"u","password":%q}}}`, host, password)
+	login := fmt.Appendf(nil, `{"auths":{"%s/other":{"auth":"eDp5"},%[1]q:{"username":"u","password":%q}}}`, host, password)
 	return all, func(name string) Request {
 		return Request{
 			Origin: delivery.Origin{OCI: &delivery.OCI{Reference: host + "/" + name, PlainHTTP: true}},
