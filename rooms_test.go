@@ -94,7 +94,7 @@ func mayImport(dir, target string) bool {
 	room, _, _ := strings.Cut(dir, "/")
 	to, _, _ := strings.Cut(target, "/")
 	switch {
-	case to == room:
+	case to == room, to == "internal": // shared packages that are no part of the Go API; they import only leaves
 		return true
 	case slices.Contains(leaves, room):
 		return false
@@ -131,7 +131,7 @@ func each(t *testing.T, f func(path string, file *ast.File)) {
 func TestRoomsImportOnlyWhatTheyMay(t *testing.T) {
 	each(t, func(path string, file *ast.File) {
 		room, _, _ := strings.Cut(path, "/")
-		if _, known := rooms[room]; !known && !slices.Contains(leaves, room) {
+		if _, known := rooms[room]; !known && room != "internal" && !slices.Contains(leaves, room) {
 			t.Errorf("%s is in no room; docs/design/rooms.md says what there is", path)
 			return
 		}

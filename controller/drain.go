@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -19,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func drainedNodesOf(f informers.SharedInformerFactory) cache.SharedIndexInformer {
@@ -115,5 +115,5 @@ func refusalOf(err error) string {
 	if cause, ok := apierrors.StatusCause(err, policyv1.DisruptionBudgetCause); ok {
 		text = cause.Message
 	}
-	return strings.ToValidUTF8(text[:min(len(text), longest)], "")
+	return printable.Cut(text, longest)
 }

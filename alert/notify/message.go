@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/rundigitalplatform/rookery/alert/plan"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Kinds of a [Message].
@@ -31,18 +31,7 @@ type Message struct {
 }
 
 // Line makes text one line of about so many bytes at most, without characters that control a terminal or reorder text.
-func Line(text string, most int) string {
-	text = strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) || unicode.IsSpace(r) || unicode.Is(unicode.Bidi_Control, r) {
-			return ' '
-		}
-		return r
-	}, text)
-	if len(text) > most {
-		return strings.ToValidUTF8(text[:most], "") + "…"
-	}
-	return text
-}
+func Line(text string, most int) string { return printable.Short(text, most) }
 
 func lasts(e plan.Event) bool { return e.State == plan.Began || e.State == plan.Worsened }
 

@@ -44,8 +44,8 @@ func message() Message {
 }
 
 const (
-	wantTitle = "[Bäckerei] CRITICAL: down  X-Extra: 1  <!channel> @all"
-	wantBody  = "CRITICAL: down  X-Extra: 1  <!channel> @all (since 1970-01-02 00:00:00 UTC)\n  What to do: start it\n"
+	wantTitle = "[Bäckerei] CRITICAL: down  X-Extra: 1\\x1b <!channel> @all"
+	wantBody  = "CRITICAL: down  X-Extra: 1\\x1b <!channel> @all (since 1970-01-02 00:00:00 UTC)\n  What to do: start it\n"
 )
 
 func TestWebhookNtfyAndHeartbeat(t *testing.T) {

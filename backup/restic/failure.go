@@ -10,7 +10,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"unicode"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // These are the failures that a caller does something about.
@@ -45,9 +46,7 @@ func (l *lastLines) add(raw []byte) {
 		return
 	}
 	// Names of files are in it, which pods choose.
-	line = strings.Join(strings.FieldsFunc(fmt.Sprintf("%.400s", redact(line)), func(c rune) bool {
-		return !unicode.IsPrint(c)
-	}), " ")
+	line = printable.Short(redact(line), 400)
 	if !slices.Contains(*l, line) {
 		*l = append((*l)[max(0, len(*l)+1-keptLines):], line)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Peers is the cluster. [facts.Client] is one.
@@ -184,12 +185,5 @@ func (c *Catalog) Findings() (all []compose.Finding) {
 func (c *Catalog) say(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	fmt.Fprintln(c.Progress, " "+strings.Map(printable, fmt.Sprintf(format, args...)))
-}
-
-func printable(r rune) rune {
-	if r < ' ' || r >= 0x7f && r < 0xa0 {
-		return ' '
-	}
-	return r
+	fmt.Fprintln(c.Progress, " "+printable.Line(fmt.Sprintf(format, args...)))
 }

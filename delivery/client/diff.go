@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/fetch"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
 	"github.com/rundigitalplatform/rookery/delivery/render"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Diff prints what the files of a directory would change as the Source's next revision. It changes nothing in the
@@ -54,7 +55,7 @@ func (c *Client) DiffOrigin(ctx context.Context, source *delivery.Source, out io
 	if err != nil {
 		return false, fmt.Errorf("%w; --stored compares with the revision that the cluster has", err)
 	}
-	fmt.Fprintln(out, "#", printable(version.Name), printable(version.Message))
+	fmt.Fprintln(out, "#", printable.Text(version.Name), printable.Text(version.Message))
 	return c.Diff(ctx, source, dir, out)
 }
 
@@ -79,7 +80,7 @@ func (c *Client) DiffStored(ctx context.Context, source *delivery.Source, out io
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", revision.Name, err)
 	}
-	fmt.Fprintln(out, "#", printable(revision.Name), printable(revision.Message))
+	fmt.Fprintln(out, "#", printable.Text(revision.Name), printable.Text(revision.Message))
 	return c.diff(ctx, source, contents, out)
 }
 
@@ -138,7 +139,7 @@ func (c *Client) diff(ctx context.Context, source *delivery.Source, contents *re
 	for _, change := range append(preview.Changes, removals...) {
 		fmt.Fprintf(&text, "%s %s\n%s", strings.ToLower(string(change.Action)), change.Item, current.Shown(change.Diff))
 	}
-	_, err = io.WriteString(out, printable(text.String()))
+	_, err = io.WriteString(out, printable.Text(text.String()))
 	return len(preview.Changes)+len(removals) > 0, err
 }
 

@@ -7,13 +7,13 @@ import (
 	"io"
 	"strings"
 	"time"
-	"unicode"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const (
@@ -49,7 +49,7 @@ func (c *Client) Follow(ctx context.Context, source *delivery.Source, out io.Wri
 			}
 			if message != said {
 				said = message
-				fmt.Fprintln(out, printable(message))
+				fmt.Fprintln(out, printable.Text(message))
 			}
 			if over {
 				return dataNote(source, out)
@@ -88,17 +88,7 @@ func rests(source *delivery.Source, state, message string, undo bool) (bool, err
 
 func dataNote(source *delivery.Source, out io.Writer) (err error) {
 	if rejected := source.Status.Rejected; rejected != nil && rejected.Data != "" {
-		_, err = fmt.Fprintln(out, printable(rejected.Data))
+		_, err = fmt.Fprintln(out, printable.Text(rejected.Data))
 	}
 	return err
-}
-
-// printable keeps what a repository or a container has put into a text from steering the terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' && r != '\t' || unicode.Is(unicode.Bidi_Control, r) {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/storer"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // errObject is that a Git object is missing or damaged. If it came from the cache, a new download helps.
@@ -36,7 +37,7 @@ func checkOut(
 		return version, fmt.Errorf("%w: commit %s: %w", errObject, version.Name, err)
 	}
 	subject, _, _ := strings.Cut(commit.Message, "\n")
-	version.Message = printable(subject, 120)
+	version.Message = printable.Short(subject, 120)
 	if len(keys) > 0 {
 		if version.Signer, err = signerOf(objects, t, commit, keys); err != nil {
 			return version, fmt.Errorf("%s is %w", version.Name, err)

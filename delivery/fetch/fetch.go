@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"os"
 	"strings"
-	"unicode"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // ErrSignature is wrapped by the error for a version that none of the keys has signed.
@@ -104,22 +104,8 @@ func (r Request) failure(from origin, err error) error {
 			text = strings.ReplaceAll(text, secret, "***")
 		}
 	}
-	return told{printable(from.String()+": "+text, 1000), err}
+	return told{printable.Short(from.String()+": "+text, 1000), err}
 }
 
 // value is one of the Secret, without the newline that a file ends with.
 func (r Request) value(key string) string { return strings.TrimRight(string(r.Secret[key]), "\r\n") }
-
-// printable makes foreign text one line of at most so many characters, which is safe for a terminal.
-func printable(text string, most int) string {
-	runes := []rune(strings.Map(func(r rune) rune {
-		if unicode.IsGraphic(r) {
-			return r
-		}
-		return ' '
-	}, text))
-	if len(runes) > most {
-		runes = append(runes[:most-1], '…')
-	}
-	return strings.TrimSpace(string(runes))
-}

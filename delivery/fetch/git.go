@@ -14,6 +14,7 @@ import (
 	"github.com/go-git/go-git/v5/plumbing/transport"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // repository is a Git origin.
@@ -125,7 +126,7 @@ func (g *repository) resolve(refs *packp.AdvRefs) (target, error) {
 	head := target{"HEAD", *refs.Head, *refs.Head}
 	for _, symbolic := range refs.Capabilities.Get(capability.SymRef) {
 		if branch, ok := strings.CutPrefix(symbolic, "HEAD:refs/heads/"); ok {
-			head.label = printable(branch, 100)
+			head.label = printable.Short(branch, 100)
 		}
 	}
 	return head, nil
@@ -161,7 +162,7 @@ func listed(refs *packp.AdvRefs, prefix string) string {
 	if len(names) == 0 {
 		return "none"
 	}
-	return printable(strings.Join(names, ", "), 120)
+	return printable.Short(strings.Join(names, ", "), 120)
 }
 
 func (g *repository) files(ctx context.Context, keys keyring, into *tree) (delivery.Version, error) {

@@ -42,7 +42,7 @@ func TestFollowsBranchesTagsAndCommits(t *testing.T) {
 			r := connect(s)
 			fails(t, r, "empty")
 			first := s.commit("a", "1", "d/b", "2", "d/link", "->../a")
-			want := delivery.Version{ID: first, Name: "main@" + first[:7], Message: "a  [2Jsubject"}
+			want := delivery.Version{ID: first, Name: "main@" + first[:7], Message: `a \x1b[2Jsubject`}
 			if got := gets(t, r, "a=1 d/b=2 d/link->../a"); got != want {
 				t.Errorf("got %+v, want %+v", got, want)
 			}

@@ -20,6 +20,8 @@ import (
 	pgperrors "github.com/ProtonMail/go-crypto/openpgp/errors"
 	"github.com/go-git/go-git/v5/plumbing"
 	"golang.org/x/crypto/ssh"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // key is a trusted public key. One of the fields beside name is set.
@@ -93,7 +95,7 @@ func parseOpenPGP(text string) (keys keyring, err error) {
 	for _, e := range entities {
 		name := fmt.Sprintf("OpenPGP %X", e.PrimaryKey.Fingerprint)
 		if identity := e.PrimaryIdentity(); identity != nil {
-			name += " " + printable(identity.Name, 80)
+			name += " " + printable.Short(identity.Name, 80)
 		}
 		keys = append(keys, key{name: name, openPGP: e})
 	}

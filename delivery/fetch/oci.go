@@ -19,6 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const (
@@ -75,7 +76,7 @@ func (a *artifact) files(ctx context.Context, keys keyring, into *tree) (version
 	}
 	version = delivery.Version{
 		ID: found.Digest.String(), Name: fmt.Sprintf("%.15s", found.Digest),
-		Message: printable(manifest.Annotations[ocispec.AnnotationRevision], 120),
+		Message: printable.Short(manifest.Annotations[ocispec.AnnotationRevision], 120),
 	}
 	if a.Reference.Reference != version.ID {
 		version.Name = a.Reference.Reference + "@" + version.Name

@@ -19,6 +19,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const password = "s3cret-token"
@@ -189,7 +190,7 @@ func listing(t *testing.T, dir string) string {
 			return nil
 		}
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		all = append(all, name+"="+printable(string(text), 12))
+		all = append(all, name+"="+printable.Short(string(text), 11))
 		return err
 	}))
 	return strings.Join(all, " ")

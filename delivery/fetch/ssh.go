@@ -20,6 +20,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // NewIdentity makes an SSH key pair: the private key in OpenSSH's format, and the line for authorized_keys.
@@ -145,7 +146,7 @@ func (s *sshSession) refs(ctx context.Context) (*packp.AdvRefs, error) {
 	case errors.Is(err, packp.ErrEmptyInput):
 		ended := s.command.Wait() // and with it, all of stderr is here
 		return nil, fmt.Errorf("the server sends no repository (%s): check the path, and that the key may read it",
-			cmp.Or(printable(string(s.stderr), 300), fmt.Sprint(ended)))
+			cmp.Or(printable.Short(string(s.stderr), 300), fmt.Sprint(ended)))
 	case err != nil:
 		return nil, explainProtocol(err)
 	case refs.IsEmpty():

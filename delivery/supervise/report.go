@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -13,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const (
@@ -32,10 +32,7 @@ func (s *Supervisor) report(ctx context.Context, was stored, why error) error {
 	if slices.ContainsFunc(status.Failures, func(f delivery.Failure) bool { return f.Step == delivery.StepRun }) {
 		return nil
 	}
-	message := why.Error()
-	if len(message) > maxMessage {
-		message = strings.ToValidUTF8(message[:maxMessage], "") + "…"
-	}
+	message := printable.Cut(why.Error(), maxMessage)
 	status.Failures = append(status.Failures, delivery.Failure{Step: delivery.StepRun, Message: message, Since: metav1.Now()})
 	meta.SetStatusCondition(&status.Conditions, metav1.Condition{
 		Type: delivery.ConditionReady, Status: metav1.ConditionFalse, Reason: "Failing", Message: message,

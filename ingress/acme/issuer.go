@@ -13,6 +13,8 @@ import (
 
 	rfc8555 "github.com/mholt/acmez/v3/acme"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const (
@@ -88,10 +90,7 @@ func rejected(err error) bool {
 
 // explain makes one short line of an error, which may quote an issuer's answer.
 func explain(err error) string {
-	line := strings.Join(strings.Fields(err.Error()), " ")
-	if len(line) > maxMessage {
-		line = strings.ToValidUTF8(line[:maxMessage], "") + "…"
-	}
+	line := printable.Short(strings.Join(strings.Fields(err.Error()), " "), maxMessage)
 	if errors.As(err, new(x509.UnknownAuthorityError)) {
 		line += "; if the issuer has a private CA, name its certificate in ingress-acme-ca-file on every peer"
 	}

@@ -1,11 +1,13 @@
 package listening
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
 	"strings"
-	"unicode"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Owner is who has a socket.
@@ -54,14 +56,5 @@ func namesIn(dir string) (names []string) {
 // programOf is the name of a process. It chooses that itself, and the name ends up on terminals.
 func programOf(pid string) string {
 	raw, _ := os.ReadFile("/proc/" + pid + "/comm") // it may have ended meanwhile
-	name := strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return -1
-	}, string(raw))
-	if name == "" {
-		return "process " + pid
-	}
-	return name
+	return cmp.Or(printable.Line(strings.TrimSpace(string(raw))), "process "+pid)
 }

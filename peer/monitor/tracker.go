@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -87,9 +88,7 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 
 // complete fills in the defaults of a problem, and bounds it.
 func complete(p admin.Problem) admin.Problem {
-	if len(p.What) > maxText {
-		p.What = strings.ToValidUTF8(p.What[:maxText], "") + "…"
-	}
+	p.What = printable.Cut(p.What, maxText)
 	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
 	return p.WithObject()
 }

@@ -12,7 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const contents = `status.txt, status.json   what is wrong now
@@ -78,19 +79,12 @@ func (r *Report) Write(to io.Writer) error {
 
 // JSON encodes v, with a newline. Beside what encoding/json escapes, so are all other characters that a terminal obeys.
 func JSON(v any, indent string) ([]byte, error) {
-	var plain, out bytes.Buffer
+	var plain bytes.Buffer
 	encoder := json.NewEncoder(&plain)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", indent)
 	if err := encoder.Encode(v); err != nil {
 		return nil, err
 	}
-	for _, c := range plain.String() {
-		if c > '~' && (unicode.IsControl(c) || unicode.Is(unicode.Bidi_Control, c)) {
-			fmt.Fprintf(&out, `\u%04x`, c)
-		} else {
-			out.WriteRune(c)
-		}
-	}
-	return out.Bytes(), nil
+	return []byte(printable.Text(plain.String())), nil
 }

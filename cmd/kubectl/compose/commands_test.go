@@ -165,7 +165,7 @@ func TestRows(t *testing.T) {
 	}
 	for format, want := range map[string]string{
 		"table": "NAME      STATUS\np-a-1     Up About an hour (health: starting)\np-b-1     Exited (3) 5 seconds ago\n" +
-			"p-c-1     Created (no \uFFFD[2Jimage)\n",
+			"p-c-1     Created (no \\x1b[2Jimage)\n",
 		"{{.Ports}}":                  "0.0.0.0:8080->80/tcp, 0.0.0.0:5000-5001->5000-5001/udp\n\n\n",
 		`table {{.Name}}\t{{.State}}`: "NAME      STATE\np-a-1     running\np-b-1     exited\np-c-1     created\n",
 		"{{len .Publishers}}":         "3\n0\n0\n",

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 func downCommand(s *session) *cobra.Command {
@@ -143,7 +144,7 @@ func rmCommand(s *session) *cobra.Command {
 		if force {
 			return true
 		}
-		fmt.Fprintf(s.ErrOut, "Going to remove %s. Are you sure? [y/N] ", printable(strings.Join(containers, ", ")))
+		fmt.Fprintf(s.ErrOut, "Going to remove %s. Are you sure? [y/N] ", printable.Text(strings.Join(containers, ", ")))
 		answer, _ := bufio.NewReader(s.In).ReadString('\n') // no answer is no
 		answer = strings.ToLower(strings.TrimSpace(answer))
 		return answer == "y" || answer == "yes"

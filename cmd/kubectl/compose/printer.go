@@ -8,13 +8,13 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // printer is a deploy.Reporter that writes as `docker compose --progress plain` does.
@@ -71,17 +71,7 @@ func (p *printer) Finding(f compose.Finding) {
 func (p *printer) line(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	fmt.Fprintln(p.out, printable(text))
-}
-
-// printable keeps what files and containers have put into a message from steering the terminal.
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsControl(r) && r != '\n' && r != '\t' {
-			return unicode.ReplacementChar
-		}
-		return r
-	}, text)
+	fmt.Fprintln(p.out, printable.Text(text))
 }
 
 func isTerminal(stream any) bool {

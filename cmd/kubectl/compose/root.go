@@ -19,6 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // interruptedCode is the exit code after Ctrl-C.
@@ -48,7 +49,7 @@ func Main(args []string, streams genericiooptions.IOStreams) int {
 		fmt.Fprintln(streams.ErrOut, "rookery: interrupted")
 		return interruptedCode
 	}
-	fmt.Fprintln(streams.ErrOut, "rookery:", printable(err.Error()))
+	fmt.Fprintln(streams.ErrOut, "rookery:", printable.Text(err.Error()))
 	if ended, ok := errors.AsType[*deploy.ExitError](err); ok {
 		return ended.Code
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"text/template"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // printLines prints one value of each row, without empty and repeated ones.
@@ -17,7 +19,7 @@ func printLines[T any](out io.Writer, rows []T, value func(T) string) error {
 	for _, row := range rows {
 		if text := value(row); !seen[text] {
 			seen[text] = true
-			if _, err := fmt.Fprintln(out, printable(text)); err != nil {
+			if _, err := fmt.Fprintln(out, printable.Text(text)); err != nil {
 				return err
 			}
 		}
@@ -52,11 +54,11 @@ func printRows[T any](out io.Writer, format string, rows []T, columns string) er
 		return err
 	}
 	if !isTable {
-		_, err = io.WriteString(out, printable(text.String()))
+		_, err = io.WriteString(out, printable.Text(text.String()))
 		return err
 	}
 	table := tabwriter.NewWriter(out, 10, 1, 3, ' ', 0)
-	if _, err := io.WriteString(table, printable(text.String())); err != nil {
+	if _, err := io.WriteString(table, printable.Text(text.String())); err != nil {
 		return err
 	}
 	return table.Flush()
