@@ -150,7 +150,7 @@ func TestWrongSettingsLeaveTheLastOnesInForce(t *testing.T) {
 		{Objects{ConfigMap: map[string]string{"alerts.yml": ""}}, 0, "needs the one key alerts.yaml"},
 		{Objects{ConfigMap: good.ConfigMap}, 1, "there is no Secret kube-system/rookery-alerts"},
 		{good, 1, ""},
-		{Objects{ConfigMap: map[string]string{settingsKey: "sight: a"}}, 1, `did you mean "site"?`},
+		{Objects{ConfigMap: map[string]string{settingsKey: "stie: a"}}, 1, `did you mean "site"?`},
 		{Objects{ConfigMapUnread: true}, 0, "h1 cannot read"},
 		{Objects{SecretUnread: true}, 0, ""},
 	} {

@@ -10,8 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"sigs.k8s.io/yaml"
+
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 // decode reads YAML strictly. Its errors name places and keys, never values, which may be credentials.
@@ -95,9 +96,8 @@ func typeOfKey(t reflect.Type, key string) (reflect.Type, error) {
 		}
 		known = append(known, name)
 	}
-	distance := func(name string) int { return levenshtein.Distance(strings.ToLower(key), strings.ToLower(name), nil) }
-	nearest := slices.MinFunc(known, func(a, b string) int { return distance(a) - distance(b) })
-	if distance(nearest) > len(nearest)/2+1 {
+	nearest := suggest.Nearest(key, known)
+	if nearest == "" {
 		return nil, fmt.Errorf("unknown key %q; there are %s", key, strings.Join(known, ", "))
 	}
 	return nil, fmt.Errorf("unknown key %q; did you mean %q?", key, nearest)

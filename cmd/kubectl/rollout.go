@@ -14,6 +14,8 @@ import (
 	"k8s.io/kubectl/pkg/scheme"
 	"k8s.io/kubectl/pkg/util/completion"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
 
@@ -55,9 +57,8 @@ func nearestVerb(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	c.SuggestionsMinimumDistance = 2
-	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
-		return fmt.Errorf("unknown command %q for %q; did you mean %q?", args[0], c.Name(), near[0])
+	if near := suggest.Nearest(args[0], cli.Verbs(c)); near != "" {
+		return fmt.Errorf("unknown command %q for %q; did you mean %q?", args[0], c.Name(), near)
 	}
 	return nil
 }

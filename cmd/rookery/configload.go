@@ -13,11 +13,11 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/agext/levenshtein"
 	"github.com/spf13/pflag"
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 // read fills the configuration from all its sources, and refuses one that cannot work on any machine.
@@ -209,13 +209,12 @@ func flagText(v any) (string, error) {
 
 // didYouMean names the known key that is nearest to a mistyped one.
 func didYouMean(got string, known map[string]bool, show func(string) string) string {
-	best, distance := "", 1<<30
+	var names []string
 	for _, k := range slices.Sorted(maps.Keys(known)) {
-		if d := levenshtein.Distance(got, show(k), nil); d < distance {
-			best, distance = show(k), d
-		}
+		names = append(names, show(k))
 	}
-	if best == "" || distance > len(best)/2+1 {
+	best := suggest.Nearest(got, names)
+	if best == "" {
 		return "; `rookery up --help` lists the settings"
 	}
 	return fmt.Sprintf("; did you mean %q?", best)

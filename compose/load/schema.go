@@ -11,7 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/schema"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 // findMisfits holds a file against the specification's schema. It finds nothing in text that is not YAML, for the
@@ -140,7 +140,7 @@ func (m *misfits) noteUnknown(key *yaml.Node, path string, rules []*rule) {
 		return
 	}
 	line := fmt.Sprintf("line %d: %s%s: there is no such key", key.Line, path, key.Value)
-	if near := compose.Nearest(key.Value, known); near != "" {
+	if near := suggest.Nearest(key.Value, known); near != "" {
 		line += fmt.Sprintf("; did you mean %q?", near)
 	}
 	m.unknown = append(m.unknown, line)

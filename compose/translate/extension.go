@@ -10,7 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 // extensionKey holds what a file says to Rookery alone. Docker Compose passes over it.
@@ -97,7 +97,7 @@ func suggestion(word string, known []string) string {
 	if len(known) == 0 {
 		return " here: remove it"
 	}
-	if nearest := compose.Nearest(word, known); nearest != "" {
+	if nearest := suggest.Nearest(word, known); nearest != "" {
 		return `; did you mean "` + nearest + `"?`
 	}
 	return "; there are " + strings.Join(known, ", ")

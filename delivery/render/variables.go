@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/delivery/document"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 )
 
 const variablePrefix = "${site."
@@ -62,10 +62,8 @@ func (r *renderer) value(ref string) (string, error) {
 	case r.AnySite:
 		return ref, nil
 	}
-	names := slices.Sorted(maps.Keys(r.Variables))
-	lower := strings.Split(strings.ToLower(strings.Join(names, "\n")), "\n")
-	if near := compose.Nearest(name, lower); near != "" {
-		return "", fmt.Errorf("the site has no variable %s; did you mean %s?", name, names[slices.Index(lower, near)])
+	if near := suggest.Nearest(name, slices.Sorted(maps.Keys(r.Variables))); near != "" {
+		return "", fmt.Errorf("the site has no variable %s; did you mean %s?", name, near)
 	}
 	return "", fmt.Errorf("the site has no variable %s: set it (`rookery sync set --var`), "+
 		"or write ${site.%[1]s:-default}", name)

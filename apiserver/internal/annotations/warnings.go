@@ -8,6 +8,7 @@ import (
 
 	"github.com/agext/levenshtein"
 
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -113,18 +114,12 @@ func places(kinds []string) string {
 
 // nearest is the key for users that an unknown one was probably meant to be; "": none is near. Only what follows the
 // slash is compared, so that a name in the wrong domain is found, too.
-func nearest(name string) (best string) {
-	given, least := base(name), 0
-	for _, k := range userKeys() {
-		own := base(k.name)
-		distance := levenshtein.Distance(given, own, nil)
-		near := distance <= max(2, len(own)/3) ||
-			len(given) >= 4 && (strings.Contains(own, given) || strings.Contains(given, own))
-		if near && (best == "" || distance < least) {
-			best, least = k.name, distance
-		}
+func nearest(name string) string {
+	full := map[string]string{}
+	for _, k := range slices.Backward(userKeys()) {
+		full[base(k.name)] = k.name
 	}
-	return best
+	return full[suggest.Nearest(base(name), slices.Sorted(maps.Keys(full)))]
 }
 
 // base is a key without its domain, in lower case.

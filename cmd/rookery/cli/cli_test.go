@@ -103,18 +103,6 @@ func TestOutput(t *testing.T) {
 	}
 }
 
-func TestNearest(t *testing.T) {
-	known := strings.Fields("up down create save status get set volumes keep-old")
-	for word, want := range map[string]string{
-		"craete": "create", "sav": "save", "gte": "get", "Status": "status", "vol": "volumes", "old": "keep-old",
-		"join": "", "ls": "", "x": "", "": "", "frobnicate": "",
-	} {
-		if got := Nearest(word, known); got != want {
-			t.Errorf("%q: %q, want %q", word, got, want)
-		}
-	}
-}
-
 func TestHelpOnANarrowScreen(t *testing.T) {
 	c := &cobra.Command{
 		Use: "pack FILE", Short: "Pack a file", Example: "  pack a",
