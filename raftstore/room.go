@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 )
@@ -44,8 +45,8 @@ func full(peer, dir string, free uint64) error {
 	if free >= reserve {
 		return nil
 	}
-	return &fullError{fmt.Sprintf("%v: peer %s leads and has %d MB free under %s, of which the cluster's state keeps %d for itself; free some space there",
-		ErrDiskFull, peer, free>>20, dir, reserve>>20)}
+	return &fullError{fmt.Sprintf("%v: peer %s leads and has %s free under %s, of which the cluster's state keeps %s for itself; free some space there",
+		ErrDiskFull, peer, units.BytesSize(float64(free>>20<<20)), dir, units.BytesSize(float64(reserve)))} // never rounded up
 }
 
 // patient is a stable store that waits for space: Raft panics where its term or vote

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/docker/go-units"
 	v1 "k8s.io/api/core/v1"
 	storagev1 "k8s.io/api/storage/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -97,13 +97,7 @@ func filledFrom(pv *v1.PersistentVolume, saved *backup.Volume) bool {
 	return pv.Annotations[ArchiveAnnotation] == saved.Sum
 }
 
-func size(v *backup.Volume) string {
-	unit := int64(1 << 10)
-	if v.Bytes >= 10<<20 {
-		unit = 1 << 20
-	}
-	return resource.NewQuantity((v.Bytes+unit-1)/unit*unit, resource.BinarySI).String()
-}
+func size(v *backup.Volume) string { return units.BytesSize(float64(v.Bytes)) }
 
 // liveVolume is nil if the cluster has none of that name.
 func (p *planner) liveVolume(ctx context.Context, name string) (*v1.PersistentVolume, error) {

@@ -161,7 +161,7 @@ func TestPlanChangesNothing(t *testing.T) {
 	must(t, err)
 	want := `create Namespace shop
 create Secret password
-create PersistentVolumeClaim data 2Ki of files, in a new volume on two
+create PersistentVolumeClaim data 2KiB of files, in a new volume on two
 create StatefulSet db
 create Pod bare
 skip Pod done it had finished, and would run again

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/docker/go-units"
+
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/backup/restore"
@@ -149,8 +151,8 @@ func (s Saver) addVolumes(ctx context.Context, b *backup.Backup, r Request) erro
 	}
 	fmt.Fprintln(s.Out, "Saving the files of volumes with restic, on the peers that have them")
 	return restic.SaveAll(ctx, r.Restic, b, func(v backup.Volume, saved restic.Saved) {
-		fmt.Fprintf(s.Out, "Saved claim %s as restic snapshot %.8s (files: %d, read: %d, new data: %.1f MB)\n",
-			v.Claim, saved.Snapshot, saved.Files, saved.Read, float64(saved.Added)/1e6)
+		fmt.Fprintf(s.Out, "Saved claim %s as restic snapshot %.8s (files: %d, read: %d, new data: %s)\n",
+			v.Claim, saved.Snapshot, saved.Files, saved.Read, units.BytesSize(float64(saved.Added)))
 	})
 }
 

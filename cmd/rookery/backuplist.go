@@ -7,8 +7,8 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
-	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/save"
@@ -51,7 +51,7 @@ func printBackups(out io.Writer, store string, all []listedBackup) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "NAME\tSIZE\tAGE")
 	for _, f := range all {
-		size := resource.NewQuantity(f.Bytes>>10<<10, resource.BinarySI)
+		size := units.BytesSize(float64(f.Bytes))
 		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Name, size, ago(time.Since(f.Stored)))
 	}
 	return w.Flush()
@@ -86,7 +86,7 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 		{"Made", fmt.Sprintf("%s, %s ago", b.Made.Format(time.RFC3339), ago(time.Since(b.Made)))},
 		{"By", "rookery " + b.Version},
 		{"Peers", strings.Join(b.Peers, ", ")}, {"Revision", fmt.Sprint(b.Revision)},
-		{"State", resource.NewQuantity(b.StateBytes>>10<<10, resource.BinarySI).String()},
+		{"State", units.BytesSize(float64(b.StateBytes))},
 	} {
 		fmt.Fprintf(w, "%s\t%s\n", row[0], row[1])
 	}
@@ -119,7 +119,7 @@ func describeVolumes(all []backup.Volume, out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "\nCLAIM\tVOLUME\tFILES")
 	for _, v := range all {
-		files := resource.NewQuantity((v.Bytes+1023)>>10<<10, resource.BinarySI).String()
+		files := units.BytesSize(float64(v.Bytes))
 		if v.Snapshot != "" {
 			files += fmt.Sprintf(", in snapshot %.8s", v.Snapshot)
 		}

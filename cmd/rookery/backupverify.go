@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 	"k8s.io/apimachinery/pkg/api/resource"
 
@@ -98,11 +99,7 @@ func describeProof(c *restore.Contents, out io.Writer) {
 			fmt.Fprintf(out, "Not verified: the files of claim %s in restic. `rookery backup verify` reads them.\n", v.Claim)
 			continue
 		}
-		unit := int64(1 << 10)
-		if files.Bytes >= 10<<20 {
-			unit = 1 << 20
-		}
-		data := resource.NewQuantity((files.Bytes+unit-1)/unit*unit, resource.BinarySI)
+		data := units.BytesSize(float64(files.Bytes))
 		fmt.Fprintf(out, "Verified: claim %s (files: %d, data: %s).\n", v.Claim, files.Files, data)
 		if v.Size > 0 && files.Bytes > v.Size {
 			fmt.Fprintf(out, "Not verified: that it fits the claim's %s. "+

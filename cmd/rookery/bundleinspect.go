@@ -8,6 +8,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
@@ -84,6 +85,6 @@ func describeBundle(out io.Writer, info bundle.Info) error {
 			fmt.Fprintf(w, "part:\t%s\n", cli.Printable(part.Name))
 		}
 	}
-	fmt.Fprintf(w, "unpacked:\t%.1f MB\n", float64(size)/1e6)
+	fmt.Fprintf(w, "unpacked:\t%s\n", units.BytesSize(float64(size)))
 	return w.Flush()
 }

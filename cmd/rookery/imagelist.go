@@ -9,6 +9,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
@@ -44,7 +45,7 @@ func printImages(out io.Writer, list admin.ImageList) error {
 	for _, image := range list.Images {
 		title, id, size := cell(image.Titles()), "-", "-"
 		if image.ID != "" {
-			id, size = fmt.Sprintf("%.12s", strings.TrimPrefix(image.ID, "sha256:")), fmt.Sprintf("%.1fMi", float64(image.Size)/(1<<20))
+			id, size = fmt.Sprintf("%.12s", strings.TrimPrefix(image.ID, "sha256:")), units.BytesSize(float64(image.Size))
 		}
 		var users []string
 		for _, use := range image.Uses {

@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/docker/go-units"
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
@@ -109,17 +110,7 @@ func printSeries(w io.Writer, name string, s admin.Series) {
 	row("disk", s.Disk, binarySize)
 }
 
-// binarySize writes bytes as Kubernetes does, with a decimal below ten: 512Ki, 1.5Gi.
-func binarySize(bytes float32) string {
-	units := []string{"", "Ki", "Mi", "Gi", "Ti", "Pi"}
-	for bytes >= 1023.5 && len(units) > 1 {
-		bytes, units = bytes/1024, units[1:]
-	}
-	if bytes < 10 {
-		return strings.TrimSuffix(fmt.Sprintf("%.1f", bytes), ".0") + units[0]
-	}
-	return fmt.Sprintf("%.0f%s", bytes, units[0])
-}
+func binarySize(bytes float32) string { return units.BytesSize(float64(bytes)) }
 
 // sparkline draws values from zero to the largest of them; a dot is a time without one.
 func sparkline(values []*float32) string {

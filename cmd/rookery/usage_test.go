@@ -15,9 +15,9 @@ func TestUsageIsPrinted(t *testing.T) {
 		CPU:    &admin.Metric{Now: f(0.25), Mean: 0.1, Peak: 1.5, Values: []*float32{nil, f(0), f(0.5), f(1)}},
 		Memory: &admin.Metric{Mean: 64 << 20, Peak: 1536 << 20, Values: []*float32{f(0), nil, nil, nil}},
 	}}}
-	const want = `NAMESPACE  WORKLOAD                NOW   MEAN  PEAK   OF  LAST 6H
-shop       deployment/web  cpu     250m  100m  1500m  -   ·▁▅█
-                           memory  -     64Mi  1.5Gi  -   ▁···
+	const want = `NAMESPACE  WORKLOAD                NOW   MEAN   PEAK    OF  LAST 6H
+shop       deployment/web  cpu     250m  100m   1500m   -   ·▁▅█
+                           memory  -     64MiB  1.5GiB  -   ▁···
 `
 	var b strings.Builder
 	if err := printUsage(&b, u, admin.UsageQuery{Of: admin.UsageOfWorkloads, Since: 6 * time.Hour}); err != nil || b.String() != want {

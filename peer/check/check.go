@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/docker/go-units"
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/dnsserver"
@@ -173,9 +174,10 @@ func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error) Fin
 	}
 	free := st.Bavail * uint64(st.Bsize)
 	if free < minFree {
-		return Finding{f.What, Fatal, fmt.Sprintf("%s is on a full disk: %d MB are free, %d needed", dir, free>>20, minFree>>20), "free some space, or choose another with --data-dir"}
+		return Finding{f.What, Fatal, fmt.Sprintf("%s is on a full disk: %s are free, %s needed", dir,
+			units.BytesSize(float64(free)), units.BytesSize(minFree)), "free some space, or choose another with --data-dir"}
 	}
-	f.Found = fmt.Sprintf("%s, %d MB free", dir, free>>20)
+	f.Found = fmt.Sprintf("%s, %s free", dir, units.BytesSize(float64(free)))
 	return f
 }
 

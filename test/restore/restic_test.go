@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -30,9 +31,10 @@ func TestVolumesInRestic(t *testing.T) {
 		before = sums(t, l)
 		save := "rookery backup save " + saved + " --volumes --restic"
 		prints(t, l, save, 3, "Saved claim")
-		prints(t, l, save, 3, "read: 0, new data: 0.0 MB")
+		const nothingNew = `read: 0, new data: (\d+|[1-4]?\d(\.\d+)?Ki)B` // but for restic's metadata
+		prints(t, l, save, 3, nothingNew)
 		moveAway(t, l, "shop/data-db-0")
-		prints(t, l, save, 3, "read: 0, new data: 0.0 MB")
+		prints(t, l, save, 3, nothingNew)
 
 		scheduled = schedule(t, l, saved, append(flags, "--backup-key-file", password))
 		prints(t, l, "rookery backup verify "+scheduled+" --key-file "+password+" --restic-password-file "+password,
@@ -69,7 +71,7 @@ func TestVolumesInRestic(t *testing.T) {
 func prints(t *testing.T, l *lab.Lab, line string, times int, words string) {
 	t.Helper()
 	out := labtest.Run(t, l, "h1", line)
-	if t.Log(out); strings.Count(out, words) != times {
+	if t.Log(out); len(regexp.MustCompile(words).FindAllString(out, -1)) != times {
 		t.Errorf("%s: want %q %d times", line, words, times)
 	}
 }
