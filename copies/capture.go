@@ -95,11 +95,7 @@ func (c *Copier) stepAt(ctx context.Context, peer string, step captureStep) (ids
 	if peer == c.cfg.Peer {
 		return c.captureHere(ctx, step)
 	}
-	body, err := encoded(step)
-	if err != nil {
-		return nil, err
-	}
-	if err = c.ask(ctx, peer, http.MethodPost, "capture", body, &ids); unknown(err) {
+	if err = c.ask(ctx, peer, http.MethodPost, "capture", step, &ids); unknown(err) {
 		err = fmt.Errorf("%w: it runs an earlier version of Rookery, so upgrade it", errors.ErrUnsupported)
 	}
 	return ids, err

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -207,7 +208,7 @@ func (c *Copier) part(ctx context.Context, to route) (part *volume.Part, err err
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	err = c.ask(ctx, to.peer, http.MethodPost, to.volume+"/part", nil, &part)
-	if refused := new(refusal); errors.As(err, &refused) && refused.status != http.StatusConflict {
+	if status := peerhttp.Status(err); status != 0 && status != http.StatusConflict {
 		return nil, nil // a peer of an earlier version keeps none
 	}
 	return part, err

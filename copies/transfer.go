@@ -2,7 +2,6 @@ package copies
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -79,7 +79,7 @@ func (c *Copier) sync(ctx context.Context, t *transfer, a lifecycle.Action) (leg
 	c.state.memory.Offering(a)
 	c.mu.Unlock()
 	err = c.call(ctx, a.Peer, "commit", a.Commit, new(struct{}))
-	if refused := new(refusal); errors.As(err, &refused) && refused.status == http.StatusConflict {
+	if peerhttp.Status(err) == http.StatusConflict {
 		c.mu.Lock()
 		c.state.memory.Refused(a)
 		c.mu.Unlock()

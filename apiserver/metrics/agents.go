@@ -2,14 +2,13 @@ package metrics
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net/http"
 	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 const (
@@ -98,28 +97,5 @@ func (a *agents[T]) fetch(node string, ans *answer[T]) {
 }
 
 func (a *agents[T]) get(ctx context.Context, node string, into *T) error {
-	at, transport, err := a.cfg.Agent(ctx, node)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.JoinPath(a.path).String(), nil)
-	if err != nil {
-		return fmt.Errorf("ask agent: %w", err)
-	}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return fmt.Errorf("ask agent: %w", err)
-	}
-	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
-	if err != nil {
-		return fmt.Errorf("read agent's answer: %w", err)
-	}
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("agent answered %s: %.200s", resp.Status, body)
-	}
-	if err := json.Unmarshal(body, into); err != nil {
-		return fmt.Errorf("read agent's answer: %w", err)
-	}
-	return nil
+	return peerhttp.Through(node, a.cfg.Agent).Limit(maxAnswer).Call(ctx, http.MethodGet, a.path, nil, into)
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 const (
@@ -64,22 +64,7 @@ func (k *Keeper) fetch(ctx context.Context, take func([]byte) error) error {
 func (k *Keeper) keysOf(ctx context.Context, name string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, keysTime)
 	defer cancel()
-	base, transport, err := k.cfg.Remote.Endpoint(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base.String()+Path, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return nil, err
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxKeys))
-	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("it answers %s: %s", resp.Status, data)
-	}
+	var data []byte
+	err := peerhttp.Through(name, k.cfg.Remote.Endpoint).Limit(maxKeys).Call(ctx, http.MethodGet, Path, nil, &data)
 	return data, err
 }

@@ -1,7 +1,6 @@
 package facts
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +8,8 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
+
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // The routes. With ?peer=NAME, the peer of that name answers, and only for itself.
@@ -47,13 +47,14 @@ func (c *Client) Pull(ctx context.Context, peer string, p Pull) (image Image, er
 
 // Load gives an image archive to one peer, or with an empty name to all that are alive.
 func (c *Client) Load(ctx context.Context, peer string, archive io.Reader) error {
-	body, err := c.post(ctx, loadPath, peer, io.NopCloser(archive))
+	path := loadPath + "?peer=" + url.QueryEscape(peer)
+	answer, err := peerhttp.At(c.Base, c.HTTP).Open(ctx, http.MethodPost, path, io.NopCloser(archive))
 	if err != nil {
-		return err
+		return explain(err)
 	}
-	defer body.Close()
+	defer answer.Body.Close()
 	var failures []error
-	for results := json.NewDecoder(body); ; {
+	for results := json.NewDecoder(answer.Body); ; {
 		var result struct{ Peer, Error string }
 		switch err := results.Decode(&result); {
 		case errors.Is(err, io.EOF):
@@ -68,65 +69,21 @@ func (c *Client) Load(ctx context.Context, peer string, archive io.Reader) error
 
 // FillVolume unpacks a tar archive into an empty volume that no pod uses.
 func (c *Client) FillVolume(ctx context.Context, volume string, archive io.Reader) error {
-	body, err := c.send(ctx, http.MethodPut, prefix+"archives/"+url.PathEscape(volume), io.NopCloser(archive))
-	if err != nil {
-		return err
-	}
-	return body.Close()
+	path := prefix + "archives/" + url.PathEscape(volume)
+	return explain(peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPut, path, io.NopCloser(archive), nil))
 }
 
 func (c *Client) call(ctx context.Context, path, peer string, request, answer any) error {
-	text, err := json.Marshal(request)
-	if err != nil {
-		return err
-	}
-	body, err := c.post(ctx, path, peer, bytes.NewReader(text))
-	if err != nil {
-		return err
-	}
-	defer body.Close()
-	if err := json.NewDecoder(body).Decode(answer); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", c.Base, err)
-	}
-	return nil
+	path += "?peer=" + url.QueryEscape(peer)
+	return explain(peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, path, request, answer))
 }
 
-// post returns the body of a successful answer, which the caller closes.
-func (c *Client) post(ctx context.Context, path, peer string, body io.Reader) (io.ReadCloser, error) {
-	return c.send(ctx, http.MethodPost, path+"?peer="+url.QueryEscape(peer), body)
-}
-
-func (c *Client) send(ctx context.Context, method, path string, body io.Reader) (io.ReadCloser, error) {
-	request, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(c.Base, "/")+path, body)
-	if err != nil {
-		return nil, err
-	}
-	response, err := c.HTTP.Do(request)
-	if failed := (*url.Error)(nil); errors.As(err, &failed) {
-		err = failed.Err
-	}
-	if err != nil {
-		return nil, fmt.Errorf("reach the peer at %s: %w; is rookery running there?", c.Base, err)
-	}
-	if response.StatusCode == http.StatusOK || response.StatusCode == http.StatusNoContent {
-		return response.Body, nil
-	}
-	defer response.Body.Close()
-	return nil, c.failure(response)
-}
-
-func (c *Client) failure(response *http.Response) error {
-	text, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
-	var told struct{ Error string }
-	switch {
-	case response.StatusCode == http.StatusForbidden:
+func explain(err error) error {
+	switch refusal, refused := errors.AsType[*peerhttp.Refusal](err); {
+	case refused && refusal.Code == http.StatusForbidden:
 		return ErrForbidden
-	case err != nil:
-		return fmt.Errorf("%s answered %s: %w", c.Base, response.Status, err)
-	case json.Unmarshal(text, &told) == nil && told.Error != "":
-		return errors.New(told.Error)
-	case response.StatusCode == http.StatusNotFound:
+	case refused && refusal.Code == http.StatusNotFound && refusal.Reason == "":
 		return ErrOutdated
 	}
-	return fmt.Errorf("%s answered %s: %s", c.Base, response.Status, bytes.TrimSpace(text))
+	return err
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
 // DirectoryPath is where a peer serves the directory of a Source in kube-system, to other peers. The Source's name
@@ -117,24 +118,23 @@ var fingerprintForm = regexp.MustCompile(`^[0-9a-f]{64}$`)
 // openThere is openHere on the peer that the Source names.
 func (s *Supervisor) openThere(ctx context.Context, source *delivery.Source, known string) (string, io.ReadCloser, error) {
 	query := url.Values{"generation": {strconv.FormatInt(source.Generation, 10)}, "known": {known}}
-	target := url.URL{Scheme: "https", Path: DirectoryPath + source.Name, RawQuery: query.Encode()}
-	request := (&http.Request{Method: http.MethodGet, URL: &target, Header: http.Header{}}).WithContext(ctx)
-	answer, err := s.cfg.Remote(source.Spec.Directory.Peer, request)
-	if err != nil {
+	peer := peerhttp.Named(source.Spec.Directory.Peer, s.cfg.Remote)
+	answer, err := peer.Open(ctx, http.MethodGet, DirectoryPath+url.PathEscape(source.Name)+"?"+query.Encode(), nil)
+	switch status := peerhttp.Status(err); {
+	case status == http.StatusNotModified:
+		return known, nil, nil
+	case status == http.StatusNotFound:
+		return "", nil, errors.New("that peer's version is too old, or it is a witness; see `rookery peers`")
+	case status != 0:
+		return "", nil, peerhttp.Plain(err)
+	case err != nil:
 		return "", nil, fmt.Errorf("%w; see `rookery peers`", err)
 	}
 	if fingerprint := answer.Header.Get(fingerprintHeader); fingerprintForm.MatchString(fingerprint) {
 		return fingerprint, answer.Body, nil
 	}
-	defer answer.Body.Close()
-	switch answer.StatusCode {
-	case http.StatusNotModified:
-		return known, nil, nil
-	case http.StatusNotFound:
-		return "", nil, errors.New("that peer's version is too old, or it is a witness; see `rookery peers`")
-	}
-	why, err := io.ReadAll(io.LimitReader(answer.Body, maxMessage))
-	return "", nil, errors.Join(errors.New(strings.TrimSpace(string(why))), err)
+	answer.Body.Close()
+	return "", nil, errors.New("that peer sent the directory without a fingerprint; see its log")
 }
 
 // copyDirectory brings the copy in dir up to date. It writes nothing while the directory is the same.

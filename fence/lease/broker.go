@@ -8,7 +8,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -100,23 +100,17 @@ func (b *Broker) clientOf(leader string) *http.Client {
 }
 
 func (b *Broker) ask(ctx context.Context, leader string) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+leader+Path, nil) // dialled by the name
-	if err != nil {
-		return err
-	}
-	resp, err := b.clientOf(leader).Do(req)
-	if err != nil {
+	resp, err := peerhttp.At("https://"+leader, b.clientOf(leader)).Open(ctx, http.MethodPost, Path, nil)
+	if peerhttp.Status(err) == http.StatusNotFound { // an earlier version, which replaces no such pods
+		return nil
+	} else if err != nil {
 		return err
 	}
 	defer resp.Body.Close()
-	switch resp.StatusCode {
-	case http.StatusNoContent:
-		return nil
-	case http.StatusNotFound: // an earlier version, which replaces no such pods
-		return nil
+	if resp.StatusCode != http.StatusNoContent {
+		return fmt.Errorf("%s answered %s, which grants no lease", leader, resp.Status)
 	}
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-	return errors.Join(fmt.Errorf("%s answered %s: %s", leader, resp.Status, text), err)
+	return nil
 }
 
 // grant renews a peer's lease, if this one leads.

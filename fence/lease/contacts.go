@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strconv"
@@ -14,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -54,20 +54,9 @@ func (b *Broker) quiet(term uint64) (time.Duration, error) {
 func (b *Broker) askQuiet(ctx context.Context, voter string, term uint64) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("https://%s%s?term=%d", voter, Path, term), nil)
-	if err != nil {
-		return 0, err
-	}
-	resp, err := (&http.Client{Transport: b.cfg.Remote.Transport(voter)}).Do(req)
-	if err != nil {
-		return 0, err
-	}
-	defer resp.Body.Close()
-	if resp.StatusCode != http.StatusOK { // so also of earlier versions and witnesses
-		return 0, fmt.Errorf("%s answered %s", voter, resp.Status)
-	}
-	var answer quietAnswer
-	err = json.NewDecoder(io.LimitReader(resp.Body, 1<<10)).Decode(&answer)
+	peer := peerhttp.At("https://"+voter, &http.Client{Transport: b.cfg.Remote.Transport(voter)}).Limit(1 << 10)
+	var answer quietAnswer // earlier versions and witnesses give none
+	err := peer.Call(ctx, http.MethodGet, fmt.Sprintf("%s?term=%d", Path, term), nil, &answer)
 	return answer.Quiet, err
 }
 

@@ -3,11 +3,11 @@ package exchange
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"net/http"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/keyring"
 )
 
@@ -50,29 +50,14 @@ func (e *Exchange) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (e *Exchange) swap(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, keysTime)
 	defer cancel()
-	base, transport, err := e.cfg.Remote.Endpoint(ctx, name)
-	if err != nil {
-		return err
-	}
 	own, err := keyring.Encode(e.cfg.Ring.Keys())
 	if err != nil {
 		return err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, base.String()+Path, bytes.NewReader(own))
-	if err != nil {
+	var data []byte
+	peer := peerhttp.Through(name, e.cfg.Remote.Endpoint).Limit(maxKeys)
+	if err := peer.Call(ctx, http.MethodPost, Path, bytes.NewReader(own), &data); err != nil {
 		return err
-	}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxKeys))
-	if err != nil {
-		return err
-	}
-	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("it answers %s: %s", resp.Status, bytes.TrimSpace(data))
 	}
 	keys, err := keyring.Decode(data)
 	if err != nil {

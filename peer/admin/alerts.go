@@ -1,10 +1,8 @@
 package admin
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -85,32 +83,12 @@ func (c *Client) TestAlerts(ctx context.Context) (results []alert.Result, err er
 
 // ExchangeAlerts implements [alert.Remote].
 func (c *Client) ExchangeAlerts(ctx context.Context, note plan.Note) (answer plan.Note, err error) {
-	err = c.postAlert(ctx, "alerts/exchange", note, &answer)
+	err = c.post(ctx, "alerts/exchange", note, &answer)
 	return answer, err
 }
 
 // RelayAlert implements [alert.Remote].
 func (c *Client) RelayAlert(ctx context.Context, r alert.Relay) (failure *notify.Failure, err error) {
-	err = c.postAlert(ctx, "alerts/relay", r, &failure)
+	err = c.post(ctx, "alerts/relay", r, &failure)
 	return failure, err
-}
-
-func (c *Client) postAlert(ctx context.Context, path string, body, into any) error {
-	data, err := json.Marshal(body)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Base+Prefix+path, bytes.NewReader(data))
-	if err != nil {
-		return err
-	}
-	resp, err := c.do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", c.Base, err)
-	}
-	return nil
 }

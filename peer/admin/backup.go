@@ -26,11 +26,7 @@ func (c *Client) Backup(ctx context.Context, keys bool) (*backup.Backup, error) 
 	if keys {
 		path += "?keys"
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.Base+Prefix+path, nil)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := c.do(req)
+	resp, err := c.open(ctx, http.MethodGet, path, nil)
 	if err != nil {
 		return nil, err
 	}

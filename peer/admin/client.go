@@ -8,10 +8,10 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -97,11 +97,7 @@ func (c *Client) CA(ctx context.Context) (p rotation.Progress, err error) {
 // LoadImage sends an archive to one peer or to "all", and calls each with what
 // became of it as the peers finish.
 func (c *Client) LoadImage(ctx context.Context, archive io.Reader, peer string, each func(ImageResult)) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Base+Prefix+"images?peer="+url.QueryEscape(peer), io.NopCloser(archive))
-	if err != nil {
-		return err
-	}
-	resp, err := c.do(req)
+	resp, err := c.open(ctx, http.MethodPost, "images?peer="+url.QueryEscape(peer), io.NopCloser(archive))
 	if err != nil {
 		return err
 	}
@@ -118,57 +114,13 @@ func (c *Client) LoadImage(ctx context.Context, archive io.Reader, peer string, 
 }
 
 func (c *Client) call(ctx context.Context, method, path string, into any) error {
-	req, err := http.NewRequestWithContext(ctx, method, c.Base+Prefix+path, nil)
-	if err != nil {
-		return err
-	}
-	resp, err := c.do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if into == nil {
-		return nil
-	}
-	if err := json.NewDecoder(resp.Body).Decode(into); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", c.Base, err)
-	}
-	return nil
+	return peerhttp.At(c.Base, c.HTTP).Call(ctx, method, Prefix+path, nil, into)
 }
 
-// do sends a request and turns an answer that is not 2xx into an error.
-func (c *Client) do(req *http.Request) (*http.Response, error) {
-	resp, err := c.HTTP.Do(req)
-	if err != nil {
-		var ue *url.Error
-		if errors.As(err, &ue) {
-			err = ue.Err
-		}
-		return nil, &unanswered{c.Base, err}
-	}
-	if resp.StatusCode/100 == 2 {
-		return resp, nil
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	if err != nil {
-		return nil, fmt.Errorf("%s answered %s", c.Base, resp.Status)
-	}
-	var f failure
-	if json.Unmarshal(text, &f) == nil && f.Error != "" {
-		return nil, errors.New(f.Error)
-	}
-	return nil, fmt.Errorf("%s answered %s: %s", c.Base, resp.Status, strings.TrimSpace(string(text)))
+func (c *Client) post(ctx context.Context, path string, body, into any) error {
+	return peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, Prefix+path, body, into)
 }
 
-// unanswered is that a request has got no answer. It may have been carried out.
-type unanswered struct {
-	base  string
-	cause error
+func (c *Client) open(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+	return peerhttp.At(c.Base, c.HTTP).Open(ctx, method, Prefix+path, body)
 }
-
-func (e *unanswered) Error() string {
-	return fmt.Sprintf("reach the peer at %s: %v; is rookery running there?", e.base, e.cause)
-}
-
-func (e *unanswered) Unwrap() error { return e.cause }

@@ -1,10 +1,7 @@
 package admin
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 
 	"github.com/rundigitalplatform/rookery/backup"
@@ -50,37 +47,17 @@ func (s *Server) handleRestic(mux *http.ServeMux) {
 
 // OpenRestic implements [Restic].
 func (c *Client) OpenRestic(ctx context.Context) (opened backup.Repository, err error) {
-	err = c.askRestic(ctx, "repository", struct{}{}, &opened)
+	err = c.post(ctx, "restic/repository", struct{}{}, &opened)
 	return opened, err
 }
 
 // SaveToRestic implements [Restic].
 func (c *Client) SaveToRestic(ctx context.Context, job restic.Job) (saved restic.Saved, err error) {
-	err = c.askRestic(ctx, "snapshots", job, &saved)
+	err = c.post(ctx, "restic/snapshots", job, &saved)
 	return saved, err
 }
 
 // RestoreFromRestic implements [Restic].
 func (c *Client) RestoreFromRestic(ctx context.Context, r ResticRestore) error {
-	return c.askRestic(ctx, "restores", r, &struct{}{})
-}
-
-func (c *Client) askRestic(ctx context.Context, path string, question, answer any) error {
-	body, err := json.Marshal(question)
-	if err != nil {
-		return err
-	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Base+Prefix+"restic/"+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	resp, err := c.do(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(resp.Body).Decode(answer); err != nil {
-		return fmt.Errorf("read the answer of %s: %w", c.Base, err)
-	}
-	return nil
+	return c.post(ctx, "restic/restores", r, &struct{}{})
 }

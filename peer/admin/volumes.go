@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -106,7 +107,7 @@ func (c *Client) Volumes(ctx context.Context) (all []Volume, err error) {
 
 // ReadVolume returns a tar archive of a volume's files, which the caller closes. Reading fails if it is cut off.
 func (c *Client) ReadVolume(ctx context.Context, volume string) (io.ReadCloser, error) {
-	resp, err := c.send(ctx, http.MethodGet, volume, nil)
+	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume), nil)
 	if err != nil {
 		return nil, err
 	}
@@ -126,20 +127,12 @@ func (b archiveBody) Read(p []byte) (int, error) {
 
 // FillVolume unpacks a tar archive into an empty volume that no pod uses.
 func (c *Client) FillVolume(ctx context.Context, volume string, archive io.Reader) error {
-	resp, err := c.send(ctx, http.MethodPut, volume, io.NopCloser(archive))
-	if errors.As(err, new(*unanswered)) && ctx.Err() == nil {
+	resp, err := c.open(ctx, http.MethodPut, "archives/"+url.PathEscape(volume), io.NopCloser(archive))
+	if errors.As(err, new(*peerhttp.Unanswered)) && ctx.Err() == nil {
 		return fmt.Errorf("%w\nRun the command again when that peer is back: no pod gets a part of the files", err)
 	}
 	if err != nil {
 		return err
 	}
 	return resp.Body.Close()
-}
-
-func (c *Client) send(ctx context.Context, method, volume string, body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.Base+Prefix+"archives/"+url.PathEscape(volume), body)
-	if err != nil {
-		return nil, err
-	}
-	return c.do(req)
 }

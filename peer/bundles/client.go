@@ -2,14 +2,12 @@ package bundles
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
-	"strings"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"
@@ -29,7 +27,11 @@ func (c Client) Survey(ctx context.Context, peer string, q apply.Question) (stoc
 
 // Layer implements [apply.Peers].
 func (c Client) Layer(ctx context.Context, peer, digest string) (io.ReadCloser, error) {
-	return c.do(ctx, http.MethodGet, peer, "layers/"+digest, nil)
+	answer, err := peerhttp.At(c.Base, c.HTTP).Open(ctx, http.MethodGet, stepPath(peer, "layers/"+digest), nil)
+	if err != nil {
+		return nil, explain(err)
+	}
+	return answer.Body, nil
 }
 
 // Load implements [apply.Peers].
@@ -58,40 +60,16 @@ func (c Client) post(ctx context.Context, peer, step string, line any, file io.R
 	if err != nil {
 		return err
 	}
-	answer, err := c.do(ctx, http.MethodPost, peer, step, body)
-	if err != nil {
-		return err
-	}
-	defer answer.Close()
-	if into == nil {
-		return nil
-	}
-	if err := json.NewDecoder(answer).Decode(into); err != nil {
-		return fmt.Errorf("read its answer: %w", err)
-	}
-	return nil
+	return explain(peerhttp.At(c.Base, c.HTTP).Call(ctx, http.MethodPost, stepPath(peer, step), body, into))
 }
 
-func (c Client) do(ctx context.Context, method, peer, step string, body io.Reader) (io.ReadCloser, error) {
-	req, err := http.NewRequestWithContext(ctx, method, c.Base+selfupdate.Prefix+url.PathEscape(peer)+"/"+step, body)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := c.HTTP.Do(req)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode/100 == 2 {
-		return resp.Body, nil
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, 64<<10))
-	switch {
-	case resp.StatusCode == http.StatusNotFound, resp.StatusCode == http.StatusServiceUnavailable: // the latter: a witness
-		return nil, errors.New("its rookery, or that of the peer that was asked, is too old to take bundles: " +
+func stepPath(peer, step string) string { return selfupdate.Prefix + url.PathEscape(peer) + "/" + step }
+
+func explain(err error) error {
+	switch peerhttp.Status(err) {
+	case http.StatusNotFound, http.StatusServiceUnavailable: // the latter: a witness
+		return errors.New("its rookery, or that of the peer that was asked, is too old to take bundles: " +
 			"upgrade it once by `rookery upgrade` or by hand")
-	case err != nil || len(text) == 0:
-		return nil, fmt.Errorf("%s answered %s", c.Base, resp.Status)
 	}
-	return nil, errors.New(strings.TrimSpace(string(text)))
+	return peerhttp.Plain(err)
 }

@@ -1,17 +1,16 @@
 package monitor
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -97,34 +96,10 @@ func (m *Monitor) hear(v verdict) {
 func (m *Monitor) call(ctx context.Context, limit time.Duration, peer, request string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	base, transport, err := m.cfg.Remote(ctx, peer)
-	if err != nil {
-		return err
-	}
-	body, err := json.Marshal(in)
-	if err != nil {
-		return fmt.Errorf("encode the request: %w", err)
-	}
 	method, path, _ := strings.Cut(request, " ")
-	req, err := http.NewRequestWithContext(ctx, method, base.String()+prefix+path, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	resp, err := transport.RoundTrip(req)
-	if err != nil {
-		return err
-	}
-	defer resp.Body.Close()
-	switch {
-	case resp.StatusCode == http.StatusNotFound:
+	err := peerhttp.Through(peer, m.cfg.Remote).Limit(maxBody).Call(ctx, method, prefix+path, &in, out) // nil goes as null
+	if peerhttp.Status(err) == http.StatusNotFound {
 		return errOlder
-	case resp.StatusCode != http.StatusOK:
-		return errors.New("it answered " + resp.Status)
-	case out == nil:
-		return nil
 	}
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxBody)).Decode(out); err != nil {
-		return fmt.Errorf("read its answer: %w", err)
-	}
-	return nil
+	return err
 }

@@ -1,7 +1,6 @@
 package exchange
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	goruntime "runtime"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -78,17 +78,9 @@ func (x *Exchange) ask(ctx context.Context, w images.Wanted) (out, foreign []off
 }
 
 func (x *Exchange) askOne(ctx context.Context, peer string, w images.Wanted) (a offered, err error) {
-	body, err := json.Marshal(w)
+	err = peerhttp.Named(peer, x.cfg.Do).Limit(maxAnswer).Call(ctx, http.MethodPost, Prefix+"offers", w, &a.answer)
 	if err != nil {
 		return a, err
-	}
-	resp, err := x.request(ctx, peer, http.MethodPost, "offers", bytes.NewReader(body))
-	if err != nil {
-		return a, err
-	}
-	defer resp.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(resp.Body, maxAnswer)).Decode(&a.answer); err != nil {
-		return a, fmt.Errorf("read the answer of %s: %w", peer, err)
 	}
 	if !isWanted(a.Offer, w) {
 		return a, fmt.Errorf("%s has another image of that name", peer)
@@ -110,25 +102,8 @@ func foreignOf(config []byte) (string, error) {
 	return image.Architecture, nil
 }
 
-// request asks a peer. An answer other than 200 is an error.
-func (x *Exchange) request(ctx context.Context, peer, method, path string, body io.Reader) (*http.Response, error) {
-	req, err := http.NewRequestWithContext(ctx, method, "https://"+peer+Prefix+path, body)
-	if err != nil {
-		return nil, err
-	}
-	resp, err := x.cfg.Do(peer, req)
-	if err != nil {
-		return nil, err
-	}
-	if resp.StatusCode != http.StatusOK {
-		text, err := io.ReadAll(io.LimitReader(resp.Body, 1<<10))
-		resp.Body.Close()
-		if err != nil {
-			return nil, err
-		}
-		return nil, fmt.Errorf("%s answered %s: %s", peer, resp.Status, bytes.TrimSpace(text))
-	}
-	return resp, nil
+func (x *Exchange) open(ctx context.Context, peer, path string) (*http.Response, error) {
+	return peerhttp.Named(peer, x.cfg.Do).Open(ctx, http.MethodGet, Prefix+path, nil)
 }
 
 // here reads a layer that this peer has already, of another image.
@@ -141,7 +116,7 @@ func (x *Exchange) at(peer string) source {
 	return func(ctx context.Context, digest string, offset int64) (io.ReadCloser, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		timer := time.AfterFunc(stalled, cancel)
-		resp, err := x.request(ctx, peer, http.MethodGet, fmt.Sprintf("layers/%s?from=%d", url.PathEscape(digest), offset), nil)
+		resp, err := x.open(ctx, peer, fmt.Sprintf("layers/%s?from=%d", url.PathEscape(digest), offset))
 		timer.Stop()
 		if err != nil {
 			cancel()

@@ -57,7 +57,7 @@ func (x *Exchange) Turn(ctx context.Context, key string) (first bool, done func(
 		first, end := x.turns.take(ctx, key)
 		return first, func() { end(); cancel() }
 	}
-	resp, err := x.request(ctx, keeper, http.MethodGet, "turns?of="+url.QueryEscape(key), nil)
+	resp, err := x.open(ctx, keeper, "turns?of="+url.QueryEscape(key))
 	if err != nil {
 		x.cfg.Logger.Debug("ask who else pulls an image", "peer", keeper, "image", key, "err", err)
 		return true, cancel
