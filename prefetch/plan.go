@@ -70,23 +70,18 @@ func pullsOf(pod Pod) (all []facts.Pull) {
 	return all
 }
 
-// How well a peer suits, the best first.
-const (
-	hasImage = iota
-	suitsNow
-	suitsLater // it is cordoned or under pressure
-	unsuited
-)
+// hasImage ranks a peer that fits and has the image already before all others.
+const hasImage = placement.FitsNow - 1
 
 func (n *need) choose(nodes []*corev1.Node) (groups []group) {
-	ranks, wanted := map[*corev1.Node]int{}, map[string]bool{}
+	ranks, wanted := map[*corev1.Node]placement.Fit{}, map[string]bool{}
 	for _, node := range nodes {
-		if ranks[node] = n.rank(node); ranks[node] < unsuited {
+		if ranks[node] = n.rank(node); ranks[node] != placement.FitsNever {
 			wanted[architecture(node)] = true
 		}
 	}
 	order := slices.SortedFunc(slices.Values(nodes), func(a, b *corev1.Node) int {
-		return cmp.Or(cmp.Compare(architecture(a), architecture(b)), ranks[a]-ranks[b], cmp.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(architecture(a), architecture(b)), int(ranks[a]-ranks[b]), cmp.Compare(a.Name, b.Name))
 	})
 	for _, node := range order {
 		if !wanted[architecture(node)] || !ready(node) {
@@ -96,35 +91,27 @@ func (n *need) choose(nodes []*corev1.Node) (groups []group) {
 			groups = append(groups, group{architecture: architecture(node)})
 		}
 		g := &groups[len(groups)-1]
-		if g.peers = append(g.peers, node.Name); ranks[node] < unsuited {
+		if g.peers = append(g.peers, node.Name); ranks[node] != placement.FitsNever {
 			g.suited++
 		}
 	}
 	return groups
 }
 
-func (n *need) rank(node *corev1.Node) int {
-	suits := func(node *corev1.Node) bool {
-		return slices.ContainsFunc(n.pods, func(pod *corev1.Pod) bool {
-			return pod.Spec.NodeName == node.Name || pod.Spec.NodeName == "" && placement.Suits(pod, node) == nil
-		})
+func (n *need) rank(node *corev1.Node) placement.Fit {
+	best := placement.FitsNever
+	for _, pod := range n.pods {
+		switch pod.Spec.NodeName {
+		case node.Name:
+			best = placement.FitsNow
+		case "":
+			best = min(best, placement.ImageFit(pod, node))
+		}
 	}
-	steady := *node
-	steady.Spec.Unschedulable = false
-	steady.Spec.Taints = slices.DeleteFunc(slices.Clone(node.Spec.Taints), func(t corev1.Taint) bool {
-		return strings.HasPrefix(t.Key, "node.kubernetes.io/")
-	})
-	named := func(name string) bool { return name == n.Ref || strings.HasSuffix(name, "/"+n.Ref) }
-	isIt := func(i corev1.ContainerImage) bool { return slices.ContainsFunc(i.Names, named) }
-	switch {
-	case !suits(&steady):
-		return unsuited
-	case slices.ContainsFunc(node.Status.Images, isIt):
+	if best != placement.FitsNever && placement.HasImage(node, n.Ref) {
 		return hasImage
-	case suits(node):
-		return suitsNow
 	}
-	return suitsLater
+	return best
 }
 
 func architecture(node *corev1.Node) string { return node.Labels[corev1.LabelArchStable] }

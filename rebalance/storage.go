@@ -4,11 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/kubernetes/pkg/util/parsers"
 
+	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -85,7 +84,7 @@ func catchesUp(pv *corev1.PersistentVolume, node string) bool {
 // missingImage returns an image of the pod that the node does not list, and whether one of those may not be pulled.
 func missingImage(pod *corev1.Pod, node *corev1.Node) (image string, never bool) {
 	need := func(name string, policy corev1.PullPolicy) {
-		if !never && !hasImage(node, name) {
+		if !never && !placement.HasImage(node, name) {
 			image, never = name, policy == corev1.PullNever
 		}
 	}
@@ -98,24 +97,4 @@ func missingImage(pod *corev1.Pod, node *corev1.Node) (image string, never bool)
 		}
 	}
 	return image, never
-}
-
-// hasImage knows that a short name is one of Docker Hub, or of an image that was built here.
-func hasImage(node *corev1.Node, image string) bool {
-	repository, tag, digest, err := parsers.ParseImageName(image)
-	if err != nil {
-		return false
-	}
-	version := ":" + tag
-	if digest != "" {
-		version = "@" + digest
-	}
-	short := strings.TrimPrefix(strings.TrimPrefix(repository, "docker.io/"), "library/")
-	names := []string{repository + version}
-	if !strings.HasPrefix(image, "docker.io/") {
-		names = append(names, "localhost/"+short+version)
-	}
-	return slices.ContainsFunc(node.Status.Images, func(i corev1.ContainerImage) bool {
-		return slices.ContainsFunc(i.Names, func(name string) bool { return slices.Contains(names, name) })
-	})
 }

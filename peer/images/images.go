@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -39,17 +40,10 @@ func (s Sources) For(ref string) (names []string) {
 		}
 	}
 	rand.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
-	known := runtime.Names(ref)
 	rank := map[string]int{}
 	for _, name := range names {
-		node, err := s.Nodes.Get(name)
-		if err != nil {
-			continue // it has none yet
-		}
-		for _, image := range node.Status.Images {
-			if slices.ContainsFunc(image.Names, func(name string) bool { return slices.Contains(known, name) }) {
-				rank[name] = -1
-			}
+		if node, err := s.Nodes.Get(name); err == nil && placement.HasImage(node, ref) { // a new peer has no Node yet
+			rank[name] = -1
 		}
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return rank[a] - rank[b] })

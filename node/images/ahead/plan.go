@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"maps"
 	"slices"
-	"strings"
 
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
@@ -59,9 +58,6 @@ func (s Site) workload(pod *v1.Pod) string {
 // Plan has a need for each image of each workload that has a pod which has not ended, and of each CronJob.
 func Plan(s Site) []Need {
 	p := planner{Site: s, needs: map[images.Use]*Need{}, suited: map[string][]*v1.Node{}}
-	for _, node := range s.Nodes {
-		p.steady = append(p.steady, steady(node))
-	}
 	for _, pod := range s.Pods {
 		if !podutil.IsPodTerminal(pod) {
 			p.add(s.workload(pod), pod, tied(pod))
@@ -86,9 +82,8 @@ func Plan(s Site) []Need {
 
 type planner struct {
 	Site
-	steady []*v1.Node // Nodes without what passes
 	needs  map[images.Use]*Need
-	suited map[string][]*v1.Node // of steady, by workload and revision: replicas have the same
+	suited map[string][]*v1.Node // by workload and revision: replicas have the same
 }
 
 func (p *planner) add(workload string, pod *v1.Pod, tied bool) {
@@ -117,7 +112,7 @@ func (p *planner) add(workload string, pod *v1.Pod, tied bool) {
 func (p *planner) keepers(workload string, pod *v1.Pod) (first, others []string) {
 	key := workload + " " + Revision(pod)
 	if _, ok := p.suited[key]; !ok {
-		p.suited[key] = ranked(workload, pod, p.steady)
+		p.suited[key] = ranked(workload, pod, p.Nodes)
 	}
 	volumes, usable := p.Volumes(pod), 0
 	for _, node := range p.suited[key] {
@@ -127,27 +122,23 @@ func (p *planner) keepers(workload string, pod *v1.Pod) (first, others []string)
 			continue
 		case holds:
 			first = append(first, node.Name)
-		case len(others) < spread || usable < minUsable && p.usable(pod, node.Name):
+		case len(others) < spread || usable < minUsable && placement.Suits(pod, node) == nil:
 			others = append(others, node.Name)
 		default:
 			continue
 		}
-		if usable < minUsable && node.Name != pod.Spec.NodeName && p.usable(pod, node.Name) {
+		if usable < minUsable && node.Name != pod.Spec.NodeName && placement.Suits(pod, node) == nil {
 			usable++
 		}
 	}
 	return first, others
 }
 
-func (p *planner) usable(pod *v1.Pod, name string) bool {
-	return slices.ContainsFunc(p.Nodes, func(node *v1.Node) bool { return node.Name == name && placement.Suits(pod, node) == nil })
-}
-
 // ranked are the nodes that suit a pod, by highest random weight: one that comes or goes changes little for the others.
 func ranked(workload string, pod *v1.Pod, nodes []*v1.Node) []*v1.Node {
 	weights := map[*v1.Node]string{}
 	for _, node := range nodes {
-		if placement.Suits(pod, node) == nil {
+		if placement.ImageFit(pod, node) != placement.FitsNever { // copies are not thrown away for a cordon
 			sum := sha256.Sum256([]byte(node.Name + " " + workload))
 			weights[node] = string(sum[:])
 		}
@@ -165,16 +156,6 @@ func access(volumes []*v1.PersistentVolume, node *v1.Node) (reaches, holds bool)
 		}
 	}
 	return true, holds
-}
-
-// steady is a node without what passes: cordon, and the taints of its conditions. Copies are not thrown away for these.
-func steady(node *v1.Node) *v1.Node {
-	out := *node
-	out.Spec.Unschedulable = false
-	out.Spec.Taints = slices.DeleteFunc(slices.Clone(node.Spec.Taints), func(t v1.Taint) bool {
-		return strings.HasPrefix(t.Key, "node.kubernetes.io/") || strings.HasPrefix(t.Key, "node.cloudprovider.kubernetes.io/")
-	})
-	return &out
 }
 
 // runs are the images with which workloads have started containers that are not in seen, the newest of each; and
