@@ -30,6 +30,13 @@ func Place(v *View) []Action {
 		if !g[0].Unwatched && !slices.ContainsFunc(want, g.inSync) {
 			want = append(want, slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) || !p.Peers[peer].Absent })...)
 		}
+		// The target of a move stays listed as one more copy, so that the records say when it has caught up.
+		for _, r := range g {
+			if target, member := p.Peers[r.Target]; member && !target.Dead && r.Target != r.Primary() &&
+				slices.Contains(r.Copies, r.Target) && !slices.Contains(want, r.Target) {
+				want = append(want, r.Target)
+			}
+		}
 		for _, r := range g {
 			next := *r
 			next.Copies, next.InSync, next.Stopped = want, among(r.InSync, want), among(r.Stopped, append(slices.Clone(want), r.Primary()))

@@ -61,3 +61,15 @@ func TestPlaced(t *testing.T) {
 		}
 	}
 }
+
+func TestTheTargetIsACopyUntilTheMoveIsCalledOff(t *testing.T) {
+	v := pair("")
+	v.Records[0].Target, v.Records[0].Copies = "h3", []string{"h2", "h3"}
+	if r := only(t, Place(v), Write).Records[0]; r.Name != "log" || !slices.Equal(r.Copies, []string{"h2", "h3"}) {
+		t.Errorf("during the move it writes %+v", r)
+	}
+	v.Records[0].Target = ""
+	if r := only(t, Place(v), Write).Records[0]; !slices.Equal(r.Copies, []string{"h2"}) {
+		t.Errorf("after it, it writes %+v", r)
+	}
+}

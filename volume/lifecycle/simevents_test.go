@@ -116,6 +116,13 @@ func (w *world) verb() {
 		w.tell("%v move to %s", load.volumes, m.name)
 		w.annotate(load.volumes, volume.TargetAnnotation, m.name)
 		w.evict(load.volumes)
+		for _, name := range load.volumes { // clients of earlier versions do not list the target as a copy
+			w.change(name, func(o *object) {
+				if what == 8 && volume.Home(o.pv) != m.name && !slices.Contains(volume.Copies(o.pv), m.name) {
+					o.pv.Annotations[volume.CopiesAnnotation] += "," + m.name
+				}
+			})
+		}
 	case what == 9:
 		w.tell("%s grows", load.volumes[0])
 		w.change(load.volumes[0], func(o *object) {
