@@ -93,6 +93,7 @@ func clientConfig() (*rest.Config, error) {
 		// A server takes a client certificate before a token, so --token would be ignored.
 		cfg.CertFile, cfg.CertData, cfg.KeyFile, cfg.KeyData = "", nil, "", nil
 	}
+	cfg.WarningHandler = rest.NewWarningWriter(os.Stderr, rest.WarningWriterOptions{Deduplicate: true})
 	return cfg, nil
 }
 
@@ -153,7 +154,6 @@ func dialAPI() (kubernetes.Interface, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.WarningHandler = rest.NewWarningWriter(os.Stderr, rest.WarningWriterOptions{Deduplicate: true})
 	client, err := kubernetes.NewForConfig(cfg)
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)

@@ -60,11 +60,11 @@ func TestMoveShowsWhatIsSentToItsPeer(t *testing.T) {
 		list := func(context.Context) ([]admin.Volume, error) {
 			sent := min(int64(time.Since(start).Seconds()), 5) << 20
 			return []admin.Volume{
-				{Claim: "mail/data", Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}}},
+				{Claim: "shop/cache", Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}}},
 				{Claim: "shop/data", Transfers: []inventory.Transfer{{Peer: "h3", Sent: 1}, {Peer: "h2", Sent: sent, Total: 20 << 20}}},
 			}, nil
 		}
-		stop := watchTransfers(t.Context(), list, "shop", "h2", &meter{errOut: screen})
+		stop := watchTransfers(t.Context(), list, []string{"shop/data"}, "h2", &meter{errOut: screen})
 		time.Sleep(7500 * time.Millisecond)
 		stop()
 		if got := screen.text.String(); !strings.HasPrefix(got, "shop/data: 5MiB of 20MiB (25%), 1MiB/s, 15s left\n") {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -22,9 +21,10 @@ func volumesMoveCommand() *cobra.Command {
 	c := &cobra.Command{Use: "move [NAMESPACE/]CLAIM PEER", Short: "Move a replicated volume to another peer",
 		Args: cobra.ExactArgs(2),
 		Long: `Moves the volume of a claim to another peer, with the pods that use it and their
-other replicated volumes. The pods end, the last changes are sent, and the pods
-start there; nothing is lost. Ctrl-C calls the move off until a pod has ended:
-its successor may be on the other peer at once, and volumes follow their pods.`,
+other replicated volumes. The data is copied while the pods run. Then they end,
+the last changes are sent, and they start there; nothing is lost. Ctrl-C calls
+the move off until a pod has ended: its successor may be on the other peer at
+once, and volumes follow their pods.`,
 		Example: `  rookery volumes move shop/data-postgres-0 pi3
   rookery volumes move data-postgres-0 pi3 -n shop --timeout 1d`}
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -45,22 +45,35 @@ its successor may be on the other peer at once, and volumes follow their pods.`,
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(c.Context(), timeout)
+		ctx, cancel := untilHangup(c.Context())
 		defer cancel()
+		if timeout > 0 {
+			ctx, cancel = context.WithTimeout(ctx, timeout)
+			defer cancel()
+		}
 		progress := &meter{errOut: c.ErrOrStderr()}
 		to := peerArgument(args[1])
-		defer watchTransfers(ctx, client.Volumes, namespace, to, progress)()
 		m := move.Move{API: api, Out: progress.around(c.OutOrStdout()), Namespace: namespace, Claim: claim, To: to}
+		plan, err := m.Plan(ctx)
+		if err != nil {
+			return err
+		}
+		var claims []string
+		for _, name := range plan.Claims {
+			claims = append(claims, namespace+"/"+name)
+		}
+		defer watchTransfers(ctx, client.Volumes, claims, to, progress)()
 		return m.Run(ctx)
 	}
 	claimNamespaceFlag(c)
-	c.Flags().Var(cli.Duration(&timeout, time.Hour), "timeout", "how long it may take; then it is as after Ctrl-C")
+	c.Flags().Var(cli.DurationOrZero(&timeout, 0), "timeout",
+		"how long it may take; then it is as after Ctrl-C (0: no limit)")
 	return c
 }
 
-// watchTransfers shows how much of a namespace's volumes has been sent to a peer, until stop is called.
-func watchTransfers(ctx context.Context, list func(context.Context) ([]admin.Volume, error), namespace, peer string,
-	progress *meter) (stop func()) {
+// watchTransfers shows how much of some claims (NAMESPACE/NAME) has been sent to a peer, until stop is called.
+func watchTransfers(ctx context.Context, list func(context.Context) ([]admin.Volume, error), claims []string,
+	peer string, progress *meter) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -77,7 +90,7 @@ func watchTransfers(ctx context.Context, list func(context.Context) ([]admin.Vol
 			if err != nil {
 				continue // the move says so if the cluster cannot be reached, and does not depend on these figures
 			}
-			claim, now, total := transferTo(all, namespace, peer)
+			claim, now, total := transferTo(all, claims, peer)
 			if claim != shown || now < sent {
 				progress.begin(claim, total)
 				shown, sent = claim, 0
@@ -89,11 +102,11 @@ func watchTransfers(ctx context.Context, list func(context.Context) ([]admin.Vol
 	return func() { cancel(); watching.Wait() }
 }
 
-// transferTo is the first volume of a namespace that is being sent to a peer; "": none is.
-func transferTo(all []admin.Volume, namespace, peer string) (claim string, sent, total int64) {
+// transferTo is the first of the claims that is being sent to a peer; "": none is.
+func transferTo(all []admin.Volume, claims []string, peer string) (claim string, sent, total int64) {
 	for _, v := range all {
 		i := slices.IndexFunc(v.Transfers, func(t inventory.Transfer) bool { return t.Peer == peer })
-		if i >= 0 && strings.HasPrefix(v.Claim, namespace+"/") {
+		if i >= 0 && slices.Contains(claims, v.Claim) {
 			return v.Claim, v.Transfers[i].Sent, v.Transfers[i].Total
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/client-go/kubernetes"
@@ -13,9 +12,6 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/move"
 	"github.com/rundigitalplatform/rookery/volume/promote"
 )
-
-// moveTime is long enough for the first copy of a large volume: nobody can raise it, as with the command's --timeout.
-const moveTime = 24 * time.Hour
 
 // placeRequest is the body of a move or a promotion.
 type placeRequest struct {
@@ -56,7 +52,7 @@ func (s *Server) move(r *http.Request) (any, error) {
 	if body.DryRun {
 		return plan, nil
 	}
-	j := job{title: fmt.Sprintf("Move %s/%s to %s", m.Namespace, m.Claim, m.To), limit: moveTime}
+	j := job{title: fmt.Sprintf("Move %s/%s to %s", m.Namespace, m.Claim, m.To)}
 	for _, claim := range plan.Claims {
 		j.claims = append(j.claims, m.Namespace+"/"+claim)
 	}

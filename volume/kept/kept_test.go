@@ -12,6 +12,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
@@ -53,7 +54,7 @@ func newSite(t *testing.T, podOwner string) *site {
 		if s.deaf {
 			return true, nil, nil
 		}
-		return true, nil, s.Tracker().Update(volumes, pv, "")
+		return true, nil, s.note(volume.RestoreAnnotation, "", volume.StateAnnotation, restoredFrom("kept"))
 	})
 	s.PrependReactor("create", "persistentvolumes", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		pv := a.(clienttesting.CreateAction).GetObject().(*v1.PersistentVolume)
@@ -64,6 +65,24 @@ func newSite(t *testing.T, podOwner string) *site {
 		return true, pv, s.Tracker().Update(v1.SchemeGroupVersion.WithResource("persistentvolumeclaims"), bound, ref.Namespace)
 	})
 	return s
+}
+
+// note changes annotations of the volume, given as keys and values, as another client or a peer would.
+func (s *site) note(pairs ...string) error {
+	volumes := v1.SchemeGroupVersion.WithResource("persistentvolumes")
+	object, err := s.Tracker().Get(volumes, "", "pv-db")
+	if err != nil {
+		return err
+	}
+	pv := object.(*v1.PersistentVolume)
+	for pair := range slices.Chunk(pairs, 2) {
+		pv.Annotations[pair[0]] = pair[1]
+	}
+	return s.Tracker().Update(volumes, pv, "")
+}
+
+func restoredFrom(name string) string {
+	return `{"history":[{"number":2,"primary":"h1","source":"` + name + `"}]}`
 }
 
 func (s *site) Promotion(context.Context, string) (inventory.Promotion, error) {
@@ -157,6 +176,52 @@ func TestRestoreThatIsInterruptedLateSaysThatItHasHappened(t *testing.T) {
 	first, again := out.String(), &Restore{API: s, Peers: s, Out: &out}
 	if err := again.Plan(t.Context(), items, "", ""); strings.Contains(first, warning) || !strings.Contains(out.String(), warning) {
 		t.Errorf("%v after\n%s", err, &out)
+	}
+}
+
+func TestRestoreMeetsAnotherOperation(t *testing.T) {
+	const order, other, same = volume.RestoreAnnotation, "h3/other/1/pv-db", "h2/kept/snapshot/pv-db"
+	done := []string{order, "", volume.StateAnnotation, restoredFrom("other")}
+	for _, tt := range []struct {
+		before       string   // the other one writes just before this restore's first request with that verb
+		writes       []string // and its first annotation has to stay
+		says, events string
+	}{
+		{"patch", []string{order, other}, "shop/db is being restored from data on h3", ""},
+		{"patch", []string{order, same}, "shop/db is being restored from data on h2", ""},
+		{"patch", []string{volume.TargetAnnotation, "h3"}, "shop/db is being moved to h3", ""},
+		{"patch", done, "another restore has replaced the data", ""},
+		{"create", []string{order, other}, "another restore has taken its place", "evict db-0"},
+		{"create", done, "still kept as id. No claim's data was replaced", "evict db-0"},
+		{"create", []string{order, ""}, "it was cancelled", "evict db-0"},
+	} {
+		t.Run(tt.says, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, written := newSite(t, "StatefulSet"), false
+				s.PrependReactor(tt.before, "*", func(a clienttesting.Action) (bool, runtime.Object, error) {
+					if written {
+						return false, nil, nil
+					}
+					written = true
+					err := s.note(tt.writes...)
+					if patch, is := a.(clienttesting.PatchAction); is && err == nil {
+						conditional := strings.Contains(string(patch.GetPatch()), "resourceVersion")
+						return conditional, nil, apierrors.NewConflict(a.GetResource().GroupResource(), "pv-db", nil)
+					}
+					s.events = append(s.events, "evict db-0")
+					return true, nil, err
+				})
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				r := &Restore{API: s, Peers: s, Out: &strings.Builder{}}
+				err := errors.Join(r.Plan(ctx, []inventory.Kept{data("shop/db", lifecycle.Diverged, 1)}, "", ""), r.Run(ctx))
+				pv, unread := s.CoreV1().PersistentVolumes().Get(t.Context(), "pv-db", metav1.GetOptions{})
+				if !strings.Contains(fmt.Sprint(err), tt.says) || unread != nil || strings.Join(s.events, ", ") != tt.events ||
+					pv.Annotations[tt.writes[0]] != tt.writes[1] {
+					t.Errorf("%v, %v; after %v the volume has %v", err, unread, s.events, pv.Annotations)
+				}
+			})
+		})
 	}
 }
 

@@ -148,7 +148,7 @@ func (r *Restore) addInPlace(ctx context.Context, t target) error {
 	}
 	group, err1 := claims.GroupOf(ctx, r.API, t.namespace, t.claim)
 	costs, err2 := r.Peers.Promotion(ctx, pv.Name)
-	if err := errors.Join(err1, err2, claims.EvictableTogether(ctx, r.API, group.Pods)); err != nil {
+	if err := errors.Join(err1, err2, group.Busy(""), claims.EvictableTogether(ctx, r.API, group.Pods)); err != nil {
 		return err
 	}
 	fmt.Fprintf(r.Out, "Claim %s goes back to the data of %s, which is kept on %s. What it has now is kept in turn.\n",

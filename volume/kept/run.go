@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,12 +40,18 @@ func (r *Restore) Run(ctx context.Context) error {
 		from := lifecycle.Source{Peer: t.Peers[0], Name: t.Name, Snapshot: t.Snapshot, With: strings.Join(together, ",")}
 		sources[t.volume.Name] = volume.RestoreWord(from)
 	}
-	err := claims.Order(ctx, r.API, volume.RestoreAnnotation, sources, func() (err error) {
+	err := claims.Order(ctx, r.API, volume.RestoreAnnotation, sources, r.admit, func() (err error) {
 		for i := 0; err == nil && i < len(r.pods); i++ {
 			err = claims.Evict(ctx, r.API, r.Out, &r.pods[i])
 		}
 		return err
 	})
+	if errors.As(err, new(refusal)) {
+		return err
+	}
+	if err == nil {
+		err = r.confirm(ctx)
+	}
 	if err == nil && r.whole {
 		err = r.forget(ctx)
 	}
@@ -60,6 +67,50 @@ func (r *Restore) Run(ctx context.Context) error {
 	return nil
 }
 
+// refusal is why a restore was not ordered. What happens to the volume then is another's doing.
+type refusal struct{ error }
+
+// admit refuses a volume that somebody else works on, or has restored since the plan was made.
+func (r *Restore) admit(pv *v1.PersistentVolume) error {
+	if err := volume.Busy(pv, ""); err != nil {
+		return refusal{err}
+	}
+	for _, t := range r.inPlace {
+		if t.volume.Name == pv.Name && t.lastRestore(pv).Source != "" {
+			return refusal{fmt.Errorf("another restore has replaced the data of claim %s/%s meanwhile: "+
+				"look at `rookery volumes kept` again", t.namespace, t.claim)}
+		}
+	}
+	return nil
+}
+
+// lastRestore is the newest epoch that a restore has begun since the plan was made; zero: there is none.
+func (t target) lastRestore(pv *v1.PersistentVolume) lifecycle.Epoch {
+	planned := volume.RecordOf(t.volume, nil)
+	for _, e := range slices.Backward(volume.RecordOf(pv, nil).History) {
+		if e.Source != "" && e.Number > planned.Epoch().Number {
+			return e
+		}
+	}
+	return lifecycle.Epoch{}
+}
+
+// confirm is an error unless all volumes go on from this restore's data. An order also ends when somebody removes or
+// overwrites it, and then the kept data must not be discarded.
+func (r *Restore) confirm(ctx context.Context) error {
+	for _, t := range r.inPlace {
+		pv, err := r.API.CoreV1().PersistentVolumes().Get(ctx, t.volume.Name, metav1.GetOptions{})
+		if err != nil {
+			return fmt.Errorf("read the volume of claim %s/%s: %w", t.namespace, t.claim, err)
+		}
+		if t.lastRestore(pv).Source != t.Name {
+			return fmt.Errorf("it was cancelled for claim %s/%s, or another restore has taken its place; "+
+				"the data is still kept as %s", t.namespace, t.claim, t.ID)
+		}
+	}
+	return nil
+}
+
 // outcome says what has become of the claims that were to be restored in place, after a failure.
 func (r *Restore) outcome(ctx context.Context) string {
 	const unknown = "It may have happened, or still happen: `rookery status` says how the volume is"
@@ -71,17 +122,17 @@ func (r *Restore) outcome(ctx context.Context) string {
 		if err != nil {
 			return fmt.Sprintf("%s (%v)", unknown, err)
 		}
-		switch before, now := volume.RecordOf(t.volume, nil), volume.RecordOf(pv, nil); {
-		case now.Restore.Name != "":
-		case now.Epoch().Number == before.Epoch().Number:
-			unchanged++
-		case now.Epoch().Source == t.Name:
+		switch {
+		case volume.RecordOf(pv, nil).Restore.Name == t.Name:
+		case t.lastRestore(pv).Source == t.Name:
 			restored++
+		default:
+			unchanged++
 		}
 	}
 	switch len(r.inPlace) {
 	case unchanged:
-		return "No claim's data was replaced"
+		return "No claim's data was replaced by this restore"
 	case restored:
 		return "The restore has begun and goes on by itself: do not repeat it; `rookery status` says how the volume is"
 	}

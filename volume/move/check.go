@@ -45,7 +45,7 @@ func (m *Move) check(ctx context.Context) (claims.Group, error) {
 	if len(volumes)+len(pods) == 0 {
 		return g, nil
 	}
-	return g, errors.Join(m.checkTarget(ctx), m.checkSources(ctx, volumes), g.CanMove(m.To),
+	return g, errors.Join(g.Busy(m.To), m.checkTarget(ctx), m.checkSources(ctx, volumes), g.CanMove(m.To),
 		claims.EvictableTogether(ctx, m.API, pods))
 }
 
@@ -78,6 +78,9 @@ func (m *Move) checkTarget(ctx context.Context) error {
 // checkSources is an error if the peer of a volume is away, since only that can hand it over, or has just failed to.
 func (m *Move) checkSources(ctx context.Context, volumes []claims.Claimed) error {
 	for _, v := range volumes {
+		if volume.AwaitsImport(v.PV) {
+			return fmt.Errorf("claim %s has no files yet: move it after its import", v.Claim)
+		}
 		if slices.Contains(volume.RecordOf(v.PV, nil).Refusing, m.To) {
 			return fmt.Errorf("the volume of claim %s could not be sent to %s within the last ten minutes: "+
 				"`rookery status` says why, or the log of %s", v.Claim, m.To, volume.Home(v.PV))

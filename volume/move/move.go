@@ -1,9 +1,11 @@
 // Package move moves a replicated volume to another peer, with the pods that use it and their other replicated volumes.
-// It asks for that through the API, evicts the pods and waits; the peers hand the data over (volume/lifecycle).
-// `rookery volumes move` and peer/storage call it.
+// It asks for that through the API, waits until the copies there are in sync, and only then evicts the pods; the peers
+// hand the data over (volume/lifecycle). `rookery volumes move` and peer/storage call it; drains and rebalancing set
+// their targets through it.
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -31,7 +33,8 @@ type Move struct {
 }
 
 // Run moves the volume and returns when it is on the other peer. If it fails or ctx ends, the move is called off as far
-// as that is still possible, and the error says where the volumes are. A Move is run once.
+// as that is still possible, and the error says where the volumes are. It needs no deadline: it fails when a
+// transfer does, or a peer is away. A Move is run once.
 func (m *Move) Run(ctx context.Context) error {
 	g, err := m.check(ctx)
 	if err != nil {
@@ -63,17 +66,17 @@ func (m *Move) announce(g claims.Group) {
 	}
 }
 
-// move sets the target of the volumes, evicts the group's pods, and waits.
+// move sets the target of the volumes, lets it catch up, evicts the group's pods, and waits.
 func (m *Move) move(ctx context.Context, volumes []claims.Claimed) error {
 	for _, v := range volumes {
-		if _, err := claims.Annotate(ctx, m.API, v.PV.Name, volume.TargetAnnotation, &m.To); err != nil {
+		if err := Retarget(ctx, m.API, v.PV.Name, "", m.To); err != nil {
 			return fmt.Errorf("ask for the volume of claim %s to move: %w", v.Claim, err)
 		}
 	}
-	g, err := m.group(ctx) // again: until the targets were set, new pods could join the old ones
-	if err == nil {
-		err = g.CanMove(m.To)
+	if err := m.catchUp(ctx, volumes); err != nil {
+		return err
 	}
+	g, err := m.check(ctx) // again: the pods may be others by now
 	if err != nil {
 		return err
 	}
@@ -88,29 +91,61 @@ func (m *Move) move(ctx context.Context, volumes []claims.Claimed) error {
 	return m.wait(ctx, volumes, evicted)
 }
 
+// catchUp returns when the copies on the target are in sync, so that only the last changes are left to send.
+func (m *Move) catchUp(ctx context.Context, volumes []claims.Claimed) error {
+	for told := false; ; told = true {
+		left, err := m.remaining(ctx, volumes)
+		if err != nil || !slices.ContainsFunc(left, func(v claims.Claimed) bool { return volume.CatchingUp(v.PV, m.To) }) {
+			return err
+		}
+		if !told {
+			fmt.Fprintf(m.Out, "The data is copied to %s first. No pod ends until that copy is in sync.\n", m.To)
+		}
+		if err := claims.Pause(ctx, claims.Poll); err != nil {
+			return err
+		}
+	}
+}
+
 // wait returns when the volumes are on the peer, or when a new pod shows that they will not stay there.
-func (m *Move) wait(ctx context.Context, volumes []claims.Claimed, evicted map[types.UID]bool) error {
+func (m *Move) wait(ctx context.Context, volumes []claims.Claimed, evicted map[types.UID]bool) (err error) {
 	for left := volumes; len(left) > 0; {
 		if err := m.checkSuccessors(ctx, volumes, evicted); err != nil {
 			return err
 		}
-		var still []claims.Claimed
-		for _, v := range left {
-			pv, err := m.API.CoreV1().PersistentVolumes().Get(ctx, v.PV.Name, metav1.GetOptions{})
-			switch {
-			case err != nil:
-				return fmt.Errorf("read the volume of claim %s: %w", v.Claim, err)
-			case volume.Home(pv) == m.To:
-				fmt.Fprintf(m.Out, "The volume of claim %s is on %s now, with all that was written.\n", v.Claim, m.To)
-			default:
-				still = append(still, v)
-			}
+		if left, err = m.remaining(ctx, left); err != nil {
+			return err
 		}
-		if left = still; len(left) > 0 && claims.Pause(ctx, claims.Poll) != nil {
+		if len(left) > 0 && claims.Pause(ctx, claims.Poll) != nil {
 			return ctx.Err()
 		}
 	}
+	for _, v := range volumes {
+		fmt.Fprintf(m.Out, "The volume of claim %s is on %s now, with all that was written.\n", v.Claim, m.To)
+	}
 	return nil
+}
+
+// remaining reads volumes again, and returns those that are not on the target yet, or why they will not get there.
+func (m *Move) remaining(ctx context.Context, volumes []claims.Claimed) (left []claims.Claimed, err error) {
+	var dropped error
+	for _, v := range volumes {
+		if v.PV, err = m.API.CoreV1().PersistentVolumes().Get(ctx, v.PV.Name, metav1.GetOptions{}); err != nil {
+			return nil, fmt.Errorf("read the volume of claim %s: %w", v.Claim, err)
+		}
+		if volume.Home(v.PV) == m.To {
+			continue
+		}
+		if left = append(left, v); v.PV.Annotations[volume.TargetAnnotation] != m.To {
+			dropped = fmt.Errorf("the volume of claim %s is no longer to move to %s: a peer has failed, "+
+				"or somebody has cancelled the move", v.Claim, m.To)
+		}
+	}
+	if len(left) == 0 {
+		return nil, nil
+	}
+	_, away := claims.ReadyNode(ctx, m.API, m.To)
+	return left, cmp.Or(away, m.checkSources(ctx, left), claims.Group{Volumes: left}.Busy(m.To), dropped)
 }
 
 // checkSuccessors is an error if the scheduler has put a new pod of the volumes on another peer than the target.
@@ -149,16 +184,13 @@ func (m *Move) callOff(ctx context.Context, volumes []claims.Claimed, cause erro
 	defer cancel()
 	var lines []string
 	for _, v := range volumes {
-		pv, err := claims.Annotate(ctx, m.API, v.PV.Name, volume.TargetAnnotation, nil)
+		pv, err := claims.Withdraw(ctx, m.API, v.PV.Name, volume.TargetAnnotation, m.To)
 		if err != nil {
 			lines = append(lines, fmt.Sprintf("The volume of claim %s may still move (%v): `rookery annotate pv %s %s-` "+
 				"prevents that.", v.Claim, err, v.PV.Name, volume.TargetAnnotation))
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("The volume of claim %s is on %s.", v.Claim, volume.Home(pv)))
-	}
-	if cause == errTimeout {
-		cause = errors.Join(cause, m.checkTarget(ctx))
 	}
 	if m.evicted && !m.stays {
 		return fmt.Errorf("%w\n%s\nThe move is no longer asked for, but it may still happen: pods have ended, and volumes "+

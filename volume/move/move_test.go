@@ -167,3 +167,60 @@ func TestMoveFromPeerThatIsAway(t *testing.T) {
 		t.Errorf("%v; evicted %v", err, s.evicted)
 	}
 }
+
+func (s *moveSite) note(key, value string) {
+	s.annotations("", func(pv *v1.PersistentVolume) { pv.Annotations[key] = value })
+}
+
+func TestMoveCopiesFirst(t *testing.T) {
+	const state = `{"history":[{"number":1,"primary":"h1"}]`
+	for _, tt := range []struct{ key, value, says, evicted string }{ // what happens after a minute; no key: Ctrl-C
+		{volume.StateAnnotation, state + `,"inSync":["h2"]}`, "claim b is on h2 now", "x"},
+		{volume.CopiesAnnotation, "", "claim b is on h2 now", "x"}, // by a leader of an earlier version
+		{volume.StateAnnotation, state + `,"refusing":["h2"]}`, "could not be sent to h2", ""},
+		{volume.TargetAnnotation, "", "no longer to move to h2", ""},
+		{volume.RestoreAnnotation, "h1/kept/1/", "shop/a is being restored", ""},
+		{"", "", "interrupted\nThe move is called off", ""},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newMoveSite(t, podWithClaims("x", "ReplicaSet", "a", "b"))
+			s.note(volume.MadeAnnotation, "true")
+			s.note(volume.StateAnnotation, state+"}")
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			time.AfterFunc(time.Minute+time.Millisecond, func() {
+				if _, err := s.CoreV1().Pods("shop").Get(ctx, "x", metav1.GetOptions{}); err != nil {
+					t.Errorf("during the copy: %v", err)
+				}
+				if s.note(tt.key, tt.value); tt.key == "" {
+					cancel()
+				}
+			})
+			defer time.AfterFunc(2*time.Minute, func() { s.handOver(nil) }).Stop()
+			var out strings.Builder
+			m := Move{API: s, Out: &out, Namespace: "shop", Claim: "a", To: "h2"}
+			fmt.Fprintln(&out, m.Run(ctx))
+			targets := s.annotations(volume.TargetAnnotation, func(*v1.PersistentVolume) {})
+			if !strings.Contains(out.String(), tt.says) || strings.Join(s.evicted, " ") != tt.evicted || targets != "" {
+				t.Errorf("want %q; evicted %v, targets %s:\n%s", tt.says, s.evicted, targets, &out)
+			}
+		})
+	}
+}
+
+func TestMoveOfABusyClaimIsRefused(t *testing.T) {
+	for _, tt := range []struct{ key, value, says string }{
+		{volume.RestoreAnnotation, "h3/kept/1/", "shop/a is being restored from data on h3"},
+		{volume.AwaitsAnnotation, volume.AwaitsFiles, "shop/a is being restored from a backup"},
+		{volume.TargetAnnotation, "h3", "shop/a is being moved to h3"},
+	} {
+		s := newMoveSite(t)
+		s.note(tt.key, tt.value)
+		_, planned := (&Move{API: s, Namespace: "shop", Claim: "a", To: "h2"}).Plan(t.Context())
+		for _, err := range []error{planned, Retarget(t.Context(), s, "a", "", "h2")} {
+			if !strings.Contains(fmt.Sprint(err), tt.says) {
+				t.Errorf("%v, want %q", err, tt.says)
+			}
+		}
+	}
+}

@@ -46,6 +46,9 @@ func (p Promoter) Plan(ctx context.Context, namespace, claim, peer string) (Plan
 	if volume.Kind(pv) != volume.KindReplicated {
 		return Plan{}, fmt.Errorf("the volume of claim %s is not replicated, so it has no copies", claim)
 	}
+	if err := volume.Restoring(pv); err != nil {
+		return Plan{}, err
+	}
 	costs, err := p.Peers.Promotion(ctx, pv.Name)
 	if err != nil {
 		return Plan{}, fmt.Errorf("look for copies: %w", err)
@@ -95,7 +98,7 @@ func (p Promoter) Run(ctx context.Context, plan Plan) error {
 	for i, v := range plan.Volumes {
 		peers[v.Name] = plan.Chosen[i].Peer
 	}
-	if err := claims.Order(ctx, p.API, volume.PromoteAnnotation, peers, nil); err != nil {
+	if err := claims.Order(ctx, p.API, volume.PromoteAnnotation, peers, volume.Restoring, nil); err != nil {
 		return fmt.Errorf("promote the copy: %w. `rookery status` says what the volume waits for", err)
 	}
 	for i, v := range plan.Volumes {

@@ -70,6 +70,28 @@ func TestPromotion(t *testing.T) {
 	}
 }
 
+func TestNoPromotionDuringARestore(t *testing.T) {
+	found := volume.Found{Name: "pv", Peer: "h1"}
+	claim, err := found.Claim("shop", "db")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pv := found.Volume(claim, nil)
+	p := Promoter{API: fake.NewSimpleClientset(claim, pv), Peers: awayPeer{}}
+	earlier, err := p.Plan(t.Context(), "shop", "db", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	pv.Annotations[volume.RestoreAnnotation] = "h3/kept/1/pv"
+	p.API = fake.NewSimpleClientset(claim, pv)
+	_, err = p.Plan(t.Context(), "shop", "db", "")
+	for _, err := range []error{err, p.Run(t.Context(), earlier)} {
+		if !strings.Contains(fmt.Sprint(err), "shop/db is being restored") {
+			t.Error(err)
+		}
+	}
+}
+
 // Each volume is the peers with a copy of it, the newest first.
 func TestChooseCopies(t *testing.T) {
 	for _, c := range []struct{ name, volumes, peer, want string }{

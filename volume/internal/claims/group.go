@@ -93,6 +93,16 @@ func (g Group) PodsOff(peer string) []v1.Pod {
 	})
 }
 
+// Busy is [volume.Busy] for the group's replicated volumes.
+func (g Group) Busy(except string) error {
+	for _, v := range g.Volumes {
+		if err := volume.Busy(v.PV, except); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // CanMove says why the group's pods would not come back on a peer.
 func (g Group) CanMove(to string) error {
 	for _, pod := range g.PodsOff(to) {

@@ -40,8 +40,8 @@ export const MoveClaim: ClaimDialog = ({ holding, close }) => {
   return (
     <Dialog title={`Move ${name}`} onClose={close}
       action={{ label: "Move", run: () => start(holding, "move", peer), disabled: !plan.value }}>
-      <p>It is on {volume?.peer}. Its pods end, the last changes are sent, and the pods start on the other machine.
-        Nothing is lost.</p>
+      <p>It is on {volume?.peer}. Its data is copied while its pods run. Then they end, the last changes are sent,
+        and they start on the other machine. Nothing is lost.</p>
       <Await live={nodes}>
         {() => (!peer ? <Note tone="warn">No other machine takes pods. Add one, or uncordon one.</Note> : (
           <>
