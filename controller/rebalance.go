@@ -2,7 +2,6 @@ package controller
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,7 +14,6 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
 	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
@@ -24,6 +22,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/rebalance"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/move"
 )
 
 // rebalancer does what [rebalance.Leader] says. The env's client has the rights of the ReplicaSet controller, and
@@ -139,7 +138,7 @@ func (r *rebalancer) carryOut(ctx context.Context, step rebalance.Step, stored *
 			return nil // the cache is behind, and wakes when it has caught up
 		}
 	}
-	err := errors.Join(r.setTargets(ctx, step.Targets), r.changePods(ctx, step), r.deletePod(ctx, step.Delete, facts))
+	err := errors.Join(r.setTargets(ctx, step.Targets, facts), r.changePods(ctx, step), r.deletePod(ctx, step.Delete, facts))
 	switch {
 	case err != nil || step.State == nil:
 	case stored == nil:
@@ -160,18 +159,15 @@ func (r *rebalancer) carryOut(ctx context.Context, step rebalance.Step, stored *
 	return nil
 }
 
-func (r *rebalancer) setTargets(ctx context.Context, targets map[string]string) error {
-	for name, peer := range targets {
-		var value any // nil takes it away
-		if peer != "" {
-			value = peer
+// setTargets changes those of volumes, unless somebody else has since the facts were read.
+func (r *rebalancer) setTargets(ctx context.Context, targets map[string]string, facts rebalance.Facts) error {
+	for _, pv := range facts.Volumes {
+		to, changes := targets[pv.Name]
+		if !changes {
+			continue
 		}
-		patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"annotations": map[string]any{volume.TargetAnnotation: value}}})
-		if err == nil {
-			_, err = r.writer.CoreV1().PersistentVolumes().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
-		}
-		if err != nil && !stale(err) {
-			return fmt.Errorf("set the target of volume %s: %w", name, err)
+		if err := move.Retarget(ctx, r.writer, pv.Name, pv.Annotations[volume.TargetAnnotation], to); err != nil && !stale(err) {
+			return fmt.Errorf("set the target of volume %s: %w", pv.Name, err)
 		}
 	}
 	return nil

@@ -23,8 +23,8 @@ const (
 	backOffTimeout = 30 * time.Second
 	// evictTimeout is how long two pods run for one while the old one may not be evicted.
 	evictTimeout = time.Minute
-	// copyTimeout is for the first copy of a volume, as in `rookery volumes move`.
-	copyTimeout = time.Hour
+	// handOverTimeout is for the last changes of a volume, after its pod has ended.
+	handOverTimeout = time.Hour
 )
 
 // advance takes the move that is under way one step further. Its phase is not stored: the pods tell it.
@@ -95,21 +95,27 @@ func (l *Leader) surge(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	return l.evict(c, s, w, old)
 }
 
-// stop sends the volumes on their way, lets the copies on the target catch up, and evicts the pod.
+// stop sends the volumes on their way, lets the copies on the target catch up, and evicts the pod. The copy has no
+// time limit: one that stalls is recorded as refused.
 func (l *Leader) stop(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	a := s.Active
-	late := l.took(a, "copy", copyTimeout)
+	behind := false
 	for _, name := range a.Volumes {
 		switch pv := c.volume(name); {
 		case pv == nil:
 			return l.end(c, s, Skipped, "its volume was deleted")
-		case slices.Contains(volume.RecordOf(pv, nil).Refusing, a.To), late && catchesUp(pv, a.To):
+		case slices.Contains(volume.RecordOf(pv, nil).Refusing, a.To):
 			return l.end(c, s, Failed, "its volume could not be sent there: `rookery status` says why")
+		case volume.Busy(pv, a.To) != nil:
+			return l.end(c, s, Skipped, volume.Busy(pv, a.To).Error())
 		case pv.Annotations[volume.TargetAnnotation] != a.To:
 			return Step{Targets: map[string]string{name: a.To}}
-		case catchesUp(pv, a.To):
-			return Step{}
+		case volume.CatchingUp(pv, a.To):
+			behind = true
 		}
+	}
+	if behind {
+		return Step{}
 	}
 	if err := placement.NewSite(c.Nodes, c.pods).Fits(old, a.To); err != nil {
 		return l.end(c, s, Skipped, fmt.Sprintf("%s %v", a.To, err))
@@ -136,7 +142,7 @@ func (l *Leader) arrive(c *cluster, s State, w *workload, old *corev1.Pod) Step 
 	grace := time.Duration(min(ptr.Deref(w.template.Spec.TerminationGracePeriodSeconds, 0), 1<<20)) * time.Second
 	var late bool
 	if slices.ContainsFunc(a.Volumes, func(name string) bool { pv := c.volume(name); return pv != nil && volume.Home(pv) != a.To }) {
-		late = l.took(a, "hand over", grace+copyTimeout)
+		late = l.took(a, "hand over", grace+handOverTimeout)
 	} else {
 		late = l.took(a, "arrive", grace+w.deadline)
 	}

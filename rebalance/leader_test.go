@@ -136,6 +136,21 @@ func TestAVolumeMovesOnlyWhenAsked(t *testing.T) {
 	}
 }
 
+func TestALongCopyIsAwaitedAndARestoreEndsTheMove(t *testing.T) {
+	w := newWorld(t)
+	database("replicated", "a")(w)
+	notes := w.Volumes[0].Annotations
+	notes[volume.StateAnnotation] = `{"history":[{"number":1,"primary":"b"}]}`
+	w.pass(time.Minute)
+	w.ask()
+	if w.pass(2 * time.Hour); notes[volume.TargetAnnotation] != "a" {
+		t.Errorf("during the copy the volume has %v", notes)
+	}
+	notes[volume.RestoreAnnotation] = "b/kept/1/"
+	w.pass(time.Minute)
+	w.expect("0,2,1+0", "is being restored")
+}
+
 func TestAWrongAnnotationIsToldOnce(t *testing.T) {
 	w := newWorld(t)
 	web("", `metadata: {annotations: {rookery.io/rebalance: "false"}}`)(w)

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // Stay is a pod that would make the cluster more even by moving, and does not move.
@@ -201,6 +202,11 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 	if image, never := missingImage(pod, p.nodes[to]); never || image != "" && m.Stops != "" {
 		return m, passing(fmt.Sprintf("%s does not have the image %s yet", to, image))
 	}
+	for _, pv := range s.replicated {
+		if err := volume.Busy(pv, to); err != nil {
+			return m, passing(err.Error())
+		}
+	}
 	if why := p.busy(pod, w); why != "" {
 		return m, passing(why)
 	}
@@ -209,9 +215,6 @@ func (p *planner) move(pod *corev1.Pod, to string) (Move, error) {
 
 // stops says why the pod has to end before its successor starts; "": it does not.
 func (p *planner) stops(pod *corev1.Pod, w *workload, s storage, to string) string {
-	if slices.ContainsFunc(s.replicated, func(pv *corev1.PersistentVolume) bool { return !copied(pv, to) && !catchesUp(pv, to) }) {
-		return fmt.Sprintf("%s has no copy, so until all data is sent", to)
-	}
 	if s.oneWriter != "" {
 		return fmt.Sprintf("claim %s is on one machine at a time", s.oneWriter)
 	}

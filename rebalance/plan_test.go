@@ -162,10 +162,14 @@ func TestPlan(t *testing.T) {
 		"no stop without image": {setup: web(`containers: [{image: "app:2"}]`, recreate), stays: "does not have the image app:2"},
 		"image was built here":  {setup: web("", recreate, nodeA(`status: {images: [{names: ["localhost/app:latest"]}]}`)), moves: "b>a stops"},
 
-		"hostPath":            {setup: web(`volumes: [{name: dev, hostPath: {path: /dev}}]`, ""), stays: "hostPath"},
-		"emptyDir":            {setup: web(emptyDir, ""), moves: "b>a"},
-		"local volume":        {setup: database("local", ""), stays: "on this machine only"},
-		"replicated volume":   {setup: database("replicated", "a"), moves: "b>a stops asked"},
+		"hostPath":          {setup: web(`volumes: [{name: dev, hostPath: {path: /dev}}]`, ""), stays: "hostPath"},
+		"emptyDir":          {setup: web(emptyDir, ""), moves: "b>a"},
+		"local volume":      {setup: database("local", ""), stays: "on this machine only"},
+		"replicated volume": {setup: database("replicated", "a"), moves: "b>a stops asked"},
+		"a volume in a restore": {setup: func(w *world) {
+			database("replicated", "a")(w)
+			w.Volumes[0].Annotations["rookery.io/volume-restore"] = "b/kept/1/"
+		}, stays: "is being restored"},
 		"a claim of two pods": {setup: func(w *world) { w.deploy("web", "bb", w.claim("data", "replicated", "a")) }, stays: "volumes move"},
 		"rather no volume":    {setup: func(w *world) { w.stateful("a", "b", w.claim("data", "replicated", "a")); singles("bc")(w) }, moves: "b>a"},
 	} {

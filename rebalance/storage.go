@@ -76,11 +76,6 @@ func copied(pv *corev1.PersistentVolume, node string) bool {
 	return volume.Home(pv) == node || slices.Contains(volume.RecordOf(pv, nil).InSync, node)
 }
 
-// catchesUp tells whether a node has a copy that is not in sync yet. Of other nodes the record does not tell what they have.
-func catchesUp(pv *corev1.PersistentVolume, node string) bool {
-	return slices.Contains(volume.Copies(pv), node) && !copied(pv, node)
-}
-
 // missingImage returns an image of the pod that the node does not list, and whether one of those may not be pulled.
 func missingImage(pod *corev1.Pod, node *corev1.Node) (image string, never bool) {
 	need := func(name string, policy corev1.PullPolicy) {
