@@ -36,12 +36,12 @@ func runDrains(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	w, nodes, pods := newWaker(), drainedNodesOf(e), allPodsOf(e)
+	w, nodes, pods, volumes := newWaker(), drainedNodesOf(e), allPodsOf(e), volumesOf(e)
 	handler := cache.FilteringResourceEventHandler{FilterFunc: hasDrain, Handler: w.handler()}
 	if _, err := nodes.AddEventHandler(handler); err != nil {
 		return fmt.Errorf("watch for changes: %w", err)
 	}
-	if err := e.synced(ctx, nodes, pods); err != nil {
+	if err := e.synced(ctx, nodes, pods, volumes); err != nil {
 		return err
 	}
 	e.loop(ctx, w, nil, tick, func(ctx context.Context) (failures error) {
@@ -49,33 +49,54 @@ func runDrains(ctx context.Context, e *env) error {
 			if !hasDrain(node) {
 				continue
 			}
-			there, err := podsOn(pods.GetIndexer(), node.Name)
-			if err == nil {
-				err = drainNode(ctx, client, node, there)
+			state := drain.State{
+				Nodes: cachedValues[corev1.Node](nodes), Pods: cachedValues[corev1.Pod](pods),
+				Volumes: cachedValues[corev1.PersistentVolume](volumes),
 			}
-			failures = errors.Join(failures, err)
+			failures = errors.Join(failures, drainNode(ctx, client, node, state))
 		}
 		return failures
 	})
 	return nil
 }
 
+// cachedValues are shallow copies of what is [cached].
+func cachedValues[T any](informer cache.SharedIndexInformer) (all []T) {
+	for _, object := range cached[T](informer) {
+		all = append(all, *object)
+	}
+	return all
+}
+
 // drainNode evicts what is left of a node's request, and writes the Node only if there is news. It removes the request
 // from a node that was uncordoned, so that the next cordon is no drain.
-func drainNode(ctx context.Context, client kubernetes.Interface, node *corev1.Node, pods []*corev1.Pod) error {
+func drainNode(ctx context.Context, client kubernetes.Interface, node *corev1.Node, state drain.State) error {
 	request, err := drain.RequestOf(node)
 	if err != nil {
 		return err
 	}
-	var value any // nil takes it away
-	if request != nil {
-		refused := evictAll(ctx, client, pods, request.Pods)
-		if request.Accepted && maps.Equal(refused, request.Refused) {
-			return nil
+	scope := drain.Scope{Nodes: []string{node.Name}}
+	if request == nil {
+		var ended drain.Request
+		if json.Unmarshal([]byte(node.Annotations[drain.Annotation]), &ended) == nil { // a damaged one only has to go
+			if err := scope.CallOff(ctx, client, state, ended.Pods); err != nil {
+				return err
+			}
 		}
-		request.Accepted, request.Refused = true, refused
-		value = request.String()
+		return recordDrain(ctx, client, node, nil)
 	}
+	refused, err := scope.Prepare(ctx, client, state, request.Pods)
+	due := slices.DeleteFunc(slices.Clone(request.Pods), func(pod types.UID) bool { return refused[pod] != "" })
+	maps.Copy(refused, evictAll(ctx, client, node.Name, state.Pods, due))
+	if request.Accepted && maps.Equal(refused, request.Refused) {
+		return err
+	}
+	request.Accepted, request.Refused = true, refused
+	return errors.Join(err, recordDrain(ctx, client, node, new(request.String())))
+}
+
+// recordDrain writes a node's request; nil takes it away.
+func recordDrain(ctx context.Context, client kubernetes.Interface, node *corev1.Node, value *string) error {
 	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
 		"resourceVersion": node.ResourceVersion, "annotations": map[string]any{drain.Annotation: value},
 	}})
@@ -88,11 +109,12 @@ func drainNode(ctx context.Context, client kubernetes.Interface, node *corev1.No
 	return nil
 }
 
-// evictAll evicts those of the pods that are wanted, and returns the reasons of the refusals.
-func evictAll(ctx context.Context, client kubernetes.Interface, pods []*corev1.Pod, wanted []types.UID) map[types.UID]string {
+// evictAll evicts those pods of a node that are wanted, and returns the reasons of the refusals.
+func evictAll(ctx context.Context, client kubernetes.Interface, node string, pods []corev1.Pod,
+	wanted []types.UID) map[types.UID]string {
 	refused := map[types.UID]string{}
 	for _, pod := range pods {
-		if pod.DeletionTimestamp != nil || !slices.Contains(wanted, pod.UID) {
+		if pod.Spec.NodeName != node || pod.DeletionTimestamp != nil || !slices.Contains(wanted, pod.UID) {
 			continue
 		}
 		// No retries: the client would wait out each refusal's Retry-After, and the other pods with it.

@@ -22,9 +22,10 @@ import (
 func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}, Spec: corev1.NodeSpec{Unschedulable: true}}
 	node.Annotations = map[string]string{drain.Annotation: drain.Request{Pods: []types.UID{"web", "held", "ending"}}.String()}
-	var pods []*corev1.Pod
+	var pods []corev1.Pod
 	for _, name := range []string{"held", "web", "ending", "late"} {
-		pods = append(pods, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)}})
+		pods = append(pods, corev1.Pod{Spec: corev1.PodSpec{NodeName: "h1"},
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name, UID: types.UID(name)}})
 	}
 	pods[2].DeletionTimestamp = new(metav1.Now())
 
@@ -54,7 +55,7 @@ func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	client := kubernetes.NewForConfigOrDie(&rest.Config{Host: api.URL, QPS: -1})
 	step := func(want string) {
 		t.Helper()
-		err := drainNode(t.Context(), client, node, pods)
+		err := drainNode(t.Context(), client, node, drain.State{Pods: pods})
 		var got []string
 		for len(asked) > 0 {
 			got = append(got, <-asked)

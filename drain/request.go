@@ -1,7 +1,7 @@
 // Package drain decides what becomes of the pods and volumes of a node that is emptied. `rookery drain` asks it about
 // the volumes, and leaves the pods to kubectl. The console's drain must outlast a browser tab, so it is a [Request] on
 // the Node: package controller evicts its pods, and [Look] says how far that is. Volumes leave a cordoned node by
-// themselves.
+// themselves once no pod uses them; [Scope.Prepare] has them copied before that.
 package drain
 
 import (
@@ -24,7 +24,7 @@ type Request struct {
 	Pods []types.UID `json:"pods"`
 	// Accepted: a leader has seen it. One of an older version does not.
 	Accepted bool `json:"accepted,omitempty"`
-	// Refused says why the last eviction of a pod has failed. It is tried again.
+	// Refused says why the last eviction of a pod has failed, or was put off. It is tried again.
 	Refused map[types.UID]string `json:"refused,omitempty"`
 }
 

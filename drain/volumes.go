@@ -21,7 +21,7 @@ type Scope struct {
 	IfAlone string
 }
 
-// State is what decides whether volumes can leave. It needs the pods of the drained nodes only.
+// State is what decides whether volumes can leave.
 type State struct {
 	Volumes []v1.PersistentVolume
 	Nodes   []v1.Node
@@ -86,7 +86,6 @@ func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 	}
 	user := s.stayingUser(pv, state.Pods)
 	at := slices.IndexFunc(state.Nodes, func(n v1.Node) bool { return n.Name == home })
-	takesOver := func(n v1.Node) bool { return isReady(n) && !n.Spec.Unschedulable && !slices.Contains(s.Nodes, n.Name) }
 	switch {
 	case user != nil && !s.Pods.Matches(labels.Set(user.Labels)):
 		return Stays, fmt.Sprintf("pod %s uses it, which --pod-selector leaves there", user.Name)
@@ -98,10 +97,14 @@ func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 	case user != nil:
 		return Stuck, fmt.Sprintf("pod %s uses it and stays on the node: remove the pod from there (for a DaemonSet, "+
 			"with a nodeSelector), and drain again", user.Name)
-	case !slices.ContainsFunc(state.Nodes, takesOver):
+	case !slices.ContainsFunc(state.Nodes, s.takesOver):
 		return Stuck, "no other node is Ready and schedulable: uncordon, start or add one, and drain again" + s.IfAlone
 	}
 	return Leaves, ""
+}
+
+func (s Scope) takesOver(n v1.Node) bool {
+	return isReady(n) && !n.Spec.Unschedulable && !slices.Contains(s.Nodes, n.Name)
 }
 
 // stayingUser returns a pod that uses a volume at its home and is not on its way out; nil: there is none.

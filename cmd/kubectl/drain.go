@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -26,8 +27,9 @@ const (
 	waitFlag  = "wait-for-volumes"
 	drainHelp = `
 
- After the pods, drain waits until the replicated volumes of the node have moved to other nodes; --timeout is for both ` +
-		`together. It fails if a volume cannot leave, and names the local volumes, which stay.`
+ Before the pods, drain copies their replicated volumes to a node that can take them, unless one is in sync. After ` +
+		`the pods, it waits until the replicated volumes of the node have moved; --timeout is for all of that. ` +
+		`It fails if a volume cannot leave, and names the local volumes, which stay.`
 )
 
 // drainVolumesToo has drain end when the replicated volumes have left the nodes, and not say "drained" before that.
@@ -79,15 +81,28 @@ func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigF
 		d.warnOfBudgets(context.Background(), args, util.GetFlagString(c, "selector"))
 	}
 
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if nodes := util.GetFlagString(c, "selector"); !d.scope.DryRun && (len(args) > 0) != (nodes != "") {
+		first := newCopyFirst(d, c)
+		util.BehaviorOnFatal(func(message string, code int) { first.callOff(); exitWith(message, code) })
+		if err := first.wait(ctx, args, nodes); err != nil {
+			return err
+		}
+		if len(first.held) > 0 && !d.deadline.IsZero() {
+			util.CheckErr(c.Flags().Set("timeout", max(time.Until(d.deadline).Round(time.Second), time.Second).String()))
+		}
+	}
+
 	// A command's output is set when it is made, so the pods are drained by a second one with the same flags.
 	held := &drainedLines{out: streams.Out}
 	pods := draincmd.NewCmdDrain(factory, genericiooptions.IOStreams{In: streams.In, Out: held, ErrOut: streams.ErrOut})
 	pods.Flags().VisitAll(func(f *pflag.Flag) { util.CheckErr(f.Value.Set(c.Flag(f.Name).Value.String())) })
+	evicted := context.AfterFunc(ctx, func() { util.CheckErr(errors.New("interrupted")) }) // kubectl takes no context
 	pods.Run(c, args)
+	evicted()
 
 	d.scope.Nodes, d.drained = held.nodes, string(held.lines)
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	defer stop()
 	return d.run(ctx)
 }
 

@@ -32,19 +32,26 @@ func (d volumeDrain) budgetWarnings(ctx context.Context, args []string, selector
 	if err != nil || len(budgets.Items) == 0 {
 		return nil, err
 	}
-	nodes, err := d.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: selector})
-	if err != nil {
+	if d.scope.Nodes, err = d.named(ctx, args, selector); err != nil {
 		return nil, err
-	}
-	d.scope.Nodes = nil
-	for _, node := range nodes.Items {
-		if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return path.Base(arg) == node.Name }) {
-			d.scope.Nodes = append(d.scope.Nodes, node.Name)
-		}
 	}
 	state, err := d.look(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return d.scope.BlockingBudgets(state, budgets.Items)
+}
+
+// named returns the nodes that args name, or else those that match selector.
+func (d volumeDrain) named(ctx context.Context, args []string, selector string) (names []string, _ error) {
+	nodes, err := d.client.CoreV1().Nodes().List(ctx, metav1.ListOptions{LabelSelector: selector})
+	if err != nil {
+		return nil, fmt.Errorf("list nodes: %w", err)
+	}
+	for _, node := range nodes.Items {
+		if len(args) == 0 || slices.ContainsFunc(args, func(arg string) bool { return path.Base(arg) == node.Name }) {
+			names = append(names, node.Name)
+		}
+	}
+	return names, nil
 }

@@ -92,13 +92,11 @@ func (d *volumeDrain) look(ctx context.Context) (state drain.State, _ error) {
 		return state, fmt.Errorf("list nodes: %w", err)
 	}
 	state.Nodes = nodes.Items
-	for _, node := range d.scope.Nodes {
-		pods, err := core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + node})
-		if err != nil {
-			return state, fmt.Errorf("list the pods of %s: %w", node, err)
-		}
-		state.Pods = append(state.Pods, pods.Items...)
+	pods, err := core.Pods(metav1.NamespaceAll).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return state, fmt.Errorf("list pods: %w", err)
 	}
+	state.Pods = pods.Items
 	return state, nil
 }
 

@@ -34,10 +34,7 @@ func main() {
 	if _, err := logs.GlogSetter(cmd.GetLogVerbosity(os.Args)); err != nil {
 		util.CheckErr(err)
 	}
-	util.BehaviorOnFatal(func(message string, code int) {
-		fatal(os.Stderr, message)
-		os.Exit(code)
-	})
+	util.BehaviorOnFatal(exitWith)
 	// As cmd.NewDefaultKubectlCommand, which keeps the flags that name the cluster to itself.
 	config := genericclioptions.NewConfigFlags(true).WithDeprecatedPasswordFlag().
 		WithDiscoveryBurst(300).WithDiscoveryQPS(50).WithWarningPrinter(streams)
@@ -51,4 +48,10 @@ func main() {
 	if err := cli.RunNoErrOutput(kubectl); err != nil {
 		util.CheckErr(err)
 	}
+}
+
+// exitWith ends the process for a command that has failed.
+func exitWith(message string, code int) {
+	fatal(os.Stderr, message)
+	os.Exit(code)
 }

@@ -24,7 +24,7 @@ async function cordon(name: string) {
 /** Lets a machine take pods again. This ends its drain, too. */
 export async function uncordon(name: string): Promise<void> {
   await merge(kinds.pathOf(kinds.nodes, "", name), {
-    metadata: { annotations: { [drainAnnotation]: null } }, spec: { unschedulable: null },
+    spec: { unschedulable: null }, // the leader removes the request of a drain, and calls off its moves
   });
   toast(`${name} takes pods again.`);
 }
