@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/runtime"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 const ref = "reg.test/app:1"
@@ -171,6 +172,20 @@ func TestNewerImagesAreOnlyReported(t *testing.T) {
 	if len(w.pulled) > 0 {
 		t.Errorf("%q was pulled", w.pulled)
 	}
+}
+
+func TestAnUpdateWaitsForARestore(t *testing.T) {
+	w, found := newWorld(t, "always"), volume.Found{Name: "pv", Peer: "h1"}
+	claim, err := found.Claim("shop", "db")
+	w.must(claim, err)
+	pv, volumes := found.Volume(claim, nil), w.api.Typed.CoreV1().PersistentVolumes()
+	pv.Annotations[volume.RestoreAnnotation] = "h1/kept/1/pv"
+	w.must(volumes.Create(t.Context(), pv, metav1.CreateOptions{}))
+	w.tag, w.pod.Spec.Volumes = "2", []corev1.Volume{{VolumeSource: corev1.VolumeSource{
+		PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "db"}}}}
+	w.expect(true, "", "claim shop/db is being restored")
+	w.must(volumes.Update(t.Context(), found.Volume(claim, nil), metav1.UpdateOptions{}))
+	w.expect(false, "2", "not all pods run it")
 }
 
 func TestUndoReturnsToTheOldDigestAndStays(t *testing.T) {

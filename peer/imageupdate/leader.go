@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/prefetch"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // retryFetch is how long an image that could not be pulled is left alone. A window may be as short as an hour.
@@ -151,8 +152,37 @@ func (l *leader) obstacle(
 	if when, _, _ := parsePolicy(o.Annotations[Annotation]); !when.Open(time.Now()) { // decide has parsed it
 		return "the window has ended during the download", false, nil
 	}
-	waits, err = heldBySource(ctx, clients, o)
+	if waits, err = heldBySource(ctx, clients, o); waits == "" && err == nil {
+		waits, err = l.heldByVolume(ctx, clients, wanted[0].workload)
+	}
 	return waits, false, err
+}
+
+// heldByVolume names the restore or the move of a claim that a pod of the workload uses; empty if there is none.
+func (l *leader) heldByVolume(ctx context.Context, clients Clients, w workload) (string, error) {
+	pods, err := l.Pods()
+	if err != nil {
+		return "", err
+	}
+	claims := map[string]bool{}
+	for _, pod := range pods {
+		if workloadOf(pod) == w {
+			for _, v := range pod.Spec.Volumes {
+				claims[volume.ClaimName(pod, &v)] = true
+			}
+		}
+	}
+	volumes, err := clients.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return "", fmt.Errorf("list PersistentVolumes: %w", err)
+	}
+	for _, pv := range volumes.Items {
+		ref := pv.Spec.ClaimRef
+		if busy := volume.Busy(&pv, ""); busy != nil && ref != nil && ref.Namespace == w.Namespace && claims[ref.Name] {
+			return busy.Error(), nil
+		}
+	}
+	return "", nil
 }
 
 // fetch has the peers get the newer images by their digests, which moves no tag.
