@@ -70,6 +70,7 @@ func groups() []group {
 		{"memory", measureMemory, false},
 		{"compose", measureCompose, false},
 		{"backup", measureBackup, false},
+		{"move", measureMove, false},
 		{"sync", measureSync, false},
 		{"console", measureConsole, false},
 		{"single", measureSingle, true},
@@ -94,6 +95,7 @@ type bench struct {
 	say func(string)
 
 	backupGB int // of the volume that is saved
+	moveMB   int // of the volume that is moved
 }
 
 // inLab gives use a lab of its own.
@@ -119,9 +121,10 @@ func run(ctx context.Context, args []string) error {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
 	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, "+
-		"proxy, single, many, memory, compose, sync, console, backup, idle, volumes, crd, network-service, "+
+		"proxy, single, many, memory, compose, sync, console, backup, move, idle, volumes, crd, network-service, "+
 		"network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
 	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
+	moveMB := f.Int("move-mb", 2000, "size of the volume in the group move, in files of 20 kB; all three peers get it")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -134,7 +137,7 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &bench{bin: *bin, backupGB: *backupGB, say: func(s string) { fmt.Fprintln(os.Stderr, "#", s) }}
+	b := &bench{bin: *bin, backupGB: *backupGB, moveMB: *moveMB, say: func(s string) { fmt.Fprintln(os.Stderr, "#", s) }}
 	defer func() {
 		if err := lab.Down(context.Background(), dir+"/lab"); err != nil {
 			fmt.Fprintln(os.Stderr, "bench: end lab:", err)

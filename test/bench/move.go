@@ -1,0 +1,129 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+// movedPod writes the kernel's uptime, which all hosts of a lab share, ten times a second to a replicated
+// volume of so many MB.
+const movedPod = `
+apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: moved}
+spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: %dM}}}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: moved}
+spec:
+  selector: {matchLabels: {app: moved}}
+  template:
+    metadata: {labels: {app: moved}}
+    spec:
+      containers:
+      - name: c
+        image: localhost/busybox:1
+        command:
+        - sh
+        - -c
+        - trap exit TERM; while read now idle </proc/uptime; do echo $now >>/data/beats; usleep 100000; done
+        volumeMounts: [{name: data, mountPath: /data}]
+      volumes: [{name: data, persistentVolumeClaim: {claimName: moved}}]
+`
+
+// fillMoved makes so many directories of 10 MB, each with 500 files that cannot be compressed.
+const fillMoved = `cd /data; for i in $(seq %d); do mkdir $i
+for j in $(seq 500); do dd if=/dev/urandom of=$i/$j bs=20000 count=1 status=none; done; done; sync`
+
+// measureMove moves a volume of many files to the peer that has no copy of it, while its pod writes.
+func measureMove(ctx context.Context, b *bench) (all []figure, err error) {
+	err = b.inLab(ctx, lab.Options{Peers: 3}, func(l *lab.Lab) error {
+		manifest, dirs := filepath.Join(l.Dir, "moved.yaml"), max(b.moveMB/10, 1)
+		if err := os.WriteFile(manifest, fmt.Appendf(nil, movedPod, dirs*15+200), 0o600); err != nil {
+			return err
+		}
+		if _, err := l.Run(ctx, "h1", "rookery", "apply", "-f", manifest); err != nil {
+			return err
+		}
+		if _, err := inMoved(ctx, l, fmt.Sprintf(fillMoved, dirs)); err != nil {
+			return err
+		}
+		to, err := b.peerWithoutCopy(ctx, l)
+		if err != nil {
+			return err
+		}
+		if _, err := inMoved(ctx, l, ": >/data/beats; sleep 1"); err != nil {
+			return err
+		}
+		began := time.Now()
+		if _, err := l.Run(ctx, "h1", "rookery", "volumes", "move", "moved", to); err != nil {
+			return err
+		}
+		took := time.Since(began)
+		beats, err := inMoved(ctx, l, fmt.Sprintf("sleep 1; cat /data/beats; [ $(find /data/*/ -type f | wc -l) = %d ]", dirs*500))
+		if err != nil {
+			return err
+		}
+		gap, err := longestGap(beats)
+		all = []figure{{name: "move/pod-stopped", value: gap, unit: "s", budget: 5,
+			yardstick: fmt.Sprintf("the whole move: %.0f", took.Seconds())}}
+		return err
+	})
+	return all, err
+}
+
+// inMoved runs a script in the pod, once that is ready.
+func inMoved(ctx context.Context, l *lab.Lab, script string) (string, error) {
+	if _, err := l.Run(ctx, "h1", "rookery", "rollout", "status", "deploy/moved", "--timeout=5m"); err != nil {
+		return "", err
+	}
+	return l.Run(ctx, "h1", "rookery", "exec", "deploy/moved", "--", "sh", "-ec", script)
+}
+
+// peerWithoutCopy waits until the copy of the only volume has all that was written so far, and returns the third peer.
+func (b *bench) peerWithoutCopy(ctx context.Context, l *lab.Lab) (peer string, err error) {
+	filled := time.Now()
+	err = b.until(ctx, 30*time.Minute, func() error {
+		var all []inventory.Volume
+		if err := l.JSON(ctx, &all, "h1", "rookery", "volumes", "--json"); err != nil {
+			return err
+		}
+		if len(all) != 1 || len(all[0].Copies) != 1 || all[0].Copies[0].At == nil || all[0].Copies[0].At.Before(filled) {
+			return errors.New("the volume's copy has not caught up")
+		}
+		has := func(name string) bool { return name == all[0].Peer || name == all[0].Copies[0].Peer }
+		peer = slices.DeleteFunc([]string{"h1", "h2", "h3"}, has)[0]
+		return nil
+	})
+	return peer, err
+}
+
+// longestGap is the largest difference between two numbers in a row.
+func longestGap(numbers string) (gap float64, _ error) {
+	var last float64
+	for i, word := range strings.Fields(numbers) {
+		now, err := strconv.ParseFloat(word, 64)
+		if err != nil {
+			return 0, fmt.Errorf("read when the pod wrote: %w", err)
+		}
+		if i > 0 {
+			gap = max(gap, now-last)
+		}
+		last = now
+	}
+	if gap == 0 {
+		return 0, errors.New("the pod has not written")
+	}
+	return gap, nil
+}
