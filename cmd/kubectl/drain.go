@@ -86,9 +86,7 @@ func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigF
 	if nodes := util.GetFlagString(c, "selector"); !d.scope.DryRun && (len(args) > 0) != (nodes != "") {
 		first := newCopyFirst(d, c)
 		util.BehaviorOnFatal(func(message string, code int) { first.callOff(); exitWith(message, code) })
-		if err := first.wait(ctx, args, nodes); err != nil {
-			return err
-		}
+		util.CheckErr(first.wait(ctx, args, nodes)) // here, where a second Ctrl-C does not cut callOff short
 		if len(first.held) > 0 && !d.deadline.IsZero() {
 			util.CheckErr(c.Flags().Set("timeout", max(time.Until(d.deadline).Round(time.Second), time.Second).String()))
 		}

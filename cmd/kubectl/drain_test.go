@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -134,6 +135,21 @@ func TestDrainOfVolumes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestDrainWaitsBeforeItEvicts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		data := volumeOnH1(t, "data", 0)
+		data.Annotations[volume.RestoreAnnotation] = "h2/kept/1/data"
+		client := fake.NewSimpleClientset(data, userOnH1("ReplicaSet"), &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}})
+		f := copyFirst{held: map[types.UID]string{}}
+		f.client, f.filter.Client, f.out, f.deadline = client, client, &out, time.Now().Add(time.Minute)
+		err := f.wait(t.Context(), []string{"h1"}, "")
+		if !strings.Contains(fmt.Sprint(err), "--timeout is over") || strings.Count(out.String(), "is being restored") != 1 {
+			t.Errorf("%v after\n%s", err, &out)
+		}
+	})
 }
 
 // The lines are written by the printer that kubectl's drain uses.
