@@ -107,15 +107,6 @@ func (e *env) synced(ctx context.Context, informers ...cache.SharedIndexInformer
 	return nil
 }
 
-// indexPods adds the indexes that several controllers want, before these start concurrently. Kubernetes' helpers look
-// for an index without the informer's lock, which ends the process if another controller is adding one.
-func indexPods(pods cache.SharedIndexInformer) error {
-	if err := podutil.AddPodControllerIndexer(pods); err != nil {
-		return fmt.Errorf("index pods by controller: %w", err)
-	}
-	return indexPodsByNode(pods)
-}
-
 // indexPodsByNode makes podsOn work.
 func indexPodsByNode(pods cache.SharedIndexInformer) error {
 	if err := podutil.AddPodNodeNameIndexer(pods); err != nil {

@@ -67,7 +67,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := cfg.Validate(); err != nil {
 		return err
 	}
-	if err := indexPods(allPodsOf(cfg.Informers)); err != nil {
+	if err := indexPodsByNode(allPodsOf(NewTerm(cfg.Informers, cfg.StartInformers))); err != nil {
 		return err
 	}
 	return runAll(ctx, cfg, slices.Concat(stock(), claimControllers(), ours()))

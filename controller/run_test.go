@@ -5,6 +5,8 @@ import (
 	"errors"
 	"log/slog"
 	"net/netip"
+	"strconv"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/kubernetes/pkg/controller/volume/common"
 
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -29,20 +32,24 @@ func testFactory(t *testing.T) (informers.SharedInformerFactory, func(), *fake.C
 	return f, func() { f.Start(ctx.Done()) }, client
 }
 
-// rival is an informer to which another controller adds the same index a moment earlier.
-type rival struct{ cache.SharedIndexInformer }
-
-func (r rival) AddIndexers(indexers cache.Indexers) error {
-	return errors.Join(r.SharedIndexInformer.AddIndexers(indexers), r.SharedIndexInformer.AddIndexers(indexers))
-}
-
-func TestTermsAddTheSameIndexAtOnce(t *testing.T) {
+// Reading the map of indexes meanwhile would end the process, and adding one twice would fail a controller.
+func TestTermsAddIndexesAtOnce(t *testing.T) {
 	f, start, _ := testFactory(t)
-	pods := &termInformer{rival{f.Core().V1().Pods().Informer()}, NewTerm(f, start)}
-	if err := indexPodsByNode(pods); err != nil {
-		t.Error(err)
+	var controllers sync.WaitGroup
+	for range 4 {
+		pods := allPodsOf(NewTerm(f, start))
+		controllers.Go(func() {
+			for i := range 500 {
+				err := common.AddIndexerIfNotPresent(pods.GetIndexer(), strconv.Itoa(i), cache.MetaNamespaceIndexFunc)
+				if err := errors.Join(err, indexPodsByNode(pods)); err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
 	}
-	if _, err := podsOn(pods.GetIndexer(), "h1"); err != nil {
+	controllers.Wait()
+	if _, err := podsOn(allPodsOf(f).GetIndexer(), "h1"); err != nil {
 		t.Error(err)
 	}
 }

@@ -192,33 +192,34 @@ func (i *termInformer) RemoveEventHandler(handle cache.ResourceEventHandlerRegis
 	return i.SharedIndexInformer.RemoveEventHandler(handle)
 }
 
-// AddIndexers adds those that are not there yet. Indexes stay when the term ends: they
-// are functions of the object alone, and the next term wants the same ones.
+// AddIndexers is [termIndexer.AddIndexers].
 func (i *termInformer) AddIndexers(indexers cache.Indexers) error {
-	missing := i.without(indexers)
-	for len(missing) > 0 {
-		err := i.SharedIndexInformer.AddIndexers(missing)
-		if err == nil {
-			return nil
-		}
-		before := len(missing)
-		if missing = i.without(missing); len(missing) == before {
-			return err
-		} // another controller of this process has added some in between
-	}
-	return nil
+	return i.GetIndexer().AddIndexers(indexers)
 }
 
-// without returns those that the informer does not have.
-func (i *termInformer) without(indexers cache.Indexers) cache.Indexers {
-	have := i.GetIndexer().GetIndexers()
-	missing := cache.Indexers{}
-	for name, f := range indexers {
-		if _, ok := have[name]; !ok {
-			missing[name] = f
+// GetIndexer returns the shared cache, wrapped.
+func (i *termInformer) GetIndexer() cache.Indexer {
+	return termIndexer{i.SharedIndexInformer.GetIndexer()}
+}
+
+// termIndexer lets controllers add indexes to a cache while others do so too.
+type termIndexer struct{ cache.Indexer }
+
+// GetIndexers names none. The cache would return its own map without its lock, and reading that while an index is added
+// ends the process. Kubernetes' controllers ask only to see whether they have to add theirs, which does no harm here.
+func (termIndexer) GetIndexers() cache.Indexers { return nil }
+
+// AddIndexers adds those that are not there yet. Indexes stay when the term ends: they
+// are functions of the object alone, and the next term wants the same ones.
+func (i termIndexer) AddIndexers(indexers cache.Indexers) error {
+	for name, index := range indexers {
+		if err := i.Indexer.AddIndexers(cache.Indexers{name: index}); err != nil {
+			if _, missing := i.IndexKeys(name, ""); missing != nil {
+				return err
+			}
 		}
 	}
-	return missing
+	return nil
 }
 
 // Run does nothing but wait: the process runs the informer.
