@@ -20,6 +20,8 @@ const (
 	HookAnnotation = "delivery.rookery.io/hook-run"
 	// PruneAnnotation is "false" on an object that is never pruned, and "true" on one that is although it holds data.
 	PruneAnnotation = "delivery.rookery.io/prune"
+	// ReplaceableAnnotation is "true" on a claim in whose place a revision may mount a new, empty one.
+	ReplaceableAnnotation = "delivery.rookery.io/replaceable"
 )
 
 // Owner is NAMESPACE.NAME. If that is too long for a label, it ends in a hash.

@@ -15,6 +15,7 @@ import (
 	releasev1 "helm.sh/helm/v4/pkg/release/v1"
 	"helm.sh/helm/v4/pkg/storage"
 	"helm.sh/helm/v4/pkg/storage/driver"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/delivery"
 )
@@ -82,7 +83,7 @@ func (p *pass) installOrUpgrade(ctx context.Context, cfg *action.Configuration, 
 func (p *pass) applyRelease(ctx context.Context, rel *release) (err error) {
 	defer func() { err = p.about(rel.item, err) }()
 	if rel.upToDate() {
-		return p.writeStages(ctx, rel.objects, namespaces, customResources)
+		return errors.Join(p.adoptRelease(ctx, rel), p.writeStages(ctx, rel.objects, namespaces, customResources))
 	}
 	client := (&pruning{pass: p}).newHelmClient(ctx, rel.item, rel.digest)
 	if client.before, err = p.storedItems(rel.item, rel.history.present()); err != nil {
@@ -96,6 +97,16 @@ func (p *pass) applyRelease(ctx context.Context, rel *release) (err error) {
 	}
 	_, err = p.installOrUpgrade(ctx, p.helm(client), rel, action.DryRunNone)
 	return client.end(err)
+}
+
+// adoptRelease takes over the last revision from another Source. A new one would run hooks, and generate new passwords.
+func (p *pass) adoptRelease(ctx context.Context, rel *release) error {
+	last := rel.history.last()
+	if last.owner == p.source.Owner() {
+		return nil
+	}
+	secret := newItem(kindSecret, rel.item.Namespace, last.secret)
+	return p.setOwner(ctx, secret, &metav1.ObjectMeta{Name: secret.Name}, new(p.source.Owner()))
 }
 
 // endPending marks the revision of a killed run as failed. Helm refuses to go on from one that is pending.

@@ -20,6 +20,7 @@ import (
 
 // record is one revision of a Helm release, by the labels of its Secret.
 type record struct {
+	secret  string
 	version int
 	status  common.Status
 	owner   string
@@ -41,7 +42,9 @@ func (p *pass) history(ctx context.Context, item delivery.Item) (h history, _ er
 		return nil, fmt.Errorf("read its history: %w", err)
 	}
 	for _, secret := range secrets {
-		r := record{status: common.Status(secret.Labels["status"]), owner: secret.Labels[delivery.SourceLabel]}
+		r := record{
+			secret: secret.Name, status: common.Status(secret.Labels["status"]), owner: secret.Labels[delivery.SourceLabel],
+		}
 		if r.version, err = strconv.Atoi(secret.Labels["version"]); err != nil {
 			return nil, fmt.Errorf("the label version of the Secret %s is no number: delete that Secret", secret.Name)
 		}

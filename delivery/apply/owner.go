@@ -37,23 +37,29 @@ func managerOf(o *object) string {
 }
 
 func (p *pass) checkOwner(ctx context.Context, item delivery.Item, live *object) error {
-	return p.checkLabel(ctx, item, ownerOf(live))
+	holder, _ := holderOf(live)
+	return p.checkLabel(ctx, ownerOf(live), item, holder)
 }
 
-// checkLabel fails if an item's owner is another Source that still exists and has not given it up.
-func (p *pass) checkLabel(ctx context.Context, item delivery.Item, owner string) error {
+// checkLabel fails if an item's owner is another Source that still exists and has not given it up. holder is the release
+// or project that the item may be in.
+func (p *pass) checkLabel(ctx context.Context, owner string, item, holder delivery.Item) error {
 	if owner == "" || owner == p.source.Owner() {
 		return nil
 	}
 	others, err := p.otherSources(ctx)
 	if apierrors.IsForbidden(err) {
-		return fmt.Errorf("it belongs to the Source %s: remove it there, or remove its label %s", owner, delivery.SourceLabel)
+		return fmt.Errorf("it belongs to the Source %s, which this account may not read: ask an administrator", owner)
 	} else if err != nil {
 		return err
 	}
 	for _, other := range others {
-		if other.Owner() == owner && !slices.Contains(other.Status.Retained, item) {
-			return fmt.Errorf("it belongs to the Source %s/%s: remove it from one of the two", other.Namespace, other.Name)
+		all := other.Status.Inventory // without one, it is not known yet what the Source has
+		has := len(all) == 0 || slices.Contains(all, item) || slices.Contains(all, holder)
+		if other.Owner() == owner && has && !slices.Contains(other.Status.Retained, item) {
+			return fmt.Errorf("it belongs to the Source %s: to move it here without deleting it, first run "+
+				"`rookery sync set %[1]s --prune never`, then remove it from that Source's files; "+
+				"to move all, run `rookery sync remove %[1]s`", other.Namespace+"/"+other.Name)
 		}
 	}
 	return nil

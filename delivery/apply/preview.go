@@ -106,6 +106,9 @@ func (p *pass) preview(ctx context.Context, contents *render.Contents) (*Preview
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
+	if err := h.checkSwaps(ctx, preview); err != nil {
+		return nil, err
+	}
 	preview.Warnings = slices.Sorted(slices.Values(p.warnings))
 	return preview, nil
 }

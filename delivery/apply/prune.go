@@ -86,11 +86,18 @@ func (p *pass) delete(ctx context.Context, live *object) error {
 	return err
 }
 
-// isInUse tells whether an object is part of one of the Source's releases or projects.
+// isInUse tells whether an object is part of one of the Source's releases or projects, or of a project that another
+// Source has now: that does not label the project's claims.
 func (x *pruning) isInUse(ctx context.Context, live *object) (bool, error) {
 	holder, has := holderOf(live)
 	if !has {
 		return false, nil
+	}
+	if is(holder, kindProject) {
+		record, err := x.projectRecord(ctx, holder)
+		if err != nil || record != nil && ownerOf(record) != "" && ownerOf(record) != x.source.Owner() {
+			return true, err
+		}
 	}
 	members, _, err := x.members(ctx, holder)
 	return slices.Contains(members, itemOf(live)), err

@@ -94,14 +94,14 @@ func (p *pass) openRelease(ctx context.Context, r *revision, spec render.Release
 	if rel.history, err = p.history(ctx, rel.item); err != nil {
 		return nil, err
 	}
-	if err := p.checkLabel(ctx, rel.item, rel.history.last().owner); err != nil {
+	if err := p.checkLabel(ctx, rel.history.last().owner, rel.item, rel.item); err != nil {
 		return nil, err
 	}
 	for _, old := range rel.history {
 		// An update to an earlier chart is an upgrade, with its hooks. An undo, or drift by `helm upgrade`, is a rollback.
 		current := old == rel.history.last() && old.status == common.StatusDeployed
-		if old.digest == rel.digest && old.owner == p.source.Owner() &&
-			(current || p.mode != updating && old.succeeded() && rel.history.installed()) {
+		if old.digest == rel.digest &&
+			(current || old.owner == p.source.Owner() && p.mode != updating && old.succeeded() && rel.history.installed()) {
 			rel.same = old.version
 		}
 	}

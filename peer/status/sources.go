@@ -22,7 +22,8 @@ const (
 // sources are the problems that the status of each Source tells.
 func (c comparison) sources() (all []admin.Problem) {
 	for _, s := range c.Sources {
-		for _, p := range slices.Concat(failedSteps(s), rejection(s), slowUpdate(s), waitingRevision(s, c.Now), leftAlone(s)) {
+		for _, p := range slices.Concat(failedSteps(s), rejection(s), slowUpdate(s), waitingRevision(s, c.Now),
+			leftAlone(s), c.retained(s)) {
 			all = append(all, c.about(delivery.Kind, s, p))
 		}
 	}
@@ -156,28 +157,12 @@ func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
 	return []admin.Problem{{ID: "next", Patience: longTime, Early: admin.Hidden, What: "has " + next.Name + " ready, and does not apply it"}}
 }
 
-// maxRetained is how many of them a problem names.
-const maxRetained = 3
-
 // leftAlone is what is not as the origin says, and that no step will change.
 func leftAlone(s *delivery.Source) (all []admin.Problem) {
 	if s.Spec.Hold != "" {
 		all = append(all, admin.Problem{
 			ID: "hold", Severity: admin.Remark, What: reasoned("is on hold", s.Spec.Hold),
 			Do: "end the hold with " + syncCommand("resume", s), Cure: sourceCure(admin.CureResume),
-		})
-	}
-	if retained := s.Status.Retained; len(retained) > 0 && s.Status.Update == nil { // an update may still need them
-		var names []string
-		for _, item := range retained[:min(len(retained), maxRetained)] {
-			names = append(names, item.String())
-		}
-		if len(retained) > maxRetained {
-			names = append(names, fmt.Sprintf("%d more", len(retained)-maxRetained))
-		}
-		all = append(all, admin.Problem{
-			ID: "retained", Severity: admin.Remark, What: "has not pruned what it no longer has: " + strings.Join(names, ", "),
-			Do: "delete them if they are not needed",
 		})
 	}
 	if s.Status.ObservedGeneration < s.Generation && len(s.Status.Failures) == 0 {

@@ -5,6 +5,9 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
@@ -46,5 +49,32 @@ func TestSources(t *testing.T) {
 func TestALeaderWithoutSourcesMattersOnlyIfThereAreSome(t *testing.T) {
 	if none, some := Unfollowed("h1", 0), Unfollowed("h1", 2); len(none) != 0 || len(some) != 1 || some[0].ID != "peer/h1/sources" {
 		t.Errorf("without: %v; with: %v", none, some)
+	}
+}
+
+func TestDeletingRetainedDataIsNotAdvised(t *testing.T) {
+	const (
+		claim  = "{kind: PersistentVolumeClaim, namespace: shop, name: data}"
+		mounts = "spec: {volumes: [{persistentVolumeClaim: {claimName: data}}]}"
+	)
+	source := parse[delivery.Source]("{status: {retained: [%s, {kind: Namespace, name: shop}]}}", claim)
+	bound := parse[corev1.PersistentVolumeClaim]("{metadata: {namespace: shop, name: data}, spec: {volumeName: pv}}")
+	problems := func(o Objects) string {
+		o.Claims = append(o.Claims, bound)
+		return fmt.Sprint(comparison{Objects: o}.retained(source))
+	}
+	if got := problems(Objects{}); !strings.Contains(got, "under its old name") || strings.Contains(got, "delete") {
+		t.Errorf("unused: %s", got)
+	}
+	for user, o := range map[string]Objects{
+		"a pod":          {Pods: []*corev1.Pod{parse[corev1.Pod]("{metadata: {namespace: shop}, %s}", mounts)}},
+		"another Source": {Sources: []*delivery.Source{parse[delivery.Source]("{status: {inventory: [%s]}}", claim)}},
+		"a stopped Deployment": {Deployments: []*appsv1.Deployment{
+			parse[appsv1.Deployment]("{metadata: {namespace: shop}, spec: {template: {%s}}}", mounts),
+		}},
+	} {
+		if got := problems(o); got != "[]" {
+			t.Errorf("in use by %s: %s", user, got)
+		}
 	}
 }

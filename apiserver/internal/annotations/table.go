@@ -92,6 +92,7 @@ func userKeys() []key {
 		annotation(shareWith, "Namespace"),
 		annotation(acceptProblems).oneOf("true", "false"),
 		annotation("delivery.rookery.io/prune").oneOf("true", "false"),
+		annotation("delivery.rookery.io/replaceable", claim).oneOf("true", "false"),
 		annotation("ingress.rookery.io/ssl-redirect", "Ingress"),
 		annotation("ingress.rookery.io/timeout", "Ingress"),
 		annotation("ingress.rookery.io/max-body-size", "Ingress"),

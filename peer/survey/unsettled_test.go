@@ -1,0 +1,33 @@
+package survey
+
+import (
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+func TestUnsettled(t *testing.T) {
+	const armed, data = "spec: {armed: true}, status: {", "volumes: [{claim: data}], "
+	for text, want := range map[string]string{
+		armed + data + "phase: Armed}":                    "",
+		armed + data + "phase: Taken}":                    "an update",
+		armed + "uncovered: [data], phase: Skipped}":      "an update",
+		armed + "volumes: [{claim: more}], phase: Taken}": "",
+		"status: {" + data + "phase: Restoring}":          "a restore",
+		"status: {" + data + "phase: Released}":           "",
+	} {
+		cp := &checkpoint.Checkpoint{}
+		if err := yaml.Unmarshal([]byte("{metadata: {namespace: shop}, "+text+"}"), cp); err != nil {
+			t.Fatal(err)
+		}
+		if got := unsettled(lifecycle.Record{Claim: "shop/data"}, []*checkpoint.Checkpoint{cp}); got != want {
+			t.Errorf("%s: got %q, want %q", text, got, want)
+		}
+	}
+	if got := unsettled(lifecycle.Record{Restore: lifecycle.Source{Name: "kept"}}, nil); got != "a restore" {
+		t.Errorf("from kept data: got %q", got)
+	}
+}
