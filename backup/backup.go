@@ -75,6 +75,8 @@ type Backup struct {
 	Files func(Volume) (io.ReadCloser, error)
 	// Deleted is asked when the files of a volume cannot be read: whether it has been deleted meanwhile. nil: none is.
 	Deleted func(Volume) (bool, error)
+	// Current lists the volumes as they are now, for [Backup.NoteUnsettled]; nil: that is not asked.
+	Current func() ([]Volume, error)
 }
 
 // Write writes the file. key nil: it is not encrypted.

@@ -28,6 +28,8 @@ type Volume struct {
 	Lacks string `json:"lacks,omitempty"`
 	// Transient: it lacks them because it was created or deleted while the backup was made, which is no failure.
 	Transient bool `json:"transient,omitempty"`
+	// Unsettled is during what its files were saved, such as "an update"; "": nothing was under way. See [Volume.Doubt].
+	Unsettled string `json:"unsettled,omitempty"`
 }
 
 // Lacking is an error that names the volumes whose files are not in the backup; nil: it has all that were to be there. Of one that
@@ -78,6 +80,7 @@ func (b *Backup) writeVolumes(t *tar.Writer) error {
 		if err != nil {
 			b.NoteLack(v, err)
 		}
+		b.NoteUnsettled(i)
 		end, err := json.Marshal(v)
 		if err == nil {
 			err = b.writePart(t, volumesDir+v.Name+"/"+endPart, end)
@@ -228,6 +231,7 @@ func (f *files) next() error {
 	// Only so much is kept of each of many volumes.
 	end.Name, end.Claim = f.volume.Name, f.volume.Claim
 	end.Lacks, end.Sum = fmt.Sprintf("%.500s", end.Lacks), fmt.Sprintf("%.16s", end.Sum)
+	end.Unsettled = fmt.Sprintf("%.200s", end.Unsettled)
 	*f.volume = end
 	if end.Lacks != "" {
 		return fmt.Errorf("the backup lacks the files of claim %s: %s", end.Claim, end.Lacks)

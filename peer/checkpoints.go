@@ -8,20 +8,19 @@ import (
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
-// updating tells whether a Checkpoint is being restored, or may still be without anybody asking.
-func updating(store raftstore.Store) (bool, error) {
-	list, err := store.List("/registry/customresources/"+checkpoint.Group+"/checkpoints/", "", 0, 0)
-	if err != nil {
-		return false, fmt.Errorf("list Checkpoints: %w", err)
-	}
-	for _, kv := range list.KVs {
-		var cp checkpoint.Checkpoint
-		if err := json.Unmarshal(kv.Value, &cp); err != nil {
-			return false, fmt.Errorf("read %s: %w", kv.Key, err)
+// checkpointsIn lists the Checkpoints in this peer's copy of the store, which needs no quorum.
+func checkpointsIn(store raftstore.Store) func() ([]*checkpoint.Checkpoint, error) {
+	return func() ([]*checkpoint.Checkpoint, error) {
+		list, err := store.List("/registry/customresources/"+checkpoint.Group+"/checkpoints/", "", 0, 0)
+		if err != nil {
+			return nil, fmt.Errorf("list Checkpoints: %w", err)
 		}
-		if cp.Holding() || cp.Undecided() && (cp.Spec.Armed || len(cp.Status.Outcome.Changed) > 0) {
-			return true, nil
+		all := make([]*checkpoint.Checkpoint, len(list.KVs))
+		for i, kv := range list.KVs {
+			if err := json.Unmarshal(kv.Value, &all[i]); err != nil {
+				return nil, fmt.Errorf("read %s: %w", kv.Key, err)
+			}
 		}
+		return all, nil
 	}
-	return false, nil
 }

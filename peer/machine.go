@@ -119,7 +119,8 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),
 		Restic: cfg.Backups.Restic, ResticDir: filepath.Join(cfg.DataDir, "restic"),
 		CopyLimit: cfg.CopyLimit, Eviction: cfg.Pods.Resources.Eviction, Freezer: cfg.Engine.Freezer,
-		API: p.api, Agent: &p.agent, Remote: p.remote, Liveness: p.live, Sync: p.store.Sync, Log: p.log,
+		Checkpoints: checkpointsIn(p.store),
+		API:         p.api, Agent: &p.agent, Remote: p.remote, Liveness: p.live, Sync: p.store.Sync, Log: p.log,
 		Peers:    func() map[string]lifecycle.Peer { return p.roster.VolumePeers(nodes) },
 		Unleased: func() bool { return p.holder.Unleased() }, // the holder is made next: it needs the copies
 	})
@@ -137,7 +138,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	})
 	p.backups = schedule.New(schedule.Config{
 		Settings: cfg.Backups, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
-		Restoring: p.volumes.Restoring, Restic: p.volumes, Updating: func() (bool, error) { return updating(p.store) },
+		Restoring: p.volumes.Restoring, Restic: p.volumes, Updating: p.volumes.Unsettled,
 	})
 	return nil
 }

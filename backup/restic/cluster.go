@@ -36,6 +36,7 @@ func SaveAll(ctx context.Context, c Cluster, b *backup.Backup, each func(backup.
 			continue
 		}
 		v.Snapshot, v.Sum, v.Files, v.Bytes = saved.Snapshot, "restic-"+saved.Snapshot, saved.Files, saved.Bytes
+		b.NoteUnsettled(i)
 		each(*v, saved)
 	}
 	return nil

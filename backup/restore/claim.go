@@ -61,6 +61,9 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 		}
 		return p.formerVolume(ctx, s, old, saved)
 	case live == nil || begun && now == nil:
+		if doubt := saved.Doubt(); doubt != "" {
+			p.plan.Warnings = append(p.plan.Warnings, doubt+": prefer an earlier or a later backup")
+		}
 		return p.newVolume(s, old, saved, name)
 	case now != nil && now.Annotations[volume.AwaitsAnnotation] != "" && (now.Name == was || filledFrom(now, saved)):
 		s.Action, s.Note, s.volume = Resume, size(saved)+" of files", &volumeStep{name: name, files: was}

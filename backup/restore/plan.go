@@ -80,7 +80,7 @@ type Plan struct {
 	// Unserved are the kinds that the cluster does not have; their objects are skipped.
 	Unserved []string `json:"unserved,omitempty"`
 	// Warnings name the hosts and addresses that objects will not get back, because others hold them now, and the claims
-	// that stay although their files are lost.
+	// that stay although their files are lost, or that were saved during an update.
 	Warnings []string `json:"warnings,omitempty"`
 
 	namespace, from string

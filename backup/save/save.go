@@ -146,6 +146,13 @@ func (s Saver) addVolumes(ctx context.Context, b *backup.Backup, r Request) erro
 		}
 		return s.Cluster.VolumeDeleted(ctx, v.Name)
 	}
+	b.Current = func() (current []backup.Volume, _ error) {
+		all, err := s.Cluster.Volumes(ctx)
+		for _, v := range all {
+			current = append(current, backup.Volume{Name: v.Name, Unsettled: v.Unsettled})
+		}
+		return current, err
+	}
 	if b.Volumes, err = r.Volumes(all); err != nil || r.Restic == nil {
 		return err
 	}

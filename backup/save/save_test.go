@@ -136,3 +136,33 @@ func TestABackupOfAPeerWithoutTheKeyOfSecretsIsLacking(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// updated is a cluster in which an update of both claims begins while shop/b is read.
+type updated struct {
+	cluster
+	during string
+}
+
+func (c *updated) ReadVolume(ctx context.Context, name string) (io.ReadCloser, error) {
+	if name == "pv-b" {
+		c.during = "an update"
+	}
+	return c.cluster.ReadVolume(ctx, name)
+}
+
+func (c *updated) Volumes(ctx context.Context) ([]inventory.Volume, error) {
+	all, err := c.cluster.Volumes(ctx)
+	all[0].Unsettled, all[1].Unsettled = c.during, c.during
+	return all, err
+}
+
+func TestTheFileSaysWhatWasSavedDuringAnUpdate(t *testing.T) {
+	s := Saver{Cluster: &updated{cluster: cluster{t: t}}, Out: io.Discard}
+	saved, err := s.Save(t.Context(), Request{To: t.TempDir(), Volumes: every})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := saved.Contents.Doubts(); len(got) != 1 || !strings.Contains(got[0], "shop/b was saved during an update") {
+		t.Errorf("got %q", got)
+	}
+}

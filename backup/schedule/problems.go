@@ -71,7 +71,7 @@ func (r record) problem(to string, every time.Duration, now time.Time) *Problem 
 	case r.Lacks != "":
 		return &Problem{
 			What: fmt.Sprintf("the newest backup in %s is not whole: %s", to, strings.ReplaceAll(r.Lacks, "\n", "; ")),
-			Do: "mend that; the next scheduled backup tries again, and ends this warning. `rookery backup save DIR --volumes` " +
+			Do: "once the cause is gone, the next scheduled backup ends this warning. `rookery backup save DIR --volumes` " +
 				"makes one now, with --key-file and --restic if you use these",
 		}
 	case r.Failed == "" && (r.Last.IsZero() || now.Sub(r.Last) > every):

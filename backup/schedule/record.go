@@ -21,7 +21,7 @@ type record struct {
 	Last time.Time `json:"last,omitzero"`
 	// Whole is the name of the newest backup that has all that it was to have; "": that is not known.
 	Whole string `json:"whole,omitempty"`
-	// Lacks says what the newest backup does not have; "": nothing.
+	// Lacks says what the newest backup does not have, or has saved in mid-update; "": nothing.
 	Lacks string `json:"lacks,omitempty"`
 	// Failed says why none was made at the last try; "": one was.
 	Failed string `json:"failed,omitempty"`

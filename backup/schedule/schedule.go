@@ -7,6 +7,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
@@ -38,7 +39,7 @@ type Config struct {
 	Restic   Restic // is needed if the settings name a repository
 	// Restoring tells whether the files of a volume are still in a backup: then none is deleted.
 	Restoring func(context.Context) (bool, error)
-	// Updating tells whether the data of an update may still be taken back: a backup of volumes waits for that.
+	// Updating tells whether a volume is in an update or a restore: a backup of volumes waits for that.
 	Updating func() (bool, error)
 	Log      *slog.Logger // without a component
 }
@@ -183,10 +184,12 @@ func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []
 	name := b.Name(s.cfg.Settings.Key)
 	r, err := s.note(ctx, func(r *record) {
 		r.reconcile(earlier, b.Cluster)
-		r.Last, r.Failed, r.Lacks = b.Made, "", ""
+		flaws := b.Doubts()
 		if lacks := b.Lacking(); lacks != nil {
-			r.Lacks = lacks.Error()
-			s.cfg.Log.Error("the backup is not whole", "component", "backup", "err", lacks)
+			flaws = append(flaws, lacks.Error())
+		}
+		if r.Last, r.Failed, r.Lacks = b.Made, "", strings.Join(flaws, "\n"); r.Lacks != "" {
+			s.cfg.Log.Error("the backup is not whole", "component", "backup", "err", r.Lacks)
 		} else {
 			r.Whole = name
 		}

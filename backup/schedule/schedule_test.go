@@ -61,6 +61,7 @@ func TestOnlyAWholeBackupReplacesAWholeOne(t *testing.T) {
 		{taker{volumes: []backup.Volume{{Claim: "shop/data", Lacks: "h3 is away"}}}, false, "2 5"},
 		{taker{volumes: []backup.Volume{{Claim: "shop/data", Lacks: "h3 is away"}}}, false, "2 6"},
 		{taker{}, false, "7"},
+		{taker{volumes: []backup.Volume{{Claim: "shop/data", Unsettled: "an update"}}}, false, "7 8"},
 	} {
 		*f, f.made = step.taker, i
 		_, failed := s.backUp(t.Context())

@@ -33,6 +33,7 @@ func (t *Taker) AddVolumes(ctx context.Context, b *backup.Backup) error {
 	}
 	b.Files = func(v backup.Volume) (io.ReadCloser, error) { return t.cfg.Volumes.Archive(ctx, v.Name) }
 	b.Deleted = func(v backup.Volume) (bool, error) { return t.cfg.Volumes.Deleted(ctx, v.Name) }
+	b.Current = func() ([]backup.Volume, error) { return t.cfg.Volumes.List(ctx) }
 	b.Volumes, err = VolumesOf([]string{AllVolumes}, all)
 	return err
 }

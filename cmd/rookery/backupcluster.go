@@ -31,6 +31,7 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 		return err
 	}
 	describeRead(b, out)
+	describeDoubts(b, preferAnother, out)
 	keys, err := o.secretsKeys(b)
 	if err != nil {
 		return err

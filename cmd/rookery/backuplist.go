@@ -109,6 +109,7 @@ func describeBackup(b *backup.Backup, out io.Writer) error {
 	if err := w.Flush(); err != nil {
 		return err
 	}
+	describeDoubts(b, preferAnother, out)
 	return describeVolumes(b.Volumes, out)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -77,6 +78,7 @@ func (o *saveOptions) run(c *cobra.Command, target string) error {
 	fmt.Fprintf(out, "The cluster is saved in %s, as %s.\n", target, saved.Name)
 	describeSaved(saved.Backup, request.Key, out)
 	describeReadBack(saved, request.Key, out)
+	describeDoubts(saved.Backup, "Save again when that is over, and keep the backup before this one.", out)
 	report := reportOn(saved.Backup)
 	if saved.Contents != nil {
 		report = reportOnProof(saved.Contents, saved.Lacking())
@@ -165,6 +167,16 @@ the backup and puts the keys into it.
 	if key == nil {
 		fmt.Fprintln(out, "It is not encrypted, and has the private key of the cluster's CA: "+
 			"keep it where nobody else can read it.")
+	}
+}
+
+// preferAnother is the advice to the reader of a backup that has doubts.
+const preferAnother = "Prefer an earlier or a later backup for that data."
+
+// describeDoubts warns of the volumes that were saved during an update or a restore.
+func describeDoubts(b *backup.Backup, advice string, out io.Writer) {
+	if doubts := b.Doubts(); len(doubts) > 0 {
+		fmt.Fprintf(out, "Warning: %s.\n%s\n", strings.Join(doubts, ".\nWarning: "), advice)
 	}
 }
 

@@ -53,6 +53,7 @@ restic repository are read by this machine's restic.`,
 				fmt.Fprintln(c.OutOrStdout(), "Not verified: the key of --key-file. The backup is not encrypted.")
 			}
 			describeProof(contents, c.OutOrStdout())
+			describeDoubts(contents.Backup, preferAnother, c.OutOrStdout())
 			return nil
 		})
 		return errors.Join(withSalvageHint(flaw), err)

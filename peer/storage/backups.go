@@ -178,6 +178,9 @@ func (s *Server) save(ctx context.Context, t *task, request save.Request) error 
 		t.note("Its Secrets cannot be read without their keys, which are not in it: " +
 			"keep what `rookery backup keys` prints elsewhere.")
 	}
+	for _, doubt := range saved.Backup.Doubts() {
+		t.note("The " + doubt + ". Back up again when that is over.")
+	}
 	proof := "and was read back"
 	if saved.Contents == nil {
 		proof = "and is not verified: this peer may not read it"

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	corelisters "k8s.io/client-go/listers/core/v1"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -41,6 +42,8 @@ type Survey struct {
 	Pods   corelisters.PodLister
 	// Synced tells whether the listers have been filled since the daemon's start; nil: they have.
 	Synced func() bool
+	// Checkpoints lists those of all namespaces; nil: there are none.
+	Checkpoints func() ([]*checkpoint.Checkpoint, error)
 	// CheckSchedule says why a claim gets no snapshots by its schedule.
 	CheckSchedule func(*v1.PersistentVolumeClaim) error
 }
@@ -154,6 +157,12 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 	if err != nil {
 		return nil, err
 	}
+	var checkpoints []*checkpoint.Checkpoint
+	if s.Checkpoints != nil {
+		if checkpoints, err = s.Checkpoints(); err != nil {
+			return nil, err
+		}
+	}
 	out, risks := []admin.Volume{}, t.risks()
 	for _, pv := range t.volumes {
 		r := volume.RecordOf(pv, nil)
@@ -161,7 +170,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 		v := admin.Volume{
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
-			Restoring: r.Awaiting && !r.Importing,
+			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints),
 		}
 		if risk := risks[r.Name]; risk.Waits {
 			v.Waits = risk.What

@@ -11,6 +11,8 @@ import (
 
 func TestUnsettled(t *testing.T) {
 	const armed, data = "spec: {armed: true}, status: {", "volumes: [{claim: data}], "
+	var r lifecycle.Record
+	r.Claim = "shop/data"
 	for text, want := range map[string]string{
 		armed + data + "phase: Armed}":                    "",
 		armed + data + "phase: Taken}":                    "an update",
@@ -23,11 +25,12 @@ func TestUnsettled(t *testing.T) {
 		if err := yaml.Unmarshal([]byte("{metadata: {namespace: shop}, "+text+"}"), cp); err != nil {
 			t.Fatal(err)
 		}
-		if got := unsettled(lifecycle.Record{Claim: "shop/data"}, []*checkpoint.Checkpoint{cp}); got != want {
+		if got := unsettled(r, []*checkpoint.Checkpoint{cp}); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
-	if got := unsettled(lifecycle.Record{Restore: lifecycle.Source{Name: "kept"}}, nil); got != "a restore" {
+	r.Restore.Name = "kept"
+	if got := unsettled(r, nil); got != "a restore" {
 		t.Errorf("from kept data: got %q", got)
 	}
 }

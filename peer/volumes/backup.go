@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -19,7 +20,9 @@ import (
 func ForBackup(listed []admin.Volume) (all []backup.Volume) {
 	for _, v := range listed {
 		if !v.Importing {
-			all = append(all, backup.Volume{Name: v.Name, Claim: v.Claim, Size: v.Bytes, Used: v.Used})
+			all = append(all, backup.Volume{
+				Name: v.Name, Claim: v.Claim, Size: v.Bytes, Used: v.Used, Unsettled: v.Unsettled,
+			})
 		}
 	}
 	return all
@@ -45,6 +48,14 @@ func (v *Volumes) Restoring(ctx context.Context) (bool, error) {
 	return slices.ContainsFunc(all.Items, func(pv v1.PersistentVolume) bool {
 		return pv.Annotations[volume.AwaitsAnnotation] != "" && !volume.AwaitsImport(&pv) && pv.DeletionTimestamp == nil
 	}), nil
+}
+
+// Unsettled tells whether a volume is in an update or a restore.
+func (v *Volumes) Unsettled() (bool, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second) // the survey waits less for a peer
+	defer cancel()
+	all, err := v.List(ctx)
+	return slices.ContainsFunc(all, func(v backup.Volume) bool { return v.Unsettled != "" }), err
 }
 
 // Archive opens a tar archive of a volume's files, whichever peer has them.

@@ -24,6 +24,7 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/backup/restic"
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/controller"
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/follow"
@@ -83,6 +84,8 @@ type Config struct {
 	Remote    Remote
 	Liveness  Liveness
 	Freezer   func(*runtime.Sandbox) (podman.Freezer, error)
+	// Checkpoints is that of [survey.Survey].
+	Checkpoints func() ([]*checkpoint.Checkpoint, error)
 	// Sync, Peers and Unleased are Current, Peers and Unleased of [copies.Config].
 	Sync     func(context.Context) error
 	Peers    func() map[string]lifecycle.Peer
@@ -130,6 +133,7 @@ func New(cfg Config) (*Volumes, error) {
 	})
 	v.Survey = survey.Survey{
 		Copier: v.Copier, Peers: cfg.Peers, PVs: pvs.Lister(), Claims: claims.Lister(), Pods: core.Pods().Lister(),
+		Checkpoints: cfg.Checkpoints,
 		Synced: func() bool {
 			return pvs.Informer().HasSynced() && claims.Informer().HasSynced() && core.Pods().Informer().HasSynced()
 		},

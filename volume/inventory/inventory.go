@@ -29,6 +29,8 @@ type Volume struct {
 	Importing bool `json:"importing,omitempty"`
 	// Restoring: its files are still to come from a backup.
 	Restoring bool `json:"restoring,omitempty"`
+	// Unsettled is "an update" or "a restore" while one may leave its files half changed, or take them back; else "".
+	Unsettled string `json:"unsettled,omitempty"`
 	// Transfers are the snapshots of it that are on their way to other peers now.
 	Transfers []Transfer `json:"transfers,omitempty"`
 }
