@@ -17,13 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-const (
-	// successionTime is how long after a pod was taken away the next one of its ReplicaSet counts as its successor.
-	successionTime = time.Minute
-	// settledFailure is how long before that a container must have failed to stay so. A later failure may be the doing
-	// of the same drain or outage.
-	settledFailure = time.Minute
-)
+// successionTime is how long after a pod was taken away the next one of its ReplicaSet counts as its successor.
+const successionTime = time.Minute
 
 // succession tells the new pods of ReplicaSets which of them take over from a pod that was evicted or lost its machine:
 // see [podoptions.ResumesAnnotation]. A pod that a user deletes has no successor, and so starts anew. It may be used
@@ -65,7 +60,7 @@ func (s *succession) note(obj any) {
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.left, func(_ types.UID, p *predecessor) bool { return time.Since(p.at) > 2*successionTime })
 	if s.left[pod.UID] == nil {
-		s.left[pod.UID] = &predecessor{owner: owner.UID, at: at, exited: exitedIn(pod, at)}
+		s.left[pod.UID] = &predecessor{owner: owner.UID, at: at, exited: podoptions.StayEnded(pod, at)}
 	}
 }
 
@@ -80,21 +75,6 @@ func takenAway(pod *corev1.Pod) time.Time {
 		}
 	}
 	return time.Time{}
-}
-
-// exitedIn has the exit codes of the containers that stay ended in the successor of a pod.
-func exitedIn(pod *corev1.Pod, at time.Time) map[string]int32 {
-	exited := map[string]int32{}
-	// One that has only just taken over may not have a status yet. What cannot be read is told by its peer.
-	inherited, _, _ := podoptions.Resumes(pod)
-	maps.Copy(exited, inherited)
-	for _, c := range pod.Spec.Containers {
-		state := podoptions.StateOf(pod, c.Name)
-		if state.Stays && (state.ExitCode == 0 || at.Sub(state.Since) > settledFailure) {
-			exited[c.Name] = int32(state.ExitCode)
-		}
-	}
-	return exited
 }
 
 // take returns a predecessor of a new pod that has no successor yet, or nil.

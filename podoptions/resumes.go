@@ -3,7 +3,9 @@ package podoptions
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -36,6 +38,25 @@ func Resumes(pod *v1.Pod) (exited map[string]int32, resumes bool, err error) {
 		return nil, true, fmt.Errorf("annotation %s: %w", ResumesAnnotation, err)
 	}
 	return exited, true, nil
+}
+
+// settledFailure is how long before its pod goes a container must have failed to stay so. A later failure may be the
+// doing of the same drain or outage.
+const settledFailure = time.Minute
+
+// StayEnded has the exit codes of the containers that stay ended in the successor of a pod that goes at that time.
+func StayEnded(pod *v1.Pod, at time.Time) map[string]int32 {
+	exited := map[string]int32{}
+	// One that has only just taken over may not have a status yet. What cannot be read is told by its peer.
+	inherited, _, _ := Resumes(pod)
+	maps.Copy(exited, inherited)
+	for _, c := range pod.Spec.Containers {
+		state := StateOf(pod, c.Name)
+		if state.Stays && (state.ExitCode == 0 || at.Sub(state.Since) > settledFailure) {
+			exited[c.Name] = int32(state.ExitCode)
+		}
+	}
+	return exited
 }
 
 // LostCondition is on any pod that was deleted, and whose peer has been unreachable for longer than the pod tolerates.

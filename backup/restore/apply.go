@@ -67,10 +67,12 @@ func (a *applier) steps(ctx context.Context, steps []Step) error {
 	var errs []error
 	for _, s := range steps {
 		var err error
-		switch s.Action {
-		case Create:
+		switch {
+		case (s.Action == Create || s.Action == Resume) && recordsARun(s.old):
+			err = s.createCompleted(ctx)
+		case s.Action == Create:
 			err = a.create(ctx, s)
-		case Update:
+		case s.Action == Update:
 			err = s.addMetadata(ctx)
 		}
 		if err == nil && s.volume != nil {

@@ -74,6 +74,9 @@ func whyNot(obj *unstructured.Unstructured) string {
 			return finished
 		}
 	case kindJob:
+		if recordsARun(obj) {
+			return ""
+		}
 		conditions, _ := field(obj, "status", "conditions").([]any)
 		for _, c := range conditions {
 			if c, _ := c.(map[string]any); c["status"] == "True" && (c["type"] == "Complete" || c["type"] == "Failed") {

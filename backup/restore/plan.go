@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 )
 
-// fromAnnotation is on restored claims, and on restored objects that had owners. It names the backup, so that a restore
+// fromAnnotation is on restored claims, completed Jobs and objects with owners. It names the backup, so that a restore
 // that is run again knows what it has begun.
 const fromAnnotation = "rookery.io/restored-from"
 
@@ -51,7 +51,7 @@ type Action string
 // No action changes the spec or the data of an object that the cluster has.
 const (
 	Create Action = "create"
-	Resume Action = "resume" // a claim that is there, and still waits for its files
+	Resume Action = "resume" // a claim that is there, and still waits for its files; or a Job, for its status
 	Update Action = "update" // a namespace that is there, and gets the labels and annotations that it lacks
 	Keep   Action = "keep"   // the cluster has an object of that name
 	Skip   Action = "skip"
@@ -110,6 +110,11 @@ func (c Cluster) Plan(ctx context.Context, from *Contents, r Request) (*Plan, er
 	var errs []error
 	for _, old := range objects {
 		step, err := p.step(ctx, old)
+		if err == nil && step.Action == Create && kindOf(old) == "Deployment.apps" {
+			var first []Step
+			first, err = p.endedPods(ctx, old)
+			p.plan.Steps = append(p.plan.Steps, first...)
+		}
 		p.plan.Steps, errs = append(p.plan.Steps, step), append(errs, err)
 		if err != nil && !errors.As(err, new(*obstacle)) {
 			return nil, err
@@ -165,7 +170,7 @@ func (p *planner) step(ctx context.Context, old *unstructured.Unstructured) (Ste
 		// To the tools that manage the original, this is another object.
 		s.object.Object["metadata"] = map[string]any{"namespace": old.GetNamespace(), "name": p.request.As}
 	}
-	if kindOf(old) == kindClaim || len(old.GetOwnerReferences()) > 0 {
+	if kindOf(old) == kindClaim || len(old.GetOwnerReferences()) > 0 || recordsARun(old) {
 		annotate(s.object, fromAnnotation, p.plan.from)
 	}
 	if s.Name, s.Note = s.object.GetName(), whyNot(old); s.Note != "" {
@@ -196,8 +201,13 @@ func (p *planner) step(ctx context.Context, old *unstructured.Unstructured) (Ste
 			"or restore it under another name with --claim %s/%s --as NAME", s.Name, old.GetNamespace(), old.GetName())}
 	case live.GetDeletionTimestamp() != nil:
 		return s, fmt.Errorf("%s %s is being deleted: wait until it is gone, then run this again", s.Kind, s.Name)
+	case recordsARun(old) && live.GetAnnotations()[fromAnnotation] == p.plan.from && field(live, "spec", "suspend") == true:
+		s.Action = Resume
 	default:
 		s.Action = Keep
+	}
+	if recordsARun(old) && s.Action != Keep {
+		s.Note = staysEnded
 	}
 	if kindOf(old) == kindClaim {
 		err := p.claim(ctx, &s, live)
