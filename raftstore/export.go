@@ -23,8 +23,8 @@ func (r *Replicated) Export(w io.Writer) (revision int64, err error) {
 
 // Import makes what [Replicated.Export] wrote the state of a new cluster, whose first and only voter is cfg.Name. change
 // returns each key as it is to be, nil for none. It fails if cfg.Dir has a state already; what it leaves after another error
-// has to be deleted. Of cfg, only Name, Dir and Logger are used.
-func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error)) (err error) {
+// has to be deleted. Of cfg, only Name, Dir and Logger are used. The keys of more are written last, with a new revision.
+func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...KV) (err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -49,6 +49,10 @@ func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error)) (err erro
 	})
 	if err != nil {
 		return err
+	}
+	for _, kv := range more {
+		kv.CreateRevision, kv.ModRevision = m.revision+1, m.revision+1
+		tx.Insert(bytesOf(kv.Key), &kv)
 	}
 	m.tree, m.index, m.term, m.revision = tx.CommitOnly(), 1, 1, m.revision+revisionJump
 	if err := f.snaps.begin(*m, alone(cfg.Name)); err != nil {

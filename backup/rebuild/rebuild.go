@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math/rand/v2"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -109,7 +110,8 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 		}
 		return cluster.Restored(kv)
 	}
-	err = raftstore.Import(raftstore.Config{Name: name, Dir: raft}, bytes.NewReader(b.State), restored)
+	series := raftstore.KV{Key: backup.SeriesKey, Value: fmt.Appendf(nil, "%08x", rand.Uint32())}
+	err = raftstore.Import(raftstore.Config{Name: name, Dir: raft}, bytes.NewReader(b.State), restored, series)
 	if err != nil {
 		return err
 	}

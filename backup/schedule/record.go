@@ -45,11 +45,19 @@ func (r record) outdated(old []string) (all []string) {
 
 // reconcile forgets which backup is the newest whole one, unless that is there and the record knows the newest of
 // the names, which are sorted. The record of a restored cluster is older than the backup that it came from.
-func (r *record) reconcile(names []string, cluster string) {
-	last := backup.Info{Cluster: cluster, Made: r.Last, Scheduled: true}.Name(nil)
+func (r *record) reconcile(names []string, of backup.Info) {
+	last := backup.Info{Cluster: of.Cluster, Series: of.Series, Made: r.Last, Scheduled: true}.Name(nil)
 	if !slices.Contains(names, r.Whole) || strings.TrimSuffix(names[len(names)-1], backup.Encrypted) != last {
 		r.Whole = ""
 	}
+}
+
+// series is the value of [backup.SeriesKey].
+func (s *Scheduler) series() string {
+	if kv, _ := s.cfg.Store.Get(backup.SeriesKey); kv != nil {
+		return string(kv.Value)
+	}
+	return ""
 }
 
 func readRecord(store raftstore.Store) (r record, err error) {

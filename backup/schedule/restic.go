@@ -64,7 +64,7 @@ func expired(newest *backup.Backup, earlier, deleted []string) func(name string)
 		}
 	}
 	return func(name string) bool {
-		return backup.IsScheduled(newest.Cluster, name) && name <= horizon && !slices.Contains(kept, name)
+		return newest.InSeries(name) && name <= horizon && !slices.Contains(kept, name)
 	}
 }
 

@@ -94,14 +94,15 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if err != nil {
 		return 0, err
 	}
-	names, newest, err := backupsIn(ctx, store, id)
+	own := backup.Info{Cluster: id, Series: s.series()}
+	names, newest, err := backupsIn(ctx, store, own)
 	if err != nil {
 		return 0, err
 	}
 	// A longer wait would be for a backup of the future: the clock was wrong.
 	if left := to.Every - time.Since(newest); left > 0 && left <= to.Every {
 		_, err := s.note(ctx, func(r *record) {
-			r.reconcile(names, id)
+			r.reconcile(names, own)
 			if r.Whole == "" && (r.Failed != "" || r.Last.IsZero()) { // else Last is when the newest was made
 				r.Last = newest
 			}
@@ -165,7 +166,7 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 			return nil, err
 		}
 	}
-	b.Scheduled = true
+	b.Scheduled, b.Series = true, s.series()
 	if err := s.saveToRestic(ctx, b); err != nil {
 		return nil, err
 	}
@@ -183,7 +184,7 @@ func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []
 	deleted []string, err error) {
 	name := b.Name(s.cfg.Settings.Key)
 	r, err := s.note(ctx, func(r *record) {
-		r.reconcile(earlier, b.Cluster)
+		r.reconcile(earlier, b.Info)
 		flaws := b.Doubts()
 		if lacks := b.Lacking(); lacks != nil {
 			flaws = append(flaws, lacks.Error())
@@ -235,15 +236,15 @@ func (s *Scheduler) putVerified(ctx context.Context, store blobstore.Store, b *b
 	return verified, err
 }
 
-// backupsIn are the names of the backups that a cluster's schedule has made, sorted, and when the newest was stored;
+// backupsIn are the names of the scheduled backups of a cluster's series, sorted, and when the newest was stored;
 // zero: there is none.
-func backupsIn(ctx context.Context, store blobstore.Store, cluster string) (names []string, newest time.Time, err error) {
+func backupsIn(ctx context.Context, store blobstore.Store, of backup.Info) (names []string, newest time.Time, err error) {
 	all, err := store.List(ctx)
 	if err != nil {
 		return nil, newest, err
 	}
 	for _, f := range all {
-		if !backup.IsScheduled(cluster, f.Name) {
+		if !of.InSeries(f.Name) {
 			continue
 		}
 		if names = append(names, f.Name); f.At.After(newest) {

@@ -3,6 +3,7 @@ package schedule
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -65,7 +66,7 @@ func TestOnlyAWholeBackupReplacesAWholeOne(t *testing.T) {
 	} {
 		*f, f.made = step.taker, i
 		_, failed := s.backUp(t.Context())
-		names, _, err := backupsIn(t.Context(), blobstore.Directory(s.cfg.Settings.To), "ab")
+		names, _, err := backupsIn(t.Context(), blobstore.Directory(s.cfg.Settings.To), backup.Info{Cluster: "ab"})
 		for i, name := range names {
 			names[i] = strings.TrimPrefix(name, "rookery-ab-20260101-000")[:1]
 		}
@@ -83,7 +84,7 @@ func backUps(t *testing.T, s *Scheduler, n int) []string {
 			t.Fatal(err)
 		}
 	}
-	names, _, err := backupsIn(t.Context(), blobstore.Directory(s.cfg.Settings.To), "ab")
+	names, _, err := backupsIn(t.Context(), blobstore.Directory(s.cfg.Settings.To), backup.Info{Cluster: "ab"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -158,7 +159,7 @@ func TestRetentionLeavesBackupsMadeByHand(t *testing.T) {
 			want = append(want, info.Name(nil))
 		}
 	}
-	names, _, err := backupsIn(t.Context(), blobstore.Directory(dir), "ab")
+	names, _, err := backupsIn(t.Context(), blobstore.Directory(dir), backup.Info{Cluster: "ab"})
 	if old := backup.Old(names, "ab", 2); err != nil || !slices.Equal(old, want) {
 		t.Errorf("%q would be deleted, %v", old, err)
 	}
@@ -170,5 +171,24 @@ func TestUnrestorableBackupIsNotKept(t *testing.T) {
 	_, failed := newScheduler(t, &taker{damaged: errors.New("damaged")}).putVerified(t.Context(), store, &backup.Backup{})
 	if left, err := store.List(t.Context()); failed == nil || err != nil || len(left) > 0 {
 		t.Errorf("%v; there is %v, %v", failed, left, err)
+	}
+}
+
+func TestARestoredClusterAndTheLostOneLeaveEachOthersBackups(t *testing.T) {
+	f := &taker{}
+	lost, restored := newScheduler(t, f), newScheduler(t, f)
+	restored.cfg.Settings.To, restored.cfg.Settings.Every = lost.cfg.Settings.To, time.Hour
+	series := raftstore.Txn{{Key: backup.SeriesKey, If: raftstore.Any, Kind: raftstore.Put, Value: []byte("5e")}}
+	if _, err := restored.cfg.Store.Txn(t.Context(), series); err != nil {
+		t.Fatal(err)
+	}
+	backUps(t, lost, 1)
+	backUps(t, restored, 2) // one is due, however new that of the other is
+	restored.cfg.Settings.Every = time.Nanosecond
+	backUps(t, restored, 1)
+	backUps(t, lost, 1)
+	want := []string{"rookery-ab-20260101-000300-scheduled.5e.tar.zst", "rookery-ab-20260101-000400-scheduled.tar.zst"}
+	if got, err := fs.Glob(os.DirFS(lost.cfg.Settings.To), "*"); err != nil || !slices.Equal(got, want) {
+		t.Errorf("there is %q, %v", got, err)
 	}
 }
