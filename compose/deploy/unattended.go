@@ -89,10 +89,13 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 	if err != nil {
 		return err
 	}
+	// The record alone changes when another Source takes the project over.
+	record := first(u.changes, func(c *change) bool { return c.key() == key{kindConfigMap, recordName} })
 	if len(u.leaving) == 0 && !slices.ContainsFunc(u.changes, func(c *change) bool {
-		return c.action != keep || retry && c.running != nil && c.running.kind == kindJob && c.running.failure != ""
+		return c.action != keep && c != record ||
+			retry && c.running != nil && c.running.kind == kindJob && c.running.failure != ""
 	}) {
-		return errors.Join(u.beforeStart(ctx), u.prune(ctx)) // an interrupted run may have left these
+		return errors.Join(u.write(ctx, record), u.beforeStart(ctx), u.prune(ctx)) // an interrupted run may have left these
 	}
 	if err := settle(u.changes, u.recreates); err != nil {
 		return err

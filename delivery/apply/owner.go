@@ -3,6 +3,7 @@ package apply
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -57,12 +58,26 @@ func (p *pass) checkLabel(ctx context.Context, owner string, item, holder delive
 		all := other.Status.Inventory // without one, it is not known yet what the Source has
 		has := len(all) == 0 || slices.Contains(all, item) || slices.Contains(all, holder)
 		if other.Owner() == owner && has && !slices.Contains(other.Status.Retained, item) {
-			return fmt.Errorf("it belongs to the Source %s: to move it here without deleting it, first run "+
-				"`rookery sync set %[1]s --prune never`, then remove it from that Source's files; "+
-				"to move all, run `rookery sync remove %[1]s`", other.Namespace+"/"+other.Name)
+			return ownedError(other.Namespace + "/" + other.Name)
 		}
 	}
 	return nil
+}
+
+// ownedError names the other Source that has an item.
+type ownedError string
+
+func (e ownedError) Error() string { return "it belongs to the Source " + string(e) }
+
+// adviseMove says how to get objects from another Source: once, and before the list of them, which may be cut off.
+func adviseMove(err error) error {
+	owner, is := errors.AsType[ownedError](err)
+	if !is {
+		return err
+	}
+	return fmt.Errorf("it has objects of another Source. To move them here without deleting them, first run "+
+		"`rookery sync set %[1]s --prune never`, then remove them from that Source's files; "+
+		"if none would be left, run `rookery sync remove %[1]s` instead. %[2]w", string(owner), err)
 }
 
 func (p *pass) otherSources(ctx context.Context) ([]delivery.Source, error) {

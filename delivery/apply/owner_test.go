@@ -2,6 +2,7 @@ package apply
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -29,8 +30,9 @@ func TestAnApplicationMovesAsTheRefusalAdvises(t *testing.T) {
 		"templates/a.yaml": configMap("name: generated", `password: "{{ randAlpha 20 }}"`),
 	})
 	app.Objects = from.manifests(mounting("db", "db:1", "data")).Objects
-	app.Projects = from.project(`{services: {web: {image: "web:1", restart: always}}}`).Projects
+	app.Projects = from.project(`{services: {once: {image: "done:1"}, web: {image: "web:1", restart: always}}}`).Projects
 	from.update(app)
+	from.await()
 	from.publish()
 	state := func() []any {
 		return []any{from.uid(kindClaim, "data"), from.live(kindConfigMap, "generated", "data"),
@@ -46,6 +48,7 @@ func TestAnApplicationMovesAsTheRefusalAdvises(t *testing.T) {
 	left := from.update(from.manifests(configMap("name: rest", "")))
 	from.publish()
 	to.update(app)
+	to.equal(filter(to.writes, func(w string) bool { return strings.HasPrefix(w, "DELETE") }), "[]")
 	to.settled(app)
 	from.source.Spec.Prune = delivery.PruneAll
 	left, err = from.Prune(t.Context(), left, true)

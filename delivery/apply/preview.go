@@ -69,7 +69,7 @@ type rehearsal struct {
 func (a *Applier) Preview(ctx context.Context, contents *render.Contents) (*Preview, error) {
 	preview, err := a.begin().preview(ctx, contents)
 	if err != nil {
-		return nil, contents.Conceal(err)
+		return nil, contents.Conceal(adviseMove(err))
 	}
 	for i, warning := range preview.Warnings {
 		preview.Warnings[i] = contents.Shown(warning)
