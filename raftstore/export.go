@@ -23,8 +23,13 @@ func (r *Replicated) Export(w io.Writer) (revision int64, err error) {
 
 // Import makes what [Replicated.Export] wrote the state of a new cluster, whose first and only voter is cfg.Name. change
 // returns each key as it is to be, nil for none. It fails if cfg.Dir has a state already; what it leaves after another error
-// has to be deleted. Of cfg, only Name, Dir and Logger are used. The keys of more are written last, with a new revision.
-func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...KV) (err error) {
+// has to be deleted. Of cfg, only Name, Dir and Logger are used.
+func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error)) error {
+	return ImportWith(cfg, from, change)
+}
+
+// ImportWith is [Import], and then writes more keys, with a new revision.
+func ImportWith(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...KV) (err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -15,12 +15,15 @@ func unsettled(r lifecycle.Record, checkpoints []*checkpoint.Checkpoint) (during
 	}
 	for _, cp := range checkpoints {
 		is := func(claim string) bool { return cp.Namespace+"/"+claim == r.Claim }
-		covered := slices.ContainsFunc(cp.Status.Volumes, func(v checkpoint.Volume) bool { return is(v.Claim) })
+		covered := slices.ContainsFunc(cp.Affected(), func(v checkpoint.Volume) bool { return is(v.Claim) })
+		unproven := func(g checkpoint.VolumeGroup) bool {
+			return slices.ContainsFunc(g.Claims, is) && g.GoesBack(checkpoint.IfUnserved)
+		}
 		switch {
 		case !covered && !slices.ContainsFunc(cp.Status.Uncovered, is):
 		case cp.Holding():
 			return "a restore"
-		case cp.Spec.Armed && !cp.Pending(), cp.Undecided() && len(cp.Status.Outcome.Changed) > 0:
+		case cp.Spec.Armed && !cp.Pending(), cp.Undecided() && slices.ContainsFunc(cp.Groups(), unproven):
 			during = "an update"
 		}
 	}
