@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
@@ -41,16 +42,16 @@ type lifter struct {
 	adminClients
 	timer *time.Timer
 	// since is when this leader first saw each gated pod.
-	since map[types.UID]time.Time
-	// applies tells whether a Source is changing a namespace, and applied is when it last did while a pod waited there.
-	applies func(ctx context.Context, namespace string) (bool, error)
+	since    map[types.UID]time.Time
+	sourceIn func(ctx context.Context, namespace string, phases ...delivery.Phase) (bool, error)
+	// applied is when a Source last changed each namespace while a pod waited there.
 	applied map[string]time.Time
 }
 
 func runCheckpointGates(ctx context.Context, e *env) error {
 	w := newWaker()
 	l := &lifter{gateRules: newGateRules(e), timer: time.AfterFunc(time.Hour, w.wake)}
-	l.applies, l.applied = e.sourceApplies, map[string]time.Time{}
+	l.sourceIn, l.applied = e.sourceIn, map[string]time.Time{}
 	defer l.timer.Stop()
 	var err error
 	if l.adminClients, err = l.connect(); err != nil {
@@ -115,6 +116,12 @@ func (l *lifter) look(ctx context.Context, all []*checkpoint.Checkpoint, pod *co
 	if l.waits(all, pod) {
 		return nil
 	}
+	if slices.ContainsFunc(all, func(cp *checkpoint.Checkpoint) bool { return cp.Spec.Armed && cp.Spec.Required && cp.IsNew(pod) }) {
+		// A Source that has given its update up has decided on the data, so no further pod of it may start.
+		if undoes, err := l.sourceIn(ctx, pod.Namespace, delivery.Reverting); undoes || err != nil {
+			return err
+		}
+	}
 	if outdated, err := l.outdated(ctx, all, pod); err != nil || outdated {
 		return err
 	}
@@ -128,7 +135,7 @@ func (l *lifter) look(ctx context.Context, all []*checkpoint.Checkpoint, pod *co
 func (l *lifter) gathered(ctx context.Context, cp *checkpoint.Checkpoint, pod *corev1.Pod) (bool, error) {
 	waited := time.Since(l.since[pod.UID])
 	if kind, _ := workloads.Of(pod); !cp.LeaderUndoes() && kind != "Job" && waited < gatherPatience { // a hook is awaited
-		if applies, err := l.applies(ctx, cp.Namespace); applies || err != nil {
+		if applies, err := l.sourceIn(ctx, cp.Namespace, delivery.Applying); applies || err != nil {
 			l.applied[cp.Namespace] = time.Now()
 			return false, err
 		}

@@ -42,10 +42,14 @@ func (e *env) sources(ctx context.Context) ([]delivery.Source, error) {
 
 // sourceApplies tells whether a Source is changing objects in a namespace.
 func (e *env) sourceApplies(ctx context.Context, namespace string) (bool, error) {
+	return e.sourceIn(ctx, namespace, delivery.Applying, delivery.Restoring, delivery.Reverting)
+}
+
+// sourceIn tells whether a Source with objects in a namespace is in one of some phases.
+func (e *env) sourceIn(ctx context.Context, namespace string, phases ...delivery.Phase) (bool, error) {
 	all, err := e.sources(ctx)
-	changing := []delivery.Phase{delivery.Applying, delivery.Restoring, delivery.Reverting}
 	return slices.ContainsFunc(all, func(s delivery.Source) bool {
-		return s.Status.Update != nil && slices.Contains(changing, s.Status.Update.Phase) &&
+		return s.Status.Update != nil && slices.Contains(phases, s.Status.Update.Phase) &&
 			slices.ContainsFunc(s.Status.Inventory, func(i delivery.Item) bool { return i.Namespace == namespace })
 	}), err
 }

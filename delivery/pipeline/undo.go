@@ -70,7 +70,7 @@ func (r *run) revert(ctx context.Context) error {
 		return err
 	}
 	unused := slices.DeleteFunc(slices.Clone(update.Checkpoints), func(c delivery.Checkpoint) bool {
-		blocks := func(o plan.Outcome) bool { return o.Checkpoint == c && o.Blocked != "" }
+		blocks := func(o plan.Outcome) bool { return o.Checkpoint == c && (o.Due || o.Blocked != "") }
 		return slices.Contains(update.Restore, c) || slices.ContainsFunc(outcomes, blocks) // these hold pods back
 	})
 	if err := r.Close(ctx, unused); err != nil {

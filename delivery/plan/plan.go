@@ -3,6 +3,7 @@
 package plan
 
 import (
+	"slices"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -91,8 +92,9 @@ const startTime = 20 * time.Second
 // Yields says how an update without a verdict makes way for a newer revision. It is replaced, or it is undone first if its
 // data is [AtStake]. One with a snapshot gets some time to start, and its verdict if it is healthy.
 func Yields(source *delivery.Source, outcomes []Outcome, watched Watched, now time.Time) (replaced, undone bool) {
+	due := watched.Healthy == 0 && slices.ContainsFunc(outcomes, func(o Outcome) bool { return o.Due })
 	switch {
-	case len(taken(outcomes)) == 0:
+	case len(taken(outcomes)) == 0 && !due: // else its pods would start without their snapshot
 		return true, false
 	case watched.Waiting < startTime || watched.Healthy > 0:
 		return false, false

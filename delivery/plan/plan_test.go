@@ -176,3 +176,27 @@ func TestJudge(t *testing.T) {
 		}
 	}
 }
+
+func TestYields(t *testing.T) {
+	early, stuck, healthy := Watched{Waiting: time.Second}, Watched{Waiting: time.Minute}, Watched{Waiting: time.Minute, Healthy: 1}
+	unproven, neighbour := Outcome{Taken: true, Started: true}, Outcome{Taken: true, OldServes: true}
+	for name, c := range map[string]struct {
+		outcome          Outcome
+		watched          Watched
+		replaced, undone bool
+	}{
+		"it has no data":                   {Outcome{}, early, true, false},
+		"its pods wait for the snapshot":   {Outcome{Due: true}, early, false, false},
+		"and have for long":                {Outcome{Due: true}, stuck, false, true},
+		"it has needed no snapshot":        {Outcome{Due: true}, healthy, true, false},
+		"it is starting":                   {unproven, early, false, false},
+		"it is about to be good":           {unproven, healthy, false, false},
+		"it may have ruined its data":      {unproven, stuck, false, true},
+		"only a neighbour has got volumes": {neighbour, stuck, true, false},
+	} {
+		replaced, undone := Yields(sourceOf("current Watching next pulled"), []Outcome{c.outcome}, c.watched, noon)
+		if replaced != c.replaced || undone != c.undone {
+			t.Errorf("%s: replaced %v, undone %v", name, replaced, undone)
+		}
+	}
+}

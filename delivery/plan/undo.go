@@ -17,8 +17,9 @@ type Outcome struct {
 	Checkpoint delivery.Checkpoint
 	// Claims are those of the group.
 	Claims []string
-	// Taken is false if there is no snapshot, and At is its time. Blocked is why it could not be taken, if the new
-	// version waits for it.
+	// Taken is false if there is no snapshot, and At is its time. Pods of the new version wait while it is Due, and
+	// if it could not be taken, for which Blocked is the reason.
+	Due     bool
 	Taken   bool
 	At      metav1.Time
 	Blocked string
@@ -52,10 +53,10 @@ func (o Outcome) stays(policy delivery.UndoPolicy) string {
 	return ""
 }
 
-// AtStake tells whether data would go back if the update failed. Then nothing else may start on it.
+// AtStake tells whether data would go back if the update failed, or may come to. Then nothing else may start on it.
 func AtStake(source *delivery.Source, outcomes []Outcome) bool {
 	return source.Status.Current != nil && slices.ContainsFunc(outcomes, func(o Outcome) bool {
-		return o.Taken && (o.Started || o.Pending) && o.stays(source.Spec.Undo) == ""
+		return (o.Due || o.Taken && (o.Started || o.Pending)) && o.stays(source.Spec.Undo) == ""
 	})
 }
 

@@ -52,7 +52,7 @@ func (d data) Outcomes(ctx context.Context, checkpoints []delivery.Checkpoint) (
 		} else if cp == nil {
 			continue
 		}
-		whole := plan.Outcome{Checkpoint: c, Deleted: cp.Status.Deleted}
+		whole := plan.Outcome{Checkpoint: c, Due: cp.Pending(), Deleted: cp.Status.Deleted}
 		if cp.Blocks() {
 			whole.Blocked = cp.Status.Message
 		}

@@ -107,6 +107,15 @@ func (t *site) endangered() (all []admin.Problem) {
 			}
 			all = append(all, problem)
 		}
+		if r.Target != "" && slices.Contains(r.InSync, r.Target) { // its command was killed, or an eviction is refused
+			all = append(all, admin.Problem{
+				ID: id + "/move", Object: object, Early: admin.Hidden, Patience: catchUp,
+				What: fmt.Sprintf("%s is to move to %s, and waits for its pods to end; no restore or image update "+
+					"begins meanwhile", what, r.Target),
+				Do: fmt.Sprintf("finish that with `rookery volumes move %s %s`, or cancel it with `rookery annotate pv %s %s-`",
+					r.Claim, r.Target, r.Name, volume.TargetAnnotation),
+			})
+		}
 		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
 			full := admin.Problem{
 				ID: id + "/full", Object: object,
