@@ -12,13 +12,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 const (
 	// servedAfter is how long a new pod without a readiness probe is ready on end before it counts as having served.
 	// Such a pod is ready from its start until it crashes.
-	servedAfter = 10 * time.Second
+	servedAfter = health.Settling
 	// undecidedFor is how long after a Checkpoint was taken its data may still be restored without being asked for.
 	undecidedFor = 24 * time.Hour
 )

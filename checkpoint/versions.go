@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	deploymentutil "k8s.io/kubectl/pkg/util/deployment"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
@@ -90,9 +91,8 @@ func (c *Client) replicaSets(ctx context.Context, d *appsv1.Deployment) (all []V
 	for i := 0; err == nil && i < len(list.Items); i++ {
 		if set := &list.Items[i]; metav1.IsControlledBy(set, d) {
 			const hash = appsv1.DefaultDeploymentUniqueLabelKey
-			v := Version{Revision: set.Labels[hash], Template: *set.Spec.Template.DeepCopy(), Set: set}
+			v := Version{Revision: set.Labels[hash], Template: health.TemplateOf(set), Set: set}
 			v.Number, _ = strconv.ParseInt(set.Annotations[deploymentutil.RevisionAnnotation], 10, 64) // else the oldest
-			delete(v.Template.Labels, hash)
 			all = append(all, v)
 		}
 	}

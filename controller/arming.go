@@ -75,8 +75,8 @@ func (a *checkpointAccess) in(ctx context.Context, namespace string) ([]*checkpo
 // holds tells whether a restore keeps the pods of a workload from starting.
 func (a *checkpointAccess) holds(ctx context.Context, w workload) (bool, error) {
 	all, err := a.in(ctx, w.GetNamespace())
-	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
-		return cp.Holding() && cp.Affects(w.kind, w.GetName())
+	return slices.ContainsFunc(checkpoint.Of(all, w.Kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
+		return cp.Holding() && cp.Affects(w.Kind, w.GetName())
 	}), err
 }
 
@@ -84,8 +84,8 @@ func (a *checkpointAccess) holds(ctx context.Context, w workload) (bool, error) 
 // volumes. Only an error that a retry may mend holds the update up.
 func (a *checkpointAccess) armFor(ctx context.Context, w workload, revision string) error {
 	set, _ := w.Object.(*appsv1.StatefulSet)
-	hasData := mountsClaim(&w.template.Spec) || set != nil && len(set.Spec.VolumeClaimTemplates) > 0 ||
-		len(checkpoint.Links(w.template.Annotations)) > 0
+	hasData := mountsClaim(&w.Template.Spec) || set != nil && len(set.Spec.VolumeClaimTemplates) > 0 ||
+		len(checkpoint.Links(w.Template.Annotations)) > 0
 	if checkpoint.OptedOut(w) || !hasData {
 		return nil
 	}
@@ -114,7 +114,7 @@ func mountsClaim(spec *corev1.PodSpec) bool {
 // draft returns the Checkpoint to create, or nil.
 func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w workload, revision string) (
 	*checkpoint.Checkpoint, error) {
-	of := checkpoint.Workload{Namespace: w.GetNamespace(), Kind: w.kind, Name: w.GetName()}
+	of := checkpoint.Workload{Namespace: w.GetNamespace(), Kind: w.Kind, Name: w.GetName()}
 	history, err := admin.checkpoints.History(ctx, of)
 	if err != nil || !slices.ContainsFunc(history.Versions, func(v checkpoint.Version) bool { return v.Revision != revision }) {
 		return nil, err

@@ -34,7 +34,7 @@ const (
 
 func reloads(obj any) bool {
 	w, is := templated(obj)
-	return is && w.GetDeletionTimestamp() == nil && reload.Annotated(w.GetAnnotations(), w.template)
+	return is && w.GetDeletionTimestamp() == nil && reload.Annotated(w.GetAnnotations(), w.Template)
 }
 
 // reloader restarts the workloads whose ConfigMaps or Secrets have changed, as Reloader's annotations ask.
@@ -87,7 +87,7 @@ func (r *reloader) handler(w waker) cache.ResourceEventHandler {
 		UpdateFunc: func(old, obj any) {
 			was, _ := templated(old)
 			now, _ := templated(obj)
-			if reloads(obj) && !equality.Semantic.DeepEqual(was.template, now.template) {
+			if reloads(obj) && !equality.Semantic.DeepEqual(was.Template, now.Template) {
 				r.restarted.Store(now.GetUID(), reload.Revision(now.GetResourceVersion()))
 			} else if was.GetUID() == now.GetUID() && maps.Equal(was.GetAnnotations(), now.GetAnnotations()) &&
 				was.GetGeneration() == now.GetGeneration() {
@@ -151,7 +151,7 @@ func (r *reloader) leftToReloader() map[string]bool {
 // look restarts a workload if that is due, and returns its baseline, also with an error.
 func (r *reloader) look(ctx context.Context, w workload) ([]byte, error) {
 	uid, stored := w.GetUID(), r.stored.Data[string(w.GetUID())]
-	rules, wrong := reload.Parse(w.GetAnnotations(), w.template)
+	rules, wrong := reload.Parse(w.GetAnnotations(), w.Template)
 	if wrong != nil && r.told[uid] != wrong.Error() {
 		r.told[uid] = wrong.Error()
 		w.tell(ctx, r.writer, r.logger, corev1.EventTypeWarning, "ReloadNotPossible", "%v", wrong)

@@ -5,36 +5,26 @@ import (
 	"fmt"
 	"log/slog"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+
+	view "github.com/rundigitalplatform/rookery/internal/health"
 )
 
 // workload is a Deployment, StatefulSet or DaemonSet.
-type workload struct {
-	metav1.Object
-	kind     string
-	template *corev1.PodTemplateSpec
-}
+type workload struct{ view.Workload }
 
 func templated(obj any) (workload, bool) {
-	switch o := obj.(type) {
-	case *appsv1.Deployment:
-		return workload{o, "Deployment", &o.Spec.Template}, true
-	case *appsv1.StatefulSet:
-		return workload{o, "StatefulSet", &o.Spec.Template}, true
-	case *appsv1.DaemonSet:
-		return workload{o, "DaemonSet", &o.Spec.Template}, true
-	}
-	return workload{}, false
+	w := view.WorkloadOf(obj)
+	return workload{w}, w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
 }
 
-func (w workload) String() string { return w.kind + " " + w.GetNamespace() + "/" + w.GetName() }
+func (w workload) String() string { return w.Kind + " " + w.GetNamespace() + "/" + w.GetName() }
 
 func (w workload) patch(ctx context.Context, api kubernetes.Interface, how types.PatchType, patch []byte, manager string) error {
-	resource := map[string]string{"Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets"}[w.kind]
+	resource := map[string]string{"Deployment": "deployments", "StatefulSet": "statefulsets", "DaemonSet": "daemonsets"}[w.Kind]
 	return api.AppsV1().RESTClient().Patch(how).Namespace(w.GetNamespace()).Resource(resource).Name(w.GetName()).
 		Param("fieldManager", manager).Body(patch).Do(ctx).Error()
 }
@@ -45,7 +35,7 @@ func (w workload) tell(ctx context.Context, api kubernetes.Interface, log *slog.
 	event := &corev1.Event{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: string(w.GetUID()) + "-"},
 		InvolvedObject: corev1.ObjectReference{
-			APIVersion: "apps/v1", Kind: w.kind, Namespace: w.GetNamespace(), Name: w.GetName(), UID: w.GetUID(),
+			APIVersion: "apps/v1", Kind: w.Kind, Namespace: w.GetNamespace(), Name: w.GetName(), UID: w.GetUID(),
 		},
 		Type: kind, Reason: reason, Message: fmt.Sprintf(format, args...), Source: corev1.EventSource{Component: "rollout"},
 		FirstTimestamp: now, LastTimestamp: now, Count: 1,

@@ -178,5 +178,5 @@ func (u *undoer) workload(namespace, kind, name string) (workload, bool) {
 	}
 	obj, _, _ := informer.GetStore().GetByKey(namespace + "/" + name) // or nil
 	w, is := templated(obj)
-	return w, is && w.kind == kind
+	return w, is && w.Kind == kind
 }

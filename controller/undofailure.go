@@ -62,7 +62,7 @@ func undoesItself(w workload) bool {
 func (u *undoer) failureOf(cp *checkpoint.Checkpoint, w workload, pods []*corev1.Pod, counts func(*corev1.Pod) bool) string {
 	own := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
 		kind, name := workloads.Of(pod)
-		return kind != w.kind || name != w.GetName() || !counts(pod)
+		return kind != w.Kind || name != w.GetName() || !counts(pod)
 	})
 	if d, is := w.Object.(*appsv1.Deployment); is {
 		if why := rollout.Failure(d, own); why != "" {
@@ -89,9 +89,9 @@ func (a *checkpointAccess) decides(ctx context.Context, w workload) bool {
 	if err != nil {
 		return true // the caller asks again
 	}
-	return slices.ContainsFunc(checkpoint.Of(all, w.kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
-		return (cp.Undoing() || cp.Holding()) && cp.Affects(w.kind, w.GetName()) ||
-			cp.Watched() && cp.GroupOf(w.kind, w.GetName()).Undecided(checkpoint.IfUnserved) &&
+	return slices.ContainsFunc(checkpoint.Of(all, w.Kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
+		return (cp.Undoing() || cp.Holding()) && cp.Affects(w.Kind, w.GetName()) ||
+			cp.Watched() && cp.GroupOf(w.Kind, w.GetName()).Undecided(checkpoint.IfUnserved) &&
 				cp.DeletionTimestamp == nil && (cp.LeaderUndoes() || cp.Spec.Armed)
 	})
 }

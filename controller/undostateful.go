@@ -57,10 +57,11 @@ func (s statefulUndoer) look(ctx context.Context, set *appsv1.StatefulSet) error
 		return fmt.Errorf("list pods: %w", err)
 	}
 	var updated, others []*corev1.Pod
+	w, _ := templated(set)
 	for _, pod := range all {
-		switch {
-		case !metav1.IsControlledBy(pod, set) || pod.DeletionTimestamp != nil:
-		case checkpoint.RevisionOf(pod) == set.Status.UpdateRevision:
+		switch own, current := w.Owns(pod, nil); {
+		case !own || pod.DeletionTimestamp != nil:
+		case current:
 			updated = append(updated, pod)
 		default:
 			others = append(others, pod)
@@ -69,13 +70,12 @@ func (s statefulUndoer) look(ctx context.Context, set *appsv1.StatefulSet) error
 	if rollout.StatefulTakenBack(set) != "" {
 		return s.replace(ctx, slices.DeleteFunc(others, podutil.IsPodReady))
 	}
-	w, _ := templated(set)
 	why := rollout.StatefulFailure(updated, time.Now())
 	if why == "" || !undoesItself(w) || set.Status.CurrentRevision == set.Status.UpdateRevision ||
 		set.Labels[delivery.SourceLabel] != "" || s.decides(ctx, w) { // a Source would write the template again
 		return nil
 	}
-	history, err := s.checkpoints.History(ctx, checkpoint.Workload{Namespace: set.Namespace, Kind: w.kind, Name: set.Name})
+	history, err := s.checkpoints.History(ctx, checkpoint.Workload{Namespace: set.Namespace, Kind: w.Kind, Name: set.Name})
 	to := history.Version(set.Status.CurrentRevision)
 	if err != nil || to == nil {
 		return err

@@ -119,7 +119,7 @@ func refusedForGood(err error) bool {
 // carryOut takes one workload back, and says how. reason is empty if a user has asked.
 func (u *undoer) carryOut(ctx context.Context, w workload, step checkpoint.Step, reason string) (did string, err error) {
 	switch {
-	case step.To == nil && w.kind == "DaemonSet":
+	case step.To == nil && w.Kind == "DaemonSet":
 		return "", errCannotStop
 	case step.To == nil:
 		const stop = `{"spec":{"replicas":0}}`

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -9,11 +10,9 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	util "k8s.io/kubectl/pkg/util/deployment"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
-
-// crashes are how often a container of a new version may end in a crash loop.
-const crashes = 3
 
 // failure says why the new version has to go; "": it need not.
 //
@@ -36,7 +35,7 @@ func (u *update) failure() string {
 	if done(pods) || !u.overdue(pods) {
 		return ""
 	}
-	return withObstacle(notReady(u.Deployment), obstacle(u.next, pods))
+	return withObstacle(notReady(u.Deployment), cmp.Or(health.WorkloadOf(u.next).Refused, worstFrom(health.Waiting, pods...)))
 }
 
 // Failure says why the version of a Deployment that has these pods has to go, by the rules of a rolling update; "": it
@@ -46,7 +45,7 @@ func Failure(d *appsv1.Deployment, pods []*corev1.Pod) string {
 	if why := anyBroken(pods); why != "" || len(pods) == 0 || done(pods) || !timedOut(d) {
 		return why
 	}
-	return withObstacle(notReady(d), obstacle(&appsv1.ReplicaSet{}, pods))
+	return withObstacle(notReady(d), worstFrom(health.Waiting, pods...))
 }
 
 // living leaves out the pods that end. They may be of an attempt before this one.
@@ -59,11 +58,13 @@ func done(pods []*corev1.Pod) bool {
 	return len(pods) > 0 && !slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return !podoptions.Done(pod) })
 }
 
-func anyBroken(pods []*corev1.Pod) string {
-	for _, pod := range pods {
-		if why := broken(pod); why != "" {
-			return why
-		}
+// anyBroken says what is wrong with a pod that no waiting will mend; "": nothing.
+func anyBroken(pods []*corev1.Pod) string { return worstFrom(health.Failed, pods...) }
+
+// worstFrom is the reason of the worst verdict on pods, if that has at least a grade.
+func worstFrom(grade health.Grade, pods ...*corev1.Pod) string {
+	if v, _ := (health.Patience{}).OfPods(pods); v.Grade >= grade {
+		return v.Why
 	}
 	return ""
 }
@@ -94,7 +95,9 @@ func (u *update) overdue(pods []*corev1.Pod) bool {
 		return u.expired(u.mark.Began)
 	}
 	// A step does not end while a pod is missing.
-	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool { return waiting(pod) != "" && u.expired(unreadySince(pod)) })
+	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
+		return worstFrom(health.Blocked, pod) != "" && u.expired(unreadySince(pod))
+	})
 }
 
 // expired tells whether the progress deadline has passed since then, and else has Plan be asked when it will have.
@@ -117,61 +120,4 @@ func unreadySince(pod *corev1.Pod) time.Time {
 		}
 	}
 	return pod.CreationTimestamp.Time
-}
-
-func containers(pod *corev1.Pod) []corev1.ContainerStatus {
-	return slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-}
-
-// broken says what is wrong with a pod that no waiting will mend; "": nothing.
-func broken(pod *corev1.Pod) string {
-	for _, c := range containers(pod) {
-		if state := podoptions.StateOf(pod, c.Name); state.Stays && state.ExitCode != 0 {
-			return fmt.Sprintf("container %s has exited with %d", c.Name, state.ExitCode)
-		}
-		switch waits := c.State.Waiting; {
-		case waits == nil:
-		case waits.Reason == "InvalidImageName":
-			return fmt.Sprintf("container %s cannot start: %s %.500s", c.Name, waits.Reason, waits.Message)
-		case waits.Reason == "CrashLoopBackOff" && c.RestartCount >= crashes:
-			return fmt.Sprintf("container %s has crashed %d times", c.Name, c.RestartCount)
-		}
-	}
-	return ""
-}
-
-// waiting says for what a container of the pod waits that may still come; "": for nothing.
-func waiting(pod *corev1.Pod) string {
-	for _, c := range containers(pod) {
-		if c.State.Waiting == nil {
-			continue
-		}
-		switch c.State.Waiting.Reason {
-		case "CreateContainerConfigError", "CreateContainerError":
-			return fmt.Sprintf("container %s cannot start: %s", c.Name, c.State.Waiting.Message)
-		case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull":
-			return fmt.Sprintf("the image %s cannot be had", c.Image)
-		}
-	}
-	return ""
-}
-
-// obstacle says what keeps a version's pods from being created, placed or started; "": that is not known.
-func obstacle(set *appsv1.ReplicaSet, pods []*corev1.Pod) string {
-	for _, c := range set.Status.Conditions {
-		if c.Type == appsv1.ReplicaSetReplicaFailure && c.Status == corev1.ConditionTrue {
-			return c.Message
-		}
-	}
-	for _, pod := range pods {
-		if why := waiting(pod); why != "" {
-			return why
-		}
-		for _, c := range pod.Status.Conditions {
-			if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-				return c.Message
-			}
-		}
-	}
-	return ""
 }

@@ -116,7 +116,7 @@ func TestNoVersionPassesWithoutPods(t *testing.T) {
 
 func waitingPod(reason, message string) *corev1.Pod {
 	waits := corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: reason, Message: message}}
-	return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "c", Image: "web:2", RestartCount: crashes, State: waits}}}}
+	return &corev1.Pod{Status: corev1.PodStatus{ContainerStatuses: []corev1.ContainerStatus{{Name: "c", Image: "web:2", RestartCount: 3, State: waits}}}}
 }
 
 func TestWhatIsMissingHasUntilTheDeadline(t *testing.T) {

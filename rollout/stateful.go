@@ -2,12 +2,13 @@ package rollout
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/health"
 )
 
 // UndoneAnnotation of a StatefulSet has the revision to which it was rolled back, a space, and the reason.
@@ -31,12 +32,9 @@ func StatefulFailure(pods []*corev1.Pod, now time.Time) string {
 		return why
 	}
 	for _, pod := range pods {
-		ready := slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-			return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-		})
-		if !ready && now.Sub(unreadySince(pod)) > statefulDeadline {
+		if !health.Ready(pod) && now.Sub(unreadySince(pod)) > statefulDeadline {
 			why := fmt.Sprintf("pod %s was not ready within %v", pod.Name, statefulDeadline)
-			return withObstacle(why, obstacle(&appsv1.ReplicaSet{}, pods))
+			return withObstacle(why, worstFrom(health.Waiting, pods...))
 		}
 	}
 	return ""

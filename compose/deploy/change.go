@@ -110,7 +110,7 @@ func settle(changes []*change, recreate func(*workload) bool) error {
 		awaited := slices.ContainsFunc(changes, func(other *change) bool {
 			return other.newPods && other.planned.dependsOn(c.planned)
 		})
-		if c.running.failure != "" || c.running.stopped || recreate(c.planned) || awaited && c.running.finished {
+		if c.running.view.Failure != "" || c.running.stopped || recreate(c.planned) || awaited && c.running.finished {
 			c.action, c.newPods = replace, true
 		}
 	}

@@ -61,7 +61,7 @@ type Port struct {
 
 // containers are those of all pods, and those that the workload lacks.
 func (w *workload) containers() (all []Container) {
-	count := max(len(w.pods), int(w.wanted))
+	count := max(len(w.pods), int(w.view.Wanted))
 	if w.stopped {
 		count = max(count, int(w.Replicas), 1)
 	}

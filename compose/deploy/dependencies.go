@@ -45,12 +45,12 @@ func (t *starter) checkDependencies(ctx context.Context, s *snapshot, w *workloa
 // meets tells whether one of the workload's services has reached a condition of depends_on, or fails if it never will.
 func (w *workload) meets(service, condition string) (bool, error) {
 	if w.kind == kindJob && condition == composetypes.ServiceConditionCompletedSuccessfully {
-		if w.failure != "" {
+		if w.view.Failure != "" {
 			return false, notCompleted(w, service)
 		}
 		return w.finished, nil
 	}
-	met := len(w.current) >= int(w.wanted)
+	met := len(w.current) >= int(w.view.Wanted)
 	for _, c := range filter(w.currentContainers(), func(c Container) bool { return c.Service == service }) {
 		switch condition {
 		case composetypes.ServiceConditionHealthy:
@@ -71,7 +71,7 @@ func (w *workload) meets(service, condition string) (bool, error) {
 }
 
 func notCompleted(w *workload, service string) error {
-	why := w.failure
+	why := w.view.Failure
 	for _, c := range w.currentContainers() {
 		if c.Service == service && c.ExitCode != 0 {
 			why = fmt.Sprintf("exit %d", c.ExitCode)

@@ -40,7 +40,7 @@ func describe(o *object, model *types.Project, plan *compose.Plan) error {
 	if err != nil {
 		return err
 	}
-	d := description{Replicas: w.wanted}
+	d := description{Replicas: w.view.Wanted}
 	for _, s := range plan.Services {
 		if (key{s.Kind, s.Workload}) == w.key() {
 			d.Services = append(d.Services, newMember(model.Services[s.Name], s.Container))

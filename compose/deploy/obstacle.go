@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -53,8 +53,7 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 		return obstacle{text: pod.Status.Reason + ": " + pod.Status.Message, patience: errorPatience}
 	case waiting == nil || waiting.Message == "":
 		return obstacle{}
-	case strings.Contains(waiting.Reason, "Err") ||
-		slices.Contains([]string{"ImagePullBackOff", "InvalidImageName"}, waiting.Reason):
+	case (health.Patience{}).OfContainer(pod, statusOf(pod, container)).Grade >= health.Blocked:
 		return obstacle{text: waiting.Message, patience: errorPatience}
 	}
 	return obstacle{text: waiting.Message}

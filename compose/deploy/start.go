@@ -33,7 +33,7 @@ func (p *Project) Start(ctx context.Context, scope Scope, wait Wait) error {
 	}
 	chosen = inOrder(withAll(chosen, s.workloads, (*workload).dependsOn))
 	for _, w := range chosen {
-		again := w.kind == kindJob && (w.failure != "" || w.finished && w.runsAny(scope.Named))
+		again := w.kind == kindJob && (w.view.Failure != "" || w.finished && w.runsAny(scope.Named))
 		switch home := w.homeAffinity(homes); {
 		case home != nil && (again || !w.finished && !w.isActive() || w.hasPartlyEnded()):
 			err = p.startAtHome(ctx, s.objects[w.key()], w, home)

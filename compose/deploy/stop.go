@@ -88,8 +88,8 @@ func (p *Project) stopOne(ctx context.Context, w *workload, began map[key]time.T
 
 // isIdle tells whether nothing of the workload runs, nor will.
 func (w *workload) isIdle() bool {
-	whole := w.kind != kindJob && len(w.current) >= int(w.wanted) // its controller makes no more pods
-	return (w.stopped || w.finished || whole) && w.observed && !w.isActive()
+	whole := w.kind != kindJob && len(w.current) >= int(w.view.Wanted) // its controller makes no more pods
+	return (w.stopped || w.finished || whole) && w.view.Observed && !w.isActive()
 }
 
 func (w *workload) isActive() bool {
@@ -101,7 +101,7 @@ func (w *workload) isActive() bool {
 func (p *Project) announce(all []*workload, status string) {
 	for _, w := range all {
 		for _, c := range w.containers() {
-			if c.State != Removing || c.Index <= int(max(w.wanted, w.Replicas)) { // else another has taken its place
+			if c.State != Removing || c.Index <= int(max(w.view.Wanted, w.Replicas)) { // else another has taken its place
 				p.progress("Container", c.Name, status)
 			}
 		}

@@ -93,7 +93,7 @@ func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool
 	record := first(u.changes, func(c *change) bool { return c.key() == key{kindConfigMap, recordName} })
 	if len(u.leaving) == 0 && !slices.ContainsFunc(u.changes, func(c *change) bool {
 		return c.action != keep && c != record ||
-			retry && c.running != nil && c.running.kind == kindJob && c.running.failure != ""
+			retry && c.running != nil && c.running.kind == kindJob && c.running.view.Failure != ""
 	}) {
 		return errors.Join(u.write(ctx, record), u.beforeStart(ctx), u.prune(ctx)) // an interrupted run may have left these
 	}

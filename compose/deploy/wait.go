@@ -110,7 +110,7 @@ func (t *starter) checkCourse(k key, w *workload) error {
 }
 
 func (t *starter) checkWorkload(s *snapshot, w *workload) error {
-	wanted := int(w.wanted)
+	wanted := int(w.view.Wanted)
 	if w.Annotations[rollout.UpdateAnnotation] != "" && slices.ContainsFunc(w.pods, func(pod *v1.Pod) bool {
 		return pod.DeletionTimestamp == nil && !slices.Contains(w.current, pod)
 	}) {
@@ -129,17 +129,17 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 		}
 	}
 	name := w.container(w.Services[0], 0).Name
-	if w.kind == kindDaemonSet && w.observed && w.wanted == 0 {
+	if w.kind == kindDaemonSet && w.view.Observed && w.view.Wanted == 0 {
 		t.warn(servicePath(w.Services[0].Service), "runs nowhere, since no peer suits it: compare its deploy.placement "+
 			"with `rookery get nodes --show-labels`")
 	}
 	switch {
-	case w.kind == kindJob && t.Healthy && w.failure != "":
+	case w.kind == kindJob && t.Healthy && w.view.Failure != "":
 		return notCompleted(w, w.Services[0].Service)
-	case w.finished || w.observed && len(w.current) >= wanted:
+	case w.finished || w.view.Observed && len(w.current) >= wanted:
 		return nil
-	case w.failure != "":
-		return fmt.Errorf("%s does not start: %s", name, w.failure)
+	case w.view.Failure != "":
+		return fmt.Errorf("%s does not start: %s", name, w.view.Failure)
 	case len(t.pending) > pending: // those containers say more
 		return nil
 	}
@@ -202,7 +202,7 @@ func hasClaims(pod *v1.Pod) bool {
 
 // runsInPart tells whether the workload has all its pods, and one of them runs.
 func (w *workload) runsInPart() bool {
-	return len(w.current) >= int(w.wanted) &&
+	return len(w.current) >= int(w.view.Wanted) &&
 		slices.ContainsFunc(w.currentContainers(), func(c Container) bool { return c.State == Running })
 }
 

@@ -11,9 +11,10 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/internal/health"
 )
 
 const (
@@ -56,15 +57,11 @@ type workload struct {
 	description
 	project, kind string
 	template      v1.PodTemplateSpec
-	// wanted is how many pods it should have now.
-	wanted int32
+	view          health.Workload
 	// stopped: `stop` has taken its pods away.
 	stopped bool
-	// observed: its controller has seen its present spec.
-	observed bool
-	// finished: it is a Job that starts no more pods. failure is why it has failed, or why a Deployment has given up.
+	// finished: it is a Job that starts no more pods.
 	finished bool
-	failure  string
 	// completed is when a Job has succeeded.
 	completed time.Time
 	// pods are all that it has, the oldest first and those that terminate last. current are those of its template.
@@ -117,7 +114,7 @@ func readWorkload(project string, o *object) (*workload, error) {
 	}
 	text, described := w.Annotations[servicesAnnotation]
 	if !described { // somebody has removed it, or written the workload by hand
-		w.Replicas = max(w.wanted, 1)
+		w.Replicas = max(w.view.Wanted, 1)
 		for _, c := range w.template.Spec.Containers {
 			w.Services = append(w.Services, member{Service: c.Name, Container: c.Name})
 		}
@@ -138,59 +135,40 @@ func readAs[T any](o *object, read func(*T)) error {
 }
 
 func (w *workload) readDeployment(d *appsv1.Deployment) {
-	w.ObjectMeta, w.template, w.wanted = d.ObjectMeta, d.Spec.Template, ptr.Deref(d.Spec.Replicas, 1)
-	w.stopped, w.observed = w.wanted == 0, d.Status.ObservedGeneration >= d.Generation
-	for _, c := range d.Status.Conditions {
-		if w.observed && c.Type == appsv1.DeploymentProgressing && c.Status == v1.ConditionFalse {
-			w.failure = c.Message
-		}
-	}
+	w.ObjectMeta, w.template, w.view = d.ObjectMeta, d.Spec.Template, health.WorkloadOf(d)
+	w.stopped = w.view.Wanted == 0
 }
 
 func (w *workload) readDaemonSet(d *appsv1.DaemonSet) {
-	w.ObjectMeta, w.template, w.wanted = d.ObjectMeta, d.Spec.Template, d.Status.DesiredNumberScheduled
+	w.ObjectMeta, w.template, w.view = d.ObjectMeta, d.Spec.Template, health.WorkloadOf(d)
 	_, w.stopped = d.Spec.Template.Spec.NodeSelector[stoppedSelector]
-	w.observed = d.Status.ObservedGeneration >= d.Generation
 }
 
 func (w *workload) readJob(j *batchv1.Job) {
-	w.ObjectMeta, w.template, w.wanted = j.ObjectMeta, j.Spec.Template, ptr.Deref(j.Spec.Parallelism, 1)
-	w.wanted = min(w.wanted, ptr.Deref(j.Spec.Completions, w.wanted))
-	w.stopped, w.observed = ptr.Deref(j.Spec.Suspend, false), true
+	w.ObjectMeta, w.template, w.view = j.ObjectMeta, j.Spec.Template, health.WorkloadOf(j)
+	w.stopped, w.finished = ptr.Deref(j.Spec.Suspend, false), w.view.Failure != ""
 	for _, c := range j.Status.Conditions {
-		switch {
-		case c.Status != v1.ConditionTrue:
-		case c.Type == batchv1.JobComplete || c.Type == batchv1.JobSuccessCriteriaMet:
+		if c.Status == v1.ConditionTrue && (c.Type == batchv1.JobComplete || c.Type == batchv1.JobSuccessCriteriaMet) {
 			w.finished, w.completed = true, c.LastTransitionTime.Time
-		case c.Type == batchv1.JobFailed || c.Type == batchv1.JobFailureTarget:
-			w.finished, w.failure = true, cmp.Or(c.Message, c.Reason, "failed")
 		}
 	}
 }
 
 func (w *workload) readPod(pod *v1.Pod) {
-	w.ObjectMeta, w.template.Spec, w.wanted, w.observed = pod.ObjectMeta, pod.Spec, 1, true
+	w.ObjectMeta, w.template.Spec, w.view = pod.ObjectMeta, pod.Spec, health.Workload{Object: pod, Wanted: 1, Observed: true}
 	w.pods, w.current, w.finished = []*v1.Pod{pod}, []*v1.Pod{pod}, hasEnded(pod)
 }
 
-// adopt finds the workload's pods among all. It goes by owners: a workload of the same name may have gone before.
+// adopt finds the workload's pods among all.
 func (w *workload) adopt(pods []*v1.Pod, sets []*appsv1.ReplicaSet) {
 	for _, pod := range pods {
-		mine, current := metav1.IsControlledBy(pod, w), true
-		if w.kind == kindDaemonSet {
-			current = pod.Labels["pod-template-generation"] == w.Annotations[appsv1.DeprecatedTemplateGeneration]
-		}
-		for _, set := range sets {
-			if metav1.IsControlledBy(set, w) && metav1.IsControlledBy(pod, set) {
-				mine, current = true, sameTemplate(set.Spec.Template, w.template)
-			}
-		}
+		mine, current := w.view.Owns(pod, sets)
 		if mine {
 			w.pods = append(w.pods, pod)
 		}
 		// A controller replaces a pod that has failed, as by an eviction. The last one of a Job says why that has failed.
 		replaced := pod.Status.Phase == v1.PodFailed && !w.finished
-		if mine && current && !replaced && pod.DeletionTimestamp == nil {
+		if current && !replaced && pod.DeletionTimestamp == nil {
 			w.current = append(w.current, pod)
 		}
 	}
@@ -198,13 +176,6 @@ func (w *workload) adopt(pods []*v1.Pod, sets []*appsv1.ReplicaSet) {
 	slices.SortFunc(w.pods, func(a, b *v1.Pod) int {
 		return cmp.Or(rank(a)-rank(b), a.CreationTimestamp.Compare(b.CreationTimestamp.Time), strings.Compare(a.Name, b.Name))
 	})
-}
-
-// sameTemplate compares the template of a ReplicaSet with that of its Deployment.
-func sameTemplate(ofSet, ofDeployment v1.PodTemplateSpec) bool {
-	ofSet.ObjectMeta = *ofSet.ObjectMeta.DeepCopy()
-	delete(ofSet.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
-	return equality.Semantic.DeepEqual(ofSet, ofDeployment)
 }
 
 func hasEnded(pod *v1.Pod) bool {

@@ -131,7 +131,7 @@ func play(pod *corev1.Pod) {
 	case crashes && once:
 		end.ExitCode, status.State.Terminated, pod.Status.Phase = 1, end, corev1.PodFailed
 	case crashes:
-		end.ExitCode, status.LastTerminationState.Terminated, status.RestartCount = 1, end, crashLoop
+		end.ExitCode, status.LastTerminationState.Terminated, status.RestartCount = 1, end, 3
 		status.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
 	case once:
 		status.State.Terminated, pod.Status.Phase = end, corev1.PodSucceeded

@@ -6,6 +6,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/health"
 )
 
 // unblockAll calls unblock for the StatefulSets among objects, once their controller has seen them.
@@ -32,7 +34,7 @@ func (p *pass) unblock(ctx context.Context, live *object) error {
 	if kindOf(live) != kindStatefulSet || text(live, "spec", "updateStrategy", "type") == "OnDelete" {
 		return nil
 	}
-	pods, err := p.podsOf(ctx, live, live)
+	_, pods, err := p.podsOf(ctx, live)
 	if err != nil {
 		return err
 	}
@@ -40,13 +42,12 @@ func (p *pass) unblock(ctx context.Context, live *object) error {
 	start, _ := field(live, "spec", "ordinals", "start").(int64)
 	for _, pod := range pods {
 		ordinal, _ := strconv.ParseInt(pod.Labels[appsv1.PodIndexLabel], 10, 64)
-		revision := pod.Labels[appsv1.StatefulSetRevisionLabel]
-		if isReady(&pod) || ordinal-start < partition || revision == text(live, "status", "updateRevision") {
+		if health.Ready(pod) || ordinal-start < partition {
 			continue
 		}
 		resource, err := p.resource(newItem(kindPod, pod.Namespace, pod.Name))
 		if err == nil {
-			err = deleteObject(ctx, resource, &pod, metav1.DeletePropagationBackground)
+			err = deleteObject(ctx, resource, pod, metav1.DeletePropagationBackground)
 		}
 		if err != nil {
 			return err

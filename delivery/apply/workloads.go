@@ -4,27 +4,20 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
-)
-
-const (
-	// crashLoop is the number of restarts from which a container that is down again has failed.
-	crashLoop = 3
-	// settling is how long a restarted container has to run: without a probe it is ready between two crashes.
-	settling = 10 * time.Second
 )
 
 func selectorOf(live *object) (metav1.ListOptions, error) {
@@ -40,19 +33,33 @@ func selectorOf(live *object) (metav1.ListOptions, error) {
 	return metav1.ListOptions{LabelSelector: parsed.String()}, nil
 }
 
-// podsOf returns the pods of a workload that this owner controls, without those that terminate.
-func (p *pass) podsOf(ctx context.Context, live *object, owner metav1.Object) ([]corev1.Pod, error) {
+// podsOf returns the pods of a workload that have its present template, and its others, without those that terminate.
+func (p *pass) podsOf(ctx context.Context, live *object, sets ...*appsv1.ReplicaSet) (current, others []*corev1.Pod, _ error) {
 	selector, err := selectorOf(live)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
+	}
+	workload, err := scheme.Scheme.New(live.GroupVersionKind())
+	if err == nil {
+		err = runtime.DefaultUnstructuredConverter.FromUnstructured(live.Object, workload)
+	}
+	if err != nil {
+		return nil, nil, err
 	}
 	list, err := p.api.CoreV1().Pods(live.GetNamespace()).List(ctx, selector)
 	if err != nil {
-		return nil, fmt.Errorf("list its pods: %w", err)
+		return nil, nil, fmt.Errorf("list its pods: %w", err)
 	}
-	return filter(list.Items, func(pod corev1.Pod) bool {
-		return metav1.IsControlledBy(&pod, owner) && pod.DeletionTimestamp == nil
-	}), nil
+	for _, pod := range list.Items {
+		switch own, is := health.WorkloadOf(workload).Owns(&pod, sets); {
+		case pod.DeletionTimestamp != nil:
+		case is:
+			current = append(current, &pod)
+		case own:
+			others = append(others, &pod)
+		}
+	}
+	return current, others, nil
 }
 
 func isObserved(live *object) bool {
@@ -78,14 +85,14 @@ func (p *pass) judgeDeployment(ctx context.Context, live *object) (verdict, erro
 	if why := rollout.TakenBack(d.Status); why != "" {
 		return verdict{v.grade, why}, nil
 	}
-	if c := condition(live, string(appsv1.DeploymentReplicaFailure)); c != nil {
-		return verdict{max(v.grade, waiting), text(c, "message")}, nil
+	if why := health.WorkloadOf(d).Refused; why != "" {
+		return verdict{max(v.grade, waiting), why}, nil
 	}
-	sets, current, err := p.replicaSets(ctx, live, d)
-	if current == nil {
+	sets, err := p.replicaSets(ctx, live)
+	if err != nil {
 		return v, err
 	}
-	pods, err := p.podsOf(ctx, live, current)
+	pods, _, err := p.podsOf(ctx, live, sets...)
 	if way, unreadable := rollout.ParseWay(d.Annotations); unreadable == nil && v.grade == waiting {
 		if next := rollout.UnderWay(d, sets, way); next != nil && rollout.MarkOf(next).Since != nil {
 			v = verdict{progressing, rollout.Describe(rollout.MarkOf(next), way)}
@@ -98,31 +105,23 @@ func (p *pass) judgeDeployment(ctx context.Context, live *object) (verdict, erro
 	return p.withPods(v, pods), err
 }
 
-func countDone(pods []corev1.Pod) int {
-	return len(filter(pods, func(pod corev1.Pod) bool { return podoptions.Done(&pod) }))
-}
+func countDone(pods []*corev1.Pod) int { return len(filter(pods, podoptions.Done)) }
 
-func (p *pass) replicaSets(ctx context.Context, live *object, d *appsv1.Deployment) (
-	sets []*appsv1.ReplicaSet, current *appsv1.ReplicaSet, _ error) {
+func (p *pass) replicaSets(ctx context.Context, live *object) (sets []*appsv1.ReplicaSet, _ error) {
 	selector, err := selectorOf(live)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	list, err := p.api.AppsV1().ReplicaSets(d.Namespace).List(ctx, selector)
+	list, err := p.api.AppsV1().ReplicaSets(live.GetNamespace()).List(ctx, selector)
 	if err != nil {
-		return nil, nil, fmt.Errorf("list its ReplicaSets: %w", err)
+		return nil, fmt.Errorf("list its ReplicaSets: %w", err)
 	}
 	for _, set := range list.Items {
-		if !metav1.IsControlledBy(&set, d) {
-			continue
-		}
-		template := set.Spec.Template.DeepCopy()
-		delete(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
-		if sets = append(sets, &set); equality.Semantic.DeepEqual(*template, d.Spec.Template) {
-			current = &set
+		if metav1.IsControlledBy(&set, live) {
+			sets = append(sets, &set)
 		}
 	}
-	return sets, current, nil
+	return sets, nil
 }
 
 // judgeSet is for a StatefulSet or a DaemonSet.
@@ -136,12 +135,7 @@ func (p *pass) judgeSet(ctx context.Context, live *object) (verdict, error) {
 			return v, err
 		}
 	}
-	pods, err := p.podsOf(ctx, live, live)
-	label, current := appsv1.StatefulSetRevisionLabel, text(live, "status", "updateRevision")
-	if kindOf(live) == kindDaemonSet {
-		label, current = "pod-template-generation", live.GetAnnotations()[appsv1.DeprecatedTemplateGeneration]
-	}
-	pods = filter(pods, func(pod corev1.Pod) bool { return pod.Labels[label] == current })
+	pods, _, err := p.podsOf(ctx, live)
 	if n := countDone(pods); n > 0 && field(live, "status", "desiredNumberScheduled") == int64(n) {
 		v = verdict{}
 	}
@@ -157,72 +151,36 @@ func (p *pass) judgeJob(ctx context.Context, live *object) (verdict, error) {
 	if condition(live, "Complete") != nil || field(live, "spec", "suspend") == true {
 		return verdict{}, nil
 	}
-	pods, err := p.podsOf(ctx, live, live)
+	pods, _, err := p.podsOf(ctx, live)
 	return verdict{waiting, p.withPods(verdict{waiting, "has not completed"}, pods).why}, err
 }
 
 // withPods adds to a workload's verdict what its pods say, which is more exact.
-func (p *pass) withPods(v verdict, pods []corev1.Pod) verdict {
-	for _, pod := range pods {
-		// The controller replaces a pod that has failed, as by an eviction. Whether enough are ready is its count.
-		if of := p.judgePod(&pod); pod.Status.Phase != corev1.PodFailed && of.grade != healthy && of.why != notReady {
-			of.why = "pod " + pod.Name + ": " + of.why
-			if of.grade >= v.grade {
-				v = of
-			}
+func (p *pass) withPods(v verdict, pods []*corev1.Pod) verdict {
+	if worst, pod := p.patience().OfPods(pods); worst.Grade > health.Starting {
+		if of := verdictOn(pod, worst); of.grade >= v.grade {
+			return verdict{of.grade, "pod " + pod.Name + ": " + of.why}
 		}
 	}
 	return v
 }
 
-const notReady = "is not ready"
+func (p *pass) patience() health.Patience { return health.Patience{Since: p.since, Now: time.Now()} }
 
-func (p *pass) judgePod(pod *corev1.Pod) (v verdict) {
+func (p *pass) judgePod(pod *corev1.Pod) verdict { return verdictOn(pod, p.patience().OfPod(pod)) }
+
+// verdictOn is what a pod's health means for a Source.
+func verdictOn(pod *corev1.Pod, v health.Verdict) verdict {
+	if v.Crashed {
+		v.Why += ": see `rookery crashes -n " + pod.Namespace + "`" // it outlasts the pod
+	}
 	switch {
-	case pod.Status.Phase == corev1.PodSucceeded || podoptions.Done(pod):
-		return v
-	case pod.Status.Phase == corev1.PodFailed:
-		return verdict{failed, strings.TrimSuffix("has failed: "+pod.Status.Message, ": ")}
-	case slices.Contains(pod.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: checkpoint.Gate}):
+	case v.Grade == health.Healthy:
+		return verdict{}
+	case v.Grade == health.Failed:
+		return verdict{failed, v.Why}
+	case checkpoint.Gated(pod):
 		return verdict{waiting, "waits for the snapshot or the restore of its volumes"}
 	}
-	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		v = worst(v, p.judgeContainer(pod, c))
-	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse {
-			why, _, _ := strings.Cut(c.Message, " preemption:")
-			v = worst(v, verdict{waiting, "is not scheduled: " + why})
-		}
-	}
-	if !isReady(pod) {
-		v = worst(v, verdict{waiting, notReady})
-	}
-	return v
-}
-
-func isReady(pod *corev1.Pod) bool {
-	return slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
-	})
-}
-
-func (p *pass) judgeContainer(pod *corev1.Pod, c corev1.ContainerStatus) verdict {
-	end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-	stays := podoptions.StateOf(pod, c.Name).Stays
-	isInit := slices.ContainsFunc(pod.Spec.InitContainers, func(init corev1.Container) bool { return init.Name == c.Name })
-	switch {
-	case end == nil && c.State.Waiting != nil && c.State.Waiting.Message != "":
-		return verdict{waiting, fmt.Sprintf("container %s: %s", c.Name, c.State.Waiting.Message)}
-	case end == nil, c.State.Terminated != nil && end.ExitCode == 0 && (stays || isInit):
-		return verdict{}
-	case c.State.Running != nil && time.Since(c.State.Running.StartedAt.Time) > settling:
-		return verdict{}
-	}
-	v := verdict{waiting, fmt.Sprintf("container %s exits with code %d: see `rookery crashes -n %s`", // it outlasts the pod
-		c.Name, end.ExitCode, pod.Namespace)}
-	if c.State.Running == nil && (stays || c.RestartCount >= crashLoop) && !end.FinishedAt.Time.Before(p.since) {
-		v.grade = failed
-	}
-	return v
+	return verdict{waiting, v.Why}
 }

@@ -28,14 +28,14 @@ func objectOf(kind string, obj metav1.Object) admin.Object {
 // updateCure is the cure of a workload that is not as declared, if its update is the cause: a version that was taken
 // back can be tried again, and one whose own pods do not get on can be undone. A Source would apply it again.
 func (c comparison) updateCure(w workload) admin.Cure {
-	if d, is := w.meta.(*appsv1.Deployment); is && w.failed != "" && rollout.TakenBack(d.Status) != "" {
+	if d, is := w.Object.(*appsv1.Deployment); is && w.Failure != "" && rollout.TakenBack(d.Status) != "" {
 		return admin.Cure{Action: admin.CureRetry, Label: "Try the update again"}
 	}
 	troubled := func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) && c.volumeAway(pod) == nil
 	}
-	if w.meta.GetLabels()[delivery.SourceLabel] == "" &&
-		(w.refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.meta) {
+	if w.GetLabels()[delivery.SourceLabel] == "" &&
+		(w.Refused != "" || slices.ContainsFunc(c.podsOf[w.owner()], troubled)) && c.justUpdated(w.Object) {
 		return admin.Cure{Action: admin.CureUndo, Label: "Undo the update"}
 	}
 	return admin.Cure{}

@@ -86,7 +86,7 @@ func (c comparison) leadsNowhere(s *corev1.Service, served map[string]bool, sets
 	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) && podutil.IsPodReady(pod) }):
 		return fmt.Sprintf("none of its pods has the target port %s by %s", s.Spec.Ports[i].TargetPort.String(), s.Spec.Ports[i].Protocol)
 	case slices.ContainsFunc(c.Pods, func(pod *corev1.Pod) bool { return selects(pod.Namespace, pod.Labels) }),
-		slices.ContainsFunc(sets, func(w workload) bool { return selects(w.meta.GetNamespace(), w.template.Labels) }),
+		slices.ContainsFunc(sets, func(w workload) bool { return selects(w.GetNamespace(), w.Template.Labels) }),
 		slices.ContainsFunc(c.Jobs, func(j *batchv1.Job) bool { return selects(j.Namespace, j.Spec.Template.Labels) }):
 		return ""
 	}

@@ -65,7 +65,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 			continue
 		}
 		p.What = fmt.Sprintf("would not survive the loss of %s: %s", home, p.What)
-		all = append(all, c.about(sets[i].kind, sets[i].meta, p))
+		all = append(all, c.about(sets[i].Kind, sets[i].Object, p))
 	}
 	return all
 }
@@ -87,10 +87,10 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		matches, err := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n)
 		return matches && err == nil
 	}
-	if w.template.Spec.NodeName != "" || !slices.ContainsFunc(others, selected) {
+	if w.Template.Spec.NodeName != "" || !slices.ContainsFunc(others, selected) {
 		return "it selects no other machine"
 	}
-	if w.kind == "StatefulSet" && pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait {
+	if w.Kind == "StatefulSet" && pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait {
 		return "it says " + volume.FailoverAnnotation + ": wait"
 	}
 	for i := range pod.Spec.Volumes {

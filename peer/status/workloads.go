@@ -10,8 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
-	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -44,47 +44,28 @@ func podsByOwner(pods []*corev1.Pod) map[owner][]*corev1.Pod {
 }
 
 // workload is an object that keeps a number of pods running.
-type workload struct {
-	kind     string
-	meta     metav1.Object
-	template *corev1.PodTemplateSpec
-	want     int32
-	observed int64  // the generation that its controller has seen
-	refused  string // why its pods are not created, by its conditions
-	failed   string // why its update has failed
-	updating bool   // within a deadline of its own
+type workload struct{ health.Workload }
+
+func (w workload) owner() owner { return owner{w.Kind, w.GetNamespace(), w.GetName()} }
+
+// updating tells whether it is, within a deadline of its own.
+func (w workload) updating() bool {
+	d, is := w.Object.(*appsv1.Deployment)
+	return is && d.Status.Replicas > d.Status.UpdatedReplicas
 }
 
-func newWorkload(kind string, meta metav1.Object, template *corev1.PodTemplateSpec, replicas *int32, observed int64) workload {
-	return workload{kind: kind, meta: meta, template: template, want: ptr.Deref(replicas, 1), observed: observed}
+func (c comparison) replicated() []workload {
+	return slices.Concat(viewed(c.Deployments), viewed(c.ReplicaSets), viewed(c.StatefulSets), viewed(c.DaemonSets))
 }
 
-func (w workload) owner() owner { return owner{w.kind, w.meta.GetNamespace(), w.meta.GetName()} }
-
-func (c comparison) replicated() (all []workload) {
-	for _, d := range c.Deployments {
-		w := newWorkload("Deployment", d, &d.Spec.Template, d.Spec.Replicas, d.Status.ObservedGeneration)
-		w.updating = d.Status.Replicas > d.Status.UpdatedReplicas
-		for _, cond := range d.Status.Conditions {
-			switch {
-			case cond.Type == appsv1.DeploymentReplicaFailure && cond.Status == corev1.ConditionTrue:
-				w.refused = cond.Message
-			case cond.Type == appsv1.DeploymentProgressing && cond.Status == corev1.ConditionFalse && w.observed == d.Generation:
-				w.failed = cond.Message
-			}
+// viewed leaves out those that are being deleted.
+func viewed[T metav1.Object](objects []T) (all []workload) {
+	for _, o := range objects {
+		if o.GetDeletionTimestamp() == nil {
+			all = append(all, workload{health.WorkloadOf(o)})
 		}
-		all = append(all, w)
 	}
-	for _, s := range c.ReplicaSets {
-		all = append(all, newWorkload("ReplicaSet", s, &s.Spec.Template, s.Spec.Replicas, s.Status.ObservedGeneration))
-	}
-	for _, s := range c.StatefulSets {
-		all = append(all, newWorkload("StatefulSet", s, &s.Spec.Template, s.Spec.Replicas, s.Status.ObservedGeneration))
-	}
-	for _, s := range c.DaemonSets {
-		all = append(all, newWorkload("DaemonSet", s, &s.Spec.Template, &s.Status.DesiredNumberScheduled, s.Status.ObservedGeneration))
-	}
-	return slices.DeleteFunc(all, func(w workload) bool { return w.meta.GetDeletionTimestamp() != nil })
+	return all
 }
 
 func (c comparison) workloads(sets []workload) (all []admin.Problem) {
@@ -93,7 +74,7 @@ func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 			if p.Cure.Action != admin.CureUncordon { // then no update is to blame
 				p.Cure = cmp.Or(c.updateCure(w), p.Cure)
 			}
-			all = append(all, c.about(w.kind, w.meta, p))
+			all = append(all, c.about(w.Kind, w.Object, p))
 		}
 	}
 	return all
@@ -102,47 +83,47 @@ func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 // compare says how a workload differs from what it declares, with the best reason that is known.
 func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	pods := c.podsOf[w.owner()]
-	if w.kind == "DaemonSet" { // its pod on a dead peer is that peer's problem
+	if w.Kind == "DaemonSet" { // its pod on a dead peer is that peer's problem
 		living := slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName) })
-		w.want, pods = w.want-int32(len(pods)-len(living)), living
+		w.Wanted, pods = w.Wanted-int32(len(pods)-len(living)), living
 	}
 	ready := int32(len(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool {
 		return !podutil.IsPodReady(pod) && !podoptions.Done(pod)
 	})))
-	if !w.updating && ready >= w.want && slices.ContainsFunc(pods, podoptions.Done) {
-		w.failed = "" // its progress deadline passes, because they are never available
+	if !w.updating() && ready >= w.Wanted && slices.ContainsFunc(pods, podoptions.Done) {
+		w.Failure = "" // its progress deadline passes, because they are never available
 	}
-	count := fmt.Sprintf("has %d of %d pods ready", min(ready, w.want), w.want)
+	count := fmt.Sprintf("has %d of %d pods ready", min(ready, w.Wanted), w.Wanted)
 	p, stuck := c.stuck(pods)
-	switch node, ended := w.template.Spec.NodeName, c.endedLately(w.owner()); {
-	case stuck && w.updating:
+	switch node, ended := w.Template.Spec.NodeName, c.endedLately(w.owner()); {
+	case stuck && w.updating():
 		p.What = reasoned(count+", and its update does not get on", p.What)
 	case stuck:
 		p.What = reasoned(count, p.What)
-	case node != "" && w.want > 0 && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == node }):
+	case node != "" && w.Wanted > 0 && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == node }):
 		p = admin.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
 	case ended != "":
 		p = admin.Problem{What: reasoned("loses pod after pod", ended)}
-	case w.kind == "DaemonSet" && w.want == 0 && w.observed > 0:
+	case w.Kind == "DaemonSet" && w.Wanted == 0 && w.Observed:
 		return admin.Problem{Severity: admin.Remark, What: "runs on no machine"}, true
-	case w.refused != "":
-		p = admin.Problem{What: reasoned(count, w.refused), Patience: settleTime}
-	case w.failed != "":
-		p = admin.Problem{What: reasoned(count+", and is not updated", w.failed, initialising(pods), awaiting(pods...)), Do: retryCure(w.meta)}
-	case w.observed < w.meta.GetGeneration():
-		p = admin.Problem{What: reasoned("was changed, and nothing follows", c.warning(w.meta)), Early: admin.Hidden, Patience: settleTime}
-	case ready >= w.want || w.updating && ready > 0:
+	case w.Refused != "":
+		p = admin.Problem{What: reasoned(count, w.Refused), Patience: settleTime}
+	case w.Failure != "":
+		p = admin.Problem{What: reasoned(count+", and is not updated", w.Failure, initialising(pods), awaiting(pods...)), Do: retryCure(w.Object)}
+	case !w.Observed:
+		p = admin.Problem{What: reasoned("was changed, and nothing follows", c.warning(w.Object)), Early: admin.Hidden, Patience: settleTime}
+	case ready >= w.Wanted || w.updating() && ready > 0:
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
-		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.meta), "no more are created")), Early: admin.Hidden, Patience: settleTime}
+		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "no more are created")), Early: admin.Hidden, Patience: settleTime}
 	case awaiting(pods...) != "":
 		p = admin.Problem{What: reasoned(count, awaiting(pods...)), Early: admin.Remark, Patience: longTime}
 	case initialising(pods) != "":
 		p = admin.Problem{What: reasoned(count, initialising(pods)), Early: admin.Remark, Patience: longTime}
 	default:
-		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.meta), "they take long to start or to end")), Early: admin.Hidden, Patience: longTime}
+		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "they take long to start or to end")), Early: admin.Hidden, Patience: longTime}
 	}
-	if ready == 0 && w.want > 0 {
+	if ready == 0 && w.Wanted > 0 {
 		p.Severity = admin.Critical
 	}
 	return p, true
@@ -176,8 +157,8 @@ func (c comparison) moves(sets []workload) (all []admin.Problem) {
 	}
 	for _, failure := range state.Failures {
 		for _, w := range sets {
-			if w.meta.GetNamespace() == failure.Namespace && strings.ToLower(w.kind)+"/"+w.meta.GetName() == failure.Workload {
-				all = append(all, c.about(w.kind, w.meta, admin.Problem{
+			if w.GetNamespace() == failure.Namespace && strings.ToLower(w.Kind)+"/"+w.GetName() == failure.Workload {
+				all = append(all, c.about(w.Kind, w.Object, admin.Problem{
 					ID: "rebalance", What: reasoned("could not be moved to "+failure.To, failure.Why),
 					Do:   "mend that, and run `rookery rebalance`; else it is tried again in an hour",
 					Cure: admin.Cure{Action: admin.CureRebalance, Label: "Rebalance"},

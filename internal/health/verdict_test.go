@@ -1,0 +1,52 @@
+package health
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+)
+
+func TestVerdict(t *testing.T) {
+	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	const (
+		ready   = `conditions: [{type: Ready, status: "True"}], `
+		crashed = `containerStatuses: [{name: c, lastState: {terminated: {exitCode: 2, finishedAt: "2026-01-01T12:00:00Z"}}, `
+		loops   = crashed + `restartCount: 3, state: {waiting: {reason: CrashLoopBackOff}}}]`
+		isBack  = ready + crashed + `restartCount: 3, state: {running: {startedAt: "2026-01-01T12:00:00Z"}}}]`
+	)
+	waits := func(reason string) string {
+		return `containerStatuses: [{name: c, image: web, state: {waiting: {message: why, reason: ` + reason + `}}}]`
+	}
+	for _, tt := range []struct {
+		status   string
+		patience Patience
+		grade    Grade
+		says     string
+	}{
+		{ready, Patience{}, Healthy, ""},
+		{"", Patience{}, Starting, "not ready"},
+		{`conditions: [{type: PodScheduled, status: "False", message: "no room. preemption: none"}]`, Patience{}, Waiting, "no room."},
+		{waits("ContainerCreating"), Patience{}, Waiting, "c: why"},
+		{waits("ImagePullBackOff"), Patience{}, Blocked, "web cannot be had: why"},
+		{waits("CreateContainerConfigError"), Patience{}, Blocked, "cannot start: why"},
+		{waits("InvalidImageName"), Patience{}, Failed, "InvalidImageName why"},
+		{crashed + `restartCount: 2}]`, Patience{}, Waiting, "exited with 2"},
+		{loops, Patience{Since: noon}, Failed, "3 times, with exit code 2"},
+		{loops, Patience{Since: noon.Add(time.Second)}, Waiting, "exited with 2"},
+		{"phase: Failed, " + loops, Patience{}, Healthy, ""}, // evicted, and replaced
+		{isBack, Patience{}, Healthy, ""},
+		{isBack, Patience{Now: noon.Add(time.Second)}, Waiting, "exited with 2"},
+		{isBack, Patience{Now: noon.Add(time.Minute)}, Healthy, ""},
+	} {
+		pod := &corev1.Pod{}
+		if err := yaml.UnmarshalStrict([]byte("{"+tt.status+"}"), &pod.Status); err != nil {
+			t.Fatal(err)
+		}
+		if v, _ := tt.patience.OfPods([]*corev1.Pod{pod}); v.Grade != tt.grade || !strings.HasSuffix(v.Why, tt.says) {
+			t.Errorf("%s, %+v: %+v, want grade %d and %q", tt.status, tt.patience, v, tt.grade, tt.says)
+		}
+	}
+}
