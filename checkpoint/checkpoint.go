@@ -149,6 +149,8 @@ type Volume struct {
 	// Snapshot names the VolumeSnapshot, and ID is that of its data. Both are empty until it is taken.
 	Snapshot string `json:"snapshot,omitempty"`
 	ID       string `json:"id,omitempty"`
+	// Epoch is the volume's at that moment.
+	Epoch int `json:"epoch,omitempty"`
 }
 
 // Answer is how a restore goes.
@@ -158,9 +160,8 @@ type Answer struct {
 	// Refused is why nothing was changed. Gone: that is for good, because the data or a claim is not there any more.
 	Refused string `json:"refused,omitempty"`
 	Gone    bool   `json:"gone,omitempty"`
-	// Part is what goes back, and whose pods stop for it; nil: all. Acknowledged is as in [Selection].
-	Part         *Part    `json:"part,omitempty"`
-	Acknowledged []string `json:"acknowledged,omitempty"`
+	// Part is what goes back, and whose pods stop for it; nil: all.
+	Part *Part `json:"part,omitempty"`
 	// Kept are the IDs of the data that was replaced, as `rookery volumes kept` lists them.
 	Kept []string `json:"kept,omitempty"`
 }

@@ -105,6 +105,7 @@ spec:
                     name: {type: string}
                     snapshot: {type: string}
                     id: {type: string}
+                    epoch: {type: integer}
               uncovered:
                 type: array
                 description: Claims whose volumes are not replicated. A restore leaves them as they are.
@@ -126,6 +127,5 @@ spec:
                     properties:
                       claims: {type: array, items: {type: string}}
                       workloads: {type: array, items: {type: string}}
-                  acknowledged: {type: array, items: {type: string}}
                   kept: {type: array, items: {type: string}}
               outcome: {type: object, x-kubernetes-preserve-unknown-fields: true}

@@ -149,8 +149,6 @@ type Selection struct {
 	Part
 	// Probation: the decision has to wait, because a new pod is ready and may yet count as having served.
 	Probation bool
-	// Acknowledged are the claims that go back unattended and may have acknowledged writes.
-	Acknowledged []string
 }
 
 // Select applies a request to what the status says. Without claims, there is nothing to restore.
@@ -165,14 +163,11 @@ func (c *Checkpoint) Select(request Request) (s Selection) {
 		for _, key := range g.Workloads {
 			u := seen.Usage[key]
 			served = served || u.Served || u.Stayed != ""
-			if request.Unattended != "" && (u.Served || u.Stayed != "" || u.Unprobed) {
-				s.Acknowledged = union(s.Acknowledged, g.Claims)
-			}
 		}
 	}
 	whole := len(request.Claims) == 0 && request.Unattended == ""
 	for _, w := range c.Spec.Workloads {
-		if whole {
+		if whole && !c.RestoredFor(w.Kind, w.Name) {
 			s.Workloads = union(s.Workloads, []string{w.Kind + "/" + w.Name})
 		}
 	}

@@ -36,28 +36,28 @@ func TestWhatGoesBackUnattended(t *testing.T) {
 	const fails, db = "web v2 unready@0 0-1", "db v1 ready@0 0-: a"
 	for _, tt := range []struct {
 		name, before, now string
-		// The claims by each policy. "!": they may have acknowledged writes. "?": the decision waits.
+		// The claims by each policy. "?": the decision waits.
 		unserved, failed string
 	}{
 		{"a stateless neighbour fails", db, db + "," + fails, "", ""},
-		{"a neighbour with a volume fails", db, db + "," + fails + ": b", "b!", "b!"},
+		{"a neighbour with a volume fails", db, db + "," + fails + ": b", "b", "b"},
 		{"it has never passed its probe", db, db + "," + fails + ": b probed", "b", "b"},
-		{"a neighbour succeeds", "", "db v2 ready@1 0-: a," + fails + ": b c", "b c!", "b c!"},
-		{"two fail", "", "db v2 unready@0 0-1: a," + fails + ": b", "a b!", "a b!"},
+		{"a neighbour succeeds", "", "db v2 ready@1 0-: a," + fails + ": b c", "b c", "b c"},
+		{"two fail", "", "db v2 unready@0 0-1: a," + fails + ": b", "a b", "a b"},
 		{"a neighbour has just passed its probe", "", "db v2 ready@29 28-: a probed," + fails, "", ""},
-		{"a neighbour has just started", "", "db v2 ready@29 29-: a," + fails, "a!?", "a!?"},
+		{"a neighbour has just started", "", "db v2 ready@29 29-: a," + fails, "a?", "a?"},
 		{"a neighbour's Job has succeeded", "", "migrate job unready@5 0-5: a succeeded," + fails, "", ""},
 		{"it has never started", "", "web v2: b", "", ""},
-		{"one volume of the group is shared", db, db + "," + fails + ": a b", "", "a b!"},
-		{"the old version served for a moment", "web v1 ready@0 0-: b", fails + ": b", "", "b!"},
+		{"one volume of the group is shared", db, db + "," + fails + ": a b", "", "a b"},
+		{"the old version served for a moment", "web v1 ready@0 0-: b", fails + ": b", "", "b"},
 		{"a CronJob has run", "", "nightly job unready@9 5-9: b succeeded," + fails + ": b", "", ""},
-		{"a linked database", db, db + "," + fails + ": b >db probed", "a b!", "a b!"},
+		{"a linked database", db, db + "," + fails + ": b >db probed", "a b", "a b"},
 		{"the linking application has served", db, db + ", web v2 ready@1 0-: >db, added v1 unready@0 0-1", "", ""},
-		{"its old version serves", db, db + ", web v1 ready@0 0-," + fails + ": >db", "", "a!"},
+		{"its old version serves", db, db + ", web v1 ready@0 0-," + fails + ": >db", "", "a"},
 		{"another client of the database serves", db, db + ", other v1 ready@0 0-: >db," + fails + ": >db", "", ""},
-		{"a linked migration fails", db, db + ", migrate job unready@5 0-5: >db", "a!", "a!"},
+		{"a linked migration fails", db, db + ", migrate job unready@5 0-5: >db", "a", "a"},
 		{"a linked migration succeeds", db, db + ", migrate job unready@5 0-5: >db succeeded," + fails, "", ""},
-		{"the database fails under its client", "", "db v2 unready@0 0-1: a, web v1 ready@0 0-: b >db", "a!", "a!"},
+		{"the database fails under its client", "", "db v2 unready@0 0-1: a, web v1 ready@0 0-: b >db", "a", "a"},
 	} {
 		cp := takenCheckpoint()
 		cp.Status.Volumes = []Volume{{Claim: "a"}, {Claim: "b"}, {Claim: "c"}}
@@ -66,9 +66,6 @@ func TestWhatGoesBackUnattended(t *testing.T) {
 		for policy, want := range map[Policy]string{IfUnserved: tt.unserved, IfFailed: tt.failed} {
 			s := cp.Select(Request{Unattended: policy})
 			got := strings.Join(s.Claims, " ")
-			if len(s.Acknowledged) > 0 {
-				got += "!"
-			}
 			if s.Probation {
 				got += "?"
 			}

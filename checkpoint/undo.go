@@ -53,6 +53,12 @@ func (c *Checkpoint) Undoing() bool {
 	return c.LeaderUndoes() && c.Spec.Undo != nil && (undone == nil || undone.ID != c.Spec.Undo.ID)
 }
 
+// TakesBack tells whether the version of one of its workloads is being taken back, by the leader or with its data.
+func (c *Checkpoint) TakesBack(kind, name string) bool {
+	return c.Undoing() && c.Spec.Undo.Covers(kind+"/"+name) ||
+		c.Holding() && c.Affects(kind, name) && (c.Spec.Restore == nil || !c.Spec.Restore.DataOnly)
+}
+
 // AskForUndo changes the spec so that one write asks for all of it.
 func (c *Checkpoint) AskForUndo(reason string, withData bool) {
 	c.Spec.Armed, c.Spec.Undo = false, &Undo{ID: rand.Text(), Reason: reason}
@@ -61,11 +67,17 @@ func (c *Checkpoint) AskForUndo(reason string, withData bool) {
 	}
 }
 
-// AskForGroupUndo is [Checkpoint.AskForUndo] for one group that has failed, with its data if nothing has served.
-func (c *Checkpoint) AskForGroupUndo(reason string, g VolumeGroup) {
+// AskForGroupUndo is [Checkpoint.AskForUndo] for groups that have failed, with the data with which nothing has served.
+func (c *Checkpoint) AskForGroupUndo(reason string, groups []VolumeGroup) {
 	c.AskForUndo(reason, false)
-	if c.Spec.Undo.Workloads = g.Workloads; g.GoesBack(IfUnserved) {
-		c.Spec.Restore = &Request{ID: c.Spec.Undo.ID, Claims: g.Claims, Unattended: IfUnserved}
+	var claims []string
+	for _, g := range groups {
+		if c.Spec.Undo.Workloads = union(c.Spec.Undo.Workloads, g.Workloads); g.GoesBack(IfUnserved) {
+			claims = union(claims, g.Claims)
+		}
+	}
+	if len(claims) > 0 {
+		c.Spec.Restore = &Request{ID: c.Spec.Undo.ID, Claims: claims, Unattended: IfUnserved}
 	}
 }
 

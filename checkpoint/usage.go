@@ -31,8 +31,6 @@ type Usage struct {
 	Started   bool `json:"started,omitempty"`
 	Served    bool `json:"served,omitempty"`
 	Completed bool `json:"completed,omitempty"`
-	// Unprobed: a new pod has run without a readiness probe, so it may have got requests however briefly it ran.
-	Unprobed bool `json:"unprobed,omitempty"`
 	// Probation: a new pod is ready now, but not yet for long enough to count as having served.
 	Probation bool `json:"probation,omitempty"`
 	// Stayed names a pod that is not new, and has served or may have.
@@ -77,7 +75,6 @@ func (c *Checkpoint) observePod(seen *Observed, pod *corev1.Pod, now time.Time) 
 		if sighting, begun := sight(pod); begun && kind != "Job" && !u.Served { // a Job is ready, and serves nobody
 			u.Served = mayHaveServed(pod, c.Status.Outcome.Pods[pod.UID], sighting, now)
 			u.Probation = (u.Probation || sighting.Ready) && !u.Served
-			u.Unprobed = u.Unprobed || hasRun(pod) && !probed(pod)
 			seen.Pods[pod.UID] = sighting
 		}
 	} else if u.Stayed == "" && servedSince(pod, c.Status.TakenAt.Time) {

@@ -150,7 +150,7 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 func covered(all []*checkpoint.Checkpoint, w checkpoint.Workload, revision string, now time.Time) bool {
 	if slices.ContainsFunc(checkpoint.Of(all, w.Kind, w.Name), func(cp *checkpoint.Checkpoint) bool {
 		open := cp.Spec.Armed && cp.Spec.By != "" && cp.DeletionTimestamp == nil && !cp.RestoredFor(w.Kind, w.Name)
-		return open || cp.Pending() || (cp.Holding() || cp.Undoing()) && cp.Affects(w.Kind, w.Name)
+		return open || cp.Pending() || cp.TakesBack(w.Kind, w.Name)
 	}) {
 		return true
 	}

@@ -22,6 +22,9 @@ func TestCovered(t *testing.T) {
 		{"a Source's update goes on", "v3", func(c *cp) { c.Spec.Armed, c.Spec.By, c.Status.Outcome.Served = true, "source a/b", true }, true},
 		{"a Source's update is over", "v3", func(c *cp) { c.Spec.By = "source a/b" }, false},
 		{"it is held", "v1", func(c *cp) { c.Status.Phase = checkpoint.Held }, true},
+		{"only its data is being restored", "v3", func(c *cp) {
+			c.Status.Phase, c.Spec.Restore = checkpoint.Restoring, &checkpoint.Request{DataOnly: true}
+		}, false},
 		{"it was restored", "v2", func(c *cp) { c.Status.Phase = checkpoint.Released }, false},
 		{"a failed update is mended", "v3", func(*cp) {}, true},
 		{"that update has left it alone", "v3", func(c *cp) { c.Status.Outcome.Changed = nil }, false},

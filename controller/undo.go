@@ -119,12 +119,12 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 	if cp.Undecided() && (fresh || len(seen.Changed) > 0) || someReady {
 		u.timer.Reset(outcomePoll)
 	}
-	why, group, err := u.failure(ctx, cp, pods)
+	why, groups, err := u.failure(ctx, cp, pods)
 	switch {
 	case err != nil:
 		return err
 	case why != "":
-		cp.AskForGroupUndo(why, group)
+		cp.AskForGroupUndo(why, groups)
 	case u.over(cp):
 		cp.Spec.Armed = false
 	default:

@@ -15,21 +15,22 @@ import (
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
-// failure says why the update of a group has to be undone now; "": that of none has. Once something in a group has served,
-// that is left to [rollout.Plan] and to statefulUndoer, which leave the data alone.
+// failure says why the update of some groups has to be undone now; "": that of none has. Once something in a group has
+// served, that is left to [rollout.Plan] and to statefulUndoer, which leave the data alone.
 func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []*corev1.Pod) (
-	why string, g checkpoint.VolumeGroup, _ error) {
+	why string, groups []checkpoint.VolumeGroup, _ error) {
 	undone := cp.Status.Outcome.Undone
 	if !cp.Undecided() || !cp.LeaderUndoes() || cp.Asks() || cp.DeletionTimestamp != nil ||
 		undone != nil && undone.Refused != "" && time.Since(undone.At.Time) < undoRetry {
-		return "", g, nil
+		return "", nil, nil
 	}
 	for _, of := range cp.Spec.Workloads {
 		w, exists := u.workload(cp.Namespace, of.Kind, of.Name)
 		if !exists || !undoesItself(w) {
 			continue
 		}
-		if g = cp.GroupOf(of.Kind, of.Name); !g.Undecided(checkpoint.IfUnserved) {
+		g := cp.GroupOf(of.Kind, of.Name)
+		if !g.Undecided(checkpoint.IfUnserved) {
 			continue
 		}
 		if u.failureOf(cp, w, pods, cp.IsNew) == "" {
@@ -39,7 +40,7 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []
 		of.Namespace = cp.Namespace
 		history, err := u.checkpoints.History(ctx, of)
 		if err != nil {
-			return "", g, err
+			return "", nil, err
 		}
 		current := history.Current()
 		if w, exists = templated(history.Object); !exists || current == "" || current == of.Revision ||
@@ -47,10 +48,16 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []
 			continue
 		}
 		if why := u.failureOf(cp, w, pods, func(pod *corev1.Pod) bool { return checkpoint.RevisionOf(pod) == current }); why != "" {
-			return fmt.Sprintf("%s %s: %s", of.Kind, of.Name, why), g, nil
+			for _, job := range u.failedJobs(cp) { // the migration that it waits for may have volumes of its own
+				if theirs := cp.GroupOf("Job", job); !cp.Status.Outcome.Usage[of.Kind+"/"+of.Name].Started &&
+					theirs.GoesBack(checkpoint.IfUnserved) {
+					groups = append(groups, theirs)
+				}
+			}
+			return fmt.Sprintf("%s %s: %s", of.Kind, of.Name, why), append(groups, g), nil
 		}
 	}
-	return "", g, nil
+	return "", nil, nil
 }
 
 func undoesItself(w workload) bool {
@@ -71,16 +78,18 @@ func (u *undoer) failureOf(cp *checkpoint.Checkpoint, w workload, pods []*corev1
 	} else if why := rollout.StatefulFailure(own, time.Now()); why != "" {
 		return why
 	}
-	if !slices.ContainsFunc(own, func(pod *corev1.Pod) bool { return isGated(pod) }) { // by a dependency
-		return ""
-	}
-	for _, name := range cp.Status.Outcome.Jobs {
-		job, err := u.jobs.Jobs(cp.Namespace).Get(name)
-		if err == nil && jobutil.IsJobFinished(job) && !jobutil.IsJobSucceeded(job) {
-			return "it does not start, and the Job " + name + " has failed"
-		}
+	waits := slices.ContainsFunc(own, func(pod *corev1.Pod) bool { return isGated(pod) }) // for a dependency
+	if failed := u.failedJobs(cp); waits && len(failed) > 0 {
+		return "it does not start, and the Job " + failed[0] + " has failed"
 	}
 	return ""
+}
+
+func (u *undoer) failedJobs(cp *checkpoint.Checkpoint) []string {
+	return slices.DeleteFunc(slices.Clone(cp.Status.Outcome.Jobs), func(name string) bool {
+		job, err := u.jobs.Jobs(cp.Namespace).Get(name)
+		return err != nil || !jobutil.IsJobFinished(job) || jobutil.IsJobSucceeded(job)
+	})
 }
 
 // decides tells whether a workload's automatic rollback has to wait, because the data may have to go back first.
@@ -90,7 +99,7 @@ func (a *checkpointAccess) decides(ctx context.Context, w workload) bool {
 		return true // the caller asks again
 	}
 	return slices.ContainsFunc(checkpoint.Of(all, w.Kind, w.GetName()), func(cp *checkpoint.Checkpoint) bool {
-		return (cp.Undoing() || cp.Holding()) && cp.Affects(w.Kind, w.GetName()) ||
+		return cp.TakesBack(w.Kind, w.GetName()) ||
 			cp.Watched() && cp.GroupOf(w.Kind, w.GetName()).Undecided(checkpoint.IfUnserved) &&
 				cp.DeletionTimestamp == nil && (cp.LeaderUndoes() || cp.Spec.Armed)
 	})

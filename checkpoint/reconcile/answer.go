@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // obstacle is why a restore cannot begin, or go on now, in the user's words.
@@ -125,7 +126,7 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 
 // begin makes a status that of a restore which was accepted.
 func begin(status *checkpoint.Status, answer checkpoint.Answer, selection checkpoint.Selection) {
-	answer.Part, answer.Acknowledged = &selection.Part, selection.Acknowledged
+	answer.Part = &selection.Part
 	status.Phase, status.Restore = checkpoint.Restoring, &answer
 	status.Outcome.Restored = new(cmp.Or(status.Outcome.Restored, answer.Part).With(selection.Part))
 }
@@ -183,6 +184,12 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	for _, t := range targets {
 		if err := t.orderable(s.Alive()); err != nil {
 			return err
+		}
+		if busy := volume.Busy(t.pv, ""); busy != nil && !t.unattended { // else the move gives way
+			return notNow("%v", busy)
+		}
+		if t.unattended && t.restoredSince() {
+			return gone("claim %s was restored by hand after the update began, so it goes back only on request", t.record.Claim)
 		}
 	}
 	others, err := s.Checkpoints.List(ctx, cp.Namespace)

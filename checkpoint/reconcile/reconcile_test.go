@@ -96,6 +96,13 @@ func TestRefusals(t *testing.T) {
 		"a Checkpoint is deleted": {func(w *world) error {
 			return w.Checkpoints.Delete(w.ctx, w.get("shop"))
 		}, "not in all of the namespaces", true},
+		"a claim is being moved": {func(w *world) error {
+			pv, err := w.API.CoreV1().PersistentVolumes().Get(w.ctx, "shop-log", metav1.GetOptions{})
+			w.must(nil, err)
+			pv.Annotations[volume.TargetAnnotation] = "h3"
+			_, err = w.API.CoreV1().PersistentVolumes().Update(w.ctx, pv, metav1.UpdateOptions{})
+			return err
+		}, "is being moved to h3", false},
 		"a pod is an operator's": {func(w *world) error {
 			w.pod("shop", "pg-1", "example.org/v1")
 			return nil
@@ -443,4 +450,17 @@ func TestPodBeginsToServeAfterTheRequest(t *testing.T) {
 			t.Errorf("%v went back, and the answer is %+v", w.restored, w.get("db").Status.Restore)
 		}
 	})
+}
+
+func TestRestoreByHandIsNotOverwritten(t *testing.T) {
+	w := newWorld(t, "db")
+	w.failing()
+	pv, err := w.API.CoreV1().PersistentVolumes().Get(w.ctx, "db-data", metav1.GetOptions{})
+	w.must(nil, err)
+	byHand := lifecycle.Promotion{Epoch: lifecycle.Epoch{Number: 2, Primary: "h1", Source: "kept"}}
+	w.must(nil, volume.WriteRecord(pv, w.record("db-data").Promoted(byHand)))
+	w.must(w.API.CoreV1().PersistentVolumes().Update(w.ctx, pv, metav1.UpdateOptions{}))
+	if w.settle(); !strings.Contains(w.get("db").Status.Restore.Refused, "by hand") || len(w.restored) > 0 {
+		t.Errorf("%v went back, and the answer is %+v", w.restored, w.get("db").Status.Restore)
+	}
 }

@@ -181,7 +181,7 @@ func (s *set) order(ctx context.Context, pending []*target, alive []string) erro
 			continue
 		}
 		metav1.SetMetaDataAnnotation(&t.pv.ObjectMeta, volume.RestoreAnnotation, volume.RestoreWord(from))
-		if t.acknowledged {
+		if t.unattended {
 			metav1.SetMetaDataAnnotation(&t.pv.ObjectMeta, volume.UnattendedAnnotation, from.Name)
 		}
 		if _, err := s.API.CoreV1().PersistentVolumes().Update(ctx, t.pv, metav1.UpdateOptions{}); err != nil {

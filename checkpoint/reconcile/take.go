@@ -129,6 +129,7 @@ func (s *set) capture(ctx context.Context, pending []*checkpoint.Checkpoint) (er
 		for j := range c.volumes {
 			v := &c.volumes[j]
 			v.ID, v.Snapshot = ids[volume.Name(c.pvs[j])], snapshotName(cp, v.Claim, id)
+			v.Epoch = new(volume.RecordOf(c.pvs[j], nil)).Epoch().Number
 			if _, err := volume.ParseSnapshot(v.ID); err != nil {
 				return fmt.Errorf("the snapshot of claim %s: %w", v.Claim, err)
 			}

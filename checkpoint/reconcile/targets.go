@@ -23,7 +23,7 @@ type target struct {
 	content lifecycle.Record // of the snapshot
 	holders []string         // living peers that have the snapshot, the best one first; see [set.findHolders]
 
-	acknowledged bool // see [checkpoint.Selection]
+	unattended bool // no person has asked for the restore
 }
 
 // targets reads the volumes and snapshots of a restore. It is an [obstacle] if one is gone.
@@ -40,7 +40,7 @@ func (s *set) targets(ctx context.Context, cp *checkpoint.Checkpoint) (all []*ta
 	}
 	view.Records = volume.SortRecords(view.Records)
 	for _, v := range cp.Affected() {
-		t := &target{Volume: v, pv: byName[v.Name], acknowledged: slices.Contains(cp.Status.Restore.Acknowledged, v.Claim)}
+		t := &target{Volume: v, pv: byName[v.Name], unattended: cp.Spec.Restore == nil || cp.Spec.Restore.Unattended != ""}
 		if t.content, err = s.contentOf(ctx, cp, v); err != nil {
 			return nil, err
 		}
@@ -93,6 +93,11 @@ func (s *set) heads(ctx context.Context, peer string, names []string) lifecycle.
 
 // promoted tells whether the volume has begun an epoch with the snapshot.
 func (t *target) promoted() bool { return t.record.RestoredFrom() == t.content.Name }
+
+// restoredSince tells whether the volume has gone on from other data since the snapshot.
+func (t *target) restoredSince() bool {
+	return slices.ContainsFunc(t.record.History, func(e lifecycle.Epoch) bool { return e.Source != "" && e.Number > t.Epoch })
+}
 
 // back tells whether a volume needs no order any more. If its new primary has died before any copy was made, it needs
 // another one. That loses nothing, since no pod has run.

@@ -35,6 +35,26 @@ func (c Client) PreviewData(ctx context.Context, ref checkpoint.Ref, claim strin
 	case len(cp.Status.Outcome.Usage) == 0 && len(claims) > 1:
 		err = refuse("Checkpoint %s does not record which of its claims belong together: "+
 			"`rollout undo --with-data` or `sync undo --with-data` takes back all", ref)
+	default:
+		err = c.stillFailing(ctx, cp, part)
 	}
 	return cp, part, err
+}
+
+// stillFailing refuses while the version that has failed would start on the restored data, which goes back only once.
+func (c Client) stillFailing(ctx context.Context, cp *checkpoint.Checkpoint, part checkpoint.Part) error {
+	for _, key := range part.Workloads {
+		kind, name, _ := strings.Cut(key, "/")
+		w, listed := cp.Workload(kind, name)
+		if seen := cp.Status.Outcome; !listed || !seen.Tracked || !seen.Usage[key].Failing() || seen.Usage[key].Undone {
+			continue
+		}
+		if h, err := c.Checkpoints.History(ctx, w); err != nil {
+			return err
+		} else if h.Object != nil && h.Current() != w.Revision {
+			return refuse("%s has a new version that has never served, and would start again on the restored data: take "+
+				"that back first, with `rookery rollout undo` or `rookery sync undo`", key)
+		}
+	}
+	return nil
 }

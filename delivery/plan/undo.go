@@ -30,8 +30,9 @@ type Outcome struct {
 	Serving, Other string
 	// Pending is true while the new version has yet to prove itself, and Probation while it is ready meanwhile.
 	Pending, Probation bool
-	// Unknown is true if the pods were not watched all the time, and Restored if the group has gone back.
-	Unknown, Restored bool
+	// Unknown is true if the pods were not watched all the time, and Restored if the group has gone back:
+	// Earlier if that was not by the restore which is under way.
+	Unknown, Restored, Earlier bool
 	// Deleted are the claims that the update has deleted before the snapshot.
 	Deleted []string
 }
@@ -193,7 +194,15 @@ func RestoredInPart(status *delivery.Status, outcomes []Outcome, kept []string, 
 	status.Rejected.Checkpoints = slices.DeleteFunc(slices.Clone(status.Rejected.Checkpoints), func(c delivery.Checkpoint) bool {
 		return slices.Contains(status.Update.Restore, c) && !slices.Contains(taken(outcomes), c)
 	})
-	afterRestore(status, slices.DeleteFunc(slices.Clone(outcomes), func(o Outcome) bool { return !o.Restored }), note, now)
+	var back []Outcome
+	for _, o := range outcomes {
+		if o.Earlier {
+			note += ". " + subject(o) + " had gone back before, and keeps what was written after that"
+		} else if o.Restored {
+			back = append(back, o)
+		}
+	}
+	afterRestore(status, back, note, now)
 }
 
 // NotRestored lets the version alone go back. Later is true if the data can still follow.

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
@@ -65,6 +66,7 @@ func (d data) Outcomes(ctx context.Context, checkpoints []delivery.Checkpoint) (
 				Checkpoint: c, Claims: g.Claims, Taken: g.Taken, At: cp.Status.TakenAt,
 				Started: g.Started, Served: g.Served || g.Started && !g.Pending, OldServes: g.OldServes, Serving: g.Serving,
 				Other: g.Other, Pending: g.Pending, Probation: g.Probation, Unknown: g.Unknown, Restored: g.Restored,
+				Earlier: g.Restored && !slices.ContainsFunc(cp.Affected(), func(v checkpoint.Volume) bool { return v.Claim == g.Claims[0] }),
 			})
 		}
 	}

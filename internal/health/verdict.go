@@ -118,13 +118,13 @@ func (p Patience) ofEnd(pod *corev1.Pod, c corev1.ContainerStatus) Verdict {
 		running != nil && (p.Now.IsZero() || p.Now.Sub(running.StartedAt.Time) > Settling) {
 		return Verdict{}
 	}
-	v := Verdict{Grade: Waiting, Why: fmt.Sprintf("container %s has exited with %d", c.Name, end.ExitCode), Crashed: true}
+	v := Verdict{Grade: Waiting, Why: fmt.Sprintf("container %s exits with code %d", c.Name, end.ExitCode), Crashed: true}
 	switch {
 	case running != nil || end.FinishedAt.Time.Before(p.Since):
 	case stays:
 		v.Grade = Failed
 	case c.RestartCount >= crashLoop:
-		v.Grade, v.Why = Failed, fmt.Sprintf("container %s has crashed %d times, with exit code %d", c.Name, c.RestartCount, end.ExitCode)
+		v.Grade, v.Why = Failed, fmt.Sprintf("%s, and has crashed %d times", v.Why, c.RestartCount)
 	}
 	return v
 }

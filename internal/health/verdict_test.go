@@ -33,12 +33,12 @@ func TestVerdict(t *testing.T) {
 		{waits("ImagePullBackOff"), Patience{}, Blocked, "web cannot be had: why"},
 		{waits("CreateContainerConfigError"), Patience{}, Blocked, "cannot start: why"},
 		{waits("InvalidImageName"), Patience{}, Failed, "InvalidImageName why"},
-		{crashed + `restartCount: 2}]`, Patience{}, Waiting, "exited with 2"},
-		{loops, Patience{Since: noon}, Failed, "3 times, with exit code 2"},
-		{loops, Patience{Since: noon.Add(time.Second)}, Waiting, "exited with 2"},
+		{crashed + `restartCount: 2}]`, Patience{}, Waiting, "exits with code 2"},
+		{loops, Patience{Since: noon}, Failed, "has crashed 3 times"},
+		{loops, Patience{Since: noon.Add(time.Second)}, Waiting, "exits with code 2"},
 		{"phase: Failed, " + loops, Patience{}, Healthy, ""}, // evicted, and replaced
 		{isBack, Patience{}, Healthy, ""},
-		{isBack, Patience{Now: noon.Add(time.Second)}, Waiting, "exited with 2"},
+		{isBack, Patience{Now: noon.Add(time.Second)}, Waiting, "exits with code 2"},
 		{isBack, Patience{Now: noon.Add(time.Minute)}, Healthy, ""},
 	} {
 		pod := &corev1.Pod{}

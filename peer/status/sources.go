@@ -22,7 +22,7 @@ const (
 // sources are the problems that the status of each Source tells.
 func (c comparison) sources() (all []admin.Problem) {
 	for _, s := range c.Sources {
-		for _, p := range slices.Concat(failedSteps(s), rejection(s), slowUpdate(s), waitingRevision(s, c.Now),
+		for _, p := range slices.Concat(failedSteps(s), c.rejection(s), slowUpdate(s), waitingRevision(s, c.Now),
 			leftAlone(s), c.retained(s)) {
 			all = append(all, c.about(delivery.Kind, s, p))
 		}
@@ -89,7 +89,7 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 	return all
 }
 
-func rejection(s *delivery.Source) []admin.Problem {
+func (c comparison) rejection(s *delivery.Source) []admin.Problem {
 	r := s.Status.Rejected
 	if r == nil || r.ByHand {
 		return nil
@@ -104,7 +104,7 @@ func rejection(s *delivery.Source) []admin.Problem {
 		what, do = "is undoing "+r.Name, "publish a revision that works; "+syncCommand("show", s)+" says how far the undo is"
 	}
 	if what = reasoned(what, r.Reason); r.Data != "" {
-		what += "; " + r.Data
+		what += "; " + c.dataOf(r)
 	}
 	return []admin.Problem{{ID: "rejected", What: what, Do: do, Cure: cure}}
 }

@@ -2,18 +2,11 @@ package status
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/delivery/plan"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -38,7 +31,7 @@ func (c comparison) undone() (all []admin.Problem) {
 			p.ID = "undone"
 			all = append(all, c.about(checkpoint.Kind, cp, p))
 		}
-		if p := c.leftAlone(cp); p.What != "" {
+		if p := c.unrestored(cp); p.What != "" {
 			all = append(all, c.about(checkpoint.Kind, cp, p))
 		}
 	}
@@ -98,61 +91,6 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 		}
 	}
 	return admin.Problem{}
-}
-
-// leftAlone offers the data that has not gone back with a failed update, where neither its Source nor [comparison.undoOf]
-// does: after a revert, or beside data that has.
-func (c comparison) leftAlone(cp *checkpoint.Checkpoint) admin.Problem {
-	failed := slices.ContainsFunc(slices.Collect(maps.Values(cp.Status.Outcome.Usage)), checkpoint.Usage.Failing)
-	offered := cp.LeaderUndoes() && !cp.UndoRestores() || slices.ContainsFunc(c.Sources, func(s *delivery.Source) bool {
-		return s.Status.Rejected != nil && slices.Contains(s.Status.Rejected.Checkpoints, delivery.Checkpoint(cp.Ref())) ||
-			s.Status.Current != nil && slices.Contains(s.Status.Current.Checkpoints, delivery.Checkpoint(cp.Ref())) // it was good
-	})
-	if !failed || offered || cp.Spec.Armed || !cp.Restorable() || c.Now.Sub(cp.Status.TakenAt.Time) > undoneNews || !c.isLast(cp) {
-		return admin.Problem{}
-	}
-	return admin.Problem{
-		ID: "left", Severity: admin.Remark, Do: wayBack(cp),
-		What: fmt.Sprintf("has claim %s as of %s, before an update that failed; that data was not taken back",
-			strings.Join(cp.Select(checkpoint.Request{}).Claims, " and "), cp.Status.TakenAt.UTC().Format(time.RFC3339)),
-	}
-}
-
-func wayBack(cp *checkpoint.Checkpoint) string {
-	claim := "NAME"
-	if claims := cp.Select(checkpoint.Request{}).Claims; len(claims) == 1 {
-		claim = claims[0]
-	}
-	return "if the new version has damaged the data, " + plan.RestoreCommand(delivery.Checkpoint(cp.Ref()), claim) +
-		" takes it back, and sets aside all that was written since"
-}
-
-// danglingLinks are the workloads whose [checkpoint.LinkAnnotation] names one that does not exist.
-func (c comparison) danglingLinks() (all []admin.Problem) {
-	check := func(kind string, o metav1.Object, template corev1.PodTemplateSpec) {
-		for _, name := range checkpoint.Links(template.Annotations) {
-			is := func(other metav1.Object) bool {
-				return other.GetNamespace() == o.GetNamespace() && other.GetName() == name
-			}
-			if slices.ContainsFunc(c.Deployments, func(d *appsv1.Deployment) bool { return is(d) }) ||
-				slices.ContainsFunc(c.StatefulSets, func(s *appsv1.StatefulSet) bool { return is(s) }) {
-				continue
-			}
-			all = append(all, c.about(kind, o, admin.Problem{
-				ID: "undo-with", Early: admin.Hidden, Patience: settleTime,
-				What: fmt.Sprintf("has %q in %s, which is no Deployment or StatefulSet of its namespace", name, checkpoint.LinkAnnotation),
-				Do:   fmt.Sprintf("name one that `rookery -n %s get deployments,statefulsets` lists", o.GetNamespace()),
-			}))
-			return
-		}
-	}
-	for _, d := range c.Deployments {
-		check("Deployment", d, d.Spec.Template)
-	}
-	for _, s := range c.StatefulSets {
-		check("StatefulSet", s, s.Spec.Template)
-	}
-	return all
 }
 
 // losses are what a restore has cost beside the writes of the failed version.

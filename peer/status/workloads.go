@@ -104,7 +104,7 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 		p = admin.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
 	case ended != "":
 		p = admin.Problem{What: reasoned("loses pod after pod", ended)}
-	case w.Kind == "DaemonSet" && w.Wanted == 0 && w.Observed:
+	case w.Kind == "DaemonSet" && w.Wanted == 0 && w.Object.(*appsv1.DaemonSet).Status.ObservedGeneration > 0:
 		return admin.Problem{Severity: admin.Remark, What: "runs on no machine"}, true
 	case w.Refused != "":
 		p = admin.Problem{What: reasoned(count, w.Refused), Patience: settleTime}

@@ -166,7 +166,7 @@ func TestRuinedDataComesBackUnattended(t *testing.T) {
 	s.serves("1 Bonn milk")
 	s.says("rookery status", bad[:7])
 
-	// Without a probe the failed version may have acknowledged writes. That outlasts a revert.
+	// The failed version may have acknowledged writes. That outlasts a revert.
 	s.says("rookery sync show ruin", r.push("main", map[string]string{"notes.yaml": notes("1", "true")})[:7])
 	s.says("rookery status", "ruin/data went back to a checkpoint", "rookery volumes discard")
 	s.says("rookery volumes kept -n ruin", "replaced", "ever")

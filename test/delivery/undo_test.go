@@ -178,3 +178,43 @@ volumes: {data: {}}
 	a.shows(a.line("get checkpoints"), "Released", "compose undo-project")
 	a.has("precious")
 }
+
+// A migration reaches its database over the network, ruins it and fails. The application that waits for it never starts.
+func TestLinkedDatabaseGoesBack(t *testing.T) {
+	t.Parallel()
+	a, dir := inNamespace(t, "undo-linked", "Deployment"), t.TempDir()
+	up := func(migration string) error {
+		writeFiles(t, dir, map[string]string{"compose.yaml": fmt.Sprintf(`
+name: undo-linked
+services:
+  app: # the database
+    image: localhost/busybox:1
+    command: [sh, -c, 'test -f /data/state || echo precious >/data/state; exec nc -ll -p 99 -e sh -c "echo ruined | tee /data/state"']
+    init: true
+    restart: always
+    volumes: ["data:/data"]
+  migrate: {image: "localhost/busybox:1", command: [sh, -c, %[1]q], annotations: {rookery.io/undo-with: app}}
+  web:
+    image: localhost/busybox:1
+    command: [sleep, infinity]
+    init: true
+    restart: always
+    environment: {AFTER: %[1]q}
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    deploy: {update_config: {failure_action: rollback}}
+volumes: {data: {}}
+`, migration)})
+		_, err := cluster.Run(t.Context(), "h1", "rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d")
+		return err
+	}
+	if err := up("true"); err != nil {
+		t.Fatal(err)
+	}
+	a.has("precious")
+	if up("until nc app 99 | grep ruined; do sleep 1; done; exit 1") == nil {
+		t.Error("up succeeds although the migration fails")
+	}
+	a.shows(a.line("get checkpoints"), "Released")
+	a.has("precious")
+	a.shows("rookery volumes kept -n undo-linked", "replaced", "ever")
+}

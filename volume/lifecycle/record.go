@@ -106,8 +106,8 @@ type Record struct {
 	Promote string // go on from this peer's copy, whatever that costs
 	Restore Source // go on from kept data
 
-	// Unattended names the data of the last restore that no person has asked for, and that may have replaced
-	// acknowledged writes. What it has replaced is kept until a person decides.
+	// Unattended names the data of the last restore that no person has asked for. What that has replaced may have
+	// acknowledged writes, and is kept until a person decides.
 	Unattended string
 }
 

@@ -130,7 +130,8 @@ func describeUndo(c *cobra.Command, u plan.Undoable) {
 			at := u.From.DataTime().Time
 			say(c, "The source's pods in %s stop, and their volumes go back to %s (%s).", checkpoint.Namespace,
 				at.Local().Format(time.DateTime), ago(at))
-			say(c, "That includes workloads that were not updated. For one claim: %s.", plan.RestoreCommand(checkpoint, "NAME"))
+			say(c, "That includes workloads that were not updated, but no volume that has gone back already. "+
+				"For one claim: %s.", plan.RestoreCommand(checkpoint, "NAME"))
 		} else {
 			say(c, "The data in %s stays as it is; --data-in %[1]s takes it back.", checkpoint.Namespace)
 		}

@@ -1,0 +1,103 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+)
+
+// unrestored offers the data that has not gone back with a failed update, where neither its Source nor
+// [comparison.undoOf] does: after a revert, or beside data that has gone back.
+func (c comparison) unrestored(cp *checkpoint.Checkpoint) admin.Problem {
+	if cp.Spec.Armed || !cp.Restorable() || c.Now.Sub(cp.Status.TakenAt.Time) > undoneNews || byHand(cp) || !c.givenUp(cp) {
+		return admin.Problem{}
+	}
+	ref := delivery.Checkpoint(cp.Ref())
+	if cp.LeaderUndoes() && c.isLast(cp) && c.undoOf(cp).Cure.Action == admin.CureUndoData ||
+		slices.ContainsFunc(c.Sources, func(s *delivery.Source) bool {
+			good := func(r *delivery.Revision) bool { return r != nil && slices.Contains(r.Checkpoints, ref) }
+			rejected := s.Status.Rejected
+			return good(s.Status.Current) || good(s.Status.Previous) || rejected != nil && slices.Contains(rejected.Checkpoints, ref)
+		}) {
+		return admin.Problem{}
+	}
+	return admin.Problem{
+		ID: "left", Severity: admin.Remark, Do: wayBack(cp),
+		What: fmt.Sprintf("has claim %s as of %s, before an update that failed; that data was not taken back",
+			strings.Join(cp.Select(checkpoint.Request{}).Claims, " and "), cp.Status.TakenAt.UTC().Format(time.RFC3339)),
+	}
+}
+
+// givenUp tells whether a new version of the update has run, has never served, and has no pod any more.
+func (c comparison) givenUp(cp *checkpoint.Checkpoint) bool {
+	usage := cp.Status.Outcome.Usage
+	return slices.ContainsFunc(slices.Collect(maps.Keys(usage)), func(key string) bool {
+		kind, name, _ := strings.Cut(key, "/")
+		return usage[key].Failing() && !slices.ContainsFunc(c.podsOf[owner{kind, cp.Namespace, name}], cp.IsNew)
+	})
+}
+
+// byHand tells whether a person has taken back claims of a Checkpoint, and so has decided on its data.
+func byHand(cp *checkpoint.Checkpoint) bool {
+	request, answer := cp.Spec.Restore, cp.Status.Restore
+	return request != nil && request.DataOnly && answer != nil && answer.ID == request.ID && answer.Part != nil
+}
+
+// dataOf is what has become of the data of a rejected revision. The Source does not learn of a later restore by hand.
+func (c comparison) dataOf(r *delivery.Rejected) string {
+	for _, cp := range c.Checkpoints {
+		if byHand(cp) && slices.Contains(r.Checkpoints, delivery.Checkpoint(cp.Ref())) {
+			return fmt.Sprintf("claim %s was then taken back to Checkpoint %s by hand",
+				strings.Join(cp.Status.Restore.Part.Claims, " and "), cp.Ref())
+		}
+	}
+	return r.Data
+}
+
+func wayBack(cp *checkpoint.Checkpoint) string {
+	claim := "NAME"
+	if claims := cp.Select(checkpoint.Request{}).Claims; len(claims) == 1 {
+		claim = claims[0]
+	}
+	return "if the new version has damaged the data, " + plan.RestoreCommand(delivery.Checkpoint(cp.Ref()), claim) +
+		" takes it back, and sets aside all that was written since"
+}
+
+// danglingLinks are the workloads whose [checkpoint.LinkAnnotation] names one that does not exist.
+func (c comparison) danglingLinks() (all []admin.Problem) {
+	check := func(kind string, o metav1.Object, template corev1.PodTemplateSpec) {
+		for _, name := range checkpoint.Links(template.Annotations) {
+			is := func(other metav1.Object) bool {
+				return other.GetNamespace() == o.GetNamespace() && other.GetName() == name
+			}
+			if slices.ContainsFunc(c.Deployments, func(d *appsv1.Deployment) bool { return is(d) }) ||
+				slices.ContainsFunc(c.StatefulSets, func(s *appsv1.StatefulSet) bool { return is(s) }) {
+				continue
+			}
+			all = append(all, c.about(kind, o, admin.Problem{
+				ID: "undo-with", Early: admin.Hidden, Patience: settleTime,
+				What: fmt.Sprintf("has %q in %s, which is no Deployment or StatefulSet of its namespace", name, checkpoint.LinkAnnotation),
+				Do:   fmt.Sprintf("name one that `rookery -n %s get deployments,statefulsets` lists", o.GetNamespace()),
+			}))
+			return
+		}
+	}
+	for _, d := range c.Deployments {
+		check("Deployment", d, d.Spec.Template)
+	}
+	for _, s := range c.StatefulSets {
+		check("StatefulSet", s, s.Spec.Template)
+	}
+	return all
+}
