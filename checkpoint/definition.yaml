@@ -65,6 +65,10 @@ spec:
                   id: {type: string, minLength: 1, maxLength: 100}
                   reason: {type: string, maxLength: 4000}
                   workloads: {type: array, items: {type: string, maxLength: 2000}, description: 'Only these, as KIND/NAME.'}
+                  failed:
+                    type: object
+                    description: The revision that has failed, by KIND/NAME. One that is applied later stays.
+                    additionalProperties: {type: string, maxLength: 320}
               restore:
                 type: object
                 description: Asks for the volumes to go back.

@@ -112,7 +112,7 @@ func (c *Checkpoint) judge(p Part) VolumeGroup {
 			continue
 		}
 		g.Other = cmp.Or(g.Other, client)
-		g.Served, g.Probation = g.Served || u.Served, g.Probation || u.Probation
+		g.Served, g.Probation = g.Served || u.Served || u.Exposed, g.Probation || u.Probation
 		if u.Stayed == "" {
 			continue
 		}
@@ -147,7 +147,7 @@ func (c *Checkpoint) waived(workload string) (waived bool, client string) {
 // Selection is what a [Request] restores.
 type Selection struct {
 	Part
-	// Probation: the decision has to wait, because a new pod is ready and may yet count as having served.
+	// Probation: a group is left out because of [Usage.Probation], and may be selected a moment later.
 	Probation bool
 }
 
@@ -159,7 +159,11 @@ func (c *Checkpoint) Select(request Request) (s Selection) {
 			request.Unattended != "" && !g.GoesBack(request.Unattended) {
 			continue
 		}
-		s.Part, s.Probation = s.With(g.Part), s.Probation || g.Probation && request.Unattended != ""
+		if g.Probation && request.Unattended != "" {
+			s.Probation = true
+			continue
+		}
+		s.Part = s.With(g.Part)
 		for _, key := range g.Workloads {
 			u := seen.Usage[key]
 			served = served || u.Served || u.Stayed != ""

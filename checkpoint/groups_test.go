@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // podsWith reads pods as podOf does, separated by commas. After a colon come its claims, ">NAME" for a link, and
-// "probed" or "succeeded".
+// "probed", "succeeded" or the state of its health check.
 func podsWith(t *testing.T, texts string) (pods []*corev1.Pod) {
 	for text := range strings.FieldsFuncSeq(texts, func(r rune) bool { return r == ',' }) {
 		text, more, _ := strings.Cut(text, ":")
@@ -18,6 +20,9 @@ func podsWith(t *testing.T, texts string) (pods []*corev1.Pod) {
 			switch {
 			case word == "probed":
 				pod.Spec.Containers = []corev1.Container{{Name: "c", ReadinessProbe: &corev1.Probe{}}}
+			case word == "Starting" || word == "Unhealthy":
+				pod.Spec.Containers, pod.Status.ContainerStatuses[0].Name = []corev1.Container{{Name: "c"}}, "c"
+				pod.Status.Conditions = append(pod.Status.Conditions, corev1.PodCondition{Type: podoptions.StateCondition("c"), Reason: word})
 			case word == "succeeded":
 				pod.Status.Phase = corev1.PodSucceeded
 			case word[0] == '>':
@@ -45,7 +50,9 @@ func TestWhatGoesBackUnattended(t *testing.T) {
 		{"a neighbour succeeds", "", "db v2 ready@1 0-: a," + fails + ": b c", "b c", "b c"},
 		{"two fail", "", "db v2 unready@0 0-1: a," + fails + ": b", "a b", "a b"},
 		{"a neighbour has just passed its probe", "", "db v2 ready@29 28-: a probed," + fails, "", ""},
-		{"a neighbour has just started", "", "db v2 ready@29 29-: a," + fails, "a?", "a?"},
+		{"a neighbour has just started", "", "db v2 ready@29 29-: a," + fails, "?", "?"},
+		{"its health check has no result yet", "", "db v2 unready@0 0-: a Starting," + fails + ": b", "b?", "b?"},
+		{"its health check may be wrong", "", "db v2 unready@0 0-: a Unhealthy", "", ""},
 		{"a neighbour's Job has succeeded", "", "migrate job unready@5 0-5: a succeeded," + fails, "", ""},
 		{"it has never started", "", "web v2: b", "", ""},
 		{"one volume of the group is shared", db, db + "," + fails + ": a b", "", "a b"},

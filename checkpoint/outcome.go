@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -180,7 +181,10 @@ func (c *Checkpoint) observe(pods []*corev1.Pod, now time.Time) Observed {
 	all := next.outcome()
 	decided := !slices.ContainsFunc(next.Groups(), func(g VolumeGroup) bool { return g.Undecided(IfUnserved) })
 	seen.Started, seen.Other = all.Started, all.Other
-	seen.Served, seen.OldServed = decided && all.Served, decided && all.OldServes
+	proven := all.Served && !slices.ContainsFunc(slices.Collect(maps.Values(seen.Usage)), func(u Usage) bool {
+		return u.Exposed && !u.Served
+	})
+	seen.Served, seen.OldServed = decided && proven, decided && (all.OldServes || all.Served && !proven)
 	return *seen
 }
 

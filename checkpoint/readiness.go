@@ -55,6 +55,14 @@ func probed(pod *corev1.Pod) bool {
 	})
 }
 
+// runsAs tells whether a container with Docker's health check is in a state of health, and has run since a time.
+func runsAs(pod *corev1.Pod, health string, since time.Time) bool {
+	return slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool {
+		state := podoptions.StateOf(pod, c.Name)
+		return state.Health == health && !state.Since.After(since)
+	})
+}
+
 // servedSince tells whether a pod that is not new serves, or may have after a time. One that is being stopped may still
 // finish requests.
 func servedSince(pod *corev1.Pod, since time.Time) bool {

@@ -24,6 +24,13 @@ type Undo struct {
 	Reason string `json:"reason,omitempty"`
 	// Workloads narrows it to these, as KIND/NAME. Empty: all.
 	Workloads []string `json:"workloads,omitempty"`
+	// Failed has the revision that has failed, by KIND/NAME.
+	Failed map[string]string `json:"failed,omitempty"`
+}
+
+// Spares tells whether a revision of a workload is not the one that has failed, and so was applied since. It stays.
+func (u *Undo) Spares(workload, revision string) bool {
+	return u != nil && u.Failed[workload] != "" && u.Failed[workload] != revision
 }
 
 // Covers tells whether it is for a workload, as KIND/NAME.
@@ -68,8 +75,9 @@ func (c *Checkpoint) AskForUndo(reason string, withData bool) {
 }
 
 // AskForGroupUndo is [Checkpoint.AskForUndo] for groups that have failed, with the data with which nothing has served.
-func (c *Checkpoint) AskForGroupUndo(reason string, groups []VolumeGroup) {
-	c.AskForUndo(reason, false)
+func (c *Checkpoint) AskForGroupUndo(undo Undo, groups []VolumeGroup) {
+	c.AskForUndo(undo.Reason, false)
+	c.Spec.Undo.Failed = undo.Failed
 	var claims []string
 	for _, g := range groups {
 		if c.Spec.Undo.Workloads = union(c.Spec.Undo.Workloads, g.Workloads); g.GoesBack(IfUnserved) {

@@ -31,7 +31,10 @@ type Usage struct {
 	Started   bool `json:"started,omitempty"`
 	Served    bool `json:"served,omitempty"`
 	Completed bool `json:"completed,omitempty"`
-	// Probation: a new pod is ready now, but not yet for long enough to count as having served.
+	// Exposed: a new container has run on with a failing health check. As in Docker, clients reach it all the same, and
+	// it may be the check that is wrong.
+	Exposed bool `json:"exposed,omitempty"`
+	// Probation: a new pod can be reached now, and it is too early to say whether it serves.
 	Probation bool `json:"probation,omitempty"`
 	// Stayed names a pod that is not new, and has served or may have.
 	Stayed string `json:"stayed,omitempty"`
@@ -74,7 +77,9 @@ func (c *Checkpoint) observePod(seen *Observed, pod *corev1.Pod, now time.Time) 
 			kind == "Job" && pod.Status.Phase == corev1.PodSucceeded
 		if sighting, begun := sight(pod); begun && kind != "Job" && !u.Served { // a Job is ready, and serves nobody
 			u.Served = mayHaveServed(pod, c.Status.Outcome.Pods[pod.UID], sighting, now)
-			u.Probation = (u.Probation || sighting.Ready) && !u.Served
+			u.Exposed = u.Exposed || runsAs(pod, "unhealthy", now.Add(-servedAfter))
+			u.Probation = (u.Probation || sighting.Ready || runsAs(pod, "starting", now) || runsAs(pod, "unhealthy", now)) &&
+				!u.Served
 			seen.Pods[pod.UID] = sighting
 		}
 	} else if u.Stayed == "" && servedSince(pod, c.Status.TakenAt.Time) {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -193,14 +194,21 @@ func Of(all []*Checkpoint, kind, name string) []*Checkpoint {
 	return own
 }
 
-// Last is the first of [Of] that is not [Checkpoint.Pending], or nil.
-func Last(all []*Checkpoint, kind, name string) *Checkpoint {
+// Last is the first of [Of] that is not [Checkpoint.Pending], or an earlier one to which the workload's data has gone back
+// since; nil: there is none.
+func Last(all []*Checkpoint, kind, name string) (last *Checkpoint) {
+	at := func(c *Checkpoint) time.Time {
+		if c.RestoredFor(kind, name) && c.Status.Restore != nil {
+			return c.Status.Restore.At.Time
+		}
+		return cmp.Or(c.Status.TakenAt, c.Status.Since).Time
+	}
 	for _, c := range Of(all, kind, name) {
-		if !c.Pending() && !c.Unused() {
-			return c
+		if !c.Pending() && !c.Unused() && (last == nil || c.RestoredFor(kind, name) && at(c).After(at(last))) {
+			last = c
 		}
 	}
-	return nil
+	return last
 }
 
 // withRevisions returns the workloads of a namespace with their revisions, and apart from them those that opt out.

@@ -150,7 +150,9 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 func covered(all []*checkpoint.Checkpoint, w checkpoint.Workload, revision string, now time.Time) bool {
 	if slices.ContainsFunc(checkpoint.Of(all, w.Kind, w.Name), func(cp *checkpoint.Checkpoint) bool {
 		open := cp.Spec.Armed && cp.Spec.By != "" && cp.DeletionTimestamp == nil && !cp.RestoredFor(w.Kind, w.Name)
-		return open || cp.Pending() || cp.TakesBack(w.Kind, w.Name)
+		was, _ := cp.Workload(w.Kind, w.Name)
+		newer := revision != was.Revision && cp.Spec.Undo.Spares(w.Kind+"/"+w.Name, revision)
+		return open || cp.Pending() || cp.TakesBack(w.Kind, w.Name) && !newer
 	}) {
 		return true
 	}
@@ -160,9 +162,9 @@ func covered(all []*checkpoint.Checkpoint, w checkpoint.Workload, revision strin
 		return false
 	}
 	was, _ := last.Workload(w.Kind, w.Name)
-	mends := last.Undecided() && !last.GroupOf(w.Kind, w.Name).OldServes &&
+	mending := last.Undecided() && !last.GroupOf(w.Kind, w.Name).OldServes &&
 		slices.Contains(last.Status.Outcome.Changed, w.Kind+"/"+w.Name)
-	return was.Revision == revision || mends && last.LeaderUndoes() && last.Spec.Undo == nil
+	return was.Revision == revision || mending && last.LeaderUndoes() && last.Spec.Undo == nil
 }
 
 // armForSet is armFor if a write makes a ReplicaSet the newest, or gives it its first pods. stored is nil for a new one.

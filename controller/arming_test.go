@@ -25,6 +25,9 @@ func TestCovered(t *testing.T) {
 		{"only its data is being restored", "v3", func(c *cp) {
 			c.Status.Phase, c.Spec.Restore = checkpoint.Restoring, &checkpoint.Request{DataOnly: true}
 		}, false},
+		{"a fix comes during the undo", "v3", func(c *cp) {
+			c.Status.Phase, c.Spec.Undo = checkpoint.Restoring, &checkpoint.Undo{Failed: map[string]string{"Deployment/web": "v2"}}
+		}, false},
 		{"it was restored", "v2", func(c *cp) { c.Status.Phase = checkpoint.Released }, false},
 		{"a failed update is mended", "v3", func(*cp) {}, true},
 		{"that update has left it alone", "v3", func(c *cp) { c.Status.Outcome.Changed = nil }, false},
@@ -42,6 +45,31 @@ func TestCovered(t *testing.T) {
 		c.Status.Outcome.Changed = []string{"Deployment/web"}
 		if tt.change(c); covered([]*cp{c}, web, tt.to, now) != tt.want {
 			t.Errorf("%s: want %v", tt.name, tt.want)
+		}
+	}
+}
+
+// Of two updates in a row the first keeps its say, unless it is a Source's or long ago. Its restore ends the second.
+func TestSuperseded(t *testing.T) {
+	now := time.Now()
+	taken := func(name, by string, ago time.Duration) *checkpoint.Checkpoint {
+		c := &checkpoint.Checkpoint{Spec: checkpoint.Spec{By: by, Workloads: []checkpoint.Workload{{Kind: "Deployment", Name: "web"}}}}
+		c.Name, c.CreationTimestamp = name, metav1.NewTime(now.Add(-ago))
+		c.Status.Phase, c.Status.TakenAt = checkpoint.Taken, c.CreationTimestamp
+		c.Status.Outcome.Usage = map[string]checkpoint.Usage{"Deployment/web": {New: true}}
+		return c
+	}
+	second, restored := taken("second", "compose shop", time.Minute), taken("restored", "compose shop", 2*time.Minute)
+	restored.Status.Phase, restored.Status.Restore = checkpoint.Released, &checkpoint.Answer{At: metav1.NewTime(now)}
+	for first, want := range map[*checkpoint.Checkpoint][2]bool{
+		taken("mended", "compose shop", 2*time.Minute):     {false, false},
+		taken("long ago", "compose shop", 2*time.Hour):     {true, false},
+		taken("of a Source", "source shop", 2*time.Minute): {true, false},
+		restored: {false, true},
+	} {
+		all := []*checkpoint.Checkpoint{first, second}
+		if got := [2]bool{superseded(first, all), superseded(second, all)}; got != want {
+			t.Errorf("%s: %v, want %v", first.Name, got, want)
 		}
 	}
 }

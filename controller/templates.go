@@ -10,14 +10,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
-	view "github.com/rundigitalplatform/rookery/internal/health"
+	workloadhealth "github.com/rundigitalplatform/rookery/internal/health"
 )
 
 // workload is a Deployment, StatefulSet or DaemonSet.
-type workload struct{ view.Workload }
+type workload struct{ workloadhealth.Workload }
 
 func templated(obj any) (workload, bool) {
-	w := view.WorkloadOf(obj)
+	w := workloadhealth.WorkloadOf(obj)
 	return workload{w}, w.Kind == "Deployment" || w.Kind == "StatefulSet" || w.Kind == "DaemonSet"
 }
 

@@ -119,12 +119,12 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 	if cp.Undecided() && (fresh || len(seen.Changed) > 0) || someReady {
 		u.timer.Reset(outcomePoll)
 	}
-	why, groups, err := u.failure(ctx, cp, pods)
+	undo, groups, err := u.failure(ctx, cp, all, pods)
 	switch {
 	case err != nil:
 		return err
-	case why != "":
-		cp.AskForGroupUndo(why, groups)
+	case undo.Reason != "":
+		cp.AskForGroupUndo(undo, groups)
 	case u.over(cp):
 		cp.Spec.Armed = false
 	default:
@@ -148,12 +148,22 @@ func (u *undoer) observe(cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint
 	return *seen
 }
 
-// superseded tells whether a workload that it has changed has had another update since.
+// superseded tells whether a workload that it has changed has had another update or restore since.
 func superseded(cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint) bool {
 	return slices.ContainsFunc(cp.Spec.Workloads, func(w checkpoint.Workload) bool {
+		if !cp.Status.Outcome.Usage[w.Kind+"/"+w.Name].New || cp.Pending() {
+			return false
+		}
 		last := checkpoint.Last(all, w.Kind, w.Name)
-		return last != nil && cp.Status.Outcome.Usage[w.Kind+"/"+w.Name].New && cp.CreationTimestamp.Before(&last.CreationTimestamp)
+		return last != nil && last.Name != cp.Name && (last.Restored() || !mends(last, cp))
 	})
+}
+
+// mends tells whether a later update may be an attempt to mend an earlier one, as a second `compose up` is. Its Checkpoint
+// has what the earlier version has left, so the earlier one decides for as long as nothing has served.
+func mends(later, earlier *checkpoint.Checkpoint) bool {
+	gap := later.CreationTimestamp.Sub(earlier.CreationTimestamp.Time)
+	return later.LeaderUndoes() && earlier.LeaderUndoes() && gap > 0 && gap < sameAttempt
 }
 
 // over tells whether the leader has to disarm a Checkpoint.

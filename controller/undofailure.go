@@ -15,14 +15,14 @@ import (
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
-// failure says why the update of some groups has to be undone now; "": that of none has. Once something in a group has
+// failure says why the update of some groups has to be undone now, if that of any has. Once something in a group has
 // served, that is left to [rollout.Plan] and to statefulUndoer, which leave the data alone.
-func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []*corev1.Pod) (
-	why string, groups []checkpoint.VolumeGroup, _ error) {
+func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, all []*checkpoint.Checkpoint, pods []*corev1.Pod) (
+	undo checkpoint.Undo, groups []checkpoint.VolumeGroup, _ error) {
 	undone := cp.Status.Outcome.Undone
 	if !cp.Undecided() || !cp.LeaderUndoes() || cp.Asks() || cp.DeletionTimestamp != nil ||
 		undone != nil && undone.Refused != "" && time.Since(undone.At.Time) < undoRetry {
-		return "", nil, nil
+		return undo, nil, nil
 	}
 	for _, of := range cp.Spec.Workloads {
 		w, exists := u.workload(cp.Namespace, of.Kind, of.Name)
@@ -30,7 +30,13 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []
 			continue
 		}
 		g := cp.GroupOf(of.Kind, of.Name)
-		if !g.Undecided(checkpoint.IfUnserved) {
+		first := func(earlier *checkpoint.Checkpoint) bool {
+			theirs := earlier.GroupOf(of.Kind, of.Name)
+			was, _ := earlier.Workload(of.Kind, of.Name)
+			return mends(cp, earlier) && earlier.DeletionTimestamp == nil && was.Revision == of.Revision &&
+				(earlier.TakesBack(of.Kind, of.Name) || earlier.Undecided() && theirs.GoesBack(checkpoint.IfUnserved))
+		}
+		if !g.Undecided(checkpoint.IfUnserved) || slices.ContainsFunc(checkpoint.Of(all, of.Kind, of.Name), first) {
 			continue
 		}
 		if u.failureOf(cp, w, pods, cp.IsNew) == "" {
@@ -40,7 +46,7 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []
 		of.Namespace = cp.Namespace
 		history, err := u.checkpoints.History(ctx, of)
 		if err != nil {
-			return "", nil, err
+			return undo, nil, err
 		}
 		current := history.Current()
 		if w, exists = templated(history.Object); !exists || current == "" || current == of.Revision ||
@@ -54,10 +60,12 @@ func (u *undoer) failure(ctx context.Context, cp *checkpoint.Checkpoint, pods []
 					groups = append(groups, theirs)
 				}
 			}
-			return fmt.Sprintf("%s %s: %s", of.Kind, of.Name, why), append(groups, g), nil
+			undo.Reason = fmt.Sprintf("%s %s: %s", of.Kind, of.Name, why)
+			undo.Failed = map[string]string{of.Kind + "/" + of.Name: current}
+			return undo, append(groups, g), nil
 		}
 	}
-	return "", nil, nil
+	return undo, nil, nil
 }
 
 func undoesItself(w workload) bool {

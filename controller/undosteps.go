@@ -89,7 +89,7 @@ func (u *undoer) takeBack(ctx context.Context, cp *checkpoint.Checkpoint, undone
 	}
 	for _, step := range steps {
 		w, _ := templated(step.History.Object)
-		if !cp.Spec.Undo.Covers(step.Kind + "/" + step.Name) {
+		if key := step.Kind + "/" + step.Name; !cp.Spec.Undo.Covers(key) || cp.Spec.Undo.Spares(key, step.History.Current()) {
 			continue
 		}
 		if !cp.UndoRestores() && (step.To == nil || !undoesItself(w)) { // without the data, the others have no reason to

@@ -28,8 +28,8 @@ func Import(cfg Config, from io.Reader, change func(*KV) (*KV, error)) error {
 	return ImportWith(cfg, from, change)
 }
 
-// ImportWith is [Import], and then writes more keys, with a new revision.
-func ImportWith(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...KV) (err error) {
+// ImportWith is [Import], and then writes more keys, with a new revision. It owns them from then on.
+func ImportWith(cfg Config, from io.Reader, change func(*KV) (*KV, error), more ...*KV) (err error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -57,7 +57,7 @@ func ImportWith(cfg Config, from io.Reader, change func(*KV) (*KV, error), more 
 	}
 	for _, kv := range more {
 		kv.CreateRevision, kv.ModRevision = m.revision+1, m.revision+1
-		tx.Insert(bytesOf(kv.Key), &kv)
+		tx.Insert(bytesOf(kv.Key), kv)
 	}
 	m.tree, m.index, m.term, m.revision = tx.CommitOnly(), 1, 1, m.revision+revisionJump
 	if err := f.snaps.begin(*m, alone(cfg.Name)); err != nil {

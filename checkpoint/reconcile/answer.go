@@ -63,7 +63,7 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if err == nil {
 		selection, err = s.reserve(ctx, together, cp)
 	}
-	if errors.Is(err, errProbation) && s.since("probation "+id) < probationTime {
+	if errors.Is(err, errProbation) {
 		s.within(250 * time.Millisecond)
 		return nil
 	}
@@ -76,10 +76,10 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	return s.reply(ctx, cp, answer, selection)
 }
 
-// probationTime is how long a request waits for ready pods to crash, or to count as having served.
+// probationTime is how long a request waits for running pods to crash, or to count as having served. Then their data stays.
 const probationTime = 30 * time.Second
 
-var errProbation = notNow("pods of the new version are ready, and may be serving")
+var errProbation = errors.New("pods of the new version may be serving")
 
 // selection is what a member's request restores by the pods as they are now. They may have begun to serve since it was made.
 func (s *set) selection(ctx context.Context, cp *checkpoint.Checkpoint) (checkpoint.Selection, error) {
@@ -100,7 +100,7 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 		selection, err := s.selection(ctx, cp)
 		if err != nil {
 			return own, err
-		} else if selection.Probation {
+		} else if selection.Probation && s.since("probation "+cp.Spec.Restore.ID) < probationTime {
 			return own, errProbation
 		}
 		begun := *cp
@@ -119,7 +119,7 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 	case claims > 0:
 		return own, nil
 	case of.Spec.Restore.Unattended != "":
-		return own, gone("a pod has served with the volumes meanwhile, so they go back only on request")
+		return own, gone("a pod may have served with the volumes, so they go back only on request")
 	}
 	return own, gone("Checkpoint %s has no such claim, or that was restored before", of.Ref())
 }
@@ -201,7 +201,7 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		if other.Name != cp.Name && begun && shareVolume(cp.Affected(), other.Affected()) {
 			return notNow("Checkpoint %s is being restored, or is not released yet", other.Ref())
 		}
-		if cp.Spec.Restore.DataOnly && other.Spec.Armed && shareVolume(cp.Affected(), other.Affected()) {
+		if cp.Spec.Restore.DataOnly && other.Spec.Armed && !other.Pending() && shareVolume(cp.Affected(), other.Affected()) {
 			return notNow("the update of Checkpoint %s is under way: wait for its end, or undo it", other.Ref())
 		}
 	}

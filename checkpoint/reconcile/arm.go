@@ -99,7 +99,7 @@ func (s *set) undisturbed(ctx context.Context, namespace string, volumes []check
 		return fmt.Errorf("list Checkpoints: %w", err)
 	}
 	for _, other := range all {
-		if other.Status.Phase == checkpoint.Restoring && shareVolume(volumes, other.Affected()) {
+		if (other.Status.Phase == checkpoint.Restoring || other.Undoing() && other.Asks()) && shareVolume(volumes, other.Affected()) {
 			return fmt.Errorf("a volume is being restored from Checkpoint %s", other.Ref())
 		}
 	}

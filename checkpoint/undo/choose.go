@@ -40,6 +40,9 @@ func choose(own []*checkpoint.Checkpoint, w checkpoint.Workload, h checkpoint.Hi
 	list := fmt.Sprintf("`rookery -n %s get checkpoints`", w.Namespace)
 	i := slices.IndexFunc(own, func(cp *checkpoint.Checkpoint) bool {
 		was, _ := cp.Workload(w.Kind, w.Name)
+		if cp.Pending() && was.Revision != "" && was.Revision == h.Current() { // a revert, for which it is never taken
+			return false
+		}
 		v := h.Version(was.Revision)
 		return number == 0 || v != nil && v.Number == number
 	})

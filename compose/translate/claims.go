@@ -163,8 +163,7 @@ func (m *mounting) warnOfStranded() {
 			source = shown(source)
 		}
 		m.warn("volumes", "the claim %s has the data of %s, which the files no longer name, and the new claim %s begins "+
-			"without it. If that was renamed, write the old name again, or copy the data with `rookery volumes export` "+
-			"and `import`", name, source, strings.Join(fresh, ", "))
+			"without it. If that was renamed, write the old name again", name, source, strings.Join(fresh, ", "))
 	}
 }
 

@@ -43,7 +43,7 @@ func (o Outcome) stays(policy delivery.UndoPolicy) string {
 	case policy == delivery.UndoVersion || policy == delivery.UndoNever:
 		return "the policy is " + string(policy)
 	case o.Served:
-		return "the new version was ready, or has done its work"
+		return "the new version was ready, could be reached, or has done its work"
 	case o.Other != "":
 		return "the pod " + o.Other + " has used it too"
 	case o.OldServes && (policy != delivery.UndoData || !o.Started && !o.Pending):
@@ -155,7 +155,7 @@ func leftAlone(source *delivery.Source, groups []Outcome) (notes []string) {
 	if len(groups) == 1 && len(first.Claims) > 0 {
 		claim = first.Claims[0]
 	}
-	return append(notes, fmt.Sprintf("If the update has damaged data, %s takes one claim back, and "+
+	return append(notes, fmt.Sprintf("Only if the update has damaged that data: %s takes one claim back, and "+
 		"`rookery sync undo %s --with-data` all; either sets aside what was written since %s.",
 		RestoreCommand(first.Checkpoint, claim), Ref(source), stamp(first.At)))
 }
