@@ -140,7 +140,7 @@ func (h homing) choose(u pathUse) []string {
 	files, peers := h.site.Paths[u.path], h.candidates(u)
 	prefer := func(these []string) {
 		if both := intersection(peers, these); len(both) > 0 {
-			peers = both
+			peers = slices.Compact(slices.Sorted(slices.Values(both)))
 		}
 	}
 	var near []string
