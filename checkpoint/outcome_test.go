@@ -150,6 +150,8 @@ func TestDataRevision(t *testing.T) {
 	h := History{Versions: []Version{{Revision: "v3"}, {Revision: "v2"}, {Revision: "v1"}}}
 	unstarted, started, restored := takenCheckpoint(), takenCheckpoint(), takenCheckpoint()
 	started.Status.Outcome.Started, restored.Status.Outcome.Started, restored.Status.Phase = true, true, Released
+	dataOnly := *restored
+	dataOnly.Spec.Restore = &Request{DataOnly: true}
 	for _, tt := range []struct {
 		name, pod string
 		last      *Checkpoint
@@ -160,6 +162,7 @@ func TestDataRevision(t *testing.T) {
 		{"not one that never ran", "web v3", unstarted, "v1"},
 		{"one that ran and failed", "web v3", started, "v3"},
 		{"the one whose data is back", "web v3", restored, "v1"},
+		{"not if the data alone went back", "web v3", &dataOnly, "v3"},
 	} {
 		if have := h.DataRevision(web, tt.last, []*corev1.Pod{podOf(t, tt.pod)}); have != tt.want {
 			t.Errorf("%s: %s, want %s", tt.name, have, tt.want)

@@ -106,7 +106,7 @@ func (c *Client) request(ctx context.Context, refs []Ref) (Request, error) {
 			return fresh, fmt.Errorf("read Checkpoint %s: %w", ref, err)
 		case ref.Name != refs[0].Name:
 			return fresh, fmt.Errorf("the Checkpoints %s and %s are of different updates", refs[0], ref)
-		case cp.Spec.Restore != nil && cp.Spec.Restore.DataOnly && (cp.Asks() || cp.Holding()):
+		case cp.dataOnly() && (cp.Asks() || cp.Holding()):
 			return fresh, inUse(ref)
 		case cp.Restored() && !cp.Restorable():
 			return Request{ID: cp.Status.Restore.ID}, nil // the others follow by themselves

@@ -63,8 +63,11 @@ func (c *Checkpoint) Undoing() bool {
 // TakesBack tells whether the version of one of its workloads is being taken back, by the leader or with its data.
 func (c *Checkpoint) TakesBack(kind, name string) bool {
 	return c.Undoing() && c.Spec.Undo.Covers(kind+"/"+name) ||
-		c.Holding() && c.Affects(kind, name) && (c.Spec.Restore == nil || !c.Spec.Restore.DataOnly)
+		c.Holding() && c.Affects(kind, name) && !c.dataOnly()
 }
+
+// dataOnly tells whether its last request for a restore leaves the versions as they are.
+func (c *Checkpoint) dataOnly() bool { return c.Spec.Restore != nil && c.Spec.Restore.DataOnly }
 
 // AskForUndo changes the spec so that one write asks for all of it.
 func (c *Checkpoint) AskForUndo(reason string, withData bool) {

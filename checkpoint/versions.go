@@ -163,7 +163,8 @@ func (h History) DataRevision(w Workload, last *Checkpoint, pods []*corev1.Pod) 
 	if oldest != nil {
 		return RevisionOf(oldest)
 	}
-	if last != nil && (last.RestoredFor(w.Kind, w.Name) || last.Blocks() || last.Undecided() && !last.Status.Outcome.Started) {
+	if last != nil && (last.RestoredFor(w.Kind, w.Name) && !last.dataOnly() || last.Blocks() ||
+		last.Undecided() && !last.Status.Outcome.Started) {
 		if was, _ := last.Workload(w.Kind, w.Name); h.Version(was.Revision) != nil {
 			return was.Revision
 		}

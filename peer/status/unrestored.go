@@ -39,12 +39,17 @@ func (c comparison) unrestored(cp *checkpoint.Checkpoint) admin.Problem {
 	}
 }
 
-// givenUp tells whether a new version of the update has run, has never served, and has no pod any more.
+// givenUp tells whether a new version of the update has run, has never served, and has no pod any more. It does not count
+// once its data has gone back to an earlier Checkpoint.
 func (c comparison) givenUp(cp *checkpoint.Checkpoint) bool {
 	usage := cp.Status.Outcome.Usage
 	return slices.ContainsFunc(slices.Collect(maps.Keys(usage)), func(key string) bool {
 		kind, name, _ := strings.Cut(key, "/")
-		return usage[key].Failing() && !slices.ContainsFunc(c.podsOf[owner{kind, cp.Namespace, name}], cp.IsNew)
+		mended := slices.ContainsFunc(c.Checkpoints, func(other *checkpoint.Checkpoint) bool {
+			return other.Namespace == cp.Namespace && other.Status.TakenAt.Before(&cp.Status.TakenAt) &&
+				other.RestoredFor(kind, name) && cp.Status.TakenAt.Before(&other.Status.Since)
+		})
+		return usage[key].Failing() && !mended && !slices.ContainsFunc(c.podsOf[owner{kind, cp.Namespace, name}], cp.IsNew)
 	})
 }
 
