@@ -78,6 +78,15 @@ var annexes = map[string][]string{
 	"volume/transfer":    {"blobstore"},                                                         // archives are stored elsewhere
 }
 
+// shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.
+var shared = map[string][]string{
+	"internal/claims":             {"volume"},
+	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
+	"internal/operation/runner":   {"raftstore"},
+	"internal/restorepoint":       {"checkpoint", "volume"},
+	"internal/rewind":             {"volume"},
+}
+
 // leaves are rooms that import no other, and that every room may import.
 var leaves = []string{
 	"backoff",    // delays between retries
@@ -94,7 +103,9 @@ func mayImport(dir, target string) bool {
 	room, _, _ := strings.Cut(dir, "/")
 	to, _, _ := strings.Cut(target, "/")
 	switch {
-	case to == room, to == "internal": // shared packages that are no part of the Go API; they import only leaves
+	case to == "internal": // no part of the Go API, and no way through a wall
+		return !slices.ContainsFunc(shared[target], func(used string) bool { return !mayImport(dir, used) })
+	case to == room, slices.Contains(shared[dir], to):
 		return true
 	case slices.Contains(leaves, room):
 		return false

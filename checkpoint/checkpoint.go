@@ -149,7 +149,7 @@ type Volume struct {
 	// Snapshot names the VolumeSnapshot, and ID is that of its data. Both are empty until it is taken.
 	Snapshot string `json:"snapshot,omitempty"`
 	ID       string `json:"id,omitempty"`
-	// Epoch is the volume's at that moment.
+	// Epoch is the volume's at that moment, or when its restore began.
 	Epoch int `json:"epoch,omitempty"`
 }
 

@@ -40,6 +40,7 @@ func runCheckpoints(ctx context.Context, e *env) error {
 	return reconcile.Run(ctx, reconcile.Config{
 		Checkpoints: checkpoints, API: client, Snapshots: snapshots, Peers: e.cfg.Captures, Alive: e.livingPeers,
 		Events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "checkpoints"}), Log: e.logger,
+		Operations: e.cfg.Operations,
 	})
 }
 

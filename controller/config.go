@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/serviceaccount"
 
 	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -98,6 +99,8 @@ type Config struct {
 	Copies Copies
 	// Captures take and find the snapshots of Checkpoints. nil: these are left alone.
 	Captures reconcile.Peers
+	// Operations lock the claims of drains, rebalancing and undos. nil: only the annotations of their volumes do.
+	Operations operation.Locks
 	// Answers are those that Ingresses gave while versions are tried, by NAMESPACE/NAME of the new ReplicaSet. It asks all
 	// peers, and leaves out those that do not answer soon. nil: nobody counts them.
 	Answers func(context.Context) map[string]rollout.Answers

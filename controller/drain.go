@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -18,7 +20,10 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 func drainedNodesOf(f informers.SharedInformerFactory) cache.SharedIndexInformer {
@@ -44,16 +49,21 @@ func runDrains(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, nodes, pods, volumes); err != nil {
 		return err
 	}
+	timer := time.AfterFunc(time.Hour, w.wake)
+	defer timer.Stop()
 	e.loop(ctx, w, nil, tick, func(ctx context.Context) (failures error) {
 		for _, node := range cached[corev1.Node](nodes) {
 			if !hasDrain(node) {
 				continue
 			}
+			if strings.Contains(node.Annotations[drain.Annotation], drain.Copying) {
+				timer.Reset(time.Second)
+			}
 			state := drain.State{
 				Nodes: cachedValues[corev1.Node](nodes), Pods: cachedValues[corev1.Pod](pods),
 				Volumes: cachedValues[corev1.PersistentVolume](volumes),
 			}
-			failures = errors.Join(failures, drainNode(ctx, client, node, state))
+			failures = errors.Join(failures, drainNode(ctx, client, e.cfg.Operations, node, state))
 		}
 		return failures
 	})
@@ -69,65 +79,86 @@ func cachedValues[T any](informer cache.SharedIndexInformer) (all []T) {
 }
 
 // drainNode evicts what is left of a node's request, and writes the Node only if there is news. It removes the request
-// from a node that was uncordoned, so that the next cordon is no drain.
-func drainNode(ctx context.Context, client kubernetes.Interface, node *corev1.Node, state drain.State) error {
+// if that is cancelled or the node uncordoned, so that the next cordon is no drain. locks may be nil.
+func drainNode(ctx context.Context, client kubernetes.Interface, locks operation.Locks, node *corev1.Node,
+	state drain.State) error {
 	request, err := drain.RequestOf(node)
 	if err != nil {
 		return err
 	}
 	scope := drain.Scope{Nodes: []string{node.Name}}
-	if request == nil {
+	if request == nil || request.Cancelled {
 		var ended drain.Request
 		if json.Unmarshal([]byte(node.Annotations[drain.Annotation]), &ended) == nil { // a damaged one only has to go
-			if err := scope.CallOff(ctx, client, state, ended.Pods); err != nil {
+			_, locked := drainOperation(locks, node, &ended, state)
+			if err := scope.CallOff(ctx, client, state, unhindered(ended.Pods, locked)); err != nil {
 				return err
 			}
 		}
 		return recordDrain(ctx, client, node, nil)
 	}
-	refused, err := scope.Prepare(ctx, client, state, request.Pods)
-	due := slices.DeleteFunc(slices.Clone(request.Pods), func(pod types.UID) bool { return refused[pod] != "" })
-	maps.Copy(refused, evictAll(ctx, client, node.Name, state.Pods, due))
+	left := slices.DeleteFunc(slices.Clone(state.Pods), func(pod corev1.Pod) bool {
+		return pod.Spec.NodeName != node.Name || pod.DeletionTimestamp != nil || !slices.Contains(request.Pods, pod.UID)
+	})
+	op, refused := drainOperation(locks, node, request, state)
+	if locks != nil && (len(left) > 0 || !request.Accepted) {
+		if err := locks.Begin(ctx, op); err != nil {
+			return fmt.Errorf("lock the claims on %s: %w", node.Name, err)
+		}
+	}
+	waits, err := scope.Prepare(ctx, client, state, unhindered(request.Pods, refused))
+	maps.Copy(refused, waits)
+	for _, pod := range left {
+		if refused[pod.UID] != "" {
+			continue
+		}
+		if err := claims.Stop(ctx, client, &pod, claims.Stopping{Delete: request.Delete, Grace: request.Grace}); err != nil {
+			refused[pod.UID] = refusalOf(err)
+		}
+	}
 	if request.Accepted && maps.Equal(refused, request.Refused) {
 		return err
 	}
 	request.Accepted, request.Refused = true, refused
-	return errors.Join(err, recordDrain(ctx, client, node, new(request.String())))
+	return errors.Join(err, recordDrain(ctx, client, node, request))
 }
 
-// recordDrain writes a node's request; nil takes it away.
-func recordDrain(ctx context.Context, client kubernetes.Interface, node *corev1.Node, value *string) error {
-	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{
-		"resourceVersion": node.ResourceVersion, "annotations": map[string]any{drain.Annotation: value},
-	}})
-	if err == nil {
-		_, err = client.CoreV1().Nodes().Patch(ctx, node.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-	}
-	if err != nil && !stale(err) {
-		return fmt.Errorf("record the drain of %s: %w", node.Name, err)
-	}
-	return nil
+func unhindered(pods []types.UID, reasons map[types.UID]string) []types.UID {
+	return slices.DeleteFunc(slices.Clone(pods), func(pod types.UID) bool { return reasons[pod] != "" })
 }
 
-// evictAll evicts those pods of a node that are wanted, and returns the reasons of the refusals.
-func evictAll(ctx context.Context, client kubernetes.Interface, node string, pods []corev1.Pod,
-	wanted []types.UID) map[types.UID]string {
-	refused := map[types.UID]string{}
-	for _, pod := range pods {
-		if pod.Spec.NodeName != node || pod.DeletionTimestamp != nil || !slices.Contains(wanted, pod.UID) {
+// drainOperation is that of a request, with the replicated claims on the node that no other operation has. locked says
+// for which one the pods of the others wait.
+func drainOperation(locks operation.Locks, node *corev1.Node, request *drain.Request, state drain.State) (
+	op operation.Operation, locked map[types.UID]string) {
+	op = operation.For(operation.Drain, "Drain "+node.Name, operation.Request{Name: node.Name, ID: request.ID()})
+	locked = map[types.UID]string{}
+	for _, pv := range state.Volumes {
+		ref, one := pv.Spec.ClaimRef, op
+		if locks == nil || ref == nil || volume.Kind(&pv) != volume.KindReplicated || volume.Home(&pv) != node.Name {
 			continue
 		}
-		// No retries: the client would wait out each refusal's Retry-After, and the other pods with it.
-		err := client.CoreV1().RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).
-			SubResource("eviction").MaxRetries(0).Body(&policyv1.Eviction{
-			ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
-			DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}},
-		}).Do(ctx).Error()
-		if err != nil && !stale(err) {
-			refused[pod.UID] = refusalOf(err)
+		one.Claims = []string{ref.Namespace + "/" + ref.Name}
+		busy := locks.Conflict(one)
+		if busy == nil {
+			op.Claims = append(op.Claims, one.Claims...)
+			continue
+		}
+		for _, pod := range state.Pods {
+			if slices.Contains(request.Pods, pod.UID) && pod.Namespace == ref.Namespace && slices.Contains(claims.OfPod(&pod), ref.Name) {
+				locked[pod.UID] = max(locked[pod.UID], refusalOf(busy))
+			}
 		}
 	}
-	return refused
+	slices.Sort(op.Claims)
+	return op, locked
+}
+
+func recordDrain(ctx context.Context, client kubernetes.Interface, node *corev1.Node, request *drain.Request) error {
+	if err := drain.Record(ctx, client, node, request); !stale(err) {
+		return err
+	}
+	return nil
 }
 
 // refusalOf is the reason of a refused eviction, short enough for an annotation to have one for each pod of a node.

@@ -55,7 +55,7 @@ func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	client := kubernetes.NewForConfigOrDie(&rest.Config{Host: api.URL, QPS: -1})
 	step := func(want string) {
 		t.Helper()
-		err := drainNode(t.Context(), client, node, drain.State{Pods: pods})
+		err := drainNode(t.Context(), client, nil, node, drain.State{Pods: pods})
 		var got []string
 		for len(asked) > 0 {
 			got = append(got, <-asked)

@@ -20,6 +20,8 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/rebalance"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/move"
@@ -112,6 +114,11 @@ func (r *rebalancer) reconcile(ctx context.Context) error {
 		r.logger.Warn("the state of rebalancing is taken as empty", "err", err)
 	}
 	facts := r.facts()
+	if err := r.lock(ctx, state, facts); errors.As(err, new(*operation.Busy)) {
+		r.leader.Refused(err)
+	} else if err != nil {
+		return err
+	}
 	step := r.leader.Next(facts, state, began)
 	r.idle.Store(r.leader.Idle())
 	if r.timer.Stop(); step.Wake > 0 {
@@ -125,6 +132,21 @@ func (r *rebalancer) reconcile(ctx context.Context) error {
 	case <-rest:
 	}
 	return err
+}
+
+// lock makes an operation of a request, with the claims of the move that is under way. Only such moves have any.
+func (r *rebalancer) lock(ctx context.Context, state rebalance.State, facts rebalance.Facts) error {
+	if r.cfg.Operations == nil || state.Request == nil || !state.Requested() {
+		return nil
+	}
+	op := operation.For(operation.Rebalance, "Rebalance the peers", operation.Request{ID: state.Request.ID})
+	for _, pv := range facts.Volumes {
+		if state.Active != nil && slices.Contains(state.Active.Volumes, pv.Name) {
+			op.Claims = append(op.Claims, volume.RecordOf(pv, nil).Claim)
+		}
+	}
+	slices.Sort(op.Claims)
+	return r.cfg.Operations.Begin(ctx, op)
 }
 
 func (r *rebalancer) carryOut(ctx context.Context, step rebalance.Step, stored *corev1.ConfigMap, facts rebalance.Facts) error {
@@ -180,10 +202,7 @@ func (r *rebalancer) changePods(ctx context.Context, step rebalance.Step) (err e
 			return nil
 		}
 	} else if pod := step.Evict; pod != nil {
-		err = r.writer.CoreV1().Pods(pod.Namespace).EvictV1(ctx, &policyv1.Eviction{
-			ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
-			DeleteOptions: &metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}},
-		})
+		err = claims.Stop(ctx, r.writer, pod, claims.Stopping{})
 	}
 	if err != nil {
 		r.leader.Refused(err)
@@ -207,7 +226,7 @@ func (r *rebalancer) deletePod(ctx context.Context, pod *corev1.Pod, facts rebal
 			return nil
 		}
 	}
-	if err := pods.Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID))); err != nil && !stale(err) {
+	if err := claims.Stop(ctx, r.writer, pod, claims.Stopping{Delete: true}); err != nil {
 		return fmt.Errorf("delete pod %s/%s: %w", pod.Namespace, pod.Name, err)
 	}
 	return nil

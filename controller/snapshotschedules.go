@@ -29,7 +29,7 @@ const (
 	// scheduleAnnotation of a claim, or else of its StorageClass, says when snapshots are made and how many stay.
 	scheduleAnnotation = "rookery.io/snapshots"
 	// scheduledLabel is on snapshots that were made so, with the UID of their claim. No others are ever deleted.
-	scheduledLabel = "rookery.io/snapshots-of"
+	scheduledLabel = volume.ScheduledLabel
 	// scheduleTick is how late a snapshot may be.
 	scheduleTick = 30 * time.Second
 )

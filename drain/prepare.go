@@ -42,6 +42,9 @@ func (s Scope) CallOff(ctx context.Context, api kubernetes.Interface, state Stat
 	return failures
 }
 
+// Copying begins the reason of a pod that waits for nothing but the copy on a node.
+const Copying = "it runs on while its volumes are copied to "
+
 // group is replicated volumes and their pods, which can only leave a node together.
 type group struct {
 	volumes []*v1.PersistentVolume
@@ -85,7 +88,7 @@ func (s Scope) plan(g group, state State) (to, why string) {
 	}
 	for _, pv := range g.volumes {
 		if pv.Annotations[volume.TargetAnnotation] != to || volume.CatchingUp(pv, to) {
-			return to, fmt.Sprintf("it runs on while its volumes are copied to %s", to)
+			return to, Copying + to
 		}
 	}
 	return to, ""

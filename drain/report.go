@@ -2,6 +2,7 @@ package drain
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -56,10 +58,29 @@ type Pod struct {
 	Loses string `json:"loses,omitempty"`
 }
 
+// Read is [Look] at what the API has now.
+func Read(ctx context.Context, api kubernetes.Interface, node *v1.Node, request *Request) (Report, error) {
+	var all, wanted metav1.ListOptions
+	if request != nil { // only a plan asks what runs elsewhere
+		wanted.FieldSelector = "spec.nodeName=" + node.Name
+	}
+	nodes, err1 := api.CoreV1().Nodes().List(ctx, all)
+	pods, err2 := api.CoreV1().Pods(metav1.NamespaceAll).List(ctx, wanted)
+	volumes, err3 := api.CoreV1().PersistentVolumes().List(ctx, all)
+	budgets, err4 := api.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, all)
+	if err := cmp.Or(err1, err2, err3, err4); err != nil {
+		return Report{}, fmt.Errorf("read what is on %s: %w", node.Name, err)
+	}
+	return Look(node, request, State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}, budgets.Items)
+}
+
 // Look reports on the drain of a node, or on what one would do if request is nil. state has the pods of all nodes.
 func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDisruptionBudget) (Report, error) {
 	scope := Scope{Nodes: []string{node.Name}, Pods: labels.Everything(), DryRun: request == nil}
 	warnings, err := scope.BlockingBudgets(state, budgets)
+	if err == nil && request != nil {
+		scope.Pods, err = labels.Parse(request.Selector)
+	}
 	if err != nil {
 		return Report{}, err
 	}
@@ -82,6 +103,8 @@ func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDi
 		case slices.Contains(request.Pods, pod.UID):
 			r.Gone--
 			p.Why = hindrance(pod, node, request)
+		case !scope.Pods.Matches(labels.Set(pod.Labels)):
+			p.Outlook, p.Why = Stays, "--pod-selector leaves it there"
 		case !p.Terminating:
 			p.Outlook, p.Why = Stuck, "it came after the drain had begun: drain again"
 		}

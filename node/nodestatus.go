@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -46,7 +47,7 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	// What the API or the scheduler would keep from a node that does not say that it can.
 	s.DeclaredFeatures = []string{ // sorted
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
-		DrainsFeature, placement.OptionsFeature, SourcesFeature,
+		DrainsFeature, operation.Feature, placement.OptionsFeature, SourcesFeature,
 	}
 	short := r.pressure()
 	setNodeCondition(s, now, v1.NodeMemoryPressure, slices.Contains(short, v1.NodeMemoryPressure), "KubeletHasInsufficientMemory", "KubeletHasSufficientMemory",

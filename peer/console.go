@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"context"
 	"net/http"
 
 	"github.com/rundigitalplatform/rookery/node"
@@ -10,12 +9,11 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/maintenance"
 	"github.com/rundigitalplatform/rookery/peer/namespaced"
 	"github.com/rundigitalplatform/rookery/peer/sourceverbs"
-	"github.com/rundigitalplatform/rookery/peer/storage"
 	"github.com/rundigitalplatform/rookery/peer/updates"
 )
 
 // consoleRoutes answers the routes that the console needs beside the Kubernetes API, and leaves the rest to own.
-func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler {
+func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 	mux, as := http.NewServeMux(), caller.New(p.api)
 	mux.Handle("/", own.Handler())
 
@@ -30,10 +28,7 @@ func consoleRoutes(ctx context.Context, p *Peer, own *admin.Server) http.Handler
 	newErrands(p, as).Register(mux)
 
 	// Volumes and backups.
-	storage.New(ctx, storage.Config{
-		Self: own.Self, Caller: as, Volumes: own.Volumes, Files: p.volumes, Backups: p.cfg.Backups, Take: own.Backup,
-		ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: p.log.With("component", "storage"),
-	}).Register(mux)
+	p.operations.routes.Register(mux)
 
 	// Machines, Sources and alerts.
 	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)

@@ -71,6 +71,7 @@ func (p *Peer) leadAPI(ctx context.Context, grants *fence.Grants) error {
 	g.start("ingress", inTerm(p.api, ingressStatus(ingresses, p.live)))
 	g.start("certificates", orderCertificates(p.api, ingresses, p.certs.Leftover))
 	g.start("CA of the LAN", p.certs.Lead)
+	g.start("operations", p.operations.lead)
 	g.start("backups", p.backups.Lead)
 	g.start("sources", p.sources.Lead)
 	g.start("newer images", func(ctx context.Context) error { return leadImageUpdates(ctx, p) })
@@ -84,8 +85,8 @@ func (p *Peer) controllerConfig(grants *fence.Grants) controller.Config {
 	return controller.Config{
 		ClientConfig: p.api.ClientConfig, Informers: p.api.Informers(), StartInformers: p.api.StartInformers,
 		Kinds: p.api, Members: p.roster, Leases: grants, Copies: p.volumes.Copier, Answers: p.rollouts.Total,
-		Captures: p.volumes.Copier,
-		RootCA:   p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
+		Captures: p.volumes.Copier, Operations: p.operations.Store,
+		RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
 		Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed,
 		LoadBalancerAddresses: p.cfg.LoadBalancer, RebalanceAfter: p.cfg.Rebalance,
 		Definitions: []controller.Definition{

@@ -92,6 +92,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 		g.start("announcements", p.announcer.Run)
 	}
 	p.composeFront()
+	p.operations = newOperations(g.ctx, p)
 	if err := p.composeStatus(); err != nil {
 		return err
 	}
@@ -123,6 +124,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 		return nil
 	}
 	p.serving.Store(true)
+	g.start("operations", func(ctx context.Context) error { return p.operations.follow(ctx, p.id.Name()) })
 
 	// Problems are judged by the informers, which are complete only now.
 	g.start("problems", p.monitor.Run)

@@ -41,6 +41,8 @@ type outward struct {
 	announcer *announce.Announcer // nil: there are no addresses to announce
 	netcheck  *netcheck.Checker
 
+	operations operations
+
 	collector *collect.Collector
 	monitor   *monitor.Monitor
 	alerts    *alerting.Alerts

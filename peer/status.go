@@ -50,7 +50,10 @@ func (p *Peer) composeStatus() error {
 		Parts: collect.Parts{
 			Alive: p.live.Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping, Fenced: p.holder.Lost,
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
-			Volumes: p.volumes.Survey.Problems, SelfChecks: p.newSelfCheck().Problems,
+			SelfChecks: p.newSelfCheck().Problems,
+			Volumes: func(ctx context.Context) []admin.Problem {
+				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
+			},
 		},
 	})
 	p.monitor = monitor.New(monitor.Config{

@@ -2,6 +2,7 @@ package rebalance
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -12,6 +13,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -50,6 +52,8 @@ func (l *Leader) advance(c *cluster, s State) Step {
 		return l.end(c, s, Skipped, "rebalance-after is off")
 	case ownerOf(old) != a.Owner || fixed(old, w) != "":
 		return l.end(c, s, Skipped, "the pod was changed")
+	case errors.As(l.refusal, new(*operation.Busy)):
+		return l.end(c, s, Skipped, l.refusal.Error())
 	case apierrors.IsForbidden(l.refusal) || apierrors.IsInvalid(l.refusal) || apierrors.IsBadRequest(l.refusal):
 		return l.end(c, s, Failed, l.refusal.Error())
 	case a.Stops == "":
@@ -214,8 +218,10 @@ func (l *Leader) end(c *cluster, s State, outcome Outcome, why string) Step {
 	if s.Active = nil; a.Undo {
 		return step
 	}
+	busy, locked := errors.AsType[*operation.Busy](l.refusal)
+	locked = locked && busy.Holder.Kind.Relocates() // then the target is that operation's
 	for _, name := range a.Volumes {
-		if pv := c.volume(name); pv != nil && pv.Annotations[volume.TargetAnnotation] == a.To {
+		if pv := c.volume(name); pv != nil && pv.Annotations[volume.TargetAnnotation] == a.To && !locked {
 			if step.Targets == nil {
 				step.Targets = map[string]string{}
 			}

@@ -72,7 +72,8 @@ func NewLeader(after time.Duration) *Leader {
 // and objects with the [Annotation].
 func (l *Leader) Idle() bool { return l.idle }
 
-// Refused takes note that the API has refused to create or evict the pod of the last step.
+// Refused takes note that the API has refused to create or evict the pod of the last step, or that another operation
+// has locked a claim of the move.
 func (l *Leader) Refused(err error) { l.refusal = err }
 
 // Next returns one step. now must be of a monotonic clock. The step may get lost, and the facts may be a little old;

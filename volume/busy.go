@@ -15,6 +15,8 @@ func Restoring(pv *v1.PersistentVolume) error {
 		return nil
 	}
 	switch r := RecordOf(pv, nil); {
+	case r.Restore.Name != "" && r.Restore.Peer == "":
+		return fmt.Errorf("claim %s is being restored: %s", cmp.Or(r.Claim, pv.Name), waitOrCancel(pv, RestoreAnnotation))
 	case r.Restore.Name != "":
 		return fmt.Errorf("claim %s is being restored from data on %s: %s",
 			cmp.Or(r.Claim, pv.Name), r.Restore.Peer, waitOrCancel(pv, RestoreAnnotation))
@@ -35,7 +37,8 @@ func Busy(pv *v1.PersistentVolume, except string) error {
 }
 
 func waitOrCancel(pv *v1.PersistentVolume, key string) string {
-	return fmt.Sprintf("wait for that, or cancel it with `rookery annotate pv %s %s-`", pv.Name, key)
+	return fmt.Sprintf("wait for that, or cancel it with `rookery operations cancel`; if `rookery operations` does not list "+
+		"it, with `rookery annotate pv %s %s-`", pv.Name, key)
 }
 
 // CatchingUp tells whether a peer's copy of a replicated volume is not in sync yet. No planned move to that peer stops

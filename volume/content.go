@@ -21,6 +21,8 @@ const (
 	// CapturedAnnotation of a VolumeSnapshot has the ID of a snapshot that the claim's primary has taken already, at one
 	// moment with others. The VolumeSnapshot gets that one, and is deleted with its data whatever the default class says.
 	CapturedAnnotation = "rookery.io/captured"
+	// ScheduledLabel is on the VolumeSnapshots that a schedule has taken, and may delete.
+	ScheduledLabel = "rookery.io/snapshots-of"
 	// RestoringFinalizer keeps the data of a VolumeSnapshot that a volume is about to go back to.
 	RestoringFinalizer = "rookery.io/restoring"
 )

@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -106,6 +107,9 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 			return nil, err
 		}
 		if kv, err = awaiting(kv, b.Volumes, name); err != nil {
+			return nil, err
+		}
+		if kv, err = runner.Restored(kv); err != nil {
 			return nil, err
 		}
 		return cluster.Restored(kv)

@@ -12,20 +12,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/rewind"
 	"github.com/rundigitalplatform/rookery/volume"
 )
-
-// obstacle is why a restore cannot begin, or go on now, in the user's words.
-type obstacle struct {
-	text string
-	gone bool // it never will
-}
-
-func (o *obstacle) Error() string { return o.text }
-
-func gone(format string, args ...any) error { return &obstacle{fmt.Sprintf(format, args...), true} }
-
-func notNow(format string, args ...any) error { return &obstacle{text: fmt.Sprintf(format, args...)} }
 
 // answer begins or refuses the restores that members ask for. The first answer that is written is the commit point: the
 // others with that request get the same one, also from another leader.
@@ -63,13 +52,13 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if err == nil {
 		selection, err = s.reserve(ctx, together, cp)
 	}
-	if errors.Is(err, errProbation) {
+	if errors.Is(err, errUndecided) {
 		s.within(250 * time.Millisecond)
 		return nil
 	}
 	answer := checkpoint.Answer{ID: id, At: metav1.Now()}
-	if o := new(obstacle); errors.As(err, &o) {
-		answer.Refused, answer.Gone = o.text, o.gone
+	if o := new(rewind.Obstacle); errors.As(err, &o) {
+		answer.Refused, answer.Gone = o.Text, o.Gone
 	} else if err != nil {
 		return err
 	}
@@ -79,7 +68,7 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 // probationTime is how long a request waits for running pods to crash, or to count as having served. Then their data stays.
 const probationTime = 30 * time.Second
 
-var errProbation = errors.New("pods of the new version may be serving")
+var errUndecided = errors.New("pods of the new version may be serving, or a lock may be about to end")
 
 // selection is what a member's request restores by the pods as they are now. They may have begun to serve since it was made.
 func (s *set) selection(ctx context.Context, cp *checkpoint.Checkpoint) (checkpoint.Selection, error) {
@@ -92,7 +81,7 @@ func (s *set) selection(ctx context.Context, cp *checkpoint.Checkpoint) (checkpo
 	return now.Select(*cp.Spec.Restore), nil
 }
 
-// reserve protects the selections of all members, and returns that of one. It is an [obstacle] unless all could go back now.
+// reserve protects the selections of all members, and returns that of one. It is a [rewind.Obstacle] unless all could go back now.
 func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of *checkpoint.Checkpoint) (
 	own checkpoint.Selection, _ error) {
 	claims := 0
@@ -101,10 +90,13 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 		if err != nil {
 			return own, err
 		} else if selection.Probation && s.since("probation "+cp.Spec.Restore.ID) < probationTime {
-			return own, errProbation
+			return own, errUndecided
 		}
 		begun := *cp
 		begin(&begun.Status, checkpoint.Answer{}, selection)
+		if err := s.lock(ctx, cp, selection.Claims); err != nil {
+			return own, err
+		}
 		if err := s.restorable(ctx, &begun); err != nil {
 			return own, err
 		}
@@ -119,9 +111,9 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 	case claims > 0:
 		return own, nil
 	case of.Spec.Restore.Unattended != "":
-		return own, gone("a pod may have served with the volumes, so they go back only on request")
+		return own, rewind.Gone("a pod may have served with the volumes, so they go back only on request")
 	}
-	return own, gone("Checkpoint %s has no such claim, or that was restored before", of.Ref())
+	return own, rewind.Gone("Checkpoint %s has no such claim, or that was restored before", of.Ref())
 }
 
 // begin makes a status that of a restore which was accepted.
@@ -139,7 +131,7 @@ func protected(cp *checkpoint.Checkpoint) bool {
 // agreed tells whether the Checkpoints of all namespaces have a request. The error is why it cannot be carried out.
 func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (complete bool, err error) {
 	if len(together) < len(namespaces) {
-		return false, gone("the Checkpoint is not in all of the namespaces %v any more", namespaces)
+		return false, rewind.Gone("the Checkpoint is not in all of the namespaces %v any more", namespaces)
 	}
 	complete = true
 	for _, cp := range together {
@@ -147,15 +139,15 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 		has := request != nil && request.ID == id && slices.Equal(including(request.Namespaces, cp.Namespace), namespaces)
 		switch {
 		case has && request.Release && !request.DataOnly:
-			return false, notNow("the request was withdrawn")
+			return false, rewind.NotNow("the request was withdrawn")
 		case cp.Restored() && !cp.Restorable():
-			return false, gone("Checkpoint %s was restored before", cp.Ref())
+			return false, rewind.Gone("Checkpoint %s was restored before", cp.Ref())
 		case !cp.Restorable():
-			return false, gone("Checkpoint %s was not taken", cp.Ref())
+			return false, rewind.Gone("Checkpoint %s was not taken", cp.Ref())
 		case cp.DeletionTimestamp != nil:
-			return false, gone("Checkpoint %s is being deleted", cp.Ref())
+			return false, rewind.Gone("Checkpoint %s is being deleted", cp.Ref())
 		case cp.Status.Capture != together[0].Status.Capture:
-			return false, gone("the Checkpoints %s and %s are of different moments", together[0].Ref(), cp.Ref())
+			return false, rewind.Gone("the Checkpoints %s and %s are of different moments", together[0].Ref(), cp.Ref())
 		}
 		complete = complete && has
 	}
@@ -163,8 +155,13 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 }
 
 func (s *set) reply(ctx context.Context, cp *checkpoint.Checkpoint, answer checkpoint.Answer, of checkpoint.Selection) error {
-	err := s.write(ctx, cp, func(status *checkpoint.Status) {
+	volumes, err := s.atPresentEpochs(ctx, cp, of.Claims)
+	if err != nil {
+		return err
+	}
+	err = s.write(ctx, cp, func(status *checkpoint.Status) {
 		if status.Restore = &answer; answer.Refused == "" {
+			status.Volumes = volumes
 			begin(status, answer, of)
 		}
 	})
@@ -174,22 +171,21 @@ func (s *set) reply(ctx context.Context, cp *checkpoint.Checkpoint, answer check
 	return err
 }
 
-// restorable returns an [obstacle] unless the affected volumes of a Checkpoint could go back now.
+// restorable returns a [rewind.Obstacle] unless the affected volumes of a Checkpoint could go back now.
 func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	targets, err := s.targets(ctx, cp)
 	if err != nil {
 		return err
 	}
-	s.findHolders(ctx, targets)
+	if err := s.volumes().Check(ctx, targets); err != nil {
+		return err
+	}
 	for _, t := range targets {
-		if err := t.orderable(s.Alive()); err != nil {
-			return err
+		if busy := volume.Busy(t.PV, ""); busy != nil && !t.Unattended { // else the move gives way
+			return rewind.NotNow("%v", busy)
 		}
-		if busy := volume.Busy(t.pv, ""); busy != nil && !t.unattended { // else the move gives way
-			return notNow("%v", busy)
-		}
-		if t.unattended && t.restoredSince() {
-			return gone("claim %s was restored by hand after the update began, so it goes back only on request", t.record.Claim)
+		if t.Unattended && t.Record.RestoredSince(t.Epoch) {
+			return rewind.Gone("claim %s was restored by hand after the update began, so it goes back only on request", t.Record.Claim)
 		}
 	}
 	others, err := s.Checkpoints.List(ctx, cp.Namespace)
@@ -199,10 +195,10 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	for _, other := range others {
 		begun := other.Holding() || other.Asks() && protected(other)
 		if other.Name != cp.Name && begun && shareVolume(cp.Affected(), other.Affected()) {
-			return notNow("Checkpoint %s is being restored, or is not released yet", other.Ref())
+			return rewind.NotNow("Checkpoint %s is being restored, or is not released yet", other.Ref())
 		}
 		if cp.Spec.Restore.DataOnly && other.Spec.Armed && !other.Pending() && shareVolume(cp.Affected(), other.Affected()) {
-			return notNow("the update of Checkpoint %s is under way: wait for its end, or undo it", other.Ref())
+			return rewind.NotNow("the update of Checkpoint %s is under way: wait for its end, or undo it", other.Ref())
 		}
 	}
 	pods, err := s.running(ctx, cp)

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/rewind"
 )
 
 const (
@@ -100,7 +101,7 @@ func (s *set) holderAmong(ctx context.Context, m moment, peers []string) (string
 	for _, cp := range m {
 		for _, v := range cp.Status.Volumes {
 			content, err := s.contentOf(ctx, cp, v)
-			if errors.As(err, new(*obstacle)) {
+			if errors.As(err, new(*rewind.Obstacle)) {
 				continue
 			} else if err != nil {
 				return "", err

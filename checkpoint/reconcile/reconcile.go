@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -31,12 +32,14 @@ type Peers interface {
 	Room(ctx context.Context, peer string) (bytes int64, err error)
 }
 
-// Config is what [Run] needs; all of it is required.
+// Config is what [Run] needs; all but Operations is required.
 type Config struct {
 	Checkpoints *checkpoint.Client
 	API         kubernetes.Interface
 	Snapshots   snapshots.Interface
 	Peers       Peers
+	// Operations lock the claims of a restore; nil: only the annotations of their volumes do.
+	Operations operation.Locks
 	// Alive are the peers that gossip says so of, without witnesses.
 	Alive  func() []string
 	Events record.EventRecorder

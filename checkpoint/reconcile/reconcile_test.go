@@ -367,22 +367,6 @@ func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
 	})
 }
 
-func TestGroupGoesBackOnOnePeer(t *testing.T) {
-	of := func(name, group string, holders ...string) *target {
-		return &target{record: lifecycle.Record{Name: name}, group: group, holders: holders}
-	}
-	pending := []*target{
-		of("a", "a", "h1", "h2"), of("b", "a", "h2"), of("c", "c", "h1", "h2"), of("d", "d", "h1"), of("e", "d", "h3"),
-	}
-	var got []string
-	for _, t := range pending {
-		got = append(got, sources(pending)[t].Peer+" "+sources(pending)[t].With)
-	}
-	if want := []string{"h2 a,b", "h2 a,b", "h1 c", "h1 d", "h3 e"}; !slices.Equal(got, want) {
-		t.Errorf("got %q, want %q", got, want)
-	}
-}
-
 // failing gives the Checkpoint of db a new version that has run on the claim data, beside a pod that serves with log.
 func (w *world) failing() {
 	w.change("db", func(cp *checkpoint.Checkpoint) {

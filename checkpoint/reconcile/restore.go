@@ -10,19 +10,15 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/rewind"
 )
 
-const (
-	// abandonAfter is how long the deletion of a Checkpoint waits for its restore, which it leaves half done otherwise.
-	abandonAfter = 2 * time.Minute
-	// keptTime is how long a restore waits to learn the IDs of the replaced data. That is kept all the same.
-	keptTime = 10 * time.Second
-)
+// abandonAfter is how long the deletion of a Checkpoint waits for its restore, which it leaves half done otherwise.
+const abandonAfter = 2 * time.Minute
 
 // restore takes the next step of a member that is being restored, or is held.
 func (s *set) restore(ctx context.Context, cp *checkpoint.Checkpoint) error {
@@ -38,7 +34,7 @@ func (s *set) restore(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		return nil
 	}
 	s.within(time.Second) // nothing else would notice a pod that has slipped past the gate
-	if err := s.stopPods(ctx, cp); errors.As(err, new(*obstacle)) {
+	if err := s.stopPods(ctx, cp); errors.As(err, new(*rewind.Obstacle)) {
 		return s.write(ctx, cp, func(status *checkpoint.Status) { status.Message = err.Error() })
 	} else if err != nil {
 		return err
@@ -58,7 +54,7 @@ func (s *set) goBack(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if err == nil {
 		kept, err = s.restoreVolumes(ctx, cp)
 	}
-	if errors.As(err, new(*obstacle)) {
+	if errors.As(err, new(*rewind.Obstacle)) {
 		s.within(min(200*time.Millisecond+s.since("restore "+string(cp.UID))/20, 5*time.Second))
 		return s.write(ctx, cp, func(status *checkpoint.Status) { status.Message = err.Error() })
 	} else if err != nil {
@@ -107,9 +103,9 @@ func foreign(pods []corev1.Pod) error {
 		switch owner := metav1.GetControllerOfNoCopy(&pod); {
 		case gateable(&pod) || pod.DeletionTimestamp != nil:
 		case owner == nil:
-			return notNow("pod %s/%s uses a volume, and nothing would create it again: delete it", pod.Namespace, pod.Name)
+			return rewind.NotNow("pod %s/%s uses a volume, and nothing would create it again: delete it", pod.Namespace, pod.Name)
 		default:
-			return notNow("pod %s/%s uses a volume, and the %s %s would start it again at once: have that stop it",
+			return rewind.NotNow("pod %s/%s uses a volume, and the %s %s would start it again at once: have that stop it",
 				pod.Namespace, pod.Name, owner.Kind, owner.Name)
 		}
 	}
@@ -129,15 +125,14 @@ func (s *set) stopPods(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		if pod.DeletionTimestamp != nil || !gateable(&pod) {
 			continue
 		}
-		err := s.API.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID)))
-		if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
-			return notNow("pod %s cannot be deleted: %v", pod.Name, err)
+		if err := claims.Stop(ctx, s.API, &pod, claims.Stopping{Delete: true}); err != nil {
+			return rewind.NotNow("pod %s cannot be deleted: %v", pod.Name, err)
 		}
 	}
 	if err := foreign(pods); err != nil {
 		return err
 	}
-	return notNow("pod %s on %s has not ended yet", pods[0].Name, cmp.Or(pods[0].Spec.NodeName, "no peer"))
+	return rewind.NotNow("pod %s on %s has not ended yet", pods[0].Name, cmp.Or(pods[0].Spec.NodeName, "no peer"))
 }
 
 // restoreVolumes orders the volumes back. Each is an obstacle until its primary has the snapshot in its place.
@@ -146,91 +141,22 @@ func (s *set) restoreVolumes(ctx context.Context, cp *checkpoint.Checkpoint) (ke
 	if err != nil {
 		return nil, err
 	}
-	alive := s.Alive()
-	if pending := slices.DeleteFunc(slices.Clone(targets), func(t *target) bool { return t.back(alive) }); len(pending) > 0 {
-		return nil, s.order(ctx, pending, alive)
+	if err := s.volumes().Advance(ctx, targets); err != nil {
+		return nil, err
 	}
-	for _, t := range targets {
-		if err := s.confirm(ctx, t); err != nil {
-			return nil, err
-		}
+	kept, err = s.volumes().Replaced(ctx, targets)
+	if err != nil && s.since("kept "+string(cp.UID)) >= rewind.KeptTime {
+		s.Log.Warn("replaced data is kept, under an ID that is not known", "err", err)
+		return kept, nil
 	}
-	for _, t := range targets {
-		id, err := s.keptOf(ctx, t)
-		if err != nil && s.since("kept "+string(cp.UID)) < keptTime {
-			return nil, err
-		} else if err != nil {
-			s.Log.Warn("replaced data is kept, under an ID that is not known", "claim", t.record.Claim, "err", err)
-		} else if id != "" && !slices.Contains(kept, id) {
-			kept = append(kept, id)
-		}
-	}
-	return kept, nil
-}
-
-// order writes the orders that volumes lack, and returns what the restore waits for.
-func (s *set) order(ctx context.Context, pending []*target, alive []string) error {
-	s.findHolders(ctx, pending)
-	for _, t := range pending {
-		if err := t.orderable(alive); err != nil {
-			return err
-		}
-	}
-	for t, from := range sources(pending) {
-		if from == t.record.Restore {
-			continue
-		}
-		metav1.SetMetaDataAnnotation(&t.pv.ObjectMeta, volume.RestoreAnnotation, volume.RestoreWord(from))
-		if t.unattended {
-			metav1.SetMetaDataAnnotation(&t.pv.ObjectMeta, volume.UnattendedAnnotation, from.Name)
-		}
-		if _, err := s.API.CoreV1().PersistentVolumes().Update(ctx, t.pv, metav1.UpdateOptions{}); err != nil {
-			return fmt.Errorf("order the restore of volume %s: %w", t.pv.Name, err)
-		}
-	}
-	return notNow("claim %s is not back yet", pending[0].Claim)
-}
-
-func (s *set) confirm(ctx context.Context, t *target) error {
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	report, err := s.Peers.Heads(ctx, t.record.Primary(), []string{t.record.Name})
-	if err != nil {
-		return notNow("peer %s, which has claim %s, does not answer", t.record.Primary(), t.Claim)
-	}
-	if head := report.Heads[t.record.Name]; !t.record.Recent(head) || head.Epoch == 0 && head.Snapshot != t.ID {
-		return notNow("claim %s is not back yet", t.Claim)
-	}
-	return nil
-}
-
-// keptOf is the ID under which a volume's replaced data is kept; "": nothing was replaced, or it was not to be had.
-func (s *set) keptOf(ctx context.Context, t *target) (string, error) {
-	peer, snapshot := t.replaced()
-	if snapshot == "" || snapshot == t.ID {
-		return "", nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, answerTime)
-	defer cancel()
-	id, err := s.Peers.KeptAs(ctx, peer, t.record.Name, snapshot)
-	if err != nil {
-		return "", notNow("peer %s does not say how it keeps what claim %s had: %v", peer, t.Claim, err)
-	} else if id == "" {
-		return "", notNow("peer %s has not put aside yet what claim %s had", peer, t.Claim)
-	}
-	return id, nil
+	return kept, err
 }
 
 // abandon withdraws the orders of a Checkpoint that is being deleted, and lets it go.
 func (s *set) abandon(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	for _, v := range cp.Affected() {
-		pv, err := s.API.CoreV1().PersistentVolumes().Get(ctx, v.Name, metav1.GetOptions{})
-		if err == nil && volume.RecordOf(pv, nil).Restore.Snapshot == v.ID {
-			delete(pv.Annotations, volume.RestoreAnnotation)
-			_, err = s.API.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
-		}
-		if err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("withdraw the restore of volume %s: %w", v.Name, err)
+		if err := s.volumes().Withdraw(ctx, v.Name, v.ID); err != nil {
+			return err
 		}
 	}
 	s.tell(cp, corev1.EventTypeWarning, "RestoreAbandoned", "The Checkpoint was deleted during its restore ("+cp.Status.Message+

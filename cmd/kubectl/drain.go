@@ -29,7 +29,8 @@ const (
 
  Before the pods, drain copies their replicated volumes to a node that can take them, unless one is in sync. After ` +
 		`the pods, it waits until the replicated volumes of the node have moved; --timeout is for all of that. ` +
-		`It fails if a volume cannot leave, and names the local volumes, which stay.`
+		`It fails if a volume cannot leave, and names the local volumes, which stay. The leader drains a node that has ` +
+		`replicated volumes, so that goes on if this command is killed: see "rookery operations".`
 )
 
 // drainVolumesToo has drain end when the replicated volumes have left the nodes, and not say "drained" before that.
@@ -83,22 +84,27 @@ func drainAll(c *cobra.Command, args []string, config *genericclioptions.ConfigF
 
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
+	first, out := newHandOver(d, c), streams.Out
+	first.out = &onceEach{out: out}
 	if nodes := util.GetFlagString(c, "selector"); !d.scope.DryRun && (len(args) > 0) != (nodes != "") {
-		first := newCopyFirst(d, c)
-		util.BehaviorOnFatal(func(message string, code int) { first.callOff(); exitWith(message, code) })
-		util.CheckErr(first.wait(ctx, args, nodes)) // here, where a second Ctrl-C does not cut callOff short
-		if len(first.held) > 0 && !d.deadline.IsZero() {
+		util.CheckErr(first.run(ctx, args, nodes)) // here, where a second Ctrl-C does not cut its cancellation short
+	}
+	if !first.lastWord.IsZero() || len(first.gone) > 0 {
+		if out = first.out; !d.deadline.IsZero() {
 			util.CheckErr(c.Flags().Set("timeout", max(time.Until(d.deadline).Round(time.Second), time.Second).String()))
 		}
 	}
 
 	// A command's output is set when it is made, so the pods are drained by a second one with the same flags.
-	held := &drainedLines{out: streams.Out}
+	held := &drainedLines{out: out}
 	pods := draincmd.NewCmdDrain(factory, genericiooptions.IOStreams{In: streams.In, Out: held, ErrOut: streams.ErrOut})
 	pods.Flags().VisitAll(func(f *pflag.Flag) { util.CheckErr(f.Value.Set(c.Flag(f.Name).Value.String())) })
 	evicted := context.AfterFunc(ctx, func() { util.CheckErr(errors.New("interrupted")) }) // kubectl takes no context
 	pods.Run(c, args)
 	evicted()
+	for _, line := range first.gone {
+		fmt.Fprintln(out, line)
+	}
 
 	d.scope.Nodes, d.drained = held.nodes, string(held.lines)
 	return d.run(ctx)

@@ -22,6 +22,7 @@ import (
 	"k8s.io/kubectl/pkg/scheme"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -137,17 +138,28 @@ func TestDrainOfVolumes(t *testing.T) {
 	}
 }
 
-func TestDrainWaitsBeforeItEvicts(t *testing.T) {
+func TestDrainIsHandedToTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var out strings.Builder
-		data := volumeOnH1(t, "data", 0)
-		data.Annotations[volume.RestoreAnnotation] = "h2/kept/1/data"
-		client := fake.NewSimpleClientset(data, userOnH1("ReplicaSet"), &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}})
-		f := copyFirst{held: map[types.UID]string{}}
-		f.client, f.filter.Client, f.out, f.deadline = client, client, &out, time.Now().Add(time.Minute)
-		err := f.wait(t.Context(), []string{"h1"}, "")
-		if !strings.Contains(fmt.Sprint(err), "--timeout is over") || strings.Count(out.String(), "is being restored") != 1 {
-			t.Errorf("%v after\n%s", err, &out)
+		node := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}, Status: v1.NodeStatus{
+			DeclaredFeatures: []string{operation.Feature},
+			Conditions:       []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}},
+		}}
+		client := fake.NewSimpleClientset(volumeOnH1(t, "data", 0), userOnH1("ReplicaSet"), node)
+		var h handOver
+		h.client, h.filter.Client, h.out, h.deadline = client, client, &onceEach{out: &out}, time.Now().Add(time.Minute)
+		time.AfterFunc(time.Second, func() {
+			waiting := drain.Request{Pods: []types.UID{""}, Refused: map[types.UID]string{"": "it is locked"}}
+			if err := drain.Submit(t.Context(), client, "h1", waiting); err != nil {
+				t.Error(err)
+			}
+		})
+		err := h.run(t.Context(), []string{"h1"}, "")
+		node, _ = client.CoreV1().Nodes().Get(t.Context(), "h1", metav1.GetOptions{})
+		request, _ := drain.RequestOf(node)
+		if !strings.Contains(fmt.Sprint(err), "--timeout is over") || strings.Count(out.String(), "it is locked") != 1 ||
+			request == nil || !request.Cancelled {
+			t.Errorf("%v with %v after\n%s", err, request, &out)
 		}
 	})
 }

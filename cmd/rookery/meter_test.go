@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -10,8 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/internal/operation"
 )
 
 // meterScreen takes a verb's lines and its meter's.
@@ -54,19 +54,16 @@ a line
 	})
 }
 
-func TestMoveShowsWhatIsSentToItsPeer(t *testing.T) {
+func TestAnOperationShowsItsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		screen, start := &meterScreen{}, time.Now()
-		list := func(context.Context) ([]admin.Volume, error) {
-			sent := min(int64(time.Since(start).Seconds()), 5) << 20
-			return []admin.Volume{
-				{Claim: "shop/cache", Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}}},
-				{Claim: "shop/data", Transfers: []inventory.Transfer{{Peer: "h3", Sent: 1}, {Peer: "h2", Sent: sent, Total: 20 << 20}}},
-			}, nil
+		screen, c := &meterScreen{}, &cobra.Command{}
+		c.SetErr(screen)
+		f := newFollower(c, "1")
+		for second := range int64(7) {
+			f.show(operation.Status{Reading: &operation.Progress{Label: "shop/data", Bytes: min(second+1, 5) << 20, Total: 20 << 20}})
+			time.Sleep(time.Second)
 		}
-		stop := watchTransfers(t.Context(), list, []string{"shop/data"}, "h2", &meter{errOut: screen})
-		time.Sleep(7500 * time.Millisecond)
-		stop()
+		f.progress.end()
 		if got := screen.text.String(); !strings.HasPrefix(got, "shop/data: 5MiB of 20MiB (25%), 1MiB/s, 15s left\n") {
 			t.Errorf("got\n%s", got)
 		}

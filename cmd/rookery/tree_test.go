@@ -55,7 +55,7 @@ func acts() []string {
 	return strings.Split("up,init,join,down,reset,recover,upgrade,bundle,report,kubeconfig,console,lan-ca,completion,man,"+
 		"help,kubectl,token revoke,peers add,peers remove,net use,rotate secrets,rotate ca,rotate lan-ca,rotate gossip,"+
 		"volumes move,volumes export,volumes import,volumes promote,volumes restore,volumes discard,"+
-		"bundle apply,bundle keygen,bundle trust,bundle distrust,"+
+		"operations wait,operations cancel,bundle apply,bundle keygen,bundle trust,bundle distrust,"+
 		"backup save,backup restore,backup keys", ",")
 }
 

@@ -47,7 +47,7 @@ Data of deleted claims, and data that a volume went on without, is listed below 
 	}
 	cli.AddList(c)
 	c.AddCommand(volumesMoveCommand(), volumesExportCommand(), volumesImportCommand(),
-		volumesPromoteCommand(), volumesKeptCommand(), volumesRestoreCommand(), volumesDiscardCommand())
+		volumesPromoteCommand(), volumesPointsCommand(), volumesKeptCommand(), volumesRestoreCommand(), volumesDiscardCommand())
 	return c
 }
 

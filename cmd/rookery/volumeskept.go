@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume/kept"
 )
@@ -94,6 +95,7 @@ func volumesDiscardCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			args[0] = strings.TrimPrefix(args[0], restorepoint.Kept+"/")
 			all, err := listKept(c, client)
 			if err != nil {
 				return err

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"net/http"
 	"slices"
 	"time"
 
@@ -24,25 +25,25 @@ together with it. It says what that costs, and asks. What the copy lacks is kept
 if the peer comes back: see "rookery volumes kept".`,
 		Example: `  rookery volumes promote shop/data
   rookery volumes promote data -n shop --peer pi3`}
+	run := operationFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		namespace, claim, err := claimArgument(c, args[0])
 		if err != nil {
 			return err
 		}
-		client, err := dialVolumes()
-		if err != nil {
-			return err
-		}
-		promoter := promote.Promoter{API: client.api, Peers: client, Out: c.OutOrStdout()}
-		plan, err := promoter.Plan(c.Context(), namespace, claim, peerArgument(peer))
-		if err != nil {
+		var plan promote.Plan
+		route, request := inNamespace(namespace, "volumes", claim, "promote"), map[string]any{"peer": peerArgument(peer), "dryRun": true}
+		if err := callPeer(c.Context(), http.MethodPost, route, request, &plan); err != nil {
 			return err
 		}
 		describePromotion(c.OutOrStdout(), plan, time.Now())
 		if err := cli.Confirm(c, yes, "Go on without that?"); err != nil {
 			return err
 		}
-		return promoter.Run(c.Context(), plan)
+		if request["dryRun"] = false; onOnePeer(plan.Chosen) { // no other copy is taken if that peer dies meanwhile
+			request["peer"] = plan.Chosen[0].Peer
+		}
+		return run.submit(route, request)
 	}
 	claimNamespaceFlag(c)
 	c.Flags().StringVar(&peer, "peer", "", "whose copy; by default the newest")
@@ -60,7 +61,7 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 		}
 		fmt.Fprintf(out, "%s would go on at %s, %s.\n", v.Claim, plan.Chosen[i].Peer, when)
 	}
-	if slices.ContainsFunc(plan.Chosen, func(c inventory.Copy) bool { return c.Peer != plan.Chosen[0].Peer }) {
+	if !onOnePeer(plan.Chosen) {
 		fmt.Fprintln(out, "No peer has copies of all of them, so they are not of one moment.")
 	}
 	fmt.Fprintln(out, "What was written later, if anything, is missing.")
@@ -75,4 +76,8 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 // warnOfNoLease is said before a volume leaves a peer that does not stop its pods when it is cut off.
 func warnOfNoLease(out io.Writer, peer string) {
 	fmt.Fprintln(out, inventory.NoLease(peer))
+}
+
+func onOnePeer(copies []inventory.Copy) bool {
+	return !slices.ContainsFunc(copies, func(c inventory.Copy) bool { return c.Peer != copies[0].Peer })
 }

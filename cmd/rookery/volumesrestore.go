@@ -1,73 +1,142 @@
 package main
 
 import (
-	"context"
+	"cmp"
 	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/volume/kept"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 )
 
-func volumesRestoreCommand() *cobra.Command {
-	var as, only string
-	var yes bool
-	var timeout time.Duration
-	c := &cobra.Command{Use: "restore ID", Short: "Bring back kept data, or a claim as a checkpoint has it",
-		Args: cobra.ExactArgs(1),
-		Long: `Brings back data that "rookery volumes kept" lists. If its claim is gone, it is
-created again. If the claim is there, its pods are restarted with the kept data,
-and what it has now is kept in turn. With --as it becomes a new claim instead.
+// restoreFlags are those of `volumes restore`.
+type restoreFlags struct {
+	*submission
+	from, at, as, claim string
+	yes, dryRun         bool
+}
 
-With the ID checkpoint/NAME, the claim of --claim goes back to its state before
-an update, with the claims that are used together with it. No version changes.`,
-		Example: `  rookery volumes restore 3f9a1c07be
-  rookery volumes restore 3f9a1c07be --as data-before
-  rookery volumes restore 3f9a1c07be --claim shop/photos
-  rookery volumes restore checkpoint/site-4f2a91c07e --claim shop/data`}
-	c.RunE = func(c *cobra.Command, args []string) error {
-		if name, is := strings.CutPrefix(args[0], "checkpoint/"); is && as != "" {
-			return errors.New("--as is for kept data: for a new claim from a checkpoint, name its VolumeSnapshot as the " +
-				"claim's dataSource; `rookery get volumesnapshots -A` lists them")
-		} else if is {
-			return restoreCheckpoint(c, name, only, yes, timeout)
-		}
-		if err := qualifyClaims(c, &as, &only); err != nil {
-			return err
-		}
-		client, err := dialVolumes()
-		if err != nil {
-			return err
-		}
-		all, err := listKept(c, client.Client)
-		if err != nil {
-			return err
-		}
-		items, others, err := kept.Find(all, args[0])
-		if err != nil {
-			return err
-		}
-		r := &kept.Restore{API: client.api, Peers: client, Out: c.OutOrStdout()}
-		if err := r.Plan(c.Context(), items, only, as); err != nil {
-			return err
-		}
-		r.Mention(others)
-		if err := cli.Confirm(c, yes || !r.Replaces(), "Go back to the kept data?"); err != nil {
-			return err
-		}
-		ctx, cancel := context.WithTimeout(c.Context(), timeout)
-		defer cancel()
-		return r.Run(ctx)
-	}
-	c.Flags().StringVar(&as, "as", "", "make it the new claim [NAMESPACE/]NAME")
-	c.Flags().StringVar(&only, "claim", "", "of several claims with this ID, only [NAMESPACE/]NAME")
-	c.Flags().StringP("namespace", "n", "", "the namespace of --as and --claim (default: that of the kept data)")
-	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
-	c.Flags().Var(cli.Duration(&timeout, 10*time.Minute), "timeout", "how long it may take")
+func volumesRestoreCommand() *cobra.Command {
+	c := &cobra.Command{Use: "restore WHAT", Short: "Take a claim, a workload or a project back to a restore point",
+		Args: cobra.ExactArgs(1),
+		Long: `Restores data that "rookery volumes points" lists: by name with --from, or the newest
+that is not later than --at. It shows its plan, and asks. The pods stop and start
+again in their present version, and their Source is on hold meanwhile. What is
+replaced becomes a restore point itself. A deleted claim is created again. With
+--as the data goes into a new claim instead, and nothing stops.
+` + pointSubjects + `
+Without --from and --at it is a restore point or the ID of kept data, and all its
+claims go back.` + byTheLeader,
+		Example: `  rookery volumes restore shop/data --from snapshot/before-upgrade
+  rookery volumes restore project/blog --at 'yesterday 23:00'
+  rookery volumes restore deployment/web -n shop --at 2h --dry-run
+  rookery volumes restore shop/data --at 1d --as data-before
+  rookery volumes restore 3f9a1c07be`}
+	f := &restoreFlags{submission: operationFlags(c)}
+	c.RunE = func(_ *cobra.Command, args []string) error { return f.restore(args[0]) }
+	c.Flags().StringVar(&f.from, "from", "", "the restore point, such as snapshot/NAME")
+	c.Flags().StringVar(&f.at, "at", "", "a time: '2026-12-26 23:00', 'yesterday 23:00', 03:00, or 8h for so long ago")
+	c.Flags().StringVar(&f.as, "as", "", "make it the new claim [NAMESPACE/]NAME")
+	c.Flags().StringVar(&f.claim, "claim", "", "of the claims of a restore point or an ID, only [NAMESPACE/]NAME")
+	c.Flags().StringP("namespace", "n", "", "the namespace (default: the context's, or that of the kept data)")
+	c.Flags().BoolVarP(&f.yes, "yes", "y", false, "do not ask")
+	cli.DryRunFlag(c, &f.dryRun, "only show the plan")
 	return c
+}
+
+func (f *restoreFlags) restore(what string) (err error) {
+	c, request := f.command, restorepoint.Request{Point: f.from, As: f.as}
+	for _, name := range []string{"from", "at", "as"} { // as from a variable that is not set
+		if c.Flag(name).Changed && c.Flag(name).Value.String() == "" && !keptID.MatchString(what) {
+			return fmt.Errorf("--%s is empty: give it a value, or leave it out", name)
+		}
+	}
+	namespace := c.Flag("namespace").Value.String()
+	switch id, isKept := strings.CutPrefix(what, restorepoint.Kept+"/"); {
+	case f.from != "" && f.at != "":
+		return errors.New("--from and --at each choose the restore point: give one of them")
+	case f.from+f.at != "" && f.claim != "":
+		return errors.New("with --from or --at, name the claim as the argument, and leave out --claim")
+	case f.from+f.at != "":
+		namespace, request.Of, err = pointSubject(c, what)
+	case keptID.MatchString(id) && (!isKept || namespace == ""):
+		return f.restoreKept(id)
+	case !restorepoint.IsName(what):
+		return fmt.Errorf("%q is no restore point and no ID of kept data: add --from POINT or --at TIME; "+
+			"`rookery volumes points` lists what there is", what)
+	case f.claim != "":
+		namespace, request.Of, err = claimArgument(c, f.claim)
+		fallthrough
+	default:
+		namespace, request.Point = cmp.Or(namespace, contextNamespace()), what
+	}
+	if err == nil && f.at != "" {
+		request.At, err = parseMoment(f.at, time.Now())
+	}
+	if err != nil {
+		return err
+	}
+	return f.restorePoint(namespace, request)
+}
+
+var keptID = regexp.MustCompile(`^[0-9a-f]{10}$`)
+
+func (f *restoreFlags) restorePoint(namespace string, request restorepoint.Request) error {
+	var plan restorepoint.Plan
+	route := inNamespace(namespace, "restore")
+	request.DryRun = true
+	if err := callPeer(f.command.Context(), http.MethodPost, route, request, &plan); err != nil {
+		return err
+	}
+	var lines []string
+	replaces := false
+	for _, step := range plan.Steps {
+		format := "Claim %s/%s is created with the data of %s (%s ago), from %s."
+		if step.Replaces {
+			replaces, format = true, "Claim %s/%s goes back to %s (%s ago), from %s. What it has now is kept."
+		}
+		lines = append(lines, fmt.Sprintf(format, namespace, step.To, step.At.Local().Format(time.DateTime),
+			ago(max(time.Since(step.At), 0)), step.Point))
+	}
+	request.DryRun, request.Agreed = false, plan.ID
+	return f.confirm(append(lines, plan.Notes...), replaces, route, request)
+}
+
+func (f *restoreFlags) restoreKept(id string) error {
+	if err := qualifyClaims(f.command, &f.as, &f.claim); err != nil {
+		return err
+	}
+	var plan restorepoint.KeptPlan
+	route, request := "kept/"+id+"/restore", restorepoint.KeptRequest{Claim: f.claim, As: f.as, DryRun: true}
+	if err := callPeer(f.command.Context(), http.MethodPost, route, request, &plan); err != nil {
+		return err
+	}
+	for _, claim := range plan.Created {
+		plan.Notes = append(plan.Notes, "Claim "+claim+" is created with the kept data.")
+	}
+	request.DryRun, request.Replace = false, plan.Replaced
+	return f.confirm(plan.Notes, len(plan.Replaced) > 0, route, request)
+}
+
+// confirm shows a plan, asks if it replaces data, and submits its request.
+func (f *restoreFlags) confirm(plan []string, replaces bool, route string, request any) error {
+	for _, line := range plan {
+		fmt.Fprintln(f.command.OutOrStdout(), printable.Line(line))
+	}
+	if f.dryRun {
+		return nil
+	}
+	if err := cli.Confirm(f.command, f.yes || !replaces, "Go back to that data?"); err != nil {
+		return err
+	}
+	return f.submit(route, request)
 }
 
 // qualifyClaims puts the namespace of -n, if that is given, before the claims that are not "".

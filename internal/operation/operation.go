@@ -18,6 +18,9 @@ import (
 // Feature is declared by the Node of a peer that runs operations.
 const Feature = "RookeryOperations"
 
+// Patience is how long a request waits for a lock. An operation ends a moment after its result can be seen.
+const Patience = 2 * time.Second
+
 // Kind chooses the function that runs an operation.
 type Kind string
 
@@ -32,6 +35,9 @@ const (
 	Rebalance      Kind = "rebalance"
 	Backup         Kind = "backup"
 )
+
+// Relocates tells whether such an operation only takes volumes to other peers.
+func (k Kind) Relocates() bool { return k == Move || k == Drain || k == Rebalance }
 
 // Status is what clients see of an operation.
 type Status struct {
@@ -116,8 +122,7 @@ func Digest(texts ...string) string {
 // Conflict returns a [*Busy] if one of the others holds a lock that o needs.
 func (o Operation) Conflict(others []Operation) error {
 	for _, other := range others {
-		yields := other.Kind == Move || other.Kind == Drain || other.Kind == Rebalance
-		if other.ID == o.ID || other.Ended != nil || o.Urgent && yields {
+		if other.ID == o.ID || other.Ended != nil || o.Urgent && other.Kind.Relocates() {
 			continue
 		}
 		for _, lock := range o.locks() {

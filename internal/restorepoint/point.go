@@ -26,7 +26,7 @@ type Point struct {
 	Reason    string    `json:"reason"` // why it exists, for a person
 	Places    []string  `json:"places"` // the peers that have it, or where the backup is stored
 	Claims    []string  `json:"claims"`
-	// Data says where the peers have each claim's. A backup has none.
+	// Data says where each claim's is.
 	Data map[string]inventory.Kept `json:"-"`
 }
 
@@ -67,4 +67,20 @@ type Step struct {
 	// To is the claim that gets the data. Replaces: it exists, and what it has now is kept. Otherwise it is created.
 	To       string `json:"to"`
 	Replaces bool   `json:"replaces"`
+}
+
+// KeptRequest asks for the restore of kept data by its ID alone. Its claims are NAME or NAMESPACE/NAME.
+type KeptRequest struct {
+	Claim string `json:"claim"`
+	As    string `json:"as"`
+	// Replace are the claims (NAMESPACE/NAME) whose data the person has agreed to replace. No other's is.
+	Replace []string `json:"replace"`
+	DryRun  bool     `json:"dryRun"`
+}
+
+// KeptPlan is the answer to its dry run.
+type KeptPlan struct {
+	Created  []string `json:"created"`
+	Replaced []string `json:"replaced"`
+	Notes    []string `json:"notes"`
 }

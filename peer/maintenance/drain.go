@@ -1,10 +1,7 @@
 package maintenance
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"fmt"
 	"net/http"
 	"slices"
 
@@ -23,8 +20,7 @@ func (m *Routes) showDrain(r *http.Request, client kubernetes.Interface) (any, e
 
 // report is on the node's drain; on a new one if it has none, or if anew is set.
 func (m *Routes) report(ctx context.Context, client kubernetes.Interface, name string, anew bool) (drain.Report, error) {
-	core, all := client.CoreV1(), metav1.ListOptions{}
-	node, err := core.Nodes().Get(ctx, name, metav1.GetOptions{})
+	node, err := client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 	var request *drain.Request
 	if err == nil && !anew {
 		request, err = drain.RequestOf(node)
@@ -32,22 +28,11 @@ func (m *Routes) report(ctx context.Context, client kubernetes.Interface, name s
 	if err != nil {
 		return drain.Report{}, err
 	}
-	wanted := all
-	if request != nil { // only a plan asks what runs elsewhere
-		wanted.FieldSelector = "spec.nodeName=" + node.Name
-	}
-	nodes, err1 := core.Nodes().List(ctx, all)
-	pods, err2 := core.Pods(metav1.NamespaceAll).List(ctx, wanted)
-	volumes, err3 := core.PersistentVolumes().List(ctx, all)
-	budgets, err4 := client.PolicyV1().PodDisruptionBudgets(metav1.NamespaceAll).List(ctx, all)
-	if err := cmp.Or(err1, err2, err3, err4); err != nil {
-		return drain.Report{}, fmt.Errorf("read what is on %s: %w", name, err)
-	}
 	old := m.oldLeader()
 	if request != nil && old != "" {
 		request.Accepted = false // whatever an earlier leader has done
 	}
-	r, err := drain.Look(node, request, drain.State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}, budgets.Items)
+	r, err := drain.Read(ctx, client, node, request)
 	r.OldLeader = old
 	return r, err
 }
@@ -89,15 +74,5 @@ func (m *Routes) beginDrain(r *http.Request, client kubernetes.Interface) (any, 
 		}
 		allowed[pod.Namespace], request.Pods = true, append(request.Pods, pod.UID)
 	}
-	patch, err := json.Marshal(map[string]any{
-		"metadata": map[string]any{"annotations": map[string]string{drain.Annotation: request.String()}},
-		"spec":     map[string]any{"unschedulable": true},
-	})
-	if err == nil {
-		_, err = client.CoreV1().Nodes().Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
-	}
-	if err != nil {
-		return nil, fmt.Errorf("cordon %s: %w", name, err)
-	}
-	return struct{}{}, nil
+	return struct{}{}, drain.Submit(ctx, client, name, request)
 }

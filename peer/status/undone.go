@@ -79,7 +79,8 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 				"Deleting the Checkpoint ends this warning",
 		}
 	}
-	if w := c.rolledBack(cp); w.Name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started {
+	if w := c.rolledBack(cp); w.Name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started &&
+		len(c.byHand(cp)) == 0 {
 		name := strings.ToLower(w.Kind) + "/" + w.Name
 		return admin.Problem{
 			Severity: admin.Remark,

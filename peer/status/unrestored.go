@@ -15,12 +15,14 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // unrestored offers the data that has not gone back with a failed update, where neither its Source nor
 // [comparison.undoOf] does: after a revert, or beside data that has gone back.
 func (c comparison) unrestored(cp *checkpoint.Checkpoint) admin.Problem {
-	if cp.Spec.Armed || !cp.Restorable() || c.Now.Sub(cp.Status.TakenAt.Time) > undoneNews || byHand(cp) || !c.givenUp(cp) {
+	if cp.Spec.Armed || !cp.Restorable() || c.Now.Sub(cp.Status.TakenAt.Time) > undoneNews || len(c.byHand(cp)) > 0 ||
+		!c.givenUp(cp) {
 		return admin.Problem{}
 	}
 	ref := delivery.Checkpoint(cp.Ref())
@@ -53,18 +55,23 @@ func (c comparison) givenUp(cp *checkpoint.Checkpoint) bool {
 	})
 }
 
-// byHand tells whether a person has taken back claims of a Checkpoint, and so has decided on its data.
-func byHand(cp *checkpoint.Checkpoint) bool {
-	request, answer := cp.Spec.Restore, cp.Status.Restore
-	return request != nil && request.DataOnly && answer != nil && answer.ID == request.ID && answer.Part != nil
+// byHand are the claims of a Checkpoint that a person has restored since it was taken, and so has decided on.
+func (c comparison) byHand(cp *checkpoint.Checkpoint) (claims []string) {
+	for _, v := range cp.Status.Volumes {
+		i := slices.IndexFunc(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == v.Name })
+		if i >= 0 && v.Epoch > 0 && new(volume.RecordOf(c.Volumes[i], nil)).RestoredSince(v.Epoch) &&
+			slices.Contains(cp.Select(checkpoint.Request{}).Claims, v.Claim) {
+			claims = append(claims, v.Claim)
+		}
+	}
+	return claims
 }
 
 // dataOf is what has become of the data of a rejected revision. The Source does not learn of a later restore by hand.
 func (c comparison) dataOf(r *delivery.Rejected) string {
 	for _, cp := range c.Checkpoints {
-		if byHand(cp) && slices.Contains(r.Checkpoints, delivery.Checkpoint(cp.Ref())) {
-			return fmt.Sprintf("claim %s was then taken back to Checkpoint %s by hand",
-				strings.Join(cp.Status.Restore.Part.Claims, " and "), cp.Ref())
+		if claims := c.byHand(cp); len(claims) > 0 && slices.Contains(r.Checkpoints, delivery.Checkpoint(cp.Ref())) {
+			return fmt.Sprintf("claim %s was then restored by hand", strings.Join(claims, " and "))
 		}
 	}
 	return r.Data

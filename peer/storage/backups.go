@@ -15,6 +15,8 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/save"
 	"github.com/rundigitalplatform/rookery/backup/take"
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -43,7 +45,9 @@ type backupFile struct {
 	Foreign   bool      `json:"foreign"` // of another cluster
 }
 
-func (s *Server) listBackups(r *http.Request) (any, error) {
+func (s *Server) listBackups(r *http.Request) (any, error) { return s.backups(r.Context()) }
+
+func (s *Server) backups(ctx context.Context) (backupList, error) {
 	to := s.cfg.Backups
 	list := backupList{
 		Peer: s.cfg.Self, To: to.To, Every: to.Every, Keep: to.Keep, Restic: to.Restic.Address != "",
@@ -54,9 +58,9 @@ func (s *Server) listBackups(r *http.Request) (any, error) {
 	}
 	cluster, err := s.cfg.ClusterID()
 	if err != nil {
-		return nil, err
+		return list, err
 	}
-	files, err := save.List(r.Context(), to.To)
+	files, err := save.List(ctx, to.To)
 	if err != nil {
 		list.Error = err.Error()
 	}
@@ -102,7 +106,11 @@ func (s *Server) stored(r *http.Request) (restore.File, error) {
 		return restore.File{}, caller.Errorf(http.StatusNotFound, "there is no backup %q in %s: it may have expired",
 			name, to.To)
 	}
-	return restore.File{Address: blobstore.Join(to.To, name), Key: to.Key}, nil
+	return s.file(name), nil
+}
+
+func (s *Server) file(name string) restore.File {
+	return restore.File{Address: blobstore.Join(s.cfg.Backups.To, name), Key: s.cfg.Backups.Key}
 }
 
 func (s *Server) indexBackup(r *http.Request) (any, error) {
@@ -153,8 +161,15 @@ func (s *Server) saveBackup(r *http.Request) (any, error) {
 	if err := s.configured(); err != nil {
 		return nil, err
 	}
+	op := operation.New(operation.Backup, "Back up the cluster", body.Volumes)
+	op.Locks = []string{"backup-to"}
+	return s.submit(r, func() (operation.Operation, any, error) { return op, nil, nil })
+}
+
+func (s *Server) runBackup(ctx context.Context, run *runner.Run, withVolumes bool) error {
+	to := s.cfg.Backups
 	request := save.Request{To: to.To, Key: to.Key, SecretsKeys: to.SecretsKeys.In(to.Key != nil)}
-	if body.Volumes {
+	if withVolumes {
 		request.Volumes = func(all []inventory.Volume) ([]backup.Volume, error) {
 			return take.VolumesOf([]string{take.AllVolumes}, volumes.ForBackup(all))
 		}
@@ -162,29 +177,24 @@ func (s *Server) saveBackup(r *http.Request) (any, error) {
 			request.Restic = s.cfg.Volumes.Restic
 		}
 	}
-	return s.tasks.start(caller.User(r), job{title: "Back up the cluster", locks: []string{"backup"},
-		run: func(ctx context.Context, t *task) error { return s.save(ctx, t, request) }})
-}
-
-func (s *Server) save(ctx context.Context, t *task, request save.Request) error {
-	saved, err := save.Saver{Cluster: s.peers(), Out: t, Progress: t.watch}.Save(ctx, request)
+	saved, err := save.Saver{Cluster: s.peers(), Out: run, Progress: run.Watch}.Save(ctx, request)
 	if err != nil {
 		return err
 	}
 	if saved.Backup.Island {
-		t.note("There is no quorum: what other peers have written last may be missing.")
+		run.Note("There is no quorum: what other peers have written last may be missing.")
 	}
 	if len(saved.Backup.SecretsKeys) > 0 && len(saved.Backup.Keys) == 0 {
-		t.note("Its Secrets cannot be read without their keys, which are not in it: " +
+		run.Note("Its Secrets cannot be read without their keys, which are not in it: " +
 			"keep what `rookery backup keys` prints elsewhere.")
 	}
 	for _, doubt := range saved.Backup.Doubts() {
-		t.note("The " + doubt + ". Back up again when that is over.")
+		run.Note("The " + doubt + ". Back up again when that is over.")
 	}
 	proof := "and was read back"
 	if saved.Contents == nil {
 		proof = "and is not verified: this peer may not read it"
 	}
-	fmt.Fprintf(t, "The cluster is saved as %s, %s.\n", saved.Name, proof)
+	fmt.Fprintf(run, "The cluster is saved as %s, %s.\n", saved.Name, proof)
 	return saved.Lacking()
 }

@@ -1,7 +1,7 @@
 package storage
 
 import (
-	"context"
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -9,34 +9,42 @@ import (
 	"strings"
 	"time"
 
-	authorizationv1 "k8s.io/api/authorization/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/kept"
 )
 
-// restoreTime is the default of `rookery volumes restore --timeout`.
-const restoreTime = 10 * time.Minute
-
 // keptIn lists the kept data of a namespace, for those who may list its claims.
 func (s *Server) keptIn(r *http.Request) (any, error) {
-	name := r.PathValue("namespace")
-	right := authorizationv1.ResourceAttributes{Namespace: name, Verb: "list", Resource: "persistentvolumeclaims"}
-	if err := s.cfg.Caller.Allowed(r, right); err != nil {
+	if err := s.cfg.Caller.Allowed(r, claimRight("list", r.PathValue("namespace"))); err != nil {
 		return nil, err
 	}
+	return s.keptOf(r)
+}
+
+// keptOf is what a user of the request's namespace may see.
+func (s *Server) keptOf(r *http.Request) (none inventory.KeptData, _ error) {
 	client, err := s.client(r)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
-	namespace, err := client.CoreV1().Namespaces().Get(r.Context(), name, metav1.GetOptions{})
+	namespace, err := client.CoreV1().Namespaces().Get(r.Context(), r.PathValue("namespace"), metav1.GetOptions{})
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	all, err := s.cfg.Volumes.Kept(r.Context())
-	return narrow(all, name, namespace.CreationTimestamp.Time), err
+	return narrow(all, r.PathValue("namespace"), namespace.CreationTimestamp.Time), err
+}
+
+func unasked(data inventory.KeptData) (notes []string) {
+	for _, peer := range slices.Sorted(maps.Keys(data.Unasked)) {
+		notes = append(notes, fmt.Sprintf("What %s keeps is not known, and may be newer: %s.", peer, data.Unasked[peer]))
+	}
+	return notes
 }
 
 // narrow leaves the data of a namespace that was created at a time: an earlier one of that name may have been somebody
@@ -54,71 +62,47 @@ func narrow(all inventory.KeptData, namespace string, created time.Time) invento
 	return own
 }
 
-// keptRequest has the flags of `rookery volumes restore`.
-type keptRequest struct {
-	Claim string `json:"claim"`
-	As    string `json:"as"`
-	// Replace are the claims (NAMESPACE/NAME) whose data the person has agreed to replace. No other's is.
-	Replace []string `json:"replace"`
-	DryRun  bool     `json:"dryRun"`
-}
-
-// keptPlan is the answer to a dry run.
-type keptPlan struct {
-	Created  []string `json:"created"`
-	Replaced []string `json:"replaced"`
-	Notes    []string `json:"notes"`
-}
-
+// restoreKept restores by an ID alone, also data of no known claim, and into any namespace.
 func (s *Server) restoreKept(r *http.Request) (any, error) {
-	var body keptRequest
+	var body restorepoint.KeptRequest
 	if err := caller.Read(r, &body); err != nil {
 		return nil, err
 	}
-	restore, plan, err := s.planKept(r, body)
-	if err != nil || body.DryRun {
-		return plan, err
-	}
-	for _, claim := range plan.Replaced {
-		if !slices.Contains(body.Replace, claim) {
-			return nil, refused(fmt.Errorf("claim %s exists, and replacing its data was not agreed to: "+
-				"look at the plan again, or restore under another name", claim))
+	return s.submit(r, func() (operation.Operation, any, error) {
+		op, plan, err := s.planKept(r, body)
+		if err != nil || body.DryRun {
+			return op, plan, err
 		}
-	}
-	claims := slices.Concat(plan.Created, plan.Replaced)
-	return s.tasks.start(caller.User(r), job{
-		title: "Restore " + strings.Join(claims, ", "), claims: claims, limit: restoreTime,
-		locks: []string{"kept " + r.PathValue("id")},
-		run: func(ctx context.Context, t *task) error {
-			restore.Out = t
-			return restore.Run(ctx)
-		},
+		for _, claim := range plan.Replaced {
+			if !slices.Contains(body.Replace, claim) {
+				return op, nil, refused(fmt.Errorf("claim %s exists, and replacing its data was not agreed to: "+
+					"look at the plan again, or restore under another name", claim))
+			}
+		}
+		return op, nil, nil
 	})
 }
 
-func (s *Server) planKept(r *http.Request, body keptRequest) (_ *kept.Restore, plan keptPlan, _ error) {
-	client, err := s.client(r)
+func (s *Server) planKept(r *http.Request, body restorepoint.KeptRequest) (
+	op operation.Operation, shown restorepoint.KeptPlan, _ error) {
+	restorer, err := s.restorer(s.cfg.Caller.Config(r), nil)
 	if err != nil {
-		return nil, plan, err
+		return op, shown, err
 	}
 	all, err := s.cfg.Volumes.Kept(r.Context())
 	if err != nil {
-		return nil, plan, fmt.Errorf("list kept data: %w", err)
+		return op, shown, fmt.Errorf("list kept data: %w", err)
 	}
 	items, others, err := kept.Find(all.Items, r.PathValue("id"))
 	if err != nil {
-		return nil, plan, caller.Errorf(http.StatusNotFound, "%w", err)
+		return op, shown, caller.Errorf(http.StatusNotFound, "%s", strings.Join(append([]string{err.Error()}, unasked(all)...), "\n"))
 	}
-	var notes strings.Builder
-	restore := &kept.Restore{API: client, Peers: s.peers(), Out: &notes}
-	if err := restore.Plan(r.Context(), items, body.Claim, body.As); err != nil {
-		return nil, plan, refused(err)
+	plan, err := restorer.PlanKept(r.Context(), items, body.Claim, body.As)
+	if err != nil {
+		op.Claims = []string{cmp.Or(body.As, items[0].Claim)}
+		return op, shown, refused(err)
 	}
-	restore.Mention(others)
-	for _, peer := range slices.Sorted(maps.Keys(all.Unasked)) {
-		fmt.Fprintf(&notes, "What %s keeps is not known, and may be newer: %s.\n", peer, all.Unasked[peer])
-	}
-	plan.Created, plan.Replaced = restore.Claims()
-	plan.Notes = lines(notes.String())
-	return restore, plan, nil
+	shown.Created, shown.Replaced = plan.Claims()
+	shown.Notes = append([]string{}, slices.Concat(plan.Notes, plan.LeftOut(others), unasked(all))...)
+	return restoreOf(plan, restorepoint.Kept+"/"+items[0].ID), shown, nil
 }

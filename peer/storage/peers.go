@@ -20,8 +20,6 @@ func (p peers) Promotion(ctx context.Context, volume string) (inventory.Promotio
 	return p.cfg.Volumes.Costs(ctx, volume)
 }
 
-func (p peers) Discard(ctx context.Context, id string) error { return p.cfg.Volumes.Discard(ctx, id) }
-
 func (p peers) Volumes(ctx context.Context) ([]inventory.Volume, error) {
 	return p.cfg.Volumes.List(ctx)
 }

@@ -13,11 +13,15 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/rest"
 	"k8s.io/client-go/restmapper"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/ingress"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -67,35 +71,49 @@ func (s *Server) restoreBackup(r *http.Request) (any, error) {
 	if err := caller.Read(r, &body); err != nil {
 		return nil, err
 	}
-	work, err := s.restoration(r, body)
-	if err != nil {
-		return nil, err
-	}
-	if body.DryRun {
-		return work.preview(r.Context())
-	}
-	j := job{title: "Restore namespace " + body.Namespace + " from a backup", run: work.run,
-		locks: []string{"namespace " + body.Namespace}}
-	if body.Claim != "" {
-		claim := body.Namespace + "/" + cmp.Or(body.As, body.Claim)
-		j.title, j.claims = "Restore "+claim+" from a backup", []string{claim}
-	}
-	return s.tasks.start(caller.User(r), j)
-}
-
-func (s *Server) restoration(r *http.Request, body backupRequest) (*restoration, error) {
 	if err := body.validate(); err != nil {
 		return nil, err
 	}
-	file, err := s.stored(r)
-	if err != nil {
+	if _, err := s.stored(r); err != nil {
 		return nil, err
 	}
-	client, err := s.client(r)
+	spec := objectsSpec{r.PathValue("name"), body}
+	if body.DryRun {
+		work, err := s.restoration(s.cfg.Caller.Config(r), spec.File, body)
+		if err != nil {
+			return nil, err
+		}
+		return work.preview(r.Context())
+	}
+	op := operation.New(operation.RestoreObjects, "Restore namespace "+body.Namespace+" from a backup", spec)
+	if op.Pinned, op.Locks = true, []string{"namespace " + body.Namespace}; body.Claim != "" {
+		claim := body.Namespace + "/" + cmp.Or(body.As, body.Claim)
+		op.Title, op.Claims = "Restore "+claim+" from a backup", []string{claim}
+	}
+	return s.submit(r, func() (operation.Operation, any, error) { return op, nil, nil })
+}
+
+// objectsSpec is that of an [operation.RestoreObjects].
+type objectsSpec struct {
+	File    string        `json:"file"`
+	Request backupRequest `json:"request"`
+}
+
+func (s *Server) runRestoreObjects(ctx context.Context, run *runner.Run, spec objectsSpec) error {
+	work, err := s.restoration(s.configOf(run), spec.File, spec.Request)
 	if err != nil {
+		return err
+	}
+	return work.run(ctx, run)
+}
+
+func (s *Server) restoration(config *rest.Config, file string, body backupRequest) (*restoration, error) {
+	if err := s.configured(); err != nil {
 		return nil, err
 	}
-	objects, err := dynamic.NewForConfig(s.cfg.Caller.Config(r))
+	client, err1 := kubernetes.NewForConfig(config)
+	objects, err2 := dynamic.NewForConfig(config)
+	err := cmp.Or(err1, err2)
 	if err != nil {
 		return nil, fmt.Errorf("make a client: %w", err)
 	}
@@ -106,7 +124,7 @@ func (s *Server) restoration(r *http.Request, body backupRequest) (*restoration,
 			return ingress.TakenHosts(ctx, client, ing)
 		},
 	}
-	return &restoration{s, cluster, file, restore.Request{Namespace: body.Namespace, Claim: body.Claim, As: body.As,
+	return &restoration{s, cluster, s.file(file), restore.Request{Namespace: body.Namespace, Claim: body.Claim, As: body.As,
 		EmptyVolumes: body.EmptyVolumes, WithoutSecrets: body.WithoutSecrets}}, nil
 }
 
@@ -132,8 +150,8 @@ func (w *restoration) preview(ctx context.Context) (answer backupPlan, err error
 }
 
 // run plans anew, which is safe: no plan overwrites anything.
-func (w *restoration) run(ctx context.Context, t *task) error {
-	w.file.Progress = t.watch
+func (w *restoration) run(ctx context.Context, run *runner.Run) error {
+	w.file.Progress = run.Watch
 	contents, err := w.read(ctx)
 	if err != nil {
 		return errors.Join(err, errors.New("nothing was changed"))
@@ -142,14 +160,14 @@ func (w *restoration) run(ctx context.Context, t *task) error {
 	if err != nil {
 		return errors.Join(err, errors.New("nothing was changed"))
 	}
-	if plan.Changes() == 0 {
+	if plan.Changes() == 0 && len(run.Operation.Lines) == 0 { // else an earlier run has done it
 		return errors.Join(errors.New("nothing was restored: nothing is missing, and what exists is never overwritten"),
 			leftOut(plan))
 	}
 	notes, err := w.cluster.Apply(ctx, plan, func(targets map[string]restore.Target) error {
-		return w.filler(t).Targets(ctx, targets)
+		return w.filler(run).Targets(ctx, targets)
 	})
-	t.note(notes...)
+	run.Note(notes...)
 	if err != nil {
 		return errors.Join(err, errors.New("the restore is not complete: the same one goes on with what is missing"))
 	}
@@ -157,9 +175,9 @@ func (w *restoration) run(ctx context.Context, t *task) error {
 		return errors.Join(errors.New("the restore has left something out"), left)
 	}
 	if r := w.request; r.Claim != "" {
-		fmt.Fprintf(t, "Claim %s/%s is restored.\n", r.Namespace, cmp.Or(r.As, r.Claim))
+		fmt.Fprintf(run, "Claim %s/%s is restored.\n", r.Namespace, cmp.Or(r.As, r.Claim))
 	} else {
-		fmt.Fprintf(t, "Namespace %s is restored. Its pods start by themselves.\n", r.Namespace)
+		fmt.Fprintf(run, "Namespace %s is restored. Its pods start by themselves.\n", r.Namespace)
 	}
 	return nil
 }

@@ -1,6 +1,6 @@
-// Package storage answers the routes under /rookery/v1 with which the console moves and promotes volumes, restores kept
-// data, and makes and restores backups. The work is that of `rookery volumes` and `rookery backup`, done by the same
-// packages with the rights of the user who asks. It runs as a task of this daemon, so it does not end with the request.
+// Package storage answers the routes under /rookery/v1 with which commands and the console move, promote and restore
+// volumes, list restore points, and make and restore backups. A route plans, and submits an operation
+// (internal/operation). The functions that run these are here too.
 package storage
 
 import (
@@ -9,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net/http"
+	"sync"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/client-go/kubernetes"
@@ -16,9 +17,12 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/schedule"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
+	"github.com/rundigitalplatform/rookery/internal/rewind"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // Caller gives the rights of who has sent a request. [caller.Caller] is one.
@@ -34,7 +38,8 @@ type Files interface {
 	Deleted(ctx context.Context, volume string) (bool, error)
 }
 
-// Config is what a [Server] needs; all of it is required.
+// Config is what a [Server] needs. Without the last group of fields, its operations end with it, and backups are
+// not restored as restore points.
 type Config struct {
 	Self    string
 	Caller  Caller
@@ -47,33 +52,58 @@ type Config struct {
 	// SecretsKeys are this peer's, for backups that lack them.
 	SecretsKeys func() []keyring.Key
 	Log         *slog.Logger
+
+	// Operations are the site's. The caller runs them, with [Server.Kinds].
+	Operations *runner.Store
+	// API has the daemon's own rights, Stores say what the peers have, and Alive whether one lives.
+	API    *rest.Config
+	Stores rewind.Peers
+	Alive  func(peer string) bool
 }
 
 // Server answers the routes. It does nothing until it is asked.
 type Server struct {
-	cfg   Config
-	tasks *tasks
+	cfg     Config
+	catalog catalog
+	// local has the operations that only this daemon knows. runLocal begins to run them, once.
+	local    *runner.Store
+	runLocal func()
 }
 
-// New returns a server whose tasks end with ctx.
+// New returns a server whose own work ends with ctx.
 func New(ctx context.Context, cfg Config) *Server {
-	return &Server{cfg: cfg, tasks: &tasks{ctx: ctx, log: cfg.Log}}
+	if cfg.Alive == nil {
+		cfg.Alive = func(string) bool { return true }
+	}
+	s := &Server{cfg: cfg, local: runner.NewStore(raftstore.NewMemory(), cfg.Self)}
+	s.runLocal = sync.OnceFunc(func() {
+		go func() {
+			own := runner.Runner{Store: s.local, Kinds: s.Kinds(), Log: cfg.Log}
+			if err := own.Follow(ctx, func() bool { return true }); ctx.Err() == nil {
+				cfg.Log.Error("this peer makes no more backups on request", "err", err)
+			}
+		}()
+	})
+	return s
 }
 
 // Register adds the routes, each of which has a row in peer/access. Those outside of a namespace check no right
-// themselves, but for the tasks: they are for administrators.
+// themselves, but for the operations, whose path is storage/tasks: they are for administrators.
 func (s *Server) Register(mux *http.ServeMux) {
 	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/move", answer(s.move))
 	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/promote", answer(s.promote))
 	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/kept", answer(s.keptIn))
+	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/restore-points", answer(s.listPoints))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/restore", answer(s.restorePoint))
+	mux.HandleFunc("GET /rookery/v1/restore-points", answer(s.listPoints))
 	mux.HandleFunc("POST /rookery/v1/kept/{id}/restore", answer(s.restoreKept))
 	mux.HandleFunc("GET /rookery/v1/backups", answer(s.listBackups))
 	mux.HandleFunc("POST /rookery/v1/backups", answer(s.saveBackup))
 	mux.HandleFunc("GET /rookery/v1/backups/{name}", answer(s.indexBackup))
 	mux.HandleFunc("GET /rookery/v1/backups/{name}/file", s.downloadBackup)
 	mux.HandleFunc("POST /rookery/v1/backups/{name}/restore", answer(s.restoreBackup))
-	mux.HandleFunc("GET /rookery/v1/storage/tasks", answer(s.listTasks))
-	mux.HandleFunc("DELETE /rookery/v1/storage/tasks/{id}", answer(s.endTask))
+	mux.HandleFunc("GET /rookery/v1/storage/tasks", answer(s.listOperations))
+	mux.HandleFunc("DELETE /rookery/v1/storage/tasks/{id}", answer(s.endOperation))
 }
 
 func answer(h func(*http.Request) (any, error)) http.HandlerFunc {

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -150,14 +149,4 @@ func TestBackupsAreThoseInThePeersDirectory(t *testing.T) {
 
 	s.cfg.Backups.To = dir + "unmounted"
 	s.expect(`GET backups`, 200, "no such file")
-}
-
-func TestProgressIsCounted(t *testing.T) {
-	var work task
-	if _, err := io.Copy(io.Discard, work.watch("file", 9, io.NopCloser(strings.NewReader("four")))); err != nil {
-		t.Fatal(err)
-	}
-	if got := *work.snapshot().Reading; got != (reading{"file", 4, 9}) {
-		t.Error(got)
-	}
 }

@@ -2,13 +2,25 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"path"
+	"slices"
+	"sync"
+	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/move"
 	"github.com/rundigitalplatform/rookery/volume/promote"
 )
@@ -44,23 +56,88 @@ func (s *Server) move(r *http.Request) (any, error) {
 	if body.Peer == "" {
 		return nil, caller.BadRequest("name the peer that the volume is to move to")
 	}
-	m := &move.Move{API: client, Namespace: r.PathValue("namespace"), Claim: r.PathValue("claim"), To: body.Peer}
-	plan, err := m.Plan(r.Context())
+	spec := moveSpec{r.PathValue("namespace"), r.PathValue("claim"), body.Peer}
+	return s.submit(r, func() (operation.Operation, any, error) {
+		name := spec.Namespace + "/" + spec.Claim
+		op := operation.New(operation.Move, fmt.Sprintf("Move %s to %s", name, spec.To), spec, name)
+		plan, err := spec.move(client, nil).Plan(r.Context())
+		for _, claim := range plan.Claims {
+			if claim != spec.Claim {
+				op.Claims = append(op.Claims, spec.Namespace+"/"+claim)
+			}
+		}
+		return body.planned(op, plan, err)
+	})
+}
+
+// planned is the result of a plan, for [Server.submit].
+func (body placeRequest) planned(op operation.Operation, plan any, err error) (operation.Operation, any, error) {
 	if err != nil {
-		return nil, refused(err)
+		return op, nil, refused(err)
+	} else if body.DryRun {
+		return op, plan, nil
 	}
-	if body.DryRun {
-		return plan, nil
+	return op, nil, nil
+}
+
+type moveSpec struct {
+	Namespace string `json:"namespace"`
+	Claim     string `json:"claim"`
+	To        string `json:"to"`
+}
+
+func (spec moveSpec) move(client kubernetes.Interface, out io.Writer) *move.Move {
+	return &move.Move{API: client, Out: out, Namespace: spec.Namespace, Claim: spec.Claim, To: spec.To}
+}
+
+func (s *Server) runMove(ctx context.Context, run *runner.Run, spec moveSpec) error {
+	client, err := kubernetes.NewForConfig(s.configOf(run))
+	if err != nil {
+		return err
 	}
-	j := job{title: fmt.Sprintf("Move %s/%s to %s", m.Namespace, m.Claim, m.To)}
-	for _, claim := range plan.Claims {
-		j.claims = append(j.claims, m.Namespace+"/"+claim)
+	var watching sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	defer func() { cancel(); watching.Wait() }()
+	watching.Go(func() {
+		for backoff.Sleep(ctx, time.Second) {
+			if all, err := s.cfg.Volumes.List(ctx); err == nil { // the move does not depend on these figures
+				run.Progress(transferTo(all, run.Operation.Claims, spec.To))
+			}
+		}
+	})
+	err = spec.move(client, run).Run(ctx)
+	return withdrawn(ctx, client, err, volume.TargetAnnotation, run.Operation.Claims, func(int) string { return spec.To })
+}
+
+// transferTo is how far the first of some claims is that is being sent to a peer; nil: none is.
+func transferTo(all []inventory.Volume, of []string, peer string) *operation.Progress {
+	for _, v := range all {
+		i := slices.IndexFunc(v.Transfers, func(t inventory.Transfer) bool { return t.Peer == peer })
+		if i >= 0 && slices.Contains(of, v.Claim) {
+			return &operation.Progress{Label: v.Claim, Bytes: v.Transfers[i].Sent, Total: v.Transfers[i].Total}
+		}
 	}
-	j.run = func(ctx context.Context, t *task) error {
-		m.Out = t
-		return m.Run(ctx)
+	return nil
+}
+
+// withdrawn returns the result of a run. After a failure it removes the annotation that an earlier run may have left on
+// the volumes of claims; value gives the operation's own, by a claim's index.
+func withdrawn(ctx context.Context, client kubernetes.Interface, result error, key string, of []string,
+	value func(int) string) error {
+	if result == nil {
+		return nil
+	} else if errors.Is(result, context.Canceled) {
+		result = errors.New("interrupted")
 	}
-	return s.tasks.start(caller.User(r), j)
+	ctx = context.WithoutCancel(ctx)
+	for i, claim := range of {
+		pv, err := claims.Volume(ctx, client, path.Dir(claim), path.Base(claim))
+		if err == nil {
+			_, err = claims.Withdraw(ctx, client, pv.Name, key, value(i))
+		}
+		result = errors.Join(result, err)
+	}
+	return result
 }
 
 func (s *Server) promote(r *http.Request) (any, error) {
@@ -69,21 +146,26 @@ func (s *Server) promote(r *http.Request) (any, error) {
 		return nil, err
 	}
 	namespace, claim := r.PathValue("namespace"), r.PathValue("claim")
-	promoter := promote.Promoter{API: client, Peers: s.peers()}
-	plan, err := promoter.Plan(r.Context(), namespace, claim, body.Peer)
+	return s.submit(r, func() (operation.Operation, any, error) {
+		plan, err := promote.Promoter{API: client, Peers: s.peers()}.Plan(r.Context(), namespace, claim, body.Peer)
+		op := operation.New(operation.Promote, fmt.Sprintf("Promote a copy of %s/%s", namespace, claim), plan)
+		for _, v := range plan.Volumes {
+			op.Claims = append(op.Claims, v.Claim)
+		}
+		if op.Urgent = true; err != nil {
+			op.Claims = []string{namespace + "/" + claim}
+		}
+		return body.planned(op, plan, err)
+	})
+}
+
+func (s *Server) runPromote(ctx context.Context, run *runner.Run, plan promote.Plan) error {
+	client, err := kubernetes.NewForConfig(s.configOf(run))
 	if err != nil {
-		return nil, refused(err)
+		return err
 	}
-	if body.DryRun {
-		return plan, nil
-	}
-	j := job{title: fmt.Sprintf("Promote a copy of %s/%s", namespace, claim)}
-	for _, v := range plan.Volumes {
-		j.claims = append(j.claims, v.Claim)
-	}
-	j.run = func(ctx context.Context, t *task) error {
-		promoter.Out = t
-		return promoter.Run(ctx, plan)
-	}
-	return s.tasks.start(caller.User(r), j)
+	err = promote.Promoter{API: client, Peers: s.peers(), Out: run}.Run(ctx, plan)
+	return withdrawn(ctx, client, err, volume.PromoteAnnotation, run.Operation.Claims, func(i int) string {
+		return plan.Chosen[i].Peer
+	})
 }

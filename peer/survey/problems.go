@@ -107,12 +107,13 @@ func (t *site) endangered() (all []admin.Problem) {
 			}
 			all = append(all, problem)
 		}
-		if r.Target != "" && slices.Contains(r.InSync, r.Target) { // its command was killed, or an eviction is refused
+		if r.Target != "" && slices.Contains(r.InSync, r.Target) { // an eviction is refused, or it was annotated by hand
 			all = append(all, admin.Problem{
 				ID: id + "/move", Object: object, Early: admin.Hidden, Patience: catchUp,
 				What: fmt.Sprintf("%s is to move to %s, and waits for its pods to end; no restore or image update "+
 					"begins meanwhile", what, r.Target),
-				Do: fmt.Sprintf("finish that with `rookery volumes move %s %s`, or cancel it with `rookery annotate pv %s %s-`",
+				Do: fmt.Sprintf("see `rookery operations`; if that does not list it, finish it with `rookery volumes move %s %s`, "+
+					"or cancel it with `rookery annotate pv %s %s-`",
 					r.Claim, r.Target, r.Name, volume.TargetAnnotation),
 			})
 		}

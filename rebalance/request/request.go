@@ -121,6 +121,11 @@ func (r *Request) await(ctx context.Context) error {
 	if err := r.follow(ctx); err != nil {
 		return r.callOff(ctx, err)
 	}
+	return r.Result()
+}
+
+// Result sums up what [Request.Tell] has told. It is an error if a move has failed.
+func (r *Request) Result() error {
 	r.say(fmt.Sprintf("%d of %d pods have moved.", r.ended-r.skipped-r.failed, r.ended))
 	if r.failed > 0 {
 		return errors.New("not all pods could be moved: mend what is named above, and run `rookery rebalance` again")
@@ -143,7 +148,7 @@ func (r *Request) follow(ctx context.Context) error {
 				"which `rookery peers` shows")
 		default:
 			heard = time.Now()
-			if r.tell(state); state.Requested() {
+			if r.Tell(state); state.Requested() {
 				break
 			}
 			if state.Request.Cancelled {
@@ -162,7 +167,8 @@ func (r *Request) follow(ctx context.Context) error {
 	}
 }
 
-func (r *Request) tell(state rebalance.State) {
+// Tell says what is new in a state, which must have a request.
+func (r *Request) Tell(state rebalance.State) {
 	say := func(m rebalance.Move, format string, args ...any) {
 		r.say(fmt.Sprintf("Pod %s/%s ", m.Namespace, m.Pod) + fmt.Sprintf(format, args...))
 	}

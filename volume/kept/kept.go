@@ -1,12 +1,13 @@
 // Package kept brings back data that belongs to no volume: that of a deleted claim, or what a volume went on without.
 // The data becomes a new claim, or replaces what its claim has now. The peers decide what is kept and for how long
-// (volume/lifecycle). `rookery volumes restore`, `rookery volumes discard` and peer/storage call it.
+// (volume/lifecycle). Package internal/rewind does the work.
 package kept
 
 import (
 	"fmt"
 	"strings"
 
+	"github.com/rundigitalplatform/rookery/internal/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -14,7 +15,7 @@ import (
 func Find(all []inventory.Kept, id string) (items, others []inventory.Kept, err error) {
 	var ids []string
 	for _, k := range all {
-		if isOf(k, id) {
+		if rewind.IsOf(k, id) {
 			ids = append(ids, k.ID)
 		}
 		if k.ID == id {
@@ -30,9 +31,4 @@ func Find(all []inventory.Kept, id string) (items, others []inventory.Kept, err 
 		return nil, nil, fmt.Errorf("%s is a claim: name its kept data by the ID, %s", id, strings.Join(ids, " or "))
 	}
 	return nil, nil, fmt.Errorf("there is no kept data with the ID %q: `rookery volumes kept` lists it", id)
-}
-
-// isOf tells whether data is that of a claim, given as NAME or NAMESPACE/NAME.
-func isOf(k inventory.Kept, claim string) bool {
-	return k.Claim == claim || strings.HasSuffix(k.Claim, "/"+claim)
 }

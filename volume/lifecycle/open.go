@@ -22,7 +22,7 @@ func Openable(v *View, name string) error {
 	case r.Ending:
 		return errors.New("it is being deleted")
 	case g.any(func(r *Record) bool { return r.Restore.Name != "" }):
-		return errors.New("it is being restored from kept data")
+		return errors.New("it is being restored")
 	case r.Primary() != p.Self:
 		return &Elsewhere{Primary: r.Primary()}
 	case g.any(func(r *Record) bool { return r.Promote != "" }): // until this peer has taken that back, it may still happen

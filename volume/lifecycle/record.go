@@ -63,7 +63,7 @@ type Source struct {
 	Name     string // in the stores; "": there is none
 	Snapshot string // "": as it is when the volume is made
 	// Of a restore:
-	Peer string // that has it
+	Peer string // that has it; "": the volume is only reserved for the restore, and no further pod gets it
 	With string // the volumes that are restored together, apart by commas
 }
 
@@ -125,6 +125,11 @@ func (r *Record) RestoredFrom() string {
 		}
 	}
 	return ""
+}
+
+// RestoredSince tells whether the volume has gone on from other data after the epoch with a number.
+func (r *Record) RestoredSince(epoch int) bool {
+	return slices.ContainsFunc(r.History, func(e Epoch) bool { return e.Source != "" && e.Number > epoch })
 }
 
 // Descends tells whether the volume has all that was written up to a position.

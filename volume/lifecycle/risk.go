@@ -46,9 +46,9 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 			}
 			risk := p.waiting(g, r, health[r.Name])
 			if risk.What == "" && r.Restore.Name != "" {
-				risk = Risk{What: "is to go on from data that is kept on " + r.Restore.Peer + ", and no pod gets it until then",
-					Do: "that needs " + r.Restore.Peer + ", and the end of the pods that use it or claims of its group: " +
-						"if `rookery volumes restore` was interrupted, delete these pods"}
+				risk = Risk{What: "is being restored, and no pod gets it until then",
+					Do: "`rookery operations` says what that waits for. If it lists no restore, delete the pods that use the " +
+						"claim, or remove the annotation rookery.io/volume-restore of its PersistentVolume"}
 			}
 			if risk.What == "" {
 				risk = p.exposed(g, r, health[r.Name])

@@ -1,6 +1,6 @@
 // Package move moves a replicated volume to another peer, with the pods that use it and their other replicated volumes.
 // It asks for that through the API, waits until the copies there are in sync, and only then evicts the pods; the peers
-// hand the data over (volume/lifecycle). `rookery volumes move` and peer/storage call it; drains and rebalancing set
+// hand the data over (volume/lifecycle). Package peer/storage runs it as an operation; drains and rebalancing set
 // their targets through it.
 package move
 
@@ -17,8 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/internal/claims"
 )
 
 // Move is the move of one claim's volume. All exported fields are required.

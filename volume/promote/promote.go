@@ -1,6 +1,6 @@
 // Package promote has a replicated volume that waits for its peer go on from an outdated copy. It chooses the copies,
 // so that a person can be told what would be lost, and then asks the peers through the API; they carry it out
-// (volume/lifecycle). `rookery volumes promote` and peer/storage call it.
+// (volume/lifecycle). Package peer/storage runs it as an operation.
 package promote
 
 import (
@@ -10,12 +10,11 @@ import (
 	"slices"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -98,7 +97,7 @@ func (p Promoter) Run(ctx context.Context, plan Plan) error {
 	for i, v := range plan.Volumes {
 		peers[v.Name] = plan.Chosen[i].Peer
 	}
-	if err := claims.Order(ctx, p.API, volume.PromoteAnnotation, peers, volume.Restoring, nil); err != nil {
+	if err := claims.Order(ctx, p.API, volume.PromoteAnnotation, peers, volume.Restoring); err != nil {
 		return fmt.Errorf("promote the copy: %w. `rookery status` says what the volume waits for", err)
 	}
 	for i, v := range plan.Volumes {
@@ -127,9 +126,7 @@ func (p Promoter) replaceStranded(ctx context.Context, claim string, plan Plan) 
 			continue
 		}
 		fmt.Fprintf(p.Out, "Pod %s is deleted: it would stay on %s.\n", pod.Name, plan.Peer)
-		if err = p.API.CoreV1().Pods(namespace).Delete(ctx, pod.Name, metav1.DeleteOptions{}); apierrors.IsNotFound(err) {
-			err = nil
-		}
+		err = claims.Stop(ctx, p.API, &pod, claims.Stopping{Delete: true})
 	}
 	return err
 }

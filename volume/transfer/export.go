@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/volume/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/claims"
 )
 
 // suffix ends the name of an archive that is stored.

@@ -14,8 +14,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/internal/claims"
 )
 
 // Fill unpacks a tar archive into a PersistentVolume, one that awaits its files or an empty one. The former gets them
@@ -120,9 +120,7 @@ func (t Transfer) restartElsewhere(ctx context.Context, claim *v1.ObjectReferenc
 			return nil
 		}
 		for _, pod := range pods {
-			same := metav1.DeleteOptions{Preconditions: &metav1.Preconditions{UID: &pod.UID}}
-			err := t.API.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, same)
-			if err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err) {
+			if err := claims.Stop(ctx, t.API, &pod, claims.Stopping{Delete: true}); err != nil {
 				return fmt.Errorf("start pod %s anew: %w", pod.Name, err)
 			}
 		}

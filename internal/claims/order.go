@@ -57,11 +57,11 @@ func Withdraw(ctx context.Context, api kubernetes.Interface, name, key, own stri
 }
 
 // Order gives PersistentVolumes an annotation that asks for something, with the values by the volumes' names, unless
-// admit refuses a volume as it is at that moment. It calls meanwhile unless that is nil, and waits until the requests
+// admit refuses a volume as it is at that moment. It waits until the requests
 // are gone: the caller has to check that they were carried out. If it fails before any volume is done, its own
 // requests are withdrawn.
 func Order(ctx context.Context, api kubernetes.Interface, key string, values map[string]string,
-	admit func(*v1.PersistentVolume) error, meanwhile func() error) (err error) {
+	admit func(*v1.PersistentVolume) error) (err error) {
 	own, begun := map[string]string{}, false
 	defer func() {
 		if err != nil {
@@ -78,11 +78,6 @@ func Order(ctx context.Context, api kubernetes.Interface, key string, values map
 			return Annotations{key: new(values[name])}, nil
 		})
 		if err != nil {
-			return err
-		}
-	}
-	if meanwhile != nil {
-		if err := meanwhile(); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,192 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"os/signal"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+)
+
+// byTheLeader is the paragraph in the help of the verbs that submit an operation.
+const byTheLeader = `
+
+The leader does the work, and goes on if this command is killed or loses its
+connection: see "rookery operations". Ctrl-C cancels it.`
+
+const (
+	// operationsRoute is what peers of earlier versions answer too.
+	operationsRoute = "storage/tasks"
+	// operationPoll is how often an operation is looked at, and peerPatience for how long that may fail: a daemon restarts
+	// in much less. What holds an operation up is said when it has for waitNews.
+	operationPoll, peerPatience, waitNews = 250 * time.Millisecond, time.Minute, 3 * time.Second
+)
+
+// callPeer sends a request to a route below /rookery/v1.
+func callPeer(ctx context.Context, method, route string, body, into any) error {
+	client, err := dial()
+	if err != nil {
+		return err
+	}
+	err = peerhttp.At(client.Base, client.HTTP).Call(ctx, method, "/rookery/v1/"+route, body, into)
+	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Reason == "" && refusal.Code == http.StatusNotFound {
+		return fmt.Errorf("the peer at %s is too old for this command: upgrade it, or use its own rookery", client.Base)
+	}
+	return err
+}
+
+func inNamespace(parts ...string) string {
+	for i, part := range parts {
+		parts[i] = url.PathEscape(part)
+	}
+	return "namespaces/" + strings.Join(parts, "/")
+}
+
+// submission is a command that submits an operation.
+type submission struct {
+	command *cobra.Command
+	detach  bool
+	timeout time.Duration
+}
+
+func operationFlags(c *cobra.Command) *submission {
+	s := &submission{command: c}
+	c.Flags().BoolVar(&s.detach, "detach", false, "print the operation's ID, and do not wait for it")
+	c.Flags().Var(cli.DurationOrZero(&s.timeout, 0), "timeout", "how long it may take; then it is as after Ctrl-C (0: no limit)")
+	c.MarkFlagsMutuallyExclusive("detach", "timeout")
+	return s
+}
+
+// submit posts a request, and follows its operation. After Ctrl-C or --timeout it cancels that, and says how far it got.
+func (s *submission) submit(route string, request any) error {
+	ctx := s.command.Context()
+	if s.timeout > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.timeout)
+		defer cancel()
+	}
+	var op operation.Status
+	lasting := context.WithoutCancel(ctx) // an operation that was stored unseen could not be cancelled
+	posting, cancel := context.WithTimeout(lasting, peerPatience)
+	defer cancel()
+	if err := callPeer(posting, http.MethodPost, route, request, &op); err != nil {
+		return err
+	}
+	if s.detach {
+		_, err := fmt.Fprintln(s.command.OutOrStdout(), op.ID)
+		return err
+	}
+	f := newFollower(s.command, op.ID)
+	if err := f.result(ctx); ctx.Err() == nil || err == nil {
+		return err
+	}
+	again, stop := signal.NotifyContext(lasting, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := f.cancel(again); err != nil {
+		return f.goesOn(fmt.Errorf("cancel the operation: %w", err))
+	}
+	err := f.result(again)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("--timeout is over: %w", err)
+	}
+	return err
+}
+
+// follower shows the steps of an operation, each once.
+type follower struct {
+	id       string
+	out      io.Writer
+	progress *meter
+
+	said    map[string]bool
+	waiting map[string]time.Time // since when
+	shown   operation.Progress
+}
+
+func newFollower(c *cobra.Command, id string) *follower {
+	progress := &meter{errOut: c.ErrOrStderr()}
+	return &follower{id: id, out: progress.around(c.OutOrStdout()), progress: progress,
+		said: map[string]bool{}, waiting: map[string]time.Time{}}
+}
+
+// cancel also tells the cluster that the end of an operation was seen.
+func (f *follower) cancel(ctx context.Context) error {
+	return callPeer(ctx, http.MethodDelete, operationsRoute+"/"+url.PathEscape(f.id)+"?keep", nil, nil)
+}
+
+// result follows the operation, and returns its error.
+func (f *follower) result(ctx context.Context) error {
+	op, err := f.follow(ctx)
+	if err != nil || op.Error == "" {
+		return err
+	}
+	return errors.Join(errors.New(printable.Text(op.Error)), f.cancel(ctx))
+}
+
+// follow returns the operation when it has ended.
+func (f *follower) follow(ctx context.Context) (none operation.Status, _ error) {
+	defer f.progress.end()
+	for answered := (time.Time{}); ; {
+		var all []operation.Status
+		asking, cancel := context.WithTimeout(ctx, peerPatience/4)
+		err := callPeer(asking, http.MethodGet, operationsRoute, nil, &all)
+		cancel()
+		switch i := slices.IndexFunc(all, func(op operation.Status) bool { return op.ID == f.id }); {
+		case i >= 0:
+			answered = time.Now()
+			if f.show(all[i]); all[i].Ended != nil {
+				return all[i], nil
+			}
+		case time.Since(answered) < peerPatience: // a peer that has restarted may not have it yet
+		case err != nil:
+			return none, f.goesOn(err)
+		default:
+			return none, fmt.Errorf("there is no operation %q: `rookery operations` lists those of the last day", f.id)
+		}
+		if !backoff.Sleep(ctx, operationPoll) {
+			return none, f.goesOn(errors.New("interrupted"))
+		}
+	}
+}
+
+func (f *follower) goesOn(cause error) error {
+	return fmt.Errorf("%w\nThe operation may go on: `rookery operations wait %s` follows it, on any peer", cause, f.id)
+}
+
+func (f *follower) show(op operation.Status) {
+	lines := slices.Concat(op.Lines, op.Notes)
+	if since, known := f.waiting[op.Waiting]; !known {
+		f.waiting[op.Waiting] = time.Now()
+	} else if op.Waiting != "" && time.Since(since) >= waitNews {
+		lines = append(lines, "Waiting: "+op.Waiting+".")
+	}
+	for _, line := range lines {
+		if !f.said[line] {
+			f.said[line] = true
+			fmt.Fprintln(f.out, printable.Line(line))
+		}
+	}
+	now := *cmp.Or(op.Reading, &operation.Progress{})
+	if now.Label != f.shown.Label || now.Bytes < f.shown.Bytes {
+		f.progress.begin(printable.Line(now.Label), now.Total)
+		f.shown.Bytes = 0
+	}
+	f.progress.add(now.Bytes - f.shown.Bytes)
+	f.shown = now
+}

@@ -1,0 +1,44 @@
+package peer
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/requests"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/storage"
+)
+
+// operations are the site's stored operations, as this peer accepts and runs them.
+type operations struct {
+	runner.Runner
+	routes    *storage.Server
+	alive     func(peer string) bool
+	oldLeader func() string
+}
+
+func newOperations(ctx context.Context, p *Peer) operations {
+	self, api := p.id.Name(), configFor(p.api, "operations")
+	o := operations{
+		Runner:    runner.Runner{Store: runner.NewStore(p.store, self), Log: p.log.With("component", "operations")},
+		alive:     func(peer string) bool { return peer == self || slices.Contains(p.roster.Living(), peer) },
+		oldLeader: leaderWithout(p, operation.Feature),
+	}
+	o.routes = storage.New(ctx, storage.Config{
+		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Backups: p.cfg.Backups,
+		Take: p.taker.Take, ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: o.Log,
+		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive,
+	})
+	o.Kinds = o.routes.Kinds()
+	maps.Copy(o.Kinds, requests.Kinds(api))
+	return o
+}
+
+func (o operations) lead(ctx context.Context) error { return o.Lead(ctx, o.alive) }
+
+func (o operations) follow(ctx context.Context, self string) error {
+	return o.Follow(ctx, func() bool { old := o.oldLeader(); return old != "" && old != self })
+}

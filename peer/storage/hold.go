@@ -1,0 +1,116 @@
+package storage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/rest"
+	"k8s.io/client-go/util/retry"
+
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
+	"github.com/rundigitalplatform/rookery/internal/rewind"
+)
+
+// heldFor begins the hold of a Source that restores have set. The IDs of their operations follow.
+const heldFor = "data is being restored, by operation "
+
+// holdingSources calls work while the Sources of a plan's namespace are on hold, so that no update begins in the middle.
+// That is done with the user's rights, and a hold that a person has set stays as it is.
+func holdingSources(ctx context.Context, run *runner.Run, config *rest.Config, plan rewind.Plan, work func() error) error {
+	if !slices.ContainsFunc(plan.Items, func(item rewind.Item) bool { return item.Claim == item.From.Claim }) {
+		return work() // no Source knows a claim under a new name
+	}
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return err
+	}
+	h := hold{client.Resource(delivery.Resource()), run, path.Dir(plan.Items[0].Claim)}
+	ctx = context.WithoutCancel(ctx)
+	if err := h.set(ctx, true); err != nil {
+		run.Note(fmt.Sprintf("Sources were not put on hold: %v", err))
+	}
+	err = work()
+	if left := h.set(ctx, false); left != nil && !apierrors.IsForbidden(left) {
+		return errors.Join(err, fmt.Errorf("a Source is still on hold, which `rookery sync resume` ends: %w", left))
+	}
+	return err
+}
+
+type hold struct {
+	sources   dynamic.NamespaceableResourceInterface
+	run       *runner.Run
+	namespace string
+}
+
+func (h hold) set(ctx context.Context, held bool) error {
+	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
+		list, err := h.sources.List(ctx, metav1.ListOptions{})
+		if apierrors.IsForbidden(err) {
+			list, err = h.sources.Namespace(h.namespace).List(ctx, metav1.ListOptions{})
+		}
+		for i := 0; err == nil && i < len(list.Items); i++ {
+			if err = h.setOne(ctx, &list.Items[i], held); apierrors.IsNotFound(err) {
+				err = nil
+			}
+		}
+		if apierrors.IsNotFound(err) { // the kind is not served yet
+			return nil
+		}
+		return err
+	})
+}
+
+func (h hold) setOne(ctx context.Context, object *unstructured.Unstructured, held bool) error {
+	var source delivery.Source
+	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(object.Object, &source); err != nil {
+		return fmt.Errorf("read Source %s: %w", object.GetName(), err)
+	}
+	held = held && slices.ContainsFunc(source.Status.Inventory, func(item delivery.Item) bool {
+		return item.Namespace == h.namespace
+	})
+	next := holdWith(source.Spec.Hold, h.run.Operation.ID, held)
+	if next == source.Spec.Hold {
+		return nil
+	}
+	spec := map[string]any{"hold": nil}
+	if next != "" {
+		spec["hold"] = next
+	}
+	patch, err := json.Marshal(map[string]any{"metadata": map[string]any{"resourceVersion": source.ResourceVersion}, "spec": spec})
+	if err == nil {
+		_, err = h.sources.Namespace(source.Namespace).Patch(ctx, source.Name, types.MergePatchType, patch, metav1.PatchOptions{})
+	}
+	if err == nil && held {
+		fmt.Fprintf(h.run, "Source %s is on hold until the restore ends.\n", source.Name)
+	}
+	return err
+}
+
+// holdWith returns a Source's hold with an operation, or without it.
+func holdWith(hold, id string, held bool) string {
+	list, ours := strings.CutPrefix(hold, heldFor)
+	ids := strings.Fields(list)
+	switch {
+	case hold != "" && !ours, slices.Contains(ids, id) == held:
+		return hold
+	case held:
+		ids = append(ids, id)
+	case len(ids) == 1:
+		return ""
+	default:
+		ids = slices.DeleteFunc(ids, func(other string) bool { return other == id })
+	}
+	return heldFor + strings.Join(ids, " ")
+}

@@ -1,0 +1,145 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// restorePoint plans or begins the restore of a point. Whoever may do that could empty the claims by a pod, too.
+func (s *Server) restorePoint(r *http.Request) (any, error) {
+	namespace := r.PathValue("namespace")
+	for _, right := range []authorizationv1.ResourceAttributes{
+		claimRight("list", namespace), claimRight("update", namespace), claimRight("create", namespace),
+		{Namespace: namespace, Verb: "create", Resource: "pods"}, {Namespace: namespace, Verb: "delete", Resource: "pods"},
+	} {
+		if err := s.cfg.Caller.Allowed(r, right); err != nil {
+			return nil, err
+		}
+	}
+	var body restorepoint.Request
+	if err := caller.Read(r, &body); err != nil {
+		return nil, err
+	}
+	if body.As = strings.TrimPrefix(body.As, namespace+"/"); strings.Contains(body.As, "/") {
+		return nil, caller.BadRequest("the new claim has to be in namespace %s: write its name alone", namespace)
+	}
+	return s.submit(r, func() (op operation.Operation, _ any, _ error) {
+		choice, err := s.choose(r, body)
+		if err != nil {
+			return op, nil, err
+		}
+		op, plan, err := s.planPoints(r, choice, body.As)
+		replaces := slices.ContainsFunc(plan.Steps, func(step restorepoint.Step) bool { return step.Replaces })
+		switch {
+		case err != nil || body.DryRun:
+			return op, plan, err
+		case body.Agreed != plan.ID && (replaces || body.Agreed != ""):
+			err = refused(errors.New("this plan was not agreed to, or has changed meanwhile: look at it again"))
+		}
+		return op, nil, err
+	})
+}
+
+func (s *Server) choose(r *http.Request, body restorepoint.Request) (choice restorepoint.Choice, _ error) {
+	inCluster := restorepoint.IsName(body.Point) && !strings.HasPrefix(body.Point, restorepoint.Backup)
+	list, saved, err := s.points(r, !inCluster)
+	if err != nil {
+		return choice, err
+	}
+	var scope restorepoint.Scope
+	if scope.Claims, err = s.claimsOf(r, body.Of, list.Items); err != nil {
+		return choice, err
+	}
+	if scope.Groups, err = s.groups(r); err != nil {
+		return choice, err
+	}
+	if choice, err = restorepoint.Choose(list.Items, scope, body); err != nil {
+		told := append([]string{fmt.Sprintf("in namespace %s, %v", r.PathValue("namespace"), err)}, list.Warnings...)
+		return choice, refused(errors.New(strings.Join(told, "\n")))
+	}
+	for _, cp := range saved.Checkpoints {
+		chosen := func(v checkpoint.Volume) bool { return slices.Contains(choice.Claims(), v.Claim) }
+		if body.As == "" && (cp.Spec.Armed || cp.Undecided()) && slices.ContainsFunc(cp.Status.Volumes, chosen) {
+			choice.Notes = append(choice.Notes, fmt.Sprintf("The update of Checkpoint %s has not proved itself, and no version "+
+				"changes here. If its version damages data, take that back first: `rookery rollout undo` or `rookery sync undo`.", cp.Name))
+		}
+	}
+	choice.Notes = append(choice.Notes, list.Warnings...)
+	return choice, nil
+}
+
+// groups is [restorepoint.Scope.Groups] for the request's namespace.
+func (s *Server) groups(r *http.Request) (map[string][]string, error) {
+	client, err := kubernetes.NewForConfig(s.ownConfig(r))
+	if err != nil {
+		return nil, err
+	}
+	pvs, err := client.CoreV1().PersistentVolumes().List(r.Context(), metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list volumes: %w", err)
+	}
+	groups, claimOf := map[string][]string{}, map[string]string{}
+	for _, pv := range pvs.Items {
+		ref := pv.Spec.ClaimRef
+		if ref != nil && ref.Namespace == r.PathValue("namespace") && pv.Status.Phase == v1.VolumeBound && volume.Name(&pv) != "" {
+			groups[ref.Name], claimOf[volume.Name(&pv)] = volume.RecordOf(&pv, nil).Group, ref.Name
+		}
+	}
+	for claim, members := range groups {
+		groups[claim] = nil
+		for _, name := range members {
+			if claimOf[name] != "" {
+				groups[claim] = append(groups[claim], claimOf[name])
+			}
+		}
+	}
+	return groups, nil
+}
+
+// planPoints returns the operation for a choice, and what a person is shown of it.
+func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as string) (
+	op operation.Operation, shown restorepoint.Plan, _ error) {
+	restorer, err := s.restorer(s.ownConfig(r), nil)
+	if err != nil {
+		return op, shown, err
+	}
+	var plan rewind.Plan
+	var from, digest []string
+	for _, claim := range choice.Claims() {
+		point := choice.Points[claim]
+		data := point.Data[claim]
+		if point.Kind == restorepoint.Kept && data.Reason != lifecycle.Replaced && !isAdmin(caller.User(r)) {
+			return op, shown, caller.Errorf(http.StatusForbidden, "only an administrator may restore %s (%s)", point.Name, point.Reason)
+		}
+		item, err := restorer.Add(r.Context(), &plan, data, as)
+		if op.Claims = append(op.Claims, item.Claim); err != nil {
+			return op, shown, refused(err)
+		}
+		if point.Kind == restorepoint.Kept {
+			plan.Consume(data.ID, len(point.Claims))
+		}
+		shown.Steps = append(shown.Steps, restorepoint.Step{
+			Claim: claim, Point: point.Name, At: point.At, To: path.Base(item.Claim), Replaces: item.Volume != "",
+		})
+		from, digest = append(from, point.Name), append(digest, item.Claim, item.Volume, data.Name, data.Snapshot)
+	}
+	shown.ID, shown.Notes = operation.Digest(digest...), append([]string{}, slices.Concat(choice.Notes, plan.Notes)...)
+	return restoreOf(plan, strings.Join(slices.Compact(from), ", ")), shown, nil
+}

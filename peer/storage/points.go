@@ -1,0 +1,121 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
+	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
+	authorizationv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/rest"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/restorepoint"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+func claimRight(verb, namespace string) authorizationv1.ResourceAttributes {
+	return authorizationv1.ResourceAttributes{Namespace: namespace, Verb: verb, Resource: "persistentvolumeclaims"}
+}
+
+// ownConfig has the daemon's rights, for what a user of one namespace may ask for and cannot do. Failing that, it is theirs.
+func (s *Server) ownConfig(r *http.Request) *rest.Config {
+	return cmp.Or(s.cfg.API, s.cfg.Caller.Config(r))
+}
+
+func (s *Server) listPoints(r *http.Request) (any, error) {
+	if err := s.cfg.Caller.Allowed(r, claimRight("list", r.PathValue("namespace"))); err != nil {
+		return nil, err
+	}
+	list, _, err := s.points(r, true)
+	if err != nil {
+		return nil, err
+	}
+	wanted, err := s.claimsOf(r, r.URL.Query().Get("of"), list.Items)
+	list.Items = restorepoint.Having(list.Items, wanted)
+	return list, err
+}
+
+// points lists those that the sender may see in the request's namespace, or in all if it names none.
+func (s *Server) points(r *http.Request, backups bool) (list restorepoint.List, saved restorepoint.Saved, err error) {
+	ctx, namespace, privileged := r.Context(), r.PathValue("namespace"), isAdmin(caller.User(r))
+	if saved, err = readSnapshots(ctx, s.ownConfig(r), namespace); err != nil {
+		return list, saved, err
+	}
+	var kept inventory.KeptData
+	if privileged {
+		kept, err = s.cfg.Volumes.Kept(ctx)
+	} else {
+		kept, err = s.keptOf(r)
+	}
+	if err != nil {
+		return list, saved, fmt.Errorf("list kept data: %w", err)
+	}
+	if privileged && backups {
+		saved.Backups, list.Warnings = s.backupFiles(ctx)
+	}
+	saved.Kept = slices.DeleteFunc(kept.Items, func(k inventory.Kept) bool { return isStaging(k.Claim) })
+	list.Warnings = append(list.Warnings, unasked(kept)...)
+	list.Items = slices.DeleteFunc(saved.Points(), func(p restorepoint.Point) bool {
+		return namespace != "" && p.Namespace != namespace
+	})
+	return list, saved, nil
+}
+
+// readSnapshots reads the VolumeSnapshots and Checkpoints. A young cluster may not serve these kinds yet.
+func readSnapshots(ctx context.Context, config *rest.Config, namespace string) (saved restorepoint.Saved, err error) {
+	config = rest.CopyConfig(config)
+	config.ContentConfig = rest.ContentConfig{} // they have no protobuf
+	api, err1 := snapshots.NewForConfig(config)
+	checkpoints, err2 := checkpoint.NewClient(config)
+	if err := cmp.Or(err1, err2); err != nil {
+		return saved, err
+	}
+	list, err := api.SnapshotV1().VolumeSnapshots(namespace).List(ctx, metav1.ListOptions{})
+	if err == nil && len(list.Items) > 0 {
+		var contents *snapshotv1.VolumeSnapshotContentList
+		if contents, err = api.SnapshotV1().VolumeSnapshotContents().List(ctx, metav1.ListOptions{}); err == nil {
+			saved.Snapshots, saved.Contents = list.Items, contents.Items
+			saved.Checkpoints, err = checkpoints.List(ctx, namespace)
+		}
+	}
+	if err != nil && !apierrors.IsNotFound(err) {
+		return saved, fmt.Errorf("list snapshots: %w", err)
+	}
+	return saved, nil
+}
+
+// claimsOf resolves [restorepoint.Request.Of]; nil: the whole namespace. A deleted claim is known by its points.
+func (s *Server) claimsOf(r *http.Request, of string, points []restorepoint.Point) ([]string, error) {
+	ctx, namespace := r.Context(), r.PathValue("namespace")
+	client, err := s.client(r)
+	word, name, isWorkload := strings.Cut(of, "/")
+	switch {
+	case err != nil || of == "":
+		return nil, err
+	case namespace == "" || isWorkload && (restorepoint.WorkloadKind(word) == "" || name == ""):
+		return nil, caller.BadRequest("%q is no claim or workload of a namespace: write NAME, or deployment/NAME", of)
+	case isWorkload:
+		w := checkpoint.Workload{Kind: restorepoint.WorkloadKind(word), Name: name}
+		all, err := checkpoint.Claims(ctx, client, namespace, []checkpoint.Workload{w})
+		if err == nil && len(all) == 0 {
+			err = caller.Errorf(http.StatusNotFound, "namespace %s has no %s %q with claims: `rookery volumes points -n %[1]s` "+
+				"lists all its restore points", namespace, w.Kind, name)
+		}
+		return all, err
+	case len(restorepoint.Having(points, []string{of})) == 0:
+		_, err = client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, of, metav1.GetOptions{})
+	}
+	if apierrors.IsNotFound(err) {
+		err = caller.Errorf(http.StatusNotFound, "namespace %s has no claim %q, and no data of one: `rookery volumes` lists "+
+			"the claims. A workload is named as deployment/NAME, and a project as project/NAME", namespace, of)
+	}
+	return []string{of}, err
+}
