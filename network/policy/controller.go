@@ -188,11 +188,11 @@ func (c *Controller) write(ctx context.Context, m model) error {
 	last, synced := c.last[m.family]
 	want := m.rules()
 	if !synced || len(last.Chains)+len(want.Chains) > 0 {
-		if err := c.cfg.Network.Apply(ctx, m.family, c.cfg.Section, want); err != nil {
+		apply := func() error { return c.cfg.Network.Apply(ctx, m.family, c.cfg.Section, want) }
+		if err := c.ended.change(m, apply); err != nil {
 			return err
 		}
 	}
-	c.ended.now(m)
 	// Only now: a flow that is ended earlier would be let through again by the old rules.
 	if !synced && len(want.Chains) > 0 || narrower(last, want) {
 		c.ended.end(m)

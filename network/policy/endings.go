@@ -46,13 +46,20 @@ func (e *endings) end(m model) {
 	e.again = time.AfterFunc(e.pause, e.look)
 }
 
-// now has what was ended judged by another model from now on.
-func (e *endings) now(m model) {
+// change calls write, which gives the kernel the rules of m, and has what was ended judged by m from then on.
+//
+// No look runs in between. It would delete a connection that the kernel's rules allow. The server's next packet
+// would have that tracked again in the opposite direction, where no later policy against the client finds it.
+func (e *endings) change(m model, write func() error) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if err := write(); err != nil {
+		return err
+	}
 	if d, ok := e.of[m.family]; ok {
 		e.of[m.family] = d.under(m)
 	}
+	return nil
 }
 
 // look finds what was ended and has come back. Of a protocol that says nothing of
@@ -61,6 +68,7 @@ func (e *endings) now(m model) {
 func (e *endings) look() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.stopLooking() // end may have set another timer while this look waited for mu
 	back := false
 	for _, d := range e.of {
 		back = e.delete(d) || back
