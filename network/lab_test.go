@@ -329,12 +329,15 @@ func (m *machine) peer(alive bool) network.Peer {
 	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive}
 }
 
-// put hands objects to every running daemon, as an informer would.
+// put hands objects to every running daemon, as an informer would, and waits until each has written the rules of
+// these Services in every IP family.
 func (l *lab) put(services []*corev1.Service, slices []*discoveryv1.EndpointSlice) {
 	l.t.Helper()
-	for _, m := range l.hosts {
-		if m.cmd != nil {
-			m.ask(request{Verb: "put", Services: services, Slices: slices})
+	for _, r := range []request{{Verb: "put", Services: services, Slices: slices}, {Verb: "current"}} {
+		for _, m := range l.hosts {
+			if m.cmd != nil {
+				m.ask(r)
+			}
 		}
 	}
 }

@@ -359,6 +359,7 @@ func policies(t *testing.T, l *policed, ip string, server, near, far, other *pod
 	t.Run("a new pod is never open", func(t *testing.T) {
 		l.policies(policyOf("shop", "deny", "{podSelector: {}, policyTypes: [Ingress, Egress]}"))
 		soon(t, "the policy", tcp(near, at), refused)
+		soon(t, "what no earlier policy refuses", tcp(server, on(other.at(ip), 8080)), refused)
 		// The first look comes right after its interface is there.
 		fresh := l.run(h1, "shop", of("fresh4", "fresh6"))
 		only(t, far.dial("tcp", on(fresh.at(ip), 8080), 1), refused)

@@ -104,7 +104,9 @@ type host struct {
 	have      map[string]bool
 	announcer *announce.Announcer
 	moved     chan struct{}
-	known     cache.Indexer // of pods; nil: not started
+	known     cache.Store // of pods; nil: not started
+	endpoints cache.Store // of slices, likewise
+	barrier   barrier
 	admission *policy.Controller
 	changed   chan struct{}
 	cancel    context.CancelFunc
@@ -169,18 +171,25 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		names, err := h.net.Silent()
 		return strings.Join(names, " "), err
 	case "put":
-		for _, s := range r.Services {
-			h.put(h.services, "service "+s.Namespace+"/"+s.Name, s)
-		}
 		for _, s := range r.Slices {
 			h.put(h.slices, "slice "+s.Namespace+"/"+s.Name, s)
 		}
+		// The barrier orders the events of Services only, so their slices have to be there before.
+		if err := cached(ctx, h.endpoints, r.Slices); err != nil {
+			return "", err
+		}
+		for _, s := range r.Services {
+			h.put(h.services, "service "+s.Namespace+"/"+s.Name, s)
+		}
+		h.services.Add(h.barrier.marker())
 		return "", nil
+	case "current":
+		return "", h.barrier.wait(ctx)
 	case "policies":
 		replace(h, "policies", r.Policies)
 		replace(h, "pods", r.Pods)
 		replace(h, "namespaces", r.Namespaces)
-		return "", h.seen(ctx, r.Pods)
+		return "", cached(ctx, h.known, r.Pods) // an agent knows of the pods that it starts
 	case "services": // all that there are
 		replace(h, "service", r.Services)
 		replace(h, "slice", r.Slices)
@@ -271,31 +280,9 @@ func replace[T interface {
 	}
 }
 
-// seen waits until the daemon knows of the pods, as an agent does that starts them.
-func (h *host) seen(ctx context.Context, pods []*corev1.Pod) error {
-	if h.known == nil {
-		return nil
-	}
-	tick := time.NewTicker(time.Millisecond)
-	defer tick.Stop()
-	for _, p := range pods {
-		for {
-			if _, ok, err := h.known.GetByKey(p.Namespace + "/" + p.Name); ok || err != nil {
-				break
-			}
-			select {
-			case <-tick.C:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	}
-	return nil
-}
-
 func (h *host) start(ctx context.Context, r request) error {
 	cfg := *r.Config
-	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug}))
+	cfg.Log = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelDebug, ReplaceAttr: h.barrier.logged}))
 	var err error
 	cfg.Admission = h
 	cfg.WireGuard = []string{"env", "NETT_ROLE=wireguard", os.Args[0]}
@@ -325,11 +312,11 @@ func (h *host) start(ctx context.Context, r request) error {
 		})
 	}
 	svc, eps, pods := inf.Core().V1().Services(), inf.Discovery().V1().EndpointSlices(), inf.Core().V1().Pods()
-	h.known = pods.Informer().GetIndexer()
+	h.known, h.endpoints = pods.Informer().GetStore(), eps.Informer().GetStore()
 	ctl := services.New(services.Config{
 		Services: svc, Slices: eps, Rules: h.net, Section: network.ServicesSection, Changed: h.changed, Log: cfg.Log,
 		Zone:       func() string { return "zone-" + r.Node },
-		Split:      splitOf,
+		Split:      h.barrier.split,
 		Alive:      func(node string) bool { h.mu.Lock(); defer h.mu.Unlock(); return !h.dead[node] },
 		Families:   balanced(r.Node, cfg.Families),
 		Publishing: services.Publishing{Own: h.net.Own()},
