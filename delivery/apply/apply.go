@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/discovery/cached/memory"
 	"k8s.io/client-go/dynamic"
@@ -38,6 +39,9 @@ const (
 	hookPatience = 10 * time.Second
 	// driftPatience bounds the waits of an Apply that is no update: the next run tries again.
 	driftPatience = 15 * time.Second
+	// schemaPatience is how long the API server may go on validating by a definition's previous schema. It learns of
+	// the new one from an informer, and no status tells when.
+	schemaPatience = 10 * time.Second
 )
 
 // Config says for which Source, and with whose rights.
@@ -136,10 +140,12 @@ type pass struct {
 
 	mu       sync.Mutex
 	warnings []string
+	// schemaChanged is when this pass updated the definition of a kind.
+	schemaChanged map[schema.GroupKind]time.Time
 }
 
 func (a *Applier) begin() *pass {
-	p := &pass{Applier: a, source: a.cfg.Source}
+	p := &pass{Applier: a, source: a.cfg.Source, schemaChanged: map[schema.GroupKind]time.Time{}}
 	if update := p.source.Status.Update; update != nil {
 		p.since = update.Since.Time
 	}

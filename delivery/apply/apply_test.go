@@ -2,9 +2,12 @@ package apply
 
 import (
 	"fmt"
+	"io"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -279,4 +282,32 @@ func TestLoginsComeFromTheRevisionFirst(t *testing.T) {
 	pods := s.preview(s.manifests(fmt.Sprintf(login, "a", "new"), workload("Deployment", "web", "web:1", ""),
 		`{apiVersion: v1, kind: ServiceAccount, metadata: {name: default}, imagePullSecrets: [{name: a}, {name: b}, {name: c}]}`)).Pods
 	s.equal(fmt.Sprintf("%s", pods[0].Logins), `[{"auths":{"new":{}}} {"auths":{"live":{}}}]`)
+}
+
+// staleSchema refuses the first write of a Widget, as an API server does that still has the previous definition.
+type staleSchema struct {
+	next    http.RoundTripper
+	refused atomic.Bool
+}
+
+func (s *staleSchema) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method != http.MethodPatch || !strings.Contains(r.URL.Path, "/widgets/") || s.refused.Swap(true) {
+		return s.next.RoundTrip(r)
+	}
+	const status = `{"apiVersion": "v1", "kind": "Status", "status": "Failure", "code": 500,
+		"message": ".colour: field not declared in schema"}`
+	return &http.Response{
+		StatusCode: http.StatusInternalServerError, Header: http.Header{"Content-Type": {"application/json"}},
+		Body: io.NopCloser(strings.NewReader(status)),
+	}, nil
+}
+
+func TestAChangedSchemaIsWaitedFor(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "stale")
+	const widget = `{apiVersion: stale.example.com/v1, kind: Widget, metadata: {name: w}, colour: red}`
+	s.update(s.manifests(definition("stale.example.com", "")))
+	s.next = &staleSchema{next: s.next}
+	s.must(s.Apply(t.Context(), s.manifests(definition("stale.example.com", "colour: {type: string}"), widget)))
+	s.equal(s.live("Widget.stale.example.com", "w", "colour"), "red")
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -143,7 +144,7 @@ func (p *pass) write(ctx context.Context, want *object) error {
 		if freed, failure := p.succeed(ctx, want, err); freed || failure != nil {
 			return failure != nil, errors.Join(err, failure)
 		}
-		return err == nil || !mayPass(want, err), err
+		return err == nil || !mayPass(want, err) && !p.schemaMayLag(want), err
 	})
 }
 
@@ -151,6 +152,13 @@ func (p *pass) write(ctx context.Context, want *object) error {
 func mayPass(want *object, err error) bool {
 	return absent(err) || unanswered(err) || apierrors.IsConflict(err) || errors.Is(err, errTerminating) ||
 		kindOf(want) == kindPod && lacksAccount(err)
+}
+
+// schemaMayLag tells whether an object may have been refused by the previous schema of its kind.
+func (p *pass) schemaMayLag(want *object) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Since(p.schemaChanged[want.GroupVersionKind().GroupKind()]) < schemaPatience
 }
 
 var errTerminating = errors.New("it is being deleted, and can be created again when it is gone")
@@ -184,6 +192,11 @@ func (p *pass) writeOnce(ctx context.Context, want *object) error {
 	}
 	if _, err := serverApply(ctx, resource, t.want, nil); err != nil {
 		return err
+	}
+	if kindOf(want) == kindDefinition && t.step == update {
+		p.mu.Lock()
+		p.schemaChanged[definedBy(want)] = time.Now()
+		p.mu.Unlock()
 	}
 	p.cfg.Log.Info("applied", "object", itemOf(want).String(), "created", t.step == create)
 	return nil
