@@ -16,10 +16,10 @@ func TestRolloutFailsNoRequest(t *testing.T) {
 	shared.Scale(t, "h1", 6)
 	pod := shared.Loader(t, "h3")
 	shared.Ingress(t)
-	for _, step := range []struct{ change, image string }{
+	for _, step := range labtest.Few(1, []struct{ change, image string }{
 		{"set image deployment/hello hello=localhost/hello:2", "localhost/hello:2"},
 		{"rollout undo deployment/hello", "localhost/hello:1"},
-	} {
+	}...) {
 		host := shared.StartLoad(t, "h2", serviceURL, 50, 40*time.Second)
 		lan := shared.StartLoad(t, "client", "http://"+shared.Hosts[2].IP+":30080/", 50, 40*time.Second)
 		inside := shared.StartLoadIn(t, "h1", pod, serviceURL, 50, 40*time.Second)

@@ -158,6 +158,7 @@ spec:
 
 // A pod that takes the machine's process ids goes, and nobody else.
 func TestPIDPressure(t *testing.T) {
+	labtest.Soak(t) // TestDiskPressure evicts on a real peer, and node's TestSoftThreshold for process ids
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "modest"))
 	shared.Create(t, forker)
 	shared.WaitReady(t, patience, "modest", "forker")
