@@ -159,14 +159,15 @@ func (r *Record) leadsTo(p, tip Position, before int) bool {
 	}
 }
 
-// replaced tells whether a position is of a branch that a restore has ended in order, and whether it is all of that.
+// replaced tells whether a position is of a branch that a restore has ended in order, and whether it is all of one.
+// A snapshot that the volume went back to is in the middle of one branch, and may be the end of the next.
 func (r *Record) replaced(p Position) (is, whole bool) {
 	for _, e := range r.History {
 		if e.Replaced.Snapshot != "" && r.leadsTo(p, e.Replaced, e.Number) {
-			return true, p.Snapshot == e.Replaced.Snapshot
+			is, whole = true, whole || p.Snapshot == e.Replaced.Snapshot
 		}
 	}
-	return false, false
+	return is, whole
 }
 
 // replacedUnattended tells whether a position is what the restore from [Record.Unattended] has replaced.
