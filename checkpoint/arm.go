@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,6 +17,9 @@ import (
 
 // answerTime is how long the leader may take to look at a new Checkpoint. That covers an election.
 const answerTime = 30 * time.Second
+
+// ErrUnanswered is that the leader does not look at a Checkpoint, as one of a version without them does not.
+var ErrUnanswered = errors.New("the leader has not armed Checkpoint")
 
 // Arm arms a Checkpoint of one name in each namespace in which the workloads have replicated volumes, and returns
 // these. claims are those that the new version mounts: a workload that does not exist yet may take one over.
@@ -76,6 +80,7 @@ func (c *Client) draft(ctx context.Context, name, by string, workloads []Workloa
 		} else if spec.By, spec.Armed = by, true; len(spec.Claims) == 0 {
 			continue
 		}
+		spec.Required = strings.HasPrefix(by, ByCompose) // a Source goes by its undo policy
 		namespaces = append(namespaces, namespace)
 		all = append(all, &Checkpoint{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}, Spec: spec})
 	}
@@ -122,12 +127,13 @@ func (c *Client) awaitArmed(ctx context.Context, ref Ref) (covers bool, err erro
 			return false, ctx.Err()
 		}
 	}
-	return false, fmt.Errorf("the leader has not armed Checkpoint %s within %s: `rookery status` says what is wrong, "+
-		"and `rookery peers` whether it runs an earlier version", ref, answerTime)
+	return false, fmt.Errorf("%w %s within %s: `rookery status` says what is wrong, "+
+		"and `rookery peers` whether it runs an earlier version", ErrUnanswered, ref, answerTime)
 }
 
 // Close says that the update is over. A Checkpoint that was taken stays until it expires, and so does one that could
 // not be, which is a problem in `rookery status`. Others are deleted. One that does not exist is no error.
+// One that blocks an update which the leader has to take back is left to the leader.
 func (c *Client) Close(ctx context.Context, refs []Ref) error {
 	var errs []error
 	for _, ref := range refs {
@@ -140,7 +146,7 @@ func (c *Client) Close(ctx context.Context, refs []Ref) error {
 
 func (c *Client) close(ctx context.Context, ref Ref) error {
 	err := c.Change(ctx, ref, func(cp *Checkpoint) bool {
-		was := cp.Spec.Armed
+		was := cp.Spec.Armed && !(cp.Blocks() && cp.LeaderUndoes())
 		cp.Spec.Armed = false
 		return was
 	})

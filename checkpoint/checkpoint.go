@@ -184,8 +184,8 @@ func (c *Checkpoint) Pending() bool {
 	return early && c.Spec.Armed && c.DeletionTimestamp == nil
 }
 
-// Blocks tells whether it is required and could not be taken. Pods of the new version wait until it is disarmed, and
-// never start if their version was taken back by then.
+// Blocks tells whether it is required and could not be taken. Pods of the new version wait until it is disarmed and
+// its [Undo] is done, and never start if their version was taken back by then.
 func (c *Checkpoint) Blocks() bool {
 	return c.Spec.Required && c.Status.Phase == Skipped && len(c.Status.Volumes) > 0
 }

@@ -21,6 +21,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/delivery"
 )
 
 // sameAttempt is for how long further changes of a template count as mending an update that has not served. They get no
@@ -139,10 +140,11 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
 		}
 	}
+	required := w.GetLabels()[delivery.SourceLabel] == "" // a Source would write the template again
 	prefix := strings.TrimRight(fmt.Sprintf("%.40s", of.Name), ".-") + time.Now().UTC().Format("-20060102-150405-")
 	return &checkpoint.Checkpoint{
 		ObjectMeta: metav1.ObjectMeta{Namespace: of.Namespace, GenerateName: prefix},
-		Spec:       checkpoint.Spec{Workloads: []checkpoint.Workload{of}, Claims: claims, Armed: true},
+		Spec:       checkpoint.Spec{Workloads: []checkpoint.Workload{of}, Claims: claims, Armed: true, Required: required},
 	}, nil
 }
 

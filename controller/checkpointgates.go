@@ -40,7 +40,7 @@ func cameWith(cp *checkpoint.Checkpoint, job *batchv1.Job) bool {
 
 // awaitsSnapshots tells whether a pod must not start before a Checkpoint is taken.
 func (g gateRules) awaitsSnapshots(cp *checkpoint.Checkpoint, pod *corev1.Pod) bool {
-	lacks := cp.Pending() || cp.Blocks() && cp.Spec.Armed
+	lacks := cp.Pending() || cp.Blocks() && (cp.Spec.Armed || cp.Undoing())
 	if kind, name := workloads.Of(pod); kind == "Job" && lacks {
 		job, err := g.jobs.Jobs(cp.Namespace).Get(name)
 		return err != nil || cameWith(cp, job) // the cache is behind only for a new one

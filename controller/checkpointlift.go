@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -116,7 +117,9 @@ func (l *lifter) look(ctx context.Context, all []*checkpoint.Checkpoint, pod *co
 	if l.waits(all, pod) {
 		return nil
 	}
-	if slices.ContainsFunc(all, func(cp *checkpoint.Checkpoint) bool { return cp.Spec.Armed && cp.Spec.Required && cp.IsNew(pod) }) {
+	if slices.ContainsFunc(all, func(cp *checkpoint.Checkpoint) bool {
+		return cp.Spec.Armed && cp.Spec.Required && !cp.LeaderUndoes() && cp.IsNew(pod)
+	}) {
 		// A Source that has given its update up has decided on the data, so no further pod of it may start.
 		if undoes, err := l.sourceIn(ctx, pod.Namespace, delivery.Reverting); undoes || err != nil {
 			return err
@@ -156,6 +159,13 @@ func stopping(cp *checkpoint.Checkpoint, pods []*corev1.Pod) bool {
 	})
 }
 
+// leftBlocked tells whether a workload has no checkpoint to start its new version with, and could not be taken back.
+func leftBlocked(cp *checkpoint.Checkpoint, w workload) bool {
+	undone := cp.Status.Outcome.Undone
+	return cp.Blocks() && undone != nil && !checkpoint.OptedOut(w) &&
+		strings.Contains(strings.Join(undone.Left, "\n"), w.Kind+"/"+w.GetName()+":")
+}
+
 // outdated tells whether a pod is of an update whose data was taken back, and must never start. It deletes such a pod
 // unless its controller will.
 func (l *lifter) outdated(ctx context.Context, all []*checkpoint.Checkpoint, pod *corev1.Pod) (bool, error) {
@@ -165,12 +175,16 @@ func (l *lifter) outdated(ctx context.Context, all []*checkpoint.Checkpoint, pod
 		return err != nil || !metav1.IsControlledBy(pod, job) || job.Spec.Suspend != nil && *job.Spec.Suspend ||
 			slices.ContainsFunc(all, func(cp *checkpoint.Checkpoint) bool { return takenBack(cp, job) }), err
 	}
-	if restoredUnder(all, pod) == nil {
+	cp := restoredUnder(all, pod)
+	if cp == nil {
 		return false, nil
 	}
 	history, err := l.checkpoints.History(ctx, checkpoint.Workload{Namespace: pod.Namespace, Kind: kind, Name: name})
-	if err != nil || history.Current() == checkpoint.RevisionOf(pod) {
+	if err != nil {
 		return false, err
+	}
+	if w, _ := templated(history.Object); history.Current() == checkpoint.RevisionOf(pod) {
+		return w.Wanted == 0 || leftBlocked(cp, w), nil
 	}
 	if kind != "Deployment" && history.Current() != "" {
 		err = l.api.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, *metav1.NewPreconditionDeleteOptions(string(pod.UID)))

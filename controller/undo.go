@@ -125,6 +125,8 @@ func (u *undoer) step(ctx context.Context, cp *checkpoint.Checkpoint, all []*che
 		return err
 	case undo.Reason != "":
 		cp.AskForGroupUndo(undo, groups)
+	case cp.Blocks() && cp.LeaderUndoes():
+		cp.AskForUndo("its volumes could not be snapshotted, so it was not started: "+cp.Status.Message, false)
 	case u.over(cp):
 		cp.Spec.Armed = false
 	default:

@@ -92,8 +92,9 @@ func (u *undoer) takeBack(ctx context.Context, cp *checkpoint.Checkpoint, undone
 		if key := step.Kind + "/" + step.Name; !cp.Spec.Undo.Covers(key) || cp.Spec.Undo.Spares(key, step.History.Current()) {
 			continue
 		}
-		if !cp.UndoRestores() && (step.To == nil || !undoesItself(w)) { // without the data, the others have no reason to
-			continue
+		blocked := cp.Blocks() && !checkpoint.OptedOut(w)
+		if !blocked && !cp.UndoRestores() && (cp.Blocks() || step.To == nil || !undoesItself(w)) {
+			continue // without the data, it has no reason to go back
 		}
 		did, err := u.carryOut(ctx, w, step, strings.TrimPrefix(cp.Spec.Undo.Reason, step.Kind+" "+step.Name+": "))
 		if refusedForGood(err) {

@@ -323,9 +323,15 @@ func TestUpdateGoesOnWithoutSnapshots(t *testing.T) {
 	t.Run("a peer is too old", func(t *testing.T) {
 		w := newWorld(t, "db")
 		w.checkErr = errors.ErrUnsupported
+		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.By, cp.Spec.Required = "compose db", true })
+		if w.lead(); w.get("db").Status.Message != "" {
+			t.Errorf("armed, it is %+v", w.get("db").Status)
+		}
 		w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.Take = true })
 		w.lead()
-		w.allAre(checkpoint.Skipped)
+		if w.allAre(checkpoint.Skipped); w.get("db").Blocks() {
+			t.Error("it blocks the update")
+		}
 	})
 	t.Run("a quota refuses the VolumeSnapshots", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {

@@ -195,6 +195,14 @@ func (s *set) settle(ctx context.Context, pending []*checkpoint.Checkpoint) erro
 func (s *set) skip(ctx context.Context, pending []*checkpoint.Checkpoint) error {
 	why := words(s.taking.failure)
 	for _, cp := range pending {
+		if cp.Spec.Required && excused(cp, s.taking.failure) {
+			cp.Spec.Required = false
+			written, err := s.Checkpoints.Update(ctx, cp)
+			if err != nil {
+				return fmt.Errorf("let the update of Checkpoint %s go on: %w", cp.Ref(), err)
+			}
+			*cp = *written
+		}
 		volumes := slices.Clone(cp.Status.Volumes)
 		for i := range volumes {
 			volumes[i].Snapshot, volumes[i].ID = "", ""

@@ -49,6 +49,8 @@ type upgrade struct {
 	leaving, others []*workload
 	// armed are the Checkpoints of this update.
 	armed []checkpoint.Ref
+	// begun: a workload may have been written.
+	begun bool
 	// opened is the Secret with the files, while it says that this `up` is unfinished.
 	opened *v1.Secret
 }

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,10 +77,12 @@ func (u *upgrade) commit(ctx context.Context) error {
 		return err
 	}
 	u.tellNotes()
-	u.arm(ctx)
+	if err := u.arm(ctx); err != nil {
+		return err
+	}
 	err := u.carryOut(ctx)
 	if err != nil {
-		u.disarm(ctx, true)
+		u.disarm(ctx, !u.begun)
 	}
 	u.closeFiles(ctx, err)
 	return err
@@ -144,6 +147,7 @@ func (u *upgrade) carryOut(ctx context.Context) error {
 		return err
 	}
 	for _, c := range filter(u.changes, func(c *change) bool { return c.planned != nil }) {
+		u.begun = true
 		if err := u.writeWorkload(ctx, c); err != nil {
 			return err
 		}
@@ -195,12 +199,12 @@ func (u *upgrade) finish(ctx context.Context) error {
 	var pruning errgroup.Group
 	pruning.Go(func() error { return u.prune(ctx) })
 	starter := u.starter(u.before, keys, u.options.Wait)
-	starter.alone = u.options.NoDeps
+	starter.alone, starter.hopeless = u.options.NoDeps, u.blocked
 	group, running := errgroup.WithContext(ctx)
 	group.Go(func() error {
 		err := starter.run(running)
 		u.disarm(ctx, err == nil && len(keys) > 0)
-		return err
+		return cmp.Or(u.blocked(ctx), err)
 	})
 	if u.options.Attach != nil && !u.client.DryRun && len(keys) > 0 {
 		group.Go(func() error { return u.followLogs(running, *u.options.Attach, starter.before) })

@@ -32,6 +32,8 @@ type starter struct {
 	keys []key
 	// alone lets them start without their dependencies on other workloads than these.
 	alone bool
+	// hopeless, if not nil, is asked now and then for an error that ends the wait.
+	hopeless func(context.Context) error
 	// before are the containers that ran before the verb, by their ID.
 	before map[string]bool
 
@@ -79,6 +81,11 @@ func (t *starter) run(ctx context.Context) error {
 func (t *starter) step(ctx context.Context, s *snapshot) (done bool, _ error) {
 	if time.Since(t.eventsAt) > tellAfter {
 		t.events, t.eventsAt = t.warnings(ctx), time.Now()
+		if t.hopeless != nil {
+			if err := t.hopeless(ctx); err != nil {
+				return false, err
+			}
+		}
 	}
 	t.pending = nil
 	for _, k := range t.keys {

@@ -3,6 +3,7 @@ package status
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -29,6 +30,17 @@ func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
 			Do:   "correct that before the next update; `" + command("delete") + "` ends this warning, as a day does",
 			Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the Checkpoint"},
 		}
+	case cp.Blocks() && cp.LeaderUndoes() && c.isLast(cp):
+		var left []string
+		if undone := status.Outcome.Undone; undone != nil {
+			left = undone.Left
+		}
+		return admin.Problem{
+			ID: "skipped", What: reasoned("was not taken, so its update was not started", status.Message, strings.Join(left, "; ")),
+			Do: "correct that and update again, or update without a checkpoint: annotate the workload with `" +
+				checkpoint.OptOutAnnotation + "=off` first. `" + command("delete") + "` ends this warning, as a day does",
+			Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the Checkpoint"},
+		}
 	case status.Phase == checkpoint.Restoring:
 		return admin.Problem{
 			ID: "restore", Severity: admin.Critical, Early: admin.Remark, Patience: busyTime,
@@ -53,7 +65,7 @@ func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
 	case status.Phase == checkpoint.Armed && cp.Pending() && status.Message != "":
 		return admin.Problem{
 			ID: "armed", Early: admin.Hidden, Patience: settleTime, What: reasoned("could not be taken now", status.Message),
-			Do: "correct that, or its update goes on without it",
+			Do: "correct that, or its update " + map[bool]string{true: "is taken back", false: "goes on without it"}[cp.Spec.Required],
 		}
 	}
 	return admin.Problem{}

@@ -20,6 +20,8 @@ func TestCheckpointProblems(t *testing.T) {
 	}
 	asked := of(checkpoint.Taken, 1, "a")
 	asked.Spec.Restore = &checkpoint.Request{ID: "1"}
+	blocks := of(checkpoint.Skipped, 1, "a")
+	blocks.Spec = checkpoint.Spec{Required: true, Workloads: []checkpoint.Workload{{Kind: "Deployment", Name: "web"}}}
 	type all = []*checkpoint.Checkpoint
 	for name, c := range map[string]struct {
 		all  all
@@ -28,6 +30,7 @@ func TestCheckpointProblems(t *testing.T) {
 		"all is well":         {all{of(checkpoint.Armed, 1, "a"), of(checkpoint.Taken, 1, "a"), of(checkpoint.Released, 1, "a")}, ""},
 		"nothing to take":     {all{of(checkpoint.Skipped, 1)}, ""},
 		"skipped":             {all{of(checkpoint.Taken, 1, "a"), of(checkpoint.Skipped, 2, "a")}, "skipped"},
+		"blocks":              {all{blocks}, "skipped"},
 		"a later one":         {all{of(checkpoint.Skipped, 1, "a"), of(checkpoint.Taken, 2, "a")}, ""},
 		"a later one of half": {all{of(checkpoint.Skipped, 1, "a", "b"), of(checkpoint.Taken, 2, "a")}, "skipped"},
 		"restores":            {all{asked, of(checkpoint.Restoring, 1, "a"), of(checkpoint.Held, 1, "a")}, "restore restore held"},

@@ -122,6 +122,25 @@ func TestUndoWithData(t *testing.T) {
 	a.shows(a.line("get checkpoints"), "Released", "Taken")
 }
 
+// An update whose snapshots fail does not start, and the old version runs again.
+func TestUpdateNeedsItsCheckpoint(t *testing.T) {
+	labtest.Soak(t) // three captures take 20 s
+	t.Parallel()
+	for _, kind := range []string{"Deployment", "StatefulSet"} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			a := newApplication(t, "blocked-"+strings.ToLower(kind), kind, "")
+			a.run("create", "quota", "none", "--hard=count/volumesnapshots.snapshot.storage.k8s.io=0")
+			a.update(migratedVersion)
+			a.shows(a.line("get checkpoints -o jsonpath={..undone}"), "is back at revision 1")
+			a.has("precious")
+			a.run("annotate", kind, "app", "rookery.io/checkpoints=off")
+			a.update(migratedVersion)
+			a.has("migrated")
+		})
+	}
+}
+
 // A version that ruins its data while it starts is taken back with it, unattended, and again when it is retried.
 func TestAutomaticUndoWithData(t *testing.T) {
 	labtest.Soak(t) // three crashes take 40 s
