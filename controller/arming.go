@@ -140,12 +140,29 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
 		}
 	}
-	required := w.GetLabels()[delivery.SourceLabel] == "" // a Source would write the template again
+	followed, err := followsSource(ctx, admin.api, w) // which would write the template again
+	if err != nil {
+		return nil, err
+	}
 	prefix := strings.TrimRight(fmt.Sprintf("%.40s", of.Name), ".-") + time.Now().UTC().Format("-20060102-150405-")
 	return &checkpoint.Checkpoint{
 		ObjectMeta: metav1.ObjectMeta{Namespace: of.Namespace, GenerateName: prefix},
-		Spec:       checkpoint.Spec{Workloads: []checkpoint.Workload{of}, Claims: claims, Armed: true, Required: required},
+		Spec:       checkpoint.Spec{Workloads: []checkpoint.Workload{of}, Claims: claims, Armed: true, Required: !followed},
 	}, nil
+}
+
+// projectLabel is on the objects of a Compose project.
+const projectLabel = "compose.rookery.io/project"
+
+// followsSource tells whether a Source has applied a workload. Of a Compose project, only the record says so.
+func followsSource(ctx context.Context, api kubernetes.Interface, w metav1.Object) (_ bool, err error) {
+	if w.GetLabels()[projectLabel] != "" {
+		w, err = api.CoreV1().ConfigMaps(w.GetNamespace()).Get(ctx, "compose-project", metav1.GetOptions{})
+	}
+	if apierrors.IsNotFound(err) {
+		return false, nil
+	}
+	return err == nil && w.GetLabels()[delivery.SourceLabel] != "", err
 }
 
 // covered tells whether the change of a workload to a revision belongs to an update that has a Checkpoint.

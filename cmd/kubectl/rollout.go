@@ -49,7 +49,7 @@ func knowUpdates(kubectl *cobra.Command, config *genericclioptions.ConfigFlags, 
 		verb.Run = func(c *cobra.Command, args []string) { run(c, withKind(args)) }
 	}
 	polymorphichelpers.RollbackerFn = stableRollbacker(polymorphichelpers.RollbackerFn)
-	polymorphichelpers.StatusViewerFn = undoneViewer(polymorphichelpers.StatusViewerFn)
+	polymorphichelpers.StatusViewerFn = blockedViewer(undoneViewer(polymorphichelpers.StatusViewerFn), config)
 }
 
 // nearestVerb refuses a mistyped verb below c, if it can name the right one. kubectl refuses all others.

@@ -134,6 +134,7 @@ func TestUpdateNeedsItsCheckpoint(t *testing.T) {
 			a.update(migratedVersion)
 			a.shows(a.line("get checkpoints -o jsonpath={..undone}"), "is back at revision 1")
 			a.has("precious")
+			contains(t, cluster.Refused(t, "h1", "sh", "-c", a.line("rollout status "+kind+"/app")), "could not be snapshotted")
 			a.run("annotate", kind, "app", "rookery.io/checkpoints=off")
 			a.update(migratedVersion)
 			a.has("migrated")
