@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
@@ -214,7 +215,7 @@ func (c *Checkpoint) Stops(pod *corev1.Pod) bool {
 
 // Mounts tells whether a pod of its namespace uses one of the [Checkpoint.Affected] volumes.
 func (c *Checkpoint) Mounts(pod *corev1.Pod) bool {
-	claims := claimsOf(&pod.Spec)
+	claims := health.Claims(&pod.Spec)
 	return slices.ContainsFunc(c.Affected(), func(v Volume) bool { return slices.Contains(claims, v.Claim) })
 }
 

@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -74,7 +75,7 @@ func usedBy(ctx context.Context, api kubernetes.Interface, namespace string, of 
 		} else if err != nil {
 			return nil, nil, fmt.Errorf("read %s %s/%s: %w", w.Kind, namespace, w.Name, err)
 		}
-		named = append(named, claimsOf(&template.Spec)...)
+		named = append(named, health.Claims(&template.Spec)...)
 		for _, name := range Links(template.Annotations) {
 			if i < len(of) && len(validation.IsDNS1123Subdomain(name)) == 0 { // `status` reports a name that is none
 				all = append(all, Workload{Kind: "Deployment", Name: name}, Workload{Kind: "StatefulSet", Name: name})
@@ -92,7 +93,7 @@ func usedBy(ctx context.Context, api kubernetes.Interface, namespace string, of 
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		if pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed && owner.Stops(pod) {
-			named = append(named, claimsOf(&pod.Spec)...)
+			named = append(named, health.Claims(&pod.Spec)...)
 		}
 	}
 	return named, prefixes, nil
@@ -120,15 +121,6 @@ func templateOf(ctx context.Context, api kubernetes.Interface, namespace string,
 		return &c.Spec.JobTemplate.Spec.Template, nil, err
 	}
 	return nil, nil, fmt.Errorf("a Checkpoint covers no workloads of the kind %s", w.Kind)
-}
-
-func claimsOf(spec *corev1.PodSpec) (names []string) {
-	for _, v := range spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			names = append(names, v.PersistentVolumeClaim.ClaimName)
-		}
-	}
-	return names
 }
 
 // numbered tells whether a name is a prefix, a dash and a number.

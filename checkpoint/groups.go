@@ -48,7 +48,22 @@ const (
 
 // Undecided tells whether the group will go back under a policy, if its new version runs and fails.
 func (g VolumeGroup) Undecided(policy Policy) bool {
-	return g.Pending && !g.Unknown && !g.Restored && !g.Served && g.Other == "" && (!g.OldServes || policy == IfFailed)
+	return g.Pending && !g.Restored && g.Stays(policy) == ""
+}
+
+// Stays says why the group's data may have acknowledged writes that a policy does not take back; "": it has none.
+func (g VolumeGroup) Stays(policy Policy) string {
+	switch {
+	case g.Served:
+		return "the new version was ready, could be reached, or has done its work"
+	case g.Other != "":
+		return "the pod " + g.Other + " has used it too"
+	case g.OldServes && (policy != IfFailed || !g.Started && !g.Pending):
+		return cmp.Or(g.Serving, "the old version") + " has gone on serving"
+	case g.Unknown:
+		return "it is not known whether anything has served with it"
+	}
+	return ""
 }
 
 // GoesBack tells whether the group has data that a policy restores now.

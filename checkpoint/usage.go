@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
@@ -57,7 +58,7 @@ func (u Usage) links(workload string) bool {
 func (c *Checkpoint) observePod(seen *Observed, pod *corev1.Pod, now time.Time) {
 	kind, name := workloads.Of(pod)
 	key, links := kind+"/"+name, Links(pod.Annotations)
-	claims := slices.DeleteFunc(claimsOf(&pod.Spec), func(claim string) bool {
+	claims := slices.DeleteFunc(health.Claims(&pod.Spec), func(claim string) bool {
 		return !slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool { return v.Claim == claim })
 	})
 	u := seen.Usage[key]

@@ -96,7 +96,7 @@ func (u *update) overdue(pods []*corev1.Pod) bool {
 	}
 	// A step does not end while a pod is missing.
 	return slices.ContainsFunc(pods, func(pod *corev1.Pod) bool {
-		return worstFrom(health.Blocked, pod) != "" && u.expired(unreadySince(pod))
+		return worstFrom(health.Blocked, pod) != "" && u.expired(health.UnreadySince(pod))
 	})
 }
 
@@ -111,13 +111,4 @@ func (u *update) expired(since time.Time) bool {
 		return false
 	}
 	return true
-}
-
-func unreadySince(pod *corev1.Pod) time.Time {
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.LastTransitionTime.After(pod.CreationTimestamp.Time) {
-			return c.LastTransitionTime.Time
-		}
-	}
-	return pod.CreationTimestamp.Time
 }

@@ -32,7 +32,7 @@ func StatefulFailure(pods []*corev1.Pod, now time.Time) string {
 		return why
 	}
 	for _, pod := range pods {
-		if !health.Ready(pod) && now.Sub(unreadySince(pod)) > statefulDeadline {
+		if !health.Ready(pod) && now.Sub(health.UnreadySince(pod)) > statefulDeadline {
 			why := fmt.Sprintf("pod %s was not ready within %v", pod.Name, statefulDeadline)
 			return withObstacle(why, worstFrom(health.Waiting, pods...))
 		}

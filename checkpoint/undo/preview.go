@@ -7,13 +7,13 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/rollout/reload"
 )
 
@@ -72,23 +72,13 @@ func otherClaims(step checkpoint.Step) []string {
 	if step.History.Template == nil {
 		return nil
 	}
-	now, then := claimsOf(step.History.Template), claimsOf(&step.To.Template)
+	now, then := sets.New(health.Claims(&step.History.Template.Spec)...), sets.New(health.Claims(&step.To.Template.Spec)...)
 	left, taken := sets.List(now.Difference(then)), sets.List(then.Difference(now))
 	if len(left) == 0 || len(taken) == 0 {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s %s gets other data: it mounts claim %s again, in the place of %s",
 		step.Kind, step.Name, strings.Join(taken, ", "), strings.Join(left, ", "))}
-}
-
-func claimsOf(template *corev1.PodTemplateSpec) sets.Set[string] {
-	names := sets.New[string]()
-	for _, v := range template.Spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			names.Insert(v.PersistentVolumeClaim.ClaimName)
-		}
-	}
-	return names
 }
 
 // managers has notes on what else writes a workload.

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -155,7 +156,7 @@ func (t *starter) checkWorkload(s *snapshot, w *workload) error {
 		return t.endure(name, updateObstacle(w))
 	}
 	o := creationError(s, w, t.events)
-	if pod := s.lostOf(w); pod != nil && o.text == "" && hasClaims(pod) { // Recreate waits until it is fenced
+	if pod := s.lostOf(w); pod != nil && o.text == "" && len(health.Claims(&pod.Spec)) > 0 { // Recreate waits until it is fenced
 		o = obstacle{patience: placePatience, text: fmt.Sprintf("waits for %s, which is unreachable and may still use "+
 			"its volume: see `rookery status`", pod.Spec.NodeName)}
 	}
@@ -201,10 +202,6 @@ func (t *starter) checkContainer(w *workload, c Container) (reached bool, _ erro
 	}
 	t.sayOnce(c, "Waiting")
 	return false, c.failure()
-}
-
-func hasClaims(pod *v1.Pod) bool {
-	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim != nil })
 }
 
 // runsInPart tells whether the workload has all its pods, and one of them runs.

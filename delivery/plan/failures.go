@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // maxMessage keeps a status small, in bytes.
@@ -63,9 +64,5 @@ func Few(warnings []string) (few []string) {
 
 // shorten also makes one line of joined errors.
 func shorten(message string) string {
-	message = strings.ReplaceAll(strings.TrimSpace(message), "\n", "; ")
-	if len(message) > maxMessage {
-		message = message[:maxMessage] + "…"
-	}
-	return strings.ToValidUTF8(message, "")
+	return printable.Short(strings.ReplaceAll(strings.TrimSpace(message), "\n", "; "), maxMessage)
 }

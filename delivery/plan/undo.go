@@ -9,6 +9,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
@@ -39,19 +40,15 @@ type Outcome struct {
 
 // stays says why the group does not go back unattended; "": it does, once the new version has run on it.
 func (o Outcome) stays(policy delivery.UndoPolicy) string {
-	switch {
-	case policy == delivery.UndoVersion || policy == delivery.UndoNever:
+	g := checkpoint.VolumeGroup{Serving: o.Serving, Pending: o.Pending, Unknown: o.Unknown}
+	g.Started, g.Served, g.OldServes, g.Other = o.Started, o.Served, o.OldServes, o.Other
+	switch policy {
+	case delivery.UndoVersion, delivery.UndoNever:
 		return "the policy is " + string(policy)
-	case o.Served:
-		return "the new version was ready, could be reached, or has done its work"
-	case o.Other != "":
-		return "the pod " + o.Other + " has used it too"
-	case o.OldServes && (policy != delivery.UndoData || !o.Started && !o.Pending):
-		return cmp.Or(o.Serving, "the old version") + " has gone on serving"
-	case o.Unknown:
-		return "it is not known whether anything has served with it"
+	case delivery.UndoData:
+		return g.Stays(checkpoint.IfFailed)
 	}
-	return ""
+	return g.Stays(checkpoint.IfUnserved)
 }
 
 // AtStake tells whether data would go back if the update failed, or may come to. Then nothing else may start on it.

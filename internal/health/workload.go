@@ -97,3 +97,13 @@ func TemplateOf(set *appsv1.ReplicaSet) corev1.PodTemplateSpec {
 	delete(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 	return template
 }
+
+// Claims are those that a pod names. Ephemeral volumes are left out.
+func Claims(spec *corev1.PodSpec) (names []string) {
+	for _, v := range spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			names = append(names, v.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	return names
+}

@@ -11,6 +11,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
@@ -94,12 +95,7 @@ func overdue(pod *corev1.Pod, now time.Time) bool {
 			return false
 		}
 	}
-	since := pod.CreationTimestamp.Time
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodReady && c.LastTransitionTime.After(since) {
-			since = c.LastTransitionTime.Time
-		}
-	}
+	since := health.UnreadySince(pod)
 	var probes time.Duration
 	for _, c := range pod.Spec.Containers {
 		own := time.Duration(0)
