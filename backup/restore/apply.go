@@ -15,10 +15,12 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
+
+	"github.com/rundigitalplatform/rookery/internal/claims"
 )
 
 const (
-	// bindTime is how long a claim may take to be bound: the binder looks at all claims every 15 s, and may have to start.
+	// bindTime is how long a claim may take to be bound: the binder may have to start.
 	bindTime = 2 * time.Minute
 	bindPoll = 200 * time.Millisecond
 )
@@ -199,8 +201,7 @@ func (a *applier) targets(ctx context.Context) (map[string]Target, error) {
 			continue
 		}
 		err := wait.PollUntilContextTimeout(ctx, bindPoll, bindTime, true, func(ctx context.Context) (bool, error) {
-			claim, err := s.resource.Get(ctx, s.Name, metav1.GetOptions{})
-			return err == nil && field(claim, "status", "phase") == string(v1.ClaimBound), err
+			return claims.Bound(ctx, a.Client, a.plan.namespace, s.Name)
 		})
 		if err != nil {
 			return nil, fmt.Errorf("wait until claim %s has its volume: %w; `rookery -n %s describe pvc %[1]s` says more",

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/backoff"
@@ -39,6 +40,14 @@ func Volume(ctx context.Context, client kubernetes.Interface, namespace, name st
 			name, namespace, name)
 	}
 	return client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+}
+
+// Bound tells whether a restored claim has its volume. The binder would look at the claim again only after 15 s, so it
+// is changed.
+func Bound(ctx context.Context, api kubernetes.Interface, namespace, name string) (bool, error) {
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"rookery.io/restored-at":%q}}}`, time.Now().UTC().Format(time.RFC3339))
+	claim, err := api.CoreV1().PersistentVolumeClaims(namespace).Patch(ctx, name, types.MergePatchType, patch, metav1.PatchOptions{})
+	return err == nil && claim.Status.Phase == v1.ClaimBound, err
 }
 
 // ReadyNode returns the node of a peer that can get a volume now, or says why it cannot.

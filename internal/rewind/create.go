@@ -10,7 +10,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/rundigitalplatform/rookery/internal/claims"
@@ -95,16 +94,12 @@ func (r Restorer) createClaim(ctx context.Context, item Item, found volume.Found
 	return there, err
 }
 
-// awaitData returns when a new claim is bound to a volume that has its data. The binder would look at the claim again
-// only after some seconds, so it is changed.
+// awaitData returns when a new claim is bound to a volume that has its data.
 func (r Restorer) awaitData(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
-	core := r.API.CoreV1()
 	for {
-		patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"rookery.io/restored-at":%q}}}`, time.Now().UTC().Format(time.RFC3339))
-		now, err1 := core.PersistentVolumeClaims(claim.Namespace).
-			Patch(ctx, claim.Name, types.MergePatchType, patch, metav1.PatchOptions{})
-		pv, err2 := core.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
-		if err := cmp.Or(err1, err2); err != nil || now.Status.Phase == v1.ClaimBound && volume.RecordOf(pv, nil).Made {
+		bound, err1 := claims.Bound(ctx, r.API, claim.Namespace, claim.Name)
+		pv, err2 := r.API.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+		if err := cmp.Or(err1, err2); err != nil || bound && volume.RecordOf(pv, nil).Made {
 			return err
 		}
 		if claims.Pause(ctx, claims.Poll) != nil {

@@ -142,6 +142,56 @@ func TestUpdateNeedsItsCheckpoint(t *testing.T) {
 	}
 }
 
+// An update scales a StatefulSet down, which deletes a claim. The old version gets its data again.
+func TestDroppedClaimReturns(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a := inNamespace(t, "dropped", "StatefulSet")
+	apply := func(replicas int, script string) {
+		cluster.Apply(t, "h1", fmt.Sprintf(`
+{apiVersion: v1, kind: Namespace, metadata: {name: dropped}}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: app, namespace: dropped}
+spec:
+  replicas: %d
+  selector: {matchLabels: {app: app}}
+  persistentVolumeClaimRetentionPolicy: {whenScaled: Delete}
+  volumeClaimTemplates:
+  - {metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}}
+  template:
+    metadata: {labels: {app: app}}
+    spec:
+      containers:
+      - {name: app, image: "localhost/busybox:1", command: [sh, -c, %q], volumeMounts: [{name: data, mountPath: /data}]}
+`, replicas, script))
+	}
+	apply(2, firstVersion)
+	a.shows(a.line("exec app-1 -- cp /data/state /data/sale"))
+	apply(1, migratedVersion)
+	a.has("migrated")
+	a.run("wait", "--for=delete", "--timeout=2m", "pvc/data-app-1")
+	apply(2, firstVersion)
+	a.shows(a.line("exec app-1 -- cat /data/sale"), "precious")
+}
+
+// As Helm does, an update drops a claim, and its rollback creates it again.
+func TestUnmountedClaimReturns(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a := newApplication(t, "unmounted", "Deployment", "")
+	a.run("exec", "deployment/app", "--", "sh", "-c", "echo sold >/data/state")
+	a.run("patch", "deployment/app", "--type=merge", "-p", `{"spec":{"template":{"spec":{"volumes":[{"name":"data"}]}}}}`)
+	a.run("delete", "pvc", "data")
+	a.run("rollout", "undo", "app")
+	cluster.Apply(t, "h1", `apiVersion: v1
+kind: PersistentVolumeClaim
+metadata: {name: data, namespace: unmounted}
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}`)
+	a.has("sold")
+}
+
 // A version that ruins its data while it starts is taken back with it, unattended, and again when it is retried.
 func TestAutomaticUndoWithData(t *testing.T) {
 	labtest.Soak(t) // three crashes take 40 s
@@ -237,4 +287,46 @@ volumes: {data: {}}
 	a.shows(a.line("get checkpoints"), "Released")
 	a.has("precious")
 	a.shows("rookery volumes kept -n undo-linked", "replaced", "ever")
+}
+
+// A quota lets no snapshot through, which `up` foresees, and then one of two, which it does not.
+func TestComposeNeedsItsCheckpoint(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a, dir := inNamespace(t, "blocked-project", "Deployment"), t.TempDir()
+	up := func(version, checkpoints string) []string {
+		writeFiles(t, dir, map[string]string{"compose.yaml": fmt.Sprintf(`
+name: blocked-project
+services:
+  migrate:
+    image: localhost/busybox:1
+    command: [sh, -c, "echo %[1]s >/data/state"]
+    volumes: ["data:/data"]
+    deploy: {labels: {rookery.io/checkpoints: %[2]q}}
+  app:
+    image: localhost/busybox:1
+    command: [sh, -c, %[3]q, %[1]s]
+    restart: always
+    volumes: ["data:/data", "logs:/logs"]
+    depends_on: {migrate: {condition: service_completed_successfully}}
+    deploy: {labels: {rookery.io/checkpoints: %[2]q}}
+volumes: {data: {}, logs: {}}
+`, version, checkpoints, firstVersion)})
+		return []string{"rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d"}
+	}
+	const snapshots = "count/volumesnapshots.snapshot.storage.k8s.io"
+	cluster.Must(t, "h1", up("first", "on")...)
+	a.run("create", "quota", "none", "--hard="+snapshots+"=0")
+	a.run("create", "quota", "one", "--hard="+snapshots+"=1")
+	a.shows(a.line("get quota"), "0/0", "0/1")
+	contains(t, cluster.Refused(t, "h1", up("second", "on")...), "nothing was changed", "quota")
+	a.run("delete", "quota", "none")
+	contains(t, cluster.Refused(t, "h1", up("second", "on")...), "go back to their last version", "quota")
+	a.has("first")
+	labtest.Eventually(t, labtest.Patience, func() error {
+		_, err := cluster.Run(t.Context(), "h1", "sh", "-c", "rookery status | grep 'blocked-project/.* was not started'")
+		return err
+	})
+	cluster.Must(t, "h1", up("second", "off")...)
+	a.has("second")
 }

@@ -128,3 +128,21 @@ func TestRestoreKeepsAnUnchangedVolumeWithItsGroup(t *testing.T) {
 		t.Errorf("it does %+v", a)
 	}
 }
+
+// Twice the group goes back to the same snapshots, and then only its data is written to. A third restore keeps that.
+func TestRepeatedRestoreKeepsWhatItReplaces(t *testing.T) {
+	v := pair("h1")
+	for i, last := range []string{"data-d", "log-a"} {
+		r, l := v.Records[i], v.Local[v.Records[i].Name]
+		for n, step := range [][2]string{{"-a", r.Name + "-b"}, {"-a", r.Name + "-c"}, {"-0", last}} {
+			l.Head, l.Writable, l.Files = Position{n + 1, step[1]}, false, false
+			r = r.Promoted(Promotion{Copies: r.Copies, Epoch: Epoch{
+				Number: n + 2, Primary: "h1", Source: "snapshot" + step[0], From: Position{Snapshot: r.Name + step[0]}, Replaced: l.Head,
+			}})
+		}
+		v.Local[r.Name], v.Records[i] = l, r
+	}
+	if a := only(t, Plan(v), Salvage); len(a.Volumes) != 2 || a.Kept == nil || a.Kept.Reason != Replaced {
+		t.Errorf("it does %+v", a)
+	}
+}

@@ -62,6 +62,10 @@ func (p *planner) leave(g group) bool {
 		return true
 	}
 	g = g.only(func(r *Record) bool { return !r.Frozen && p.Local[r.Name].Head.Snapshot != "" })
+	replaced := func(r *Record) bool { is, _ := r.replaced(p.Local[r.Name].Head); return is }
+	if g.all(func(r *Record) bool { return replaced(r) || r.Descends(p.Local[r.Name].Head) }) {
+		g = g.only(replaced) // as the primary does, so that a restore of a part is kept under one ID
+	}
 	diverged := each(g, func(r *Record) bool { return !r.Descends(p.Local[r.Name].Head) })
 	if !slices.Contains(diverged, true) {
 		return false
