@@ -2,6 +2,7 @@ package storage
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -10,19 +11,25 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/backup/backuptest"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // site is a cluster that may only be read, with the claim shop/db on h1, and a user who may do all but to volumes.
@@ -149,4 +156,61 @@ func TestBackupsAreThoseInThePeersDirectory(t *testing.T) {
 
 	s.cfg.Backups.To = dir + "unmounted"
 	s.expect(`GET backups`, 200, "no such file")
+}
+
+func TestAnOperationIsItsUsersAndLocksForAll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.cfg.Operations = runner.NewStore(raftstore.NewMemory(), "h1")
+		janes, err := s.site().Submit(t.Context(), &user.DefaultInfo{Name: "jane"}, operation.New(operation.Move, "Move", nil, "shop/db"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.expect(`GET storage/tasks`, 200, "[]")
+		s.expect(`DELETE storage/tasks/`+janes.ID, 404, "no such operation")
+		s.expect(`POST kept/own/restore {"dryRun":true}`, 409, "operations wait "+janes.ID)
+		var own operation.Status
+		if err := json.Unmarshal([]byte(s.expect(`POST kept/own/restore {"as":"new"}`, 200, "shop/new")), &own); err != nil {
+			t.Fatal(err)
+		}
+		s.expect(`DELETE storage/tasks/`+own.ID, 200, "")
+		s.expect(`GET storage/tasks`, 200, `"cancelled":true`)
+	})
+}
+
+func TestRestorePointsOfAUserOfOneNamespace(t *testing.T) {
+	s := newSite(t)
+	s.objects["persistentvolumes"] = &v1.PersistentVolumeList{}
+	s.expect(`GET namespaces/shopping/restore-points`, 403, "list persistentvolumeclaims")
+	s.expect(`POST namespaces/shopping/restore {"point":"kept/other"}`, 403, "persistentvolumeclaims")
+	s.expect(`GET namespaces/shop/restore-points?of=db`, 200, `"name":"kept/own"`)
+	s.expect(`GET namespaces/shop/restore-points?of=old`, 404, "no claim")
+	s.expect(`POST namespaces/shop/restore {"point":"kept/other"}`, 409, "no restore point")
+	s.expect(`POST namespaces/shop/restore {"point":"kept/own","as":"shopping/x"}`, 400, "has to be in namespace shop")
+	s.expect(`POST namespaces/shop/restore {"point":"kept/own"}`, 403, "only an administrator")
+	kept, _ := s.cfg.Volumes.Kept(t.Context())
+	kept.Items[0].Reason = lifecycle.Replaced
+	s.cfg.Volumes.Kept = func(context.Context) (inventory.KeptData, error) { return kept, nil }
+	s.expect(`POST namespaces/shop/restore {"point":"kept/own","dryRun":true}`, 200, `"replaces":true`)
+	s.expect(`POST namespaces/shop/restore {"point":"kept/own"}`, 409, "not agreed to")
+}
+
+func TestHoldOfASource(t *testing.T) {
+	both := holdWith(holdWith(holdWith("", "a", true), "b", true), "a", true)
+	if one := holdWith(both, "a", false); one != heldFor+"b" || holdWith(one, "b", false) != "" {
+		t.Errorf("%q, then %q", both, one)
+	}
+	if got := holdWith(holdWith("stocktaking", "a", true), "a", false); got != "stocktaking" {
+		t.Errorf("a person's hold has become %q", got)
+	}
+}
+
+func TestMoveShowsWhatIsSentToItsPeer(t *testing.T) {
+	got := transferTo([]inventory.Volume{
+		{Claim: "shop/cache", Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}}},
+		{Claim: "shop/data", Transfers: []inventory.Transfer{{Peer: "h3", Sent: 1}, {Peer: "h2", Sent: 5, Total: 20}}},
+	}, []string{"shop/data"}, "h2")
+	if *got != (operation.Progress{Label: "shop/data", Bytes: 5, Total: 20}) {
+		t.Error(got)
+	}
 }

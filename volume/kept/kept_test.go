@@ -36,7 +36,7 @@ func newSite(t *testing.T, podOwner string) *site {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}}
+	pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "db-0"}, Spec: v1.PodSpec{NodeName: "h1"}}
 	pod.Spec.Volumes = []v1.Volume{{VolumeSource: v1.VolumeSource{
 		PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: "db"}}}}
 	if podOwner != "" {
@@ -45,6 +45,11 @@ func newSite(t *testing.T, podOwner string) *site {
 	pv := volume.Found{Name: "pv-db", Peer: "h1"}.Volume(claim, nil)
 	s := &site{Clientset: fake.NewSimpleClientset(claim, pod, pv)}
 	volumes := v1.SchemeGroupVersion.WithResource("persistentvolumes")
+	h1 := &v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}}
+	h1.Status.Conditions = []v1.NodeCondition{{Type: v1.NodeReady, Status: v1.ConditionTrue}}
+	if err := s.Tracker().Add(h1); err != nil {
+		t.Fatal(err)
+	}
 	s.PrependReactor("create", "pods", func(a clienttesting.Action) (bool, runtime.Object, error) {
 		asked, err := s.Tracker().Get(volumes, "", "pv-db")
 		if err != nil || asked.(*v1.PersistentVolume).Annotations[volume.RestoreAnnotation] == "" {
@@ -62,7 +67,9 @@ func newSite(t *testing.T, podOwner string) *site {
 		s.events = append(s.events, fmt.Sprintf("create %.4s for %s/%s on %s", pv.Name, ref.Namespace, ref.Name, volume.Home(pv)))
 		bound := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: ref.Namespace, Name: ref.Name}}
 		bound.Status.Phase = v1.ClaimBound
-		return true, pv, s.Tracker().Update(v1.SchemeGroupVersion.WithResource("persistentvolumeclaims"), bound, ref.Namespace)
+		pv.Annotations[volume.MadeAnnotation] = "true"
+		return true, pv, errors.Join(s.Tracker().Add(pv),
+			s.Tracker().Update(v1.SchemeGroupVersion.WithResource("persistentvolumeclaims"), bound, ref.Namespace))
 	})
 	return s
 }
@@ -110,8 +117,8 @@ func TestRestore(t *testing.T) {
 		{items{db}, "", "look/db", "", "Claim look/db has the data", "create pvc- for look/db on h2"},
 		{items{db}, "", "", "StatefulSet", "if h1 is only cut off", "evict db-0, discard id"},
 		// The ID has data that is still needed, so it is not discarded.
-		{items{db, gone}, "db", "", "StatefulSet", "goes on from the kept data", "evict db-0"},
-		{items{db, gone}, "", "", "StatefulSet", "goes on from the kept data", "create kept for shop/gone on h2, evict db-0"},
+		{items{db, gone}, "db", "", "StatefulSet", "has the restored data", "evict db-0"},
+		{items{db, gone}, "", "", "StatefulSet", "has the restored data", "evict db-0, create kept for shop/gone on h2"},
 		{items{db, gone}, "", "new", "", "error: the data is that of shop/db and shop/gone", ""},
 		{items{db}, "", "", "", "error: pod db-0 uses the volume, and nothing would create it again", ""},
 		{items{gone}, "", "db", "", "error: there is a claim shop/db already", ""},
@@ -169,7 +176,7 @@ func TestRestoreThatIsInterruptedLateSaysThatItHasHappened(t *testing.T) {
 	})
 	var out strings.Builder
 	r := &Restore{API: s, Peers: s, Out: &out}
-	if err := errors.Join(r.Plan(ctx, items, "", ""), r.Run(ctx)); !strings.Contains(fmt.Sprint(err), "interrupted. The restore has begun") {
+	if err := errors.Join(r.Plan(ctx, items, "", ""), r.Run(ctx)); !strings.Contains(fmt.Sprint(err), "These claims have gone back") {
 		t.Error(err)
 	}
 	const warning = "gone back to this data before"
@@ -180,19 +187,18 @@ func TestRestoreThatIsInterruptedLateSaysThatItHasHappened(t *testing.T) {
 }
 
 func TestRestoreMeetsAnotherOperation(t *testing.T) {
-	const order, other, same = volume.RestoreAnnotation, "h3/other/1/pv-db", "h2/kept/snapshot/pv-db"
+	const order, other = volume.RestoreAnnotation, "h3/other/1/pv-db"
 	done := []string{order, "", volume.StateAnnotation, restoredFrom("other")}
 	for _, tt := range []struct {
 		before       string   // the other one writes just before this restore's first request with that verb
 		writes       []string // and its first annotation has to stay
 		says, events string
 	}{
-		{"patch", []string{order, other}, "shop/db is being restored from data on h3", ""},
-		{"patch", []string{order, same}, "shop/db is being restored from data on h2", ""},
-		{"patch", []string{volume.TargetAnnotation, "h3"}, "shop/db is being moved to h3", ""},
-		{"patch", done, "another restore has replaced the data", ""},
+		{"update", []string{order, other}, "shop/db is being restored from data on h3", ""},
+		{"update", []string{volume.TargetAnnotation, "h3"}, "shop/db is being moved to h3", ""},
+		{"update", done, "another restore has replaced the data", ""},
 		{"create", []string{order, other}, "another restore has taken its place", "evict db-0"},
-		{"create", done, "still kept as id. No claim's data was replaced", "evict db-0"},
+		{"create", done, "taken its place. No claim's data was replaced", "evict db-0"},
 		{"create", []string{order, ""}, "it was cancelled", "evict db-0"},
 	} {
 		t.Run(tt.says, func(t *testing.T) {
@@ -204,9 +210,8 @@ func TestRestoreMeetsAnotherOperation(t *testing.T) {
 					}
 					written = true
 					err := s.note(tt.writes...)
-					if patch, is := a.(clienttesting.PatchAction); is && err == nil {
-						conditional := strings.Contains(string(patch.GetPatch()), "resourceVersion")
-						return conditional, nil, apierrors.NewConflict(a.GetResource().GroupResource(), "pv-db", nil)
+					if a.GetVerb() == "update" && err == nil {
+						return true, nil, apierrors.NewConflict(a.GetResource().GroupResource(), "pv-db", nil)
 					}
 					s.events = append(s.events, "evict db-0")
 					return true, nil, err

@@ -1,0 +1,60 @@
+package restorepoint
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+func TestChoose(t *testing.T) {
+	at := func(minute int) time.Time { return time.Unix(int64(minute)*60, 0) }
+	kept := func(id, claim, reason string, minute int) inventory.Kept {
+		return inventory.Kept{ID: id, Claim: "shop/" + claim, Reason: reason, At: new(at(minute))}
+	}
+	all := Saved{
+		Kept: []inventory.Kept{
+			kept("a", "db", "replaced", 11), kept("b", "db", "replaced", 20), kept("c", "log", "replaced", 21),
+			kept("d", "db", "diverged", 30), kept("e", "old", "deleted", 5),
+		},
+		Backups: []BackupFile{{Name: "night", Made: at(10), Claims: []string{"shop/db", "shop/log"}}},
+	}.Points()
+	groups := map[string][]string{"db": {"db", "log"}, "log": {"db", "log"}, "new": nil}
+	for _, c := range []struct {
+		of         string
+		request    Request
+		want, says string
+	}{
+		{"", Request{Point: "backup/night"}, "db=backup/night log=backup/night", ""},
+		{"db", Request{Point: "night"}, "db=backup/night log=backup/night", "log goes back too"},
+		{"db", Request{Point: "night", As: "x"}, "db=backup/night", ""},
+		{"db", Request{Point: "kept/b"}, "db=kept/b", "log is used together with db and does not go back"},
+		{"db new", Request{Point: "kept/d"}, "db=kept/d", "new stays as it is"},
+		{"", Request{At: at(15)}, "db=backup/night log=backup/night", "deleted claim old does not come back"},
+		{"", Request{At: at(40)}, "db=kept/b log=kept/c", "different moments"},
+		{"db", Request{At: at(20), As: "x"}, "db=kept/b", ""},
+		{"old", Request{At: at(40)}, "old=kept/e", ""},
+		{"db", Request{At: at(9)}, "", "or earlier"},
+		{"new", Request{Point: "kept/a"}, "", "has no data of new, only of db"},
+		{"", Request{Point: "night", As: "x"}, "", "name one of db, log"},
+		{"", Request{Point: "bakup/night"}, "", "did you mean backup/night"},
+		{"", Request{}, "", "either"},
+	} {
+		scope := Scope{Groups: groups}
+		if c.of != "" {
+			scope.Claims = strings.Fields(c.of)
+		}
+		choice, err := Choose(all, scope, c.request)
+		var got []string
+		for _, claim := range choice.Claims() {
+			if err == nil {
+				got = append(got, claim+"="+choice.Points[claim].Name)
+			}
+		}
+		if said := fmt.Sprint(choice.Notes, err); strings.Join(got, " ") != c.want || !strings.Contains(said, c.says) {
+			t.Errorf("%s, %+v: %v, %s", c.of, c.request, got, said)
+		}
+	}
+}
