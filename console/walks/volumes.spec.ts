@@ -82,7 +82,7 @@ async function list(page: Page, namespace: string, route: string) {
 test.describe.configure({ timeout: 300_000 });
 
 asEachRole((role) => {
-  test("goes back to a snapshot, grows the volume, and deletes the old one", async ({ user, namespace, apply }) => {
+  test("restores a snapshot, takes that back, grows and deletes the volume", async ({ user, namespace, apply }) => {
     await apply(claim("data") + notes());
     await write(namespace, "monday");
     await list(user, namespace, "#/volumes");
@@ -102,12 +102,21 @@ asEachRole((role) => {
     await accessible(user);
     await write(namespace, "tuesday");
 
-    await button(user, "Restore before").click();
-    await dialog(user).getByLabel("Restart notes with it").check();
-    await submit(user, "Restore");
-    await expect(user.getByRole("heading", { level: 1 })).toHaveText("data-restored");
+    await button(user, "Restore snapshot/before").click();
+    await confirmBy(user, "data", "Replace the data");
+    await expect(tasks(user)).toContainText(": done", patient);
     await expectNote(namespace, "monday");
 
+    await user.goto(`#/app/${namespace}/Deployment/notes`);
+    await user.getByRole("link", { name: "Restore points" }).click();
+    await button(user, /^Restore kept/).click();
+    await dialog(user).getByLabel(/to confirm/).fill("data");
+    await button(dialog(user), "Replace the data").click();
+    await expect(tasks(user).getByText(": done")).toHaveCount(2, patient);
+    await expectNote(namespace, "tuesday");
+    if (role === "admin") await accessible(user);
+
+    await user.goto(`#/volume/${namespace}/data`);
     await button(user, "Grow").click();
     await dialog(user).getByLabel("New size").fill("16Mi");
     await expect(dialog(user)).toContainText("can only grow");
@@ -120,23 +129,25 @@ asEachRole((role) => {
     await confirmBy(user, "before", "Delete");
     await expect(user.getByRole("row", { name: /^before / })).toBeHidden(patient);
 
+    await rookery(`-n ${namespace} delete deployment/notes --cascade=foreground`);
     await user.goto("#/volumes");
     await choose(user, "Actions for data", "Delete");
     await expect(dialog(user)).toContainText("kept for a day");
     await confirmBy(user, "data", "Delete");
     await user.goto("#/volumes/deleted");
-    await expect(user.getByRole("row", { name: /^data / })).toContainText("23 h more", patient);
+    const deleted = user.getByRole("row", { name: /^data deleted/ });
+    await expect(deleted).toContainText("23 h more", patient);
     await accessible(user);
     if (role === "member") {
       await expect(user.getByText("An administrator can restore this data")).toBeVisible();
-      await expect(user.getByRole("button", { name: /Restore/ }).or(user.getByRole("link", { name: "Backups" })))
+      await expect(user.getByRole("button", { name: /^Restore/ }).or(user.getByRole("link", { name: "Backups" })))
         .toHaveCount(0);
       return;
     }
-    await button(user, "Restore data").click();
-    await expect(dialog(user)).toContainText(`This creates ${namespace}/data`);
+    await button(deleted, "Restore data").click();
+    await expect(dialog(user)).toContainText("This creates the claim data");
     await submit(user, "Restore");
-    await expect(tasks(user)).toContainText(`Restore ${namespace}/data: done`, patient);
+    await expect(tasks(user).getByText(": done")).toHaveCount(3, patient);
     await expectFiles(namespace, "data", "tuesday");
   });
 });
@@ -158,9 +169,9 @@ test("moves a volume, puts kept data in the place of new data, and discards that
   await apply(claim("data") + notes());
   await write(namespace, "new");
   await button(admin, "Restore data").click(patient);
-  await expect(dialog(admin)).toContainText(`This replaces the data of ${namespace}/data`);
+  await expect(dialog(admin)).toContainText("This replaces the files of the claim data");
   await confirmBy(admin, "data", "Replace the data");
-  await expect(tasks(admin)).toContainText("goes on from the kept data", patient);
+  await expect(tasks(admin)).toContainText(/Restore .*: done/, patient);
   await expectNote(namespace, "monday");
 
   const kept = admin.getByRole("table", { name: "Kept data" });
@@ -192,14 +203,18 @@ test("backs up, and restores a claim and a deleted namespace", async ({ admin, n
   await dialog(admin).getByLabel("Namespace").selectOption(namespace);
   await expect(dialog(admin)).toContainText("No object is missing", patient);
   await expect(button(dialog(admin), "Restore")).toBeDisabled();
-  await dialog(admin).getByLabel("What").selectOption("data");
+  await dialog(admin).getByRole("link", { name: "Restore points" }).click();
+  await admin.getByLabel("Filter restore points").fill(`${namespace} ${name}`);
+  await button(admin, /^Restore backup/).click();
+  await button(dialog(admin), /^Beside/).click();
   await submit(admin, "Restore");
-  await expect(tasks(admin)).toContainText(`Claim ${namespace}/data-restored is restored`, patient);
+  await expect(tasks(admin)).toContainText(/data-restored from backup\S+: done/, patient);
   await expectFiles(namespace, "data-restored", "monday");
   await expectNote(namespace, "tuesday");
 
   await rookery(`delete namespace ${namespace}`);
   await expect.poll(() => rookery(`volumes kept -n ${namespace}`), patient).toContain(`${namespace}/data `);
+  await admin.goto("#/volumes/backups");
   await button(admin, `Restore from ${name}`).click();
   await dialog(admin).getByLabel("Namespace").selectOption(namespace);
   await expect(dialog(admin)).toContainText(/newer than this backup.*data as of/, patient);

@@ -9,15 +9,15 @@ const typing = 250;
 
 /**
  * The answer to a dry run of a request; a null body asks for none. It is never that of an earlier body, and is not
- * shared or kept: what the user agrees to must be new.
+ * shared or kept: what the user agrees to must be new. Another `attempt` asks again.
  */
-export function usePlan<T>(path: string, request: object | null): Live<T> {
-  const body = request && JSON.stringify({ ...request, dryRun: true });
+export function usePlan<T>(path: string, request: object | null, attempt = 0): Live<T> {
+  const body = request && JSON.stringify({ ...request, dryRun: true }), key = [path, body, attempt].join();
   const [answer, setAnswer] = useState<Live<T> & { to?: string }>({});
   useEffect(() => {
     if (body === null) return;
     const stop = new AbortController();
-    const settle = (live: Live<T>) => { if (!stop.signal.aborted) setAnswer({ ...live, to: path + body }); };
+    const settle = (live: Live<T>) => { if (!stop.signal.aborted) setAnswer({ ...live, to: key }); };
     const timer = setTimeout(() => {
       read<T>(path, { method: "POST", body, signal: stop.signal }).then(
         (value) => { settle({ value }); },
@@ -25,6 +25,6 @@ export function usePlan<T>(path: string, request: object | null): Live<T> {
       );
     }, typing);
     return () => { clearTimeout(timer); stop.abort(); };
-  }, [path, body]);
-  return body !== null && answer.to === path + body ? answer : {};
+  }, [path, body, key]);
+  return body !== null && answer.to === key ? answer : {};
 }

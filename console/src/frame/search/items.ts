@@ -66,6 +66,7 @@ export const subpages: [route: string, name: string, words?: string][] = [
   ["deploy/compose", "Deploy a Compose file", "docker stack project"],
   ["deploy/manifest", "Deploy a manifest", "apply yaml"],
   ["deploy/git", "Deploy from Git", "source repository"],
+  ["volumes/points", "Restore points", "checkpoint undo data"],
   ["volumes/snapshots", "Snapshots", "restore"],
   ["volumes/deleted", "Deleted volumes", "restore kept"],
   ["volumes/backups", "Backups", "restore"],

@@ -18,7 +18,8 @@ import { hasVersions } from "./history";
 import { Overview } from "./overview";
 import { useConcern } from "./related";
 import { Runs } from "./runs";
-import { Logs, Settings, tabOf, Versions, Yaml } from "./tabs";
+import { Logs, Points, Settings, tabOf, Versions, Yaml } from "./tabs";
+import { hasClaims } from "./volumes";
 import "./app.css";
 
 const toList = <ButtonLink href="#/apps">Applications</ButtonLink>;
@@ -49,6 +50,10 @@ function Page({ app, rest: [asked, detail] }: { app: Subject; rest: string[] }) 
     },
     { id: "settings", label: "Settings", body: <Settings app={app} /> },
     hasVersions(app) && { id: "versions", label: "Versions", body: <Versions app={app} chosen={Number(detail)} /> },
+    ["Deployment", "StatefulSet", "DaemonSet"].includes(app.kind) && hasClaims(app) && may("list", kinds.claims) && {
+      id: "points", label: "Restore points",
+      body: <Points namespace={app.namespace} of={`${app.kind.toLowerCase()}/${app.name}`} />,
+    },
     may("list", kinds.events) && {
       id: "events", label: "Events", body: <Card flush><Events namespace={app.namespace} about={about} /></Card>,
     },

@@ -8,6 +8,7 @@ export const tabOf = ({ namespace, kind, name }: Application, ...parts: (string 
   [url`#/app/${namespace}/${kind}/${name}`, ...parts.map((part) => url`${part}`)].join("/");
 
 export const Logs = lazy(async () => (await import("../logs/logs")).Logs);
+export const Points = lazy(async () => (await import("../volumes/points")).PointsTab);
 export const Settings = lazy(async () => (await import("./settings")).Settings);
 export const Versions = lazy(async () => (await import("./versions")).Versions);
 export const Yaml = lazy(async () => (await import("./yaml")).Yaml);

@@ -28,9 +28,11 @@ function pathsOf(app: Application, claim: string): string {
   return idle ? "Kept for a pod that does not run" : [...new Set(paths.map((m) => m.mountPath))].join(", ");
 }
 
+export const hasClaims = ({ claims, object }: Application) =>
+  claims.length > 0 || (object.kind === "StatefulSet" && !!object.spec?.volumeClaimTemplates?.length);
+
 export function Volumes({ app }: { app: Application }) {
-  const templated = app.object.kind === "StatefulSet" && !!app.object.spec?.volumeClaimTemplates?.length;
-  return app.claims.length > 0 || templated ? <VolumeTable app={app} /> : null;
+  return hasClaims(app) ? <VolumeTable app={app} /> : null;
 }
 
 function VolumeTable({ app }: { app: Application }) {

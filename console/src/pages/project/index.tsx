@@ -1,4 +1,4 @@
-// A Compose project: #/project/NS/NAME[/files|logs|events].
+// A Compose project: #/project/NS/NAME[/files|logs|points|events].
 
 import { Layers } from "lucide-preact";
 import { useEffect } from "preact/hooks";
@@ -12,6 +12,7 @@ import { lazy } from "../../ui/lazy";
 import { Badge, StateMark } from "../../ui/marks";
 import { Await, Empty, Note } from "../../ui/notes";
 import { Card, PageHeader, Tabs } from "../../ui/page";
+import { Logs, Points } from "../app/tabs";
 import { Actions } from "./actions";
 import { Overview } from "./overview";
 import { Progress } from "./progress";
@@ -19,7 +20,6 @@ import { overall, useProject, type ProjectState } from "./state";
 import { isRunning, note, works } from "./work";
 
 const FilesTab = lazy<{ project: ProjectState; home: string }>(async () => (await import("./tab")).FilesTab);
-const Logs = lazy(async () => (await import("../logs/logs")).Logs);
 
 const above: [string, string][] = [["Applications", "#/apps"]];
 
@@ -37,7 +37,8 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
     return <><PageHeader title={name} above={above} /><Await live={record}>{() => <Missing namespace={namespace} />}</Await></>;
   }
   const logs = project.rights.may("get", kinds.pods, { subresource: "log" });
-  const shown = tab === "events" || (tab === "files" && editable) || (tab === "logs" && logs) ? tab : "";
+  const points = project.rights.may("list", kinds.claims);
+  const shown = ["events", editable && "files", logs && "logs", points && "points"].includes(tab) ? tab : "";
   const incomplete = project.stored.value?.unfinished !== undefined && !source && !isRunning(work)
     ? { text: "Not all applied", tone: "warn" } as const
     : undefined;
@@ -53,6 +54,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
         { label: "Overview", href: home, current: shown === "" },
         editable && { label: "Compose file", href: `${home}/files`, current: shown === "files" },
         logs && { label: "Logs", href: `${home}/logs`, current: shown === "logs" },
+        points && { label: "Restore points", href: `${home}/points`, current: shown === "points" },
         { label: "Events", href: `${home}/events`, current: shown === "events" },
       ]} />
       <Progress project={project} work={work} edit={edit} />
@@ -65,6 +67,7 @@ export function Project({ parts: [namespace = "", called = namespace, tab = ""] 
       {shown === "" && <Overview project={project} coming={isRunning(work) && work?.verb === "up"} edit={edit} />}
       {shown === "files" && !isRunning(work) && <FilesTab project={project} home={home} />}
       {shown === "logs" && <Await live={services}>{(all) => <Logs name={name} pods={all.flatMap(({ pods }) => pods)} />}</Await>}
+      {shown === "points" && <Points namespace={namespace} />}
       {shown === "events" && <Card flush><Events namespace={namespace} about={() => true} /></Card>}
     </>
   );

@@ -28,8 +28,8 @@ export function Preview({ plan }: { plan: BackupPlan }) {
       {steps && <Steps steps={steps} />}
       {existing.length > 0 && (
         <Note tone="idle" title={`The files of ${existing.join(", ")} are not restored`}>
-          The data of a claim that exists is never overwritten. To get the files in the backup, restore only
-          that claim, under a name that is free. Or delete the claim first.
+          This overwrites no claim that exists. To get its files, choose this backup
+          under <a href="#/volumes/points">Restore points</a>.
         </Note>
       )}
     </>
@@ -47,7 +47,7 @@ function Newer({ items }: { items: Kept[] }) {
               <strong>{nameOf(kept)}</strong> as of {moment(asOf(kept))}
               {kept.left >= 0 && `, for ${duration(kept.left / 1e9)} more`}
             </span>
-            <Button small onClick={() => { restoreKept(kept); }}>Use the newer data</Button>
+            <Button small onClick={() => { restoreKept(kept, items); }}>Use the newer data</Button>
           </div>
         ))}
       </div>

@@ -1,4 +1,4 @@
-// Restoring a namespace or a claim from a backup.
+// Restoring what is missing of a namespace from a backup.
 
 import { useState } from "preact/hooks";
 import { post, url } from "../../api/client";
@@ -8,11 +8,10 @@ import { usePoll } from "../../api/poll";
 import { bytes, moment } from "../../model/format";
 import { openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
-import { CheckField, SelectField, TextField } from "../../ui/form";
+import { CheckField, SelectField } from "../../ui/form";
 import { Command } from "../../ui/marks";
 import { Note } from "../../ui/notes";
 import { changes, Preview } from "./backup-plan";
-import { nameFault, split } from "./model";
 import { Planned, type Closing } from "./dialogs";
 import type { Backup, BackupPlan, Backups } from "./types";
 
@@ -31,27 +30,25 @@ export function restoreBackup(backup: Backup, { encrypted, writeOnly }: Backups)
 /** The body of the request. */
 interface Wish {
   namespace: string;
-  claim: string;
-  as: string;
   emptyVolumes?: boolean;
   withoutSecrets?: boolean;
 }
 
-interface Index {
-  namespaces: string[];
-  claims: string[];
-}
-
 function Restore({ backup, close }: Closing & { backup: Backup }) {
-  const path = url`/rookery/v1/backups/${backup.name}`, index = usePoll<Index>(path, 3600);
-  const [wish, setWish] = useState<Wish>({ namespace: "", claim: "", as: "" });
-  const complete = wish.namespace !== "" && !(wish.claim && nameFault(wish.as));
+  const path = url`/rookery/v1/backups/${backup.name}`, index = usePoll<{ namespaces: string[] }>(path, 3600);
+  const [wish, setWish] = useState<Wish>({ namespace: "" });
+  const complete = wish.namespace !== "";
   const plan = usePlan<BackupPlan>(`${path}/restore`, complete ? wish : null);
   const action = { label: "Restore", run: () => post(`${path}/restore`, wish), disabled: !changes(plan.value?.steps) };
   return (
     <Dialog wide title={titleOf(backup)} onClose={close} action={action}>
       <p>This creates what is missing. No object and no volume that exists is overwritten.</p>
-      <Planned plan={index}>{(value) => <Choice index={value} wish={wish} onWish={setWish} />}</Planned>
+      <Planned plan={index}>
+        {({ namespaces }) => (
+          <SelectField label="Namespace" value={wish.namespace} options={[["", "Choose one"], ...namespaces]}
+            onValue={(namespace) => { setWish({ namespace }); }} />
+        )}
+      </Planned>
       <Concessions refusal={plan.value?.refusal ?? ""} wish={wish} onWish={setWish} />
       {complete && !settled(plan) && (
         <Note tone="busy">The backup is read and verified, all {bytes(backup.bytes)} of it. Nothing is changed yet.</Note>
@@ -64,23 +61,6 @@ function Restore({ backup, close }: Closing & { backup: Backup }) {
 interface Wishing {
   wish: Wish;
   onWish: (wish: Wish) => void;
-}
-
-function Choice({ index, wish, onWish }: Wishing & { index: Index }) {
-  const claims = index.claims.map(split).filter(([namespace]) => namespace === wish.namespace).map(([, name]) => name);
-  return (
-    <div class="grid" style={{ "--column": "220px" }}>
-      <SelectField label="Namespace" value={wish.namespace} options={[["", "Choose one"], ...index.namespaces]}
-        onValue={(namespace) => { onWish({ namespace, claim: "", as: "" }); }} />
-      <SelectField label="What" value={wish.claim} disabled={!wish.namespace}
-        options={[["", "All that is missing"], ...claims.map((name) => [name, `Only the claim ${name}`] as const)]}
-        onValue={(claim) => { onWish({ namespace: wish.namespace, claim, as: claim && `${claim}-restored` }); }} />
-      {wish.claim && (
-        <TextField label="As the claim" value={wish.as} error={nameFault(wish.as)}
-          onValue={(as) => { onWish({ ...wish, as }); }} />
-      )}
-    </div>
-  );
 }
 
 /** The two ways around a refusal, each offered once the refusal has named its flag. */

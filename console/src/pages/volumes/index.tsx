@@ -1,4 +1,4 @@
-// The pages of data: volumes, snapshots, kept data and backups.
+// The pages of data: volumes, restore points, snapshots, kept data and backups.
 
 import { useRights } from "../../api/rights";
 import { namespace as chosen } from "../../frame/place";
@@ -9,6 +9,7 @@ import { BackupList } from "./backups";
 import { ClaimList } from "./claims";
 import { usePromptAnswers } from "./holdings";
 import { KeptList } from "./kept";
+import { PointList } from "./points";
 import { SnapshotList } from "./snapshots";
 import { Tasks } from "./tasks";
 
@@ -16,6 +17,7 @@ export { Volume } from "./volume";
 
 const tabs = [
   { part: "", label: "Volumes", List: ClaimList, about: "Where the files of applications are, and how old their copies." },
+  { part: "points", label: "Restore points", List: PointList, about: "All earlier data that a volume can go back to." },
   { part: "snapshots", label: "Snapshots", List: SnapshotList, about: "Volumes as they were at one instant." },
   { part: "deleted", label: "Deleted", List: KeptList,
     about: "Data that belongs to no volume any more, and is kept for a while." },
@@ -26,14 +28,14 @@ export function Volumes({ parts: [part] }: PageProps) {
   const namespace = chosen.value, rights = useRights(namespace);
   usePromptAnswers(namespace);
   const current = tabs.find((tab) => tab.part === part) ?? tabs[0];
-  const offered = { "": true, snapshots: rights.may("list", snapshots), deleted: true, backups: rights.admin };
+  const offered = { "": true, points: true, snapshots: rights.may("list", snapshots), deleted: true, backups: rights.admin };
   return (
     <>
       <PageHeader title="Volumes">{current.about}</PageHeader>
       <Tabs label="Kinds of data" tabs={tabs.map((tab) => offered[tab.part] &&
         { label: tab.label, href: tab.part ? `#/volumes/${tab.part}` : "#/volumes", current: tab === current })} />
-      <Tasks about={({ claims }) => current.part === "backups" ||
-        current.part !== "snapshots" && !!claims?.some((claim) => !namespace || claim.startsWith(`${namespace}/`))} />
+      <Tasks about={({ kind, claims }) => current.part === "backups" && ["backup", "restore-objects"].includes(kind) ||
+        !!claims?.some((claim) => !namespace || claim.startsWith(`${namespace}/`))} />
       <current.List namespace={namespace} />
     </>
   );

@@ -4,67 +4,41 @@ import { useState } from "preact/hooks";
 import { post, remove, url } from "../../api/client";
 import { usePlan } from "../../api/plan";
 import { bytes, moment } from "../../model/format";
-import { confirmThen, openDialog, TypedName } from "../../ui/confirm";
+import { confirmThen, openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
-import { Segments, TextField } from "../../ui/form";
+import { TextField } from "../../ui/form";
 import { Note, Prose } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { nameFault, split } from "./model";
 import { Planned, type Closing } from "./dialogs";
+import { restorePoint } from "./restore";
 import type { Kept } from "./types";
 
 export const nameOf = (kept: Kept) => split(kept.claim)[1] || kept.name;
 
 export const asOf = (kept: Kept) => kept.at ?? kept.since;
 
-interface Plan {
-  created: string[];
-  replaced: string[];
-  notes: string[];
+/** `all` has the data that was kept together with it. */
+export function restoreKept(kept: Kept, all: Kept[]) {
+  const [namespace] = split(kept.claim), claims = all.filter(({ id }) => id === kept.id).map(nameOf);
+  if (namespace && kept.kind !== "snapshot") restorePoint({ point: { namespace, name: `kept/${kept.id}`, claims } });
+  else openDialog((close) => <RestoreUnclaimed kept={kept} close={close} />);
 }
 
-export function restoreKept(kept: Kept) {
-  openDialog((close) => <RestoreKept kept={kept} close={close} />);
-}
-
-function RestoreKept({ kept, close }: Closing & { kept: Kept }) {
-  const name = nameOf(kept), [own] = split(kept.claim), ofClaim = own !== "" && kept.kind !== "snapshot";
-  const [way, setWay] = useState<"own" | "new">(ofClaim ? "own" : "new");
-  const [namespace, setNamespace] = useState(own || "default");
-  const [as, setAs] = useState(own ? `${name}-restored` : "restored");
-  const [typed, setTyped] = useState("");
-  const fault = way === "new" ? nameFault(as) : undefined, path = url`/rookery/v1/kept/${kept.id}/restore`;
-  const request = way === "own" ? {} : { claim: kept.claim, as: `${namespace}/${as}` };
-  const plan = usePlan<Plan>(path, fault ? null : request), replace = plan.value?.replaced ?? [];
-  const danger = replace.length > 0, disabled = !plan.value || (danger && typed.trim() !== name);
+/** Data without a known claim is no restore point. It can only become a new claim. */
+function RestoreUnclaimed({ kept, close }: Closing & { kept: Kept }) {
+  const [namespace, setNamespace] = useState(split(kept.claim)[0] || "default");
+  const [as, setAs] = useState("restored"), fault = nameFault(as);
+  const path = url`/rookery/v1/kept/${kept.id}/restore`, request = { claim: kept.claim, as: `${namespace}/${as}` };
+  const plan = usePlan<{ notes: string[] }>(path, fault ? null : request);
   return (
-    <Dialog title={`Restore ${name}`} onClose={close}
-      action={{ label: danger ? "Replace the data" : "Restore", run: () => post(path, { ...request, replace }),
-        danger, disabled }}>
-      <p>The files as of {moment(asOf(kept))}, which are kept on {kept.peers.join(" and ")}.</p>
-      {ofClaim && (
-        <Segments label="Restore as" value={way}
-          onValue={setWay} options={[["own", "Under its name"], ["new", "As a new claim"]]} />
-      )}
-      {!own && <TextField label="Namespace" value={namespace} onValue={setNamespace} />}
-      {way === "new" && <TextField label="New claim" value={as} onValue={setAs} error={fault} />}
-      {!fault && <Planned plan={plan}>{(value) => <Effects plan={value} />}</Planned>}
-      {danger && <TypedName name={name} value={typed} onValue={setTyped} />}
+    <Dialog title={`Restore ${nameOf(kept)}`} onClose={close}
+      action={{ label: "Restore", run: () => post(path, request), disabled: !plan.value }}>
+      <p>A new claim gets the files as of {moment(asOf(kept))}, which are kept on {kept.peers.join(" and ")}.</p>
+      <TextField label="Namespace" value={namespace} onValue={setNamespace} />
+      <TextField label="New claim" value={as} onValue={setAs} error={fault} />
+      {!fault && <Planned plan={plan}>{({ notes }) => notes.map((n) => <p key={n}><Prose text={n} /></p>)}</Planned>}
     </Dialog>
-  );
-}
-
-function Effects({ plan: { created, replaced, notes } }: { plan: Plan }) {
-  return (
-    <>
-      {created.length > 0 && <Note tone="idle" title={`This creates ${created.join(", ")}`} />}
-      {replaced.length > 0 && (
-        <Note tone="warn" title={`This replaces the data of ${replaced.join(", ")}`}>
-          The replaced data is kept for 30 days, and then deleted.
-        </Note>
-      )}
-      {notes.map((note) => <p key={note}><Prose text={note} /></p>)}
-    </>
   );
 }
 

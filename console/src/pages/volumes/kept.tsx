@@ -78,7 +78,9 @@ function KeptTable({ rows, all, namespace, one = false }: { rows: Kept[]; all: K
           { title: "Size", numeric: true, sort: (k) => k.bytes, cell: (k) => k.bytes > 0 && bytes(k.bytes) },
           admin && { title: "", cell: (k) => <Actions kept={k} group={all.filter(({ id }) => id === k.id)} /> },
         ]} />
-      {!admin && <Note tone="idle">An administrator can restore this data.</Note>}
+      {!admin && (
+        <Note tone="idle">An administrator can restore this data. To take back a restore, see Restore points.</Note>
+      )}
     </>
   );
 }
@@ -87,7 +89,7 @@ function Actions({ kept, group }: { kept: Kept; group: Kept[] }) {
   return (
     <>
       <Button small icon={RotateCcw} label={`Restore ${nameOf(kept)}`}
-        onClick={() => { restoreKept(kept); }}>Restore</Button>
+        onClick={() => { restoreKept(kept, group); }}>Restore</Button>
       <Menu small label={`Actions for the kept ${nameOf(kept)}`}
         items={[{ label: "Discard", icon: Trash2, danger: true, run: () => { discardKept(kept, group); } }]} />
     </>

@@ -2,8 +2,8 @@ import { expect, test } from "@playwright/test";
 import type { Claim } from "../../api/kinds";
 import type { Application } from "../../model/applications";
 import { withMachines } from "../../model/volumes";
-import { claimFrom, claimState, fate, freeName, holding, nameFault, sizeFault, switchable, takenAt, type Holding } from "./model";
-import type { Snapshot, Volume } from "./types";
+import { claimState, fate, holding, nameFault, sizeFault, takenAt, type Holding } from "./model";
+import type { Volume } from "./types";
 
 const claim = (metadata: object = {}, rest: object = {}) => ({
   metadata: { namespace: "shop", name: "data", ...metadata },
@@ -63,35 +63,10 @@ test("a deletion promises no more than is kept", () => {
   expect([fate(foreign).kept, fate(foreign, "Delete").kept, fate(foreign, "Retain").kept]).toEqual([false, false, true]);
 });
 
-test("a Deployment is switched to a restored claim only where that is safe and lasts", () => {
-  const offered = (...all: Application[]) => !!switchable(holding(claim(), volume(), all));
-  expect(offered(application())).toBe(true);
-  expect([
-    offered(), offered(application(), application({ name: "other" })), offered(application({ kind: "StatefulSet" })),
-    offered(application({ claims: ["data", "log"] })),
-    offered(application({}, { labels: { "compose.rookery.io/project": "shop" } })),
-    offered(application({}, { annotations: { "rookery.io/update": "canary" } })),
-  ]).not.toContain(true);
-});
-
-test("a claim from a snapshot has room for it", () => {
-  const from = (restoreSize: string, source?: Claim) =>
-    claimFrom({ metadata: { name: "monday" }, status: { restoreSize } } as Snapshot, "new", source);
-  expect(from("100Mi").spec).toMatchObject({ storageClassName: "replicated",
-    resources: { requests: { storage: "100Mi" } } });
-  expect(from("100Mi", claim()).spec).toMatchObject({ storageClassName: "precious",
-    resources: { requests: { storage: "1Gi" } } });
-  expect(from("3Gi", claim()).spec.resources.requests.storage).toBe("3Gi");
-  expect(from("0").metadata.annotations).toEqual({ "rookery.io/size-limit": "none" });
-});
-
 test("sizes and names", () => {
   expect(["2Gi", "1Gi", "2", "2 GB", ""].map((text) => !sizeFault(text, 2 ** 30)))
     .toEqual([true, false, false, false, false]);
-  expect(["a.b-1", "", "A", "a/b", "a-", "data"].map((name) => !nameFault(name, ["data"])))
-    .toEqual([true, false, false, false, false, false]);
-  expect([[], ["data"], ["data", "data-restored"]].map((taken) => freeName("data", taken)))
-    .toEqual(["data", "data-restored", "data-restored-2"]);
+  expect(["a.b-1", "", "A", "a/b", "a-"].map((name) => !nameFault(name))).toEqual([true, false, false, false, false]);
 });
 
 test("a snapshot of an idle volume is of the time at which it was taken", () => {

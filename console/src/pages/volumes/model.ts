@@ -1,4 +1,4 @@
-// What is said of claims, copies and snapshots, and what deleting or restoring one comes to.
+// What is said of claims, copies and snapshots, and what deleting one comes to.
 
 import type { Claim, Stored } from "../../api/kinds";
 import type { Copy } from "../../api/site";
@@ -118,19 +118,9 @@ export function sizeFault(text: string, now: number): string | undefined {
 }
 
 /** What is wrong with the name of a new object. */
-export function nameFault(name: string, taken: readonly string[] = []): string | undefined {
-  if (name.length > 253 || !name.split(".").every((part) => /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/.test(part))) {
-    return "Use lower case letters, digits and dashes.";
-  }
-  return taken.includes(name) ? "This name is taken." : undefined;
-}
-
-/** The name itself if it is free, else NAME-restored, NAME-restored-2, … */
-export function freeName(name: string, taken: readonly string[]): string {
-  for (let n = 0; ; n++) {
-    const tried = n === 0 ? name : `${name}-restored${n > 1 ? `-${n}` : ""}`;
-    if (!taken.includes(tried)) return tried;
-  }
+export function nameFault(name: string): string | undefined {
+  const valid = name.length <= 253 && name.split(".").every((part) => /^[a-z0-9]([-a-z0-9]*[a-z0-9])?$/.test(part));
+  return valid ? undefined : "Use lower case letters, digits and dashes.";
 }
 
 /** NAMESPACE/NAME as a pair. */
@@ -154,29 +144,4 @@ export function snapshotState({ metadata, status }: Snapshot): State {
   if (metadata.deletionTimestamp) return { text: "Being deleted", tone: "busy" };
   if (status?.error) return { text: "Failed", tone: "bad", detail: status.error.message };
   return status?.readyToUse ? { text: "Ready", tone: "good" } : { text: "Being taken", tone: "busy" };
-}
-
-/** A new claim with the files of a snapshot. `source` is the claim that it was taken of, if that still exists. */
-export function claimFrom(snapshot: Snapshot, name: string, source?: Claim) {
-  const saved = quantity(snapshot.status?.restoreSize) ?? 0;
-  const unlimited = saved === 0 || source?.metadata.annotations?.[limitKey] === "none";
-  return {
-    metadata: { name, annotations: unlimited ? { [limitKey]: "none" } : undefined },
-    spec: {
-      storageClassName: source?.spec?.storageClassName ?? "replicated",
-      accessModes: source?.spec?.accessModes ?? ["ReadWriteOnce"],
-      resources: { requests: { storage: asQuantity(Math.max(saved, source ? requestOf(source) : 0) || 2 ** 30) } },
-      dataSource: { apiGroup: "snapshot.storage.k8s.io", kind: "VolumeSnapshot", name: snapshot.metadata.name },
-    },
-  };
-}
-
-/**
- * The Deployment that can be given another claim in place of this one. It must be the claim's only user and have no
- * other claim, whose data would be of another time. Nothing may undo the change, or run both claims side by side.
- */
-export function switchable({ applications, name }: Holding): Application | undefined {
-  const [only, ...more] = applications;
-  if (only?.kind !== "Deployment" || more.length > 0 || only.claims.join() !== name) return undefined;
-  return makerOf(only.object) || only.object.metadata.annotations?.["rookery.io/update"] ? undefined : only;
 }

@@ -1,24 +1,21 @@
-// Taking, scheduling, restoring and deleting snapshots.
+// Taking, scheduling and deleting snapshots.
 
 import { useState } from "preact/hooks";
-import { ask, failureOf, merge, post, read, remove, url } from "../../api/client";
+import { ask, merge, post, remove, url } from "../../api/client";
 import { peerTime } from "../../api/clock";
 import * as kinds from "../../api/kinds";
-import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
 import { warningsIn } from "../../editor/requests";
 import { go } from "../../frame/place";
-import type { Application } from "../../model/applications";
 import { count, moment } from "../../model/format";
 import { confirmThen, TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
-import { CheckField, TextField } from "../../ui/form";
+import { TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { snapshots } from "./api";
-import { useHoldings } from "./holdings";
-import { claimFrom, freeName, nameFault, scheduledLabel, scheduleKey, switchable, takenAt } from "./model";
-import type { ClaimDialog, Closing } from "./dialogs";
+import { nameFault, scheduledLabel, scheduleKey, takenAt } from "./model";
+import type { ClaimDialog } from "./dialogs";
 import type { Snapshot } from "./types";
 
 /** 20261220-102736, in the browser's zone. */
@@ -78,53 +75,6 @@ export const ScheduleSnapshots: ClaimDialog = ({ holding: { namespace, name, cla
     </Dialog>
   );
 };
-
-/** Has a Deployment mount another claim, unless its volumes have changed meanwhile. */
-async function switchClaim({ namespace, name, template }: Application, from: string, to: string) {
-  const body = (template.spec?.volumes ?? []).flatMap((volume, i) => {
-    const path = `/spec/template/spec/volumes/${i}/persistentVolumeClaim/claimName`;
-    const change = [{ op: "test", path, value: from }, { op: "replace", path, value: to }];
-    return volume.persistentVolumeClaim?.claimName === from ? change : [];
-  });
-  await read(kinds.pathOf(kinds.deployments, namespace, name),
-    { method: "PATCH", type: "application/json-patch+json", body })
-    .catch((thrown: unknown) => {
-      toast(`${to} was created, but ${name} may still use ${from}: ${failureOf(thrown).message}`, "bad");
-    });
-}
-
-export function RestoreSnapshot({ snapshot, close }: Closing & { snapshot: Snapshot }) {
-  const { namespace = "", name: own } = snapshot.metadata, of = snapshot.spec.source.persistentVolumeClaimName ?? own;
-  const all = useHoldings(namespace).value, taken = all?.map((h) => h.name) ?? [], source = all?.find((h) => h.name === of);
-  const [typed, setName] = useState<string>();
-  const [sent, setSent] = useState<string>(); // which is taken a moment before the dialog closes
-  const name = typed ?? sent ?? freeName(of, taken), fault = nameFault(name, name === sent ? [] : taken);
-  const candidate = source && switchable(source), rights = useRights(namespace);
-  const application = candidate && rights.may("patch", kinds.deployments, { name: candidate.name }) ? candidate : undefined;
-  const [switched, setSwitched] = useState(false);
-  const run = async () => {
-    setSent(name);
-    await post(kinds.pathOf(kinds.claims, namespace), claimFrom(snapshot, name, source?.claim));
-    if (application && switched) await switchClaim(application, of, name);
-    go(url`#/volume/${namespace}/${name}`);
-  };
-  return (
-    <Dialog title={`Restore ${own}`} onClose={close} action={{ label: "Restore", run, disabled: !all || !!fault }}>
-      <p>A new claim gets the files of {of} as of {moment(takenAt(snapshot))}. Nothing is overwritten.</p>
-      <TextField label="New claim" value={name} onValue={setName} error={fault}
-        hint="Its volume is created when the first pod uses it." />
-      {application && (
-        <CheckField label={`Restart ${application.name} with it`} value={switched} onValue={setSwitched}
-          hint={`It no longer sees what was written since the snapshot. That stays in ${of}.`} />
-      )}
-      {source && !application && source.applications.length > 0 && (
-        <p class="soft small">
-          To have it take the place of {of}: stop the application, delete that claim, and restore under its name.
-        </p>
-      )}
-    </Dialog>
-  );
-}
 
 const pathOf = ({ metadata: { namespace, name } }: Snapshot) => kinds.pathOf(snapshots, namespace, name);
 

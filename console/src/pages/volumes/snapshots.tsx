@@ -1,6 +1,6 @@
 // The snapshots of a namespace, and those of one volume.
 
-import { CalendarClock, Camera, Pin, RotateCcw, Trash2 } from "lucide-preact";
+import { CalendarClock, Camera, Pin, Trash2 } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { url } from "../../api/client";
@@ -9,7 +9,6 @@ import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
 import { byText } from "../../model/format";
 import { Button, ButtonLink } from "../../ui/button";
-import { openDialog } from "../../ui/confirm";
 import { Ago, StateMark } from "../../ui/marks";
 import { Menu } from "../../ui/menu";
 import { Await, Empty } from "../../ui/notes";
@@ -18,7 +17,8 @@ import { Filter, matches, Name, Table } from "../../ui/table";
 import { snapshots } from "./api";
 import { originOf, scheduleKey, snapshotState, takenAt, type Holding } from "./model";
 import { opener } from "./dialogs";
-import { deleteSnapshot, keepSnapshot, RestoreSnapshot, ScheduleSnapshots } from "./snapshot-dialogs";
+import { RestoreButton } from "./restore";
+import { deleteSnapshot, keepSnapshot, ScheduleSnapshots } from "./snapshot-dialogs";
 import type { Snapshot } from "./types";
 
 const sourceOf = (s: Snapshot) => s.spec.source.persistentVolumeClaimName;
@@ -100,12 +100,11 @@ function Snapshots({ namespace, rows, mixed = false, empty }: Props) {
 
 function Actions({ snapshot, claims }: { snapshot: Snapshot; claims: kinds.Claim[] }) {
   const { name, namespace = "", deletionTimestamp } = snapshot.metadata, origin = originOf(snapshot);
-  const { may } = useRights(namespace);
-  const restore = () => { openDialog((close) => <RestoreSnapshot snapshot={snapshot} close={close} />); };
+  const { may } = useRights(namespace), claim = sourceOf(snapshot);
   return deletionTimestamp ? null : (
     <>
-      {snapshot.status?.readyToUse && may("create", kinds.claims) && (
-        <Button small icon={RotateCcw} label={`Restore ${name}`} onClick={restore}>Restore</Button>
+      {snapshot.status?.readyToUse && claim && origin !== "Checkpoint" && (
+        <RestoreButton point={{ namespace, name: `snapshot/${name}`, claims: [claim] }} />
       )}
       <Menu small label={`Actions for ${name}`} items={[
         origin === "Scheduled" && may("patch", snapshots) &&

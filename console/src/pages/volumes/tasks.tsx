@@ -1,4 +1,4 @@
-// Moves, restores and backups that this peer is at, or has lately ended.
+// The site's operations and this peer's backups that are running, or have lately ended.
 
 import { X } from "lucide-preact";
 import { useEffect, useRef } from "preact/hooks";
@@ -29,22 +29,22 @@ export function Tasks({ about }: { about: (task: Task) => boolean }) {
   );
 }
 
-/** Has the page read anew when a task ends, and tells of one that went with its daemon. */
+/** Has the page read anew when a task ends, and tells of a backup that went with its daemon. */
 function useEndings(all: Task[] | undefined) {
   const running = useRef<Task[]>([]);
   useEffect(() => {
     if (!all) return;
-    for (const { id, title } of running.current) {
+    for (const { id, kind, title } of running.current) {
       const now = all.find((task) => task.id === id);
-      if (!now) toast(`${title}: the peer has restarted meanwhile. Look at what is done, and ask again for the rest.`,
-        "warn");
+      if (!now && kind === "backup") toast(`${title}: the peer has restarted meanwhile. Back up again.`, "warn");
       if (!now || now.ended) refresh();
     }
     running.current = all.filter((task) => !task.ended);
   }, [all]);
 }
 
-function Progress({ task: { id, title, user, started, ended, error, lines, notes, reading } }: { task: Task }) {
+function Progress({ task }: { task: Task }) {
+  const { id, title, user, started, ended, error, cancelled, irrevocable, waiting, notes, reading } = task;
   const end = () => remove(url`/rookery/v1/storage/tasks/${id}`);
   const stop = () => {
     confirmThen({ title: `Stop: ${title}?`, action: "Stop", run: end,
@@ -52,18 +52,20 @@ function Progress({ task: { id, title, user, started, ended, error, lines, notes
   };
   const action = ended
     ? <Button look="quiet" small icon={X} label={`Dismiss: ${title}`} onClick={end} />
-    : <Button small onClick={stop}>Stop</Button>;
-  const said = error ?? lines.at(-1);
+    : !irrevocable && !cancelled && <Button small onClick={stop}>Stop</Button>;
+  const lines = task.lines ?? [], said = error ?? lines.at(-1);
+  const [failed, running] = cancelled ? [": stopped", ": stopping…"] : [": failed", "…"];
   return (
     <Note tone={error ? "bad" : ended ? "good" : "busy"} action={action}
-      title={`${title}${error ? ": failed" : ended ? ": done" : "…"}`}>
+      title={`${title}${error ? failed : ended ? ": done" : running}`}>
       <div class="volume-task">
         {said && <span><Prose text={said} /></span>}
+        {!ended && waiting && <span>Waiting: <Prose text={waiting} /></span>}
         {notes?.map((note) => <span key={note}><Prose text={note} /></span>)}
         {reading && <Reading {...reading} />}
         {lines.length > (error ? 0 : 1) && <details><summary>All steps</summary><pre>{lines.join("\n")}</pre></details>}
         <span class="soft small" aria-live="off">
-          Started <Ago time={started} /> by {user}.{!ended && " It goes on if you close this page."}
+          Started <Ago time={started} />{user && ` by ${user}`}.{!ended && " It goes on if you close this page."}
         </span>
       </div>
     </Note>

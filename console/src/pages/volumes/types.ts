@@ -1,4 +1,5 @@
-// The JSON of the packages volume/inventory and peer/storage. Durations are in nanoseconds.
+// The JSON of the packages volume/inventory, peer/storage, internal/restorepoint and internal/operation.
+// Durations are in nanoseconds.
 
 import type { Stored } from "../../api/kinds";
 import type { Copy, Volume as Listed } from "../../api/site";
@@ -15,7 +16,7 @@ export interface Volume extends Listed {
 
 export interface Snapshot extends Stored {
   spec: { source: { persistentVolumeClaimName?: string } };
-  status?: { readyToUse?: boolean; creationTime?: string; restoreSize?: string; error?: { message?: string } };
+  status?: { readyToUse?: boolean; creationTime?: string; error?: { message?: string } };
 }
 
 export interface Kept {
@@ -34,6 +35,28 @@ export interface Kept {
   left: number;
 }
 
+export interface Point {
+  /** KIND/NAME */
+  name: string;
+  kind: "snapshot" | "checkpoint" | "kept" | "backup";
+  namespace: string;
+  at: string;
+  reason: string;
+  places: string[] | null;
+  claims: string[];
+}
+
+export interface Points {
+  items: Point[] | null;
+  warnings?: string[];
+}
+
+export interface RestorePlan {
+  id: string;
+  steps: { claim: string; at: string; to: string; replaces: boolean }[];
+  notes: string[] | null;
+}
+
 export interface Promotion {
   peer: string;
   away: boolean;
@@ -46,13 +69,19 @@ export interface Promotion {
 
 export interface Task {
   id: string;
+  kind: string;
   title: string;
+  /** Empty if an object of the API has asked for it. */
   user: string;
   claims?: string[];
   started: string;
   ended?: string;
   error?: string;
-  lines: string[];
+  cancelled?: boolean;
+  /** Why it cannot be stopped. */
+  irrevocable?: string;
+  waiting?: string;
+  lines: string[] | null;
   notes?: string[];
   reading?: { label: string; bytes: number; total?: number };
 }

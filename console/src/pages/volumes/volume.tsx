@@ -1,4 +1,4 @@
-// The page of one volume.
+// The page of one volume: #/volume/NAMESPACE/NAME[/points].
 
 import { Database } from "lucide-preact";
 import { url } from "../../api/client";
@@ -15,7 +15,7 @@ import { Events } from "../../ui/events";
 import { Ago, Badge } from "../../ui/marks";
 import { Menu } from "../../ui/menu";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
-import { Card, Facts, PageHeader } from "../../ui/page";
+import { Card, Facts, PageHeader, Tabs } from "../../ui/page";
 import { ProblemCard } from "../problems/list";
 import { useActions } from "./actions";
 import { persistentVolumes } from "./api";
@@ -24,14 +24,16 @@ import { useHolding, usePromptAnswers } from "./holdings";
 import { KeptOf } from "./kept";
 import { claimState, isLost, lacksFiles, makerOf, type Holding } from "./model";
 import { Offer, Use, UsedBy } from "./parts";
+import { PointList } from "./points";
 import { SnapshotsOf } from "./snapshots";
 import { Tasks } from "./tasks";
 
 const above: [string, string][] = [["Volumes", "#/volumes"]];
 
-export function Volume({ parts: [namespace = "", name = ""] }: PageProps) {
+export function Volume({ parts: [namespace = "", name = "", tab] }: PageProps) {
   const live = useHolding(namespace, name), holding = live.value;
   const created = Date.parse(holding?.claim.metadata.creationTimestamp ?? ""); // earlier tasks were about another claim
+  const home = url`#/volume/${namespace}/${name}`, points = tab === "points";
   usePromptAnswers(namespace);
   const missing = (
     <Card flush>
@@ -42,9 +44,14 @@ export function Volume({ parts: [namespace = "", name = ""] }: PageProps) {
   return (
     <>
       {holding ? <Header holding={holding} /> : <PageHeader title={name} above={above} />}
+      <Tabs label="Parts of the volume" tabs={[
+        { label: "Overview", href: home, current: !points },
+        { label: "Restore points", href: `${home}/points`, current: points },
+      ]} />
       <Tasks about={({ claims, ended }) => !!claims?.includes(`${namespace}/${name}`) && !(ended && Date.parse(ended) < created)} />
-      <Await live={live}>{(found) => (found ? <Details holding={found} /> : missing)}</Await>
-      {holding === null && <KeptOf namespace={namespace} name={name} />}
+      {points ? <PointList namespace={namespace} of={name} />
+        : <Await live={live}>{(found) => (found ? <Details holding={found} /> : missing)}</Await>}
+      {!points && holding === null && <KeptOf namespace={namespace} name={name} />}
     </>
   );
 }
