@@ -85,7 +85,9 @@ func (s *submission) submit(route string, request any) error {
 	lasting := context.WithoutCancel(ctx) // an operation that was stored unseen could not be cancelled
 	posting, cancel := context.WithTimeout(lasting, peerPatience)
 	defer cancel()
-	if err := callPeer(posting, http.MethodPost, route, request, &op); err != nil {
+	if err := callPeer(posting, http.MethodPost, route, request, &op); errors.As(err, new(*peerhttp.Unanswered)) {
+		return fmt.Errorf("%w\nIf the request has arrived, `rookery operations` lists it", err)
+	} else if err != nil {
 		return err
 	}
 	if s.detach {
@@ -93,6 +95,7 @@ func (s *submission) submit(route string, request any) error {
 		return err
 	}
 	f := newFollower(s.command, op.ID)
+	f.answered = time.Now()
 	if err := f.result(ctx); ctx.Err() == nil || err == nil {
 		return err
 	}
@@ -114,9 +117,10 @@ type follower struct {
 	out      io.Writer
 	progress *meter
 
-	said    map[string]bool
-	waiting map[string]time.Time // since when
-	shown   operation.Progress
+	answered time.Time // when the peer last had the operation
+	said     map[string]bool
+	waiting  map[string]time.Time // since when
+	shown    operation.Progress
 }
 
 func newFollower(c *cobra.Command, id string) *follower {
@@ -142,18 +146,18 @@ func (f *follower) result(ctx context.Context) error {
 // follow returns the operation when it has ended.
 func (f *follower) follow(ctx context.Context) (none operation.Status, _ error) {
 	defer f.progress.end()
-	for answered := (time.Time{}); ; {
+	for {
 		var all []operation.Status
 		asking, cancel := context.WithTimeout(ctx, peerPatience/4)
 		err := callPeer(asking, http.MethodGet, operationsRoute, nil, &all)
 		cancel()
 		switch i := slices.IndexFunc(all, func(op operation.Status) bool { return op.ID == f.id }); {
 		case i >= 0:
-			answered = time.Now()
+			f.answered = time.Now()
 			if f.show(all[i]); all[i].Ended != nil {
 				return all[i], nil
 			}
-		case time.Since(answered) < peerPatience: // a peer that has restarted may not have it yet
+		case time.Since(f.answered) < peerPatience: // a peer that has restarted may not have it yet
 		case err != nil:
 			return none, f.goesOn(err)
 		default:

@@ -80,8 +80,8 @@ func (s Saved) addSnapshots(all *points) {
 		contents[s.Contents[i].Spec.VolumeSnapshotRef.UID] = &s.Contents[i]
 	}
 	for _, v := range s.Snapshots {
-		claim := v.Spec.Source.PersistentVolumeClaimName
-		if claim == nil || contents[v.UID] == nil || v.DeletionTimestamp != nil {
+		claim := cmp.Or(v.Spec.Source.PersistentVolumeClaimName, new("from-"+v.Name)) // one of a retained content has none
+		if contents[v.UID] == nil || v.DeletionTimestamp != nil {
 			continue
 		}
 		r, ours := volume.RecordOfContent(contents[v.UID])

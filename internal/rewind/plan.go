@@ -208,7 +208,7 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 	if item.Volume, item.Epoch = pv.Name, record.Epoch().Number; record.RestoredFrom() == item.From.Name {
 		p.Note("Claim %s has gone back to this data before: doing so again takes away what it has written since.", item.Claim)
 	}
-	if costs.Unfenced {
+	if item.Warned = costs.Unfenced; item.Warned {
 		p.Note("%s", inventory.NoLease(costs.Peer))
 	}
 	for _, pod := range group.Pods {

@@ -225,3 +225,16 @@ func TestGroupGoesBackOnOnePeer(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestPodsWithoutALeaseMayRunOnAPeerThatIsCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, r, plan := newWorld(t)
+		pv, record := w.volume("c")
+		record.Pinned, r.Alive = true, func(peer string) bool { return peer != "h1" }
+		w.must(errors.Join(volume.WriteRecord(pv, record), w.Tracker().Update(volumes, pv, "")))
+		err := r.Run(t.Context(), plan)
+		if w.whole(err); !strings.Contains(fmt.Sprint(err), "h1, which has claim shop/c, is away") {
+			t.Error(err)
+		}
+	})
+}

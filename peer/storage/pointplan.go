@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
@@ -138,7 +139,8 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 		shown.Steps = append(shown.Steps, restorepoint.Step{
 			Claim: claim, Point: point.Name, At: point.At, To: path.Base(item.Claim), Replaces: item.Volume != "",
 		})
-		from, digest = append(from, point.Name), append(digest, item.Claim, item.Volume, data.Name, data.Snapshot)
+		from = append(from, point.Name)
+		digest = append(digest, item.Claim, item.Volume, data.Name, data.Snapshot, strconv.FormatBool(item.Warned))
 	}
 	shown.ID, shown.Notes = operation.Digest(digest...), append([]string{}, slices.Concat(choice.Notes, plan.Notes)...)
 	return restoreOf(plan, strings.Join(slices.Compact(from), ", ")), shown, nil
