@@ -13,7 +13,9 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -36,7 +38,7 @@ func (l *Leader) advance(c *cluster, s State) Step {
 	switch {
 	case w == nil:
 		return l.end(c, s, Skipped, a.Workload+" was deleted")
-	case w.object.GetGeneration() != a.Generation:
+	case w.GetGeneration() != a.Generation:
 		return l.end(c, s, Skipped, a.Workload+" was changed")
 	case !open(c.nodes[a.To]) && a.Stops != "" && !active(old):
 		return l.end(c, s, Skipped, a.To+" is cordoned or not ready; the pod had been stopped already, and starts where it can")
@@ -143,7 +145,7 @@ func (l *Leader) evict(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 // arrive waits, once the old pod is ending, until it is gone and the pod in its place is Ready.
 func (l *Leader) arrive(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	a := s.Active
-	grace := time.Duration(min(ptr.Deref(w.template.Spec.TerminationGracePeriodSeconds, 0), 1<<20)) * time.Second
+	grace := time.Duration(min(ptr.Deref(w.Template.Spec.TerminationGracePeriodSeconds, 0), 1<<20)) * time.Second
 	var late bool
 	if slices.ContainsFunc(a.Volumes, func(name string) bool { pv := c.volume(name); return pv != nil && volume.Home(pv) != a.To }) {
 		late = l.took(a, "hand over", grace+handOverTimeout)
@@ -182,7 +184,7 @@ func (l *Leader) takeBack(c *cluster, s State, stuck *corev1.Pod, why string) St
 
 // undo deletes a replacement that is not Ready, and lasts until the scheduler has placed the next.
 func (l *Leader) undo(c *cluster, s State, w *workload, stuck *corev1.Pod) Step {
-	unplaced := len(w.pods) < int(w.replicas) || w.on("") > 0
+	unplaced := len(w.pods) < int(w.Wanted) || w.on("") > 0
 	switch {
 	case l.took(s.Active, "undo", w.deadline), ready(stuck), !active(stuck) && !unplaced:
 		return l.end(c, s, Skipped, "")
@@ -196,14 +198,10 @@ func (l *Leader) undo(c *cluster, s State, w *workload, stuck *corev1.Pod) Step 
 func (l *Leader) givesUp(a *Active, pod *corev1.Pod, late bool) string {
 	why, failing := "it took too long", false
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
-		waits := ptr.Deref(c.State.Waiting, corev1.ContainerStateWaiting{})
-		switch waits.Reason {
-		case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "CreateContainerConfigError", "CreateContainerError", "RunContainerError":
-			why, failing = fmt.Sprintf("%s: %.300s", waits.Reason, waits.Message), true
-		default:
-			if c.RestartCount > 1 && !c.Ready {
-				why, failing = fmt.Sprintf("container %s has been restarted %d times", c.Name, c.RestartCount), true
-			}
+		if v := (health.Patience{}).OfContainer(pod, c); v.Grade >= health.Blocked {
+			why, failing = printable.Cut(v.Why, 300), true
+		} else if c.RestartCount > 1 && !c.Ready { // also while it runs between two crashes
+			why, failing = fmt.Sprintf("container %s has been restarted %d times", c.Name, c.RestartCount), true
 		}
 	}
 	if failing && l.took(a, "back-off", backOffTimeout) || late {
@@ -256,10 +254,10 @@ func (l *Leader) end(c *cluster, s State, outcome Outcome, why string) Step {
 func (r Result) event(w *workload) Event {
 	switch r.Outcome {
 	case Moved:
-		return Event{w.object, corev1.EventTypeNormal, "Rebalanced", fmt.Sprintf("Pod %s on %s is replaced by one on %s", r.Pod, r.From, r.To)}
+		return Event{w.subject(), corev1.EventTypeNormal, "Rebalanced", fmt.Sprintf("Pod %s on %s is replaced by one on %s", r.Pod, r.From, r.To)}
 	case Skipped:
-		return Event{w.object, corev1.EventTypeNormal, "RebalanceCalledOff", fmt.Sprintf("The move of pod %s to %s is called off: %s", r.Pod, r.To, r.Why)}
+		return Event{w.subject(), corev1.EventTypeNormal, "RebalanceCalledOff", fmt.Sprintf("The move of pod %s to %s is called off: %s", r.Pod, r.To, r.Why)}
 	}
-	return Event{w.object, corev1.EventTypeWarning, "RebalanceFailed",
+	return Event{w.subject(), corev1.EventTypeWarning, "RebalanceFailed",
 		fmt.Sprintf("The move of pod %s to %s has failed, and for an hour only `rookery rebalance` tries it again: %s", r.Pod, r.To, r.Why)}
 }

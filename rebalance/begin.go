@@ -107,12 +107,12 @@ func (l *Leader) beginAsked(c *cluster, s State) Step {
 
 func (l *Leader) begin(c *cluster, s State, m Move, asked bool) Step {
 	w := c.workloads[m.Owner]
-	s.Active, l.refusal = &Active{Move: m, Asked: asked, Generation: w.object.GetGeneration(), Had: w.on(m.To)}, nil
+	s.Active, l.refusal = &Active{Move: m, Asked: asked, Generation: w.GetGeneration(), Had: w.on(m.To)}, nil
 	how := "It stops first: " + m.Stops
 	if m.Stops == "" {
 		s.Active.Successor = successorName(w.set, rand.String(5))
 		how = "It ends when " + s.Active.Successor + " is Ready"
 	}
 	message := fmt.Sprintf("Pod %s moves from %s to %s. %s", m.Pod, m.From, m.To, how)
-	return Step{State: &s, Events: []Event{{w.object, corev1.EventTypeNormal, "Rebalancing", message}}}
+	return Step{State: &s, Events: []Event{{w.subject(), corev1.EventTypeNormal, "Rebalancing", message}}}
 }

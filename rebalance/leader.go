@@ -171,10 +171,10 @@ func (l *Leader) fingerprint() string {
 func (l *Leader) wrongSettings(c *cluster) (events []Event) {
 	told := map[types.UID]string{}
 	for _, w := range c.workloads {
-		uid := w.object.GetUID()
-		if _, err := optedOut(w.object.GetAnnotations(), w.template.Annotations); err != nil && len(w.pods) > 0 && told[uid] == "" {
+		uid := w.GetUID()
+		if _, err := optedOut(w.GetAnnotations(), w.Template.Annotations); err != nil && len(w.pods) > 0 && told[uid] == "" {
 			if told[uid] = err.Error(); l.told[uid] != told[uid] {
-				events = append(events, Event{w.object, corev1.EventTypeWarning, "InvalidRebalance", "Its pods are not moved: " + err.Error()})
+				events = append(events, Event{w.subject(), corev1.EventTypeWarning, "InvalidRebalance", "Its pods are not moved: " + err.Error()})
 			}
 		}
 	}

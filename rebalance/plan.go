@@ -234,7 +234,7 @@ func manual(w *workload, s storage, stops bool) string {
 	switch {
 	case s.oneWriter != "":
 		return "its volume moves with it"
-	case stops && w.replicas == 1:
+	case stops && w.Wanted == 1:
 		return "it is the only replica"
 	case stops && !w.mayDip:
 		return "its maxUnavailable is 0"

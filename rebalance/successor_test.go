@@ -6,6 +6,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -18,11 +19,11 @@ func TestAPodWithDependenciesMovesWithoutItsGate(t *testing.T) {
 	if _, resumes, _ := podoptions.Resumes(pod); !resumes || len(pod.Spec.SchedulingGates) > 0 {
 		t.Errorf("the successor has %v and %v", pod.Annotations, pod.Spec.SchedulingGates)
 	}
-	w := &workload{object: &appsv1.Deployment{}, set: set, template: &set.Spec.Template}
+	w := &workload{set: set, Workload: health.Workload{Object: &appsv1.Deployment{}, Template: &set.Spec.Template}}
 	if why := fixed(pod, w); why != "" {
 		t.Errorf("it does not move: %s", why)
 	}
-	w.template.Spec.SchedulingGates = append(w.template.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: "example.com/other"})
+	w.Template.Spec.SchedulingGates = append(w.Template.Spec.SchedulingGates, corev1.PodSchedulingGate{Name: "example.com/other"})
 	if fixed(pod, w) == "" {
 		t.Error("it moves in spite of another's gate")
 	}

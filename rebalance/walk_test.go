@@ -99,12 +99,12 @@ func (w *world) checkStep(dies bool) {
 	step := w.lead(dies)
 	if step.Evict != nil {
 		load := c.workloads[ownerOf(step.Evict)]
-		least := int(load.replicas)
+		least := int(load.Wanted)
 		if before.Stops != "" && (before.Asked || least > 1) {
 			least--
 		}
 		if n := available(ownerOf(step.Evict)); n < least || len(before.Volumes) > 0 && !before.Asked {
-			w.t.Fatalf("%+v leaves %d of %d replicas", before, n, load.replicas)
+			w.t.Fatalf("%+v leaves %d of %d replicas", before, n, load.Wanted)
 		}
 	}
 	if pod := step.Delete; pod != nil && !slices.Contains(c.surplus, pod) && len(pod.Status.Conditions) > 0 {
@@ -144,7 +144,7 @@ func (w *world) checkEnd() {
 	for _, load := range c.workloads {
 		on := []int{load.on("a"), load.on("b"), load.on("c")}
 		if !load.whole() || slices.Max(on)-slices.Min(on) > 1 {
-			w.t.Fatalf("%s has %v of %d replicas", load.name(), on, load.replicas)
+			w.t.Fatalf("%s has %v of %d replicas", load.name(), on, load.Wanted)
 		}
 	}
 	for _, pv := range w.Volumes {

@@ -15,6 +15,7 @@ import (
 	deploymentutil "k8s.io/kubernetes/pkg/controller/deployment/util"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
@@ -30,17 +31,12 @@ const readyTimeout = 10 * time.Minute
 
 // workload is a StatefulSet, or a Deployment as seen from one of its ReplicaSets.
 type workload struct {
-	object interface {
-		metav1.Object
-		runtime.Object
-	}
-	kind     string
-	set      *appsv1.ReplicaSet // nil for a StatefulSet
-	template *corev1.PodTemplateSpec
-	pods     []*corev1.Pod // active, and not in surplus
+	health.Workload
+	set  *appsv1.ReplicaSet // nil for a StatefulSet
+	pods []*corev1.Pod      // active, and not in surplus
 
-	replicas, available int32
-	updating            bool
+	available int32
+	updating  bool
 	// noSurge is why no further pod may run for a while; "": one may. mayDip: one replica may be missing for a while.
 	noSurge string
 	mayDip  bool
@@ -70,20 +66,19 @@ func workloadsOf(f Facts) map[types.UID]*workload {
 
 func ofDeployment(d *appsv1.Deployment, set *appsv1.ReplicaSet, sets []*appsv1.ReplicaSet) *workload {
 	w := &workload{
-		object: d, kind: "Deployment", set: set, template: &set.Spec.Template,
-		replicas: ptr.Deref(d.Spec.Replicas, 1), available: set.Status.AvailableReplicas,
+		Workload: health.WorkloadOf(d), set: set, available: set.Status.AvailableReplicas,
 		minReady: time.Duration(d.Spec.MinReadySeconds) * time.Second, deadline: readyTimeout,
 	}
-	if deploymentutil.HasProgressDeadline(d) {
+	if w.Template = &set.Spec.Template; deploymentutil.HasProgressDeadline(d) {
 		w.deadline = time.Duration(*d.Spec.ProgressDeadlineSeconds) * time.Second
 	}
-	w.updating = d.Spec.Paused || d.Status.ObservedGeneration < d.Generation || ptr.Deref(set.Spec.Replicas, 1) != w.replicas ||
+	w.updating = d.Spec.Paused || !w.Observed || ptr.Deref(set.Spec.Replicas, 1) != w.Wanted ||
 		slices.ContainsFunc(sets, func(other *appsv1.ReplicaSet) bool { return other != set && rivals(other, set) })
 	if !deploymentutil.IsRollingUpdate(d) || d.Spec.Strategy.RollingUpdate == nil {
-		w.noSurge, w.mayDip = "its strategy is Recreate", w.replicas > 1
+		w.noSurge, w.mayDip = "its strategy is Recreate", w.Wanted > 1
 		return w
 	}
-	if w.mayDip = w.replicas > 1 && deploymentutil.MaxUnavailable(*d) > 0; deploymentutil.MaxSurge(*d) == 0 {
+	if w.mayDip = w.Wanted > 1 && deploymentutil.MaxUnavailable(*d) > 0; deploymentutil.MaxSurge(*d) == 0 {
 		w.noSurge = "its maxSurge is 0"
 	}
 	return w
@@ -101,16 +96,18 @@ func rivals(other, set *appsv1.ReplicaSet) bool {
 }
 
 func ofStatefulSet(s *appsv1.StatefulSet) *workload {
-	replicas := ptr.Deref(s.Spec.Replicas, 1)
+	w := health.WorkloadOf(s)
 	return &workload{
-		object: s, kind: "StatefulSet", template: &s.Spec.Template, replicas: replicas, available: s.Status.AvailableReplicas,
-		updating: s.Status.ObservedGeneration < s.Generation || s.Status.UpdatedReplicas != replicas,
-		noSurge:  "it is of a StatefulSet", mayDip: replicas > 1,
+		Workload: w, available: s.Status.AvailableReplicas, updating: !w.Observed || s.Status.UpdatedReplicas != w.Wanted,
+		noSurge: "it is of a StatefulSet", mayDip: w.Wanted > 1,
 		minReady: time.Duration(s.Spec.MinReadySeconds) * time.Second, deadline: readyTimeout,
 	}
 }
 
-func (w *workload) name() string { return strings.ToLower(w.kind) + "/" + w.object.GetName() }
+func (w *workload) name() string { return strings.ToLower(w.Kind) + "/" + w.GetName() }
+
+// subject is what its events are about.
+func (w *workload) subject() runtime.Object { return w.Object.(runtime.Object) }
 
 // on counts its pods on a node.
 func (w *workload) on(node string) (n int) {
@@ -124,7 +121,7 @@ func (w *workload) on(node string) (n int) {
 
 // whole tells whether it has all its replicas, and they are Ready.
 func (w *workload) whole() bool {
-	return len(w.pods) == int(w.replicas) && !slices.ContainsFunc(w.pods, func(pod *corev1.Pod) bool { return !ready(pod) })
+	return len(w.pods) == int(w.Wanted) && !slices.ContainsFunc(w.pods, func(pod *corev1.Pod) bool { return !ready(pod) })
 }
 
 // optedOut tells whether any of these annotations keeps a pod in place. A wrong value does, and is an error.
@@ -144,7 +141,7 @@ func fixed(pod *corev1.Pod, w *workload) string {
 	if w == nil {
 		return "only pods of Deployments and StatefulSets move"
 	}
-	switch off, err := optedOut(w.object.GetAnnotations(), pod.Annotations); {
+	switch off, err := optedOut(w.GetAnnotations(), pod.Annotations); {
 	case err != nil:
 		return err.Error()
 	case off:
@@ -154,7 +151,7 @@ func fixed(pod *corev1.Pod, w *workload) string {
 	case pod.Annotations[safeToEvict] == "false":
 		return fmt.Sprintf(`the annotation %s is "false"`, safeToEvict)
 	}
-	switch spec := &w.template.Spec; {
+	switch spec := &w.Template.Spec; {
 	case spec.NodeName != "":
 		return "its template names the node"
 	case len(foreignGates(spec)) > 0, spec.SchedulerName != "" && spec.SchedulerName != corev1.DefaultSchedulerName:
@@ -168,13 +165,13 @@ func (c *cluster) busy(pod *corev1.Pod, w *workload) string {
 	switch {
 	case w.updating:
 		return w.name() + " is being updated or scaled, or is paused"
-	case !w.whole() || w.available < w.replicas:
+	case !w.whole() || w.available < w.Wanted:
 		return "not all replicas of " + w.name() + " are available"
 	}
 	for _, a := range c.Autoscalers {
 		target := a.Spec.ScaleTargetRef
-		if a.Namespace == pod.Namespace && target.Kind == w.kind && target.Name == w.object.GetName() &&
-			a.Status.DesiredReplicas != 0 && (a.Status.DesiredReplicas != w.replicas || a.Status.CurrentReplicas != w.replicas) {
+		if a.Namespace == pod.Namespace && target.Kind == w.Kind && target.Name == w.GetName() &&
+			a.Status.DesiredReplicas != 0 && (a.Status.DesiredReplicas != w.Wanted || a.Status.CurrentReplicas != w.Wanted) {
 			return "HorizontalPodAutoscaler " + a.Name + " is changing its replicas"
 		}
 	}

@@ -201,6 +201,10 @@ func (a *applier) targets(ctx context.Context) (map[string]Target, error) {
 			continue
 		}
 		err := wait.PollUntilContextTimeout(ctx, bindPoll, bindTime, true, func(ctx context.Context) (bool, error) {
+			claim, err := s.resource.Get(ctx, s.Name, metav1.GetOptions{})
+			if err != nil || field(claim, "status", "phase") == string(v1.ClaimBound) {
+				return true, err
+			}
 			return claims.Bound(ctx, a.Client, a.plan.namespace, s.Name)
 		})
 		if err != nil {

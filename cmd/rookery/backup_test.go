@@ -155,8 +155,8 @@ func TestMistakesWithArchives(t *testing.T) {
 		{backupCommand, "save DIR -n shop --volumes=mail/data", "not in namespace shop"},
 		{backupCommand, "restore FILE -n shop -o json", "--dry-run"},
 		{backupCommand, "restore FILE --peer h2", "--peer is for"},
-		{volumesRestoreCommand, "ID -n shop", "-n is for --as and --claim"},
-		{volumesRestoreCommand, "ID -n shop --as mail/data --timeout 1d", "not in namespace shop"},
+		{volumesRestoreCommand, "3f9a1c07be -n shop", "-n is for --as and --claim"},
+		{volumesRestoreCommand, "3f9a1c07be -n shop --as mail/data --timeout 1d", "not in namespace shop"},
 	} {
 		_, err := runDataVerb(t, tt.command(), strings.ReplaceAll(tt.args, "DIR", dir))
 		if err == nil || !strings.Contains(err.Error(), tt.want) {

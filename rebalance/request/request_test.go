@@ -18,8 +18,8 @@ func TestProgressIsToldOnce(t *testing.T) {
 	state := rebalance.State{Request: &rebalance.Request{Results: []rebalance.Result{
 		{Move: rebalance.Move{Namespace: "shop", Pod: "web", To: "h3"}, Outcome: rebalance.Failed, Why: "no room"},
 	}}}
-	r.tell(state)
-	r.tell(state)
+	r.Tell(state)
+	r.Tell(state)
 	if want := []string{"Pod shop/web could not move to h3: no room."}; !slices.Equal(said, want) || r.failed != 1 {
 		t.Errorf("told %q with %d failures, want %q", said, r.failed, want)
 	}
