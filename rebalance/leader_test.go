@@ -71,7 +71,7 @@ func TestAPodThatIsNotReadyIsTakenBack(t *testing.T) {
 		web("", strategy)(w)
 		w.broken = "a"
 		w.pass(steady + 2*time.Minute)
-		w.expect("0,2,1+0", "RebalanceFailed", "ImagePullBackOff: no route")
+		w.expect("0,2,1+0", "RebalanceFailed", "cannot be had: no route")
 		if strategy == "" && (w.named("web-0") == nil || w.named("web-1") == nil) {
 			t.Error("the old pod has not stayed")
 		}

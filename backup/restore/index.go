@@ -16,6 +16,8 @@ type Index struct {
 	Namespaces []string `json:"namespaces"`
 	// Claims are those whose files were to be saved, as NAMESPACE/NAME.
 	Claims []string `json:"claims"`
+	// Unsettled are those of them that were in an update or a restore when the backup began.
+	Unsettled []string `json:"unsettled,omitempty"`
 }
 
 // Index reads the backup up to the end of its state, so the size of its volumes does not matter.
@@ -33,7 +35,9 @@ func (f File) Index(ctx context.Context) (Index, error) {
 	_, err = backup.Scan(budget, f.Key, backup.Visitor{
 		Info: func(info backup.Info) {
 			for _, v := range info.Volumes {
-				index.Claims = append(index.Claims, v.Claim)
+				if index.Claims = append(index.Claims, v.Claim); v.Unsettled != "" {
+					index.Unsettled = append(index.Unsettled, v.Claim)
+				}
 			}
 		},
 		State: func(state io.Reader) error {

@@ -21,7 +21,9 @@ type Group struct {
 	Volumes []Claimed
 	// local are the local volumes of the pods, which keep them on a machine.
 	local []Claimed
-	Pods  []v1.Pod // neither finished nor terminating
+	// deleted is a claim that goes with its last pod; "": none does.
+	deleted string
+	Pods    []v1.Pod // neither finished nor terminating
 }
 
 // Claimed is a volume with the name of its claim.
@@ -71,6 +73,9 @@ func (g *Group) add(ctx context.Context, client kubernetes.Interface, namespace,
 	if err != nil {
 		return false, fmt.Errorf("read the volume of claim %s: %w", name, err)
 	}
+	if claim.DeletionTimestamp != nil {
+		g.deleted = name
+	}
 	switch owner := metav1.GetControllerOf(claim); {
 	case owner != nil && owner.Kind == "Pod":
 	case volume.Kind(pv) == volume.KindReplicated:
@@ -93,8 +98,11 @@ func (g Group) PodsOff(peer string) []v1.Pod {
 	})
 }
 
-// Busy is [volume.Busy] for the group's replicated volumes.
+// Busy is [volume.Busy] for the group's replicated volumes, or an error if one of its claims is being deleted.
 func (g Group) Busy(except string) error {
+	if g.deleted != "" {
+		return fmt.Errorf("claim %s is being deleted, and would go with its pods: see `rookery status`", g.deleted)
+	}
 	for _, v := range g.Volumes {
 		if err := volume.Busy(v.PV, except); err != nil {
 			return err

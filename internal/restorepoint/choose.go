@@ -49,6 +49,11 @@ func Choose(all []Point, scope Scope, r Request) (c Choice, err error) {
 	case r.As == "":
 		c.completeGroups(scope)
 	}
+	for _, claim := range c.Claims() {
+		if c.Points[claim].Data[claim].Reason == unsettled {
+			c.note("Claim %s was saved during an update or a restore, so its files may be half migrated.", claim)
+		}
+	}
 	return c, nil
 }
 

@@ -33,7 +33,11 @@ type BackupFile struct {
 	Made        time.Time
 	Scheduled   bool
 	Claims      []string
+	Unsettled   []string // those that were saved during an update or a restore
 }
+
+// unsettled is the reason of a backup's data that was saved so.
+const unsettled = "unsettled"
 
 // Points returns the restore points, the newest first. The snapshots of a Checkpoint are listed only as that.
 func (s Saved) Points() []Point {
@@ -46,8 +50,11 @@ func (s Saved) Points() []Point {
 	}
 	for _, b := range s.Backups {
 		for _, claim := range b.Claims {
-			all.add(Point{Kind: Backup, Name: b.Name, At: b.Made, Reason: madeBy(b.Scheduled)},
-				inventory.Kept{Kind: rewind.KindBackup, Name: b.Name, Claim: claim, Peers: []string{b.Place}})
+			data := inventory.Kept{Kind: rewind.KindBackup, Name: b.Name, Claim: claim, Peers: []string{b.Place}}
+			if slices.Contains(b.Unsettled, claim) {
+				data.Reason = unsettled
+			}
+			all.add(Point{Kind: Backup, Name: b.Name, At: b.Made, Reason: madeBy(b.Scheduled)}, data)
 		}
 	}
 	slices.SortFunc(all, func(a, b Point) int {

@@ -208,14 +208,22 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 	if item.Volume, item.Epoch = pv.Name, record.Epoch().Number; record.RestoredFrom() == item.From.Name {
 		p.Note("Claim %s has gone back to this data before: doing so again takes away what it has written since.", item.Claim)
 	}
-	if item.Warned = costs.Unfenced; item.Warned {
+	if item.Away = costs.Away; item.Away {
+		p.Note("%s, which has claim %s, is away. What it has is kept when it returns.", costs.Peer, item.Claim)
+	}
+	if costs.Unfenced {
 		p.Note("%s", inventory.NoLease(costs.Peer))
 	}
 	for _, pod := range group.Pods {
 		if err := replaceable(&pod); err != nil {
 			return err
 		}
-		p.Note("Pod %s is replaced for that.", pod.Name)
+		if owner := metav1.GetControllerOf(&pod); owner.Kind == "Job" {
+			p.Note("Pod %s ends for that. Job %s counts it as failed, and runs again only if its backoffLimit allows.",
+				pod.Name, owner.Name)
+		} else {
+			p.Note("Pod %s is replaced for that.", pod.Name)
+		}
 	}
 	return nil
 }

@@ -2,13 +2,16 @@ package rewind
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/internal/claims"
 )
@@ -40,6 +43,31 @@ func (w *replacement) stopPods(ctx context.Context, pending []*State) (waits err
 		}
 	}
 	return waits
+}
+
+// awaitStopped returns when no pod of the reserved volumes is ending any more, or long after its grace period. Without
+// the reservation its successor would start beside it.
+func (w *replacement) awaitStopped(ctx context.Context) error {
+	var reserved []*State
+	for _, t := range w.targets {
+		if now, err := w.Read(ctx, []Target{t}); err == nil && now[0].ours() {
+			reserved = append(reserved, now...)
+		} else if err != nil && !errors.As(err, new(*Obstacle)) {
+			return err
+		}
+	}
+	for began := time.Now(); len(reserved) > 0; time.Sleep(claims.Poll) {
+		pods, err := w.users(ctx, reserved)
+		i := slices.IndexFunc(pods, func(pod v1.Pod) bool {
+			overdue := int64((time.Since(began) - patience).Seconds()) > ptr.Deref(pod.DeletionGracePeriodSeconds, 0)
+			return pod.DeletionTimestamp != nil && started(&pod) && w.Alive(pod.Spec.NodeName) && !overdue
+		})
+		if i < 0 {
+			return err
+		}
+		w.Waits(fmt.Sprintf("the restore is called off, and pod %s has to end before its successor starts", pods[i].Name))
+	}
+	return nil
 }
 
 // users are the unfinished pods of the groups of volumes.

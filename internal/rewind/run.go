@@ -188,6 +188,9 @@ func (w *replacement) finish(ctx context.Context, all []*State) error {
 	for _, s := range all {
 		fmt.Fprintf(w.Out, "Claim %s has the restored data, and its pods start.\n", s.Record.Claim)
 	}
+	if slices.ContainsFunc(all, func(s *State) bool { return s.Record.History[s.promotion()].Replaced.Snapshot == "" }) {
+		unknown = errors.New("its peer was away, so it counts as left behind by a failover")
+	}
 	for _, id := range ids {
 		fmt.Fprintf(w.Out, "`rookery volumes restore kept/%s -n %s` brings back what was replaced.\n", id, path.Dir(all[0].Record.Claim))
 	}
@@ -199,9 +202,9 @@ func (w *replacement) finish(ctx context.Context, all []*State) error {
 
 // callOff withdraws what has not happened, and returns cause with what has become of the claims.
 func (w *replacement) callOff(ctx context.Context, cause error) error {
+	failed := w.awaitStopped(context.WithoutCancel(ctx))
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), claims.UndoTime)
 	defer cancel()
-	var failed error
 	for _, t := range w.targets {
 		failed = errors.Join(failed, w.Withdraw(ctx, t.Volume, t.From.Snapshot))
 	}

@@ -127,7 +127,9 @@ func (w *world) play(pod *v1.Pod, group []string) {
 		}})))
 		w.must(w.Tracker().Update(volumes, pv, ""))
 	}
-	if open {
+	if open && pod.DeletionTimestamp != nil {
+		w.Fatalf("the successor of %s could start beside it", pod.Name)
+	} else if open {
 		pod.Status.ContainerStatuses = make([]v1.ContainerStatus, 1)
 	}
 	w.must(w.Tracker().Update(pods, pod, "shop"))
@@ -226,14 +228,12 @@ func TestGroupGoesBackOnOnePeer(t *testing.T) {
 	}
 }
 
-func TestPodsWithoutALeaseMayRunOnAPeerThatIsCutOff(t *testing.T) {
+func TestPodsMayStillRunOnAPeerThatIsCutOffAfterThePlan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, r, plan := newWorld(t)
-		pv, record := w.volume("c")
-		record.Pinned, r.Alive = true, func(peer string) bool { return peer != "h1" }
-		w.must(errors.Join(volume.WriteRecord(pv, record), w.Tracker().Update(volumes, pv, "")))
+		r.Alive = func(peer string) bool { return peer != "h1" }
 		err := r.Run(t.Context(), plan)
-		if w.whole(err); !strings.Contains(fmt.Sprint(err), "h1, which has claim shop/c, is away") {
+		if w.whole(err); !strings.Contains(fmt.Sprint(err), "is away: bring it back") {
 			t.Error(err)
 		}
 	})

@@ -61,8 +61,8 @@ type Target struct {
 	Epoch int `json:"epoch,omitempty"`
 	// From needs its Name, Snapshot and Peers.
 	From inventory.Kept `json:"from"`
-	// Warned: a person was told that its primary is away, and may still run its pods.
-	Warned bool `json:"warned,omitempty"`
+	// Away: a person has agreed to a restore without its primary, whose pods may hold no lease and still run.
+	Away bool `json:"away,omitempty"`
 	// Gated: the caller lets no pod start until all volumes are back. Unattended: no person has asked.
 	Gated, Unattended bool `json:"-"`
 }
@@ -128,7 +128,7 @@ func (v Volumes) Check(ctx context.Context, all []*State) error {
 			return NotNow("the volume of claim %s has no files, or is being deleted: see `rookery status`", r.Claim)
 		case r.Restore.Name != "" && r.Restore.Name != s.From.Name:
 			return NotNow("claim %s is being restored from other data", r.Claim)
-		case (s.Gated || r.Pinned && !s.Warned) && !v.Alive(r.Primary()) && !s.promoted(): // its pods may hold no lease
+		case !s.Away && !v.Alive(r.Primary()) && !s.promoted():
 			return NotNow("peer %s, which has claim %s, is away: bring it back, or wait for the failover", r.Primary(), r.Claim)
 		case len(s.holders) == 0:
 			return NotNow("no peer that answers has the snapshot of claim %s: bring back %s%s",

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 )
@@ -23,7 +24,7 @@ const (
 // catalog remembers which claims the backups have: finding that out decrypts the beginning of each file.
 type catalog struct {
 	reading singleflight.Group
-	claims  map[backupFile][]string // belongs to the one reading that is under way
+	indexes map[backupFile]restore.Index // belongs to the one reading that is under way
 }
 
 // backupFiles returns this cluster's backups in backup-to, and says which cannot be read.
@@ -41,7 +42,7 @@ func (s *Server) backupFiles(ctx context.Context) ([]restorepoint.BackupFile, []
 	case <-time.After(catalogTime):
 	}
 	if err != nil {
-		return files, []string{fmt.Sprintf("Backups in %s are left out: %s.", s.cfg.Backups.To, printable.Short(err.Error(), 500))}
+		return files, []string{fmt.Sprintf("Not all backups in %s are listed: %s.", s.cfg.Backups.To, printable.Short(err.Error(), 500))}
 	}
 	return files, nil
 }
@@ -56,19 +57,20 @@ func (s *Server) readCatalog(ctx context.Context) (all []restorepoint.BackupFile
 	case list.WriteOnly:
 		return nil, errors.New("the peers have only their public key; `rookery backup restore --key-file` reads them")
 	}
-	known := map[backupFile][]string{}
+	known := map[backupFile]restore.Index{}
 	for _, f := range slices.DeleteFunc(list.Items, func(f backupFile) bool { return f.Foreign }) {
-		saved, cached := s.catalog.claims[f]
+		saved, cached := s.catalog.indexes[f]
 		if !cached {
-			index, err := s.file(f.Name).Index(ctx)
-			if saved = index.Claims; err != nil {
+			if saved, err = s.file(f.Name).Index(ctx); err != nil {
 				unread = errors.Join(unread, fmt.Errorf("%s: %w", f.Name, err))
 				continue
 			}
 		}
 		known[f] = saved
-		all = append(all, restorepoint.BackupFile{Name: f.Name, Place: list.To, Made: f.Made, Scheduled: f.Scheduled, Claims: saved})
+		all = append(all, restorepoint.BackupFile{
+			Name: f.Name, Place: list.To, Made: f.Made, Scheduled: f.Scheduled, Claims: saved.Claims, Unsettled: saved.Unsettled,
+		})
 	}
-	s.catalog.claims = known
+	s.catalog.indexes = known
 	return all, unread
 }

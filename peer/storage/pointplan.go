@@ -140,7 +140,7 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 			Claim: claim, Point: point.Name, At: point.At, To: path.Base(item.Claim), Replaces: item.Volume != "",
 		})
 		from = append(from, point.Name)
-		digest = append(digest, item.Claim, item.Volume, data.Name, data.Snapshot, strconv.FormatBool(item.Warned))
+		digest = append(digest, item.Claim, item.Volume, data.Name, data.Snapshot, strconv.FormatBool(item.Away))
 	}
 	shown.ID, shown.Notes = operation.Digest(digest...), append([]string{}, slices.Concat(choice.Notes, plan.Notes)...)
 	return restoreOf(plan, strings.Join(slices.Compact(from), ", ")), shown, nil

@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/operation"
@@ -100,7 +101,9 @@ func (s staging) unpack(ctx context.Context, file string, items []rewind.Item) e
 	fmt.Fprintf(s.run, "%s verifies and unpacks %s. No pod ends meanwhile.\n", s.cfg.Self, file)
 	w.file.Progress = s.run.Watch
 	contents, err := w.read(ctx)
-	if err != nil {
+	if errors.Is(err, backup.ErrDamaged) {
+		return fmt.Errorf("%w. `rookery backup restore FILE --salvage --claim CLAIM --as NAME` restores a claim that is intact", err)
+	} else if err != nil {
 		return err
 	}
 	for try := 1; ; try++ {

@@ -96,6 +96,9 @@ func (t *site) endangered() (all []admin.Problem) {
 			}
 		} else if is {
 			problem := admin.Problem{ID: id, Object: object, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
+			if r.Restore.Name != "" && !risk.Waits {
+				problem.ID, problem.Early = id+"/restore", admin.Hidden
+			}
 			if risk.Alone || risk.Waits {
 				problem.LostWith = r.Primary()
 			}

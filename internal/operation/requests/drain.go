@@ -12,7 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/claims"
 )
 
-func followDrain(ctx context.Context, w watch, cancelled bool) (bool, error) {
+func followDrain(ctx context.Context, w *watch, cancelled bool) (bool, error) {
 	node, err := w.api.CoreV1().Nodes().Get(ctx, w.Name, metav1.GetOptions{})
 	if err != nil {
 		return false, err
@@ -44,7 +44,7 @@ func followDrain(ctx context.Context, w watch, cancelled bool) (bool, error) {
 }
 
 // tellDrain reports. A drain is over when nothing more leaves by itself: on a node that is away, once all pods are evicted.
-func tellDrain(w watch, report drain.Report, ready bool) (over bool, _ error) {
+func tellDrain(w *watch, report drain.Report, ready bool) (over bool, _ error) {
 	var hindrances []string
 	evicted := true
 	for _, pod := range report.Pods {

@@ -21,7 +21,7 @@ import (
 )
 
 // follower looks at a request once, and calls it off if cancelled is true. An error ends the operation.
-type follower func(ctx context.Context, w watch, cancelled bool) (over bool, _ error)
+type follower func(ctx context.Context, w *watch, cancelled bool) (over bool, _ error)
 
 // watch is one run.
 type watch struct {
@@ -29,6 +29,7 @@ type watch struct {
 	operation.Request
 	api         kubernetes.Interface
 	checkpoints *checkpoint.Client
+	back        bool // the volumes of an undo were seen to be
 }
 
 // Kinds returns the functions of these operations. config has the daemon's rights.
@@ -40,7 +41,7 @@ func Kinds(config *rest.Config) map[operation.Kind]runner.Func {
 			if err := cmp.Or(err1, err2); err != nil {
 				return err
 			}
-			for w := (watch{run, request, api, checkpoints}); ; time.Sleep(pause) {
+			for w := (&watch{Run: run, Request: request, api: api, checkpoints: checkpoints}); ; time.Sleep(pause) {
 				over, err := look(context.WithoutCancel(ctx), w, ctx.Err() != nil)
 				if over || err != nil && !apierrors.IsConflict(err) {
 					return err
@@ -56,11 +57,17 @@ func Kinds(config *rest.Config) map[operation.Kind]runner.Func {
 
 var errCalledOff = errors.New("it was called off")
 
-func followUndo(ctx context.Context, w watch, _ bool) (bool, error) {
+func followUndo(ctx context.Context, w *watch, _ bool) (bool, error) {
 	cp, err := w.checkpoints.Get(ctx, checkpoint.Ref{Namespace: w.Namespace, Name: w.Name})
-	if err != nil {
+	switch {
+	case apierrors.IsNotFound(err) && w.back:
+		return true, nil
+	case apierrors.IsNotFound(err):
+		return true, fmt.Errorf("its Checkpoint was deleted meanwhile: `rookery -n %s events` says whether it was restored", w.Namespace)
+	case err != nil:
 		return false, err
 	}
+	w.back = cp.Status.Phase == checkpoint.Held
 	answer := cp.Status.Restore
 	switch {
 	case cp.Asks() && cp.Spec.Restore.ID == w.ID:
@@ -80,7 +87,7 @@ func followUndo(ctx context.Context, w watch, _ bool) (bool, error) {
 	return true, nil
 }
 
-func followRebalance(ctx context.Context, w watch, cancelled bool) (bool, error) {
+func followRebalance(ctx context.Context, w *watch, cancelled bool) (bool, error) {
 	moves := request.New(w.api, func(line string) { fmt.Fprintln(w, line) })
 	state, err := moves.State(ctx)
 	switch {
