@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -83,14 +84,16 @@ func Record(ctx context.Context, api kubernetes.Interface, node *v1.Node, r *Req
 	return nil
 }
 
-// Submit is [Record] for a node as it is now. A drain that is under way there gets the new pods, and stays one operation.
+// Submit is [Record] for a node as it is now. A drain that has some of its pods is under way, and stays one operation.
 func Submit(ctx context.Context, api kubernetes.Interface, name string, r Request) error {
 	return retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		node, err := api.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		if earlier, err := RequestOf(node); err == nil && earlier != nil && !earlier.Cancelled { // a damaged one is replaced
+		own := func(pod types.UID) bool { return slices.Contains(r.Pods, pod) }
+		earlier, damaged := RequestOf(node)
+		if damaged == nil && earlier != nil && !earlier.Cancelled && slices.ContainsFunc(earlier.Pods, own) {
 			r.Since = earlier.Since
 		}
 		return Record(ctx, api, node, &r)

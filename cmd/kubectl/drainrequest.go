@@ -89,7 +89,11 @@ func (h *handOver) withVolumes(state drain.State) (names []string) {
 func (h *handOver) evict(ctx context.Context, state drain.State, names []string) error {
 	h.filter.Ctx = ctx
 	for _, node := range state.Nodes {
-		if slices.Contains(h.scope.Nodes, node.Name) && !node.Spec.Unschedulable {
+		switch {
+		case !slices.Contains(h.scope.Nodes, node.Name):
+		case node.Spec.Unschedulable:
+			h.say("node/%s already cordoned", node.Name)
+		default:
 			if err := kubedrain.RunCordonOrUncordon(&h.filter, &node, true); err != nil {
 				return err
 			}
@@ -145,8 +149,7 @@ func (h *handOver) await(ctx context.Context, name string, request drain.Request
 	if err := drain.Submit(ctx, h.client, name, request); err != nil {
 		return fmt.Errorf("%s, but the drain goes on (%w): `rookery uncordon %s` ends it", cause, err, name)
 	}
-	return fmt.Errorf("%s; no further pod is evicted, and %s stays cordoned. --%s=false evicts without waiting for copies",
-		cause, name, waitFlag)
+	return fmt.Errorf("%s; no further pod is evicted, and %s stays cordoned until `rookery uncordon %[2]s`", cause, name)
 }
 
 var errCalledOff = errors.New("the drain was cancelled, or its node uncordoned")

@@ -21,7 +21,8 @@ func operationsCommand() *cobra.Command {
 		Short: "List moves, restores, drains and other long operations",
 		Long: `Lists the moves, promotions, restores, undos of data, drains and rebalancings that are
 under way or have ended within a day. The leader runs them, and each locks its claims.
-Users who are no administrators see their own.`,
+Users who are no administrators see their own. USER is empty for those that an object
+of the API asks for: undos, drains and rebalancings.`,
 		Example: `  rookery operations
   rookery operations wait 7be01c55d2
   rookery operations cancel 7be01c55d2`}

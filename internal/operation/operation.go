@@ -7,6 +7,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +18,9 @@ import (
 
 // Feature is declared by the Node of a peer that runs operations.
 const Feature = "RookeryOperations"
+
+// ErrCalledOff ends an operation whose request was withdrawn. It counts as cancelled.
+var ErrCalledOff = errors.New("it was called off")
 
 // Patience is how long a request waits for a lock. An operation ends a moment after its result can be seen.
 const Patience = 2 * time.Second

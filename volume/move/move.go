@@ -82,10 +82,10 @@ func (m *Move) move(ctx context.Context, volumes []claims.Claimed) error {
 	}
 	evicted := map[types.UID]bool{}
 	for _, pod := range g.PodsOff(m.To) {
-		fmt.Fprintf(m.Out, "Pod %s ends on %s.\n", pod.Name, pod.Spec.NodeName)
 		if err := claims.Evict(ctx, m.API, m.Out, &pod); err != nil {
 			return err
 		}
+		fmt.Fprintf(m.Out, "Pod %s ends on %s.\n", pod.Name, pod.Spec.NodeName)
 		evicted[pod.UID], m.evicted = true, true
 	}
 	return m.wait(ctx, volumes, evicted)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/operation"
 )
 
 func followDrain(ctx context.Context, w *watch, cancelled bool) (bool, error) {
@@ -22,14 +23,14 @@ func followDrain(ctx context.Context, w *watch, cancelled bool) (bool, error) {
 	case err != nil:
 		return true, err
 	case asked != nil && asked.ID() != w.ID:
-		return true, errors.New("a later drain has taken its place")
+		return true, fmt.Errorf("%w: a later drain has taken its place", operation.ErrCalledOff)
 	case asked == nil && node.Spec.Unschedulable:
-		return true, fmt.Errorf("%w. %s stays cordoned until `rookery uncordon %[2]s`", errCalledOff, w.Name)
+		return true, fmt.Errorf("%w. %s stays cordoned until `rookery uncordon %[2]s`", operation.ErrCalledOff, w.Name)
 	case asked == nil: // the locks stay until the controller has withdrawn the volumes' targets
 		if metav1.HasAnnotation(node.ObjectMeta, drain.Annotation) {
 			return false, nil
 		}
-		return true, fmt.Errorf("%s was uncordoned", w.Name)
+		return true, fmt.Errorf("%w: %s was uncordoned", operation.ErrCalledOff, w.Name)
 	case asked.Cancelled:
 		return false, nil
 	case cancelled:

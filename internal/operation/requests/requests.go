@@ -55,8 +55,6 @@ func Kinds(config *rest.Config) map[operation.Kind]runner.Func {
 	}
 }
 
-var errCalledOff = errors.New("it was called off")
-
 func followUndo(ctx context.Context, w *watch, _ bool) (bool, error) {
 	cp, err := w.checkpoints.Get(ctx, checkpoint.Ref{Namespace: w.Namespace, Name: w.Name})
 	switch {
@@ -73,7 +71,7 @@ func followUndo(ctx context.Context, w *watch, _ bool) (bool, error) {
 	case cp.Asks() && cp.Spec.Restore.ID == w.ID:
 		return false, nil
 	case answer == nil || answer.ID != w.ID:
-		return true, errCalledOff
+		return true, operation.ErrCalledOff
 	case answer.Refused != "":
 		return true, fmt.Errorf("nothing was restored: %s", answer.Refused)
 	case cp.Holding():
@@ -102,7 +100,7 @@ func followRebalance(ctx context.Context, w *watch, cancelled bool) (bool, error
 		_, err = moves.Cancel(ctx, w.ID)
 	case state.Requested():
 	case state.Request.Cancelled:
-		err = errCalledOff
+		err = operation.ErrCalledOff
 	default:
 		err = moves.Result()
 	}

@@ -157,6 +157,7 @@ func (r *Run) end(result error) error {
 	return r.save(false, func(op *operation.Operation) {
 		if op.Ended, op.Reading, op.Waiting = new(time.Now()), nil, ""; result != nil {
 			op.Error = printable.Cut(result.Error(), 4*maxLine)
+			op.Cancelled = op.Cancelled || errors.Is(result, operation.ErrCalledOff)
 		}
 	})
 }
