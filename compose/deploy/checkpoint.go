@@ -11,14 +11,16 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/health"
 )
 
 // closeTime bounds the closing of a Checkpoint, which is also done after Ctrl-C.
 const closeTime = 5 * time.Second
 
 // arm has the project's replicated volumes snapshotted at one moment, before the first new container starts. It fails
-// if they cannot be, except in a cluster or for a user without Checkpoints.
+// if they cannot be, except in a cluster or for a user without Checkpoints, or if no changed workload has data.
 func (u *upgrade) arm(ctx context.Context) error {
 	starts := func(c *change) bool { return c.planned != nil && (c.newPods || c.action == create) }
 	if u.client.DryRun || len(u.before.workloads) == 0 || len(u.before.objects.of(kindClaim)) == 0 ||
@@ -37,16 +39,54 @@ func (u *upgrade) arm(ctx context.Context) error {
 		covered = append(covered, checkpoint.Workload{Namespace: u.Namespace, Kind: w.kind, Name: w.Name})
 	}
 	name := time.Now().UTC().Format("up-20060102-150405-") + strings.ToLower(rand.Text()[:5])
+	client, starting := checkpoint.ClientOf(u.api, u.dynamic), filter(u.changes, starts)
+	required := slices.ContainsFunc(starting, (*change).hasData)
 	var err error
-	u.armed, err = checkpoint.ClientOf(u.api, u.dynamic).Arm(ctx, name, checkpoint.ByCompose+u.Name, covered)
+	u.armed, err = client.Arm(ctx, name, checkpoint.ByCompose+u.Name, covered)
+	for _, ref := range u.armed { // one at most
+		if !required {
+			err = client.Change(ctx, ref, func(cp *checkpoint.Checkpoint) bool { cp.Spec.Required = false; return true })
+		} else if slices.ContainsFunc(starting, u.irreversible) {
+			err = takeNow(ctx, client, ref)
+		}
+	}
 	switch {
 	case err == nil, apierrors.IsNotFound(err): // the cluster runs a version without Checkpoints
-	case apierrors.IsForbidden(err), errors.Is(err, checkpoint.ErrUnanswered):
+	case !required, apierrors.IsForbidden(err), errors.Is(err, checkpoint.ErrUnanswered):
 		u.warn("volumes", "are updated without a common checkpoint: %v", err)
 	default:
+		u.disarm(ctx, true)
 		return fmt.Errorf("nothing was changed: %w. %s", err, withoutCheckpoint)
 	}
 	return nil
+}
+
+// hasData tells whether the planned workload mounts a claim, or links a workload whose data goes back with it.
+func (c *change) hasData() bool {
+	return len(health.Claims(&c.planned.template.Spec)) > 0 || len(checkpoint.Links(c.planned.template.Annotations)) > 0
+}
+
+// irreversible tells whether a change deletes the workload that runs its services, and so the version to go back to.
+func (u *upgrade) irreversible(c *change) bool {
+	return c.action == replace && c.planned.kind != kindJob ||
+		slices.ContainsFunc(u.leaving, func(w *workload) bool { return w.runsAny(c.planned.serviceNames()) })
+}
+
+// takeNow has the snapshots taken while the old version runs, and waits for them. The leader limits the time.
+func takeNow(ctx context.Context, client *checkpoint.Client, ref checkpoint.Ref) error {
+	if err := client.Change(ctx, ref, func(cp *checkpoint.Checkpoint) bool { cp.Spec.Take = true; return true }); err != nil {
+		return err
+	}
+	for backoff.Sleep(ctx, 200*time.Millisecond) {
+		cp, err := client.Get(ctx, ref)
+		if err == nil && cp.Blocks() {
+			err = fmt.Errorf("the volumes could not be snapshotted: %s", cp.Status.Message)
+		}
+		if err != nil || !cp.Pending() {
+			return err
+		}
+	}
+	return ctx.Err()
 }
 
 const withoutCheckpoint = "To update without a checkpoint, give each service with volumes `deploy: {labels: {" +
