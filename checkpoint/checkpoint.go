@@ -34,7 +34,7 @@ const (
 var Definition string
 
 // DefinitionSerial is raised with each change of [Definition], so that the leader updates it.
-const DefinitionSerial = 2
+const DefinitionSerial = 3
 
 // Resource is where the API serves Checkpoints.
 func Resource() schema.GroupVersionResource {
@@ -134,7 +134,7 @@ type Status struct {
 	// Uncovered are the claims of the workloads whose volumes are not replicated. A restore leaves them as they are.
 	Uncovered []string `json:"uncovered,omitempty"`
 	// Deleted are the claims that went between the arming and the snapshots, as those of a StatefulSet may when it is
-	// scaled down. A restore does not bring them back.
+	// scaled down. They get their kept data when the old version creates them.
 	Deleted []string `json:"deleted,omitempty"`
 
 	// Restore answers the last [Request] that the leader has decided on.

@@ -116,7 +116,7 @@ spec:
                 items: {type: string}
               deleted:
                 type: array
-                description: Claims that were deleted before the snapshots. A restore does not bring them back.
+                description: Claims that were deleted before the snapshots. They get their kept data when created again.
                 items: {type: string}
               restore:
                 type: object

@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/rollout"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // Liveness is what gossip says of a peer.
@@ -99,6 +100,8 @@ type Config struct {
 	Copies Copies
 	// Captures take and find the snapshots of Checkpoints. nil: these are left alone.
 	Captures reconcile.Peers
+	// Kept asks the peers for their kept data. nil: a claim that an update has deleted is empty after an undo.
+	Kept func(context.Context) (inventory.KeptData, error)
 	// Operations lock the claims of drains, rebalancing and undos. nil: only the annotations of their volumes do.
 	Operations operation.Locks
 	// Answers are those that Ingresses gave while versions are tried, by NAMESPACE/NAME of the new ReplicaSet. It asks all

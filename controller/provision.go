@@ -43,6 +43,9 @@ type provisioner struct {
 	snapshots snapshots.Interface
 	wake      waker
 	told      map[types.UID]string // why a claim has no volume
+
+	checkpoints *checkpointAccess
+	retry       *time.Timer
 }
 
 func runProvisioner(ctx context.Context, e *env) error {
@@ -70,7 +73,9 @@ func runProvisioner(ctx context.Context, e *env) error {
 	p := &provisioner{
 		env: e, client: client, claims: claims.Lister(), volumes: volumes.Lister(), classes: classes.Lister(), nodes: nodes.Lister(),
 		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: volume.Driver}), snapshots: api, wake: w, told: map[types.UID]string{},
+		checkpoints: newCheckpointAccess(e), retry: time.AfterFunc(time.Hour, w.wake),
 	}
+	defer p.retry.Stop()
 	e.loop(ctx, w, nil, rareTick, p.reconcile)
 	return nil
 }
@@ -83,17 +88,21 @@ func (p *provisioner) reconcile(ctx context.Context) error {
 		return fmt.Errorf("list claims, volumes and nodes: %w", err)
 	}
 	errs := []error{p.place(ctx, volumes, nodes)}
-	for _, claim := range claims {
-		if err := p.provision(ctx, claim); err != nil {
-			errs = append(errs, fmt.Errorf("make a volume for claim %s/%s: %w", claim.Namespace, claim.Name, err))
-		}
-	}
 	for _, pv := range volumes {
+		if err := p.noteDeletion(ctx, pv); err != nil {
+			errs = append(errs, fmt.Errorf("note why the claim of volume %s is deleted: %w", pv.Name, err))
+			continue
+		}
 		if begins(volumes, volume.Name(pv)) {
 			continue // a clone is being made of it
 		}
 		if err := p.retire(ctx, pv); err != nil && !stale(err) {
 			errs = append(errs, fmt.Errorf("delete volume %s: %w", pv.Name, err))
+		}
+	}
+	for _, claim := range claims { // after the deletions of their namesakes are noted
+		if err := p.provision(ctx, claim); err != nil {
+			errs = append(errs, fmt.Errorf("make a volume for claim %s/%s: %w", claim.Namespace, claim.Name, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -134,6 +143,10 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 	}
 	if origin == nil && claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
 		volume.AwaitImport(pv)
+	} else if origin == nil {
+		if given, err := p.giveBack(ctx, claim, class, pv); given || err != nil {
+			return err
+		}
 	}
 	_, err = p.client.CoreV1().PersistentVolumes().Create(ctx, pv, metav1.CreateOptions{})
 	switch {

@@ -27,6 +27,8 @@ type Status struct {
 	Inventory []Item `json:"inventory,omitempty"`
 	// Retained have left the Source and were not deleted, because of the prune policy.
 	Retained []Item `json:"retained,omitempty"`
+	// Pruned are the claims that [PruneAll] has deleted since a revision was last applied or undone.
+	Pruned []Item `json:"pruned,omitempty"`
 	// Answer is to the last Request.
 	Answer *Answer `json:"answer,omitempty"`
 }

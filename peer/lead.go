@@ -85,7 +85,7 @@ func (p *Peer) controllerConfig(grants *fence.Grants) controller.Config {
 	return controller.Config{
 		ClientConfig: p.api.ClientConfig, Informers: p.api.Informers(), StartInformers: p.api.StartInformers,
 		Kinds: p.api, Members: p.roster, Leases: grants, Copies: p.volumes.Copier, Answers: p.rollouts.Total,
-		Captures: p.volumes.Copier, Operations: p.operations.Store,
+		Captures: p.volumes.Copier, Kept: p.volumes.Survey.Kept, Operations: p.operations.Store,
 		RootCA: p.id.CAPEM(), CAFile: ca, CAKeyFile: key,
 		Tokens: tokens.Generator(serviceaccount.LegacyIssuer), TokenSigned: tokens.Signed,
 		LoadBalancerAddresses: p.cfg.LoadBalancer, RebalanceAfter: p.cfg.Rebalance,

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/dropped"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -189,6 +190,44 @@ func TestClaimThatTheUpdateDeletesIsNamed(t *testing.T) {
 	w.take()
 	if o, err := w.Checkpoints.Outcome(w.ctx, w.refs()[0]); err != nil || !slices.Equal(o.Deleted, []string{"log"}) {
 		t.Errorf("the outcome is %+v, %v", o, err)
+	}
+}
+
+func TestDroppedClaimDoesNotPreventARestore(t *testing.T) {
+	for _, claims := range [][]string{{"log"}, {"log", "data"}} {
+		w, all := newWorld(t, "db"), dropped.Claims{}
+		w.take()
+		for _, claim := range claims {
+			w.must(nil, w.API.CoreV1().PersistentVolumeClaims("db").Delete(w.ctx, claim, metav1.DeleteOptions{}))
+			all[claim] = dropped.Claim{Volume: "db-" + claim, At: metav1.Now()}
+		}
+		w.must(w.API.CoreV1().Namespaces().
+			Create(w.ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "db"}}, metav1.CreateOptions{}))
+		w.must(nil, all.Write(w.ctx, w.API, "db"))
+		w.must(w.Checkpoints.RequestRestore(w.ctx, w.refs()))
+		w.settle()
+		if w.allAre(checkpoint.Held); len(w.restored) != 2-len(claims) {
+			t.Errorf("without %v, %v went back", claims, w.restored)
+		}
+	}
+}
+
+// A second `compose up` is the cure for an interrupted import.
+func TestVolumesWithoutDataBlockNothing(t *testing.T) {
+	w := newWorld(t, "db")
+	for name, change := range map[string]func(*corev1.PersistentVolume){
+		"db-log":  volume.AwaitImport,
+		"db-data": func(pv *corev1.PersistentVolume) { delete(pv.Annotations, volume.MadeAnnotation) },
+	} {
+		pv, err := w.API.CoreV1().PersistentVolumes().Get(w.ctx, name, metav1.GetOptions{})
+		w.must(nil, err)
+		change(pv)
+		w.must(w.API.CoreV1().PersistentVolumes().Update(w.ctx, pv, metav1.UpdateOptions{}))
+	}
+	w.change("db", func(cp *checkpoint.Checkpoint) { cp.Spec.By, cp.Spec.Required = "compose db", true })
+	w.settle()
+	if w.allAre(checkpoint.Skipped); w.get("db").Blocks() {
+		t.Error("it blocks the update")
 	}
 }
 

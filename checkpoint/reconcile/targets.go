@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/dropped"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/rewind"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -22,15 +23,23 @@ func unattended(cp *checkpoint.Checkpoint) bool {
 	return cp.Spec.Restore == nil || cp.Spec.Restore.Unattended != ""
 }
 
-// targets reads the volumes and snapshots of a restore. It is a [rewind.Obstacle] if one is gone.
+// targets reads the volumes and snapshots of a restore. It is a [rewind.Obstacle] if one is gone, unless an
+// update has deleted its claim.
 func (s *set) targets(ctx context.Context, cp *checkpoint.Checkpoint) ([]*rewind.State, error) {
 	var all []rewind.Target
 	for _, v := range cp.Affected() {
-		content, err := s.contentOf(ctx, cp, v)
+		bound, err := s.volumeOf(ctx, cp.Namespace, v.Claim)
 		if err != nil {
 			return nil, err
 		}
-		bound, err := s.volumeOf(ctx, cp.Namespace, v.Claim)
+		if bound == nil {
+			if deleted, err := dropped.Read(ctx, s.API, cp.Namespace); err != nil {
+				return nil, err
+			} else if deleted[v.Claim].Volume == v.Name {
+				continue // it gets its kept data when the old version creates it
+			}
+		}
+		content, err := s.contentOf(ctx, cp, v)
 		if err != nil {
 			return nil, err
 		}

@@ -71,5 +71,5 @@ type Fate string
 const (
 	Restored Fate = "restored" // it loses all that was written since the Checkpoint
 	Stays    Fate = "stays"    // it is not replicated
-	Deleted  Fate = "deleted"  // by the update, and it does not come back
+	Deleted  Fate = "deleted"  // by the update, and it gets its kept data when it is created again
 )

@@ -110,6 +110,9 @@ func (r *run) converge(ctx context.Context, revision delivery.Revision, revert b
 	}
 	r.status.Retained = plan.Without(plan.Union(r.status.Retained, r.status.Inventory), items)
 	r.status.Inventory = items
+	if r.status.Update != nil {
+		r.status.Pruned = nil
+	}
 	r.prune(ctx, revision, false)
 	return err
 }
@@ -122,6 +125,11 @@ func (r *run) prune(ctx context.Context, revision delivery.Revision, withData bo
 		retained, err = r.Prune(ctx, r.status.Retained, withData)
 	}
 	if r.record(delivery.StepPrune, revision.Name, err) {
+		for _, item := range plan.Without(r.status.Retained, retained) {
+			if withData && item.Kind == "PersistentVolumeClaim" {
+				r.status.Pruned = append(r.status.Pruned, item)
+			}
+		}
 		// In the same order, and then what stays of a release or a project.
 		r.status.Retained = plan.Union(plan.Without(r.status.Retained, plan.Without(r.status.Retained, retained)), retained)
 	}

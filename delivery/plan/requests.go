@@ -25,7 +25,8 @@ type Undoable struct {
 	DataOnly bool
 }
 
-// BringsEmptyClaims tells whether a claim that the update has pruned would be created anew, without its data.
+// BringsEmptyClaims tells whether a claim that the update has pruned would be created anew. It is empty if its
+// data is no longer kept.
 func (u Undoable) BringsEmptyClaims(source *delivery.Source) bool {
 	return source.Spec.Prune == delivery.PruneAll && source.Status.Update == nil && !u.DataOnly
 }

@@ -124,8 +124,8 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 	}
 	for _, o := range outcomes {
 		for _, claim := range o.Deleted {
-			notes = append(notes, fmt.Sprintf("The update has deleted the claim %s/%s, which does not come back: "+
-				"look for its data in `rookery volumes kept` today.", o.Checkpoint.Namespace, claim))
+			notes = append(notes, fmt.Sprintf("The update has deleted the claim %s/%s, which gets its last data again; "+
+				"if it is empty, see `rookery volumes points`.", o.Checkpoint.Namespace, claim))
 		}
 	}
 	reject(status, taken(back), now)

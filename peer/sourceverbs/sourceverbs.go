@@ -56,7 +56,7 @@ type undoing struct {
 	At       metav1.Time `json:"at,omitzero"`
 	Restored []string    `json:"restored,omitempty"`
 	Kept     []string    `json:"kept,omitempty"`
-	// EmptyClaims: a claim that the update has pruned comes back empty.
+	// EmptyClaims: a claim that the update has pruned comes back empty, if its data is no longer kept.
 	EmptyClaims bool `json:"emptyClaims,omitempty"`
 	// ID is that of the request, and of its answer in the Source's status. A dry run has none.
 	ID string `json:"id,omitempty"`

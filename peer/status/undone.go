@@ -103,7 +103,7 @@ func losses(cp *checkpoint.Checkpoint) (all []string) {
 		}
 	}
 	for _, claim := range cp.Status.Deleted {
-		all = append(all, "claim "+claim+" was deleted by the update, and has not come back")
+		all = append(all, "claim "+claim+" was deleted by the update, and gets its last data only while that is kept")
 	}
 	return all
 }

@@ -185,10 +185,58 @@ func TestUnmountedClaimReturns(t *testing.T) {
 	a.run("patch", "deployment/app", "--type=merge", "-p", `{"spec":{"template":{"spec":{"volumes":[{"name":"data"}]}}}}`)
 	a.run("delete", "pvc", "data")
 	a.run("rollout", "undo", "app")
-	cluster.Apply(t, "h1", `apiVersion: v1
+	const claim = `apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: data, namespace: unmounted}
-spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}`)
+spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}`
+	cluster.Apply(t, "h1", claim)
+	a.has("sold")
+
+	t.Log("a person who deletes a claim that is mounted gets an empty one")
+	a.run("scale", "deployment/app", "--replicas=0")
+	a.run("delete", "pvc", "data")
+	cluster.Apply(t, "h1", claim)
+	a.run("scale", "deployment/app", "--replicas=1")
+	a.has("precious")
+}
+
+// A Source prunes a workload and a Compose project with their claims.
+func TestPrunedClaimsReturn(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a, s := inNamespace(t, "pruned", "Deployment"), newSite(t, "pruned")
+	const project = `
+name: pruned
+services:
+  app: {image: "localhost/busybox:1", command: [sh, -c, %q], restart: always, volumes: ["state:/data"]}
+volumes: {state: {}}
+`
+	r := newRepository(t, s.name, map[string]string{
+		"notes.yaml": notes("1", "true"), "claim.yaml": notesClaim,
+		"stays.yaml":       "{apiVersion: v1, kind: ConfigMap, metadata: {name: stays}}",
+		"app/compose.yaml": fmt.Sprintf(project, firstVersion),
+	})
+	s.add(git, r.HTTPS, "main", "--min-ready", "0", "--interval", "10s", "--prune", "all")
+	s.write("milk")
+	a.run("exec", "deployment/app", "--", "sh", "-c", "echo sold >/data/state")
+	r.push("main", map[string]string{"notes.yaml": "", "claim.yaml": "", "app/compose.yaml": ""})
+	s.sync("now")
+	s.says("rookery volumes kept -n pruned", "pruned/data", "pruned/state")
+	s.sync("undo", "--yes")
+	s.serves("1 Bonn milk")
+	a.has("sold")
+
+	t.Log("an undo with data restores the claim that has stayed")
+	r.push("main", map[string]string{
+		"notes.yaml":       strings.Replace(notes("2", "true"), "persistentVolumeClaim: {claimName: data}", "emptyDir: {}", 1),
+		"app/compose.yaml": fmt.Sprintf(project, migratedVersion),
+	})
+	s.sync("now")
+	a.has("migrated")
+	s.says("rookery volumes kept -n pruned", "pruned/data")
+	contains(t, a.run("get", "checkpoints", "-o", "jsonpath={..volumes[*].claim}"), "data", "state")
+	s.sync("undo", "--with-data", "--yes")
+	s.serves("1 Bonn milk")
 	a.has("sold")
 }
 
@@ -329,4 +377,32 @@ volumes: {data: {}, logs: {}}
 	})
 	cluster.Must(t, "h1", up("second", "off")...)
 	a.has("second")
+}
+
+// Without snapshots, a service without volumes is updated, and one that could not go back is not deleted.
+func TestComposeWithoutSnapshots(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a, dir := inNamespace(t, "no-snapshots", "Deployment"), t.TempDir()
+	up := func(web, app string) []string {
+		writeFiles(t, dir, map[string]string{"compose.yaml": fmt.Sprintf(`
+name: no-snapshots
+services:
+  web: {image: "localhost/busybox:1", command: [sleep, %q], restart: always, stop_grace_period: 1s}
+  app: {image: "localhost/busybox:1", command: [sh, -c, %q], volumes: ["data:/data", "logs:/logs"], %s}
+volumes: {data: {}, logs: {}}
+`, web, firstVersion, app)})
+		return []string{"rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d"}
+	}
+	const snapshots, always = "--hard=count/volumesnapshots.snapshot.storage.k8s.io=", "restart: always"
+	cluster.Must(t, "h1", up("1h", always)...)
+	a.run("create", "quota", "none", snapshots+"0")
+	a.run("create", "quota", "one", snapshots+"1")
+	a.shows(a.line("get quota"), "0/0", "0/1")
+	cluster.Must(t, "h1", up("2h", always)...)
+	a.run("delete", "quota", "none")
+	cluster.Must(t, "h1", up("3h", always)...)
+	a.shows(a.line("get quota"), "0/1")
+	contains(t, cluster.Refused(t, "h1", up("3h", "deploy: {mode: replicated-job}")...), "nothing was changed", "could not be snap")
+	a.has("precious")
 }

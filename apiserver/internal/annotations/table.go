@@ -127,6 +127,7 @@ func managedKeys() []key {
 		annotation("rookery.io/volume-from", volume, content),
 		annotation("rookery.io/volume-state", volume),
 		annotation("rookery.io/volume-made", volume),
+		annotation("rookery.io/dropped-claims", "Namespace"),
 		annotation("rookery.io/volume-source", volume),
 		annotation("rookery.io/volume-target", volume),
 		annotation("rookery.io/volume-promote", volume),

@@ -102,8 +102,8 @@ next one is.
 		describeUndo(c, u)
 		pruned := u.BringsEmptyClaims(source)
 		if pruned {
-			say(c, "A claim that the update has pruned comes back EMPTY. To prevent that, first hold the source and "+
-				"restore the claim: see `rookery volumes kept`.")
+			say(c, "A claim that the update has pruned gets its data again only while that is kept, by default for "+
+				"a day: see `rookery volumes kept`. If its namespace was pruned too, restore it first.")
 		}
 		if dryRun {
 			return nil

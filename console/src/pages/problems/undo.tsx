@@ -31,7 +31,7 @@ interface Plan {
 const fates = {
   restored: "loses all that was written since the update began",
   stays: "is not replicated, and stays as it is",
-  deleted: "was deleted by the update, and does not come back",
+  deleted: "was deleted by the update, and gets its last data when it is created again, if that is still kept",
 };
 
 const routeOf = ({ kind, namespace = "", name }: Reference) =>

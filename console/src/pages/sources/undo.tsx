@@ -89,8 +89,8 @@ function Effects({ undoing: { from, to, dataOnly, at, restored, kept, emptyClaim
       )}
       {kept && <p class="soft">The data in {kept.join(", ")} stays as it is.</p>}
       {emptyClaims && (
-        <Note tone="warn" title="A claim that the update has pruned comes back empty">
-          To prevent that, first hold the source and <a href="#/volumes/deleted">restore the claim</a>.
+        <Note tone="warn" title="A claim that the update has pruned gets its data only while that is kept">
+          That is a day by default. If its namespace was pruned too, first hold the source and <a href="#/volumes/deleted">restore the claim</a>.
         </Note>
       )}
     </>
