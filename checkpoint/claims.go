@@ -26,23 +26,32 @@ func Claims(ctx context.Context, api kubernetes.Interface, namespace string, of 
 	if err != nil {
 		return nil, fmt.Errorf("list the claims of namespace %s: %w", namespace, err)
 	}
-	if len(all.Items) == 0 {
+	var bound []string
+	for _, claim := range all.Items {
+		if claim.Spec.VolumeName != "" && claim.DeletionTimestamp == nil {
+			bound = append(bound, claim.Name)
+		}
+	}
+	return UsedAmong(ctx, api, namespace, of, bound, more...)
+}
+
+// UsedAmong is [Claims] for some claims, which need not exist.
+func UsedAmong(ctx context.Context, api kubernetes.Interface, namespace string, of []Workload, claims []string,
+	more ...string) (used []string, _ error) {
+	if len(claims) == 0 {
 		return nil, nil
 	}
 	named, prefixes, err := usedBy(ctx, api, namespace, of)
 	if err != nil {
 		return nil, err
 	}
-	named = append(named, more...)
-	var bound []string
-	for _, claim := range all.Items {
-		made := slices.ContainsFunc(prefixes, func(prefix string) bool { return numbered(claim.Name, prefix) })
-		if claim.Spec.VolumeName != "" && claim.DeletionTimestamp == nil && (made || slices.Contains(named, claim.Name)) {
-			bound = append(bound, claim.Name)
+	for _, claim := range slices.Sorted(slices.Values(claims)) {
+		made := slices.ContainsFunc(prefixes, func(prefix string) bool { return numbered(claim, prefix) })
+		if made || slices.Contains(named, claim) || slices.Contains(more, claim) {
+			used = append(used, claim)
 		}
 	}
-	slices.Sort(bound)
-	return bound, nil
+	return used, nil
 }
 
 // Coverable is [Claims], or none if it is certain that none has a replicated volume. Then no Checkpoint is worth making.

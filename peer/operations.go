@@ -30,7 +30,7 @@ func newOperations(ctx context.Context, p *Peer) operations {
 	o.routes = storage.New(ctx, storage.Config{
 		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Backups: p.cfg.Backups,
 		Take: p.taker.Take, ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: o.Log,
-		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive,
+		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive, Leader: p.store.Leader,
 	})
 	o.Kinds = o.routes.Kinds()
 	maps.Copy(o.Kinds, requests.Kinds(api))

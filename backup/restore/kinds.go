@@ -7,6 +7,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/rundigitalplatform/rookery/internal/claims"
 )
 
 // Kinds as [kindOf] writes them.
@@ -53,8 +55,8 @@ func derived(obj *unstructured.Unstructured, all []*unstructured.Unstructured) b
 			return kindOf(service) == kindService && service.GetName() == obj.GetName() &&
 				field(service, "spec", "selector") != nil
 		})
-	case kindClaim: // that of an ephemeral volume
-		return owner != nil && owner.Kind == kindPod
+	case kindClaim: // that of an ephemeral volume, or of a restore
+		return owner != nil && owner.Kind == kindPod || claims.Staging(obj.GetName())
 	case kindPod:
 		return owner != nil || obj.GetDeletionTimestamp() != nil
 	case kindJob, "ReplicaSet.apps", "ControllerRevision.apps", "EndpointSlice.discovery.k8s.io":

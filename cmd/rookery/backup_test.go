@@ -155,7 +155,7 @@ func TestMistakesWithArchives(t *testing.T) {
 		{backupCommand, "save DIR -n shop --volumes=mail/data", "not in namespace shop"},
 		{backupCommand, "restore FILE -n shop -o json", "--dry-run"},
 		{backupCommand, "restore FILE --peer h2", "--peer is for"},
-		{volumesRestoreCommand, "3f9a1c07be -n shop", "-n is for --as and --claim"},
+		{volumesRestoreCommand, "shop/data", "add --from POINT or --at TIME"},
 		{volumesRestoreCommand, "3f9a1c07be -n shop --as mail/data --timeout 1d", "not in namespace shop"},
 	} {
 		_, err := runDataVerb(t, tt.command(), strings.ReplaceAll(tt.args, "DIR", dir))

@@ -48,7 +48,9 @@ Backups are those in the peer's backup-to, and only administrators see them.
 		var list restorepoint.List
 		err = callPeer(c.Context(), http.MethodGet, route, nil, &list)
 		if namespace == "" && peerhttp.Status(err) == http.StatusForbidden {
-			err = callPeer(c.Context(), http.MethodGet, inNamespace(contextNamespace(), route), nil, &list)
+			if err = callPeer(c.Context(), http.MethodGet, inNamespace(contextNamespace(), route), nil, &list); err != nil {
+				err = fmt.Errorf("%w, or name your namespace with -n", err)
+			}
 		}
 		if err != nil {
 			return err
@@ -69,6 +71,9 @@ func printPoints(out io.Writer, all []restorepoint.Point) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "NAMESPACE\tTIME\tPOINT\tCLAIMS\tREASON\tPLACE")
 	for _, p := range all {
+		if !p.SetAside.IsZero() {
+			p.Reason += p.SetAside.Local().Format(", 01-02 15:04:05")
+		}
 		printRow(w, p.Namespace, p.At.Local().Format(time.DateTime), p.Name, strings.Join(p.Claims, ","), p.Reason,
 			strings.Join(p.Places, ","))
 	}
@@ -99,8 +104,7 @@ func pointSubject(c *cobra.Command, arg string) (namespace, of string, _ error) 
 	return claimArgument(c, arg)
 }
 
-// parseMoment reads a time in the past, in the time zone of now unless it names one. What it leaves out counts to the end:
-// a date is its last second.
+// parseMoment reads a time in the past, in the time zone of now unless it names one. A date alone is its last second.
 func parseMoment(text string, now time.Time) (time.Time, error) {
 	given := strings.TrimSpace(text)
 	if d, err := cli.ParseDuration(strings.TrimSuffix(given, " ago")); err == nil && d >= 0 {
@@ -111,7 +115,7 @@ func parseMoment(text string, now time.Time) (time.Time, error) {
 	future := false
 	for _, dated := range []string{given, today + " " + given, yesterday + " " + given} {
 		for layout, rest := range map[string]string{
-			time.DateTime + "Z07:00": "", time.DateTime: "", "2006-01-02 15:04": ":59", time.DateOnly: " 23:59:59",
+			time.DateTime + "Z07:00": "", time.DateTime: "", "2006-01-02 15:04": "", time.DateOnly: " 23:59:59",
 		} {
 			switch at, err := time.ParseInLocation(layout, dated, now.Location()); {
 			case err != nil:

@@ -66,9 +66,9 @@ func (f *restoreFlags) restore(what string) (err error) {
 		return errors.New("with --from or --at, name the claim as the argument, and leave out --claim")
 	case f.from+f.at != "":
 		namespace, request.Of, err = pointSubject(c, what)
-	case keptID.MatchString(id) && (!isKept || namespace == ""):
+	case keptID.MatchString(id) && (namespace == "" || !isKept && f.as+f.claim != ""):
 		return f.restoreKept(id)
-	case !restorepoint.IsName(what):
+	case !restorepoint.IsName(what) && !keptID.MatchString(id):
 		return fmt.Errorf("%q is no restore point and no ID of kept data: add --from POINT or --at TIME; "+
 			"`rookery volumes points` lists what there is", what)
 	case f.claim != "":
@@ -127,8 +127,12 @@ func (f *restoreFlags) restoreKept(id string) error {
 
 // confirm shows a plan, asks if it replaces data, and submits its request.
 func (f *restoreFlags) confirm(plan []string, replaces bool, route string, request any) error {
+	out := f.command.OutOrStdout()
+	if f.detach { // so that a script gets the ID alone
+		out = f.command.ErrOrStderr()
+	}
 	for _, line := range plan {
-		fmt.Fprintln(f.command.OutOrStdout(), printable.Line(line))
+		fmt.Fprintln(out, printable.Line(line))
 	}
 	if f.dryRun {
 		return nil
@@ -144,16 +148,13 @@ func qualifyClaims(c *cobra.Command, claims ...*string) error {
 	if c.Flag("namespace").Value.String() == "" {
 		return nil
 	}
-	err := errors.New("-n is for --as and --claim: the ID alone names the data, in whichever namespace")
 	for _, claim := range claims {
-		if *claim == "" {
-			continue
+		if *claim != "" {
+			namespace, name, err := claimArgument(c, *claim)
+			if *claim = namespace + "/" + name; err != nil {
+				return err
+			}
 		}
-		var namespace, name string
-		if namespace, name, err = claimArgument(c, *claim); err != nil {
-			return err
-		}
-		*claim = namespace + "/" + name
 	}
-	return err
+	return nil
 }

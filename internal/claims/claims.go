@@ -5,6 +5,7 @@ package claims
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,6 +26,14 @@ func Split(arg, namespace string) (ns, name string) {
 	}
 	return namespace, arg
 }
+
+// StagingPrefix begins the name of a claim that a restore unpacks a backup into, for another claim.
+const StagingPrefix = "rookery-restore-"
+
+// Staging tells whether a claim, as NAME or NAMESPACE/NAME, is such a one. It is no user's data.
+func Staging(claim string) bool { return stagingName.MatchString(claim) }
+
+var stagingName = regexp.MustCompile("(^|/)" + StagingPrefix + "[0-9a-f]{10}$")
 
 // Volume is the volume of a claim.
 func Volume(ctx context.Context, client kubernetes.Interface, namespace, name string) (*v1.PersistentVolume, error) {

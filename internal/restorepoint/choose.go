@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/suggest"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -18,6 +18,8 @@ type Scope struct {
 	Claims []string
 	// Groups has, for each claim that exists, those that pods use together with it.
 	Groups map[string][]string
+	// Local are those of them whose volumes cannot be restored in place.
+	Local []string
 }
 
 // Choice is the point that each claim gets its data from.
@@ -26,9 +28,6 @@ type Choice struct {
 	// Notes tell a person of the claims that are added, left out, or of different moments.
 	Notes []string
 }
-
-// sameTime is how much older a point that has all claims may be than separate ones, and still be chosen.
-const sameTime = time.Minute
 
 // Choose applies a request to the points of its namespace, which have the newest first.
 func Choose(all []Point, scope Scope, r Request) (c Choice, err error) {
@@ -48,6 +47,8 @@ func Choose(all []Point, scope Scope, r Request) (c Choice, err error) {
 		return c, fmt.Errorf("only one claim can be restored under another name: name one of %s", strings.Join(c.Claims(), ", "))
 	case r.As == "":
 		c.completeGroups(scope)
+		c.spareLocal(scope)
+		c.mentionLastData(all, scope)
 	}
 	for _, claim := range c.Claims() {
 		if c.Points[claim].Data[claim].Reason == unsettled {
@@ -64,24 +65,28 @@ func (c *Choice) note(format string, args ...any) {
 	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
 }
 
-func (c *Choice) byName(all []Point, scope Scope, name string) error {
-	p, err := find(all, name)
-	if err != nil {
-		return err
-	}
-	wanted := scope.Claims
-	if wanted == nil {
-		wanted = p.Claims
-	}
-	for _, claim := range wanted {
-		if p.has(claim) {
+func (c *Choice) byName(all []Point, scope Scope, names string) error {
+	for name := range strings.SplitSeq(names, ",") {
+		p, err := find(all, name)
+		if err != nil {
+			return err
+		}
+		for _, claim := range p.Claims {
+			if other, twice := c.Points[claim]; twice {
+				return fmt.Errorf("both %s and %s have claim %s: name one of them", other.Name, p.Name, claim)
+			}
 			c.Points[claim] = p
-		} else {
-			c.note("Claim %s stays as it is: %s does not have it.", claim, p.Name)
 		}
 	}
+	has := c.Claims()
+	for _, claim := range scope.Claims {
+		if !slices.Contains(has, claim) {
+			c.note("Claim %s stays as it is: %s does not have it.", claim, names)
+		}
+	}
+	maps.DeleteFunc(c.Points, func(claim string, _ Point) bool { return scope.Claims != nil && !slices.Contains(scope.Claims, claim) })
 	if len(c.Points) == 0 {
-		return fmt.Errorf("%s has no data of %s, only of %s", p.Name, strings.Join(wanted, " or "), strings.Join(p.Claims, ", "))
+		return fmt.Errorf("%s has no data of %s, only of %s", names, strings.Join(scope.Claims, " or "), strings.Join(has, ", "))
 	}
 	return nil
 }
@@ -91,7 +96,7 @@ func find(all []Point, name string) (Point, error) {
 	var names []string
 	var found []Point
 	for _, p := range all {
-		if names = append(names, p.Name); p.Name == name || p.Name == p.Kind+"/"+name {
+		if names = append(names, p.Name); p.Name == name || p.Name == p.Kind+"/"+name || p.Name == Backup+"/"+path.Base(name) {
 			found = append(found, p)
 		}
 	}
@@ -109,55 +114,32 @@ func find(all []Point, name string) (Point, error) {
 	return Point{}, fmt.Errorf("there is no restore point %q: `rookery volumes points` lists them with their namespaces", name)
 }
 
-func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
-	early := slices.DeleteFunc(Having(all, scope.Claims), func(p Point) bool {
-		// What a failover left behind has the time at which its peer returned, and never was the claim's data then.
-		return p.At.Truncate(time.Second).After(at) || p.Data[p.Claims[0]].Reason == lifecycle.Diverged
-	})
-	oldest := at
-	for _, claim := range c.timedClaims(early, scope) {
-		if own := Having(early, []string{claim}); len(own) == 0 {
-			c.note("Claim %s stays as it is: it has no restore point of that time or earlier.", claim)
-		} else if c.Points[claim] = own[0]; own[0].At.Before(oldest) {
-			oldest = own[0].At
+// spareLocal leaves out the local claims, unless they are all that was asked for.
+func (c *Choice) spareLocal(scope Scope) {
+	for _, claim := range scope.Local {
+		if _, chosen := c.Points[claim]; chosen && len(c.Points) > 1 {
+			delete(c.Points, claim)
+			c.note("Claim %s is local, and stays as it is. Name it alone to restore it with --as.", claim)
 		}
 	}
-	if len(c.Points) == 0 {
-		return fmt.Errorf("there is no restore point of %s or earlier: `rookery volumes points` lists those that there are",
-			at.Format(time.RFC3339))
-	}
-	for _, p := range early {
-		if oldest.Sub(p.At) <= sameTime && !slices.ContainsFunc(c.Claims(), func(claim string) bool { return !p.has(claim) }) {
-			for claim := range c.Points {
-				c.Points[claim] = p
-			}
-			return nil
-		}
-	}
-	c.note("No restore point of that time has all these claims, so their data is of different moments.")
-	return nil
 }
 
-// timedClaims are those that a restore by time is for. Of a namespace, deleted claims count only if it has no others.
-func (c *Choice) timedClaims(early []Point, scope Scope) []string {
-	if scope.Claims != nil {
-		return scope.Claims
-	}
-	var deleted []string
-	for _, p := range early {
-		for _, claim := range p.Claims {
-			if _, exists := scope.Groups[claim]; !exists && !slices.Contains(deleted, claim) {
-				deleted = append(deleted, claim)
-			}
+// mentionLastData tells of deleted claims whose last data is kept, if they would get other data or others would go back.
+func (c *Choice) mentionLastData(all []Point, scope Scope) {
+	var last []string
+	differs := false
+	for _, claim := range c.Claims() {
+		_, exists := scope.Groups[claim]
+		i := slices.IndexFunc(all, func(p Point) bool { return p.Data[claim].Reason == lifecycle.Deleted })
+		if !exists && i >= 0 && !slices.Contains(last, all[i].Name) {
+			last = append(last, all[i].Name)
 		}
+		differs = differs || exists || i >= 0 && c.Points[claim].Name != all[i].Name
 	}
-	if len(scope.Groups) == 0 {
-		return deleted
+	if differs && len(last) > 0 {
+		c.note("To get only the deleted claims back, with all that they had, run this instead: `rookery volumes restore %s -n %s`.",
+			strings.Join(last, ","), all[0].Namespace)
 	}
-	for _, claim := range deleted {
-		c.note("The deleted claim %s does not come back unless it is named.", claim)
-	}
-	return slices.Sorted(maps.Keys(scope.Groups))
 }
 
 // completeGroups keeps the volumes of a pod at one moment where the points allow that, and warns where they do not.

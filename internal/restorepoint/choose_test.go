@@ -32,14 +32,16 @@ func TestChoose(t *testing.T) {
 		{"db", Request{Point: "night", As: "x"}, "db=backup/night", ""},
 		{"db", Request{Point: "kept/b"}, "db=kept/b", "log is used together with db and does not go back"},
 		{"db new", Request{Point: "kept/d"}, "db=kept/d", "new stays as it is"},
-		{"", Request{At: at(15)}, "db=backup/night log=backup/night", "deleted claim old does not come back"},
+		{"", Request{At: at(15)}, "db=backup/night log=backup/night", "old was deleted earlier"},
 		{"", Request{At: at(40)}, "db=kept/b log=kept/c", "different moments"},
 		{"db", Request{At: at(20), As: "x"}, "db=kept/b", ""},
+		{"", Request{Point: "kept/b,kept/c"}, "db=kept/b log=kept/c", ""},
+		{"", Request{Point: "kept/a,kept/b"}, "", "both kept/a and kept/b have claim db"},
 		{"old", Request{At: at(40)}, "old=kept/e", ""},
 		{"db", Request{At: at(9)}, "", "or earlier"},
 		{"new", Request{Point: "kept/a"}, "", "has no data of new, only of db"},
 		{"", Request{Point: "night", As: "x"}, "", "name one of db, log"},
-		{"", Request{Point: "bakup/night"}, "", "did you mean backup/night"},
+		{"", Request{Point: "bakup/nigt"}, "", "did you mean backup/night"},
 		{"", Request{}, "", "either"},
 	} {
 		scope := Scope{Groups: groups}
@@ -56,5 +58,20 @@ func TestChoose(t *testing.T) {
 		if said := fmt.Sprint(choice.Notes, err); strings.Join(got, " ") != c.want || !strings.Contains(said, c.says) {
 			t.Errorf("%s, %+v: %v, %s", c.of, c.request, got, said)
 		}
+	}
+}
+
+// `compose down -v` has deleted db, and left the claim of a directory and a local one.
+func TestProjectGoesBackWithItsDeletedClaims(t *testing.T) {
+	now := time.Now()
+	all := Saved{
+		Kept:    []inventory.Kept{{ID: "last", Claim: "blog/db", Reason: "deleted", Since: now}},
+		Backups: []BackupFile{{Name: "night", Made: now.Add(-time.Hour), Claims: []string{"blog/db", "blog/dir", "blog/cache"}}},
+	}.Points()
+	scope := Scope{Groups: map[string][]string{"dir": nil, "cache": nil}, Local: []string{"cache"}}
+	c, err := Choose(all, scope, Request{At: now})
+	if said := fmt.Sprint(c.Claims(), c.Notes); err != nil || c.Points["db"].Name != "backup/night" ||
+		!strings.HasPrefix(said, "[db dir] [Claim cache is local") || !strings.Contains(said, "restore kept/last -n blog") {
+		t.Error(said, err)
 	}
 }

@@ -45,7 +45,7 @@ func (s Saved) Points() []Point {
 	s.addSnapshots(&all)
 	for _, k := range s.Kept {
 		if k.Claim != "" && k.Kind != rewind.KindSnapshot {
-			all.add(Point{Kind: Kept, Name: k.ID, At: *cmp.Or(k.At, &k.Since), Reason: keptReason(k)}, k)
+			all.add(Point{Kind: Kept, Name: k.ID, At: *cmp.Or(k.At, &k.Since), SetAside: k.Since, Reason: keptReason(k)}, k)
 		}
 	}
 	for _, b := range s.Backups {

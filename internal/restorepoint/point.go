@@ -23,9 +23,11 @@ type Point struct {
 	Kind      string    `json:"kind"`
 	Namespace string    `json:"namespace"`
 	At        time.Time `json:"at"`
-	Reason    string    `json:"reason"` // why it exists, for a person
-	Places    []string  `json:"places"` // the peers that have it, or where the backup is stored
-	Claims    []string  `json:"claims"`
+	// SetAside is when kept data stopped being its claims'. At is then the time of its last change.
+	SetAside time.Time `json:"setAside,omitzero"`
+	Reason   string    `json:"reason"` // why it exists, for a person
+	Places   []string  `json:"places"` // the peers that have it, or where the backup is stored
+	Claims   []string  `json:"claims"`
 	// Data says where each claim's is.
 	Data map[string]inventory.Kept `json:"-"`
 }
@@ -40,7 +42,8 @@ type List struct {
 // Request asks for a restore in a namespace. It has either Point or At.
 type Request struct {
 	// Of is a claim's name, or a workload as KIND/NAME. Empty: the whole namespace, which is what a Compose project is.
-	Of    string `json:"of,omitempty"`
+	Of string `json:"of,omitempty"`
+	// Point is a name, or several with commas between them that have no claim in common.
 	Point string `json:"point,omitempty"`
 	// At chooses the newest data that is not later.
 	At time.Time `json:"at,omitzero"`

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -26,6 +27,14 @@ func createdFor(claim *v1.PersistentVolumeClaim, data inventory.Kept) bool {
 	return claim.Annotations[keptAnnotation] == data.Name || claim.Spec.VolumeName == data.Name
 }
 
+// clones tells whether the data stays when a new claim gets it. Who looks at data under another name may want to go back
+// to it afterwards.
+func (item Item) clones() bool {
+	data := item.From
+	return data.Kind == KindSnapshot || data.Claim != item.Claim && data.Kind != volume.KindLocal && data.Snapshot != "" &&
+		slices.Contains([]string{lifecycle.Diverged, lifecycle.Replaced, lifecycle.Deleted}, data.Reason)
+}
+
 // createTime is how long a new claim may take to get its data, which is not copied for that.
 const createTime = 2 * time.Minute
 
@@ -42,9 +51,7 @@ func (r Restorer) create(ctx context.Context, item Item) error {
 		Retain: data.Reason == lifecycle.Retained, Local: data.Kind == volume.KindLocal,
 		Size: cmp.Or(data.Size, max(2*data.Bytes, 1<<30)),
 	}
-	// Who looks at data under another name may want to go back to it afterwards.
-	if data.Kind == KindSnapshot ||
-		data.Claim != item.Claim && (data.Reason == lifecycle.Diverged || data.Reason == lifecycle.Replaced) {
+	if item.clones() {
 		found.Clone, found.Retain = "pvc-"+string(uuid.NewUUID()), false
 	}
 	claim, err := r.createClaim(ctx, item, found)

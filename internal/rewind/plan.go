@@ -150,12 +150,16 @@ func (r Restorer) Add(ctx context.Context, p *Plan, data inventory.Kept, as stri
 	item = Item{Target: Target{From: data}, Claim: namespace + "/" + name}
 	switch claim, unread := r.API.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{}); {
 	case apierrors.IsNotFound(unread) || unread == nil && claim.Status.Phase != v1.ClaimBound && createdFor(claim, data):
+		if as != "" && data.ID != "" && !item.clones() {
+			p.Note("The kept data %s becomes that claim's, and is no restore point afterwards.", data.ID)
+		}
 	case unread != nil:
 		err = unread
 	case as != "":
 		err = fmt.Errorf("there is a claim %s already: choose another name", item.Claim)
 	case claim.DeletionTimestamp != nil:
-		err = fmt.Errorf("claim %s is being deleted: try again when it is gone", item.Claim)
+		err = fmt.Errorf("claim %s is being deleted, and goes with its last pod: delete its pods, and try again. "+
+			"Its present data is then kept, as its newest restore point", item.Claim)
 	case claim.Spec.VolumeName == "":
 		err = fmt.Errorf("there is a new claim %s, which has no volume yet: delete it first, or use --as", item.Claim)
 	default:

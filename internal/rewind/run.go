@@ -191,8 +191,9 @@ func (w *replacement) finish(ctx context.Context, all []*State) error {
 	if slices.ContainsFunc(all, func(s *State) bool { return s.Record.History[s.promotion()].Replaced.Snapshot == "" }) {
 		unknown = errors.New("its peer was away, so it counts as left behind by a failover")
 	}
-	for _, id := range ids {
-		fmt.Fprintf(w.Out, "`rookery volumes restore kept/%s -n %s` brings back what was replaced.\n", id, path.Dir(all[0].Record.Claim))
+	if len(ids) > 0 {
+		fmt.Fprintf(w.Out, "`rookery volumes restore kept/%s -n %s` brings back what was replaced.\n",
+			strings.Join(ids, ",kept/"), path.Dir(all[0].Record.Claim))
 	}
 	if unknown != nil {
 		fmt.Fprintf(w.Out, "`rookery volumes points` will list what was replaced: %v.\n", unknown)

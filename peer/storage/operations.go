@@ -80,6 +80,9 @@ func (s *Server) visible(r *http.Request) ([]listed, error) {
 			return nil, err
 		}
 		for _, op := range some {
+			if op.Ended == nil && store != s.local && s.cfg.Leader != nil && s.cfg.Leader() == "" {
+				op.Waiting, op.Reading = "this peer reaches no leader", nil
+			}
 			if op.User == u.GetName() || isAdmin(u) {
 				all = append(all, listed{op.Status, store})
 			}

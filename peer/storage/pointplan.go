@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"path"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/rewind"
@@ -59,16 +61,16 @@ func (s *Server) restorePoint(r *http.Request) (any, error) {
 }
 
 func (s *Server) choose(r *http.Request, body restorepoint.Request) (choice restorepoint.Choice, _ error) {
-	inCluster := restorepoint.IsName(body.Point) && !strings.HasPrefix(body.Point, restorepoint.Backup)
+	inCluster := restorepoint.IsName(body.Point) && !strings.Contains(body.Point, restorepoint.Backup+"/")
 	list, saved, err := s.points(r, !inCluster)
 	if err != nil {
 		return choice, err
 	}
-	var scope restorepoint.Scope
-	if scope.Claims, err = s.claimsOf(r, body.Of, list.Items); err != nil {
+	scope, err := s.scope(r)
+	if err != nil {
 		return choice, err
 	}
-	if scope.Groups, err = s.groups(r); err != nil {
+	if scope.Claims, err = s.claimsOf(r, body.Of, list.Items); err != nil {
 		return choice, err
 	}
 	if choice, err = restorepoint.Choose(list.Items, scope, body); err != nil {
@@ -79,39 +81,40 @@ func (s *Server) choose(r *http.Request, body restorepoint.Request) (choice rest
 		chosen := func(v checkpoint.Volume) bool { return slices.Contains(choice.Claims(), v.Claim) }
 		if body.As == "" && (cp.Spec.Armed || cp.Undecided()) && slices.ContainsFunc(cp.Status.Volumes, chosen) {
 			choice.Notes = append(choice.Notes, fmt.Sprintf("The update of Checkpoint %s has not proved itself, and no version "+
-				"changes here. If its version damages data, take that back first: `rookery rollout undo` or `rookery sync undo`.", cp.Name))
+				"changes here. If its version damages data, take that version back first.", cp.Name))
 		}
 	}
 	choice.Notes = append(choice.Notes, list.Warnings...)
 	return choice, nil
 }
 
-// groups is [restorepoint.Scope.Groups] for the request's namespace.
-func (s *Server) groups(r *http.Request) (map[string][]string, error) {
+// scope is that of the request's whole namespace.
+func (s *Server) scope(r *http.Request) (scope restorepoint.Scope, _ error) {
 	client, err := kubernetes.NewForConfig(s.ownConfig(r))
 	if err != nil {
-		return nil, err
+		return scope, err
 	}
 	pvs, err := client.CoreV1().PersistentVolumes().List(r.Context(), metav1.ListOptions{})
 	if err != nil {
-		return nil, fmt.Errorf("list volumes: %w", err)
+		return scope, fmt.Errorf("list volumes: %w", err)
 	}
-	groups, claimOf := map[string][]string{}, map[string]string{}
+	records := map[string]lifecycle.Record{} // by claim
 	for _, pv := range pvs.Items {
 		ref := pv.Spec.ClaimRef
-		if ref != nil && ref.Namespace == r.PathValue("namespace") && pv.Status.Phase == v1.VolumeBound && volume.Name(&pv) != "" {
-			groups[ref.Name], claimOf[volume.Name(&pv)] = volume.RecordOf(&pv, nil).Group, ref.Name
+		if ref != nil && ref.Namespace == r.PathValue("namespace") && pv.Status.Phase == v1.VolumeBound &&
+			volume.Name(&pv) != "" && !claims.Staging(ref.Name) {
+			records[ref.Name] = volume.RecordOf(&pv, nil)
 		}
 	}
-	for claim, members := range groups {
-		groups[claim] = nil
-		for _, name := range members {
-			if claimOf[name] != "" {
-				groups[claim] = append(groups[claim], claimOf[name])
-			}
+	scope.Groups = map[string][]string{}
+	names := slices.Sorted(maps.Keys(records))
+	for _, claim := range names {
+		apart := func(other string) bool { return !slices.Contains(records[claim].Group, records[other].Name) }
+		if scope.Groups[claim] = slices.DeleteFunc(slices.Clone(names), apart); records[claim].Local {
+			scope.Local = append(scope.Local, claim)
 		}
 	}
-	return groups, nil
+	return scope, nil
 }
 
 // planPoints returns the operation for a choice, and what a person is shown of it.
@@ -143,5 +146,5 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 		digest = append(digest, item.Claim, item.Volume, data.Name, data.Snapshot, strconv.FormatBool(item.Away))
 	}
 	shown.ID, shown.Notes = operation.Digest(digest...), append([]string{}, slices.Concat(choice.Notes, plan.Notes)...)
-	return restoreOf(plan, strings.Join(slices.Compact(from), ", ")), shown, nil
+	return restoreOf(plan, strings.Join(slices.Compact(slices.Sorted(slices.Values(from))), ", ")), shown, nil
 }

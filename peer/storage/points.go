@@ -13,10 +13,13 @@ import (
 	authorizationv1 "k8s.io/api/authorization/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/suggest"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -61,7 +64,7 @@ func (s *Server) points(r *http.Request, backups bool) (list restorepoint.List, 
 	if privileged && backups {
 		saved.Backups, list.Warnings = s.backupFiles(ctx)
 	}
-	saved.Kept = slices.DeleteFunc(kept.Items, func(k inventory.Kept) bool { return isStaging(k.Claim) })
+	saved.Kept = slices.DeleteFunc(kept.Items, func(k inventory.Kept) bool { return claims.Staging(k.Claim) })
 	list.Warnings = append(list.Warnings, unasked(kept)...)
 	list.Items = slices.DeleteFunc(saved.Points(), func(p restorepoint.Point) bool {
 		return namespace != "" && p.Namespace != namespace
@@ -92,30 +95,60 @@ func readSnapshots(ctx context.Context, config *rest.Config, namespace string) (
 	return saved, nil
 }
 
-// claimsOf resolves [restorepoint.Request.Of]; nil: the whole namespace. A deleted claim is known by its points.
+// claimsOf resolves [restorepoint.Request.Of]; nil: the whole namespace. What was deleted is known by its points.
 func (s *Server) claimsOf(r *http.Request, of string, points []restorepoint.Point) ([]string, error) {
 	ctx, namespace := r.Context(), r.PathValue("namespace")
-	client, err := s.client(r)
 	word, name, isWorkload := strings.Cut(of, "/")
+	kind := restorepoint.WorkloadKind(word)
+	client, err := s.client(r)
+	switch {
+	case err != nil || namespace+of == "":
+		return nil, err
+	case namespace == "" || isWorkload && (kind == "" || name == ""):
+		return nil, caller.BadRequest("%q is no claim or workload of a namespace: write NAME, or deployment/NAME", of)
+	}
+	known, err := knownClaims(ctx, client, namespace, points)
 	switch {
 	case err != nil || of == "":
 		return nil, err
-	case namespace == "" || isWorkload && (restorepoint.WorkloadKind(word) == "" || name == ""):
-		return nil, caller.BadRequest("%q is no claim or workload of a namespace: write NAME, or deployment/NAME", of)
 	case isWorkload:
-		w := checkpoint.Workload{Kind: restorepoint.WorkloadKind(word), Name: name}
-		all, err := checkpoint.Claims(ctx, client, namespace, []checkpoint.Workload{w})
+		all, err := checkpoint.UsedAmong(ctx, client, namespace, []checkpoint.Workload{{Kind: kind, Name: name}}, known)
 		if err == nil && len(all) == 0 {
-			err = caller.Errorf(http.StatusNotFound, "namespace %s has no %s %q with claims: `rookery volumes points -n %[1]s` "+
-				"lists all its restore points", namespace, w.Kind, name)
+			err = notFound(fmt.Sprintf("namespace %s has no %s %q with claims", namespace, kind, name), "")
 		}
 		return all, err
-	case len(restorepoint.Having(points, []string{of})) == 0:
-		_, err = client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, of, metav1.GetOptions{})
+	case !slices.Contains(known, of):
+		return nil, notFound(fmt.Sprintf("namespace %s has no claim %q, and no data of one", namespace, of), suggest.Nearest(of, known))
+	}
+	return []string{of}, nil
+}
+
+// knownClaims are those that a namespace has, or has points of. It is an error if neither it nor any point exists.
+func knownClaims(ctx context.Context, api kubernetes.Interface, namespace string, points []restorepoint.Point) (
+	known []string, _ error) {
+	list, err := api.CoreV1().PersistentVolumeClaims(namespace).List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, fmt.Errorf("list claims: %w", err)
+	}
+	for _, claim := range list.Items {
+		known = append(known, claim.Name)
+	}
+	for _, p := range points {
+		known = append(known, p.Claims...)
+	}
+	if len(known) == 0 {
+		_, err = api.CoreV1().Namespaces().Get(ctx, namespace, metav1.GetOptions{})
 	}
 	if apierrors.IsNotFound(err) {
-		err = caller.Errorf(http.StatusNotFound, "namespace %s has no claim %q, and no data of one: `rookery volumes` lists "+
-			"the claims. A workload is named as deployment/NAME, and a project as project/NAME", namespace, of)
+		err = notFound(fmt.Sprintf("there is no namespace or project %q, and no data of one", namespace), "")
 	}
-	return []string{of}, err
+	return slices.Compact(slices.Sorted(slices.Values(known))), err
+}
+
+func notFound(what, near string) error {
+	if near != "" {
+		return caller.Errorf(http.StatusNotFound, "%s; did you mean %s?", what, near)
+	}
+	return caller.Errorf(http.StatusNotFound, "%s: `rookery volumes points` alone lists all. Name a claim as NAMESPACE/NAME, "+
+		"a workload as deployment/NAME with -n NAMESPACE, and a project as project/NAME", what)
 }

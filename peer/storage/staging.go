@@ -9,7 +9,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -28,17 +27,13 @@ import (
 )
 
 const (
-	// stagingPrefix begins the name of a claim that has a backup's files for another one.
-	stagingPrefix = "rookery-restore-"
-	// kindStaged is that of data which is in such a claim. Its name is that of the volume.
+	// kindStaged is that of data which is in a [claims.Staging] claim. Its name is that of the volume.
 	kindStaged = "staged"
 	// A fill is tried so often, with such pauses: it fails when the leader changes, or its peer restarts.
 	fillTries, fillPause = 3, 5 * time.Second
 	// sealTime is how long staged files may take to become kept data. Without btrfs they are copied for that.
 	sealTime = time.Hour
 )
-
-func isStaging(claim string) bool { return strings.HasPrefix(path.Base(claim), stagingPrefix) }
 
 // staging turns the files of backups into kept data, for one run.
 type staging struct {
@@ -50,7 +45,7 @@ type staging struct {
 // claimOf is the claim that an item's files are unpacked into.
 func (s staging) claimOf(item rewind.Item) (namespace, name string) {
 	if namespace, name = claims.Split(item.Claim, ""); item.Volume != "" {
-		name = stagingPrefix + operation.Digest(s.run.Operation.ID, name)
+		name = claims.StagingPrefix + operation.Digest(s.run.Operation.ID, name)
 	}
 	return namespace, name
 }

@@ -59,6 +59,8 @@ type Config struct {
 	API    *rest.Config
 	Stores rewind.Peers
 	Alive  func(peer string) bool
+	// Leader is "" while there is none.
+	Leader func() string
 }
 
 // Server answers the routes. It does nothing until it is asked.

@@ -180,6 +180,7 @@ func TestAnOperationIsItsUsersAndLocksForAll(t *testing.T) {
 
 func TestRestorePointsOfAUserOfOneNamespace(t *testing.T) {
 	s := newSite(t)
+	s.objects["persistentvolumeclaims"] = &v1.PersistentVolumeClaimList{}
 	s.objects["persistentvolumes"] = &v1.PersistentVolumeList{}
 	s.expect(`GET namespaces/shopping/restore-points`, 403, "list persistentvolumeclaims")
 	s.expect(`POST namespaces/shopping/restore {"point":"kept/other"}`, 403, "persistentvolumeclaims")

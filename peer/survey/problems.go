@@ -11,8 +11,10 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -30,14 +32,27 @@ func digest(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(
 // Problems are what a person has to know about volumes.
 func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 	t, err := s.recorded()
+	var missing map[string]bool
+	if err == nil {
+		missing, err = s.missingClaims()
+	}
 	if err != nil {
 		return []admin.Problem{{ID: "cluster/volumes", What: "it is not known how the volumes are: " + err.Error(), Do: "see the log of rookery on this peer"}}
 	}
-	if len(t.Records) == 0 {
+	if len(t.Records)+len(missing) == 0 {
 		return nil
 	}
 	s.ask(ctx, t, false)
 	kept := t.kept()
+	for _, k := range kept {
+		if missing[k.Claim] && k.Reason == lifecycle.Deleted {
+			all = append(all, admin.Problem{
+				ID: "kept/" + k.ID + "/" + k.Claim, Early: admin.Hidden,
+				What: "a pod waits for the deleted claim " + k.Claim + ", whose data is kept for " + timeLeft(k),
+				Do:   "`rookery volumes restore " + k.ID + "` brings it back",
+			})
+		}
+	}
 	for _, pv := range t.volumes {
 		if claim := volume.ClaimOf(pv, s.Claims); claim != nil && claim.Spec.VolumeName == pv.Name {
 			all = append(all, s.ofClaim(claim, kept, time.Now())...)
@@ -45,6 +60,24 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
 	return slices.Concat(t.endangered(), t.unanswered(), t.disks(), t.diverged(kept), t.orphans(kept), all)
+}
+
+// missingClaims are those that unscheduled pods name, and that do not exist.
+func (s Survey) missingClaims() (map[string]bool, error) {
+	missing := map[string]bool{}
+	pods, err := s.Pods.List(labels.Everything())
+	for _, pod := range slices.DeleteFunc(pods, func(pod *v1.Pod) bool { return pod.Spec.NodeName != "" }) {
+		for _, claim := range claims.OfPod(pod) {
+			if _, err := s.Claims.PersistentVolumeClaims(pod.Namespace).Get(claim); err != nil {
+				missing[pod.Namespace+"/"+claim] = true
+			}
+		}
+	}
+	return missing, err
+}
+
+func timeLeft(k admin.Kept) string {
+	return strings.TrimSuffix(max(k.Left.Round(time.Minute), time.Minute).String(), "0s")
 }
 
 // ending is for how long a claim may be about to be deleted: its pods take some time to end.
@@ -70,10 +103,12 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	}
 	for _, k := range kept {
 		if k.Claim == name && k.Reason == lifecycle.Deleted && k.Name != claim.Spec.VolumeName {
+			first := map[bool]string{true: "delete the claim and its pods, then "}[k.Kind == volume.KindLocal]
 			all = append(all, admin.Problem{
 				ID: "kept/" + k.ID + "/" + name, Object: claimObject(name),
-				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + k.Left.Round(time.Minute).String(),
-				Do:   fmt.Sprintf("to go back to it: `rookery volumes restore %[1]s`; if it is not needed: `rookery volumes discard %[1]s`", k.ID),
+				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + timeLeft(k),
+				Do: fmt.Sprintf("to go back to it: %s`rookery volumes restore %s`; if it is not needed: "+
+					"`rookery volumes discard %[2]s`", first, k.ID),
 			})
 		}
 	}
@@ -87,6 +122,9 @@ func (t *site) endangered() (all []admin.Problem) {
 		id, what, object := "volume/"+r.Name, "volume "+r.Name, admin.ObjectOf("PersistentVolume", r.Name)
 		if r.Claim != "" {
 			id, what, object = "volume/"+r.Claim, "the volume of claim "+r.Claim, claimObject(r.Claim)
+		}
+		if claims.Staging(r.Claim) { // its operation tells of it
+			continue
 		}
 		if risk, is := risks[r.Name]; is && r.Frozen {
 			key := admin.Problem{What: risk.What, Do: risk.Do}

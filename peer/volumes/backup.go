@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/take"
+	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -19,7 +20,7 @@ import (
 // ForBackup are listed volumes as a backup names them. One that has never had files is left out.
 func ForBackup(listed []admin.Volume) (all []backup.Volume) {
 	for _, v := range listed {
-		if !v.Importing {
+		if !v.Importing && !claims.Staging(v.Claim) {
 			all = append(all, backup.Volume{
 				Name: v.Name, Claim: v.Claim, Size: v.Bytes, Used: v.Used, Unsettled: v.Unsettled,
 			})

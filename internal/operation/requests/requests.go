@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -79,8 +80,8 @@ func followUndo(ctx context.Context, w *watch, _ bool) (bool, error) {
 		return false, nil
 	}
 	fmt.Fprintln(w, "The data is back, and the pods start.")
-	for _, id := range answer.Kept {
-		fmt.Fprintf(w, "What was replaced is the restore point kept/%s.\n", id)
+	if len(answer.Kept) > 0 {
+		fmt.Fprintf(w, "What was replaced is the restore point kept/%s.\n", strings.Join(answer.Kept, ",kept/"))
 	}
 	return true, nil
 }

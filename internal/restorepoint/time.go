@@ -1,0 +1,76 @@
+package restorepoint
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// sameTime is how much older a point that has all claims may be than separate ones, and still be chosen.
+const sameTime = time.Minute
+
+func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
+	early := slices.DeleteFunc(Having(all, scope.Claims), func(p Point) bool {
+		// What a failover left behind has the time at which its peer returned, and never was the claim's data then.
+		return p.At.Truncate(time.Second).After(at) || p.Data[p.Claims[0]].Reason == lifecycle.Diverged
+	})
+	wanted, oldest := scope.Claims, at
+	if wanted == nil {
+		wanted = slices.Sorted(maps.Keys(scope.Groups))
+	}
+	for _, claim := range wanted {
+		if own := Having(early, []string{claim}); len(own) == 0 {
+			c.note("Claim %s stays as it is: it has no restore point of that time or earlier.", claim)
+		} else if c.Points[claim] = own[0]; own[0].At.Before(oldest) && !slices.Contains(scope.Local, claim) {
+			oldest = own[0].At
+		}
+	}
+	if scope.Claims == nil {
+		c.addDeleted(all, early, oldest)
+	}
+	if len(c.Points) == 0 {
+		return fmt.Errorf("there is no restore point of %s or earlier: `rookery volumes points` lists those that there are",
+			at.Format(time.DateTime))
+	}
+	c.preferOneMoment(early, slices.DeleteFunc(c.Claims(), func(claim string) bool { return slices.Contains(scope.Local, claim) }))
+	return nil
+}
+
+// preferOneMoment gives some claims the same point, if one is not much older than the oldest that they have.
+func (c *Choice) preferOneMoment(early []Point, together []string) {
+	if len(together) < 2 {
+		return
+	}
+	oldest := c.Points[slices.MinFunc(together, func(a, b string) int { return c.Points[a].At.Compare(c.Points[b].At) })].At
+	for _, p := range early {
+		if oldest.Sub(p.At) <= sameTime && !slices.ContainsFunc(together, func(claim string) bool { return !p.has(claim) }) {
+			for _, claim := range together {
+				c.Points[claim] = p
+			}
+			return
+		}
+	}
+	c.note("No restore point of that time has all these claims, so their data is of different moments.")
+}
+
+// addDeleted adds the deleted claims that still existed at the time to which the others go back; all, if none does.
+func (c *Choice) addDeleted(all, early []Point, then time.Time) {
+	seen, alone := c.Claims(), len(c.Points) == 0
+	for _, p := range early {
+		for _, claim := range p.Claims {
+			existed := func(p Point) bool { return p.has(claim) && then.Sub(cmp.Or(p.Data[claim].Since, p.At)) <= sameTime }
+			switch {
+			case slices.Contains(seen, claim):
+			case alone || slices.ContainsFunc(all, existed):
+				c.Points[claim] = p
+			default:
+				c.note("The claim %s was deleted earlier, and comes back only if it is named.", claim)
+			}
+			seen = append(seen, claim)
+		}
+	}
+}
