@@ -134,6 +134,9 @@ func (c *Choice) mentionLastData(all []Point, scope Scope) {
 		if !exists && i >= 0 && !slices.Contains(last, all[i].Name) {
 			last = append(last, all[i].Name)
 		}
+		if exists && i >= 0 && c.Points[claim].At.After(all[i].SetAside) && c.Points[claim].Name != all[i].Name {
+			c.note("Claim %s was deleted and created anew before that time. The data that it had until then is %s.", claim, all[i].Name)
+		}
 		differs = differs || exists || i >= 0 && c.Points[claim].Name != all[i].Name
 	}
 	if differs && len(last) > 0 {

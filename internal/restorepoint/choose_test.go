@@ -75,3 +75,18 @@ func TestProjectGoesBackWithItsDeletedClaims(t *testing.T) {
 		t.Error(said, err)
 	}
 }
+
+// The uploads were last changed a week ago, and a backup of that time has both claims.
+func TestKeptDataCountsUntilItWasSetAside(t *testing.T) {
+	now := time.Now()
+	week, hour := now.AddDate(0, 0, -7), now.Add(-time.Hour)
+	all := Saved{Backups: []BackupFile{{Name: "old", Made: week, Claims: []string{"blog/db", "blog/uploads"}}}, Kept: []inventory.Kept{
+		{ID: "db", Claim: "blog/db", Reason: "deleted", At: &now, Since: now},
+		{ID: "rejected", Claim: "blog/uploads", Reason: "replaced", At: &hour, Since: hour},
+		{ID: "uploads", Claim: "blog/uploads", Reason: "deleted", At: &week, Since: now},
+	}}.Points()
+	c, err := Choose(all, Scope{}, Request{At: now})
+	if err != nil || c.Points["db"].Name != "kept/db" || c.Points["uploads"].Name != "kept/uploads" {
+		t.Error(c, err)
+	}
+}

@@ -14,10 +14,7 @@ import (
 const sameTime = time.Minute
 
 func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
-	early := slices.DeleteFunc(Having(all, scope.Claims), func(p Point) bool {
-		// What a failover left behind has the time at which its peer returned, and never was the claim's data then.
-		return p.At.Truncate(time.Second).After(at) || p.Data[p.Claims[0]].Reason == lifecycle.Diverged
-	})
+	early := notAfter(Having(all, scope.Claims), at)
 	wanted, oldest := scope.Claims, at
 	if wanted == nil {
 		wanted = slices.Sorted(maps.Keys(scope.Groups))
@@ -38,6 +35,23 @@ func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
 	}
 	c.preferOneMoment(early, slices.DeleteFunc(c.Claims(), func(claim string) bool { return slices.Contains(scope.Local, claim) }))
 	return nil
+}
+
+// notAfter returns the points whose data the claims had at a time or before, each with the last time at which they had it,
+// the newest first. What a failover left behind is dated by its peer's return, and never was the claim's data then.
+func notAfter(all []Point, at time.Time) (early []Point) {
+	for _, p := range all {
+		reason := p.Data[p.Claims[0]].Reason
+		if (reason == lifecycle.Deleted || reason == lifecycle.Replaced) && p.SetAside.After(p.At) &&
+			!p.SetAside.Truncate(time.Second).After(at) {
+			p.At = p.SetAside
+		}
+		if !p.At.Truncate(time.Second).After(at) && reason != lifecycle.Diverged {
+			early = append(early, p)
+		}
+	}
+	slices.SortStableFunc(early, func(a, b Point) int { return b.At.Compare(a.At) })
+	return early
 }
 
 // preferOneMoment gives some claims the same point, if one is not much older than the oldest that they have.

@@ -139,7 +139,9 @@ func (s staging) prepare(ctx context.Context, w *restoration, from *restore.Cont
 		return fmt.Errorf("a claim %s was created meanwhile, and is left as it is: run the command again", request.As)
 	}
 	notes, err := w.cluster.Apply(ctx, plan, func(own map[string]restore.Target) error { maps.Copy(targets, own); return nil })
-	s.run.Note(append(notes, plan.Warnings...)...)
+	if s.run.Note(append(notes, plan.Warnings...)...); err != nil && item.Volume != "" {
+		return fmt.Errorf("claim %s needs a second claim of its size for a while: %w", item.Claim, err)
+	}
 	return err
 }
 
