@@ -89,7 +89,8 @@ func takeNow(ctx context.Context, client *checkpoint.Client, ref checkpoint.Ref)
 	return ctx.Err()
 }
 
-const withoutCheckpoint = "To update without a checkpoint, give each service with volumes `deploy: {labels: {" +
+const withoutCheckpoint = "Correct that or wait for it, and run `up` again. " +
+	"To update without a checkpoint, give each service with volumes `deploy: {labels: {" +
 	checkpoint.OptOutAnnotation + ": \"off\"}}`"
 
 // blocked fails if the snapshots are known to have failed. The leader takes the update back then, whoever watches.

@@ -147,6 +147,10 @@ func (r Restorer) Add(ctx context.Context, p *Plan, data inventory.Kept, as stri
 	if err := r.checkDeletion(ctx, data); err != nil {
 		return item, err
 	}
+	if data.Kind == KindSnapshot && data.ID == "" && !slices.ContainsFunc(data.Peers, r.Alive) {
+		return item, fmt.Errorf("the snapshot of claim %s is only on %s, and no such peer answers: choose another restore point",
+			data.Claim, strings.Join(data.Peers, " and "))
+	}
 	item = Item{Target: Target{From: data}, Claim: namespace + "/" + name}
 	switch claim, unread := r.API.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{}); {
 	case apierrors.IsNotFound(unread) || unread == nil && claim.Status.Phase != v1.ClaimBound && createdFor(claim, data):

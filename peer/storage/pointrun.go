@@ -82,7 +82,7 @@ func (s *Server) runRestore(ctx context.Context, run *runner.Run, spec restoreSp
 	case spec.has(rewind.KindBackup):
 		err = stage.fill(ctx, spec)
 	case spec.has(kindStaged):
-		err = stage.seal(ctx, spec)
+		err = stage.seal(ctx, &spec)
 	default:
 		err = holdingSources(ctx, run, s.configOf(run), spec.Plan, func() error { return restorer.Run(ctx, spec.Plan) })
 		if err != nil && ctx.Err() == nil && len(spec.Staged) > 0 {

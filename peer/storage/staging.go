@@ -145,11 +145,10 @@ func (s staging) prepare(ctx context.Context, w *restoration, from *restore.Cont
 	return err
 }
 
-// seal deletes the staging claims, and continues with their kept data.
-func (s staging) seal(ctx context.Context, spec restoreSpec) error {
+// seal deletes the staging claims, and continues with their kept data, which it notes in spec.
+func (s staging) seal(ctx context.Context, spec *restoreSpec) error {
 	ctx, cancel := context.WithTimeout(ctx, sealTime)
 	defer cancel()
-	spec.Items = slices.Clone(spec.Items)
 	for i, item := range spec.Items {
 		if item.From.Kind != kindStaged {
 			continue
@@ -159,10 +158,10 @@ func (s staging) seal(ctx context.Context, spec restoreSpec) error {
 			return fmt.Errorf("set the backup's files of claim %s aside: %w", item.Claim, err)
 		}
 		data.Claim = item.Claim
+		spec.Items[i].From, spec.Staged = data, append(spec.Staged, data.ID)
 		if _, err := s.restorer.Add(ctx, new(rewind.Plan), data, ""); err != nil { // only now its size is known
 			return err
 		}
-		spec.Items[i].From, spec.Staged = data, append(spec.Staged, data.ID)
 	}
 	s.run.Waits("")
 	return s.run.Continue(spec)
@@ -225,7 +224,8 @@ func (s staging) clear(ctx context.Context, spec restoreSpec) (failed error) {
 		if err == nil && claim.Spec.VolumeName != "" {
 			var pv *v1.PersistentVolume
 			pv, err = core.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
-			if item.Volume != "" || err == nil && pv.Annotations[restore.ArchiveAnnotation] != "" && volume.RecordOf(pv, nil).Awaiting {
+			unfilled := err == nil && pv.Annotations[restore.ArchiveAnnotation] != "" && volume.RecordOf(pv, nil).Awaiting
+			if item.Volume != "" || unfilled || apierrors.IsNotFound(err) && claim.Status.Phase == v1.ClaimPending {
 				err = s.remove(ctx, item, claim.Spec.VolumeName)
 			}
 		}
