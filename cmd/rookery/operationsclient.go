@@ -99,11 +99,13 @@ func (s *submission) submit(route string, request any) error {
 	if err := f.result(ctx); ctx.Err() == nil || err == nil {
 		return err
 	}
-	again, stop := signal.NotifyContext(lasting, os.Interrupt, syscall.SIGTERM)
-	defer stop()
-	if err := f.cancel(again); err != nil {
+	cancelling, done := context.WithTimeout(lasting, peerPatience/4)
+	defer done()
+	if err := f.cancel(cancelling); err != nil {
 		return f.goesOn(fmt.Errorf("cancel the operation: %w", err))
 	}
+	again, stop := signal.NotifyContext(lasting, os.Interrupt, syscall.SIGTERM)
+	defer stop()
 	err := f.result(again)
 	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("--timeout is over: %w", err)

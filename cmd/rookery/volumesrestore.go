@@ -68,7 +68,7 @@ func (f *restoreFlags) restore(what string) (err error) {
 		namespace, request.Of, err = pointSubject(c, what)
 	case keptID.MatchString(id) && (namespace == "" || !isKept && f.as+f.claim != ""):
 		return f.restoreKept(id)
-	case !restorepoint.IsName(what) && !keptID.MatchString(id):
+	case !restorepoint.IsName(what) && !keptID.MatchString(strings.Split(id, ",")[0]):
 		return fmt.Errorf("%q is no restore point and no ID of kept data: add --from POINT or --at TIME; "+
 			"`rookery volumes points` lists what there is", what)
 	case f.claim != "":

@@ -48,7 +48,7 @@ func Choose(all []Point, scope Scope, r Request) (c Choice, err error) {
 	case r.As == "":
 		c.completeGroups(scope)
 		c.spareLocal(scope)
-		c.mentionLastData(all, scope)
+		c.mentionLastData(all, scope, r.Point == "")
 	}
 	for _, claim := range c.Claims() {
 		if c.Points[claim].Data[claim].Reason == unsettled {
@@ -125,7 +125,7 @@ func (c *Choice) spareLocal(scope Scope) {
 }
 
 // mentionLastData tells of deleted claims whose last data is kept, if they would get other data or others would go back.
-func (c *Choice) mentionLastData(all []Point, scope Scope) {
+func (c *Choice) mentionLastData(all []Point, scope Scope, byTime bool) {
 	var last []string
 	differs := false
 	for _, claim := range c.Claims() {
@@ -137,7 +137,7 @@ func (c *Choice) mentionLastData(all []Point, scope Scope) {
 		if exists && i >= 0 && c.Points[claim].At.After(all[i].SetAside) && c.Points[claim].Name != all[i].Name {
 			c.note("Claim %s was deleted and created anew before that time. The data that it had until then is %s.", claim, all[i].Name)
 		}
-		differs = differs || exists || i >= 0 && c.Points[claim].Name != all[i].Name
+		differs = differs || exists && byTime || !exists && i >= 0 && c.Points[claim].Name != all[i].Name
 	}
 	if differs && len(last) > 0 {
 		c.note("To get only the deleted claims back, with all that they had, run this instead: `rookery volumes restore %s -n %s`.",

@@ -37,6 +37,8 @@ func TestChoose(t *testing.T) {
 		{"db", Request{At: at(20), As: "x"}, "db=kept/b", ""},
 		{"", Request{Point: "kept/b,kept/c"}, "db=kept/b log=kept/c", ""},
 		{"", Request{Point: "kept/a,kept/b"}, "", "both kept/a and kept/b have claim db"},
+		{"db", Request{At: at(10).Add(-time.Second), As: "x"}, "", "or earlier"},
+		{"db old", Request{At: at(10).Add(-time.Second)}, "old=kept/e", "db stays as it is"},
 		{"old", Request{At: at(40)}, "old=kept/e", ""},
 		{"db", Request{At: at(9)}, "", "or earlier"},
 		{"new", Request{Point: "kept/a"}, "", "has no data of new, only of db"},

@@ -33,6 +33,11 @@ func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
 		return fmt.Errorf("there is no restore point of %s or earlier: `rookery volumes points` lists those that there are",
 			at.Format(time.DateTime))
 	}
+	for _, p := range Having(all, c.Claims()) { // a schedule takes its snapshot just after the hour
+		if late := p.At.Truncate(time.Second).Sub(at); late > 0 && late < sameTime && p.Kind != Kept {
+			c.note("%s is %s later than that time, so it is not chosen: --from names it.", p.Name, late.Round(time.Second))
+		}
+	}
 	c.preferOneMoment(early, slices.DeleteFunc(c.Claims(), func(claim string) bool { return slices.Contains(scope.Local, claim) }))
 	return nil
 }
@@ -71,15 +76,19 @@ func (c *Choice) preferOneMoment(early []Point, together []string) {
 	c.note("No restore point of that time has all these claims, so their data is of different moments.")
 }
 
-// addDeleted adds the deleted claims that still existed at the time to which the others go back; all, if none does.
+// addDeleted adds the deleted claims that still existed at the time to which the others go back, or else at
+// that of the newest point.
 func (c *Choice) addDeleted(all, early []Point, then time.Time) {
-	seen, alone := c.Claims(), len(c.Points) == 0
+	seen := c.Claims()
+	if len(seen) == 0 && len(early) > 0 {
+		then = early[0].At
+	}
 	for _, p := range early {
 		for _, claim := range p.Claims {
 			existed := func(p Point) bool { return p.has(claim) && then.Sub(cmp.Or(p.Data[claim].Since, p.At)) <= sameTime }
 			switch {
 			case slices.Contains(seen, claim):
-			case alone || slices.ContainsFunc(all, existed):
+			case slices.ContainsFunc(all, existed):
 				c.Points[claim] = p
 			default:
 				c.note("The claim %s was deleted earlier, and comes back only if it is named.", claim)

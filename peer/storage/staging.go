@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
@@ -207,8 +208,8 @@ func (s staging) remove(ctx context.Context, item rewind.Item, pv string) error 
 	}, apierrors.IsNotFound)...)
 }
 
-// clear deletes what was staged, and the new claims that have not got their files. The data of a claim that is deleted
-// here is kept like any other's, until its time is over or the disk is short.
+// clear deletes what was staged, and the new claims that have not got their files. A peer that does not hear of that
+// in time keeps their data like that of any deleted claim.
 func (s staging) clear(ctx context.Context, spec restoreSpec) (failed error) {
 	ctx = context.WithoutCancel(ctx)
 	for _, id := range spec.Staged {
@@ -226,7 +227,10 @@ func (s staging) clear(ctx context.Context, spec restoreSpec) (failed error) {
 			pv, err = core.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 			unfilled := err == nil && pv.Annotations[restore.ArchiveAnnotation] != "" && volume.RecordOf(pv, nil).Awaiting
 			if item.Volume != "" || unfilled || apierrors.IsNotFound(err) && claim.Status.Phase == v1.ClaimPending {
-				err = s.remove(ctx, item, claim.Spec.VolumeName)
+				unkept := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"0"}}}`, volume.KeepDeletedAnnotation)
+				_, err = core.PersistentVolumeClaims(namespace).Patch(ctx, name, types.MergePatchType, unkept, metav1.PatchOptions{})
+				time.Sleep(claims.Poll)
+				err = cmp.Or(s.remove(ctx, item, claim.Spec.VolumeName), err)
 			}
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
