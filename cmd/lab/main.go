@@ -62,6 +62,7 @@ func command() *cobra.Command {
 			return host(dir, args[0])
 		}},
 	)
+	root.AddCommand(partVerbs(&dir)...)
 	return root
 }
 
@@ -113,18 +114,15 @@ func up(dir *string) *cobra.Command {
 	c.Flags().BoolVar(&o.IPv6Only, "ipv6-only", false, "hosts without IPv4, and a cluster of IPv6")
 	c.Flags().IntSliceVar(&o.NAT, "nat", nil, "numbers of hosts that are behind NAT, where nobody can dial them")
 	c.Flags().BoolVar(&o.Blank, "blank", false, "start the hosts with their Podman, but no peers")
+	c.Flags().BoolVar(&o.Fragile, "fragile", false, "give each peer a disk and memory of its own, which can be broken")
 	systemFlag(c, &o)
 	return c
 }
 
 func peerVerb(dir *string, name, short string, do func(*lab.Lab, context.Context, string) error) *cobra.Command {
-	return &cobra.Command{Use: name + " HOST", Short: short, Args: cobra.ExactArgs(1), RunE: func(c *cobra.Command, args []string) error {
-		l, err := lab.Open(*dir)
-		if err != nil {
-			return err
-		}
-		return do(l, c.Context(), args[0])
-	}}
+	return verb(dir, name+" HOST", short, cobra.ExactArgs(1), func(ctx context.Context, l *lab.Lab, args []string) error {
+		return do(l, ctx, args[0])
+	})
 }
 
 func execCommand(dir *string) *cobra.Command {

@@ -47,18 +47,28 @@ func (l *Lab) FillDisk(host string) error {
 	if !l.SmallDisks {
 		return errors.New("this lab has no small disks, and the machine's is not filled")
 	}
-	f, err := os.Create(l.filler(host))
+	return fill(l.filler(host))
+}
+
+// fill makes a file of all the free blocks of a file system. It writes none, so a sparse image stays small.
+func fill(path string) error {
+	f, err := os.Create(path)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	for block := make([]byte, 1<<20); err == nil; {
-		_, err = f.Write(block)
+	for size, more := int64(0), int64(16<<20); more >= 4096; {
+		switch err := syscall.Fallocate(int(f.Fd()), 0, size, more); err {
+		case nil:
+			size += more
+		case syscall.ENOSPC:
+			more /= 2
+		case syscall.EINTR:
+		default:
+			return fmt.Errorf("allocate %s: %w", path, err)
+		}
 	}
-	if errors.Is(err, syscall.ENOSPC) {
-		return nil
-	}
-	return err
+	return nil
 }
 
 // FreeDisk ends FillDisk.

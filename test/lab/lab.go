@@ -37,6 +37,7 @@ type Lab struct {
 	SmallDisks, StockSeccomp bool
 	System                   string   // as in [Options]
 	Shared                   []string // directories of the machine that a host which boots a system has too, beside Dir
+	Fragile                  bool     // as in [Options]
 	// MemoryGroups begins the path of each host's control group; empty without [Options.Accounted].
 	MemoryGroups string
 }
@@ -72,6 +73,11 @@ type Options struct {
 	// VolumeDisks puts the replicated volumes of each peer on a sparse disk of 2 GiB, so that a pool takes from the
 	// machine only what is written to it.
 	VolumeDisks bool
+	// Fragile puts each peer's data directory on a sparse disk of 3 GiB, in place of SmallDisks and VolumeDisks, and
+	// implies Accounted. [Lab.SetDisk], [Lab.RotFile] and [Lab.SetMemory] need it.
+	Fragile bool
+	// Tied ends the lab when this process ends, also if it is killed.
+	Tied bool
 	// StockSeccomp leaves Podman its own profile, so that a container takes as long as on a user's machine.
 	StockSeccomp bool
 	// Accounted starts each host's daemon and Podman service in a control group of the host, for [Lab.Footprint].
@@ -114,6 +120,9 @@ func plan(o Options) (*Lab, error) {
 	if o.Peers < 1 || o.Peers > 90 {
 		return nil, fmt.Errorf("a lab has 1 to 90 peers, not %d", o.Peers)
 	}
+	if o.Fragile && (o.SmallDisks || o.VolumeDisks) {
+		return nil, errors.New("a fragile lab has one disk for each peer: leave out SmallDisks and VolumeDisks")
+	}
 	dir, err := filepath.Abs(o.Dir)
 	if err != nil {
 		return nil, err
@@ -133,7 +142,7 @@ func plan(o Options) (*Lab, error) {
 	h := fnv.New32a()
 	h.Write([]byte(dir))
 	l := &Lab{Dir: dir, Bin: bin, Env: o.Env, Flags: o.Flags, SmallDisks: o.SmallDisks, StockSeccomp: o.StockSeccomp}
-	l.ID = fmt.Sprintf("rl%06x", h.Sum32()&0xffffff)
+	l.ID, l.Fragile = fmt.Sprintf("rl%06x", h.Sum32()&0xffffff), o.Fragile
 	_, err = os.Stat("/proc/sys/net/ipv6")
 	if err != nil && o.IPv6Only {
 		return nil, errors.New("a lab of IPv6 only needs a kernel that has IPv6")
@@ -210,8 +219,11 @@ func Up(ctx context.Context, o Options, say func(string)) (*Lab, error) {
 	if err := os.MkdirAll(l.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	if o.Accounted {
+	if o.Accounted || o.Fragile && o.System == "" {
 		err = l.makeMemoryGroups()
+	}
+	if o.Tied {
+		err = errors.Join(err, l.tie())
 	}
 	if err := errors.Join(err, l.save(), l.shareCache()); err != nil {
 		return nil, err
@@ -232,6 +244,13 @@ func Up(ctx context.Context, o Options, say func(string)) (*Lab, error) {
 			return l, err
 		}
 	}
+	if o.Fragile {
+		for _, h := range l.Peers() {
+			if err := l.mountDisk(ctx, h.Name); err != nil {
+				return l, err
+			}
+		}
+	}
 	if err := l.supervise(ctx); err != nil {
 		return l, err
 	}
@@ -250,6 +269,11 @@ func Down(ctx context.Context, dir string) error {
 			return nil
 		}
 		return err
+	}
+	for _, h := range l.Peers() { // the supervisor may be gone, and a disk that is unmounted stays frozen
+		if err := l.release(h.Name); err != nil {
+			return fmt.Errorf("end lab: %w", err)
+		}
 	}
 	errs := []error{l.endSupervisor(ctx), l.unwire(ctx), unmountBelow(l.Dir), removeEmptyCgroups(), l.removeCgroups()}
 	errs = append(errs, l.removeMemoryGroups())

@@ -8,7 +8,7 @@ import (
 
 // KillPodman ends a host's Podman service with signal 9, and nobody answers at its socket until StartPodman. Containers live on.
 func (l *Lab) KillPodman(ctx context.Context, host string) error {
-	script := `for p in $(pidof podman); do grep -qsz '^service$' /proc/$p/cmdline && kill -9 $p; done; true`
+	script := signalPodman("KILL")
 	if l.Boots(host) { // systemd would start it again at the next request
 		script = "mkdir -p /run/systemd/system/podman.service.d; printf '[Service]\\nKillSignal=SIGKILL\\n' >/run/systemd/system/podman.service.d/kill.conf\n" +
 			"systemctl daemon-reload; systemctl stop podman.socket podman.service"
@@ -28,4 +28,19 @@ func (l *Lab) StartPodman(ctx context.Context, host string, flags ...string) err
 	}
 	_, err := l.Run(ctx, host, "sh", "-ec", script)
 	return err
+}
+
+// SetPodman has a host's Podman service accept connections and answer none (Hung), or go on (OK). Containers live on.
+func (l *Lab) SetPodman(ctx context.Context, host string, to State) error {
+	signal, known := map[State]string{Hung: "STOP", OK: "CONT"}[to]
+	if !known {
+		return fmt.Errorf("a Podman can be hung or ok, not %q", to)
+	}
+	_, err := l.Run(ctx, host, "sh", "-ec", signalPodman(signal))
+	return err
+}
+
+// signalPodman is a script for a host, which sees no processes but its own.
+func signalPodman(signal string) string {
+	return `for p in $(pidof podman); do grep -qsz '^service$' /proc/$p/cmdline && kill -` + signal + ` $p; done; true`
 }

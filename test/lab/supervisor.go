@@ -302,9 +302,9 @@ func (s *supervisor) crash(name string) error {
 	for {
 		select {
 		case <-h.done:
-			return nil
+			return s.lab.release(name)
 		case <-time.After(500 * time.Millisecond):
-			if err := thawBelow(h.cmd.Process.Pid); err != nil {
+			if err := errors.Join(thawBelow(h.cmd.Process.Pid), s.lab.release(name)); err != nil {
 				s.log.Error("thaw what is to end", "host", name, "err", err)
 			}
 		}

@@ -53,6 +53,7 @@ func up(ctx context.Context, dir string, o lab.Options, prepare func(context.Con
 func placed(o lab.Options, dir string) lab.Options {
 	o.Dir, o.Bin, o.Env = dir, "../../bin", append(environment(), o.Env...)
 	o.System = cmp.Or(o.System, os.Getenv(lab.SystemVariable))
+	o.Tied = o.Fragile && os.Getenv("ROOKERY_KEEP_LAB") == "" // a test that is killed leaves no disk stalled
 	return o
 }
 
