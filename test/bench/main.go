@@ -73,6 +73,7 @@ func groups() []group {
 		{"move", measureMove, false},
 		{"sync", measureSync, false},
 		{"console", measureConsole, false},
+		{"halfdead", measureHalfDead, false},
 		{"single", measureSingle, true},
 		{"many", measureMany, true},
 		{"idle", measureIdle, true},
@@ -122,7 +123,7 @@ func run(ctx context.Context, args []string) error {
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
 	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, "+
 		"proxy, single, many, memory, compose, sync, console, backup, move, idle, volumes, crd, network-service, "+
-		"network-overlay, network-dns, network-rules, updates, api, failover, loss (or one way: loss-cut)")
+		"network-overlay, network-dns, network-rules, updates, api, failover, halfdead, loss (or one way: loss-cut)")
 	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
 	moveMB := f.Int("move-mb", 2000, "size of the volume in the group move, in files of 20 kB; all three peers get it")
 	if err := f.Parse(args); err != nil {

@@ -26,6 +26,8 @@ func (w *walk) act(a action) {
 	switch hasQuorum := len(w.away) < 2; {
 	case !hasQuorum:
 		w.say("no quorum for: %s", a)
+	case a.fault != nil:
+		w.impair(a, peer, isPrimary)
 	case a.verb == move:
 		w.move(a, peer)
 	case a.verb == grow:

@@ -26,6 +26,8 @@ func TestAudit(t *testing.T) {
 		"two histories": {"", all, "1 a\n2 a\n3 c\n", "two histories"},
 		"a gap":         {"", "1 a\n3 a\n", "1 a\n3 a\n", "damaged log"},
 		"two writers":   {"ack a 21.0 4\n", all, all, "two writers"},
+		"excused":       {"excuse - 20.5 true\nfail b 21.0 data\n", all, all, "[] []"},
+		"not any more":  {"excuse - 20.5 true\nexcuse - 20.6 false\nfail b 21.0 data\n", all, all, "could not write"},
 		"refused":       {"fail b 21.0 data\n", all, all, "could not write"},
 	} {
 		l := ledger.Ledger{Dir: t.TempDir()}

@@ -3,6 +3,8 @@ package volumes
 import (
 	"math/rand/v2"
 	"strings"
+
+	"github.com/rundigitalplatform/rookery/test/internal/halfdead"
 )
 
 // The verbs of a walk beside those that take a peer away.
@@ -31,6 +33,8 @@ type action struct {
 	role  role    // that it is done to; "" for verbs of the ledger
 	brief bool    // the peer returns before a failover is due
 	luck  float64 // 0 to 1: when in the interval it happens, which claim is named
+
+	fault *halfdead.Fault // that the verb names, if any
 }
 
 func (a action) String() string {
@@ -64,7 +68,7 @@ func (s step) kind() string {
 }
 
 // choices are the actions, each as often as it is to be drawn.
-func choices() (all []action) {
+func choices(fragile bool) (all []action) {
 	add := func(weight int, a action) {
 		for range weight {
 			all = append(all, a)
@@ -87,12 +91,18 @@ func choices() (all []action) {
 	add(2, action{verb: blackout, role: primary})
 	add(1, action{verb: blackout, role: secondary})
 	add(1, action{verb: outdate})
+	if fragile {
+		for _, f := range halfdead.Faults() {
+			add(2, action{verb: f.String(), role: primary, fault: &f})
+			add(1, action{verb: f.String(), role: secondary, fault: &f})
+		}
+	}
 	return all
 }
 
 // plan is the walk of a seed. Fewer steps are the beginning of more.
-func plan(seed, steps int) (walk []step) {
-	random, all := rand.New(rand.NewPCG(uint64(seed), 0)), choices()
+func plan(seed, steps int, fragile bool) (walk []step) {
+	random, all := rand.New(rand.NewPCG(uint64(seed), 0)), choices(fragile)
 	draw := func() action {
 		a := all[random.IntN(len(all))]
 		a.luck = random.Float64()
@@ -120,5 +130,5 @@ func plan(seed, steps int) (walk []step) {
 	return walk
 }
 
-// whole actions involve several peers, and are a step by themselves.
-func (a action) whole() bool { return a.verb == blackout || a.verb == outdate }
+// whole actions may involve several peers, and are a step by themselves.
+func (a action) whole() bool { return a.verb == blackout || a.verb == outdate || a.fault != nil }

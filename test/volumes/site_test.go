@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/test/internal/halfdead"
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
@@ -57,13 +58,16 @@ type site struct {
 }
 
 // newSite makes a cluster with no more than these tests need, because many run beside each other.
-func newSite(t *testing.T, name string, kind layout) *site {
+func newSite(t *testing.T, name string, kind layout, fragile bool) *site {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	l, finish, err := labtest.Open(ctx, name, lab.Options{
-		Peers: 3, Blank: true, SmallDisks: true, VolumeDisks: true, Env: []string{"GOGC=600"},
-	})
+	o := lab.Options{Peers: 3, SmallDisks: true, VolumeDisks: true}
+	if fragile {
+		o = halfdead.Options()
+	}
+	o.Blank, o.Env = true, append(o.Env, "GOGC=600")
+	l, finish, err := labtest.Open(ctx, name, o)
 	s := &site{Cluster: &labtest.Cluster{Lab: l}, layout: kind, finish: finish}
 	if err == nil {
 		err = s.form(ctx)
@@ -77,7 +81,7 @@ func newSite(t *testing.T, name string, kind layout) *site {
 
 func (s *site) form(ctx context.Context) error {
 	for _, peer := range s.layout.withoutBtrfs() { // a peer stays with the store that it finds
-		if err := os.Mkdir(filepath.Join(s.VolumeDir(peer), "plain"), 0o700); err != nil {
+		if err := os.MkdirAll(filepath.Join(s.VolumeDir(peer), "plain"), 0o700); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/rundigitalplatform/rookery/test/internal/halfdead"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
 	"github.com/rundigitalplatform/rookery/test/poll"
@@ -37,26 +38,36 @@ type trial struct {
 	t      *testing.T
 	ledger ledger.Ledger
 	began  time.Duration
+	client *halfdead.Client // nil unless the lab is fragile
 
 	mu      sync.Mutex
 	story   []string
 	told    map[string]bool   // violations
 	away    map[string]string // the verb by which a peer is
 	stopped bool              // the ledger is scaled to 0
+	scaled  time.Time         // when it was last scaled
 }
 
 // newTrial starts a ledger, and waits until it writes and has copies.
 func newTrial(t *testing.T, s *site, namespace string) *trial {
 	t.Helper()
 	r := &trial{site: s, t: t, began: ledger.Now(), told: map[string]bool{}, away: map[string]string{},
-		ledger: ledger.Ledger{Namespace: namespace, Class: s.class(), Dir: t.TempDir()}}
+		ledger: ledger.Ledger{Namespace: namespace, Class: s.class(), Dir: t.TempDir(), Serves: s.Fragile}}
 	t.Cleanup(func() {
 		if t.Failed() || testing.Verbose() {
 			t.Logf("the story of %s, on %s:\n%s", namespace, s.layout, strings.Join(r.story, "\n"))
 		}
 	})
 	s.Apply(t, "h1", r.ledger.Manifest())
-	r.settle(time.Time{})
+	var since time.Time
+	if s.Fragile {
+		r.client = halfdead.StartClient(t.Context(), s.Lab)
+		t.Cleanup(r.client.Stop)
+		_, err := r.writes(patience, "")
+		r.must(err)
+		since = time.Now() // the copies need the file that is to rot
+	}
+	r.settle(since)
 	return r
 }
 
@@ -233,6 +244,9 @@ func (r *trial) settled(began time.Duration, since time.Time) error {
 	if err == nil && (!s.Quorum || len(s.Troubles()) > 0 || s.Pods.Ready < s.Pods.Total) {
 		err = fmt.Errorf("status has quorum %t, pods %+v and the problems %q", s.Quorum, s.Pods, s.Troubles())
 	}
+	if r.client != nil {
+		err = errors.Join(err, r.client.Steady(0))
+	}
 	return errors.Join(err, r.nodesReady())
 }
 
@@ -267,6 +281,9 @@ func (r *trial) audit() []ledger.Loss {
 // clear deletes the ledger's claims and all that is kept of it, after which nothing may be wrong.
 func (r *trial) clear() {
 	r.t.Helper()
+	if r.ledger.Serves { // the next ledger needs its address
+		r.do("delete service ledger -n %s", r.ledger.Namespace)
+	}
 	r.deleteClaims()
 	r.must(retry(patience, time.Second, func() error {
 		kept, err := r.Kept(r.t.Context(), "h1", r.ledger.Namespace)

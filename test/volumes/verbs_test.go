@@ -61,6 +61,12 @@ func (r *trial) bringBack(some ...string) {
 		r.say("start %s", peer) // again while the daemon before it is not quite gone
 		r.must(retry(patience, 200*time.Millisecond, func() error { return r.Start(r.t.Context(), peer) }))
 	}
+	r.awaitBack(some...)
+}
+
+// awaitBack waits until peers that were away answer.
+func (r *trial) awaitBack(some ...string) {
+	r.t.Helper()
 	for _, peer := range some {
 		r.must(retry(patience, 500*time.Millisecond, func() error {
 			ctx, cancel := r.briefly()
@@ -79,7 +85,7 @@ func (r *trial) scale(replicas int) {
 	r.t.Helper()
 	r.say("scale to %d", replicas)
 	r.mu.Lock()
-	r.stopped = replicas == 0
+	r.stopped, r.scaled = replicas == 0, time.Now()
 	r.mu.Unlock()
 	r.patch("/apis/apps/v1/namespaces/"+r.ledger.Namespace+"/statefulsets/ledger",
 		fmt.Sprintf(`{"spec":{"replicas":%d}}`, replicas))

@@ -32,7 +32,7 @@ func TestWalk(t *testing.T) {
 	var forming sync.Mutex // clusters that form all at once starve those that run
 	for i := range min(number(t, "ROOKERY_PARALLEL", 2), len(todo.left)) {
 		labs.Go(func() {
-			l := lane{name: fmt.Sprint("walk", i), forming: &forming}
+			l := lane{name: fmt.Sprint("walk", i), forming: &forming, fragile: !testing.Short()}
 			defer l.end(false)
 			for seed, ok := todo.next(l.site); ok; seed, ok = todo.next(l.site) {
 				if !t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
@@ -50,13 +50,14 @@ func TestWalk(t *testing.T) {
 func walkSeed(t *testing.T, s *site, seed, steps int, measured *figures) {
 	t.Cleanup(func() {
 		if t.Failed() {
-			t.Logf("again: ROOKERY_SEED=%d ROOKERY_STEPS=%d make lab-test RUN=TestWalk", seed, steps)
+			form := map[bool]string{true: " SHORT="}[s.Fragile]
+			t.Logf("again: ROOKERY_SEED=%d ROOKERY_STEPS=%d make lab-test RUN=TestWalk%s", seed, steps, form)
 		}
 	})
 	w := &walk{trial: newTrial(t, s, fmt.Sprint("seed-", seed)), figures: measured, size: ledger.Size}
 	func() {
 		defer w.watchStatus()()
-		for i, s := range plan(seed, steps) {
+		for i, s := range plan(seed, steps, s.Fragile) {
 			w.say("STEP %d: %s", i+1, s)
 			w.take(s)
 		}
@@ -74,6 +75,7 @@ func walkSeed(t *testing.T, s *site, seed, steps int, measured *figures) {
 // lane runs seeds one after the other, on one lab as long as it is whole and has the stores that they want.
 type lane struct {
 	name    string
+	fragile bool // its labs take the faults of package halfdead, and their ledgers have a client
 	made    int
 	site    *site
 	forming *sync.Mutex // nil: there are no other lanes
@@ -90,7 +92,7 @@ func (l *lane) siteFor(t *testing.T, kind layout) *site {
 	}
 	began := time.Now()
 	l.made++ // a failed one may be kept
-	l.site = newSite(t, fmt.Sprint(l.name, "-", l.made), kind)
+	l.site = newSite(t, fmt.Sprint(l.name, "-", l.made), kind, l.fragile)
 	t.Logf("the lab at %s took %.1f s", l.site.Dir, time.Since(began).Seconds())
 	return l.site
 }

@@ -36,6 +36,7 @@ func (r *trial) watchStatus() (end func()) {
 				return
 			case <-time.After(2 * time.Second):
 				silent = r.unreported(silent)
+				r.checkOutage()
 			}
 		}
 	}()

@@ -38,8 +38,19 @@ type Writer struct {
 type Journal struct {
 	Writers []*Writer // in the order of their starts
 	// Faults are what no failure of a machine excuses: two writers at once, a write that was refused.
-	Faults []string
-	dir    string
+	Faults  []string
+	dir     string
+	excused bool // see ExcuseRefusals
+}
+
+// ExcuseRefusals notes in the journal whether writes may be refused from now on, because a disk is broken.
+func (l Ledger) ExcuseRefusals(excused bool) error {
+	f, err := os.OpenFile(filepath.Join(l.Dir, "journal"), os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(f, "excuse - %.2f %t\n", Now().Seconds(), excused)
+	return errors.Join(err, f.Close())
 }
 
 // Read reads the journal, which is empty until the first writer starts.
@@ -74,6 +85,9 @@ func (j *Journal) add(fields []string, byID map[string]*Writer) error {
 	case event == "start":
 		byID[id] = &Writer{ID: id, Peer: detail, Began: at}
 		j.Writers = append(j.Writers, byID[id])
+	case event == "excuse":
+		j.excused = detail == "true"
+	case event == "fail" && j.excused:
 	case event == "fail":
 		j.Faults = append(j.Faults, fmt.Sprintf("writer %s could not write to claim %s", id, detail))
 	case w == nil:

@@ -13,11 +13,23 @@ import (
 //go:embed writer.sh
 var writer string
 
+//go:embed server.sh
+var server string
+
+const (
+	// Address is that of the Service "ledger", so one ledger of a lab serves at a time.
+	Address = "10.77.0.200"
+	// Ballast is a file of the claim "data" that never changes, and that each request reads.
+	Ballast = "ballast"
+)
+
 // Ledger is a StatefulSet "ledger" of one pod in a namespace of its own.
 type Ledger struct {
 	Namespace string
 	Class     string // of both claims
 	Dir       string // has the journal; it must exist
+	// Serves has the pod also answer HTTP at [Address], with "written" after a write with fsync.
+	Serves bool
 }
 
 // Claims are the names of a ledger's claims. Each has one file, of the same name.
@@ -32,12 +44,19 @@ func (l Ledger) Manifest() string {
 	for _, name := range Claims() {
 		text += fmt.Sprintf(claim, name, l.Namespace, l.Class, Size)
 	}
+	if l.Serves {
+		text += fmt.Sprintf(service, l.Namespace, Address)
+	}
 	return text + l.Workload()
 }
 
 // Workload is the manifest of the StatefulSet alone.
 func (l Ledger) Workload() string {
-	return fmt.Sprintf(statefulSet, l.Namespace, strconv.Quote(writer), l.Dir)
+	script := writer
+	if l.Serves {
+		script = server + writer
+	}
+	return fmt.Sprintf(statefulSet, l.Namespace, strconv.Quote(script), l.Dir)
 }
 
 const claim = `---
@@ -45,6 +64,13 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata: {name: %s, namespace: %s}
 spec: {storageClassName: %s, accessModes: [ReadWriteOnce], resources: {requests: {storage: %d}}}
+`
+
+const service = `---
+apiVersion: v1
+kind: Service
+metadata: {name: ledger, namespace: %s}
+spec: {type: LoadBalancer, loadBalancerIP: %s, selector: {app: ledger}, ports: [{port: 80, targetPort: 8080}]}
 `
 
 const statefulSet = `---
