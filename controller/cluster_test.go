@@ -85,7 +85,7 @@ func newCluster(t *testing.T) *cluster {
 	must(t, server.Bootstrap(ctx))
 	for i, name := range []string{"a", "b", "c"} {
 		c.members.set(name, controller.Member{Liveness: controller.Alive, Addresses: []netip.AddrPort{netip.MustParseAddrPort(fmt.Sprintf("192.0.2.%d:6443", i+1))}})
-		_, err := c.admin.CoreV1().Nodes().Create(ctx, &corev1.Node{
+		node, err := c.admin.CoreV1().Nodes().Create(ctx, &corev1.Node{
 			ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
 			Status: corev1.NodeStatus{
 				Capacity: corev1.ResourceList{"cpu": resource.MustParse("4"), "memory": resource.MustParse("4Gi"), "pods": resource.MustParse("110")}, Allocatable: corev1.ResourceList{"cpu": resource.MustParse("4"), "memory": resource.MustParse("4Gi"), "pods": resource.MustParse("110")},
@@ -93,6 +93,9 @@ func newCluster(t *testing.T) *cluster {
 				NodeInfo:   corev1.NodeSystemInfo{KubeletVersion: "v1.37.2+rookery"}, // a peer
 			},
 		}, metav1.CreateOptions{})
+		must(t, err)
+		node.Spec.Taints = nil // admission's: else all pods may go to the node from which it is taken first
+		_, err = c.admin.CoreV1().Nodes().Update(ctx, node, metav1.UpdateOptions{})
 		must(t, err)
 	}
 	go c.agents(ctx)
