@@ -34,12 +34,16 @@ func (p *Port) TLSConfig(name string) *tls.Config {
 	}
 }
 
-// Dial opens a connection to the peer's TLS port for a protocol (ALPN): over the one that
-// it keeps to here, if it does, then to each address that Resolve gives, until one answers.
+// Dial opens a connection to the peer's TLS port for a protocol (ALPN): through its [Port.Relay], over the one
+// that it keeps to here, if it does, then to each address that Resolve gives, until one answers.
 // It blocks until the TLS handshake is done or ctx ends.
 func (p *Port) Dial(ctx context.Context, name, protocol string) (net.Conn, error) {
 	return try(ctx, name, p.ways(name), func(ctx context.Context, conn net.Conn) (net.Conn, error) {
-		return p.secure(ctx, conn, name, protocol)
+		secured, err := p.secure(ctx, conn, name, protocol)
+		if err == nil {
+			secured.dialled.Store(true)
+		}
+		return secured, err
 	})
 }
 

@@ -57,7 +57,7 @@ type kept struct {
 	again  context.CancelFunc // begins anew, as something may be different; guarded by Keepers.mu
 
 	// What of the member was seen last; touched by Run's goroutine only.
-	up             bool
+	up, relayed    bool
 	since, started time.Time
 	own            netip.Addr
 
@@ -81,6 +81,8 @@ type Meeting struct {
 	// Err says why this peer could not dial the other one for some seconds; nil if it can, or
 	// has not tried.
 	Err error
+	// Relay is [Port.Relay].
+	Relay string
 	// Ahead is how far the clock of the other peer was before this one's when it answered last, if Timed.
 	Ahead time.Duration
 	Timed bool
@@ -91,7 +93,9 @@ func (k *Keepers) Meeting(name string) Meeting {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if s := k.peers[name]; s != nil {
-		return s.Meeting
+		m := s.Meeting
+		m.Relay = k.port.Relay(name)
+		return m
 	}
 	return Meeting{}
 }
@@ -104,6 +108,7 @@ func (k *Keepers) Run(ctx context.Context) error {
 	defer cancel()
 	wake, unsubscribe := k.members.Subscribe()
 	defer unsubscribe()
+	wg.Go(func() { k.watchLinks(ctx) })
 	for {
 		if k.removed.Load() {
 			return k.members.cfg.noteRemoved()
@@ -151,16 +156,16 @@ func (k *Keepers) look(ctx context.Context, wg *sync.WaitGroup) {
 			continue
 		}
 		known[m.Name] = true
-		s := k.peers[m.Name]
+		s, relayed := k.peers[m.Name], k.port.Relay(m.Name) != ""
 		if s == nil {
 			one, cancel := context.WithCancel(ctx)
 			s = &kept{cancel: cancel, again: func() {}}
 			k.peers[m.Name] = s
 			wg.Go(func() { k.keep(one, m.Name, s) })
-		} else if m.State.Up() && m.Since != s.since || m.Started != s.started || own != s.own {
+		} else if m.State.Up() && m.Since != s.since || m.Started != s.started || own != s.own || relayed != s.relayed {
 			s.again() // also where it was away and met again since the last look
 		}
-		s.up, s.since, s.started, s.own = m.State.Up(), m.Since, m.Started, own
+		s.up, s.since, s.started, s.own, s.relayed = m.State.Up(), m.Since, m.Started, own, relayed
 	}
 	for name, s := range k.peers {
 		if !known[name] {

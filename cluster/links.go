@@ -132,8 +132,10 @@ func (p *Port) linksChanged() {
 // it keeps, if it does, else to the first address of Resolve that answers. The caller speaks TLS
 // over it (see [Port.TLSConfig]), which shows who is at the other end.
 func (p *Port) DialPlain(ctx context.Context, name string) (net.Conn, error) {
-	return try(ctx, name, p.ways(name), func(_ context.Context, conn net.Conn) (net.Conn, error) { return conn, nil })
+	return try(ctx, name, p.ways(name), asItIs)
 }
+
+func asItIs(_ context.Context, conn net.Conn) (net.Conn, error) { return conn, nil }
 
 // way is how a peer's TLS port may be reached.
 type way func(context.Context) (net.Conn, error)
@@ -167,6 +169,18 @@ func try[C net.Conn](ctx context.Context, name string, ways []way, use func(cont
 
 // ways are all there are, the best guess first.
 func (p *Port) ways(name string) []way {
+	if relay := p.Relay(name); relay != "" {
+		return append([]way{p.via(relay, name)}, p.unrelayed(name)...)
+	}
+	return p.unrelayed(name)
+}
+
+func (p *Port) via(relay, name string) way {
+	return func(ctx context.Context) (net.Conn, error) { return p.dialVia(ctx, relay, name) }
+}
+
+// unrelayed are the ways that need no third peer.
+func (p *Port) unrelayed(name string) []way {
 	all := p.direct(name)
 	if p.Linked(name) {
 		over := func(ctx context.Context) (net.Conn, error) { return p.DialLinked(ctx, name, reverse.Port) }
@@ -181,7 +195,15 @@ func (p *Port) direct(name string) (all []way) {
 		return all
 	}
 	for _, addr := range p.cfg.Resolve(name) {
-		all = append(all, func(ctx context.Context) (net.Conn, error) { return dialTCP(ctx, addr) })
+		all = append(all, func(ctx context.Context) (net.Conn, error) {
+			doubt := func() { p.undialled.Store(name, true) }
+			defer time.AfterFunc(linkTime, doubt).Stop()
+			conn, err := dialTCP(ctx, addr)
+			if err != nil {
+				doubt()
+			}
+			return conn, err
+		})
 	}
 	return all
 }

@@ -5,6 +5,9 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // State is what gossip knows of a peer.
@@ -58,9 +61,17 @@ type Member struct {
 	Hidden bool
 	// Full: it says that its disk is nearly full.
 	Full bool
+	// Fault is what it says that it cannot do; of one that is dead, what it said last.
+	Fault fitness.Fault
 	// Index is the Raft index that it had applied at its last answer, 0 if unknown.
 	Index uint64
 	Self  bool
+}
+
+// Ailing tells whether others had better lead and vote: its disk is nearly full, or it has a fault. A lease that it
+// lacks does not count, since that may be the leader's fault.
+func (m Member) Ailing() bool {
+	return m.Full || m.Fault.Ability != "" && m.Fault.Ability != fitness.Lease
 }
 
 // APIAddr is where the member's TLS port is; "" if that is not known.
@@ -94,12 +105,18 @@ type meta struct {
 	// WGStarted is in nanoseconds of Unix time, 0: not known. Seconds do not tell boots apart
 	// of a machine whose clock begins anew each time.
 	WGStarted int64 `json:"wt,omitempty"`
+
+	Fault fitness.Fault `json:"x,omitzero"`
 }
 
 func (m meta) encode(limit int) ([]byte, error) {
 	b, err := json.Marshal(m)
 	if err != nil {
 		return nil, fmt.Errorf("encode gossip meta: %w", err)
+	}
+	if cause := m.Fault.Cause; len(b) > limit && len(cause) > 16 {
+		m.Fault.Cause = printable.Cut(cause, min(limit, len(cause)-8))
+		return m.encode(limit)
 	}
 	if len(b) > limit {
 		return nil, fmt.Errorf("encode gossip meta: %d bytes do not fit %d", len(b), limit)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 )
 
 // MembersConfig is what [Members] needs.
@@ -70,6 +72,7 @@ type Members struct {
 	other   netip.Addr                // of the other IP family
 	hidden  bool
 	full    bool // the disk, nearly
+	fault   fitness.Fault
 	// wgStarted is in nanoseconds of Unix time, 0: not known.
 	wgStarted int64
 	leaving   bool
@@ -248,6 +251,16 @@ func (m *Members) SetWireGuardStarted(at time.Time) {
 	}
 }
 
+// SetFault tells the others what this peer cannot do. It does not wait until they have heard.
+func (m *Members) SetFault(f fitness.Fault) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.list != nil && m.fault != f { // as [Members.SetFull], it is called again
+		m.fault = f
+		go m.tell(m.list)
+	}
+}
+
 // tell sends the others our meta anew.
 func (m *Members) tell(list *memberlist.Memberlist) {
 	for before := m.meta(); ; {
@@ -289,7 +302,8 @@ func (m *Members) meta() meta {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return meta{V: metaVersion, Port: m.cfg.Port, Version: m.cfg.Version, Witness: m.cfg.Witness, Leaving: m.leaving, Hidden: m.hidden, Full: m.full,
-		WGPort: m.cfg.WireGuardPort, WGKey: m.cfg.WireGuardKey, Key: m.cfg.Fingerprint, Started: m.started.Unix(), WGStarted: m.wgStarted}
+		WGPort: m.cfg.WireGuardPort, WGKey: m.cfg.WireGuardKey, Key: m.cfg.Fingerprint, Started: m.started.Unix(), WGStarted: m.wgStarted,
+		Fault: m.fault}
 }
 
 // Snapshot returns every peer that was ever met or is known from disk or the

@@ -26,6 +26,8 @@ const (
 	protocolLink = "rookery-link"
 	// protocolReach is the question whether the dialler can be dialled.
 	protocolReach = "rookery-reach"
+	// protocolRelay is a connection that is passed on to a third peer.
+	protocolRelay = "rookery-relay"
 )
 
 const (
@@ -54,7 +56,7 @@ type PortConfig struct {
 	Recorded func(name, fingerprint string) bool
 	// Resolve returns where the peer's TLS port is, the best guess first; see [Members.Resolve].
 	Resolve func(name string) []string
-	// Changed is called when [Port.Linked] or [Port.Hidden] has another answer. It must not
+	// Changed is called when [Port.Linked], [Port.Hidden] or [Port.Relay] has another answer. It must not
 	// block. May be nil.
 	Changed func()
 	Log     *slog.Logger
@@ -71,6 +73,7 @@ type Port struct {
 	ln        net.Listener
 	tls       *tls.Config
 	listeners map[string]*demuxListener // by ALPN; "" is the API
+	undialled sync.Map                  // names of peers to which a direct dial has lately failed or been slow
 
 	mu      sync.Mutex
 	pending map[netip.Addr]int     // handshakes by address
@@ -78,8 +81,9 @@ type Port struct {
 	conns   map[*peerConn]struct{} // open connections of peers
 	raw     map[net.Conn]struct{}  // connections in the handshake
 	links   map[string]*reverse.Caller
-	sights  map[string]sight // of peers that asked whether they can be dialled
-	reaches chan struct{}    // places for questions whether a peer can be dialled
+	sights  map[string]sight  // of peers that asked whether they can be dialled
+	reaches chan struct{}     // places for questions whether a peer can be dialled
+	relays  map[string]string // see [Port.Relay]
 	closed  bool
 	wg      sync.WaitGroup
 }
@@ -104,7 +108,7 @@ func Listen(cfg PortConfig) (*Port, error) {
 	}
 	p := &Port{cfg: cfg, ln: lobby.New(room).Listener(ln), listeners: make(map[string]*demuxListener), pending: make(map[netip.Addr]int),
 		conns: make(map[*peerConn]struct{}), raw: make(map[net.Conn]struct{}), links: make(map[string]*reverse.Caller), sights: make(map[string]sight),
-		reaches: make(chan struct{}, maxReaches)}
+		reaches: make(chan struct{}, maxReaches), relays: make(map[string]string)}
 	for _, proto := range []string{ProtocolRaft, ProtocolStore, ""} {
 		p.listeners[proto] = newDemuxListener(ln.Addr())
 	}
@@ -115,7 +119,7 @@ func Listen(cfg PortConfig) (*Port, error) {
 func (p *Port) serverConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12, // for old API clients; peers need 1.3, see below
-		NextProtos:     []string{ProtocolRaft, ProtocolStore, protocolLink, protocolReach, "h2", "http/1.1"},
+		NextProtos:     []string{ProtocolRaft, ProtocolStore, protocolLink, protocolReach, protocolRelay, "h2", "http/1.1"},
 		GetCertificate: p.certificate,
 		// Asked for, never demanded by crypto/tls: its check would look at dates.
 		ClientAuth: tls.RequestClientCert,
@@ -144,7 +148,7 @@ func (p *Port) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error)
 }
 
 func betweenPeers(protocol string) bool {
-	return slices.Contains([]string{ProtocolRaft, ProtocolStore, protocolLink, protocolReach}, protocol)
+	return slices.Contains([]string{ProtocolRaft, ProtocolStore, protocolLink, protocolReach, protocolRelay}, protocol)
 }
 
 // verifyPeer returns the peer on the other side of a connection; it has not been removed.
@@ -318,6 +322,8 @@ func (p *Port) serve(ctx context.Context, conn net.Conn, from netip.Addr) {
 		p.serveLink(ctx, pc)
 	case protocolReach:
 		p.serveReach(ctx, pc)
+	case protocolRelay:
+		p.serveRelay(ctx, pc)
 	default:
 		p.listeners[cs.NegotiatedProtocol].deliver(ctx, pc)
 	}

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -13,6 +14,7 @@ type peerConn struct {
 	*tls.Conn
 	port              *Port
 	name, fingerprint string
+	dialled           atomic.Bool // by [Port.Dial]
 }
 
 func (c *peerConn) Close() error {
@@ -25,7 +27,8 @@ func (c *peerConn) Close() error {
 // track returns a closed connection if the port is shut down already.
 func (p *Port) track(tc *tls.Conn, name, fp string) *peerConn {
 	c := &peerConn{Conn: tc, port: p, name: name, fingerprint: fp}
-	if betweenPeers(tc.ConnectionState().NegotiatedProtocol) { // who reads logs may stop for a while
+	// Who reads logs may stop for a while, also through a relay.
+	if protocol := tc.ConnectionState().NegotiatedProtocol; betweenPeers(protocol) && protocol != protocolRelay {
 		if err := notForever(tc.NetConn()); err != nil {
 			p.cfg.Log.Warn("a connection may outlive the other end by minutes", "peer", name, "err", err)
 		}

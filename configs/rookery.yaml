@@ -130,6 +130,9 @@
 # their tolerationSeconds say otherwise.
 #evict-after: 5s
 
+# A hardware watchdog that resets this machine if its fenced pods cannot be stopped in time. Default: none.
+#watchdog: /dev/watchdog0
+
 # How long a peer that returns, joins or is uncordoned has to be steady before pods
 # move to it, or off. The leader's value counts: write the same on every peer.
 #rebalance-after: 5m

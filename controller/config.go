@@ -18,7 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
-// Liveness is what gossip says of a peer.
+// Liveness is what gossip says of a peer. One that is unfit for its work is Dead.
 type Liveness uint8
 
 const (
@@ -37,6 +37,11 @@ type Member struct {
 	Addresses []netip.AddrPort
 	Witness   bool // votes, and runs no pods: it has no Node
 	Replica   bool // does not vote
+	// Unfit is why it counts as Dead although it gossips. Yielding: it lets its lease expire for that.
+	Unfit    string
+	Yielding bool
+	// Recovering: it was unfit a moment ago, and gets no new pods yet.
+	Recovering bool
 }
 
 // Members is who belongs to the cluster and who of them lives.

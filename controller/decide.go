@@ -56,22 +56,25 @@ func decide(nodes []*corev1.Node, members map[string]Member, t tenure, now time.
 		return verdicts
 	}
 	majority := mostVotersLive(members)
+	refuge := slices.ContainsFunc(nodes, func(n *corev1.Node) bool {
+		return status(n.Status.Conditions, corev1.NodeReady) == corev1.ConditionTrue
+	})
 	for _, node := range nodes {
 		member, known := members[node.Name]
 		switch {
 		case !known && !ofPeer(node):
-			verdicts[node.Name] = retaint(node, node.Status.Conditions, now)
+			verdicts[node.Name] = retaint(node, wanted(node.Spec.Unschedulable, node.Status.Conditions), now)
 		case !known:
 			// What a minority does not know of may well be a peer that the majority took in.
 			verdicts[node.Name] = verdict{remove: majority}
 		case member.Liveness == Alive:
-			verdicts[node.Name] = retaint(node, node.Status.Conditions, now)
+			verdicts[node.Name] = retaint(node, ofLiving(node, member, refuge), now)
 		case member.Liveness == Unknown && now.Sub(t.began) < t.settle, !majority:
 			// Wait and see.
 		case member.Liveness == Unknown: // it has been unreachable all the while, and that counts against tolerations
-			verdicts[node.Name] = lost(node, t.began)
+			verdicts[node.Name] = lost(node, member, t.began)
 		default:
-			verdicts[node.Name] = lost(node, now)
+			verdicts[node.Name] = lost(node, member, now)
 		}
 	}
 	return verdicts
@@ -90,15 +93,31 @@ func mostVotersLive(members map[string]Member) bool {
 		if m.Replica {
 			continue
 		}
-		if voters++; m.Liveness == Alive {
+		if voters++; m.Liveness == Alive || m.Unfit != "" {
 			alive++
 		}
 	}
 	return 2*alive > voters
 }
 
-// lost is the verdict on a node whose peer has been dead since that time.
-func lost(node *corev1.Node, since time.Time) verdict {
+// ofLiving are the taints of a node whose peer lives. Without a refuge, a node that is ready, it keeps its pods.
+func ofLiving(node *corev1.Node, m Member, refuge bool) []corev1.Taint {
+	taints := wanted(node.Spec.Unschedulable, node.Status.Conditions)
+	closed := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
+	if m.Recovering && !slices.Contains(taints, closed) {
+		taints = append(taints, closed)
+	}
+	return slices.DeleteFunc(taints, func(t corev1.Taint) bool {
+		return !refuge && t.Key == corev1.TaintNodeNotReady && t.Effect == corev1.TaintEffectNoExecute
+	})
+}
+
+// lost is the verdict on a node whose peer has been dead or unfit since that time.
+func lost(node *corev1.Node, m Member, since time.Time) verdict {
+	message := messageUnknown
+	if m.Unfit != "" {
+		message = "this peer cannot do its work: " + m.Unfit
+	}
 	conditions := slices.Clone(node.Status.Conditions)
 	changed := false
 	for _, kind := range agentConditions() {
@@ -111,10 +130,10 @@ func lost(node *corev1.Node, since time.Time) verdict {
 		if c.Status == corev1.ConditionUnknown {
 			continue
 		}
-		c.Status, c.Reason, c.Message, c.LastTransitionTime = corev1.ConditionUnknown, reasonUnknown, messageUnknown, metav1.NewTime(since)
+		c.Status, c.Reason, c.Message, c.LastTransitionTime = corev1.ConditionUnknown, reasonUnknown, message, metav1.NewTime(since)
 		changed = true
 	}
-	v := retaint(node, conditions, since)
+	v := retaint(node, wanted(node.Spec.Unschedulable, conditions), since)
 	v.silence = true
 	if changed {
 		v.conditions = conditions
@@ -123,8 +142,7 @@ func lost(node *corev1.Node, since time.Time) verdict {
 }
 
 // retaint compares the taints that node health owns with those that there should be.
-func retaint(node *corev1.Node, conditions []corev1.NodeCondition, now time.Time) verdict {
-	want := wanted(node.Spec.Unschedulable, conditions)
+func retaint(node *corev1.Node, want []corev1.Taint, now time.Time) verdict {
 	var taints []corev1.Taint
 	changed := false
 	for _, taint := range node.Spec.Taints {

@@ -131,7 +131,7 @@ func silenced(pod *corev1.Pod, now time.Time) *corev1.Pod {
 		updated := pod.DeepCopy()
 		ready := &updated.Status.Conditions[i]
 		ready.Status, ready.LastTransitionTime = corev1.ConditionFalse, metav1.NewTime(now)
-		ready.Reason, ready.Message = reasonUnknown, messageUnknown
+		ready.Reason, ready.Message = reasonUnknown, "its peer is unreachable, or cannot do its work"
 		return updated
 	}
 	return nil

@@ -20,7 +20,11 @@ func Guard(dir string, log *slog.Logger) error {
 		return err
 	}
 	defer lock.Close()
-	return Watch(context.Background(), s, log)
+	dog := &watchdog{}
+	if err := Watch(context.Background(), &watched{Machine: s, dog: dog, log: log}, log); err != nil {
+		return err // the watchdog runs on, for the next guard
+	}
+	return dog.disarm()
 }
 
 // Watch kills the groups of the machine's order when their time is up, and goes on to do so until it is
@@ -45,7 +49,7 @@ func Watch(ctx context.Context, m Machine, log *slog.Logger) error {
 		for _, group := range o.Groups {
 			left, err := m.Kill(group)
 			if left > 0 && !killed {
-				log.Warn("this peer was cut off for too long: pods that must not run twice are killed", "group", group)
+				log.Warn("the lease of this peer has expired: pods that must not run twice are killed", "group", group)
 			}
 			if err != nil {
 				log.Error("kill pods", "group", group, "err", err)

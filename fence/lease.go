@@ -1,6 +1,7 @@
 package fence
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -42,6 +43,10 @@ type Lease struct {
 	guarded []string      // groups that the guard kills
 	turn    int           // how often it was had anew
 	held    bool          // as it was told last
+	wanted  bool          // there are pods that need it
+	err     error         // of the last renewal
+
+	unsynced bool // the last Sync has failed; Run's alone
 }
 
 // New returns a lease that nobody holds.
@@ -54,6 +59,18 @@ func (l *Lease) Held() (turn int, held bool) {
 	turn, until := l.turn, l.until
 	l.mu.Unlock()
 	return turn, l.cfg.Machine.Uptime() < until
+}
+
+// Overdue says why a lease that pods need has missed a renewal; nil: it has not. ever tells whether this machine has
+// had one since it booted.
+func (l *Lease) Overdue() (ever bool, err error) {
+	now := l.cfg.Machine.Uptime()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.wanted && now > l.until-Time+2*every {
+		err = cmp.Or(l.err, errors.New("the renewal hangs"))
+	}
+	return l.until > 0, err
 }
 
 // Guards tells whether the guard kills a control group when the lease ends.
@@ -109,6 +126,9 @@ func (l *Lease) Run(ctx context.Context) error {
 		if !pods.Known {
 			pods.Any, pods.Groups = len(last.Groups) > 0, last.Groups
 		}
+		l.mu.Lock()
+		l.wanted = pods.Any
+		l.mu.Unlock()
 		if !pods.Any {
 			if err := l.cfg.Machine.Dismiss(); err != nil {
 				l.cfg.Log.Warn("the guard of leases goes on with nothing to guard", "err", err)
@@ -121,6 +141,9 @@ func (l *Lease) Run(ctx context.Context) error {
 			grace = l.cfg.Machine.Uptime() + Time
 		}
 		guarded, err := l.renew(ctx, slices.Sorted(slices.Values(pods.Groups)), grace)
+		l.mu.Lock()
+		l.err = err
+		l.mu.Unlock()
 		switch {
 		case err == nil:
 			logged = ""
@@ -133,7 +156,11 @@ func (l *Lease) Run(ctx context.Context) error {
 		default:
 		}
 		l.tell(guarded)
-		timer.Reset(every)
+		if _, held := l.Held(); held && err != nil {
+			timer.Reset(every / 8) // there may be another leader, or another way to it, at any moment
+		} else {
+			timer.Reset(every)
+		}
 	}
 }
 
@@ -160,10 +187,7 @@ func (l *Lease) renew(ctx context.Context, groups []string, grace time.Duration)
 	until := l.until
 	l.mu.Unlock()
 	began := l.cfg.Machine.Uptime()
-	if err = l.cfg.Renew(ctx); err == nil {
-		err = l.cfg.Sync(ctx)
-	}
-	if err == nil {
+	if err = l.ask(ctx); err == nil {
 		until = began + Time
 	}
 	// Also without a new time: there may be other groups.
@@ -185,6 +209,25 @@ func (l *Lease) renew(ctx context.Context, groups []string, grace time.Duration)
 	}
 	l.until = until
 	return groups, nil
+}
+
+// ask has the leader renew the lease. A peer that could not follow the state catches up first: the leader would count
+// each renewal that it cannot use, and never replace its pods.
+func (l *Lease) ask(ctx context.Context) error {
+	sync := func() error {
+		err := l.cfg.Sync(ctx)
+		l.unsynced = err != nil
+		return err
+	}
+	if l.unsynced {
+		if err := sync(); err != nil {
+			return err
+		}
+	}
+	if err := l.cfg.Renew(ctx); err != nil {
+		return err
+	}
+	return sync()
 }
 
 // tell says if the lease was won or lost, or if the guard has heard of other groups.

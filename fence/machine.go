@@ -39,6 +39,8 @@ type Order struct {
 	// Lease is when the lease ends or has ended; 0: there never was one.
 	Lease  time.Duration
 	Groups []string // directories of control groups
+	// Watchdog is [System.Watchdog].
+	Watchdog string `json:",omitempty"`
 }
 
 // System is the machine that this program runs on.
@@ -47,6 +49,8 @@ type System struct {
 	Guard []string
 	// Dir is on a file system in memory, and this peer's alone.
 	Dir string
+	// Watchdog is the device that resets the machine if the guard has not killed the pods in time; "": there is none.
+	Watchdog string
 }
 
 var _ Machine = System{}
@@ -94,6 +98,7 @@ func (s System) Order() (o Order, err error) {
 
 // Tell implements Machine.
 func (s System) Tell(o Order) error {
+	o.Watchdog = s.Watchdog
 	if err := s.write(o); err != nil {
 		return fmt.Errorf("tell the guard: %w", err)
 	}

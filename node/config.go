@@ -67,6 +67,9 @@ type Config struct {
 	Volumes mounts.Store
 	// Once is for pods that must not run twice in the cluster; nil: there are none.
 	Once Once
+	// Unfit is why this peer counts as dead, so that neither it nor its pods are ready; "" or nil: it does not. It must
+	// not block, and [Agent.FitnessChanged] is to be called when the answer changes.
+	Unfit func() string
 	// ClaimsChanged is told that [Agent.ClaimUsers] may answer otherwise. It must not block, and may be nil.
 	ClaimsChanged func()
 	// Crashed is told of each container that fails, as a rule once. Its pod waits meanwhile. It may be nil.

@@ -49,6 +49,10 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
 		DrainsFeature, operation.Feature, placement.OptionsFeature, SourcesFeature,
 	}
+	unfit := r.cfg.unfit()
+	if unfit != "" && hasCondition(s, v1.NodeReady, v1.ConditionUnknown) {
+		return // the leader has said it
+	}
 	short := r.pressure()
 	setNodeCondition(s, now, v1.NodeMemoryPressure, slices.Contains(short, v1.NodeMemoryPressure), "KubeletHasInsufficientMemory", "KubeletHasSufficientMemory",
 		"kubelet has insufficient memory available", "kubelet has sufficient memory available")
@@ -65,6 +69,8 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	switch why := unproven(tried, hasCondition(s, v1.NodeReady, v1.ConditionTrue), r.occupied); {
 	case r.isStopping():
 		setNodeCondition(s, now, v1.NodeReady, false, "", "KubeletNotReady", "", "node is shutting down")
+	case unfit != "":
+		setNodeCondition(s, now, v1.NodeReady, false, "", "KubeletNotReady", "", unfit)
 	case engine != nil:
 		setNodeCondition(s, now, v1.NodeReady, false, "", "ContainerEngineUnavailable", "",
 			fmt.Sprintf("Podman does not answer: %v. Containers that run go on", engine)) // the error has the cure

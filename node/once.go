@@ -69,7 +69,7 @@ func (w *worker) fenced() bool {
 	switch {
 	case !held:
 		if w.view.sandbox != nil && w.admission.turn != 0 {
-			w.tellOnce("fenced", v1.EventTypeWarning, "Fenced", "This peer was cut off from the others: the pod is stopped here, so that it does not run twice")
+			w.tellOnce("fenced", v1.EventTypeWarning, "Fenced", "This peer was cut off from the others, or cannot do its work: the pod is stopped here, so that it does not run twice")
 		}
 	case w.admission.turn != turn:
 		if w.busy[""] == nil {

@@ -34,8 +34,11 @@ func (w *worker) report(now time.Time, done bool) v1.PodStatus {
 		Restarting:        w.ending.halt.Since.IsZero() && plan.Trigger(w.pod, w.view.sandbox, w.memory) != nil,
 		Containers:        map[string]status.Container{},
 	}
+	fit := w.a.cfg.unfit() == ""
 	for _, c := range spec.Containers(w.pod) {
-		in.Containers[c.Name] = w.reportContainer(c, now)
+		k := w.reportContainer(c, now)
+		k.Ready = k.Ready && fit
+		in.Containers[c.Name] = k
 	}
 	out := status.Build(in)
 	w.reportResize(&out, now)

@@ -63,7 +63,7 @@ func (p *Peer) composeStore() (err error) {
 		Alive:      func(name string) bool { return p.live.Alive(name) },
 		Subscribe:  func() <-chan struct{} { return p.live.Subscribe() },
 		Witness:    func(name string) bool { m, _ := p.members.Member(name); return m.Witness },
-		Full:       func(name string) bool { m, _ := p.members.Member(name); return m.Full },
+		Full:       func(name string) bool { m, _ := p.members.Member(name); return m.Ailing() },
 		Confirming: p.contacts.Note,
 		Permit:     func(from net.Conn, txn raftstore.Txn) error { return p.registry.Permit(from, txn) },
 		Logger:     p.log.With("component", "raftstore"),

@@ -127,11 +127,15 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	if err != nil {
 		return err
 	}
+	guarded := fence.System{Guard: cfg.Guard, Dir: fence.Dir(cfg.DataDir), Watchdog: cfg.Watchdog}
+	if err := guarded.CheckWatchdog(); err != nil {
+		return err
+	}
 	p.holder = lease.NewHolder(lease.HolderConfig{
 		Renew: p.leases.Renew, Sync: p.store.Sync, Records: p.registry.Peers,
 		Claims: core.PersistentVolumeClaims().Lister(), Volumes: core.PersistentVolumes().Lister(),
 		Agent: &p.agent, Copies: p.volumes.Copier, Group: cfg.Engine.Group,
-		Machine: fence.System{Guard: cfg.Guard, Dir: fence.Dir(cfg.DataDir)}, Log: p.log,
+		Machine: guarded, Yields: func() bool { return p.roster.Yields(self.Name) }, Log: p.log,
 	})
 	p.taker = take.New(take.Config{
 		Version: cfg.Version, Identity: p.id, Store: p.store, Keys: p.keys, Records: p.registry.Peers, Volumes: p.volumes,
@@ -194,6 +198,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		PodCIDRs: settings.PeerCIDRs(self.PodCIDR), Port: cfg.Ports.ofNode(), Version: cfg.KubernetesVersion,
 		Labels: pods.Labels, MaxPods: pods.Max, Resources: pods.Resources, Host: spec.ThisHost(pods.UnsafeSysctls),
 		NodeAddresses: func() []corev1.NodeAddress { return addresses.OfNode(p.addresses.Self(), settings) },
+		Unfit:         func() string { return p.roster.Unfit(self.Name) },
 		Trial:         node.Trial{File: filepath.Join(cfg.DataDir, "trial-passed"), Program: pods.Trial},
 	})
 	if err != nil {

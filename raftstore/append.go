@@ -9,11 +9,15 @@ const maxAppend = 256 << 10
 // raftTransport is Raft's network transport, which counts entries, bounded by their size.
 type raftTransport struct {
 	*raft.NetworkTransport
-	rpcs *inOrder
+	rpcs    *inOrder
+	stalled func() bool // see [Replicated.stalled]
 }
 
 // AppendEntries implements [raft.Transport].
 func (t raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.stalled() {
+		return errStalled
+	}
 	bound(args)
 	return t.NetworkTransport.AppendEntries(id, target, args, resp)
 }

@@ -66,8 +66,8 @@ type Config struct {
 	// nil: it does not. It must not block, nor keep txn. nil: all are taken.
 	Permit func(from net.Conn, txn Txn) error
 
-	// Full tells whether a peer's disk is nearly full, as its [Replicated.WatchDisk] says. It makes way for others in
-	// elections. It must not block. nil: there are none.
+	// Full tells whether a peer's disk is nearly full, as its [Replicated.WatchDisk] says, or failing. It makes way for
+	// others in elections. It must not block. nil: there are none.
 	Full func(peer string) bool
 
 	// Free is how many bytes can be written under a directory. Default: what its file system says.

@@ -124,7 +124,8 @@ func (r *Replicated) Run(ctx context.Context) error {
 		}
 		return err
 	}
-	trans := newRaftTransport(&r.cfg, r.raft.Load, r.refusal)
+	logs := &timedLog{LogStore: f.logs}
+	trans := newRaftTransport(&r.cfg, r.raft.Load, r.refusal, func() bool { return r.stalled(logs) })
 	notify := make(chan bool, 8)
 	conf := r.raftConfig(notify)
 	if r.fetching.Load() || superseded(f.last, f.term) {
@@ -133,7 +134,7 @@ func (r *Replicated) Run(ctx context.Context) error {
 	stable := &patient{f.db, r.closing, r.cfg.Logger, r.cfg.Dir}
 	stopsEarly := context.AfterFunc(ctx, stopping)
 	var rf *raft.Raft
-	stable.apart(func() { rf, err = raft.NewRaft(conf, r.fsm, f.logs, stable, f.snaps, trans) })
+	stable.apart(func() { rf, err = raft.NewRaft(conf, r.fsm, logs, stable, f.snaps, trans) })
 	stopsEarly()
 	if err != nil {
 		return errors.Join(fmt.Errorf("start raft: %w", err), trans.Close(), f.close())

@@ -49,7 +49,7 @@ func full(peer, dir string, free uint64) error {
 		ErrDiskFull, peer, units.BytesSize(float64(free>>20<<20)), dir, units.BytesSize(float64(reserve)))} // never rounded up
 }
 
-// patient is a stable store that waits for space: Raft panics where its term or vote
+// patient is a stable store that waits for a full or failing disk: Raft panics where its term or vote
 // cannot be written. A peer that waits takes part in nothing, which is what a full disk
 // leaves it; a majority goes on without it.
 //
@@ -100,11 +100,12 @@ func (p *patient) write(write func() error) error {
 		default:
 		}
 		// bbolt hides the cause where it makes its file longer.
-		if !errors.Is(err, syscall.ENOSPC) && free(p.dir) >= reserve {
+		ofDisk := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.EIO)
+		if !ofDisk && free(p.dir) >= reserve {
 			return err
 		}
 		if !told {
-			p.log.Error("the disk is full: this peer waits for space before it votes or leads", "dir", p.dir)
+			p.log.Error("the disk is full or failing: this peer waits for it before it votes or leads", "dir", p.dir, "err", err)
 		}
 		select {
 		case <-p.closing:

@@ -23,7 +23,7 @@ type streamLayer struct {
 
 var _ raft.StreamLayer = (*streamLayer)(nil)
 
-func newRaftTransport(cfg *Config, rf func() *raft.Raft, refusal func(any) error) raftTransport {
+func newRaftTransport(cfg *Config, rf func() *raft.Raft, refusal func(any) error, stalled func() bool) raftTransport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  &streamLayer{Listener: cfg.Transport.Listener(ProtocolRaft), name: cfg.Name, transport: cfg.Transport},
 		MaxPool: 4, // one each for heartbeats, entries, readers and the nudger
@@ -32,7 +32,7 @@ func newRaftTransport(cfg *Config, rf func() *raft.Raft, refusal func(any) error
 		Timeout:         rpcTimeout,
 		Logger:          &raftLogger{log: cfg.Logger},
 	})
-	return raftTransport{t, newInOrder(t.Consumer(), rf, refusal, cfg.confirming)}
+	return raftTransport{t, newInOrder(t.Consumer(), rf, refusal, cfg.confirming), stalled}
 }
 
 // Dial implements [raft.StreamLayer].

@@ -30,7 +30,7 @@ type Peer struct {
 	Witness bool
 	// Unmet says that it lives, and the leader can neither dial it nor is dialled by it.
 	Unmet bool
-	// Full says that its disk is nearly full. When it is, the peer neither votes nor acknowledges anything, so all
+	// Full says that its disk is nearly full, or that it has another fault. It may stop voting at any time, so all
 	// others come before it as voters, and it leads only if nobody else can.
 	Full bool
 }
@@ -290,7 +290,7 @@ func (v *view) voterChange() (Change, bool) {
 		case v.lost(worst):
 			why = fmt.Sprintf("it is dead, and %d others vote", len(v.voters)-1)
 		case v.peers[worst].Full:
-			why = fmt.Sprintf("its disk is nearly full, and %d others vote", len(v.voters)-1)
+			why = fmt.Sprintf("it has a fault or a nearly full disk, and %d others vote", len(v.voters)-1)
 		}
 		return Change{Demote, worst, why}, true
 	}
@@ -355,7 +355,7 @@ func (v *view) relieve() (Change, bool) {
 			to = name
 		}
 	}
-	return Change{Transfer, to, "the disk of this peer, the leader, is nearly full"}, to != ""
+	return Change{Transfer, to, "this peer, the leader, has a fault or a nearly full disk"}, to != ""
 }
 
 // replaceable tells whether a replica is ready to vote and lead in place of this peer, whose disk is nearly full.

@@ -39,6 +39,7 @@ type config struct {
 	Labels        map[string]string
 	UnsafeSysctls []string
 	EvictAfter    time.Duration
+	Watchdog      string
 	Rebalance     rebalanceAfter
 	CopyLimit     uint32 // MB/s; 0: none
 	LogLevel      string
@@ -179,6 +180,8 @@ func (c *config) podFlags(f *pflag.FlagSet) {
 		"where containers print to, as log shippers expect it; links to it are in containers/ beside it")
 	f.StringSliceVar(&c.UnsafeSysctls, "unsafe-sysctls", nil,
 		"namespaced kernel settings that pods on this peer may have beside the safe ones; a name may end in *")
+	f.StringVar(&c.Watchdog, "watchdog", "",
+		"hardware watchdog, such as /dev/watchdog0, that resets this machine if its fenced pods cannot be stopped in time")
 	f.Var(cli.DurationOrZero(&c.EvictAfter, 5*time.Second), "evict-after",
 		"how long pods stay on a peer that is gone, unless they say otherwise")
 	c.Rebalance.after = 5 * time.Minute

@@ -19,6 +19,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	cfg = peer.Config{
 		Version: version, KubernetesVersion: kubernetesVersion(), Identity: id, DataDir: c.DataDir, Mended: c.mended, SecretsKeys: c.secretsKeys(), Address: addr, Seeds: c.seeds(),
 		Ports: c.ports(), EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
+		Watchdog:  c.Watchdog,
 		Delivery:  delivery.Path,
 		WireGuard: companion(wireguard.Verb, wireguard.Carried(), log),
 		Guard:     companion(guard.Verb, guard.Carried(), log), Log: log,

@@ -50,6 +50,9 @@ func printStatus(out io.Writer, s admin.Status) error {
 			quorum += ". Missing: " + strings.Join(s.Missing, ", ")
 		}
 	}
+	if len(s.Problems) > 0 { // causes come first
+		fmt.Fprintf(out, "Problem      %s\n", cli.Printable(s.Problems[0].What))
+	}
 	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, cli.Printable(s.Engine))
 	fmt.Fprintf(out, "Quorum       %s\n", quorum)
 	fmt.Fprintf(out, "State        revision %d, term %d, digest %.12s\n", s.Revision, s.Term, s.Digest)

@@ -2,6 +2,7 @@ package lease
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 
@@ -41,7 +42,9 @@ type HolderConfig struct {
 	// Group is the control group of a sandbox.
 	Group   func(*runtime.Sandbox) (string, error)
 	Machine fence.Machine
-	Log     *slog.Logger // without a component
+	// Yields tells whether the lease is to expire, so that other peers take the pods. nil: never.
+	Yields func() bool
+	Log    *slog.Logger // without a component
 }
 
 // Holder lets pods that must not run twice run while this peer has a lease. It is node.Once.
@@ -64,6 +67,9 @@ func NewHolder(cfg HolderConfig) *Holder {
 }
 
 func (h *Holder) renew(ctx context.Context) error {
+	if h.cfg.Yields != nil && h.cfg.Yields() {
+		return errors.New("this peer cannot do its work, and leaves its pods to others")
+	}
 	if err := h.cfg.Copies.Leasable(ctx); err != nil {
 		return err
 	}

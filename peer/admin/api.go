@@ -4,7 +4,11 @@
 // [Client]; package peer serves it, cmd/rookery asks.
 package admin
 
-import "time"
+import (
+	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/fitness"
+)
 
 // Prefix begins every path of this API.
 const Prefix = "/rookery/v1/"
@@ -45,6 +49,9 @@ type PeerInfo struct {
 	Witness   bool          `json:"witness,omitempty"`  // it only votes
 	DiskFull  bool          `json:"diskFull,omitempty"` // nearly: it leads and votes only if no other can
 	Outdated  bool          `json:"outdated,omitempty"` // its program is older than the form of what is stored
+	// Fault is what it cannot do, or could not when it was last heard. Fitness is what follows from that while it lives.
+	Fault   fitness.Fault   `json:"fault,omitzero"`
+	Fitness fitness.Verdict `json:"fitness,omitempty"`
 }
 
 // Status is what `rookery status` shows.

@@ -54,6 +54,9 @@ func OnPeer(peer, part, severity, what, do string) Problem {
 // Away is the part of [PeerID] for a peer that does not answer.
 const Away = "away"
 
+// Unfit is the part of [PeerID] for a peer that cannot do its work.
+const Unfit = "unfit"
+
 // ProblemHistory asks for the problems of the last weeks, the oldest first.
 func (c *Client) ProblemHistory(ctx context.Context) (all []Problem, err error) {
 	err = c.call(ctx, http.MethodGet, "problems/history", &all)

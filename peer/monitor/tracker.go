@@ -168,10 +168,16 @@ func (t tracker) due(now time.Duration) (next time.Duration) {
 	return next
 }
 
-// graver orders problems by severity, and among equals those first that others follow from.
+// graver orders problems: causes before what follows from them, and otherwise by severity.
 func graver(a, b admin.Problem) int {
 	rank := func(p admin.Problem) int {
-		if absence(p.ID) {
+		ofPeer := func(part string) bool { return strings.HasPrefix(p.ID, "peer/") && strings.HasSuffix(p.ID, "/"+part) }
+		switch {
+		case ofPeer(admin.Unfit) && p.Severity == admin.Critical:
+			return -3
+		case absence(p.ID):
+			return -2
+		case p.Severity != admin.Remark && (strings.HasPrefix(p.ID, "link/") || ofPeer("podman") || ofPeer("memorypressure")):
 			return -1
 		}
 		return slices.Index([]string{admin.Critical, admin.Warning, admin.Remark}, p.Severity)

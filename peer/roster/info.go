@@ -6,6 +6,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/status"
 )
@@ -16,7 +17,7 @@ func (ro *Roster) Info() []admin.PeerInfo {
 	if err != nil {
 		ro.cfg.Log.Error("peer records are not readable", "err", err)
 	}
-	raft := ro.cfg.Raft.Status()
+	raft, site := ro.cfg.Raft.Status(), ro.faults()
 	all := make([]admin.PeerInfo, 0, len(records))
 	for _, r := range records {
 		info := admin.PeerInfo{
@@ -37,6 +38,12 @@ func (ro *Roster) Info() []admin.PeerInfo {
 		if m, ok := ro.cfg.Gossip.Member(r.Name); ok {
 			if m.Self || m.State.Up() {
 				info.RoundTrip, info.DiskFull = m.RTT, m.Full
+			}
+			if info.Fitness = fitness.Judge(site, r.Name); !m.Fault.Over || info.Fitness != fitness.Fit {
+				info.Fault = m.Fault
+			}
+			if m.State == cluster.StateSuspect && ro.cfg.Meeting(m.Name).Relay != "" {
+				m.State = cluster.StateAlive // it is the link that answers badly
 			}
 			if info.State = stateOf(m.State, time.Since(r.Joined),
 				time.Since(ro.cfg.Started)); m.State != cluster.StateUnknown {
@@ -83,7 +90,7 @@ func (ro *Roster) Others(silent []string) map[string]status.Other {
 			meeting := ro.cfg.Meeting(m.Name)
 			all[m.Name] = status.Other{
 				Unmet: ro.unmet(m), Silent: slices.Contains(silent, m.Name), Undialled: meeting.Undialled, Ahead: meeting.Ahead,
-				Timed: meeting.Timed, Behind: ro.Behind(m),
+				Timed: meeting.Timed, Behind: ro.Behind(m), Relay: meeting.Relay,
 			}
 		}
 	}
@@ -92,7 +99,7 @@ func (ro *Roster) Others(silent []string) map[string]status.Other {
 
 // Behind is how many log entries another peer lacked of this one's when gossip asked it last; 0 if it does not say.
 func (ro *Roster) Behind(m cluster.Member) uint64 {
-	if own := ro.cfg.Raft.Progress(); m.Index > 0 && m.Index < own {
+	if own := ro.cfg.Raft.Progress(); m.Index > 0 && m.Index < own && ro.cfg.Meeting(m.Name).Relay == "" {
 		return own - m.Index
 	}
 	return 0

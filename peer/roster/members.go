@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/liveness"
 	"github.com/rundigitalplatform/rookery/cluster/voters"
 	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 	"github.com/rundigitalplatform/rookery/peer/addresses"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -24,7 +25,7 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 		return nil
 	}
 	all := map[string]controller.Member{}
-	voting := ro.cfg.Raft.Status().Voters
+	voting, site := ro.cfg.Raft.Status().Voters, ro.faults()
 	var hidden []string
 	reached := 0 // peers that live, with addresses that lead there
 	for _, r := range records {
@@ -43,6 +44,12 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 		}
 		if r.Name == ro.cfg.Self {
 			member.Liveness = controller.Alive
+		}
+		switch fitness.Judge(site, r.Name) {
+		case fitness.Unfit:
+			member.Liveness, member.Unfit, member.Yielding = controller.Dead, site[r.Name].Cause, yields(site, r.Name)
+		case fitness.Recovering:
+			member.Recovering = true
 		}
 		for _, a := range addresses.OfRecord(r, ro.cfg.Settings) {
 			member.Addresses = append(member.Addresses, netip.AddrPortFrom(a, r.Port))
@@ -92,7 +99,7 @@ func (ro *Roster) VoterMembers() map[string]voters.Member {
 	for _, m := range ro.cfg.Gossip.Snapshot() {
 		all[m.Name] = voters.Member{
 			Alive: m.Self || m.State.Up(), Since: m.Since, Index: m.Index,
-			Hidden: m.Hidden, Full: m.Full, Unmet: ro.unmet(m) != nil,
+			Hidden: m.Hidden, Full: m.Ailing(), Unmet: ro.unmet(m) != nil,
 		}
 	}
 	return all

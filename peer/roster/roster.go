@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/dnsserver"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -92,15 +93,16 @@ func (ro *Roster) Oldest() string {
 	return slices.MinFunc(records, func(a, b cluster.Peer) int { return a.Joined.Compare(b.Joined) }).Name
 }
 
-// Announcers are the peers that live and balance Services for others on the LAN: all but witnesses.
+// Announcers are the peers that live and balance Services for others on the LAN: all but witnesses and the unfit.
 func (ro *Roster) Announcers() (peers []announce.Peer) {
 	records, err := ro.cfg.Records.Peers()
 	if err != nil {
 		ro.cfg.Log.Error("peer records are not readable", "err", err)
 		return nil
 	}
+	site := ro.faults()
 	for _, r := range records {
-		if r.Witness || r.Name != ro.cfg.Self && !ro.cfg.Alive(r.Name) {
+		if r.Witness || r.Name != ro.cfg.Self && !ro.cfg.Alive(r.Name) || fitness.Judge(site, r.Name) == fitness.Unfit {
 			continue
 		}
 		seen, _ := ro.cfg.Gossip.Member(r.Name)
@@ -111,9 +113,11 @@ func (ro *Roster) Announcers() (peers []announce.Peer) {
 
 // Balancers are the peers that forward what comes from outside.
 func (ro *Roster) Balancers() (all []dnsserver.Peer) {
+	site := ro.faults()
 	for _, m := range ro.cfg.Gossip.Snapshot() {
 		if addrs := ro.cfg.Addresses(m.Name); len(addrs) > 0 && !m.Witness {
-			all = append(all, dnsserver.Peer{Name: m.Name, Addrs: addrs, Alive: ro.cfg.Alive(m.Name), Hidden: m.Hidden})
+			works := ro.cfg.Alive(m.Name) && fitness.Judge(site, m.Name) != fitness.Unfit
+			all = append(all, dnsserver.Peer{Name: m.Name, Addrs: addrs, Alive: works, Hidden: m.Hidden})
 		}
 	}
 	slices.SortFunc(all, func(a, b dnsserver.Peer) int { return strings.Compare(a.Name, b.Name) })

@@ -49,6 +49,11 @@ func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
 	a, b := min(f.Status.Peer, peer.Name), max(f.Status.Peer, peer.Name)
 	p := admin.Problem{ID: "link/" + a + "/" + b, Severity: admin.Critical, Patience: settleTime}
 	switch {
+	case other.Relay != "":
+		p.What = fmt.Sprintf("peers %s and %s cannot dial each other reliably: their link is cut or loses packets, and %s relays their requests",
+			a, b, other.Relay)
+		p.Do = fmt.Sprintf("look at the cables, switches and firewalls between the two: %d/tcp, %d/tcp and udp, and %d/udp have to pass",
+			f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard)
 	case other.Unmet != nil:
 		p.What = fmt.Sprintf("peers %s and %s cannot dial each other: neither pods nor logs nor the cluster's state pass between them: %s", a, b, other.Unmet)
 		p.Do = fmt.Sprintf("let one of the two be dialled: its firewall or router has to let in %d/tcp, %d/tcp and udp, and %d/udp",

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -46,6 +47,9 @@ func (f Facts) peers() (all []admin.Problem) {
 			away.What, away.Do = fmt.Sprintf("peer %s answers badly", peer.Name), "look at its network if that stays so"
 			all = append(all, away)
 		}
+		if peer.Fault.Ability != "" {
+			all = append(all, f.unfit(peer))
+		}
 		if peer.DiskFull {
 			all = append(all, fullDisk(peer))
 		}
@@ -78,7 +82,7 @@ func fullDisk(peer admin.PeerInfo) admin.Problem {
 // nodes compares the peers that live with their Nodes: each is to have one that takes pods.
 func (f Facts) nodes() (all []admin.Problem) {
 	for _, peer := range f.Status.Peers {
-		if peer.State != admin.Alive || peer.Witness {
+		if peer.State != admin.Alive || peer.Witness || peer.Fitness == fitness.Unfit {
 			continue
 		}
 		p := admin.Problem{ID: admin.PeerID(peer.Name, "node"), Early: admin.Hidden, Do: "see the log of rookery on " + peer.Name}

@@ -67,6 +67,7 @@ type Other struct {
 	Unmet     error  // why neither can dial the other; nil: one can
 	Silent    bool   // it has answered none of WireGuard's handshakes when there was last something to send
 	Undialled string // why it cannot dial this peer; empty: it can
+	Relay     string // the peer through which it is dialled, since the link to it is broken
 	// Ahead is how far its clock is before this peer's, if Timed.
 	Ahead  time.Duration
 	Timed  bool
@@ -103,8 +104,8 @@ func (f Facts) apart() (all []admin.Problem) {
 	}
 	if f.Fenced {
 		all = append(all, f.own("fenced", admin.Critical,
-			fmt.Sprintf("pods that must not run twice are stopped on %s, because it is cut off from the majority", self),
-			"start or reconnect the missing peers; then they run there again, or elsewhere"))
+			fmt.Sprintf("pods that must not run twice are stopped on %s, because it is cut off from the majority or unfit", self),
+			"start or reconnect the missing peers, or repair this one; then they run there again, or elsewhere"))
 	}
 	return all
 }

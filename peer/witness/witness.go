@@ -130,7 +130,7 @@ func compose(cfg Config, log *slog.Logger) (*witness, error) {
 	w.store, err = raftstore.New(raftstore.Config{
 		Name: id.Name(), Dir: filepath.Join(cfg.DataDir, "raft"), Transport: w.port, Logger: log.With("component", "raftstore"),
 		Others: func() []string { return w.members.Others() },
-		Alive:  w.alive, Witness: w.votesOnly, Full: func(name string) bool { m, _ := w.members.Member(name); return m.Full },
+		Alive:  w.alive, Witness: w.votesOnly, Full: func(name string) bool { m, _ := w.members.Member(name); return m.Ailing() },
 		Subscribe: func() <-chan struct{} { wake, _ := w.members.Subscribe(); return wake },
 		Permit:    func(from net.Conn, txn raftstore.Txn) error { return w.registry.Permit(from, txn) },
 		Read:      []string{cluster.PeersPrefix, rotation.RecordKey, gossipkey.RecordKey}, HistoryEvents: 64,
@@ -227,7 +227,7 @@ func (w *witness) lead(ctx context.Context) error {
 		Members: func() map[string]voters.Member {
 			all := map[string]voters.Member{}
 			for _, m := range w.members.Snapshot() {
-				all[m.Name] = voters.Member{Alive: m.Self || m.State.Up(), Since: m.Since, Index: m.Index, Hidden: m.Hidden, Full: m.Full}
+				all[m.Name] = voters.Member{Alive: m.Self || m.State.Up(), Since: m.Since, Index: m.Index, Hidden: m.Hidden, Full: m.Ailing()}
 			}
 			return all
 		},

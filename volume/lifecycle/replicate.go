@@ -40,8 +40,14 @@ func (p *planner) due(g group) time.Duration {
 	}
 	every := slices.Min(each(g, func(r *Record) time.Duration { return cmp.Or(r.Every, p.Every, Every) }))
 	rest := slices.Max(each(g, func(r *Record) time.Duration { return p.Memory.get(r.Name).Rest }))
+	if p.yielding(g) { // its pods are about to be killed, and the failover is to have what they wrote last
+		return checked + max(min(rest, p.limit(g)/2), time.Second)
+	}
 	return checked + max(min(max(every, rest), p.limit(g)/2), Every)
 }
+
+// yielding tells whether the pods of a group end with a lease that this peer does not renew.
+func (p *planner) yielding(g group) bool { return p.Peers[p.Self].Yielding && !g.any((*Record).manual) }
 
 // snapshot takes the next heads: when it is time, and when the last pod has ended.
 func (p *planner) snapshot(g group) {
@@ -87,8 +93,10 @@ func (p *planner) lag(g group, peer string) (most time.Duration) {
 	for _, r := range g {
 		ack := p.Memory.get(r.Name).Acks[peer]
 		switch {
-		case p.Broken:
+		case p.Broken && ack.At == 0:
 			return forever
+		case p.Broken:
+			most = max(most, p.Now-ack.At)
 		case ack.Head.Snapshot == p.head(r).Snapshot && p.exact(group{r}):
 		case p.role(r) == pending && !p.Local[r.Name].Writable && !r.Unwatched && slices.Contains(r.InSync, peer):
 		case ack.At == 0:
@@ -105,6 +113,8 @@ func (p *planner) allowed(g group, peer string) bool {
 	switch lag := p.lag(g, peer); {
 	case p.Stopping:
 		return lag == 0 && p.exact(g) // what is planned loses nothing
+	case p.yielding(g):
+		return true // it falls no further behind than after a crash; [Leasable] sees to that
 	case lag == forever && !p.wanted(g):
 		return p.Now < p.limit(g) // it is as good as it was for the process before
 	default:

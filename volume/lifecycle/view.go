@@ -46,6 +46,7 @@ type Peer struct {
 	Ready    bool // it runs pods
 	Cordoned bool // it takes no new ones
 	Absent   bool // it has not been ready for so long that its copies are given to others
+	Yielding bool // it counts as dead although it runs, and lets its lease expire
 }
 
 // Pod is a user of volumes.

@@ -108,6 +108,7 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 	h := heard()
 	f := status.Facts{
 		Status: c.summary(), Now: time.Now(), Nodes: objects.Nodes, Others: c.cfg.Roster.Others(nil), Announced: h.Announced,
+		Ports: c.cfg.Daemon.Ports,
 	}
 	f.Status.Quorum = quorum
 	objects.Alive, objects.Faults = c.cfg.Parts.Alive, c.routeFaults(objects)
