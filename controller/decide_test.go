@@ -97,6 +97,10 @@ func TestDecide(t *testing.T) {
 		{"half is no majority", "a+ b- c- d+", "b ready=True", "-"},
 		{"a witness counts", "a+ b- w+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
 		{"replicas do not: the second of two, or all after a recovery", "a+ r-", "r ready=True", "ready=Unknown " + unreachable + " silence"},
+		{"unfit", "a+ b! c+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
+		{"an unfit peer still counts for the quorum", "a+ b- c!", "b ready=True", "ready=Unknown " + unreachable + " silence"},
+		{"recovering", "a+ b~ c+", "b ready=True" + bothTaints, "taints=~/not-ready:NoSchedule"},
+		{"none is ready: nothing is evicted", "b+", "b ready=False", "taints=~/not-ready:NoSchedule"},
 		{"not heard of yet", "a+ b? c+", "b ready=True", "-"},
 		{"never heard of", "settled a+ b? c+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
 	} {
@@ -107,7 +111,8 @@ func TestDecide(t *testing.T) {
 					settled = true
 					continue
 				}
-				members[m[:1]] = Member{Liveness: map[byte]Liveness{'+': Alive, '-': Dead, '?': Unknown}[m[1]], Witness: m[0] == 'w', Replica: m[0] == 'r'}
+				members[m[:1]] = Member{Liveness: map[byte]Liveness{'+': Alive, '-': Dead, '?': Unknown, '!': Dead, '~': Alive}[m[1]],
+					Witness: m[0] == 'w', Replica: m[0] == 'r', Unfit: strings.Trim(m[1:], "+-?~"), Recovering: m[1] == '~'}
 			}
 			node := testNode(t, tt.node)
 			before := fmt.Sprint(node)
@@ -116,7 +121,11 @@ func TestDecide(t *testing.T) {
 			if settled {
 				led.settle = 0
 			}
-			v := decide([]*corev1.Node{node}, members, led, now)[node.Name]
+			nodes := []*corev1.Node{node}
+			if len(members) > 1 {
+				nodes = append(nodes, testNode(t, "z foreign ready=True"))
+			}
+			v := decide(nodes, members, led, now)[node.Name]
 			if got := show(v); got != tt.want {
 				t.Errorf("got  %s\nwant %s", got, tt.want)
 			}
@@ -130,7 +139,7 @@ func TestDecide(t *testing.T) {
 			if v.retaint {
 				node.Spec.Taints = v.taints
 			}
-			if again := decide([]*corev1.Node{node}, members, led, now)[node.Name]; again.retaint || again.conditions != nil {
+			if again := decide(nodes, members, led, now)[node.Name]; again.retaint || again.conditions != nil {
 				t.Errorf("a second look says: %s", show(again))
 			}
 		})

@@ -190,6 +190,13 @@ func (m *machine) restart(after time.Duration) {
 	time.AfterFunc(after, m.boot)
 }
 
+func (m *machine) failDisk() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.tell("%s: its disk takes no writes", m.name)
+	m.diskless = true
+}
+
 // cable cuts or mends the lines between a machine and the others, in one direction or both.
 func (w *world) cable(m *machine, others []*machine, in, out bool) {
 	w.mu.Lock()
@@ -208,7 +215,7 @@ func (w *world) suffer(fate *rand.Rand, d time.Duration) {
 	w.chaos = true
 	w.mu.Unlock()
 	for until := time.Now().Add(d); time.Now().Before(until); time.Sleep(time.Duration(fate.IntN(int(8 * time.Second)))) {
-		m, long, what := w.machines[fate.IntN(3)], time.Duration(fate.IntN(int(30*time.Second))), fate.IntN(9)
+		m, long, what := w.machines[fate.IntN(3)], time.Duration(fate.IntN(int(30*time.Second))), fate.IntN(10)
 		w.mu.Lock()
 		daemon, guard := m.daemon, m.guard
 		both := daemon.runs() && guard.runs()
@@ -234,6 +241,8 @@ func (w *world) suffer(fate *rand.Rand, d time.Duration) {
 			w.cable(m, w.machines, one, !one)
 		case what == 7:
 			w.cable(m, w.machines[fate.IntN(3):][:1], fate.IntN(2) == 0, fate.IntN(2) == 0)
+		case what == 9:
+			m.failDisk()
 		case what == 8:
 			w.cable(m, w.machines, false, false)
 		}
@@ -245,6 +254,9 @@ func (w *world) heal() {
 	w.mu.Lock()
 	w.chaos = false
 	clear(w.cut)
+	for _, m := range w.machines {
+		m.diskless = false
+	}
 	w.tell("all lines work")
 	w.mu.Unlock()
 	time.Sleep(30 * time.Second)
@@ -252,7 +264,9 @@ func (w *world) heal() {
 
 // lose has a machine work no more, as the others see it.
 func (w *world) lose(m *machine, fate *rand.Rand) {
-	switch fate.IntN(5) {
+	switch fate.IntN(6) {
+	case 5:
+		m.failDisk()
 	case 0:
 		m.daemon.stop(time.Hour)
 	case 1:

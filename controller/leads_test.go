@@ -43,6 +43,8 @@ func (g gossip) Snapshot() map[string]Member {
 		all[m.name] = Member{Liveness: Alive}
 		if g.dead[m.name] {
 			all[m.name] = Member{Liveness: Dead}
+		} else if g.unfit(m) {
+			all[m.name] = Member{Liveness: Dead, Unfit: m.fault.Cause}
 		}
 	}
 	return all
@@ -156,7 +158,7 @@ func (m *machine) lead(ctx context.Context, term int) {
 func (m *machine) schedule(next *state, dead map[string]time.Time) {
 	alive := []string{}
 	for _, other := range m.machines {
-		if !m.dead[other.name] {
+		if !m.dead[other.name] && !m.unfit(other) {
 			alive = append(alive, other.name)
 			delete(dead, other.name)
 		} else if dead[other.name].IsZero() {

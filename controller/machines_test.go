@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 )
 
 // world is a cluster of pretended machines in the time of a synctest bubble. What happens by chance follows
@@ -139,6 +140,8 @@ type machine struct {
 	booted time.Duration
 
 	daemon, guard, engine *process
+	diskless              bool          // it gossips and asks, and can write nothing
+	fault                 fitness.Fault // as it gossips it
 	order                 *fence.Order
 	barred                map[string]bool  // groups in which nothing begins any more
 	groups                int              // that there were

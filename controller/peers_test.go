@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -57,7 +58,7 @@ var errNoQuorum = errors.New("no quorum")
 // asks has a leader or a candidate ask everybody, who agree or not. Called with mu.
 func (m *machine) asks(term int, agrees func(*machine) bool) (yes []*machine, majority bool) {
 	for _, other := range m.machines {
-		if m.reaches(other) && other.daemon.runs() && other.promised <= term && agrees(other) {
+		if m.reaches(other) && other.daemon.runs() && !other.diskless && !m.diskless && other.promised <= term && agrees(other) {
 			yes = append(yes, other)
 			if m.leads == term { // no election
 				other.contacts.Note(uint64(term))
@@ -132,7 +133,7 @@ func (m *machine) through(ctx context.Context, what string, bound int, do func(l
 func (m *machine) txn(ctx context.Context, bound int, change func(*state) error) error {
 	return m.through(ctx, "write", bound, func(leader *machine) error {
 		err := leader.commit(change)
-		if err == nil {
+		if err == nil && !m.diskless {
 			m.peer.seen = m.state
 		}
 		return err
@@ -141,7 +142,7 @@ func (m *machine) txn(ctx context.Context, bound int, change func(*state) error)
 
 func (m *machine) sync(ctx context.Context, bound int) error {
 	return m.through(ctx, "read", bound, func(leader *machine) error {
-		if _, majority := leader.asks(leader.leads, anyway); !majority {
+		if _, majority := leader.asks(leader.leads, anyway); !majority || m.diskless {
 			return errNoQuorum
 		}
 		m.peer.seen = m.state
@@ -205,7 +206,34 @@ func (m *machine) boot() {
 	m.lease = lease
 	go func() { _ = lease.Run(daemon.ctx) }() // nil
 	go m.runRaft(daemon)
+	go m.runFitness(daemon, lease)
 	go m.runAgent(daemon, m.peer.seen)
+}
+
+// runFitness has the lease as its only evidence, whatever the fault is.
+func (m *machine) runFitness(daemon *process, lease *fence.Lease) {
+	fitness.Monitor(daemon.ctx, []fitness.Probe{{Ability: fitness.Lease, Check: func() (f fitness.Finding) {
+		if _, err := lease.Overdue(); err != nil {
+			f = fitness.Finding{Cause: err.Error(), Patience: 8 * time.Second}
+		}
+		return f
+	}}}, func(f fitness.Fault) {
+		daemon.gate()
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.fault = f
+	}, m.logger())
+}
+
+// unfit is the verdict on another machine. Called with mu.
+func (m *machine) unfit(other *machine) bool {
+	site := map[string]fitness.Fault{}
+	for _, each := range m.machines {
+		if !m.dead[each.name] {
+			site[each.name] = each.fault
+		}
+	}
+	return fitness.Judge(site, other.name) == fitness.Unfit
 }
 
 // runRaft keeps a leader, and gossip.
@@ -228,7 +256,7 @@ func (m *machine) runRaft(daemon *process) {
 		last = now
 		if m.leads != 0 {
 			m.heartbeat(now)
-		} else if now.Sub(m.heard) > 2*time.Second+time.Duration(m.chance("patience"+m.name, int(2*time.Second))) {
+		} else if !m.diskless && now.Sub(m.heard) > 2*time.Second+time.Duration(m.chance("patience"+m.name, int(2*time.Second))) {
 			m.leader = nil
 			m.elect(daemon, now)
 		}

@@ -68,6 +68,10 @@ func printPeers(out io.Writer, peers []admin.PeerInfo) error {
 		if p.Hidden {
 			address += " (hidden)"
 		}
+		state := p.State
+		if p.Fitness != "" {
+			state += " (" + string(p.Fitness) + ")"
+		}
 		role, pods := p.Role, strings.Join(p.PodCIDRs, ",")
 		if p.Witness {
 			pods = "-"
@@ -77,7 +81,7 @@ func printPeers(out io.Writer, peers []admin.PeerInfo) error {
 				role += " (witness)"
 			}
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s ago\n", name, address, p.State, role, rtt, pods, p.Version, ago(time.Since(p.Joined)))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s ago\n", name, address, state, role, rtt, pods, p.Version, ago(time.Since(p.Joined)))
 	}
 	return w.Flush()
 }

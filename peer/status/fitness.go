@@ -36,3 +36,8 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 	}
 	return p
 }
+
+// works tells whether a peer lives and can do its work.
+func works(peer admin.PeerInfo) bool {
+	return peer.State == admin.Alive && (peer.Fault.Ability == "" || peer.Fault.Over)
+}

@@ -22,7 +22,7 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	for _, peer := range s.Peers {
 		switch {
 		case peer.State == admin.Joining:
-		case peer.State != admin.Alive:
+		case !works(peer):
 			away = append(away, peer.Name)
 		case !peer.Witness:
 			machines = append(machines, peer.Name)
@@ -64,7 +64,7 @@ func quorumRisks(peers []admin.PeerInfo) (all []admin.Risk) {
 	voters, living := 0, []string{}
 	for _, peer := range peers {
 		if peer.Role == admin.Leader || peer.Role == admin.Voter {
-			if voters++; peer.State == admin.Alive {
+			if voters++; works(peer) {
 				living = append(living, peer.Name)
 			}
 		}

@@ -48,6 +48,8 @@ export interface Peer {
   witness?: boolean;
   hidden?: boolean;
   diskFull?: boolean;
+  /** What it cannot do; `over`: it can again, and has yet to prove steady. */
+  fault?: { cause: string; over?: boolean };
   outdated?: boolean;
 }
 

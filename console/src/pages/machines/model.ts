@@ -38,6 +38,8 @@ const pressures = { MemoryPressure: "Short of memory", DiskPressure: "Short of d
 export function machineState({ peer, node }: Machine): State {
   const absence = peer && absences[peer.state];
   if (absence) return absence;
+  if (peer?.fault?.over) return { text: "Recovering", tone: "warn", detail: `A moment ago, ${peer.fault.cause}.` };
+  if (peer?.fault) return { text: "Failing", tone: "bad", detail: `It cannot do its work: ${peer.fault.cause}.` };
   if (!node) return peer?.witness ? { text: "Ready", tone: "good" } : { text: "Starting", tone: "busy" };
   const ready = condition(node, "Ready");
   if (ready?.status !== "True") return { text: "Not ready", tone: "bad", detail: ready?.message };

@@ -1,0 +1,85 @@
+package fitness
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestJudge(t *testing.T) {
+	for _, tt := range []struct{ why, faults, want string }{ // ~: it is over
+		{"all well", "- - -", ",,"},
+		{"one of three", "disk - -", "unfit,,"},
+		{"one of two", "disk -", "unfit,"},
+		{"alone", "disk", "spared"},
+		{"a common cause", "lease lease -", "spared,spared,"},
+		{"two causes", "disk lease -", "unfit,unfit,"},
+		{"all look bad", "disk lease network", "spared,spared,spared"},
+		{"two of five", "disk disk - - -", "unfit,unfit,,,"},
+		{"the last to get over a common cause", "lease ~lease ~lease", "spared,,"},
+		{"not yet steady", "~disk - -", "recovering,,"},
+		{"the only one that works takes pods", "~disk network", ",unfit"},
+		{"an ability of a later version", "gpu - -", "unfit,,"},
+	} {
+		site := map[string]Fault{}
+		for i, word := range strings.Fields(tt.faults) {
+			site[fmt.Sprint(i)] = Fault{Ability: Ability(strings.Trim(word, "~-")), Over: word[0] == '~'}
+		}
+		var got []string
+		for i := range len(site) {
+			got = append(got, string(Judge(site, fmt.Sprint(i))))
+		}
+		if strings.Join(got, ",") != tt.want {
+			t.Errorf("%s: %q, want %s", tt.why, got, tt.want)
+		}
+	}
+}
+
+// Each character is 10 s, which is also the patience. F: a fault; o: one that is over.
+func TestDebounce(t *testing.T) {
+	for findings, want := range map[string]string{
+		"x.x.x.":       "......",
+		"xxx.....":     ".FFooo..",
+		"xx.x....":     ".Foooo..",
+		"xx.xx.x.....": ".FooFFFFFF..",
+	} {
+		var d debouncer
+		got := ""
+		for _, c := range findings {
+			d.see(Finding{Cause: strings.Trim(string(c), "."), Patience: 10 * time.Second}, 10*time.Second)
+			got += map[[2]bool]string{{}: ".", {true, false}: "F", {true, true}: "o"}[[2]bool{d.cause != "", d.over}]
+		}
+		if got != want {
+			t.Errorf("%s: %s, want %s", findings, got, want)
+		}
+	}
+}
+
+func TestAProbeThatHangsIsAFaultAndHoldsNoOtherUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var told atomic.Value
+		var calls atomic.Int32
+		thaw := make(chan struct{})
+		go Monitor(t.Context(), []Probe{
+			{Ability: Disk, Check: func() Finding { calls.Add(1); <-thaw; return Finding{} }, Hangs: Finding{"hangs", 8 * time.Second}},
+			{Ability: Lease, Check: func() Finding { return Finding{Cause: "expired"} }},
+		}, func(f Fault) { told.Store(f) }, slog.New(slog.DiscardHandler))
+		after := func(d time.Duration, want Fault) {
+			t.Helper()
+			if time.Sleep(d); told.Load() != want {
+				t.Errorf("%+v, want %+v", told.Load(), want)
+			}
+		}
+		after(7*time.Second, Fault{Ability: Lease, Cause: "expired"})
+		after(2*time.Second, Fault{Ability: Disk, Cause: "hangs"})
+		if calls.Load() != 1 {
+			t.Errorf("%d calls hang", calls.Load())
+		}
+		close(thaw)
+		after(3*time.Second, Fault{Ability: Lease, Cause: "expired"})
+	})
+}
