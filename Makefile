@@ -25,11 +25,14 @@ RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./
 # The two that take longest come first.
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
-# Those that mostly wait come early, beside others that work.
-LABS        = ./test/e2e ./test/faults ./test/compose ./test/delivery ./test/problems ./test/volumes ./test/manual ./test/pressure ./test/baddays ./test/engine ./test/restarts ./test/hidden ./test/families ./test/witness $(if $(SHORT),,./test/gateway ./test/operators ./test/packages ./test/release ./test/restore)
+# The longest come first, and those that mostly wait beside others that work.
+LABS        = $(addprefix ./test/,faults e2e volumes engine delivery release compose restore hidden manual pressure witness \
+  restarts baddays families problems $(if $(SHORT),,gateway operators packages))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
+# Built before the labs start, so that no compiler runs beside them. A test that runs alone builds what it needs.
+RELEASE     = $(if $(RUN),,bin/rookery-$(shell sed -n 's/^const last = "\(.*\)"/\1/p' test/release/build_test.go))
 HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
 DOCKER      = $(if $(SHORT),,bin/docker-compose bin/systems/debian13)
@@ -208,14 +211,20 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	test/systems/root.sh $* $@
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
+# The program of an earlier commit, for test/release. Go's cache serves as far as that commit has today's GOFLAGS.
+bin/rookery-%: | deps-go
+	@git cat-file -e '$*^{commit}' || { echo 'this clone lacks commit $*: run `git fetch --unshallow`' >&2; exit 1; }
+	source=$$(mktemp -d) && trap 'rm -rf "$$source"' EXIT && git archive $* | tar x -C "$$source" && \
+	  MAKEFLAGS= make -C "$$source" bin/rookery VERSION=$* && install -D "$$source/bin/rookery" $@.new && mv $@.new $@
+
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
 # The web console in Chromium. It takes two cores, so no other lab runs beside it. WALKS=logs runs the walks that match.
 console-test: build bin/gotestsum console/node_modules/.package-lock.json
-	ROOKERY_WALKS='$(WALKS)' FORMAT=standard-verbose test/run.sh console ./test/console -- -count=1 -timeout 40m
+	ROOKERY_WALKS='$(WALKS)' FORMAT=standard-verbose test/run.sh console ./test/console -- $(SHORT) -count=1 -timeout 40m
 
 # The runtime's tests and the labs on newer systems: with -short on Debian 13, and those that lean most on Podman and systemd.
 # test/packages boots machines of its own; test/operators reads Go's module cache, which those systems do not see.

@@ -4,7 +4,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"testing"
 )
 
@@ -13,6 +12,9 @@ const first = "69fc9ea58cd75c4cd2a95a9af798275ca6b07492"
 
 // firstVersion is what the program of that release says that it is.
 const firstVersion = "69fc9ea"
+
+// last is the commit of the last release, and what its program says that it is. The Makefile reads this line.
+const last = "3140b4f"
 
 // beforeEpochs is the last commit whose volumes have no epochs: the times of snapshots say what is newer.
 const beforeEpochs = "179ee37bfbeefa42e913cf114c89e08e5e02b762"
@@ -25,32 +27,9 @@ func build(t *testing.T, commit string) string {
 	if program := os.Getenv("ROOKERY_PROGRAM_" + version); program != "" {
 		return program
 	}
-	bin, err := filepath.Abs("../../bin")
-	if err != nil {
-		t.Fatal(err)
+	program := "bin/rookery-" + version
+	if out, err := exec.CommandContext(t.Context(), "make", "-C", "../..", program).CombinedOutput(); err != nil {
+		t.Fatalf("make %s: %v\n%s", program, err, out)
 	}
-	program := filepath.Join(bin, "rookery-"+version)
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	source := t.TempDir()
-	sh(t, "../..", `git cat-file -e "$0^{commit}" || { echo "this clone lacks commit $0: git fetch --unshallow"; exit 1; }
-		git archive "$0" | tar x -C "$1"`, commit, source)
-	sh(t, source, `make bin/rookery VERSION="$0" && cp bin/rookery "$1.new" && mv "$1.new" "$1"`, version, program)
-	return program
-}
-
-// sh runs a script in a directory, without what a make above this test would have a make below it do.
-func sh(t *testing.T, dir, script string, args ...string) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), "bash", append([]string{"-o", "pipefail", "-ec", script}, args...)...)
-	cmd.Dir = dir
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, "MAKE") && !strings.HasPrefix(v, "MFLAGS") {
-			cmd.Env = append(cmd.Env, v)
-		}
-	}
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build an earlier program: %v\n%s", err, out)
-	}
+	return filepath.Join("../..", program)
 }

@@ -56,6 +56,9 @@ func inventory(t *testing.T, api kubernetes.Interface) map[string]object {
 				if spec, ok := item["spec"].(map[string]any); ok && r.Name == "persistentvolumeclaims" {
 					delete(spec, "storageClassName") // one that has none gets it as soon as there is a default
 				}
+				if r.Name == "customresourcedefinitions" && strings.HasSuffix(name, ".rookery.io") {
+					delete(item, "spec") // each version brings its own
+				}
 				content, err := json.Marshal(item)
 				if err != nil {
 					t.Fatal(err)

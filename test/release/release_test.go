@@ -23,6 +23,30 @@ const (
 	lasting = 15 * time.Second
 )
 
+// TestUpdateFromLastRelease updates one peer after the other, under requests, API writes and writes to replicated
+// volumes. The volumes move to a peer of the earlier program while versions are mixed.
+func TestUpdateFromLastRelease(t *testing.T) {
+	c := earlierCluster(t, build(t, last))
+	settle(t, c)
+	before := inventory(t, c.On(t, "h1"))
+	busy := openAccount(t, c, "busy")
+	order := append(followers(t, c), c.Leader(t))
+	busy.move(t, order[1])
+	for i, name := range order {
+		update(t, c, name, "")
+		busy.whole(t, "the update of "+name)
+		if i == 1 {
+			busy.move(t, order[2])
+		}
+	}
+	busy.copied(t)
+	busy.stop(t)
+	c.Agree(t)
+	whole(t, before, inventory(t, c.On(t, "h1")))
+	diary(t, c, "h1")
+	labtest.Shows(t, c.Lab, patience, "h1", "rookery status", "Nothing is wrong.")
+}
+
 // TestUpdateFromFirstRelease makes a cluster of the first release one of today's: one peer after the other, the leader last, and one of
 // them goes back in between. Then the data directory that a peer had before opens on a new machine, whose cluster is lost.
 func TestUpdateFromFirstRelease(t *testing.T) {
@@ -192,7 +216,8 @@ func start(t *testing.T, c *labtest.Cluster, name, program string) {
 			return fmt.Errorf("%d pods are ready", s.Pods.Ready)
 		}
 		for _, p := range s.Peers {
-			if p.State != "alive" || p.Name == name && (p.Version == firstVersion) != (program != "") {
+			earlier := p.Version == firstVersion || p.Version == last
+			if p.State != "alive" || p.Name == name && earlier != (program != "") {
 				return fmt.Errorf("%s is %s, with version %s", p.Name, p.State, p.Version)
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 // A site is packed on one machine, and starts from that file on another one, whose cable is pulled.
 func TestSiteFromABundle(t *testing.T) {
+	labtest.Soak(t)
 	c := labtest.Cluster{Lab: labtest.Start(t, "bundle", lab.Options{Peers: 2, Blank: true})}
 	socket := c.HostDir("h1") + "/podman.sock"
 	c.Sh(t, "h1", "podman --url unix://"+socket+" load -i "+c.Bin+"/hello.tar")

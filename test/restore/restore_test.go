@@ -68,7 +68,6 @@ spec:
 // TestSiteOnNewMachines saves a site, loses it, and restores it with its volumes on machines that have nothing. The first of them
 // is killed while a volume is being filled.
 func TestSiteOnNewMachines(t *testing.T) {
-	labtest.Soak(t)
 	saved, manifest := t.TempDir(), filepath.Join(t.TempDir(), "site.yaml")
 	if err := os.WriteFile(manifest, []byte(site), 0o644); err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 
 // Two peers and a witness start from a signed bundle. The next one updates all three, without SSH or systemd.
 func TestABundleUpdatesEveryPeer(t *testing.T) {
+	labtest.Soak(t)
 	c := labtest.Cluster{Lab: labtest.Start(t, "secondday", lab.Options{Peers: 3, Blank: true})}
 	hosts, dir := []string{"h1", "h2", "h3"}, c.HostDir(lab.Client)
 	sh := func(host, line string) string {
