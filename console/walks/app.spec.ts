@@ -255,7 +255,7 @@ asEachRole(() => {
   });
 });
 
-test("says why a pod has crashed", async ({ member, namespace, apply }) => {
+test("says why a pod has crashed", { tag: "@soak" }, async ({ member, namespace, apply }) => {
   await apply(`{apiVersion: v1, kind: Pod, metadata: {name: worker}, spec: {restartPolicy: Never, containers: [
     {name: worker, image: "localhost/busybox:1", command: [sh, -c, "echo '<b>no</b> database'; exit 3"]}]}}`);
   await member.goto(`#/app/${namespace}/Pod/worker`);

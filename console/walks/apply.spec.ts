@@ -76,7 +76,9 @@ asEachRole(() => {
   });
 });
 
-test("the sample is applied with its Namespace, and not even that if an object is invalid", async ({ admin, namespace }) => {
+test("the sample is applied with its Namespace, and not even that if an object is invalid", { tag: "@soak" }, async ({
+  admin, namespace,
+}) => {
   const name = `${namespace}-new`, path = `/api/v1/namespaces/${name}`;
   const sample = readFileSync(new URL("../../configs/samples/hello.yaml", import.meta.url), "utf8")
     .replace("{name: hello}", `{name: ${name}}`).replaceAll("namespace: hello", `namespace: ${name}`);

@@ -41,7 +41,9 @@ asEachRole((role) => {
     }).toPass();
   });
 
-  test("applies a manifest that is typed and dropped, after its difference", async ({ user, namespace }) => {
+  test("applies a manifest that is typed and dropped, after its difference", { tag: "@soak" }, async ({
+    user, namespace,
+  }) => {
     const configMap = (name: string) => `apiVersion: v1\nkind: ConfigMap\nmetadata: {name: ${name}}\ndata:\n  text: |\n    ---\n    ${name}\n`;
     await user.goto("#/deploy/manifest");
     await field(user, "Namespace").selectOption(namespace);
@@ -65,7 +67,7 @@ asEachRole((role) => {
       }).toPass();
     }
   });
-});
+}, "admin");
 
 test("an image gets a new namespace, and never replaces an application", async ({ admin, namespace }) => {
   const fresh = `${namespace}-new`;

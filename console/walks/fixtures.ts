@@ -108,10 +108,13 @@ export const test = base.extend<Fixtures>({
   }, { timeout: 300_000 }],
 });
 
-/** Declares tests twice: `user` is an administrator in the one, and a member of `namespace` in the other. */
-export function asEachRole(declare: (role: Role) => void) {
+/**
+ * Declares tests twice: `user` is an administrator in the one, and a member of `namespace` in the other. The role that
+ * is not `always` has the tag @soak.
+ */
+export function asEachRole(declare: (role: Role) => void, always: Role = "member") {
   for (const role of ["admin", "member"] as const) {
-    test.describe(`as ${role}`, () => {
+    test.describe(`as ${role}`, { tag: role === always ? [] : "@soak" }, () => {
       test.use({ role });
       declare(role);
     });

@@ -57,7 +57,7 @@ asEachRole(() => {
     });
   });
 
-  test("a log goes on through a restart, and has the lines before it", async ({ user, namespace }) => {
+  test("a log goes on through a restart, and has the lines before it", { tag: "@soak" }, async ({ user, namespace }) => {
     const script = `
       if [ -e /run/seen/it ]; then echo second run; sleep 999; fi
       echo first run; until [ -e /run/seen/it ]; do sleep 0.2; done; printf dying; sleep 2; exit 1`;
@@ -120,7 +120,7 @@ test("a viewer searches, scrolls and downloads 100,000 lines", async ({ viewer, 
   await expect(texts(viewer)).toHaveText(["beside"]);
 });
 
-test("it says why there is no log", async ({ admin, page, namespace }) => {
+test("it says why there is no log", { tag: "@soak" }, async ({ admin, page, namespace }) => {
   await createPod(namespace, "absent", { name: "main", image: "localhost/absent:1", imagePullPolicy: "Never" });
   await admin.goto(`#/logs/${namespace}/absent`);
   await expect(admin.getByRole("log")).toHaveText(/No container has started yet: .*localhost\/absent:1/);

@@ -45,7 +45,7 @@ asEachRole((role) => {
     await user.getByRole("region", { name: "Now" }).getByRole("link", { name: `Deployment ${namespace}/stuck` }).first().click();
     await expect(user.getByRole("heading", { level: 1 })).toHaveText("stuck");
   });
-});
+}, "admin");
 
 test("a viewer on a phone is offered only what the role allows", async ({ viewer, namespace }) => {
   await viewer.setViewportSize({ width: 390, height: 780 });
@@ -59,7 +59,9 @@ test("a viewer on a phone is offered only what the role allows", async ({ viewer
   await expect(viewer).toHaveTitle("Applications · Rookery");
 });
 
-test("a viewer of all namespaces sees the problems and volumes of all", async ({ page, namespace, apply }) => {
+test("a viewer of all namespaces sees the problems and volumes of all", { tag: "@soak" }, async ({
+  page, namespace, apply,
+}) => {
   const bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
   await api("POST", bindings, {
     metadata: { name: namespace }, roleRef: { apiGroup: "rbac.authorization.k8s.io", kind: "ClusterRole", name: "view" },
@@ -79,7 +81,9 @@ test("a viewer of all namespaces sees the problems and volumes of all", async ({
   }
 });
 
-test("addresses of earlier versions work, and a deleted namespace is left", async ({ admin, namespace }) => {
+test("addresses of earlier versions work, and a deleted namespace is left", { tag: "@soak" }, async ({
+  admin, namespace,
+}) => {
   for (const [address, title] of [["#/peers", "Machines"], ["#/apply", "Deploy a manifest"]] as const) {
     await admin.goto(address);
     await expect(admin.getByRole("heading", { level: 1 })).toHaveText(title);
@@ -91,7 +95,7 @@ test("addresses of earlier versions work, and a deleted namespace is left", asyn
   await expect(admin.getByLabel("Show namespace")).toHaveValue("");
 });
 
-test("the overview shows a lost machine, and remembers it", { tag: "@fault" }, async ({ admin, lab }) => {
+test("the overview shows a lost machine, and remembers it", { tag: ["@fault", "@soak"] }, async ({ admin, lab }) => {
   const summary = admin.getByRole("region", { name: "Summary" });
   await expect(summary).toContainText("3 of 3 online");
   await lab("crash", "h3");

@@ -51,7 +51,7 @@ asEachRole(() => {
     expect(await api("GET", `/apis/batch/v1/namespaces/${namespace}/jobs`)).toMatchObject({ items: [] });
   });
 
-  test("a version that was taken back is tried again", async ({ user, namespace, apply }) => {
+  test("a version that was taken back is tried again", { tag: "@soak" }, async ({ user, namespace, apply }) => {
     const route = `/rookery/v1/namespaces/${namespace}/deployments/web`;
     const state = async () => (await api<{ attempt?: { state: string } }>("GET", `${route}/update`)).attempt?.state;
     await apply(canary("sleep 1000"));
@@ -64,7 +64,7 @@ asEachRole(() => {
     await expect.poll(state, found).toMatch(/waiting|running/);
   });
 
-  test("an update that has ruined its data is undone with it", async ({ user, namespace, apply }) => {
+  test("an update that has ruined its data is undone with it", { tag: "@soak" }, async ({ user, namespace, apply }) => {
     const rows = () => rookery(`-n ${namespace} exec deployment/db -- cat /data/rows`).catch(String);
     await apply(`---\n${claim}\n${database("[ -e /data/rows ] || echo good >/data/rows; sleep 1000")}`);
     await rookery(`-n ${namespace} rollout status db`);
@@ -96,7 +96,9 @@ test("a viewer sees the problems of its namespace alone, and no cure", async ({ 
   await expect(problem.getByRole("button")).toHaveCount(0);
 });
 
-test("the hold of a Source ends by its cure, which the role edit is not offered", async ({ admin, member, namespace, git }) => {
+test("the hold of a Source ends by its cure, which the role edit is not offered", { tag: "@soak" }, async ({
+  admin, member, namespace, git,
+}) => {
   await git.commit({ "prices.yaml": "{apiVersion: v1, kind: ConfigMap, metadata: {name: prices}}" });
   await rookery(`sync add shop ${git.url} -n ${namespace} --interval 1h --min-ready 0s`);
   await api("PATCH", `/apis/delivery.rookery.io/v1/namespaces/${namespace}/sources/shop`, { spec: { hold: "stocktaking" } });
@@ -110,7 +112,7 @@ test("the hold of a Source ends by its cure, which the role edit is not offered"
   await expect(hold(admin)).toBeHidden(found);
 });
 
-test("a cordoned machine is uncordoned by its cure", { tag: "@fault" }, async ({ admin }) => {
+test("a cordoned machine is uncordoned by its cure", { tag: ["@fault", "@soak"] }, async ({ admin }) => {
   const cordon = (unschedulable: boolean) => api("PATCH", "/api/v1/nodes/h3", { spec: { unschedulable } });
   await cordon(true);
   try {

@@ -75,9 +75,11 @@ asEachRole((role) => {
     expect(await deployments(namespace)).toEqual([]);
     expect((await api<PersistentVolumeClaimList>("GET", `/api/v1/namespaces/${namespace}/persistentvolumeclaims`)).items).toEqual([]);
   });
-});
+}, "admin");
 
-test("the command's project is edited by two at once, and a closed tab loses nothing", async ({ admin, viewer, namespace }) => {
+test("the command's project is edited by two at once, and a closed tab loses nothing", { tag: "@soak" }, async ({
+  admin, viewer, namespace,
+}) => {
   test.slow();
   const up = (text: string) => api("POST", `/rookery/v1/namespaces/${namespace}/compose/up`, { files: [{ name: "compose.yaml", text }] });
   await rookery(["compose", "-p", namespace, "-f", "-", "up", "-d"], fileOf(service("web")));
@@ -101,7 +103,7 @@ test("the command's project is edited by two at once, and a closed tab loses not
   await expect.poll(() => deployments(namespace)).toEqual(["mine 1", "web 1"]);
 });
 
-test("a Source's project can only be restarted", async ({ admin, namespace, git }) => {
+test("a Source's project can only be restarted", { tag: "@soak" }, async ({ admin, namespace, git }) => {
   test.slow();
   const routes = `/rookery/v1/namespaces/${namespace}`;
   await git.commit({ "compose.yaml": `name: ${namespace}\n${fileOf(service("web"))}` });

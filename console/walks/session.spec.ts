@@ -69,7 +69,7 @@ spec:
   await accessible(page);
 });
 
-test("a new link keeps what was typed, and signing out ends both sessions", async ({ admin }) => {
+test("a new link keeps what was typed, and signing out ends both sessions", { tag: "@soak" }, async ({ admin }) => {
   const first = await tokenOf(admin);
   await admin.getByRole("button", { name: "Search everything" }).click();
   await admin.keyboard.type("half a word");
@@ -140,7 +140,9 @@ test("when the peer hangs, both kinds of user go on at another", { tag: "@fault"
   for (const page of [admin, member]) await expect(connection(page)).toBeHidden();
 });
 
-test("signing out says what it could not do, and outlasts restarts", { tag: "@fault" }, async ({ admin, lab }) => {
+test("signing out says what it could not do, and outlasts restarts", { tag: ["@fault", "@soak"] }, async ({
+  admin, lab,
+}) => {
   const session = await tokenOf(admin);
   for (const host of ["h1", "h2", "h3"]) await lab("kill", host);
   await expect(connection(admin)).toContainText("h1 does not answer");

@@ -58,7 +58,7 @@ asEachRole(() => {
   });
 });
 
-test("it says why there is no shell", async ({ admin, viewer, namespace }) => {
+test("it says why there is no shell", { tag: "@soak" }, async ({ admin, viewer, namespace }) => {
   await createPod(namespace, { name: "hello", image: "localhost/hello:1", args: ["serve"] });
   await viewer.goto(`#/shell/${namespace}/box`);
   await expect(viewer.getByText("A shell needs create pods/exec.")).toBeVisible();

@@ -18,7 +18,10 @@ async function confirm(page: Page, action: string) {
 
 // Only the role admin may change the Sources of a namespace.
 for (const who of ["the site's", "a namespace's"]) {
-  test(`${who} administrator syncs, undoes, holds and removes a source`, async ({ admin, newPage, namespace, git }) => {
+  const tag = who === "the site's" ? "@soak" : [];
+  test(`${who} administrator syncs, undoes, holds and removes a source`, { tag }, async ({
+    admin, newPage, namespace, git,
+  }) => {
     await git.commit(files("1"), "Open the shop");
     await follow(namespace, git.url);
     let page = admin;
@@ -79,7 +82,9 @@ for (const who of ["the site's", "a namespace's"]) {
   });
 }
 
-test("a member and a viewer see why a source fails, and are offered no change", async ({ member, viewer, namespace, git }) => {
+test("a member and a viewer see why a source fails, and are offered no change", { tag: "@soak" }, async ({
+  member, viewer, namespace, git,
+}) => {
   await git.commit(files("1"));
   await follow(namespace, git.url);
   await git.commit({ "prices.yaml": "kind: [" });

@@ -150,9 +150,11 @@ asEachRole((role) => {
     await expect(tasks(user).getByText(": done")).toHaveCount(3, patient);
     await expectFiles(namespace, "data", "tuesday");
   });
-});
+}, "admin");
 
-test("moves a volume, puts kept data in the place of new data, and discards that", async ({ admin, namespace, apply }) => {
+test("moves a volume, puts kept data in the place of new data, and discards that", { tag: "@soak" }, async ({
+  admin, namespace, apply,
+}) => {
   await apply(claim("data") + notes());
   await write(namespace, "monday");
   await admin.goto(`#/volume/${namespace}/data`);
@@ -245,7 +247,9 @@ test("a member schedules snapshots, and a viewer is offered no change", async ({
   await confirmBy(member, "data", "Save");
 });
 
-test("promotes the copy of a volume that waits", { tag: "@fault" }, async ({ admin, namespace, apply, lab }) => {
+test("promotes the copy of a volume that waits", { tag: ["@fault", "@soak"] }, async ({
+  admin, namespace, apply, lab,
+}) => {
   await apply(claim("data", "rookery.io/failover: wait") + notes("h3"));
   await write(namespace, "monday");
   const written = Date.now();

@@ -37,6 +37,7 @@ func TestConsole(t *testing.T) { walk(t, "units", "walks") }
 func TestConsoleFaults(t *testing.T) { walk(t, "faults") }
 
 // walk runs projects of console/playwright.config.ts; of their tests those that match ROOKERY_WALKS, if that is set.
+// Otherwise -short leaves out those with the tag @soak.
 func walk(t *testing.T, projects ...string) {
 	args := []string{"--retries=1", "--output", filepath.Join(shared.Bin, "tests", "console", t.Name())}
 	for _, p := range projects {
@@ -44,6 +45,8 @@ func walk(t *testing.T, projects ...string) {
 	}
 	if only := os.Getenv("ROOKERY_WALKS"); only != "" {
 		args = append(args, "--grep="+only, "--pass-with-no-tests") // it may match in the other test only
+	} else if testing.Short() {
+		args = append(args, "--grep-invert=@soak")
 	}
 	if deadline, ok := t.Deadline(); ok { // so that it still says what has failed
 		left := max(time.Until(deadline)-time.Minute, time.Second)
