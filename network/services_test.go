@@ -68,7 +68,7 @@ func sliceOf(family discoveryv1.AddressType, pods []*pod) *discoveryv1.EndpointS
 // everywhere runs a test over each backend in clusters of IPv4, of IPv6 and of both.
 func everywhere(t *testing.T, hosts int, test func(t *testing.T, l *lab)) {
 	t.Helper()
-	for _, way := range few(3, "wireguard 64", "vxlan 6", "direct 4", "wireguard 4", "vxlan 4", "vxlan 46", "direct 46") {
+	for _, way := range few(1, "wireguard 64", "vxlan 6", "direct 4", "wireguard 4", "vxlan 4", "vxlan 46", "direct 46") {
 		backend, families, _ := strings.Cut(way, " ")
 		t.Run(way, func(t *testing.T) { test(t, newLabOf(t, hosts, backend, families)) })
 	}

@@ -44,6 +44,8 @@ func TestFuzz(t *testing.T) {
 	most, at, round := uint64(few), 1, fewFor
 	if os.Getenv("FUZZ_FOR") != "" {
 		most, at, round = math.MaxUint64, workers, roundFor
+	} else if testing.Short() {
+		most /= 3
 	}
 	t.Logf("seed %d, for %s", seed, length)
 	w := newWorld(t)

@@ -11,6 +11,7 @@ import (
 
 // TestSurvivesItsMachine is the README's promise. How long it takes is a row of `make bench`.
 func TestSurvivesItsMachine(t *testing.T) {
+	labtest.Soak(t) // with -short: TestDatabaseSurvivesItsMachine
 	archives, err := notes.Images(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 // The leader follows a directory of another peer, says when it is gone, and leaves no files of a deleted Source.
 func TestDirectoryOfAnotherPeer(t *testing.T) {
+	labtest.Soak(t) // with -short: TestSyncCommands
 	t.Parallel()
 	const settings = "{apiVersion: v1, kind: ConfigMap, metadata: {name: settings}, data: {colour: %s}}"
 	dir := filepath.Join(t.TempDir(), "site")

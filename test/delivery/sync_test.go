@@ -155,6 +155,7 @@ func TestSyncCommands(t *testing.T) {
 }
 
 func TestRuinedDataComesBackUnattended(t *testing.T) {
+	labtest.Soak(t) // with -short: TestLinkedDatabaseGoesBack and TestUndoWithData
 	t.Parallel()
 	s := newSite(t, "ruin")
 	r := newRepository(t, s.name, map[string]string{"notes.yaml": notes("1", "true"), "claim.yaml": notesClaim})

@@ -30,6 +30,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // settings are of Ingresses and names, each another than the default. HOST is the peer's address,
@@ -54,6 +55,7 @@ const lanRate = 20
 
 // A peer does what its configuration says of Ingresses and names.
 func TestSettingsOfIngressesAndNames(t *testing.T) {
+	labtest.Soak(t) // with -short: ingress and dnsserver
 	shared.AllReady(t, patience)
 	shared.Scale(t, "h1", 3)
 	name := "h2" // not the one whose API the tests use, nor one that would be missed

@@ -42,6 +42,7 @@ func (h helm) run(t *testing.T, line string) string {
 // A chart lives its whole life: hooks, waiting, upgrade, rollback, test and delete, by
 // Helm 3, which patches three ways, and Helm 4, which applies on the server's side.
 func TestHelm(t *testing.T) {
+	labtest.Soak(t) // with -short: TestHelmCustomResources
 	t.Parallel()
 	for _, h := range helms("shop") {
 		t.Run(h.program, func(t *testing.T) {

@@ -24,12 +24,13 @@ spec:
 
 // Rookery is kubectl against each of the peers, whichever peer the pod is on.
 func TestKubectlAgainstEachPeer(t *testing.T) {
+	labtest.Soak(t) // with -short: TestKubectlVerbs
 	t.Parallel()
 	manifest := filepath.Join(t.TempDir(), "tool.yaml")
 	if err := os.WriteFile(manifest, []byte(tool), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for _, h := range labtest.Few(1, shared.Peers()...) {
+	for _, h := range shared.Peers() {
 		t.Run(h.Name, func(t *testing.T) {
 			shared.Sh(t, h.Name, "rookery apply -f "+manifest)
 			shared.Sh(t, h.Name, "rookery -n hello wait --for=condition=Ready pod/tool --timeout=60s")

@@ -9,6 +9,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // probedPods: one container answers, and each of the others is judged by what it answers. Those that
@@ -42,6 +44,7 @@ const probedPods = `
 // Every kind of probe, with what it is told to do otherwise than by default. When they are
 // asked, to the second, is tested in node/probe.
 func TestProbes(t *testing.T) {
+	labtest.Soak(t) // with -short: node/probe
 	t.Parallel()
 	probedImage(t)
 	dir := scratch(t)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 const streamPods = `apiVersion: v1
@@ -67,6 +69,7 @@ spec:
 
 // What kubectl can ask of a pod's streams, from another peer than the pod's.
 func TestStreams(t *testing.T) {
+	labtest.Soak(t) // with -short: TestSubresourcesThroughAnotherPeer
 	t.Parallel()
 	manifest := filepath.Join(t.TempDir(), "streams.yaml")
 	if err := os.WriteFile(manifest, []byte(streamPods), 0o644); err != nil {

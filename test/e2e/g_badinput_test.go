@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // A manifest that is wrong is refused in one clear message, and nothing of it is applied.
@@ -97,6 +98,7 @@ func TestUpRefusesWithTheCure(t *testing.T) {
 
 // `check` refuses what `up` refuses, in the same words; and it proves a machine that is no peer yet.
 func TestCheckJudgesAsUp(t *testing.T) {
+	labtest.Soak(t) // with -short: TestUpRefusesWithTheCure
 	t.Parallel()
 	l, run := blank(t)
 	for flags, says := range map[string]string{

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // background runs a command in a host until the test ends, or stop is called.
@@ -173,6 +175,7 @@ func serveImages(t *testing.T, images ...string) (stop func()) {
 // Images from a registry: with and without a login, mirrored, by digest, as a volume, and by
 // each pull policy; and what is said of those that cannot be had.
 func TestImages(t *testing.T) {
+	labtest.Soak(t) // with -short: TestImagesWithoutTheRegistry, and TestPullsOnPodman in node
 	t.Parallel()
 	stop := serveImages(t, "team/busybox:1="+shared.Bin+"/busybox.tar", "secret/busybox:1="+shared.Bin+"/busybox.tar")
 	manifest := filepath.Join(t.TempDir(), "images.yaml")

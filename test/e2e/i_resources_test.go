@@ -168,6 +168,9 @@ func TestResources(t *testing.T) {
 		return fmt.Errorf("no control group of a pod has a limit of %d", limit)
 	})
 
+	if testing.Short() { // the rest fills 2 GB and takes a minute; node simulates it
+		return
+	}
 	// The machine has more memory than the threshold, until a pod takes it.
 	if err := l.Kill(t.Context(), "h1"); err != nil {
 		t.Fatal(err)

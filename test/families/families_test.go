@@ -301,6 +301,7 @@ func TestDualStack(t *testing.T) {
 // A cluster whose first family is IPv6: its Services have that unless they say otherwise, and
 // both families are served alike over each backend, while pods are replaced and peers are lost.
 func TestIPv6First(t *testing.T) {
+	labtest.Soak(t) // with -short: TestIPv6Only, and both families in network
 	w := start(t, "first", lab.Options{Flags: []string{"--pod-cidr", "fd42::/56,10.42.0.0/16", "--service-cidr", "fd43::/112,10.43.0.0/16"}})
 	for _, h := range w.lab.Peers() {
 		w.shows("h2", "rookery get node "+h.Name+" -o jsonpath={.spec.podCIDRs[0]}|{.spec.podCIDRs[1]}", "fd42:", "|10.42.")
@@ -324,7 +325,7 @@ func TestIPv6First(t *testing.T) {
 	w.sh("h1", "rookery -n hello wait pod/asker --for=condition=Ready --timeout=3m")
 	const asker = "asker in h1"
 	urls := []string{"http://" + net.JoinHostPort(ips[0], "80") + "/", "http://" + net.JoinHostPort(ips[1], "80") + "/"}
-	for _, backend := range labtest.Few(1, "vxlan", "direct", "wireguard") {
+	for _, backend := range []string{"vxlan", "direct", "wireguard"} {
 		w.use(backend)
 		for _, url := range urls {
 			w.served(asker, url)
@@ -354,9 +355,7 @@ func TestIPv6First(t *testing.T) {
 		w.served(lab.Client, "http://"+h.IP+"/")
 	}
 
-	if !testing.Short() {
-		w.replacesUnseen(asker, urls)
-	}
+	w.replacesUnseen(asker, urls)
 	w.losesSoon(asker, urls)
 }
 
@@ -428,7 +427,7 @@ func TestIPv6Only(t *testing.T) {
 	}
 	w.shows("h1", "rookery -n hello exec "+p.Metadata.Name+" -c hello -- /hello get http://hello.hello.svc.cluster.local/", "from pod")
 	w.reachable(w.clusterIPs(), peers)
-	if !testing.Short() { // TestIPv6First loses a peer, too
+	if !testing.Short() { // test/faults loses peers
 		w.losesAPeer(peers)
 	}
 }

@@ -117,6 +117,7 @@ func TestAddressesOnTheLAN(t *testing.T) {
 // A machine gets another address while its daemon runs, as by DHCP: the others follow within
 // seconds, pods and Services go on, and it can write.
 func TestAddressChanges(t *testing.T) {
+	labtest.Soak(t) // with -short: TestAllAddressesChange
 	shared.Begin(t)
 	shared.Spread(t, "h1")
 	victim := shared.Follower(t)

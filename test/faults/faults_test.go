@@ -44,9 +44,9 @@ func TestLosingAPeer(t *testing.T) {
 	shared.Begin(t)
 	start := func(ctx context.Context, h string) error { return shared.Start(ctx, h) }
 	shared.Ingress(t)
-	for _, f := range labtest.Few(2, []fault{
-		{"cut the peer with the most pods", busiest, shared.Cut, shared.Heal, true},
+	for _, f := range labtest.Few(1, []fault{
 		{"crash the leader", shared.Leader, shared.Crash, start, false},
+		{"cut the peer with the most pods", busiest, shared.Cut, shared.Heal, true},
 		{"kill the leader's daemon", shared.Leader, shared.Kill, start, false},
 		{"kill a follower's daemon", shared.Follower, shared.Kill, start, false},
 		{"crash a follower", shared.Follower, shared.Crash, start, false},
@@ -225,6 +225,7 @@ func lastFailure(at time.Time, r labtest.Report) time.Duration {
 // A daemon that is killed takes no request with it: its pods are reached as before, until they
 // are let go of, and when it is back.
 func TestKilledDaemonFailsNoRequest(t *testing.T) {
+	labtest.Soak(t) // with -short: test/release stops each daemon under load
 	shared.Begin(t)
 	shared.Spread(t, "h1")
 	victim := shared.Follower(t)

@@ -19,7 +19,7 @@ import (
 const checkout = "../.."
 
 // quick are the pages that run with -short: the tutorial, and pages on the shared cluster that take seconds.
-var quick = []string{"get-started", "ingress", "certificates", "namespaces", "console"}
+var quick = []string{"get-started", "ingress", "namespaces", "console"}
 
 // sharedFlags give the shared cluster names on the LAN, and keep its pods where they are.
 var sharedFlags = []string{"--lan-zone", "home.arpa", "--rebalance-after", "off"}

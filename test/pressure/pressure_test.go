@@ -95,6 +95,7 @@ spec:
 // hard one at once. The Node says so until it is over, and who is modest stays, and who is
 // more important even if it uses more.
 func TestDiskPressure(t *testing.T) {
+	labtest.Soak(t) // with -short: TestResources, and node/eviction
 	told := t.TempDir()
 	onSmallDisk(t, shared.HostDir(labtest.PeerHost)+"/rookery/pods", "100m")
 	withFlags(t, "--eviction-hard=nodefs.available=20Mi,nodefs.inodesFree=0%,imagefs.available=1%", "--eviction-soft=nodefs.available=60Mi",

@@ -82,6 +82,7 @@ func (s *site) try(t *testing.T, faults ...fault) {
 
 // The faults of objects that take no longer than a minute and a half, as one storm.
 func TestManyFaultsAtOnce(t *testing.T) {
+	labtest.Soak(t) // with -short: TestAlerts, and the console's walks of problems
 	t.Parallel()
 	s := newSite(t, "problems")
 	mistyped := strings.Replace(settings, "receivers", "recievers", 1)

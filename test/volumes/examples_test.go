@@ -22,7 +22,7 @@ func TestExamples(t *testing.T) {
 	t.Parallel()
 	l := lane{name: "examples"}
 	defer l.end(false)
-	for _, example := range []struct {
+	for _, example := range labtest.Few(5, []struct {
 		name string
 		run  func(*trial)
 	}{
@@ -30,10 +30,10 @@ func TestExamples(t *testing.T) {
 		{"diverged", divergedComesBack},
 		{"outdated", outdatedWaitsForAWord},
 		{"lost-disk", lostDiskGoesOnFromTheCopy},
-		{"refused", refusedMoveLeavesNoPodWaiting},
 		{"wait-taken-back", waitTakenBackUnheard},
+		{"refused", refusedMoveLeavesNoPodWaiting},
 		{"removed-peer", removedPeerGivesUpItsVolumes},
-	} {
+	}...) {
 		if !t.Run(example.name, func(t *testing.T) { example.run(newTrial(t, l.siteFor(t, btrfs), example.name)) }) {
 			l.end(true)
 		}

@@ -52,6 +52,7 @@ spec:
 // Six Deployments of one replica on two peers become two on each of three, without a failed request or a new revision.
 // A pod with a volume moves when that is asked for.
 func TestAMachineGetsItsShareAgain(t *testing.T) {
+	labtest.Soak(t) // with -short: the console rebalances
 	c := &labtest.Cluster{Lab: labtest.Start(t, "rebalance", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "2s"}, VolumeDisks: true})}
 	spread := func(want string) {
 		t.Helper()
@@ -81,10 +82,7 @@ func TestAMachineGetsItsShareAgain(t *testing.T) {
 	if got := c.Sh(t, "h1", "rookery get replicasets -o jsonpath={.items[*].metadata.generation}"); strings.TrimSpace(got) != "1 1 1 1 1 1" {
 		t.Errorf("the generations of the ReplicaSets are %s", got)
 	}
-	t.Run("volume", func(t *testing.T) {
-		labtest.Soak(t)
-		moveAVolume(t, c)
-	})
+	t.Run("volume", func(t *testing.T) { moveAVolume(t, c) })
 }
 
 func moveAVolume(t *testing.T, c *labtest.Cluster) {
