@@ -32,7 +32,8 @@ LABS        = $(addprefix ./test/,faults e2e volumes engine delivery release com
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
 # Built before the labs start, so that no compiler runs beside them. A test that runs alone builds what it needs.
-RELEASE     = $(if $(RUN),,bin/rookery-$(shell sed -n 's/^const last = "\(.*\)"/\1/p' test/release/build_test.go))
+LAST       := $(shell sed -n 's/^const last = "\(.*\)"/\1/p' test/release/build_test.go)
+RELEASE     = $(if $(RUN),,$(shell git cat-file -e $(LAST) 2>/dev/null && echo bin/rookery-$(LAST)))
 HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
 DOCKER      = $(if $(SHORT),,bin/docker-compose bin/systems/debian13)

@@ -27,6 +27,9 @@ func build(t *testing.T, commit string) string {
 	if program := os.Getenv("ROOKERY_PROGRAM_" + version); program != "" {
 		return program
 	}
+	if testing.Short() && exec.Command("git", "cat-file", "-e", version).Run() != nil {
+		t.Skipf("NO UPGRADE IS TESTED: this clone lacks commit %s; run `git fetch --unshallow`", version)
+	}
 	program := "bin/rookery-" + version
 	if out, err := exec.CommandContext(t.Context(), "make", "-C", "../..", program).CombinedOutput(); err != nil {
 		t.Fatalf("make %s: %v\n%s", program, err, out)
