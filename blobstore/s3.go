@@ -10,9 +10,12 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"time"
 
-	"github.com/minio/minio-go/v7"
+	minio "github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/rundigitalplatform/rookery/internal/stall"
 )
 
 // S3 is a [Store] in a bucket.
@@ -27,6 +30,9 @@ const (
 	endpointVariable, regionVariable = "AWS_ENDPOINT_URL", "AWS_REGION"
 	amazon                           = "https://s3.amazonaws.com"
 )
+
+// stallTime is how long a server may be silent: joining the parts of a large file takes it minutes.
+const stallTime = 10 * time.Minute
 
 // OpenS3 returns the store at s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=REGION. As with Amazon's own
 // tools, AWS_ENDPOINT_URL and AWS_REGION stand in for what the address lacks, and the keys are in
@@ -50,7 +56,12 @@ func OpenS3(address string) (*S3, error) {
 	if err != nil || endpoint.Host == "" || endpoint.Scheme != "https" && endpoint.Scheme != "http" {
 		return nil, fmt.Errorf("the endpoint %q is not https://HOST:PORT", at)
 	}
+	transport, err := minio.DefaultTransport(endpoint.Scheme == "https")
+	if err != nil {
+		return nil, fmt.Errorf("open %s: %w", address, err)
+	}
 	client, err := minio.New(endpoint.Host, &minio.Options{
+		Transport: stall.Transport{Next: transport, Patience: stallTime},
 		// Not from the machine's cloud: it is asked at an address that anybody may have on a LAN.
 		Creds:  credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}),
 		Secure: endpoint.Scheme == "https", Region: cmp.Or(query.Get("region"), os.Getenv(regionVariable)),

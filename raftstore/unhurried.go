@@ -10,12 +10,13 @@ import (
 const slowest = 64 << 10
 
 // unhurried is a connection whose deadlines move with what was sent and not answered yet: Raft gives each request the
-// same time, however large it is.
+// same time, however large it is. That time counts from the last write, so a snapshot ends only when it stalls.
 type unhurried struct {
 	net.Conn
 
 	mu          sync.Mutex
 	unanswered  int
+	wrote       time.Time // when the last write began
 	read, write time.Time // as they were set; zero: none
 }
 
@@ -48,13 +49,16 @@ func (c *unhurried) later(t time.Time) time.Time {
 	if t.IsZero() {
 		return t
 	}
+	if c.wrote.After(t) {
+		t = c.wrote
+	}
 	return t.Add(time.Duration(c.unanswered) * time.Second / slowest)
 }
 
 // Write implements [net.Conn].
 func (c *unhurried) Write(p []byte) (int, error) {
 	c.mu.Lock()
-	c.unanswered += len(p)
+	c.unanswered, c.wrote = c.unanswered+len(p), time.Now()
 	// Who waits for an answer meanwhile waits for this one, too.
 	err := c.Conn.SetReadDeadline(c.later(c.read))
 	if err == nil {

@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/stall"
 )
 
 const (
@@ -139,10 +141,8 @@ type progress struct {
 }
 
 func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved, err error) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	stalled := time.AfterFunc(stallTime, func() { cancel(fmt.Errorf("no progress for %v", stallTime)) })
-	defer stalled.Stop()
+	ctx, stop := stall.Watch(ctx, stallTime)
+	defer stop()
 	var last progress
 	c.stdout = &lineWriter{each: func(line []byte) {
 		var m message
@@ -153,7 +153,7 @@ func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved,
 				Added: m.Added}
 		case m.Type == "status" && m.progress != last:
 			last = m.progress
-			stalled.Reset(stallTime)
+			stall.Progress(ctx)
 		}
 	}}
 	vanished, unread := 0, 0

@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 )
 
 const (
@@ -25,8 +26,8 @@ const (
 	maxFile = 32 << 20
 	// maxIndex bounds the index of a repository. The largest public ones have 30 MB.
 	maxIndex = 100 << 20
-	// timeout is for one request with its body: a large index over a slow uplink.
-	timeout = 5 * time.Minute
+	// stallTime is how long a server may send nothing.
+	stallTime = time.Minute
 )
 
 // Client downloads with the logins and the CA of a Source.
@@ -47,9 +48,10 @@ func New(secret map[string][]byte) (*Client, error) {
 	}
 	transport := &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true,
-		TLSHandshakeTimeout: 30 * time.Second, ResponseHeaderTimeout: time.Minute,
+		TLSHandshakeTimeout: 30 * time.Second,
 	}
-	client := &http.Client{Transport: onlyHTTPS{transport}, Timeout: timeout, CheckRedirect: redirect}
+	watched := stall.Transport{Next: transport, Patience: stallTime}
+	client := &http.Client{Transport: onlyHTTPS{watched}, CheckRedirect: redirect}
 	return &Client{http: client, logins: secret[delivery.SecretRegistries]}, nil
 }
 

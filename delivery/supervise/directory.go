@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 )
 
 // DirectoryPath is where a peer serves the directory of a Source in kube-system, to other peers. The Source's name
@@ -25,8 +26,8 @@ const DirectoryPath = "/rookery/v1/sources/directories/"
 
 const (
 	fingerprintHeader = "Rookery-Fingerprint"
-	// copyTime is for a disk that hangs, or a peer that has stopped answering.
-	copyTime = 2 * time.Minute
+	// stallTime is for a disk that hangs, or a peer that has stopped answering.
+	stallTime = 2 * time.Minute
 	// The copy in Job.Dir is called directory-FINGERPRINT.tar.
 	copyPrefix, copySuffix = "directory-", ".tar"
 )
@@ -139,11 +140,11 @@ func (s *Supervisor) openThere(ctx context.Context, source *delivery.Source, kno
 
 // copyDirectory brings the copy in dir up to date. It writes nothing while the directory is the same.
 func (s *Supervisor) copyDirectory(ctx context.Context, source *delivery.Source, dir string) *delivery.DirectoryCopy {
-	ctx, cancel := context.WithTimeout(ctx, copyTime)
-	defer cancel()
+	ctx, stop := stall.Watch(ctx, stallTime)
+	defer stop()
 	fingerprint, err := s.refresh(ctx, source, dir)
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = fmt.Errorf("it was not read within %s; see whether its file system hangs", copyTime)
+	if err = stall.Explain(ctx, err); errors.Is(err, stall.ErrStalled) {
+		err = fmt.Errorf("reading it made %w; see whether its file system hangs", err)
 	}
 	if origin := source.Spec.Directory; err != nil {
 		return &delivery.DirectoryCopy{Error: fmt.Sprintf("the directory %s on %s: %v", origin.Path, origin.Peer, err)}
@@ -173,7 +174,7 @@ func (s *Supervisor) refresh(ctx context.Context, source *delivery.Source, dir s
 		return fingerprint, err
 	}
 	defer archive.Close()
-	return fingerprint, replace(root, copies, copyPrefix+fingerprint+copySuffix, archive)
+	return fingerprint, replace(root, copies, copyPrefix+fingerprint+copySuffix, stall.Reader(ctx, archive))
 }
 
 // replace removes the old copies, and stores a new one that has its name only when it is whole and on the disk.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -114,30 +115,12 @@ func (x *Exchange) here(ctx context.Context, digest string, offset int64) (io.Re
 // at reads a layer of another peer.
 func (x *Exchange) at(peer string) source {
 	return func(ctx context.Context, digest string, offset int64) (io.ReadCloser, error) {
-		ctx, cancel := context.WithCancel(ctx)
-		timer := time.AfterFunc(stalled, cancel)
-		resp, err := x.open(ctx, peer, fmt.Sprintf("layers/%s?from=%d", url.PathEscape(digest), offset))
-		timer.Stop()
+		resp, err := stall.Request(ctx, stalled, func(ctx context.Context) (*http.Response, error) {
+			return x.open(ctx, peer, fmt.Sprintf("layers/%s?from=%d", url.PathEscape(digest), offset))
+		})
 		if err != nil {
-			cancel()
 			return nil, err
 		}
-		return &watched{resp.Body, cancel}, nil
+		return resp.Body, nil
 	}
-}
-
-// watched ends a connection over which nothing comes any more.
-type watched struct {
-	io.ReadCloser
-	cancel context.CancelFunc
-}
-
-func (w *watched) Read(p []byte) (int, error) {
-	defer time.AfterFunc(stalled, w.cancel).Stop()
-	return w.ReadCloser.Read(p)
-}
-
-func (w *watched) Close() error {
-	w.cancel()
-	return w.ReadCloser.Close()
 }
