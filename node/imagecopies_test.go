@@ -18,6 +18,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/memory"
@@ -57,6 +58,7 @@ func TestCopiesOnPodman(t *testing.T) {
 	at, peers := twoPeers(t, s.reg, func() (images.Disk, error) { return images.Disk{Total: 1 << 30, Free: s.free.Load()}, nil })
 	s.at, s.a, s.b = at, peers["a"], peers["b"]
 	t.Run("the very image", s.veryImage)
+	t.Run("progress", s.progress)
 	t.Run("logins", s.logins)
 	t.Run("architectures", s.architectures)
 	t.Run("digests of an archive", s.digests)
@@ -90,6 +92,15 @@ func (s *copySite) veryImage(t *testing.T) {
 	}
 	if got := must(s.b.Current(ctx, ref, nil, true))(t); got.ID != want.ID {
 		t.Errorf("while the registry answers, a pod gets %s", got.ID)
+	}
+}
+
+func (s *copySite) progress(t *testing.T) {
+	must(s.reg.Push("team/long:1", randomImage(t, "x:1", 1000, nil)))(t)
+	var told atomic.Bool
+	must(s.a.Pull(stall.OnProgress(t.Context(), func() { told.Store(true) }), s.at+"/team/long:1", nil))(t)
+	if !told.Load() {
+		t.Error("Podman's pull has reported no progress")
 	}
 }
 

@@ -71,8 +71,19 @@ func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pul
 	first := w.memory[r.container].Tries == 0 // if the short wait has led nowhere, the registry gets its time
 	w.mu.Unlock()
 	current, err := w.a.images.Current(ctx, r.Ref, r.logins, r.hurry && (here || first))
-	if err == nil || errors.Is(err, runtime.ErrUnreachable) {
+	unreachable := errors.Is(err, runtime.ErrUnreachable)
+	// Podman may have a proxy that the daemon lacks. A new revision has the time to find that out.
+	mayBeNewer := r.known && !w.loaded(r) && !(here && strings.Contains(r.Ref, "@"))
+	if unreachable && mayBeNewer && (!r.hurry || w.a.images.Proxied(r.Ref)) {
+		if pulled, err := w.a.images.PullAnyway(ctx, r.Ref, r.logins); !errors.Is(err, runtime.ErrUnreachable) {
+			return pulled, err
+		}
+	}
+	if err == nil || unreachable {
 		return current, err
+	}
+	if here && r.hurry {
+		ctx = images.Impatient(ctx)
 	}
 	if here && w.a.images.Pulled(last.ID) {
 		return w.a.images.Update(ctx, r.Ref, r.logins)

@@ -24,6 +24,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/node/eviction"
+	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/memory"
@@ -37,9 +38,10 @@ type world struct {
 	network *fakeNetwork
 	dir     string
 	agent   *Agent
-	config  Resources // of the next daemon; its Machine is the world's
-	storage Storage   // of the next daemon
-	once    Once      // of the next daemon
+	config  Resources      // of the next daemon; its Machine is the world's
+	storage Storage        // of the next daemon
+	once    Once           // of the next daemon
+	sources images.Sources // of the next daemon
 	stop    func()
 	boot    string    // of the machine, by name
 	booted  time.Time // by a clock that is not set
@@ -230,7 +232,7 @@ func (w *world) start() {
 	factory := informers.NewSharedInformerFactory(w.client, 0)
 	agent, err := New(Config{
 		Name: "p1", Dir: w.dir, Client: w.client, Informers: factory,
-		Runtime: w.engine(), Storage: w.storage, Once: w.once, Network: w.network,
+		Runtime: w.engine(), Storage: w.storage, Once: w.once, Network: w.network, Sources: w.sources,
 		NodeAddresses: w.addresses, PodCIDRs: w.podCIDRs,
 		ClusterDNS: netip.MustParseAddr("10.43.0.10"), Version: "v1.37.2+rookery",
 		Resources: w.resources(),

@@ -29,6 +29,8 @@ type book struct {
 	Runs map[string]*record `json:"runs,omitempty"`
 	// Kept are the images that wait for an update, by what is to be updated.
 	Kept map[string]kept `json:"kept,omitempty"`
+	// Proxied are the registries that only the engine reaches.
+	Proxied []string `json:"proxied,omitempty"`
 }
 
 // entry is one image.

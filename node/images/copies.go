@@ -12,6 +12,7 @@ import (
 
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -62,8 +63,6 @@ func (m *Manager) Copy(ctx context.Context, use Use, logins []credentialprovider
 
 // TakeLast returns the image that a workload last ran, from another peer if it is not here, to a pod with these logins.
 func (m *Manager) TakeLast(ctx context.Context, use Use, logins []credentialprovider.TrackedAuthConfig) (runtime.Image, error) {
-	ctx, cancel := context.WithTimeout(ctx, pullTimeout)
-	defer cancel()
 	image, err := m.obtain(ctx, order{Use: use, logins: logins})
 	if r, _ := m.record(use); errors.Is(err, ErrNoPeer) && r.Prior != "" {
 		if prior, none := m.image(ctx, r.Prior); none == nil && m.Allowed(use.Ref, prior.ID, logins) {
@@ -92,12 +91,14 @@ func (m *Manager) obtain(ctx context.Context, o order) (runtime.Image, error) {
 		return runtime.Image{}, ErrNoPeer
 	}
 	o.ran = r.Image
+	ctx, stop := stall.Watch(ctx, stallTime)
+	defer stop()
 	image, err := m.Last(ctx, o.Use, o.logins)
 	if errors.Is(err, runtime.ErrNotFound) {
 		image, err = m.bring(ctx, o)
 	}
 	if err != nil {
-		return runtime.Image{}, err
+		return runtime.Image{}, stall.Explain(ctx, err)
 	}
 	m.mu.Lock()
 	if r := m.book.Runs[o.key()]; r != nil && r.Image == o.ran {
@@ -182,7 +183,7 @@ func (m *Manager) receive(ctx context.Context, o order, found Found) (runtime.Im
 		}
 		m.save()
 		err := found.Read(ctx, name, rate, func(archive io.Reader) error {
-			_, err := m.cfg.Engine.LoadImage(ctx, archive)
+			_, err := m.cfg.Engine.LoadImage(ctx, stall.Reader(ctx, archive))
 			return err
 		})
 		if err != nil {

@@ -27,9 +27,9 @@ type kept struct {
 func (m *Manager) Prefetch(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig) error {
 	image, err := m.image(ctx, ref)
 	if errors.Is(err, runtime.ErrNotFound) {
-		_, err = m.Get(ctx, ref, nil)
+		err = m.getLingering(ctx, ref, nil)
 		if err != nil && len(logins) > 0 && ctx.Err() == nil && !errors.Is(err, runtime.ErrUnavailable) {
-			_, err = m.Get(ctx, ref, logins)
+			err = m.getLingering(ctx, ref, logins)
 		}
 		return err
 	}

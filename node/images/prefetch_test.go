@@ -1,6 +1,7 @@
 package images
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -53,6 +54,20 @@ func TestPrefetchKeepsPrivateImagesReserved(t *testing.T) {
 		}
 		if d.Allowed("reg.test/b:1", "sha256:b", nil) || d.Allowed("reg.test/b:1", "sha256:b", login("other", "2")) {
 			t.Error("a private image is everybody's")
+		}
+	})
+}
+
+func TestAPrefetchOutlastsTheRunThatAskedForIt(t *testing.T) {
+	bubble(t, func(t *testing.T, file string) {
+		d := newDesk(t, file, Policy{})
+		d.slow = 25 * time.Minute
+		run, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		cut := d.Prefetch(run, "reg.test/a:1", nil)
+		time.Sleep(10 * time.Minute)
+		if err := d.Prefetch(t.Context(), "reg.test/a:1", nil); cut == nil || err != nil || len(d.pulls) != 1 {
+			t.Errorf("%v, then %v, by the pulls %q", cut, err, d.pulls)
 		}
 	})
 }

@@ -10,11 +10,9 @@ import (
 
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
-
-// pullTimeout is for a slow uplink; it bounds a registry that sends nothing at all.
-const pullTimeout = 30 * time.Minute
 
 // Pulled is what a pull brought.
 type Pulled struct {
@@ -58,7 +56,7 @@ func (m *Manager) Take(ctx context.Context, ref string) (Pulled, error) {
 
 // join waits for a fetch, a new one if none is under way.
 func (m *Manager) join(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig, how want) (Pulled, error) {
-	key := fmt.Sprint(how, ref)
+	key := fmt.Sprint(how, impatient(ctx), ref)
 	for i := range logins {
 		key += "\x00" + logins[i].AuthConfigHash + logins[i].Username + "\x00" + logins[i].Password
 	}
@@ -67,7 +65,7 @@ func (m *Manager) join(ctx context.Context, ref string, logins []credentialprovi
 	if f == nil {
 		f = &flight{done: make(chan struct{})}
 		var run context.Context
-		run, f.cancel = context.WithTimeout(context.WithoutCancel(ctx), pullTimeout)
+		run, f.cancel = context.WithCancel(context.WithoutCancel(ctx))
 		m.flights[key] = f
 		go func() {
 			pulled, err := m.pull(run, ref, logins, how)
@@ -109,9 +107,11 @@ func (m *Manager) pull(ctx context.Context, ref string, logins []credentialprovi
 	case <-ctx.Done():
 		return Pulled{}, ctx.Err()
 	}
+	ctx, stop := stall.Watch(ctx, stallTime)
+	defer stop()
 	before, err := m.cfg.Engine.Image(ctx, ref)
 	if err != nil && !errors.Is(err, runtime.ErrNotFound) {
-		return Pulled{}, err
+		return Pulled{}, stall.Explain(ctx, err)
 	}
 	m.mu.Lock()
 	byHand := err == nil && m.book.Images[before.ID] == nil && m.book.Pulling[ref] == 0
@@ -173,7 +173,7 @@ func (m *Manager) try(ctx context.Context, ref string, logins []credentialprovid
 			login = &logins[i]
 			auth = &runtime.RegistryAuth{Username: login.Username, Password: login.Password}
 		}
-		image, err := m.cfg.Engine.PullImage(ctx, ref, auth)
+		image, err := m.pullImage(ctx, ref, auth)
 		if err == nil {
 			return image, login, nil
 		}

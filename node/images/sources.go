@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -132,7 +133,11 @@ func (m *Manager) fetch(ctx context.Context, ref string, logins []credentialprov
 		var err error
 		if w.Digest, by, err = m.resolve(ctx, ref, logins); err != nil {
 			m.cfg.Logger.Debug("ask a registry which image it has", "ref", ref, "err", err)
+			unreached := errors.Is(err, runtime.ErrUnreachable)
 			out, err := pull()
+			if err == nil && unreached {
+				m.setProxied(ref, true)
+			}
 			if err == nil || ctx.Err() != nil || how == registered {
 				return out, err
 			}
@@ -179,6 +184,9 @@ func (m *Manager) resolve(ctx context.Context, ref string, logins []credentialpr
 		digest, err = m.cfg.Sources.Resolve(ctx, ref, auth)
 		return err
 	})
+	if err == nil {
+		m.setProxied(ref, false)
+	}
 	return digest, login, err
 }
 
@@ -186,14 +194,14 @@ func (m *Manager) resolve(ctx context.Context, ref string, logins []credentialpr
 func (m *Manager) take(ctx context.Context, w Wanted, logins []credentialprovider.TrackedAuthConfig, begin func()) (got, error) {
 	offer, err := m.cfg.Sources.Take(ctx, w, func(archive io.Reader) error {
 		begin()
-		_, err := m.cfg.Engine.LoadImage(ctx, archive)
+		_, err := m.cfg.Engine.LoadImage(ctx, stall.Reader(ctx, archive))
 		return err
 	})
 	if err != nil {
 		if !errors.Is(err, runtime.ErrNotFound) && ctx.Err() == nil {
 			m.cfg.Logger.Warn("take an image from another peer", "ref", w.Ref, "err", err)
 		}
-		return got{}, err
+		return got{}, stall.Explain(ctx, err)
 	}
 	m.mu.Lock()
 	m.book.know(offer.ID, offer.Digests)

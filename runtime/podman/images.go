@@ -137,14 +137,7 @@ func (r *Runtime) pull(ctx context.Context, name string, auth *runtime.RegistryA
 	if err := r.checkAccess(ctx, name, auth); err != nil {
 		return runtime.Image{}, err
 	}
-	opts := new(images.PullOptions).WithQuiet(true).WithPolicy("always").WithAuthfile(r.authFile)
-	if auth != nil {
-		opts = opts.WithUsername(auth.Username).WithPassword(auth.Password)
-	}
-	ids, err := call(ctx, r.engine, func(ctx context.Context) ([]string, error) { return images.Pull(ctx, name, opts) })
-	switch {
-	case err == nil && len(ids) == 0:
-		return runtime.Image{}, fmt.Errorf("pull image %s: podman ended without an image", name)
+	switch err := do(ctx, r.engine, func(ctx context.Context) error { return r.download(ctx, name, auth) }); {
 	case err != nil && (ctx.Err() != nil || errors.Is(err, runtime.ErrUnavailable)):
 		return runtime.Image{}, fmt.Errorf("pull image %s: %w", name, err)
 	case err != nil:

@@ -15,7 +15,7 @@ import (
 // manifest. [runtime.ErrNotFound] if it was not pulled through one.
 func ReadIndex(dir, id string) (runtime.ImageIndex, error) {
 	id = strings.TrimPrefix(id, "sha256:")
-	list := filepath.Join(dir, "overlay-images", "images.json")
+	list := filepath.Join(dir, driver(dir)+"-images", "images.json")
 	images, _, err := readList[image](list, "Podman's list of images", "images.lock")
 	if err != nil {
 		return runtime.ImageIndex{}, err
@@ -29,7 +29,7 @@ func ReadIndex(dir, id string) (runtime.ImageIndex, error) {
 		if !isManifest {
 			continue
 		}
-		text, err := os.ReadFile(filepath.Join(dir, "overlay-images", id, fileOf(key)))
+		text, err := os.ReadFile(filepath.Join(dir, driver(dir)+"-images", id, fileOf(key)))
 		if err != nil {
 			return runtime.ImageIndex{}, fmt.Errorf("read a manifest of image %s: %w", id, err)
 		}

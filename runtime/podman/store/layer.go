@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/vbatts/tar-split/tar/asm"
 	tarsplit "github.com/vbatts/tar-split/tar/storage"
@@ -33,7 +34,7 @@ func ReadContent(dir, id string) (runtime.ImageContent, error) {
 	if err := json.Unmarshal(config, &parts); err != nil {
 		return runtime.ImageContent{}, fmt.Errorf("read the configuration of image %s: %w", id, err)
 	}
-	_, layers, _, err := readLists(dir)
+	layers, err := readLayers(dir)
 	if err != nil {
 		return runtime.ImageContent{}, err
 	}
@@ -51,7 +52,7 @@ func ReadContent(dir, id string) (runtime.ImageContent, error) {
 // ReadConfig reads the configuration of an image. [runtime.ErrNotFound] if the storage does not have it.
 func ReadConfig(dir, id string) ([]byte, error) {
 	id = strings.TrimPrefix(id, "sha256:")
-	config, err := os.ReadFile(filepath.Join(dir, "overlay-images", id, fileOf("sha256:"+id)))
+	config, err := os.ReadFile(filepath.Join(dir, driver(dir)+"-images", id, fileOf("sha256:"+id)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("read the configuration of image %s: %w", id, runtime.ErrNotFound)
 	}
@@ -60,7 +61,7 @@ func ReadConfig(dir, id string) ([]byte, error) {
 
 // OpenLayer makes the tar file of a layer again, from its byte offset on. Whoever reads it checks its digest.
 func OpenLayer(dir, digest string, offset int64) (io.ReadCloser, error) {
-	_, layers, _, err := readLists(dir)
+	layers, err := readLayers(dir)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +78,7 @@ func OpenLayer(dir, digest string, offset int64) (io.ReadCloser, error) {
 		list.Close()
 		return nil, fmt.Errorf("read layer %s: its list of files: %w", digest, err)
 	}
-	files, err := os.OpenRoot(filepath.Join(dir, "overlay", at.ID, "diff"))
+	files, err := os.OpenRoot(layerDir(dir, at.ID))
 	if err != nil {
 		list.Close()
 		return nil, err
@@ -107,8 +108,33 @@ func find(dir string, all []layer, digest string) (layer, bool) {
 	return layer{}, false
 }
 
+// driver is overlay or vfs. After a change the storage has the files of both, and the one in use has the newer list.
+func driver(dir string) string {
+	found, newest := "overlay", time.Time{}
+	for _, name := range []string{"overlay", "vfs"} {
+		if list, err := os.Stat(filepath.Join(dir, name+"-images", "images.json")); err == nil && list.ModTime().After(newest) {
+			found, newest = name, list.ModTime()
+		}
+	}
+	return found
+}
+
+func readLayers(dir string) ([]layer, error) {
+	list := filepath.Join(dir, driver(dir)+"-layers", "layers.json")
+	layers, _, err := readList[layer](list, "Podman's list of layers", "layers.lock")
+	return layers, err
+}
+
+// layerDir has the files of a layer; with vfs, those of its parents too.
+func layerDir(dir, id string) string {
+	if driver(dir) == "vfs" {
+		return filepath.Join(dir, "vfs", "dir", id)
+	}
+	return filepath.Join(dir, "overlay", id, "diff")
+}
+
 func splitFile(dir, id string) string {
-	return filepath.Join(dir, "overlay-layers", id+".tar-split.gz")
+	return filepath.Join(dir, driver(dir)+"-layers", id+".tar-split.gz")
 }
 
 // inLayer opens a layer's files and nothing else: a link in it may lead anywhere.

@@ -1,0 +1,79 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// alone is a site without other peers, whose daemon hears this of the registry; nil: that the tag has moved.
+type alone struct{ registry error }
+
+func (a alone) Resolve(context.Context, string, *runtime.RegistryAuth) (string, error) {
+	return "reg.test/team/app@sha256:" + strings.Repeat("f", 64), a.registry
+}
+
+func (alone) Take(context.Context, images.Wanted, func(io.Reader) error) (images.Offer, error) {
+	return images.Offer{}, runtime.ErrNotFound
+}
+
+func (alone) Turn(context.Context, string) (bool, func()) { return true, func() {} }
+
+func TestPullsEndForLackOfProgress(t *testing.T) {
+	type pod struct {
+		revision    string
+		pull, waits time.Duration // how long the engine's pull takes, and the pod
+		progress    bool
+		event       string
+	}
+	const pulled, last = "Successfully pulled", "last ran is used"
+	for name, tt := range map[string]struct {
+		daemon error
+		pods   []pod
+	}{
+		"a slow uplink":            {nil, []pod{{"1", 40 * time.Minute, 40 * time.Minute, true, pulled}}},
+		"a stall":                  {nil, []pod{{"2", time.Hour, 30 * time.Minute, false, "registry reg.test does not answer: the pull made no progress"}}},
+		"a rate limit":             {nil, []pod{{"1", 130 * time.Second, 10 * time.Second, false, last}}},
+		"a proxy for Podman alone": {runtime.ErrUnreachable, []pod{{"1", 0, 0, true, last}, {"2", 0, 0, true, pulled}, {"2", 0, 0, true, pulled}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				replica := func(name, revision string) {
+					owner := fmt.Sprintf("metadata: {ownerReferences: [{kind: ReplicaSet, name: app, uid: %q, controller: true}], ", revision)
+					w.create(strings.Replace(app(name, "Always"), "metadata: {", owner, 1))
+				}
+				replica("first", "1")
+				w.sleep(20 * time.Second)
+				w.stop()
+				w.sources = alone{tt.daemon}
+				w.start()
+				for i, p := range tt.pods {
+					w.mu.Lock()
+					w.pull = func(ctx context.Context, _ string, _ *runtime.RegistryAuth) error {
+						for end := time.Now().Add(p.pull); time.Now().Before(end) && backoff.Sleep(ctx, time.Second); {
+							if p.progress {
+								stall.Progress(ctx)
+							}
+						}
+						return ctx.Err()
+					}
+					w.mu.Unlock()
+					name := fmt.Sprint("p", i)
+					replica(name, p.revision)
+					w.sleep(p.waits + 20*time.Second)
+					if got := strings.Join(w.events(name), "\n"); !strings.Contains(got, p.event) {
+						t.Errorf("pod %d has no event %q:\n%s", i, p.event, got)
+					}
+				}
+			})
+		})
+	}
+}
