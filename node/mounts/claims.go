@@ -51,11 +51,17 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		}
 		return m.link(ctx, pod, v, path, true)
 	case pv.Spec.HostPath != nil:
+		if err := m.paths.await(ctx, pv.Spec.HostPath.Path, touch); err != nil {
+			return err
+		}
 		if err := hostPath(pv.Spec.HostPath); err != nil {
 			return err
 		}
 		return m.link(ctx, pod, v, pv.Spec.HostPath.Path, false)
 	case pv.Spec.Local != nil:
+		if err := m.paths.await(ctx, pv.Spec.Local.Path, touch); err != nil {
+			return err
+		}
 		if _, err := os.Stat(pv.Spec.Local.Path); err != nil {
 			return fmt.Errorf("PersistentVolume %s: %w: create it on this machine", pv.Name, err)
 		}

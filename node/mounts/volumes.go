@@ -38,6 +38,7 @@ type Manager struct {
 	label  string // see UseLabel
 
 	seeding sync.Map // of the directories that are being filled from an image; see hold
+	paths   hostPaths
 
 	mu     sync.Mutex
 	issued map[tokenKey]issuedToken
@@ -88,6 +89,11 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 
 func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options podoptions.Volume, info spec.PodInfo,
 	src spec.Sources) (time.Time, error) {
+	if v.HostPath != nil {
+		if err := m.paths.await(ctx, v.HostPath.Path, touch); err != nil {
+			return time.Time{}, err
+		}
+	}
 	switch {
 	case absent(v, options):
 		return time.Time{}, nil
