@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 )
 
 const (
@@ -31,6 +32,9 @@ func (d Directory) Put(ctx context.Context, name string, r io.Reader, _ int64) e
 // put writes a partial file, and has rename give it its name.
 func (d Directory) put(ctx context.Context, name string, r io.Reader, rename func(from, to string) error) error {
 	if err := valid(name); err != nil {
+		return err
+	}
+	if _, err := mountpoint.Of(string(d), ""); errors.As(err, new(mountpoint.Unmounted)) {
 		return err
 	}
 	f, err := os.CreateTemp(string(d), partialPrefix)

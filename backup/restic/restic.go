@@ -21,6 +21,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 )
 
 const (
@@ -99,6 +100,11 @@ type Repository struct {
 // another program has it exclusively.
 func (r Repository) Open(ctx context.Context) (backup.Repository, error) {
 	found := backup.Repository{Address: redact(r.Address)}
+	if filepath.IsAbs(r.Address) {
+		if _, err := mountpoint.Of(r.Address, ""); errors.As(err, new(mountpoint.Unmounted)) {
+			return found, err
+		}
+	}
 	_, err := r.id(ctx, "--no-lock")
 	if errors.Is(err, errNoRepository) {
 		// restic says the same of one that it cannot reach, and never creates one over another.

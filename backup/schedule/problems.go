@@ -58,6 +58,11 @@ func (s *Scheduler) trouble() *Problem {
 // problem is what a person has to do something about; nil: all is well. A backup is due every so often.
 func (r record) problem(to string, every time.Duration, now time.Time) *Problem {
 	switch {
+	case r.Unmounted.Dir != "":
+		return &Problem{
+			What: "the leader makes no backups: " + r.Unmounted.What(),
+			Do:   "on every peer, " + r.Unmounted.Cure() + "; it is tried again every minute",
+		}
 	case r.Failed != "" && r.Last.IsZero():
 		return &Problem{
 			What: fmt.Sprintf("there is no backup in %s: %s", to, r.Failed),

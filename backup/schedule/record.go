@@ -3,12 +3,15 @@ package schedule
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -27,6 +30,10 @@ type record struct {
 	Failed string `json:"failed,omitempty"`
 	// Restic says why the repository could not be pruned or checked after the newest backup; "": it could.
 	Restic string `json:"restic,omitempty"`
+	// Mounts are the mount points that backup-to and backup-restic were last found on, if they are directories.
+	Mounts [2]string `json:"mounts,omitzero"`
+	// Unmounted is what the leader missed of them at its last try; zero: nothing.
+	Unmounted mountpoint.Unmounted `json:"unmounted,omitzero"`
 }
 
 // outdated are those of the names, the oldest first, that can go; the newest whole backup stays as long as none is
@@ -95,4 +102,29 @@ func (s *Scheduler) note(ctx context.Context, change func(*record)) (record, err
 	}
 	change(&r)
 	return r, r.write(ctx, s.cfg.Store)
+}
+
+// checkMounts fails if a backup would go onto a bare mount point, and records that.
+func (s *Scheduler) checkMounts(ctx context.Context) error {
+	r, err := s.note(ctx, func(r *record) {
+		r.Unmounted = mountpoint.Unmounted{}
+		for i, dir := range []string{s.cfg.Settings.To, s.cfg.Settings.Restic.Address} {
+			if !filepath.IsAbs(dir) {
+				continue
+			}
+			// The backup itself says why a directory cannot be read.
+			if point, err := mountpoint.Of(dir, r.Mounts[i]); err == nil {
+				r.Mounts[i] = point
+			} else if errors.As(err, &r.Unmounted) {
+				return
+			}
+		}
+	})
+	if r.Unmounted.Dir != "" {
+		return r.Unmounted
+	}
+	if err != nil { // as on a full disk, which is no reason to make no backup
+		s.cfg.Log.Warn("backups", "err", err)
+	}
+	return nil
 }

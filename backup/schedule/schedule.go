@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -65,8 +66,10 @@ func (s *Scheduler) Lead(ctx context.Context) error {
 	for {
 		next, err := s.backUp(ctx)
 		if err != nil && ctx.Err() == nil {
-			log.Error("no backup was made, trying again", "err", err, "in", retryAfter)
-			next = retryAfter
+			if next = retryAfter; errors.As(err, new(mountpoint.Unmounted)) {
+				next = time.Minute // looking is cheap, and a NAS may only be slower to boot
+			}
+			log.Error("no backup was made, trying again", "err", err, "in", next)
 			why := err.Error()
 			if _, err := s.note(ctx, func(r *record) { r.Failed = why }); err != nil {
 				log.Warn("backups", "err", err)
@@ -84,6 +87,9 @@ func (s *Scheduler) Lead(ctx context.Context) error {
 func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) {
 	to := s.cfg.Settings
 	if err := to.Key.CanEncrypt(); err != nil {
+		return 0, err
+	}
+	if err := s.checkMounts(ctx); err != nil {
 		return 0, err
 	}
 	store, err := blobstore.Open(to.To)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -190,5 +191,23 @@ func TestARestoredClusterAndTheLostOneLeaveEachOthersBackups(t *testing.T) {
 	want := []string{"rookery-ab-20260101-000300-scheduled.5e.tar.zst", "rookery-ab-20260101-000400-scheduled.tar.zst"}
 	if got, err := fs.Glob(os.DirFS(lost.cfg.Settings.To), "*"); err != nil || !slices.Equal(got, want) {
 		t.Errorf("there is %q, %v", got, err)
+	}
+}
+
+func TestNoBackupGoesOntoABareMountPoint(t *testing.T) {
+	f := &taker{}
+	s := newScheduler(t, f)
+	to := s.cfg.Settings.To
+	if err := (record{Mounts: [2]string{to}}).write(t.Context(), s.cfg.Store); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.backUp(t.Context()); err == nil || f.made > 0 || !strings.Contains(s.trouble().What, "not mounted") {
+		t.Errorf("%d backups: %v, %+v", f.made, err, s.trouble())
+	}
+	if err := os.WriteFile(filepath.Join(to, mountpoint.Waiver), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if backUps(t, s, 1); strings.Contains(s.trouble().What, "not mounted") {
+		t.Error("the problem has stayed")
 	}
 }
