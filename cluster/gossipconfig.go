@@ -56,7 +56,7 @@ func (m *Members) gossipConfig(addr netip.Addr) *memberlist.Config {
 	c.Delegate = metaDelegate{current: m.meta, log: m.cfg.Log}
 	c.Events = events{table: m.table, run: m.table.begin(), log: m.cfg.Log}
 	c.Alive = admission{self: m.cfg.Name, allowed: m.cfg.Allowed, strays: &m.strays}
-	c.Conflict = conflicts{log: m.cfg.Log}
+	c.Conflict = conflicts{self: m.cfg.Name, suspects: m.clones.suspects, log: m.cfg.Log}
 	c.Ping = pings{table: m.table, applied: m.cfg.Applied}
 	c.LogOutput = logWriter{m.cfg.Log}
 	return c

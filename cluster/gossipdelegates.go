@@ -63,9 +63,16 @@ func (a admission) NotifyAlive(n *memberlist.Node) error {
 }
 
 // conflicts logs two machines of one name. Memberlist keeps the one it knows.
-type conflicts struct{ log *slog.Logger }
+type conflicts struct {
+	self     string
+	suspects chan<- netip.AddrPort // gets the other's TLS port if the name is ours
+	log      *slog.Logger
+}
 
 func (c conflicts) NotifyConflict(old, other *memberlist.Node) {
+	if m, err := decodeMeta(other.Meta); err == nil && other.Name == c.self {
+		offer(c.suspects, netip.AddrPortFrom(addrPort(other).Addr(), m.Port))
+	}
 	c.log.Error("two machines use one peer name: was a data directory copied? The newcomer is refused until the other is gone",
 		"peer", old.Name, "known", addrPort(old), "refused", addrPort(other))
 }

@@ -61,6 +61,7 @@ type Members struct {
 
 	keyring *memberlist.Keyring // outlives each memberlist
 	strays  strays
+	clones  *clones
 
 	mu      sync.Mutex
 	heard   map[string]netip.AddrPort // by peer: from where it called
@@ -100,7 +101,10 @@ func NewMembers(cfg MembersConfig) (*Members, error) {
 		}
 		return newTransport(cfg.Bind, cfg.Links, m.hear, cfg.Log)
 	}
-	m.rejoin = newRejoiner(m)
+	m.rejoin, m.clones = newRejoiner(m), newClones(m)
+	if cfg.Links != nil {
+		cfg.Links.clones.Store(m.clones)
+	}
 	ks, err := loadKnown(cfg.Dir)
 	if err != nil {
 		cfg.Log.Error("known peers are not readable; they are learnt again", "err", err)
@@ -127,7 +131,7 @@ func (m *Members) learn(k known) {
 
 // Run gossips until ctx ends. It does not say goodbye: containers outlive the
 // daemon, so a restart must not look like leaving; see [Members.Leave].
-// It returns an error when the port cannot be had at the start.
+// It returns an error when the port cannot be had at the start, and [ErrClone].
 func (m *Members) Run(ctx context.Context) error {
 	addr, err := m.advertise()
 	if err != nil {
@@ -141,10 +145,12 @@ func (m *Members) Run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	wg.Go(func() { m.rejoin.run(ctx) })
 	wg.Go(func() { m.persist(ctx) })
+	var clone error
+	wg.Go(func() { clone = m.clones.run(ctx); cancel() })
 	err = m.watchAddress(ctx)
 	cancel()
 	wg.Wait()
-	return errors.Join(err, m.close())
+	return errors.Join(err, clone, m.close())
 }
 
 func (m *Members) open(addr netip.Addr) error {
@@ -157,6 +163,9 @@ func (m *Members) open(addr netip.Addr) error {
 		return err
 	}
 	conf.Transport = tr
+	if err := m.clones.write(addressFile, netip.AddrPortFrom(addr, m.cfg.Port)); err != nil {
+		m.cfg.Log.Warn("this peer's address is not noted, so only gossip will find a clone of it", "err", err)
+	}
 	m.mu.Lock()
 	m.address = addr
 	m.mu.Unlock()

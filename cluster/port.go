@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -71,6 +72,7 @@ type Port struct {
 	ln        net.Listener
 	tls       *tls.Config
 	listeners map[string]*demuxListener // by ALPN; "" is the API
+	clones    atomic.Pointer[clones]    // nil without gossip
 
 	mu      sync.Mutex
 	pending map[netip.Addr]int     // handshakes by address

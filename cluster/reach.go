@@ -32,6 +32,8 @@ type reachQuestion struct {
 	Port       uint16     `json:"port"`
 	GossipPort uint16     `json:"gossipPort"`
 	GossipKeys int64      `json:"gossipKeys,omitempty"` // their serial number
+
+	Claim *claim `json:"claim,omitempty"` // instead of the rest, to a process with the same key
 }
 
 type reachAnswer struct {
@@ -41,6 +43,10 @@ type reachAnswer struct {
 	Removed bool   `json:"removed,omitempty"` // who asks belongs to the cluster no more
 
 	GossipKeys *identity.GossipKeys `json:"gossipKeys,omitempty"` // if they are newer than the asker's
+
+	// To a claim: it is the answering process's own, or that gives way. Neither: the asker has to.
+	Same   bool `json:"same,omitempty"`
+	Yields bool `json:"yields,omitempty"`
 }
 
 // askReach asks the peer called name whether it can dial this one. An error says that the
@@ -51,22 +57,25 @@ func (p *Port) askReach(ctx context.Context, name string, q reachQuestion) (a re
 		return a, err
 	}
 	defer conn.Close()
-	stop := context.AfterFunc(ctx, conn.drop)
-	defer stop()
 	q.GossipKeys = p.cfg.Identity.GossipKeys().Serial
-	if err = conn.SetDeadline(time.Now().Add(2*handshakeTimeout + 2*reachTimeout)); err == nil {
-		err = json.NewEncoder(conn).Encode(q)
-	}
-	if err == nil {
-		err = json.NewDecoder(io.LimitReader(conn, maxReachBytes)).Decode(&a)
-	}
-	if err != nil {
+	if a, err = conn.ask(ctx, q); err != nil {
 		return a, fmt.Errorf("ask %s whether it can dial us: %w", name, err)
 	}
 	// A backup that was restored somewhere says so of all, and must not end a cluster that lives.
 	a.Removed = a.Removed && p.recorded(conn)
 	p.takeGossipKeys(conn, a.GossipKeys)
 	return a, nil
+}
+
+func (c *peerConn) ask(ctx context.Context, q reachQuestion) (a reachAnswer, err error) {
+	defer context.AfterFunc(ctx, c.drop)()
+	if err = c.SetDeadline(time.Now().Add(2*handshakeTimeout + 2*reachTimeout)); err == nil {
+		err = json.NewEncoder(c).Encode(q)
+	}
+	if err == nil {
+		err = json.NewDecoder(io.LimitReader(c, maxReachBytes)).Decode(&a)
+	}
+	return a, err
 }
 
 // serveReach answers the question of a peer. That what answers is this very peer shows in its
@@ -91,6 +100,10 @@ func (p *Port) serveReach(ctx context.Context, conn *peerConn) {
 	from := netip.Addr{}
 	if tcp, ok := conn.RemoteAddr().(*net.TCPAddr); ok {
 		from = tcp.AddrPort().Addr()
+	}
+	if clones := p.clones.Load(); clones != nil && q.Claim != nil && conn.fingerprint == p.cfg.Identity.Fingerprint() {
+		clones.answer(conn, from.Unmap(), *q.Claim)
+		return
 	}
 	a := reachAnswer{Reached: true}
 	if err := p.reach(ctx, conn.name, from.Unmap(), q); err != nil {

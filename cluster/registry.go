@@ -110,7 +110,7 @@ func (r *Registry) Register(ctx context.Context, p Peer) (Peer, error) {
 
 func (r *Registry) tryRegister(ctx context.Context, p Peer) (Peer, bool, error) {
 	if !r.Allowed(p.Name, p.Fingerprint) {
-		return Peer{}, false, fmt.Errorf("%w: %s; delete its data directory, then join it again as a new peer", ErrRemoved, p.Name)
+		return Peer{}, false, fmt.Errorf("%w: %s; type `rookery reset` on it, then join it again as a new peer", ErrRemoved, p.Name)
 	}
 	var txn raftstore.Txn
 	if kv, _ := r.store.Get(PeersPrefix + p.Name); kv != nil {
@@ -123,7 +123,7 @@ func (r *Registry) tryRegister(ctx context.Context, p Peer) (Peer, bool, error) 
 				"or, if that machine is gone for good, remove it first: rookery peers remove %s", ErrNameTaken, old.Address, p.Name, p.Name)
 		}
 		if old.Removing {
-			return Peer{}, false, fmt.Errorf("%w: %s is being removed right now; delete its data directory, then join it as a new peer", ErrRemoved, p.Name)
+			return Peer{}, false, fmt.Errorf("%w: %s is being removed right now; type `rookery reset` on it, then join it as a new peer", ErrRemoved, p.Name)
 		}
 		p.PodCIDR, p.Joined = old.PodCIDR, old.Joined
 		if p == old {
@@ -174,7 +174,7 @@ func (r *Registry) Remove(ctx context.Context, name string) error {
 			return nil, err
 		}
 		if !slices.ContainsFunc(peers, func(o Peer) bool { return o.Name != name && !o.Removing && !o.Witness }) {
-			return nil, fmt.Errorf("%s is the last peer of the cluster and cannot be removed; stop it and delete its data directory instead", name)
+			return nil, fmt.Errorf("%s is the last peer of the cluster and cannot be removed; stop it and type `rookery reset` instead", name)
 		}
 		p.Removing = true
 		value, err := json.Marshal(p)

@@ -38,7 +38,7 @@ const podmanLog = "/etc/systemd/system/podman.service.d/10-rookery.conf"
 // Add returns what makes a machine a peer.
 func Add(m Machine, o Offer, w Wish) ([]Step, error) {
 	if m.Peer {
-		return nil, errors.New("it is a peer already: `rookery status` there says of which cluster. To leave that, remove it with `rookery peers remove`, and delete its /var/lib/rookery")
+		return nil, errors.New("it is a peer already: `rookery status` there says of which cluster. To leave that, remove it with `rookery peers remove`, and type `rookery reset` on it")
 	}
 	steps, err := Install(m, o)
 	if err != nil {

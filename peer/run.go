@@ -18,6 +18,9 @@ import (
 // It stops in three steps: the pods and volumes are made safe while everything still runs; then the upper floors end,
 // all at once; the ground floor ends last.
 func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
+	if err := p.members.CheckClone(ctx); err != nil {
+		return err
+	}
 	groundCtx, endGround := context.WithCancel(context.WithoutCancel(ctx))
 	defer endGround()
 	lower := newGroup(groundCtx)

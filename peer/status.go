@@ -81,7 +81,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Self: p.id.Name(), DataDir: cfg.DataDir, Settings: p.id.Settings(), Leader: p.store.Leader,
 		Member: p.members.Member, Loops: loops, Agent: p.agent.Agent, Keys: p.keys, Backups: p.backups.Problems,
 		Pods: p.api.Informers().Core().V1().Pods().Lister(), AuthFailures: p.proxy.AuthFailures, Paths: p.network.Paths,
-		Strays: p.members.Strays, Conflicts: conflicts,
+		Strays: p.members.Strays, Clones: p.members.Clones, Conflicts: conflicts,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 		},

@@ -51,7 +51,7 @@ type DamagedError struct {
 }
 
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("%s: %v: restore the folder %s from a backup, or delete the data directory and join this machine "+
+	return fmt.Sprintf("%s: %v: restore the folder %s from a backup, or type `rookery reset` and join this machine "+
 		"again under another name (`rookery peers remove` frees the old one)", filepath.Join(e.Dir, e.File), e.Err, e.Dir)
 }
 

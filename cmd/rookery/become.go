@@ -30,6 +30,9 @@ func (c *config) standing() (*identity.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.checkDisks(); err != nil {
+		return nil, err
+	}
 	if !there {
 		return nil, c.canBegin()
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
@@ -45,7 +46,7 @@ takes the machine out of the cluster.`,
 			if err := cmp.Or(needsRoot("reset", dir, os.Geteuid()), unread); err != nil {
 				return err
 			}
-			if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && cfg.footprint() == nil {
 				fmt.Fprintf(out, "This machine is no peer: there is no %s.\n", dir)
 				return nil
 			}
@@ -62,10 +63,17 @@ takes the machine out of the cluster.`,
 			if err := cli.Confirm(c, yes, "Do you want that?"); err != nil {
 				return err
 			}
+			next := "If its cluster goes on, run `rookery peers remove` with its name on another peer."
+			if cluster.IsClone(dir) {
+				next = "Its original keeps the name: join with another --name."
+			}
 			if err := reset.Run(c.Context(), settings); err != nil {
 				return fmt.Errorf("%w; then run this again", err)
 			}
-			fmt.Fprintln(out, "This machine is no peer any more. If its cluster goes on, run `rookery peers remove` with its name on another peer.")
+			if err := cfg.removeFootprint(); err != nil {
+				return fmt.Errorf("%w; then run this again", err)
+			}
+			fmt.Fprintln(out, "This machine is no peer any more.", next)
 			return nil
 		}}
 	cfg.flags(c.Flags())
@@ -92,7 +100,7 @@ func (cfg *config) stopped(grace time.Duration, stderr io.Writer) (_ reset.Confi
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	peer := reset.Config{DataDir: cfg.DataDir, Logs: podlogs.Dir(cfg.PodLogsDir), Grace: grace, Log: log}
 	votes, err := identity.IsWitness(cfg.DataDir)
-	if err != nil || votes {
+	if last := cfg.footprint(); err != nil || votes || last != nil && last.Witness {
 		return peer, unlock, err
 	}
 	engine, err := podman.New(podman.Config{Socket: cfg.PodmanSocket, Owner: "rookery", Logger: log, Handlers: cfg.Images.Handlers})

@@ -41,8 +41,11 @@ func settingsInEffect(flags *pflag.FlagSet) map[string]string {
 	return all
 }
 
-// noteStart is for [config.runsAsAsked]. A peer can run without it.
+// noteStart is for [config.runsAsAsked] and [config.checkDisks]. A peer can run without it.
 func (c *config) noteStart(log *slog.Logger) {
+	if err := c.leaveFootprint(); err != nil {
+		log.Warn("this machine will take a missing data directory for a new one, unless its disk is in /etc/fstab", "err", err)
+	}
 	text, err := json.Marshal(started{os.Getpid(), c.inEffect})
 	if err == nil {
 		err = durable.Replace(startedPath(c.DataDir), text)

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -11,13 +13,16 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"
+	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/peer/idle"
 	"github.com/rundigitalplatform/rookery/peer/memory"
+	"github.com/rundigitalplatform/rookery/peer/reset"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 )
 
@@ -83,7 +88,7 @@ func (o *upOptions) run(c *cobra.Command, allowed func() error) (err error) {
 		return err
 	}
 	if !selfupdate.Resumed() { // else `init` or `join` has done its work before the update
-		if err := allowed(); err != nil {
+		if err := cmp.Or(o.cfg.checkDisks(), allowed()); err != nil { // before anything is written
 			return slowly(c.Context(), err, 0)
 		}
 	}
@@ -171,7 +176,7 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 			return err
 		}
 	}
-	return p.Run(ctx, func(took time.Duration) {
+	err = p.Run(ctx, func(took time.Duration) {
 		log.Info("ready", "peer", id.Name(), "address", addr, "port", cfg.Port, "took", took, "kubeconfig", id.KubeconfigPath())
 		if err := daemon.Notify("READY=1"); err != nil {
 			log.Warn("systemd was not told that we are ready", "err", err)
@@ -180,6 +185,12 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 			ready()
 		}
 	})
+	if errors.Is(err, cluster.ErrClone) { // its pods are those of its original
+		err = errors.Join(err, reset.EndPods(ctx, reset.Config{
+			DataDir: cfg.DataDir, Logs: podlogs.Dir(cfg.PodLogsDir), Engine: engine, Grace: time.Second, Log: log,
+		}))
+	}
+	return err
 }
 
 // engine is this machine's Podman, which is not asked anything yet.

@@ -76,6 +76,9 @@ func run(ctx context.Context, cfg Config, program *selfupdate.Program, log *slog
 		return err
 	}
 	w.program = program
+	if err := w.members.CheckClone(ctx); err != nil {
+		return err
+	}
 	keepers := cluster.NewKeepers(w.port, w.members, log.With("component", "cluster"))
 	parts, ctx := errgroup.WithContext(ctx)
 	for name, run := range map[string]func(context.Context) error{

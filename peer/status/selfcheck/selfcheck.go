@@ -61,6 +61,7 @@ type Config struct {
 	Leader        func() string // "": there is none
 	Member        func(name string) (cluster.Member, bool)
 	Strays        func() []cluster.Stray
+	Clones        func() []netip.Addr // nil: there are none
 	Loops         Loops
 	Ports         Ports
 	Agent         Agent
@@ -92,7 +93,7 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
-		c.conflicts(), c.firewall(ctx, thorough), c.strays(), c.keys(), c.backups())
+		c.conflicts(), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)
 	}
@@ -115,6 +116,21 @@ func (c *Checker) strays() (all []admin.Problem) {
 				"its pods may run twice, with their own data", s.Address, s.Name),
 			Do: fmt.Sprintf("stop rookery on %s, save what you need of its volumes, and run `rookery reset` there; "+
 				"then it can join again", s.Address),
+		})
+	}
+	return all
+}
+
+// clones are machines that have tried to run as this peer.
+func (c *Checker) clones() (all []admin.Problem) {
+	if c.cfg.Clones == nil {
+		return nil
+	}
+	for _, at := range c.cfg.Clones() {
+		all = append(all, admin.Problem{
+			ID: "clone/" + at.String(), Severity: admin.Warning,
+			What: fmt.Sprintf("the machine %s is a clone of the peer %s, with the same keys: it runs no pods", at, c.cfg.Self),
+			Do:   fmt.Sprintf("stop rookery on %s, and run `rookery reset` there; then it can join under another name", at),
 		})
 	}
 	return all
