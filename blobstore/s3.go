@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	minio "github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/rundigitalplatform/rookery/internal/stall"

@@ -21,6 +21,9 @@ type Unmounted struct{ Dir, Point string }
 
 // What says it without the cure.
 func (u Unmounted) What() string {
+	if u.Dir == u.Point {
+		return u.Dir + " is not mounted"
+	}
 	return fmt.Sprintf("%s belongs on the file system at %s, which is not mounted", u.Dir, u.Point)
 }
 
