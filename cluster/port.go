@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -74,6 +75,7 @@ type Port struct {
 	tls       *tls.Config
 	listeners map[string]*demuxListener // by ALPN; "" is the API
 	undialled sync.Map                  // names of peers to which a direct dial has lately failed or been slow
+	clones    atomic.Pointer[clones]    // nil without gossip
 
 	mu      sync.Mutex
 	pending map[netip.Addr]int     // handshakes by address
