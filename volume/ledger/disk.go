@@ -88,6 +88,16 @@ func (l *Ledger) Note(name string, about lifecycle.About, kept *lifecycle.Kept, 
 	return l.each([]string{name}, func(_ int, e *lifecycle.Entry) { e.About, e.Kept = about, kept })
 }
 
+// NoteDamage sets [lifecycle.Entry.Damaged] of a volume that has an entry.
+func (l *Ledger) NoteDamage(name, files string) error {
+	return l.Change(func(c *Content) {
+		if e, has := c.Entries[name]; has {
+			e.Damaged = files
+			c.Entries[name] = e
+		}
+	})
+}
+
 // Forget deletes the entry of a volume.
 func (l *Ledger) Forget(name string) error {
 	return l.Change(func(c *Content) { delete(c.Entries, name) })

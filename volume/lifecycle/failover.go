@@ -108,7 +108,9 @@ func (p *planner) failOver(g group) {
 	} else if g[0].Primary() == p.Self && g.all(func(r *Record) bool { return p.Local[r.Name].exists() && !p.Local[r.Name].Files }) {
 		candidates = append(candidates, p.Self) // only the files are gone
 	}
-	p.choose(g, candidates)
+	if candidates, known := p.withoutDamaged(g, candidates); known {
+		p.choose(g, candidates)
+	}
 }
 
 // choose promotes the candidate that has the newest heads of all the volumes.
@@ -143,6 +145,9 @@ func (p *planner) choose(g group, candidates []string) {
 	from := g[0].Primary()
 	if how.to == "" {
 		why := cmp.Or(strings.Join(lacks, ", "), "no copy is in sync")
+		if slices.ContainsFunc(g.copies(), g.damaged) {
+			why = cmp.Or(strings.Join(lacks, ", "), "no undamaged copy is in sync")
+		}
 		p.do(Action{Kind: Tell, Volumes: g.names(), Event: Event{Reason: "NoCopy", Warning: true,
 			Message: fmt.Sprintf("The volume cannot go on without its files on %s: %s. `rookery status` says what can be done", from, why)}})
 		return

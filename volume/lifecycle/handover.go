@@ -12,7 +12,7 @@ const asking = 5 * time.Second
 
 // destination is the peer that a group is to move to; "": it stays.
 func (p *planner) destination(g group) string {
-	takes := func(peer string) bool { return peer != p.Self && p.Peers[peer].Alive }
+	takes := func(peer string) bool { return peer != p.Self && p.Peers[peer].Alive && !p.shuns(g, peer) }
 	for _, r := range g {
 		if takes(r.Target) {
 			return r.Target

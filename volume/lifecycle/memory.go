@@ -21,6 +21,7 @@ type Memory struct {
 
 	Size    int64         // that the files were given
 	Changed time.Duration // when this peer was last given a head, or began to write
+	NoRoom  time.Duration // when it last refused a snapshot for lack of room
 
 	Asker string        // a peer whose pod waits for the volume
 	Asked time.Duration // when it last said so

@@ -30,6 +30,7 @@ func Place(v *View) []Action {
 		if !g[0].Unwatched && !slices.ContainsFunc(want, g.inSync) {
 			want = append(want, slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) || !p.Peers[peer].Absent })...)
 		}
+		want = p.withCramped(g, want)
 		// The target of a move stays listed as one more copy, so that the records say when it has caught up.
 		for _, r := range g {
 			if target, member := p.Peers[r.Target]; member && !target.Dead && r.Target != r.Primary() &&
@@ -56,6 +57,9 @@ func Place(v *View) []Action {
 	return p.actions
 }
 
+// wanted is how many copies a group is to have.
+func (g group) wanted() int { return slices.Max(each(g, func(r *Record) int { return r.Wanted })) }
+
 func among(some, all []string) []string {
 	return slices.DeleteFunc(slices.Clone(some), func(s string) bool { return !slices.Contains(all, s) })
 }
@@ -64,7 +68,7 @@ func among(some, all []string) []string {
 // ones those with room for all that it may hold and with the fewest copies. If none has that room, it is the one with
 // the most; a peer that does not say has enough. chosen is false if their room has to be known first.
 func (p *planner) placed(g group, load map[string]int) (peers []string, chosen bool) {
-	wanted, size := slices.Max(each(g, func(r *Record) int { return r.Wanted })), int64(0)
+	wanted, size := g.wanted(), int64(0)
 	for _, r := range g {
 		size += p.needs(r)
 	}
@@ -74,16 +78,19 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 		}
 		return 0
 	}
-	peers = slices.DeleteFunc(g.copies(), func(name string) bool { peer, member := p.Peers[name]; return !member || peer.Absent })
+	peers = slices.DeleteFunc(g.copies(), func(name string) bool {
+		peer, member := p.Peers[name]
+		return !member || peer.Absent || g.cramped(name)
+	})
 	slices.SortStableFunc(peers, func(x, y string) int {
 		return cmp.Or(rank(g.inSync(y))-rank(g.inSync(x)), rank(p.Peers[y].Alive)-rank(p.Peers[x].Alive),
-			rank(p.Peers[x].Cordoned)-rank(p.Peers[y].Cordoned))
+			rank(g.damaged(x))-rank(g.damaged(y)), rank(p.Peers[x].Cordoned)-rank(p.Peers[y].Cordoned))
 	})
 	if len(peers) >= wanted {
 		return peers[:wanted], true
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Peers)), func(name string) bool {
-		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name)
+		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name) || g.cramped(name)
 	})
 	more := min(wanted-len(peers), len(others))
 	if more < len(others) && p.Room == nil {

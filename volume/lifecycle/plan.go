@@ -23,6 +23,7 @@ func Plan(v *View) []Action {
 		default:
 			p.secondary(g)
 		}
+		p.confess(g)
 	}
 	p.leftovers()
 	return p.actions
@@ -30,7 +31,8 @@ func Plan(v *View) []Action {
 
 // Wake is in how long [Plan] may have something else to say of the same view; 0: not before something changes.
 func Wake(v *View) (in time.Duration) {
-	if len(v.Local) == 0 {
+	cramped := slices.ContainsFunc(v.Records, func(r Record) bool { return slices.Contains(r.Cramped, v.Self) })
+	if len(v.Local) == 0 && !cramped {
 		return 0
 	}
 	p := newPlanner(v)

@@ -185,7 +185,7 @@ func (p *planner) tend(g group) {
 			next := *r
 			next.InSync, next.Stopped = inSync, with(r.Stopped, p.Self, p.Stopping)
 			next.Pinned = waits || p.pinned(g) || r.Pinned && p.Unleased
-			next.Refusing = p.refusing(r)
+			next.Refusing = p.refusing(g, r)
 			next.Unwatched, next.Joint, next.Promote, next.Group = false, nil, "", nil
 			if !p.wanted(g) && len(part) == len(g) && len(among(part.names(), r.Group)) == len(part) {
 				next.Group = r.Group // claims that are deleted one after the other are kept together
@@ -206,9 +206,14 @@ func (p *planner) tend(g group) {
 }
 
 // refusing is a volume's [State.Refusing], as this peer knows it.
-func (p *planner) refusing(r *Record) (peers []string) {
+func (p *planner) refusing(g group, r *Record) (peers []string) {
 	for peer, ack := range p.Memory.get(r.Name).Acks {
 		peers = with(peers, peer, ack.Failed-ack.Failing >= refusingAfter && p.Now-ack.Failed < refusingFor)
+	}
+	for peer := range p.Peers {
+		if p.shuns(g, peer) {
+			peers = with(peers, peer, true)
+		}
 	}
 	return peers
 }

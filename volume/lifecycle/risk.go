@@ -106,6 +106,9 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 			why = "the copy on " + strings.Join(inSync, " and ") + " is away"
 			do = "bring " + strings.Join(inSync, " or ") + " back, whose copy is in sync; or " + do
 		}
+	case !slices.ContainsFunc(p.undamaged(g), g.inSync) && slices.ContainsFunc(p.undamaged(g), has):
+		why = "the copy on " + strings.Join(slices.DeleteFunc(inSync, func(peer string) bool { return !g.damaged(peer) }), " and ") +
+			" is damaged, while that on " + strings.Join(p.undamaged(g), " and ") + " is outdated"
 	default:
 		return Risk{What: "is about to go on from a copy: " + what, Do: "wait some seconds; if it stays so, " + promote, Alone: true}
 	}
@@ -126,6 +129,8 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 		switch {
 		case !p.Peers[peer].Alive:
 			why = append(why, peer+" is away")
+		case g.cramped(peer) && !g.inSync(peer):
+			why = append(why, peer+" has no room for its copy")
 		case h.Copies[peer] != "" && (r.Frozen || r.Unwatched || !g.inSync(peer)):
 			why = append(why, "it cannot be copied to "+peer+": "+h.Copies[peer])
 		case !g.inSync(peer) || slices.Contains(h.Lacking, peer):
@@ -138,6 +143,13 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 		why = append(why, h.Failing)
 	}
 	do := "mend that, or wait while a large copy is made: `rookery volumes` shows the copies"
+	cramped := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.cramped(peer) })
+	if len(cramped) > 0 && len(g.copies())-len(cramped) >= g.wanted() {
+		do = "wait while the copy moves to another peer: `rookery volumes` shows how far it is"
+	} else if len(cramped) > 0 {
+		do = "no other peer has room for it: free space on the disk of " + strings.Join(cramped, " or ") + ", delete files of the " +
+			"volume, snapshots or what `rookery volumes kept` lists, or add a peer with a larger disk"
+	}
 	switch text := strings.Join(why, "; "); {
 	case good == 0 && machines > 0 && text == "":
 		return Risk{What: "has no copy: no other peer is ready for one", Do: "`rookery get nodes` shows how they are", Alone: true}
@@ -145,6 +157,8 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 		return Risk{What: "has no copy that is in sync, and would wait if " + r.Primary() + " died: " + text, Do: do, Alone: true}
 	case good < min(r.Wanted, machines):
 		return Risk{What: strings.TrimSuffix(fmt.Sprintf("has %d of %d copies: %s", good, r.Wanted, text), ": "), Do: do}
+	case len(cramped) > 0:
+		return Risk{What: "has a copy that no longer fits on " + strings.Join(cramped, " and "), Do: do}
 	case h.Failing != "":
 		return Risk{What: "has trouble on " + r.Primary() + ": " + h.Failing, Do: "mend that; it is tried again by itself"}
 	}

@@ -160,7 +160,7 @@ const patience = 90 * time.Second
 // mend ends the faults, perhaps but for one machine that stays off. Then all has to be well without a person, unless
 // status says that it waits for one, and has a reason to.
 func (w *world) mend() {
-	w.chaos, w.idle, w.refusing = false, false, false
+	w.chaos, w.idle, w.refusing, w.replacing = false, false, false, true
 	w.pass(13 * time.Second) // those that are being stopped have
 	for _, r := range w.records {
 		if r.Promote != "" { // the command takes back what has not happened in time
@@ -206,6 +206,10 @@ func (w *world) mend() {
 		w.checkRest()
 	} else if off == nil && w.failure == "" && w.seed%4 == 1 {
 		w.checkDrain()
+	} else if off == nil && w.failure == "" && w.seed%8 == 2 {
+		w.checkRoom()
+	} else if off == nil && w.failure == "" && w.seed%8 == 3 {
+		w.checkMending()
 	}
 }
 
@@ -308,6 +312,8 @@ func (w *world) unwell(off *machine) string {
 		case r.Ending && m != nil && m.daemon != nil:
 			return r.Name + " is not deleted"
 		case r.Ending || lost(r.Name) || off != nil:
+		case slices.ContainsFunc(r.Damaged, func(peer string) bool { return !w.machine(peer).removed }):
+			return r.Name + " counts as damaged"
 		case told:
 			return r.Name + " " + risk.What
 		case !r.Made:

@@ -26,7 +26,14 @@ func (w *world) fault() {
 			m = w.machine(name)
 		}
 	}
-	switch w.fate.IntN(16) {
+	switch w.fate.IntN(19) {
+	case 16, 17:
+		if r, ok := pick(w, w.records); ok {
+			m.noteDamage(r.Name, "file")
+		}
+	case 18:
+		w.tell("the pool of %s is too small for copies", m.name)
+		m.small = true
 	case 0, 1:
 		w.tell("%s loses its power", m.name)
 		m.crash()
@@ -77,7 +84,7 @@ func (w *world) fault() {
 
 func (w *world) heal(m *machine) {
 	w.tell("%s is well", m.name)
-	m.cut, m.full, m.fuse = false, false, 0
+	m.cut, m.full, m.small, m.fuse = false, false, false, 0
 	m.start()
 }
 

@@ -20,6 +20,7 @@ type machine struct {
 	on, cut, full, removed bool // it has power; its cable is pulled; its disk takes no writes
 	orderly                bool // it was stopped, with a majority to hear of it
 	cordoned               bool
+	small                  bool          // its pool has less than its headroom
 	clock                  time.Duration // by how much it is wrong
 	fuse                   int           // it loses its power at this write from now; 0: it does not
 	heard                  time.Duration // when the leader last did of it
@@ -144,6 +145,7 @@ func (m *machine) refresh(names ...string) {
 func (m *machine) look() *View {
 	v := &m.view
 	v.Now, v.Stopping, v.Pods = m.now-m.began, m.stopping > 0, v.Pods[:0]
+	v.Crowded = m.small
 	v.PodsUnknown = v.Now < 2*time.Second && m.seed%2 == 0
 	for _, p := range m.pods {
 		if !p.over {
@@ -211,6 +213,7 @@ func (m *machine) plan() {
 		}
 	}
 	for _, a := range Plan(v) {
+		m.checkPromotion(v, a)
 		j := &job{Action: a}
 		switch until := m.rest[string(a.Kind)+a.Volumes[0]+a.Peer]; {
 		case a.Kind == Tell:
@@ -306,6 +309,10 @@ func (m *machine) send(j *job, to *machine) error {
 		}
 		if err := Receivable(to.look(), name); err != nil {
 			return err
+		}
+		if to.small {
+			to.view.Memory.Of(name).NoRoom, to.wake = to.view.Now, 0
+			return errors.New("there is no room")
 		}
 		if err := to.store.put(name, id, d); err != nil {
 			return err

@@ -18,16 +18,17 @@ import (
 
 // world is a cluster: the API, the leader with Kubernetes' controllers, and the machines.
 type world struct {
-	seed     uint64
-	fate     *rand.Rand
-	now      time.Duration
-	every    time.Duration // the stores' interval
-	machines []*machine
-	chaos    bool // messages are lost and late, and leaders die
-	refusing bool // the API takes no writes of volumes, as with a webhook that fails
-	idle     bool // pods write nothing
-	writes   int  // to disks and to the API
-	taken    map[string]int64
+	seed      uint64
+	fate      *rand.Rand
+	now       time.Duration
+	every     time.Duration // the stores' interval
+	machines  []*machine
+	chaos     bool // messages are lost and late, and leaders die
+	refusing  bool // the API takes no writes of volumes, as with a webhook that fails
+	replacing bool // a person replaces damaged files
+	idle      bool // pods write nothing
+	writes    int  // to disks and to the API
+	taken     map[string]int64
 
 	objects  map[string]*object
 	records  []Record
@@ -226,6 +227,7 @@ func (w *world) second() {
 		}
 		if m.daemon != nil && w.now%(10*time.Second) == 0 {
 			m.age(10 * time.Second)
+			m.scrub()
 		}
 	}
 	for round := range 4 {
@@ -318,6 +320,7 @@ func (w *world) lead() {
 		if w.leader == nil {
 			break
 		}
+		w.leader.checkPromotion(v, a)
 		_ = w.writeRecords(w.leader, a.Records) // it is planned again
 	}
 	// What a leader has begun to write comes before the next lease that it gives.

@@ -27,6 +27,7 @@ type View struct {
 	Broken      bool             // its store cannot be opened, so Local says nothing of replicated volumes
 	Every       time.Duration    // how often its store likes to take snapshots
 	Short       Shortage
+	Crowded     bool // it has less room than its [Headroom]
 	Memory      Memories
 
 	// For [Lead] and [Place]:
@@ -64,6 +65,8 @@ type Entry struct {
 	Writable bool  `json:"writable,omitempty"`
 	About    About `json:"about"`
 	Kept     *Kept `json:"kept,omitempty"` // nil: it belongs to a volume that there is
+	// Damaged names, for people, the files that the last scrub has found damaged; "": none.
+	Damaged string `json:"damaged,omitempty"`
 }
 
 // Local is what a peer has of a volume.

@@ -81,7 +81,10 @@ func (m *Move) checkSources(ctx context.Context, volumes []claims.Claimed) error
 		if volume.AwaitsImport(v.PV) {
 			return fmt.Errorf("claim %s has no files yet: move it after its import", v.Claim)
 		}
-		if slices.Contains(volume.RecordOf(v.PV, nil).Refusing, m.To) {
+		if r := volume.RecordOf(v.PV, nil); slices.Contains(r.Damaged, m.To) {
+			return fmt.Errorf("the copy of claim %s on %s is damaged: move it when `rookery status` no longer says so",
+				v.Claim, m.To)
+		} else if slices.Contains(r.Refusing, m.To) {
 			return fmt.Errorf("the volume of claim %s could not be sent to %s within the last ten minutes: "+
 				"`rookery status` says why, or the log of %s", v.Claim, m.To, volume.Home(v.PV))
 		}
