@@ -84,6 +84,7 @@ var shared = map[string][]string{
 	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
 	"internal/operation/runner":   {"raftstore"},
 	"internal/restorepoint":       {"checkpoint", "volume"},
+	"internal/scrub":              {"volume"},
 	"internal/rewind":             {"volume"},
 }
 

@@ -75,6 +75,8 @@ type Store struct {
 	log    *slog.Logger
 	freeze shelf.Freeze // may be nil
 	top    string       // the shelf's path
+	sysfs  string       // of its file system
+	image  bool         // that is a pool, and has nothing but volumes
 	// keepEvery is how much of its time a receiver loses at most when it crashes. Each time btrfs commits.
 	keepEvery time.Duration
 	// dryRun is for how long the kernel may try a stream before it is sent.
@@ -112,8 +114,11 @@ func Open(cfg Config) (*Store, error) {
 	if err := s.clean(); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: take away what was half done: %w", err)
 	}
+	if s.sysfs, err = sysfs(s.top); err != nil {
+		return nil, fmt.Errorf("open the pool of volumes: %w", err)
+	}
 	ctx, stop := context.WithCancel(context.Background())
-	s.stop = stop
+	s.stop, s.image = stop, p != nil
 	if p != nil {
 		if p.gauge, err = openGauge(s.top); err != nil {
 			stop()

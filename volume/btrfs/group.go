@@ -4,13 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/shelf"
@@ -171,6 +168,4 @@ func (g *group) staleAfterSync() ([]*source, error) {
 }
 
 // sync commits the pool. It writes nothing if there is nothing.
-func (g *group) sync() error {
-	return at(g.store.top, func(f *os.File) error { return unix.Syncfs(int(f.Fd())) })
-}
+func (g *group) sync() error { return g.store.Sync() }

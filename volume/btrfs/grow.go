@@ -29,13 +29,16 @@ func commit(top *os.File) error { return ioctl(top, ioStartCommit, new(uint64)) 
 // growUnit is what sizes are multiples of.
 const growUnit = 16 << 20
 
+// leastStep is the smallest default of [Config.Step].
+const leastStep = 1 << 30
+
 var errDiskFull = errors.New("the pool is nearly full, and the disk has no room for a larger one: delete files or snapshots")
 
 // growth is by how many bytes the image should grow now; 0: not at all. host is what its disk has to
 // spare. A step of 0 is a share of that: a large disk is a fast one, and wants more ahead.
 func growth(host int64, free room, step int64) (int64, error) {
 	if step == 0 {
-		step = min(max(host/16, 1<<30), 8<<30)
+		step = min(max(host/16, leastStep), 8<<30)
 	}
 	if free.data >= step/3 && free.metadata >= step/16 {
 		return 0, nil

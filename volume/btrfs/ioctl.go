@@ -17,6 +17,8 @@ const (
 	ioSnapCreate   = 0x50009417
 	ioSubvolCreate = 0x50009418
 	ioSetFlags     = 0x4008941a
+	ioScrub        = 0xc400941b
+	ioScrubCancel  = 0x941c
 	ioDevInfo      = 0xd000941e
 	ioFSInfo       = 0x8400941f
 	ioSend         = 0x40489426

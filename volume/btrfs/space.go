@@ -32,6 +32,9 @@ func Room(dir string, reserve int64) (int64, error) {
 		return 0, fmt.Errorf("look at the pool of volumes: %w", err)
 	}
 	if uint32(pool.Type) == unix.BTRFS_SUPER_MAGIC { // else it is not mounted
+		if room < leastStep/2 {
+			room = 0 // the image does not grow by so little
+		}
 		room += int64(pool.Bavail) * int64(pool.Bsize)
 	}
 	return room, nil
@@ -47,4 +50,9 @@ type deviceInfo struct {
 func deviceOf(top *os.File) (deviceInfo, error) {
 	info := deviceInfo{id: 1}
 	return info, ioctl(top, ioDevInfo, &info)
+}
+
+// Sync commits the pool, so that [Room] counts all that was written.
+func (s *Store) Sync() error {
+	return at(s.top, func(f *os.File) error { return unix.Syncfs(int(f.Fd())) })
 }
