@@ -66,15 +66,16 @@ type work struct {
 	sent      map[route]sent
 	receipts  map[string]*receipt // by volume
 	counted   map[string]time.Duration
-	pins      map[pin]time.Duration // until when
-	spared    time.Duration         // when kept data was last deleted to make room
+	pins      map[pin]time.Duration    // until when
+	noRoom    map[string]time.Duration // by volume: until when its snapshots are refused
+	spared    time.Duration            // when kept data was last deleted to make room
 }
 
 func newWork() work {
 	return work{
 		held: map[slot]bool{}, failures: map[task]*failure{}, told: map[task]string{}, took: map[string]time.Duration{},
 		transfers: map[task]*transfer{}, sent: map[route]sent{}, receipts: map[string]*receipt{}, counted: map[string]time.Duration{},
-		pins: map[pin]time.Duration{},
+		pins: map[pin]time.Duration{}, noRoom: map[string]time.Duration{},
 	}
 }
 

@@ -24,6 +24,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -87,6 +88,7 @@ type Copier struct {
 	line    *line
 	shelf   shelf
 	freezes freezes
+	scrubs  *scrubber
 	turns   chan struct{}  // one for each snapshot or transfer that is at work
 	running sync.WaitGroup // actions
 
@@ -107,6 +109,7 @@ func New(cfg Config) *Copier {
 		cfg: cfg, began: time.Now().Add(-time.Nanosecond), line: &line{limit: cfg.Limit}, turns: make(chan struct{}, atOnce),
 		news: make(chan struct{}), state: newState(), work: newWork(),
 	}
+	c.scrubs = &scrubber{c: c, requests: make(chan chan inventory.Scrub, 1), found: map[string]finding{}}
 	logged := ""
 	c.loop = follow.NewLoop(follow.Config{
 		Apply:  func(ctx context.Context, _ bool) error { return c.apply(ctx) },
@@ -137,6 +140,7 @@ func (c *Copier) Run(ctx context.Context) error {
 		return err
 	}
 	c.running.Go(func() { c.synchronize(ctx) })
+	c.running.Go(func() { c.scrubs.run(ctx) })
 	c.freezes.begin()
 	c.Changed()
 	c.loop.Run(ctx)

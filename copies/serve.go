@@ -1,7 +1,6 @@
 package copies
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,6 +34,10 @@ func (c *Copier) Handler() http.Handler {
 	handle("POST", "inventory", asked(func(ctx context.Context, sizes bool) (any, error) { return c.inventory(ctx, sizes) }))
 	handle("POST", "discard", asked(func(ctx context.Context, id string) (any, error) { return struct{}{}, c.discard(ctx, id) }))
 	handle("POST", "capture", asked(func(ctx context.Context, s captureStep) (any, error) { return c.captureHere(ctx, s) }))
+	handle("POST", "scrub", func(_ http.ResponseWriter, r *http.Request, _ string) (any, error) {
+		return c.Scrub(r.Context(), c.cfg.Peer)
+	})
+	handle("POST", "blocks", asked(c.donate))
 	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {
 		return c.snapshotsHere(name)
 	})
@@ -83,12 +86,7 @@ func (c *Copier) receipt(name string, w http.ResponseWriter) (done func()) {
 		if before == nil {
 			c.work.receipts[name] = mine
 			c.mu.Unlock()
-			return func() {
-				c.mu.Lock()
-				delete(c.work.receipts, name)
-				c.mu.Unlock()
-				close(mine.done)
-			}
+			return func() { c.endReceipt(name, mine) }
 		}
 		c.mu.Unlock()
 		if err := before.stop(); err != nil {
@@ -96,6 +94,14 @@ func (c *Copier) receipt(name string, w http.ResponseWriter) (done func()) {
 		}
 		<-before.done
 	}
+}
+
+func (c *Copier) endReceipt(name string, mine *receipt) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.work.receipts, name)
+	close(mine.done)
+	c.announce()
 }
 
 func (c *Copier) partHere(name string) (*volume.Part, error) {
@@ -154,7 +160,7 @@ func (c *Copier) receive(r *http.Request, name string) (got volume.Snapshot, err
 	if err != nil {
 		return got, err
 	}
-	if got, err = d.Store.Receive(ctx, name, bufio.NewReaderSize(r.Body, 256<<10)); err != nil {
+	if got, err = c.receiveWithin(ctx, d.Store, name, r.Body); err != nil {
 		return got, err
 	}
 	err = c.holding(ctx, func() error { return d.Trim(ctx, name, got.ID) }, name)

@@ -33,6 +33,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+	"github.com/rundigitalplatform/rookery/volume/plain"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
 )
 
@@ -139,7 +140,12 @@ func (s *site) start(name string) {
 		Current: func(context.Context) (err error) { s.with(func() { err = s.behind }); return err },
 		Room:    func() (room int64, _ error) { s.with(func() { room = s.room }); return room, nil },
 		Used:    func() bool { _, err := os.Stat(filepath.Join(s.dirs[name], "pool")); return err == nil },
-		Store:   func() (volume.Snapshotter, error) { return s.openStore(name) },
+		Store: func() (volume.Snapshotter, error) {
+			if strings.HasPrefix(name, "plain") {
+				return plain.Open(plain.Config{Dir: s.dirs[name], Freeze: s.freeze})
+			}
+			return s.openStore(name)
+		},
 		User: func(string, string) (pod string) {
 			s.with(func() { pod = map[string]string{s.user: "db-0"}[name] })
 			return pod
@@ -161,8 +167,8 @@ func (s *site) start(name string) {
 		running.Wait()
 		p.web.CloseClientConnections()
 		p.web.Close()
-		if store := p.opened(); store != nil {
-			s.must(store.(*btrfs.Store).Close())
+		if store, is := p.opened().(*btrfs.Store); is {
+			s.must(store.Close())
 		}
 	})
 	s.with(func() { s.peers[name] = p })

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -171,6 +172,9 @@ type Inventory struct {
 	Lost []string `json:"lost,omitempty"`
 	// Sending are the snapshots that are on their way from this peer, by volume.
 	Sending map[string][]Sending `json:"sending,omitempty"`
+	// Damage is what scrubs have found within the last day, by volume. Unscrubbed is why the last one has failed.
+	Damage     map[string]inventory.Damage `json:"damage,omitempty"`
+	Unscrubbed string                      `json:"unscrubbed,omitempty"`
 }
 
 // Data is what a peer has under a name.
@@ -221,6 +225,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		inv.Sending, cheap = c.work.sendings(), v.Every == 0
 		return nil
 	})
+	inv.Damage, inv.Unscrubbed = c.scrubs.findings()
 	if err == nil && c.opened() != nil {
 		room, unread := c.cfg.Room()
 		inv.Full = unread == nil && room < full

@@ -47,14 +47,15 @@ const reportTime = 2 * time.Second
 
 // surroundings are what others know.
 type surroundings struct {
-	peers map[string]lifecycle.Peer
-	short lifecycle.Shortage
+	peers   map[string]lifecycle.Peer
+	short   lifecycle.Shortage
+	crowded bool
 }
 
 func (c *Copier) surroundings(all records) surroundings {
 	s := surroundings{short: c.shortage()}
 	if len(all.sorted) > 0 {
-		s.peers = c.peers(all)
+		s.peers, s.crowded = c.peers(all), c.crowded(all)
 	}
 	return s
 }
@@ -92,6 +93,7 @@ func (c *Copier) view() *lifecycle.View {
 	v := &lifecycle.View{
 		Self: c.cfg.Peer, Now: c.now(), Records: s.records.sorted, Synced: s.records.synced, Peers: s.peers, Stopping: s.stopping,
 		Local: s.local, Broken: s.broken != nil, Every: s.every, Short: s.short, Memory: s.memory, Reports: map[string]lifecycle.Report{},
+		Crowded: s.crowded,
 	}
 	for peer, r := range s.reports {
 		if v.Now-r.at < reportTime {

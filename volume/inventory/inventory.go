@@ -31,6 +31,8 @@ type Volume struct {
 	Restoring bool `json:"restoring,omitempty"`
 	// Unsettled is "an update" or "a restore" while one may leave its files half changed, or take them back; else "".
 	Unsettled string `json:"unsettled,omitempty"`
+	// Damaged names the files that are known to be damaged on its peer; "": none.
+	Damaged string `json:"damaged,omitempty"`
 	// Transfers are the snapshots of it that are on their way to other peers now.
 	Transfers []Transfer `json:"transfers,omitempty"`
 }
@@ -116,4 +118,19 @@ type PromotedVolume struct {
 // NoLease is the warning before an unfenced volume leaves a peer, which does not stop its pods when it is cut off.
 func NoLease(peer string) string {
 	return "Its pods hold no lease: if " + peer + " is only cut off, they still run there. Turn that machine off first."
+}
+
+// Scrub is what a peer has found when it read its volumes and copies.
+type Scrub struct {
+	Peer    string   `json:"peer"`
+	Volumes int      `json:"volumes"` // how many it has
+	Damage  []Damage `json:"damage,omitempty"`
+	Failed  string   `json:"failed,omitempty"` // why not all of them were read
+}
+
+// Damage is that of one volume on one peer.
+type Damage struct {
+	Claim    string `json:"claim"`              // NAMESPACE/NAME, also of a VolumeSnapshot
+	Files    string `json:"files"`              // for people
+	Unmended string `json:"unmended,omitempty"` // why; "": they are mended
 }

@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"hash/crc64"
 	"io"
+	"syscall"
 )
 
 const (
@@ -186,6 +187,9 @@ func parse(all []byte) (*command, error) {
 }
 
 func cutOff(err error) error {
+	if errors.Is(err, syscall.ENOSPC) {
+		return err // the receiver has refused more, and a part would keep the room
+	}
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}

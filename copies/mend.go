@@ -1,0 +1,241 @@
+package copies
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/rundigitalplatform/rookery/internal/damage"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/scrub"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// sumsSuffix ends the name of the file with a volume's checksums, for a store that is not [checksummed].
+const sumsSuffix = ".sums"
+
+// mender scrubs one volume. It replaces only damaged blocks, and only by those of the same snapshot on another peer. So
+// two peers that have different damage mend each other.
+type mender struct {
+	c    *Copier
+	name string
+	slow bool
+}
+
+// run notes damage before it mends any, and takes that back only when all has been read again.
+func (m mender) run(ctx context.Context) (found inventory.Damage, err error) {
+	before, record := m.local()
+	found.Claim = cmp.Or(before.About.Claim, m.name)
+	scan, err := m.scan(ctx)
+	if err != nil || len(scan.Flaws) == 0 {
+		return found, err
+	}
+	tell := func(reason, what string) {
+		message := fmt.Sprintf("Files of the volume on %s %s: %s", m.c.cfg.Peer, what, found.Files)
+		m.c.cfg.Log.Warn("news of a volume", "volume", m.name, "reason", reason, "message", message)
+		m.c.tell(record, lifecycle.Event{Reason: reason, Message: message, Warning: true})
+	}
+	if found.Files = scan.Files(); found.Files != before.Damaged {
+		tell("Damaged", "are damaged")
+	}
+	var unmended error
+	progress := false
+	for _, flaw := range scan.Flaws {
+		err := m.steady(ctx, func(ctx context.Context) error { return m.mend(ctx, flaw) })
+		progress, unmended = progress || err == nil, cmp.Or(unmended, err)
+		if ctx.Err() != nil || errors.Is(err, context.DeadlineExceeded) {
+			break
+		}
+	}
+	if m.slow = false; progress {
+		scan, err = m.scan(ctx)
+	}
+	if err == nil && len(scan.Flaws) == 0 {
+		tell("Mended", "were damaged, and are mended from another peer")
+	} else {
+		found.Unmended = printable.Line(cmp.Or(unmended, err, errors.New("more damage was found afterwards")).Error())
+	}
+	return found, err
+}
+
+func (m mender) local() (lifecycle.Local, *stored) {
+	m.c.mu.Lock()
+	defer m.c.mu.Unlock()
+	return m.c.state.local[m.name], m.c.state.records.byName[m.name]
+}
+
+// steady calls do while no snapshot is received, or waits for its commit: that would have inherited the head's damage.
+func (m mender) steady(ctx context.Context, do func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, patience/2) // a sender waits meanwhile
+	defer cancel()
+	c, mine := m.c, &receipt{done: make(chan struct{}), stop: func() error { return nil }}
+	err := c.await(ctx, func() (bool, error) {
+		l, s := c.state.local[m.name], c.state.records.byName[m.name]
+		uncommitted := s != nil && s.Primary() != c.cfg.Peer && slices.Index(l.Snapshots, l.Head.Snapshot) < len(l.Snapshots)-1
+		if uncommitted || c.work.receipts[m.name] != nil {
+			return false, nil
+		}
+		c.work.receipts[m.name] = mine
+		return true, nil
+	})
+	if err != nil {
+		return fmt.Errorf("wait for the end of a transfer: %w", err)
+	}
+	defer c.endReceipt(m.name, mine)
+	return do(ctx)
+}
+
+// scan reads a snapshot of the volume, and notes in the ledger what is damaged.
+func (m mender) scan(ctx context.Context) (scan *scrub.Scan, err error) {
+	d, err := m.c.disk()
+	if err != nil {
+		return nil, err
+	}
+	reading, id := readPrefix+strings.ToLower(rand.Text()), ""
+	defer func() { err = errors.Join(err, d.Store.Remove(context.WithoutCancel(ctx), reading)) }()
+	_, verified := d.Store.(checksummed)
+	clone := func(context.Context) (err error) {
+		if l, _ := m.local(); l.Files && !(verified && l.Writable) {
+			id = l.Head.Snapshot // no pod is frozen for a new one
+		}
+		id, err = m.c.cloneSnapshot(ctx, d.Store, m.name, id, reading)
+		return err
+	}
+	if l, _ := m.local(); l.Damaged == "" {
+		err = clone(ctx)
+	} else {
+		err = m.steady(ctx, clone)
+	}
+	if err != nil {
+		return nil, err
+	}
+	dir, err := m.c.snapshotPath(reading, id)
+	if scan = (&scrub.Scan{Slow: m.slow}); err == nil && verified {
+		err = scan.Tree(ctx, dir, false)
+	} else if err == nil {
+		err = m.compare(ctx, scan, dir)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return scan, m.c.holding(ctx, func() error { return d.Ledger.NoteDamage(m.name, scan.Files()) }, m.name)
+}
+
+// compare holds a snapshot against the checksums of the last scan, and the files too: these have blocks of their own.
+func (m mender) compare(ctx context.Context, scan *scrub.Scan, snapshot string) (err error) {
+	sums := filepath.Join(m.c.cfg.Dir, m.name+sumsSuffix)
+	if scan.Before, err = scrub.ReadSums(sums); err != nil {
+		return err
+	}
+	scan.After = scrub.Sums{}
+	if err := scan.Tree(ctx, snapshot, false); err != nil {
+		return err
+	}
+	files, err := m.c.opened().Path(m.name)
+	if err == nil {
+		err = scan.Tree(ctx, files, true)
+	}
+	if err != nil && !errors.Is(err, volume.ErrMissing) {
+		return err
+	}
+	return scan.After.Write(sums)
+}
+
+func (m mender) donors() []lifecycle.Donor {
+	m.c.mu.Lock()
+	defer m.c.mu.Unlock()
+	return lifecycle.Donors(m.c.view(), m.name)
+}
+
+// mend takes a flaw's blocks from the first donor that has them.
+func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
+	if flaw.Length == 0 {
+		return errors.New("it is a directory, or a file that pods use on a peer without btrfs")
+	}
+	err := errors.New("no peer that has the same snapshot can be asked")
+	for _, donor := range m.donors() {
+		var got donation
+		if err = m.c.call(ctx, donor.Peer, "blocks", blocks{m.name, donor.Snapshot, []byte(flaw.Path), flaw}, &got); err == nil {
+			err = m.c.holding(ctx, func() error { return m.write(ctx, donor, flaw, got.Data) }, m.name)
+		}
+		if err == nil {
+			return nil
+		}
+		err = fmt.Errorf("take %q from %s: %w", flaw.Path, donor.Peer, err)
+	}
+	return err
+}
+
+// write puts a donor's blocks in their place. The caller holds the volume.
+func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Flaw, data []byte) error {
+	snapshot, err := m.c.snapshotPath(m.name, donor.Snapshot)
+	store, verified := m.c.opened().(checksummed)
+	switch {
+	case err != nil:
+		return err
+	case !slices.Contains(m.donors(), donor) || flaw.Version != "" && !donor.Files:
+		return errors.New("the volume has changed meanwhile")
+	case !verified && flaw.Version == "":
+		return flaw.Overwrite(snapshot, data)
+	case !donor.Files:
+		return store.Amend(m.name, donor.Snapshot, func(dir string) error { return flaw.Replace(dir, "", data) })
+	case m.c.cfg.Freeze == nil:
+		return errors.New("pods cannot be frozen here")
+	}
+	files, err := m.c.opened().Path(m.name)
+	if err != nil {
+		return err
+	}
+	thaw, _, err := m.c.cfg.Freeze(ctx, m.name)
+	if err != nil {
+		return fmt.Errorf("freeze its pods: %w", err)
+	}
+	if !verified {
+		return errors.Join(flaw.Overwrite(files, data), thaw())
+	}
+	return errors.Join(flaw.Replace(files, snapshot, data), thaw())
+}
+
+// blocks asks a peer for what a snapshot has in the place of a flaw.
+type blocks struct {
+	Volume   string     `json:"volume"`
+	Snapshot string     `json:"snapshot"`
+	Path     []byte     `json:"path"` // the flaw's, which need not be UTF-8
+	Flaw     scrub.Flaw `json:"flaw"`
+}
+
+// donation is the answer.
+type donation struct {
+	Data []byte `json:"data"`
+}
+
+func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
+	l, _ := mender{c: c, name: q.Volume}.local()
+	if _, verified := c.opened().(checksummed); !verified && q.Flaw.Sum == nil && l.Damaged != "" {
+		return nil, errors.New("its data is damaged too")
+	}
+	dir, err := c.snapshotPath(q.Volume, q.Snapshot)
+	if err != nil {
+		return nil, err
+	}
+	q.Flaw.Path = string(q.Path)
+	data, err := q.Flaw.Read(dir)
+	if damage.Is(err) {
+		err = errors.New("it is damaged there too")
+	}
+	return donation{data}, err
+}
+
+func (c *Copier) snapshotPath(name, id string) (string, error) {
+	if store, is := c.opened().(finder); is {
+		return store.Find(name, id)
+	}
+	return "", volume.ErrNoSnapshot
+}

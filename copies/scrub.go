@@ -1,0 +1,247 @@
+package copies
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+const (
+	// scrubEvery is how often all data is read. scrubAfter is the pause after the daemon's start, and after a failure.
+	scrubEvery, scrubAfter = 7 * 24 * time.Hour, time.Hour
+	// countEvery is how often the error counters are read.
+	countEvery = 2 * time.Second
+)
+
+// checksummed is a store whose file system refuses to read damaged blocks: btrfs.
+type checksummed interface {
+	Errors() (uint64, error)
+	Scrub(ctx context.Context, slow bool) (whole bool, err error)
+	Amend(name, id string, mend func(dir string) error) error
+}
+
+// scrubber reads this peer's volumes and copies: on a schedule, on request, and when the error counters rise.
+type scrubber struct {
+	c        *Copier
+	requests chan chan inventory.Scrub
+	last     struct { // the last scrub of all volumes, as it is on the disk
+		Ended  time.Time `json:"ended"`
+		Errors uint64    `json:"errors"` // the counters that it accounts for
+	}
+
+	mu     sync.Mutex
+	found  map[string]finding // by volume
+	failed string
+}
+
+type finding struct {
+	inventory.Damage
+	at time.Duration
+}
+
+// Scrub has a peer read all its volumes and copies at full speed, and mend what it can. That goes on if ctx ends.
+func (c *Copier) Scrub(ctx context.Context, peer string) (result inventory.Scrub, err error) {
+	if peer != c.cfg.Peer {
+		if err = c.ask(ctx, peer, http.MethodPost, "scrub", nil, &result); unknown(err) {
+			err = errors.New("it runs an earlier version of Rookery, so upgrade it")
+		}
+		return result, err
+	}
+	if err := c.soon(ctx, func(*lifecycle.View) error { return c.state.broken }); err != nil {
+		return result, err
+	}
+	for requests, answer := c.scrubs.requests, make(chan inventory.Scrub, 1); ; requests = nil {
+		select {
+		case requests <- answer:
+		case result = <-answer:
+			return result, nil
+		case <-ctx.Done():
+			return result, ctx.Err()
+		}
+	}
+}
+
+func (s *scrubber) file() string { return filepath.Join(s.c.cfg.Dir, "scrub.json") }
+
+func (s *scrubber) run(ctx context.Context) {
+	data, err := os.ReadFile(s.file())
+	if err == nil {
+		err = json.Unmarshal(data, &s.last)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.c.cfg.Log.Warn("it is not known when the volumes were last scrubbed, so that is done soon", "err", err)
+	}
+	// Damage that stays is read again less and less often. Counters that keep rising take a tenth of the time at most.
+	var rested, retry time.Duration
+	attempts, scheduled := 0, scrubAfter
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case answer := <-s.requests:
+			answer <- s.all(ctx, false, true)
+			continue
+		case <-time.After(countEvery):
+		}
+		began := s.c.now()
+		switch all, damaged := s.volumes(); {
+		case len(all) == 0 || began < rested:
+			continue
+		case s.errors() != s.last.Errors:
+			s.all(ctx, false, false)
+		case began > scheduled && time.Since(s.last.Ended).Abs() > scrubEvery:
+			s.slowly(ctx)
+			scheduled = s.c.now() + scrubAfter
+			continue
+		case len(damaged) == 0:
+			attempts = 0
+			continue
+		case began < retry:
+			continue
+		default:
+			if failed := s.some(ctx, damaged, false).Failed; failed != "" {
+				s.c.cfg.Log.Warn("a damaged volume is not read again", "err", failed)
+			}
+		}
+		if retry = s.c.now() + backoff.Delay(attempts, countEvery, 5*time.Minute); attempts > 0 {
+			rested = s.c.now() + max(10*(s.c.now()-began), lifecycle.Every)
+		}
+		attempts++
+	}
+}
+
+// slowly is a scheduled scrub. It gives way to a fast one as soon as there is a reason for that.
+func (s *scrubber) slowly(ctx context.Context) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	known := s.last.Errors
+	s.c.running.Go(func() {
+		defer cancel()
+		for ctx.Err() == nil && len(s.requests) == 0 && s.errors() == known {
+			backoff.Sleep(ctx, countEvery)
+		}
+	})
+	s.all(ctx, true, true)
+}
+
+func (s *scrubber) errors() (sum uint64) {
+	if store, is := s.c.opened().(checksummed); is {
+		var err error
+		if sum, err = store.Errors(); err != nil {
+			s.c.cfg.Log.Warn("the error counters of the volumes' disk cannot be read", "err", err)
+		}
+	}
+	return sum
+}
+
+// volumes are those of which this peer has replicated data, the ones that pods use first.
+func (s *scrubber) volumes() (all, damaged []string) {
+	s.c.mu.Lock()
+	defer s.c.mu.Unlock()
+	var copies []string
+	for name, l := range s.c.state.local {
+		switch {
+		case l.Head.Snapshot == "" || l.Kept != nil || s.c.state.records.byName[name] == nil:
+			continue
+		case l.Files:
+			all = append(all, name)
+		default:
+			copies = append(copies, name)
+		}
+		if l.Damaged != "" {
+			damaged = append(damaged, name)
+		}
+	}
+	return append(all, copies...), damaged
+}
+
+// all scrubs all volumes. The kernel, if it is to be asked, reads shared blocks only once, but names no files.
+func (s *scrubber) all(ctx context.Context, slow, kernel bool) (result inventory.Scrub) {
+	all, damaged := s.volumes()
+	if len(all) == 0 {
+		return result
+	}
+	suspects, counted := all, s.errors()
+	if store, is := s.c.opened().(checksummed); is && kernel {
+		if whole, err := store.Scrub(ctx, slow); whole {
+			suspects = damaged
+		} else if err != nil && ctx.Err() == nil {
+			s.c.cfg.Log.Warn("the kernel does not scrub the pool, so its files are read", "err", err)
+		}
+	}
+	result = s.some(ctx, suspects, slow)
+	if result.Volumes = len(all); ctx.Err() != nil {
+		return result
+	}
+	if result.Failed == "" {
+		if s.last.Ended = time.Now(); len(result.Damage) == 0 {
+			s.last.Errors = counted
+		}
+		if err := s.note(all); err != nil {
+			result.Failed = err.Error()
+		}
+	}
+	s.c.cfg.Log.Info("volumes were scrubbed", "volumes", len(all), "damaged", len(result.Damage), "failed", result.Failed)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.failed = result.Failed
+	return result
+}
+
+// note writes that all volumes were scrubbed, and deletes the checksums of others.
+func (s *scrubber) note(volumes []string) error {
+	data, err := json.Marshal(s.last)
+	if err != nil {
+		return err
+	}
+	files, err := os.ReadDir(s.c.cfg.Dir)
+	for _, f := range files {
+		if name, is := strings.CutSuffix(f.Name(), sumsSuffix); is && !slices.Contains(volumes, name) {
+			err = errors.Join(err, os.Remove(filepath.Join(s.c.cfg.Dir, f.Name())))
+		}
+	}
+	return errors.Join(err, durable.Replace(s.file(), data))
+}
+
+func (s *scrubber) some(ctx context.Context, names []string, slow bool) (result inventory.Scrub) {
+	for _, name := range names {
+		found, err := mender{c: s.c, name: name, slow: slow}.run(ctx)
+		if all, _ := s.volumes(); err != nil && slices.Contains(all, name) {
+			result.Failed = fmt.Sprintf("read the volume of %s: %v", found.Claim, err)
+		}
+		if found.Files != "" {
+			result.Damage, s.last.Errors = append(result.Damage, found), s.errors() // its own reads have counted too
+			s.mu.Lock()
+			s.found[name] = finding{found, s.c.now()}
+			s.mu.Unlock()
+		}
+	}
+	return result
+}
+
+// findings are [Inventory.Damage] and [Inventory.Unscrubbed].
+func (s *scrubber) findings() (map[string]inventory.Damage, string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.found, func(_ string, f finding) bool { return s.c.now()-f.at > 24*time.Hour })
+	all := map[string]inventory.Damage{}
+	for name, f := range s.found {
+		all[name] = f.Damage
+	}
+	return all, s.failed
+}
