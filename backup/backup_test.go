@@ -16,6 +16,8 @@ import (
 
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/rundigitalplatform/rookery/internal/damage"
 )
 
 func keyOf(t *testing.T, text string) *Key {
@@ -206,5 +208,24 @@ func TestOld(t *testing.T) {
 	}
 	if got := Old(nil, "ab", 3); len(got) != 0 {
 		t.Errorf("old: %q", got)
+	}
+}
+
+func TestAVolumeWithDamagedFilesIsSavedAndNotWhole(t *testing.T) {
+	b, _ := sample()
+	b.Volumes = b.Volumes[:1]
+	b.Files = func(Volume) (io.ReadCloser, error) {
+		return io.NopCloser(io.MultiReader(strings.NewReader("the rest"), iotest.ErrReader(&damage.LeftOut{Files: "bad"}))), nil
+	}
+	var file, saved bytes.Buffer
+	if err := b.Write(&file, nil); err != nil {
+		t.Fatal(err)
+	}
+	got, err := ReadVolumes(&file, nil, func(_ Volume, files io.Reader) error { _, err := saved.ReadFrom(files); return err })
+	if err != nil || saved.String() != "the rest" {
+		t.Fatalf("it has %q: %v", &saved, err)
+	}
+	if err := got.Lacking(); err == nil || !strings.Contains(err.Error(), "damaged: bad") {
+		t.Errorf("it lacks: %v", err)
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"hash/crc64"
 	"io"
 	"strings"
+
+	"github.com/rundigitalplatform/rookery/internal/damage"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // Volume is one that was to be in a backup.
@@ -26,6 +29,8 @@ type Volume struct {
 	Files    int64  `json:"files,omitempty"`
 	// Lacks is why the backup does not have its files; "": it has them.
 	Lacks string `json:"lacks,omitempty"`
+	// Damaged names files that were damaged on the volume's disk. The backup has all others.
+	Damaged string `json:"damaged,omitempty"`
 	// Transient: it lacks them because it was created or deleted while the backup was made, which is no failure.
 	Transient bool `json:"transient,omitempty"`
 	// Unsettled is during what its files were saved, such as "an update"; "": nothing was under way. See [Volume.Doubt].
@@ -39,9 +44,19 @@ func (b *Backup) Lacking() error {
 	for _, v := range b.Volumes {
 		if v.Lacks != "" && !v.Transient {
 			errs = append(errs, fmt.Errorf("the backup lacks the files of claim %s: %s", v.Claim, v.Lacks))
+		} else if flaw := v.Flaw(); flaw != "" {
+			errs = append(errs, errors.New(flaw))
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// Flaw says, for a person, which of the saved volume's files cannot be restored; "": there are none.
+func (v Volume) Flaw() string {
+	if v.Damaged == "" || v.Lacks != "" {
+		return ""
+	}
+	return fmt.Sprintf("the backup has the files of claim %s except those that were damaged: %s", v.Claim, v.Damaged)
 }
 
 // The files of a volume are an archive in pieces, so that nobody has to know before how long it is, and the [Volume] as it is
@@ -115,6 +130,9 @@ func (b *Backup) writePieces(t *tar.Writer, v *Volume, files io.Reader, buf []by
 			if err := b.writePart(t, fmt.Sprintf("%s%s/%s%06d", volumesDir, v.Name, piecePrefix, n), buf[:have]); err != nil {
 				return err
 			}
+		}
+		if left, partly := errors.AsType[*damage.LeftOut](err); partly {
+			v.Damaged, err = left.Files, io.EOF
 		}
 		if errors.Is(err, io.EOF) {
 			v.Sum = fmt.Sprintf("%x", check.Sum(nil))
@@ -231,7 +249,7 @@ func (f *files) next() error {
 	// Only so much is kept of each of many volumes.
 	end.Name, end.Claim = f.volume.Name, f.volume.Claim
 	end.Lacks, end.Sum = fmt.Sprintf("%.500s", end.Lacks), fmt.Sprintf("%.16s", end.Sum)
-	end.Unsettled = fmt.Sprintf("%.200s", end.Unsettled)
+	end.Unsettled, end.Damaged = fmt.Sprintf("%.200s", end.Unsettled), printable.Short(end.Damaged, 1000)
 	*f.volume = end
 	if end.Lacks != "" {
 		return fmt.Errorf("the backup lacks the files of claim %s: %s", end.Claim, end.Lacks)

@@ -64,6 +64,9 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 		if doubt := saved.Doubt(); doubt != "" {
 			p.plan.Warnings = append(p.plan.Warnings, doubt+": prefer an earlier or a later backup")
 		}
+		if flaw := saved.Flaw(); flaw != "" {
+			p.plan.Warnings = append(p.plan.Warnings, flaw)
+		}
 		return p.newVolume(s, old, saved, name)
 	case now != nil && now.Annotations[volume.AwaitsAnnotation] != "" && (now.Name == was || filledFrom(now, saved)):
 		s.Action, s.Note, s.volume = Resume, size(saved)+" of files", &volumeStep{name: name, files: was}

@@ -110,6 +110,11 @@ func nextForVolumes(all []backup.Volume, fill string) string {
 	if len(lack) < len(all) {
 		text = "  Fill the volumes again:    " + fill + "\n"
 	}
+	for _, v := range all {
+		if flaw := v.Flaw(); flaw != "" {
+			text += "  Warning: " + flaw + "\n"
+		}
+	}
 	switch {
 	case len(all) == 0:
 		text += "  Volumes have to come from their own archives: rookery volumes import\n"

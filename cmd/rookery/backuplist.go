@@ -124,6 +124,9 @@ func describeVolumes(all []backup.Volume, out io.Writer) error {
 		if v.Snapshot != "" {
 			files += fmt.Sprintf(", in snapshot %.8s", v.Snapshot)
 		}
+		if v.Damaged != "" {
+			files += ", except the damaged " + v.Damaged
+		}
 		if v.Lacks != "" {
 			files = "missing: " + strings.ReplaceAll(v.Lacks, "\n", "; ")
 		}

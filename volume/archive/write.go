@@ -15,11 +15,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/damage"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
 // Write writes the directory and all in it. Sockets are left out: they are a running program's. Of files that
 // are written to meanwhile, the archive may have some changes and lack earlier ones; a file that gets shorter is an error.
+// Damaged files are left out: then the archive is complete otherwise, and the error is a [damage.LeftOut].
 func Write(ctx context.Context, w io.Writer, dir string) error {
 	d, err := beneath.Open(dir)
 	if err != nil {
@@ -28,7 +30,13 @@ func Write(ctx context.Context, w io.Writer, dir string) error {
 	defer d.Close()
 	t := writer{out: &output{ctx: ctx, to: w}, first: map[inode]string{}}
 	t.Writer = tar.NewWriter(t.out)
+	var damaged []string
+	buf := make([]byte, 128<<10)
 	err = d.Walk("", func(path string, fd int, stat *unix.Stat_t) error {
+		if damage.Is(tryReading(ctx, fd, stat, buf)) { // add meets any other error again
+			damaged = append(damaged, path)
+			return nil
+		}
 		return t.add(cmp.Or(path, "."), fd, stat)
 	})
 	if err == nil {
@@ -37,7 +45,23 @@ func Write(ctx context.Context, w io.Writer, dir string) error {
 	if err != nil {
 		return fmt.Errorf("archive files: %w", err)
 	}
+	if len(damaged) > 0 {
+		return &damage.LeftOut{Files: damage.List(damaged)}
+	}
 	return nil
+}
+
+// tryReading reads a file before its header is written, which cannot be taken back. The page cache keeps it meanwhile.
+func tryReading(ctx context.Context, fd int, stat *unix.Stat_t, buf []byte) error {
+	if stat.Mode&unix.S_IFMT != unix.S_IFREG {
+		return nil
+	}
+	return beneath.Regular(fd, os.O_RDONLY|unix.O_NOATIME, func(f *os.File) error {
+		return beneath.Data(f, stat.Size, func(offset, length int64) error {
+			_, err := io.CopyBuffer(&output{ctx: ctx, to: io.Discard}, io.NewSectionReader(f, offset, length), buf)
+			return err
+		})
+	})
 }
 
 type inode struct{ dev, ino uint64 }
