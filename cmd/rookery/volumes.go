@@ -47,7 +47,8 @@ Data of deleted claims, and data that a volume went on without, is listed below 
 	}
 	cli.AddList(c)
 	c.AddCommand(volumesMoveCommand(), volumesExportCommand(), volumesImportCommand(),
-		volumesPromoteCommand(), volumesPointsCommand(), volumesKeptCommand(), volumesRestoreCommand(), volumesDiscardCommand())
+		volumesPromoteCommand(), volumesPointsCommand(), volumesKeptCommand(), volumesRestoreCommand(), volumesDiscardCommand(),
+		volumesScrubCommand())
 	return c
 }
 

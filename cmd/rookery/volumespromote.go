@@ -46,7 +46,7 @@ if the peer comes back: see "rookery volumes kept".`,
 		return run.submit(route, request)
 	}
 	claimNamespaceFlag(c)
-	c.Flags().StringVar(&peer, "peer", "", "whose copy; by default the newest")
+	c.Flags().StringVar(&peer, "peer", "", "whose copy; by default the newest that is not damaged")
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	return c
 }

@@ -52,6 +52,7 @@ func commandRoutes() []route {
 		// Where peers may, one passes a command on.
 		{"DELETE " + v1 + "peers/{name}", admins, audited},
 		{"PUT " + v1 + "network/backend/{kind}", admins, audited},
+		{"POST " + v1 + "scrub", admins, audited},
 		{"DELETE " + v1 + "kept/{id}", admins, audited},
 		{"POST " + v1 + "trial", admins, audited},
 		{v1 + "debug/pprof/{name}", admins, audited},
@@ -115,6 +116,8 @@ func peerRoutes() []route {
 		{"POST " + v1 + "volumes/heads", peers, quiet},
 		{"POST " + v1 + "volumes/inventory", peers, quiet},
 		{"POST " + v1 + "volumes/capture", peers, quiet}, // the Checkpoint is in the log
+		{"POST " + v1 + "volumes/scrub", peers, quiet},
+		{"POST " + v1 + "volumes/blocks", peers, quiet},
 		{"POST " + v1 + "volumes/discard", peers, audited},
 		{"GET " + v1 + "volumes/{name}/snapshots", peers, quiet},
 		{"GET " + v1 + "volumes/{name}/copies", peers, quiet},

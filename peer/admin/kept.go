@@ -28,6 +28,9 @@ func (s *Server) handleKept(mux *http.ServeMux) {
 	mux.HandleFunc("DELETE "+Prefix+"kept/{id}", func(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, struct{}{}, s.Volumes.Discard(r.Context(), r.PathValue("id")))
 	})
+	mux.HandleFunc("POST "+Prefix+"scrub", func(w http.ResponseWriter, r *http.Request) {
+		s.reply(w, s.Volumes.Scrub(r.Context()), nil)
+	})
 	mux.HandleFunc("GET "+Prefix+"promotions/{volume}", func(w http.ResponseWriter, r *http.Request) {
 		costs, err := s.Volumes.Costs(r.Context(), r.PathValue("volume"))
 		s.reply(w, costs, err)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 
+	"github.com/rundigitalplatform/rookery/internal/damage"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -26,6 +27,8 @@ type Volumes struct {
 	Discard func(ctx context.Context, id string) error
 	// Costs are what a promotion of a volume would begin with.
 	Costs func(ctx context.Context, volume string) (Promotion, error)
+	// Scrub has all peers read their volumes and copies, and waits for them.
+	Scrub func(context.Context) []inventory.Scrub
 	// Home is the peer that has the files of a volume.
 	Home func(ctx context.Context, volume string) (string, error)
 	// Read writes a tar archive of the files that this peer has, Fill unpacks one into an empty volume.
@@ -35,6 +38,10 @@ type Volumes struct {
 	Restic Restic
 }
 
+// leftOutTrailer carries a [damage.LeftOut] to a client that has readsTrailer in its query. Earlier versions would take
+// the archive for whole.
+const leftOutTrailer, readsTrailer = "Rookery-Left-Out", "trailer"
+
 // readVolume answers with a tar archive, from the peer that has the volume.
 func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("volume")
@@ -43,14 +50,17 @@ func (s *Server) readVolume(w http.ResponseWriter, r *http.Request) {
 		s.reply(w, nil, err)
 		return
 	}
+	w.Header().Set("Trailer", leftOutTrailer)
 	out := &started{ResponseWriter: w}
 	if home == s.Self {
 		err = s.Volumes.Read(r.Context(), name, out)
 	} else {
 		err = s.passOn(r.Context(), home, name, out)
 	}
-	switch {
+	switch left, partly := errors.AsType[*damage.LeftOut](err); {
 	case err == nil:
+	case partly && r.URL.Query().Has(readsTrailer):
+		w.Header().Set(leftOutTrailer, left.Files)
 	case !out.yes:
 		s.reply(w, nil, err)
 	default: // who asked has a part, and must not take it for the whole
@@ -105,20 +115,33 @@ func (c *Client) Volumes(ctx context.Context) (all []Volume, err error) {
 	return all, err
 }
 
-// ReadVolume returns a tar archive of a volume's files, which the caller closes. Reading fails if it is cut off.
+// Scrub has all peers read their volumes and copies, and mend what is damaged. It waits for them.
+func (c *Client) Scrub(ctx context.Context) (all []inventory.Scrub, err error) {
+	err = c.call(ctx, http.MethodPost, "scrub", &all)
+	return all, err
+}
+
+// ReadVolume returns a tar archive of a volume's files, which the caller closes. Reading fails if it is cut off,
+// and ends with a [damage.LeftOut] if it lacks files.
 func (c *Client) ReadVolume(ctx context.Context, volume string) (io.ReadCloser, error) {
-	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume), nil)
+	resp, err := c.open(ctx, http.MethodGet, "archives/"+url.PathEscape(volume)+"?"+readsTrailer, nil)
 	if err != nil {
 		return nil, err
 	}
-	return archiveBody{resp.Body}, nil
+	return archiveBody{resp.Body, resp}, nil
 }
 
 // archiveBody says what it means that an answer is cut off: the protocol's error does not.
-type archiveBody struct{ io.ReadCloser }
+type archiveBody struct {
+	io.ReadCloser
+	of *http.Response
+}
 
 func (b archiveBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
+	if err == io.EOF && b.of.Trailer.Get(leftOutTrailer) != "" {
+		return n, &damage.LeftOut{Files: b.of.Trailer.Get(leftOutTrailer)}
+	}
 	if err != nil && err != io.EOF && !errors.Is(err, context.Canceled) {
 		err = fmt.Errorf("the volume's peer has stopped sending its files: `rookery status` or its log says why (%w)", err)
 	}

@@ -59,7 +59,7 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		}
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return slices.Concat(t.endangered(), t.unanswered(), t.disks(), t.diverged(kept), t.orphans(kept), all)
+	return slices.Concat(t.damage(), t.endangered(), t.unanswered(), t.disks(), t.diverged(kept), t.orphans(kept), all)
 }
 
 // missingClaims are those that unscheduled pods name, and that do not exist.

@@ -170,7 +170,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 		v := admin.Volume{
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
-			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints),
+			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints), Damaged: primary.Data[r.Name].Damaged,
 		}
 		if risk := risks[r.Name]; risk.Waits {
 			v.Waits = risk.What
@@ -276,6 +276,9 @@ func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, 
 			}
 		}
 		slices.SortFunc(v.Copies, func(a, b admin.VolumeCopy) int {
+			if x, y := slices.Index(r.Damaged, a.Peer), slices.Index(r.Damaged, b.Peer); (x < 0) != (y < 0) {
+				return x - y // the whole one first
+			}
 			return cmp.Or(heads[b.Peer][r.Name].Compare(heads[a.Peer][r.Name]), cmp.Compare(a.Peer, b.Peer))
 		})
 		costs.Volumes = append(costs.Volumes, v)

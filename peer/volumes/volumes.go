@@ -4,13 +4,17 @@ package volumes
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
@@ -37,6 +41,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/directory"
 	"github.com/rundigitalplatform/rookery/volume/files"
 	"github.com/rundigitalplatform/rookery/volume/freeze"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/keeper"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -220,6 +225,27 @@ func (v *Volumes) RunEvents(ctx context.Context) error {
 func (v *Volumes) Admin() admin.Volumes {
 	return admin.Volumes{
 		List: v.Survey.Volumes, Kept: v.Survey.Kept, Discard: v.Survey.Discard, Costs: v.Survey.Costs,
-		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v,
+		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v, Scrub: v.scrub,
 	}
+}
+
+// scrub has all peers scrub at the same time.
+func (v *Volumes) scrub(ctx context.Context) []inventory.Scrub {
+	peers := v.cfg.Peers()
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(peers)), func(name string) bool { return peers[name].Witness })
+	all := make([]inventory.Scrub, len(names))
+	var asking sync.WaitGroup
+	for i, name := range names {
+		asking.Go(func() {
+			err := errors.New("it is away")
+			if peers[name].Alive {
+				all[i], err = v.Copier.Scrub(ctx, name)
+			}
+			if all[i].Peer = name; err != nil {
+				all[i].Failed = err.Error()
+			}
+		})
+	}
+	asking.Wait()
+	return all
 }
