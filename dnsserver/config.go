@@ -31,6 +31,9 @@ type Config struct {
 	// are left out. nil means all live. It is called for each endpoint of each
 	// answer, concurrently, and must not block.
 	Alive func(node string) bool
+	// Reached tells whether packets get to a living node's pods. If not, its endpoints are used only where no other is
+	// ready. nil: they do. It must not block.
+	Reached func(node string) bool
 	// Peers gives the addresses of the peer of that name, none if there is no such peer.
 	// nil means that NAME.peer.DOMAIN never exists.
 	Peers func(name string) []netip.Addr

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/reach"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -57,9 +58,10 @@ func (p Pods) asker(addr netip.Addr) (a *asker, known bool) {
 
 // networkZone answers the names on networks.
 type networkZone struct {
-	kube   *Kube
-	domain string // the cluster's, canonical
-	alive  func(node string) bool
+	kube    *Kube
+	domain  string // the cluster's, canonical
+	alive   func(node string) bool
+	reached func(node string) bool // nil: all are
 }
 
 // lookup answers q for a pod. ours is false when its networks have no such name.
@@ -145,9 +147,11 @@ func (z networkZone) addressesOf(a *asker, svc *corev1.Service, tasks bool) (ips
 
 // tasks are the addresses of a Service's pods, ready or not: replicas look for each other in order to become ready.
 func (z networkZone) tasks(svc *corev1.Service) (ips []netip.Addr) {
-	for _, slice := range z.kube.Slices(svc.Namespace, svc.Name) {
+	of := z.kube.Slices(svc.Namespace, svc.Name)
+	used := reach.Nodes(of, z.alive, z.reached)
+	for _, slice := range of {
 		for _, ep := range slice.Endpoints {
-			if !ptr.Deref(ep.Conditions.Terminating, false) && (ep.NodeName == nil || z.alive(*ep.NodeName)) {
+			if !ptr.Deref(ep.Conditions.Terminating, false) && (ep.NodeName == nil || used(*ep.NodeName)) {
 				ips = append(ips, addrs(ep.Addresses)...)
 			}
 		}

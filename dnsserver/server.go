@@ -48,11 +48,12 @@ func New(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	z := zone{domain: cfg.Domain, networks: cfg.Networks, source: cfg.Source, alive: cfg.Alive, peers: cfg.Peers}
+	z := zone{domain: cfg.Domain, networks: cfg.Networks, source: cfg.Source, alive: cfg.Alive, peers: cfg.Peers,
+		reached: cfg.Reached}
 	for _, a := range cfg.Addrs {
 		z.self = append(z.self, a.Addr().Unmap())
 	}
-	networks := networkZone{kube: cfg.Pods.Kube, domain: cfg.Domain, alive: cfg.Alive}
+	networks := networkZone{kube: cfg.Pods.Kube, domain: cfg.Domain, alive: cfg.Alive, reached: cfg.Reached}
 	return &Server{
 		addrs: cfg.sockets(), zone: z, lan: lanZone{LAN: cfg.LAN, source: cfg.Source}, clients: clients{networks: cfg.Networks, lan: cfg.LAN},
 		forward: forward, lookAgain: ownEvery, limit: newLimiter(cfg.LAN.Rate), metrics: cfg.Metrics, logger: cfg.Logger,

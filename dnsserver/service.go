@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/internal/reach"
 )
 
 // endpoint is an address behind a Service that may be told to clients.
@@ -39,7 +41,7 @@ func (z *zone) service(q dns.Question, req request) (r reply, exists bool) {
 	}
 	ips := addrs(svc.Spec.ClusterIPs)
 	if headless(svc) {
-		for _, ep := range z.endpoints(svc, nil) {
+		for _, ep := range z.endpoints(svc, z.reached, nil) {
 			ips = append(ips, ep.ip)
 		}
 		if len(ips) == 0 {
@@ -75,7 +77,7 @@ func (z *zone) external(q dns.Question, req request, svc *corev1.Service) (r rep
 
 func (z *zone) endpoint(q dns.Question, req request, svc *corev1.Service) (r reply, exists bool) {
 	var ips []netip.Addr
-	for _, ep := range z.endpoints(svc, nil) {
+	for _, ep := range z.endpoints(svc, nil, nil) { // no other endpoint stands in for a named one
 		if ep.name == req.host {
 			ips = append(ips, ep.ip)
 		}
@@ -121,7 +123,7 @@ func (z *zone) srv(q dns.Question, req request, svc *corev1.Service) (r reply, e
 		hosts[host] = append(hosts[host], ips...)
 	}
 	if headless(svc) {
-		z.endpoints(svc, func(ep endpoint, port discoveryv1.EndpointPort) {
+		z.endpoints(svc, z.reached, func(ep endpoint, port discoveryv1.EndpointPort) {
 			if matches(req, ptr.Deref(port.Name, ""), protocol(port.Protocol)) && ptr.Deref(port.Port, 0) != 0 {
 				add(ep.name+"."+base, *port.Port, ep.ip)
 			}
@@ -144,12 +146,15 @@ func (z *zone) srv(q dns.Question, req request, svc *corev1.Service) (r reply, e
 }
 
 // endpoints lists those that are ready (or published regardless) and on a
-// living node; each, if not nil, gets them port by port.
-func (z *zone) endpoints(svc *corev1.Service, each func(endpoint, discoveryv1.EndpointPort)) []endpoint {
+// node that [reach.Nodes] leaves; each, if not nil, gets them port by port.
+func (z *zone) endpoints(svc *corev1.Service, reached func(string) bool,
+	each func(endpoint, discoveryv1.EndpointPort)) []endpoint {
 	var out []endpoint
-	for _, slice := range z.source.Slices(svc.Namespace, svc.Name) {
+	of := z.source.Slices(svc.Namespace, svc.Name)
+	used := reach.Nodes(of, z.alive, reached)
+	for _, slice := range of {
 		for _, ep := range slice.Endpoints {
-			if !z.usable(svc, ep) {
+			if !z.usable(svc, ep) || ep.NodeName != nil && !used(*ep.NodeName) {
 				continue
 			}
 			for _, ip := range addrs(ep.Addresses) {

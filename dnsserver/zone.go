@@ -32,6 +32,7 @@ type zone struct {
 	self     []netip.Addr
 	source   Source
 	alive    func(node string) bool
+	reached  func(node string) bool // nil: all are
 	peers    func(name string) []netip.Addr
 }
 

@@ -17,6 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/internal/reach"
 )
 
 // backend is a port of a Service: where it answers now.
@@ -106,6 +107,7 @@ type finder struct {
 	service func(namespace, name string) *corev1.Service
 	slices  func(namespace, service string) []*discoveryv1.EndpointSlice
 	alive   func(node string) bool
+	reached func(node string) bool               // nil: all are
 	split   func(*corev1.Service) *balance.Split // nil: of no Service
 	known   map[string]*endpoint                 // of the table before, by address
 	found   map[string]*endpoint
@@ -181,7 +183,9 @@ func portProtocol(p corev1.ServicePort) protocol {
 // all of both.
 func (f *finder) endpoints(namespace, service, port string, each func(*endpoint, discoveryv1.Endpoint)) []*endpoint {
 	var ready, serving []*endpoint
-	for _, slice := range f.slices(namespace, service) {
+	of := f.slices(namespace, service)
+	used := reach.Nodes(of, f.alive, f.reached)
+	for _, slice := range of {
 		for _, p := range slice.Ports {
 			if p.Port == nil || ptr.Deref(p.Name, "") != port || p.Protocol != nil && *p.Protocol != corev1.ProtocolTCP {
 				continue
@@ -192,6 +196,7 @@ func (f *finder) endpoints(namespace, service, port string, each func(*endpoint,
 					switch c := ep.Conditions; {
 					case ep.NodeName != nil && !f.alive(*ep.NodeName):
 						f.dead[addr] = true
+					case ep.NodeName != nil && !used(*ep.NodeName): // its connections stay: another Service may have only it
 					case c.Ready == nil || *c.Ready:
 						ready = f.add(ready, addr)
 						each(f.found[addr], ep)

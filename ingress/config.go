@@ -51,6 +51,9 @@ type Config struct {
 	// change. nil means that all live.
 	Alive   func(node string) bool
 	Changed <-chan struct{}
+	// Reached tells whether packets get to a living node's pods. If not, its endpoints are used only where no other is
+	// ready. nil: they do. It must not block; Changed tells that it answers anew.
+	Reached func(node string) bool
 	// Split says how a Service divides its connections between groups of endpoints, nil for not at all; nil: none
 	// does. Changed tells that it answers anew.
 	Split func(*corev1.Service) *balance.Split

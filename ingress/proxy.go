@@ -269,7 +269,7 @@ func (p *Proxy) complain(held map[certRef]secretCert) {
 func tableOf(cfg Config, k kinds, all []*networkingv1.Ingress, rules gateway.Result, holders *hosts.Holders,
 	known map[string]*endpoint) (*table, *finder, []problem) {
 	f := &finder{
-		service: k.service, slices: cfg.Slices, alive: cfg.Alive, split: cfg.Split, known: known,
+		service: k.service, slices: cfg.Slices, alive: cfg.Alive, reached: cfg.Reached, split: cfg.Split, known: known,
 		found: map[string]*endpoint{}, dead: map[string]bool{}, done: map[string]*backend{},
 	}
 	b := &builder{defaults: options{timeout: cfg.Timeout, maxBody: cfg.MaxBody}, backend: f.find, holders: holders, around: surroundingsOf(cfg)}

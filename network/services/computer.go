@@ -10,6 +10,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/rundigitalplatform/rookery/balance"
+	"github.com/rundigitalplatform/rookery/internal/reach"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 
@@ -19,6 +20,7 @@ type objects struct {
 	slices  func(key string) []*discoveryv1.EndpointSlice
 	split   func(*corev1.Service) *balance.Split // nil: none is split
 	alive   func(node string) bool
+	reached func(node string) bool // nil: all are
 }
 
 // change is what becomes of the rules and of what must agree with them.
@@ -86,10 +88,11 @@ func (c *computer) service(key string, o objects, out *change) {
 		if o.split != nil {
 			is.split = o.split(is.svc)
 		}
-		if known && was.still(is, o.alive) {
+		used := reach.Nodes(is.of, o.alive, o.reached)
+		if known && was.still(is, used) {
 			return
 		}
-		t = compute(is.svc, is.of, is.split, is.ask(o.alive), c.self)
+		t = compute(is.svc, is.of, is.split, is.ask(used), c.self)
 	}
 	for _, name := range was.sets {
 		out.rules.Sets[name] = nil

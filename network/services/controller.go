@@ -36,14 +36,17 @@ type Rules interface {
 	Patch(ctx context.Context, family knftables.Family, section string, patch nft.Patch) error
 }
 
-// Config is what a [Controller] is made from; all fields but Alive, Changed, Zone and Split are required.
+// Config is what a [Controller] is made from; all fields but Alive, Reached, Changed, Zone and Split are required.
 type Config struct {
 	Services coreinformers.ServiceInformer
 	Slices   discoveryinformers.EndpointSliceInformer
 	// Alive tells whether a node lives as far as is known right now; nil: all do.
 	// It must not block.
 	Alive func(node string) bool
-	// Changed gets a value whenever Alive's answers change. The rules follow at once.
+	// Reached tells whether packets get to a living node's pods. If not, its endpoints are used only where no other is
+	// ready. nil: they do. It must not block.
+	Reached func(node string) bool
+	// Changed gets a value whenever the answers of these two change. The rules follow at once.
 	Changed <-chan struct{}
 	// Zone is the zone of this peer's Node (topology.kubernetes.io/zone), "" for none; nil:
 	// always none. It must not block, and is asked whenever rules are written.
@@ -220,7 +223,7 @@ func (c *Controller) sync(ctx context.Context, all bool) error {
 			noted[key] = struct{}{}
 		}
 	}
-	now := objects{service: c.service, slices: c.slices, split: c.cfg.Split, alive: c.cfg.Alive}
+	now := objects{service: c.service, slices: c.slices, split: c.cfg.Split, alive: c.cfg.Alive, reached: c.cfg.Reached}
 	errs := []error{c.publisher.write(ctx, maps.Keys(noted), selves, now)}
 	for _, f := range c.families {
 		flows, err := f.write(ctx, c.cfg.Rules, c.cfg.Section, maps.Keys(noted), now)

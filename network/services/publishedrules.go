@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/internal/reach"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/published"
 )
@@ -90,7 +91,8 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 		p.split = r.objects.split(svc)
 	}
 	slicesOf := r.objects.slices(svc.Namespace + "/" + svc.Name)
-	all := portEndpoints(slicesOf, spec, p.split, r.objects.alive, r.self, r.table.dead)
+	used := reach.Nodes(slicesOf, r.objects.alive, r.objects.reached)
+	all := portEndpoints(slicesOf, spec, p.split, used, r.self, r.table.dead)
 	if port.First != port.Last {
 		for i, e := range all {
 			all[i].at = netip.AddrPortFrom(e.at.Addr(), 0)
