@@ -11,7 +11,7 @@ import (
 
 // Forms is the newest form of what is stored that this program reads. A newer form is written only when every peer's record
 // has its number, and who does not know it cannot join from then on.
-const Forms = OtherGossipKeys
+const Forms = MirroredProbes
 
 const (
 	// EncryptedSecrets is the form in which Secrets may be encrypted.
@@ -23,6 +23,8 @@ const (
 	Recoveries = 3
 	// OtherGossipKeys is the form in which the gossip key may be another than that with which the cluster was made.
 	OtherGossipKeys = 4
+	// MirroredProbes is the form from which a peer sends back the probes of the pod network. It is never required.
+	MirroredProbes = 5
 )
 
 // formsKey has the number of the newest form that is, or is about to be, written.

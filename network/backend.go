@@ -212,6 +212,7 @@ func (n *Network) SetPeers(ctx context.Context, peers []Peer) error {
 	n.overlayMu.Lock()
 	defer n.overlayMu.Unlock()
 	n.peers = peers
+	n.probed.Store(&peers)
 	n.watchPaths()
 	return n.overlay.SetPeers(n.measured())
 }

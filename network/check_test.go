@@ -35,13 +35,13 @@ func TestCheckKnowsOtherFirewalls(t *testing.T) {
 	nfttest.Namespace(t)
 	v4, v6 := netip.MustParsePrefix("10.42.0.0/16"), netip.MustParsePrefix("fd42::/56")
 	const firewalld = `table inet firewalld {
-		chain filter_FORWARD {
-			type filter hook forward priority filter + 10; policy accept;
+		chain filter_INPUT {
+			type filter hook input priority filter + 10; policy accept;
 			ct state { established, related } accept
-			jump filter_FORWARD_ZONES
+			jump filter_INPUT_ZONES
 			reject with icmpx type admin-prohibited
 		}
-		chain filter_FORWARD_ZONES { %s }
+		chain filter_INPUT_ZONES { %s }
 	}`
 	for _, c := range []struct {
 		name, rules string
@@ -51,9 +51,9 @@ func TestCheckKnowsOtherFirewalls(t *testing.T) {
 		{"an open one", "table ip filter { chain FORWARD { type filter hook forward priority 0; policy accept; }; }", "", ""},
 		{"an administrator's", "table inet mine { chain in { type filter hook input priority 0; policy drop; }; }", "accept packets from and to 10.42.0.0/16 in it, and to 6443/tcp 51820/udp", "accept packets from and to fd42::/56"},
 		{"ufw's", "table ip filter { chain ufw-before-input { accept; }; chain INPUT { type filter hook input priority 0; policy drop; jump ufw-before-input; }; }", "ufw allow from 10.42.0.0/16 && ufw allow 6443/tcp && ufw allow 51820/udp", ""},
-		{"ufw's of IPv6", "table ip6 filter { chain ufw6-before-forward { accept; }; chain FORWARD { type filter hook forward priority 0; policy drop; jump ufw6-before-forward; }; }", "", "ufw route allow from fd42::/56"},
+		{"ufw's of IPv6", "table ip6 filter { chain ufw6-before-input { accept; }; chain INPUT { type filter hook input priority 0; policy drop; jump ufw6-before-input; }; }", "", "ufw route allow from fd42::/56"},
 		{"ufw's, told", "table ip filter { chain ufw-user-input { ip saddr 10.42.0.0/16 accept; }; chain INPUT { type filter hook input priority 0; policy drop; jump ufw-user-input; }; }", "", ""},
-		{"iptables' own", "table ip6 filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }", "", "ip6tables -I FORWARD -s fd42::/56 -j ACCEPT && ip6tables -I FORWARD -d fd42::/56 -j ACCEPT, at"},
+		{"a forward chain, which is opened", "table ip6 filter { chain FORWARD { type filter hook forward priority 0; policy drop; }; }", "", ""},
 		{"told elsewhere", "table ip filter { chain other { ip saddr 10.42.0.0/16 accept; }; chain INPUT { type filter hook input priority 0; policy drop; }; }", "iptables -I INPUT -s 10.42.0.0/16 -j ACCEPT && iptables -I INPUT -p tcp --dport 6443 -j ACCEPT && iptables -I INPUT -p udp --dport 51820 -j ACCEPT, at", ""},
 		{"firewalld's", strings.ReplaceAll(firewalld, "%s", ""), "firewall-cmd --permanent --zone=trusted --add-source=10.42.0.0/16 && firewall-cmd --permanent --add-port=6443/tcp --add-port=51820/udp && firewall-cmd --reload", "--add-source=fd42::/56"},
 		{"firewalld's, told", strings.ReplaceAll(firewalld, "%s", "ip saddr 10.42.0.0/16 accept; ip6 saddr fd42::/56 accept;"), "", ""},

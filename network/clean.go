@@ -28,6 +28,7 @@ func Clean(ctx context.Context, dir string, log *slog.Logger) error {
 	for _, link := range links {
 		name := link.Attrs().Name
 		ours := name == anchorDevice || name == overlay.WireGuardDevice || name == overlay.VXLANDevice ||
+			name == probeDevice ||
 			link.Type() == "veth" && strings.HasPrefix(name, devicePrefix) && len(name) == len(deviceName(""))
 		if ours {
 			errs = append(errs, overlay.DeleteLink(name))
@@ -48,7 +49,7 @@ func Clean(ctx context.Context, dir string, log *slog.Logger) error {
 	families := []knftables.Family{knftables.IPv4Family, knftables.IPv6Family}
 	for _, family := range families {
 		if table, err := openTable(family, log); err == nil {
-			errs = append(errs, table.Delete(ctx))
+			errs = append(errs, table.Delete(ctx), closeFirewalls(ctx, family))
 		} else {
 			lacks = append(lacks, err)
 		}

@@ -17,18 +17,16 @@ import (
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
-// CheckFirewall looks for chains of other programs (Docker, ufw, firewalld, an administrator)
-// that refuse what they do not know: a packet must be accepted by every chain of its hook, so
-// no rule of ours can let pods' through. A chain that names the pods' range, which is the
-// cluster's of one IP family, has been told. Nothing is changed: those programs would not know
-// of it. The cure also opens the ports ("6443/tcp", "30000-32767/tcp") at which peers and clients reach this one; that
-// they are closed is no finding, since they may be open to the peers' addresses. It needs root,
-// and the nft program to read such chains.
+// CheckFirewall looks for input chains of other programs (ufw, firewalld, an administrator) that refuse what they do
+// not know, and so what pods send to the cluster's DNS and API. A chain that names the pods' range, which is the
+// cluster's of one IP family, has been told. Forward chains are the [Prober]'s business. Nothing is changed. The cure
+// also opens the ports ("6443/tcp", "30000-32767/tcp") at which peers and clients reach this one; that they are closed
+// is no finding, since they may be open to the peers' addresses. It needs root and the nft program.
 func CheckFirewall(ctx context.Context, pods netip.Prefix, ports ...string) Feature {
 	family := nft.FamilyOf(pods.Addr())
 	f := Feature{Name: "firewall " + string(family)}
 	var found, cures []string
-	filters, err := listFilters(ctx, family)
+	filters, err := listFilters(ctx, family, "input")
 	if err != nil {
 		f.Detail, f.Cure = oneLine(err), "install the package nftables, on a kernel with nf_tables: modprobe nf_tables"
 		return f
@@ -40,20 +38,24 @@ func CheckFirewall(ctx context.Context, pods netip.Prefix, ports ...string) Feat
 		}
 	}
 	if len(found) > 0 {
-		f.Detail = fmt.Sprintf("%s of another program would drop packets of pods", strings.Join(found, " and "))
+		f.Detail = fmt.Sprintf("%s of another program would drop packets of pods to DNS and the API", strings.Join(found, " and "))
 		f.Cure = strings.Join(slices.Compact(cures), "; ")
 		return f
 	}
-	f.OK, f.Detail = true, "no other program's rules refuse packets of pods"
+	f.OK, f.Detail = true, "no other program's rules refuse packets of pods to this machine"
 	return f
 }
 
-// filter is a base chain of another program, for packets that are forwarded or for the machine,
-// which refuses what no rule of it accepts.
+// filter is a base chain of another program, for packets that are forwarded or for the machine.
 type filter struct {
 	name  string // for people
 	hook  string // forward, input
 	rules string // of it and of all chains that it leads to
+
+	own     []string // its own rules, in order
+	drops   bool     // by its policy
+	path    string   // for nft: family, table and chain
+	program string   // of the old iptables, if it is theirs
 }
 
 // ufwChain begins the names of the chains that ufw makes, for IPv4 and for IPv6.
@@ -75,12 +77,8 @@ func (c filter) cure(family knftables.Family, pods netip.Prefix, ports []string)
 	case ufwChain.MatchString(c.rules):
 		return fmt.Sprintf("ufw route allow from %[1]s && ufw route allow to %[1]s && ufw allow from %[1]s", pods) +
 			strings.ReplaceAll(each("", " && ufw allow ", ports), "-", ":")
-	case c.hook == "forward" && (c.isOfIPTables() || strings.Contains(c.rules, "DOCKER-USER")):
-		chain := "FORWARD"
-		if strings.Contains(c.rules, "DOCKER-USER") {
-			chain = "DOCKER-USER" // Docker leaves this one alone
-		}
-		return fmt.Sprintf("%[1]s -I %[2]s -s %[3]s -j ACCEPT && %[1]s -I %[2]s -d %[3]s -j ACCEPT, at each start of the machine", iptables, chain, pods)
+	case c.hook == "forward":
+		return fmt.Sprintf("remove the rule of %s that refuses packets from or to %s, or accept them before it", c.name, pods)
 	case c.isOfIPTables():
 		cure := fmt.Sprintf("%s -I INPUT -s %s -j ACCEPT", iptables, pods)
 		for _, port := range ports {
@@ -88,9 +86,6 @@ func (c filter) cure(family knftables.Family, pods netip.Prefix, ports []string)
 			cure += fmt.Sprintf(" && %s -I INPUT -p %s --dport %s -j ACCEPT", iptables, protocol, strings.ReplaceAll(number, "-", ":"))
 		}
 		return cure + ", at each start of the machine"
-	}
-	if c.hook == "forward" {
-		ports = nil // those are for the machine
 	}
 	return fmt.Sprintf("accept packets from and to %s in it", pods) + each(", and to", " ", ports)
 }
@@ -124,8 +119,9 @@ func Ports(backend string, wireguard uint16) []string {
 	return nil // pods' packets as they are
 }
 
-// listFilters are the filters of other programs that see packets of a family.
-func listFilters(ctx context.Context, family knftables.Family) (out []filter, err error) {
+// listFilters are the filters of other programs that see packets of a family at a hook: all of "forward", and
+// those of "input" that refuse what no rule accepts.
+func listFilters(ctx context.Context, family knftables.Family, hook string) (out []filter, err error) {
 	own := nftables.TableFamilyIPv4
 	if family == knftables.IPv6Family {
 		own = nftables.TableFamilyIPv6
@@ -140,34 +136,40 @@ func listFilters(ctx context.Context, family knftables.Family) (out []filter, er
 			return nil, fmt.Errorf("list chains: %w", err)
 		}
 		for _, c := range chains {
-			if c.Type != nftables.ChainTypeFilter || c.Hooknum == nil || hooks[*c.Hooknum] == "" || c.Table.Name == tableName {
+			if c.Type != nftables.ChainTypeFilter || c.Hooknum == nil || hooks[*c.Hooknum] != hook || c.Table.Name == tableName {
 				continue
 			}
 			// firewalld's chains accept by their policy, and end with a rule that does not.
-			if c.Table.Name != "firewalld" && (c.Policy == nil || *c.Policy != nftables.ChainPolicyDrop) {
+			drops := c.Policy != nil && *c.Policy == nftables.ChainPolicyDrop
+			if hook == "input" && c.Table.Name != "firewalld" && !drops {
 				continue
 			}
-			table, err := exec.CommandContext(ctx, "nft", "list", "table", of.name, c.Table.Name).CombinedOutput()
+			table, err := exec.CommandContext(ctx, "nft", "--handle", "list", "table", of.name, c.Table.Name).CombinedOutput()
 			if err != nil {
 				return nil, fmt.Errorf("list table %s %s: %w: %s", of.name, c.Table.Name, err, table)
 			}
-			out = append(out, filter{fmt.Sprintf("the chain %s of table %s %s", c.Name, of.name, c.Table.Name), hooks[*c.Hooknum], reached(string(table), c.Name)})
+			own, all := reached(string(table), c.Name)
+			out = append(out, filter{
+				name: fmt.Sprintf("the chain %s of table %s %s", c.Name, of.name, c.Table.Name), hook: hook,
+				rules: all, own: linesWith(own, " # handle "), drops: drops, path: of.name + " " + c.Table.Name + " " + c.Name,
+			})
 		}
 	}
-	return append(out, listLegacy(ctx, family)...), nil
+	return append(out, listLegacy(ctx, family, hook)...), nil
 }
 
 var (
-	chainOf = regexp.MustCompile(`(?ms)^\tchain (\S+) \{\n(.*?)^\t\}`)
+	chainOf = regexp.MustCompile(`(?ms)^\tchain (\S+) \{[^\n]*\n(.*?)^\t\}`)
 	leadsTo = regexp.MustCompile(`\b(?:jump|goto) (\S+)`)
 )
 
-// reached are the rules of a chain of a listed table and of all that it leads to.
-func reached(table, from string) string {
+// reached are the rules of a chain of a listed table, alone and with those of all that it leads to.
+func reached(table, from string) (own, all string) {
 	chains := map[string]string{}
 	for _, m := range chainOf.FindAllStringSubmatch(table, -1) {
 		chains[m[1]] = m[2]
 	}
+	own = chains[from]
 	var out strings.Builder
 	for queue := []string{from}; len(queue) > 0; queue = queue[1:] {
 		rules := chains[queue[0]]
@@ -177,12 +179,22 @@ func reached(table, from string) string {
 			queue = append(queue, m[1])
 		}
 	}
-	return out.String()
+	return own, out.String()
+}
+
+// linesWith are the lines that contain part, trimmed.
+func linesWith(text, part string) (lines []string) {
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, part) {
+			lines = append(lines, strings.TrimSpace(line))
+		}
+	}
+	return lines
 }
 
 // listLegacy are those of the iptables from before nftables, which nft does not list; asking
 // for them where there are none would make them.
-func listLegacy(ctx context.Context, family knftables.Family) (out []filter) {
+func listLegacy(ctx context.Context, family knftables.Family, hook string) []filter {
 	names, program := "/proc/net/ip_tables_names", "iptables"+legacy
 	if family == knftables.IPv6Family {
 		names, program = "/proc/net/ip6_tables_names", "ip6tables"+legacy
@@ -194,10 +206,15 @@ func listLegacy(ctx context.Context, family knftables.Family) (out []filter) {
 	if err != nil {
 		return nil // whoever made them has the program; nothing can be said
 	}
-	for _, hook := range []string{"forward", "input"} {
-		if chain := strings.ToUpper(hook); strings.Contains(string(rules), "-P "+chain+" DROP\n") {
-			out = append(out, filter{"the chain " + chain + " of " + program, hook, string(rules)})
-		}
+	chain := strings.ToUpper(hook)
+	drops := strings.Contains(string(rules), "-P "+chain+" DROP\n")
+	if hook == "input" && !drops {
+		return nil
 	}
-	return out
+	return []filter{{
+		name: "the chain " + chain + " of " + program, hook: hook, drops: drops, program: program,
+		// Ours are in FORWARD, and do not say that INPUT was told of the pods.
+		rules: regexp.MustCompile(".*"+acceptMark+".*").ReplaceAllString(string(rules), ""),
+		own:   linesWith(string(rules), "-A "+chain+" "),
+	}}
 }

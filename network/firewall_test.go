@@ -36,8 +36,8 @@ done
 iptables -A DOCKER -d 172.17.0.2 ! -i docker0 -o docker0 -p tcp --dport 8080 -j ACCEPT
 `
 
-// Beside Docker: its rules and its bridge are as they were, its containers reach what they
-// did and are reached, and what its policy takes from the pods is said with the cure.
+// Beside Docker: its rules and its bridge are in the end as they were, its containers reach what they
+// did and are reached, and its policy lets pods pass once the prober runs.
 func TestBesideDocker(t *testing.T) {
 	l := newLabOf(t, 3, "wireguard", "46")
 	h1, h2, outside := l.hosts[0], l.hosts[1], l.hosts[2]
@@ -57,11 +57,6 @@ func TestBesideDocker(t *testing.T) {
 	a, b, c := h1.pod("a"), h1.pod("b"), h2.pod("c")
 	container := h1.container(t)
 
-	check := request{Verb: "check", Ranges: allPods}
-	cures := regexp.MustCompile(`-> (.*), at each start`).FindAllStringSubmatch(h1.ask(check), -1)
-	if len(cures) != 2 {
-		t.Fatalf("the check says:\n%s", h1.ask(check))
-	}
 	for i := range a.addrs {
 		only(t, a.dial("tcp", on(b.addrs[i], 8080), 1, briefly), "error: timeout")
 		only(t, a.dial("tcp", on(c.addrs[i], 8080), 1, briefly), "error: timeout")
@@ -69,13 +64,8 @@ func TestBesideDocker(t *testing.T) {
 	if got := others(); got != before {
 		t.Errorf("what was there is changed:\n%s\nbefore:\n%s", got, before)
 	}
-	for _, cure := range cures {
-		h1.run("sh", "-c", cure[1])
-	}
-	if got := h1.ask(check); got != "" {
-		t.Errorf("after the cures the check says:\n%s", got)
-	}
-	before = others()
+	h1.probe()
+	a.reaches(t, b)
 	services, slices := l.hello(a, c)
 	l.put(services, slices)
 	for i, ip := range services[0].Spec.ClusterIPs {

@@ -18,13 +18,13 @@ import (
 func CheckPorts(ctx context.Context, pods netip.Prefix, ports ...string) Feature {
 	family := nft.FamilyOf(pods.Addr())
 	f := Feature{Name: "open ports " + string(family), OK: true, Detail: "no other program's rules close those of clients"}
-	filters, err := listFilters(ctx, family)
+	filters, err := listFilters(ctx, family, "input")
 	if err != nil {
 		f.OK, f.Detail = false, oneLine(err)
 	}
 	for _, c := range filters {
 		closed := slices.DeleteFunc(slices.Clone(ports), c.opens)
-		if c.hook == "input" && strings.Contains(c.rules, pods.String()) && len(closed) > 0 {
+		if strings.Contains(c.rules, pods.String()) && len(closed) > 0 {
 			f.OK, f.Cure = false, c.cure(family, pods, closed)
 			f.Detail = fmt.Sprintf("%s has no rule for %s; unless it trusts their network, clients are refused there", c.name, strings.Join(closed, ", "))
 		}

@@ -326,7 +326,7 @@ func (l *lab) peers(dead ...string) {
 
 // peer is the machine as the others know it.
 func (m *machine) peer(alive bool) network.Peer {
-	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive}
+	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true}
 }
 
 // put hands objects to every running daemon, as an informer would, and waits until each has written the rules of

@@ -185,6 +185,8 @@ type tunnels struct {
 	// heard are the devices by which the backend direct, where it is in use or was lately, hears other
 	// peers' pods; written under overlayMu.
 	heard atomic.Pointer[[]string]
+	// probed is peers, for the prober, which does not wait for overlayMu.
+	probed atomic.Pointer[[]Peer]
 }
 
 // podSection is what the kernel has of this peer's pods' rules.
@@ -333,7 +335,7 @@ func (n *Network) wait(ctx context.Context) error {
 	}
 }
 
-// tableName is our table, one of each family; nothing outside is ever touched.
+// tableName is our table, one of each family.
 const tableName = "rookery"
 
 func openTable(family knftables.Family, log *slog.Logger, sections ...string) (*nft.Table, error) {

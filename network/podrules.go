@@ -42,6 +42,7 @@ func (n *Network) syncPods(ctx context.Context) error {
 		rules := podRules(f, addrs, ports, n.segments())
 		dnsRules(rules, f.DNS, n.cfg.DNSPort)
 		resolverRules(rules, f.DNS)
+		mirrorRules(rules, f)
 		if err := n.tables[f.Table()].Set(ctx, podsSection, rules); err != nil {
 			return err
 		}
@@ -114,7 +115,7 @@ func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports
 // one is still listened to after a change to the other.
 func outsideSources(f Family, segments []string) string {
 	var devices []string
-	for _, d := range append([]string{"lo", anchorDevice, overlay.WireGuardDevice, overlay.VXLANDevice}, segments...) {
+	for _, d := range append([]string{"lo", anchorDevice, probeDevice, overlay.WireGuardDevice, overlay.VXLANDevice}, segments...) {
 		devices = append(devices, strconv.Quote(d))
 	}
 	return fmt.Sprintf(`iifname != "%s*" iifname != { %s } %s saddr { %s, %s } goto pod-forged`,

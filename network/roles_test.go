@@ -111,6 +111,8 @@ type host struct {
 	changed   chan struct{}
 	cancel    context.CancelFunc
 	done      chan error
+	prober    *network.Prober
+	endProbes func() error // nil: none run
 
 	mu   sync.Mutex
 	dead map[string]bool
@@ -167,6 +169,14 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 	case "paths": // looks for as long as it takes
 		all, err := json.Marshal(h.net.Paths(context.WithoutCancel(ctx), r.Look))
 		return string(all), err
+	case "probe":
+		ctx, cancel := context.WithCancel(context.Background())
+		done := make(chan error)
+		h.prober, h.endProbes = network.NewProber(h.net, r.Node, func() {}), func() error { cancel(); return <-done }
+		go func() { done <- h.prober.Run(ctx) }()
+		return "", nil
+	case "probed":
+		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault()), nil
 	case "silent":
 		names, err := h.net.Silent()
 		return strings.Join(names, " "), err
@@ -218,6 +228,11 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		}
 		return out.String(), nil
 	case "clean":
+		if h.endProbes != nil {
+			if err := h.endProbes(); err != nil {
+				return "", err
+			}
+		}
 		h.cancel()
 		if err := errors.Join(<-h.done, <-h.done, <-h.done, <-h.done); err != nil {
 			return "", err

@@ -124,14 +124,7 @@ func (n *Network) anchor() (netlink.Link, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list addresses of %s: %w", anchorDevice, err)
 	}
-	var want []netip.Addr
-	for _, f := range n.cfg.Families {
-		want = append(want, f.Own(), f.DNS)
-		// A pod may still have it that an earlier version gave it to.
-		if proxy := ipam.Proxy(f.PodCIDR); !n.pool.Has(proxy) {
-			want = append(want, proxy)
-		}
-	}
+	want := n.anchored()
 	for _, a := range have {
 		if got, ok := netip.AddrFromSlice(a.IP); ok && slices.Contains(want, got.Unmap()) {
 			continue
@@ -149,6 +142,19 @@ func (n *Network) anchor() (netlink.Link, error) {
 		return nil, fmt.Errorf("bring up %s: %w", anchorDevice, err)
 	}
 	return link, nil
+}
+
+// anchored are the addresses of the anchor.
+func (n *Network) anchored() []netip.Addr {
+	var want []netip.Addr
+	for _, f := range n.cfg.Families {
+		want = append(want, f.Own(), f.DNS)
+		// A pod may still have it that an earlier version gave it to.
+		if proxy := ipam.Proxy(f.PodCIDR); !n.pool.Has(proxy) {
+			want = append(want, proxy)
+		}
+	}
+	return want
 }
 
 // address is one of ours for a device: nobody else on it could have it, so nobody is

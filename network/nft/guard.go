@@ -34,6 +34,7 @@ type Guard struct {
 	tables  []*Table
 	log     *slog.Logger
 	changes chan struct{} // there is something to look at
+	foreign chan struct{}
 
 	mu    sync.Mutex // one write of ours at a time, or the numbers would not tell
 	fd    int        // for questions about the generation
@@ -48,7 +49,7 @@ func NewGuard(log *slog.Logger, tables ...*Table) (*Guard, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open netlink socket: %w", err)
 	}
-	g := &Guard{tables: tables, log: log, changes: make(chan struct{}, 1), fd: fd}
+	g := &Guard{tables: tables, log: log, changes: make(chan struct{}, 1), foreign: make(chan struct{}, 1), fd: fd}
 	if g.clean, err = g.generation(); err != nil {
 		unix.Close(fd)
 		return nil, err
@@ -144,8 +145,15 @@ func (g *Guard) look(ctx context.Context) (looked, repaired bool, err error) {
 		g.dirty = true
 		g.mu.Unlock()
 	}
+	select {
+	case g.foreign <- struct{}{}:
+	default:
+	}
 	return true, repaired, err
 }
+
+// Foreign gets a value after another program has changed any table, once a second at most. It is for one reader.
+func (g *Guard) Foreign() <-chan struct{} { return g.foreign }
 
 // write runs a write of one of the tables. nil: just that.
 func (g *Guard) write(run func() error) error {

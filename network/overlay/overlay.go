@@ -54,6 +54,10 @@ type Peer struct {
 	// Alive false withdraws the route, so that senders get an error at once
 	// instead of silence. The rest is kept for its return.
 	Alive bool
+	// Mirrors: it sends probes back, which earlier versions do not.
+	Mirrors bool
+
+	allowed []netip.Prefix // see [Overlay.allowedIPs]
 }
 
 func (p Peer) equal(o Peer) bool {
@@ -69,7 +73,8 @@ func (p Peer) back(o Peer) bool {
 
 // sight tells whether the way between the machines is as it was.
 func (p Peer) sight(o Peer) bool {
-	return p.Endpoint == o.Endpoint && p.Hidden == o.Hidden && p.HiddenFrom == o.HiddenFrom
+	return p.Endpoint == o.Endpoint && p.Hidden == o.Hidden && p.HiddenFrom == o.HiddenFrom &&
+		slices.Equal(p.allowed, o.allowed)
 }
 
 // hiddenKeepalive is what WireGuard itself advises: NAT forgets a UDP flow after 30 s or more.
@@ -153,9 +158,10 @@ type Overlay struct {
 	ctx context.Context
 	end context.CancelFunc
 
-	mu     sync.Mutex
-	peers  map[string]known
-	synced bool // the first SetPeers has cleaned up what an earlier run left
+	mu      sync.Mutex
+	peers   map[string]known
+	detours map[string]string
+	synced  bool // the first SetPeers has cleaned up what an earlier run left
 }
 
 // known is a peer as it was last written, perhaps in part.
@@ -254,11 +260,7 @@ func (o *Overlay) again() (gone <-chan struct{}, err error) {
 		}
 	default: // it was, in the meantime
 	}
-	var errs []error
-	for _, p := range o.peers {
-		errs = append(errs, o.set(p.Peer))
-	}
-	return o.b.gone(), errors.Join(errs...)
+	return o.b.gone(), o.rewrite()
 }
 
 // unwritten makes the next [Overlay.SetPeers] write all peers. Under mu.
@@ -309,6 +311,7 @@ func (o *Overlay) SetPeers(peers []Peer) error {
 
 func (o *Overlay) set(p Peer) error {
 	old := o.peers[p.Name]
+	p.allowed = o.allowedIPs(p)
 	if p.Started.IsZero() { // its daemon has just begun and will say, or its kernel has WireGuard now
 		p.Started = old.Started
 	}

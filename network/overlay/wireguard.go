@@ -28,7 +28,7 @@ func newWireGuard(cfg Config) (backend, error) {
 	case !errors.As(err, &netlink.LinkNotFoundError{}):
 		return nil, fmt.Errorf("find device %s: %w", WireGuardDevice, err)
 	}
-	err = netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: WireGuardDevice, MTU: cfg.MTU, TxQLen: -1}})
+	err = addWireGuard(cfg.MTU)
 	switch {
 	case err == nil:
 		return &kernelWireGuard{cfg: cfg}, nil
@@ -39,6 +39,10 @@ func newWireGuard(cfg Config) (backend, error) {
 	return nil, fmt.Errorf("create device %s: %w", WireGuardDevice, err)
 }
 
+func addWireGuard(mtu int) error {
+	return netlink.LinkAdd(&netlink.Wireguard{LinkAttrs: netlink.LinkAttrs{Name: WireGuardDevice, MTU: mtu, TxQLen: -1}})
+}
+
 // kernelWireGuard configures the kernel's WireGuard over generic netlink.
 type kernelWireGuard struct {
 	cfg  Config
@@ -47,12 +51,17 @@ type kernelWireGuard struct {
 }
 
 func (w *kernelWireGuard) up() error {
-	var err error
+	err := addWireGuard(w.cfg.MTU)
+	if err != nil && !errors.Is(err, unix.EEXIST) {
+		return fmt.Errorf("create device %s: %w", WireGuardDevice, err)
+	}
 	if w.link, err = netlink.LinkByName(WireGuardDevice); err != nil {
 		return fmt.Errorf("find device %s: %w", WireGuardDevice, err)
 	}
-	if w.ctl, err = wgctrl.New(); err != nil {
-		return fmt.Errorf("open WireGuard control: %w", err)
+	if w.ctl == nil {
+		if w.ctl, err = wgctrl.New(); err != nil {
+			return fmt.Errorf("open WireGuard control: %w", err)
+		}
 	}
 	key := wgtypes.Key(w.cfg.Key)
 	if err := w.ctl.ConfigureDevice(WireGuardDevice, wgtypes.Config{PrivateKey: &key, ListenPort: &w.cfg.Port}); err != nil {
@@ -84,7 +93,7 @@ func (w *kernelWireGuard) add(p Peer, back bool) error {
 		}
 	}
 	var allowed []net.IPNet
-	for _, cidr := range p.PodCIDRs {
+	for _, cidr := range p.allowed {
 		allowed = append(allowed, *ipNet(cidr))
 	}
 	greet, then := time.Second, p.keepalive()

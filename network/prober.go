@@ -1,0 +1,202 @@
+package network
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/network/internal/probe"
+)
+
+const (
+	// Rounds are calmRound apart, and suspectRound while probes are lost: a cut link is found within 7.5 s.
+	calmRound, suspectRound = 2 * time.Second, 500 * time.Millisecond
+	// perRound is how many peers without a loss are probed in a round, so that the cost does not grow with the cluster.
+	perRound = 4
+	// reportRounds is how long a peer's report holds. It is repeated in each round, over a link that may be lossy.
+	reportRounds = 6
+)
+
+// The first byte of a datagram.
+const (
+	kindProbe  = 'p' // its number follows
+	kindReport = 'u' // the names of the peers that the sender does not reach follow, with spaces between them
+)
+
+// Prober sends packets along the way of pods' traffic, to this peer and to each other one, in the cluster's first IP
+// family. It leads packets round broken links, and repairs what other programs undo. See docs/design/probes.md.
+// Its methods may be called concurrently, and only Run blocks.
+type Prober struct {
+	net     *Network
+	self    string
+	changed func()
+
+	verdict atomic.Pointer[verdict]
+	cause   atomic.Pointer[cause]
+	losing  chan struct{} // wakes the upkeep
+
+	targets map[netip.Addr]*target // Run's own
+}
+
+// verdict is the outcome of a round.
+type verdict struct {
+	unreached []string
+	detours   map[string]string
+	losing    bool // the last probe to this peer itself is lost
+	broken    bool // too many are
+}
+
+// target is a peer that is probed.
+type target struct {
+	probe.Link
+	name      string
+	unreached []string // by its last report
+	reported  int      // in this round
+}
+
+// NewProber returns the prober of the peer self. changed is called when Unreached or Fault have another answer, and
+// must not block.
+func NewProber(n *Network, self string, changed func()) *Prober {
+	p := &Prober{net: n, self: self, changed: changed, losing: make(chan struct{}, 1)}
+	p.verdict.Store(&verdict{})
+	p.cause.Store(unknownCause())
+	return p
+}
+
+// Unreached are the sorted names of the living peers to which the direct link does not carry pods' packets, with or
+// without a detour. During a Fault these are usually all. The list must not be changed.
+func (p *Prober) Unreached() []string { return p.verdict.Load().unreached }
+
+// Reaches tells whether a peer is not among Unreached.
+func (p *Prober) Reaches(peer string) bool { return !slices.Contains(p.Unreached(), peer) }
+
+// Fault says why this peer does not forward its pods' packets; nil while it does.
+func (p *Prober) Fault() error {
+	if !p.verdict.Load().broken {
+		return nil
+	}
+	return fmt.Errorf("pods do not reach Services or other pods: probes are not forwarded, %s", p.cause.Load().what)
+}
+
+// Cure is what to do about Fault.
+func (p *Prober) Cure() string { return p.cause.Load().cure }
+
+// Run probes and repairs until ctx ends. It waits for the network's Ready, and may be called once.
+func (p *Prober) Run(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return nil
+	case <-p.net.ready:
+	}
+	pod, err := openProbePod(p.net.cfg.Families[0])
+	if err != nil {
+		return fmt.Errorf("set up the probe of the pod network: %w", err)
+	}
+	var upkeep sync.WaitGroup
+	upkeep.Go(func() { p.upkeep(ctx, pod) })
+	for round, pause := 0, suspectRound; ; round++ {
+		select {
+		case <-ctx.Done():
+			upkeep.Wait()
+			return pod.close()
+		case <-time.After(pause):
+		}
+		p.follow(pod.family)
+		unread := pod.drain(func(from netip.Addr, data []byte) { p.receive(round, from, data) })
+		pause = p.judge(round)
+		if err := errors.Join(unread, p.send(round, pod)); err != nil {
+			p.net.log.Debug("probes count as lost", "err", err)
+		}
+	}
+}
+
+// follow makes this peer and the living ones that mirror probes the targets. One that was dead begins anew.
+func (p *Prober) follow(f Family) {
+	was := p.targets
+	p.targets = map[netip.Addr]*target{}
+	add := func(name string, at netip.Addr) {
+		if p.targets[at] = was[at]; was[at] == nil || was[at].name != name {
+			p.targets[at] = &target{name: name}
+		}
+	}
+	add(p.self, f.Own())
+	if peers := p.net.probed.Load(); peers != nil {
+		for _, peer := range *peers {
+			if peer.Alive && peer.Mirrors {
+				add(peer.Name, probeAddress(peer.PodCIDRs[0]))
+			}
+		}
+	}
+}
+
+func (p *Prober) receive(round int, from netip.Addr, data []byte) {
+	switch t := p.targets[from]; {
+	case t == nil || len(data) == 0:
+	case data[0] == kindProbe && len(data) == 9:
+		t.Answer(binary.BigEndian.Uint64(data[1:]))
+	case data[0] == kindReport:
+		t.unreached, t.reported = strings.Fields(string(data[1:])), round
+	}
+}
+
+// judge publishes the verdict, and returns the pause until the next round.
+func (p *Prober) judge(round int) time.Duration {
+	var v verdict
+	var others []string
+	pause, reports := calmRound, map[string][]string{}
+	for _, t := range p.targets {
+		if unreached := t.Judge(); t.name == p.self {
+			v.losing, v.broken = t.Lost(1) > 0, unreached
+		} else if others = append(others, t.name); unreached {
+			v.unreached = append(v.unreached, t.name)
+		}
+		if round-t.reported < reportRounds {
+			reports[t.name] = t.unreached
+		}
+		if t.Suspect() || len(reports[t.name]) > 0 {
+			pause = suspectRound
+		}
+	}
+	slices.Sort(others)
+	slices.Sort(v.unreached)
+	reports[p.self] = v.unreached
+	v.detours = probe.Detours(p.self, others, reports)
+
+	was := p.verdict.Swap(&v)
+	if was.broken != v.broken || !slices.Equal(was.unreached, v.unreached) {
+		p.net.log.Warn("the probes of the pod network have a new result", "unreached", v.unreached, "fault", p.Fault())
+		p.changed()
+	}
+	if pause == suspectRound && round%int(calmRound/suspectRound) == 0 || v.losing && !was.losing ||
+		!maps.Equal(was.detours, v.detours) {
+		select {
+		case p.losing <- struct{}{}:
+		default:
+		}
+	}
+	return pause
+}
+
+// send sends the probes of a round, and tells the others whom this peer does not reach.
+func (p *Prober) send(round int, pod *probePod) (err error) {
+	turns, unreached := max(1, (len(p.targets)-1+perRound-1)/perRound), strings.Join(p.Unreached(), " ")
+	for i, at := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
+		t := p.targets[at]
+		if t.name == p.self || t.Suspect() || i%turns == round%turns {
+			data := binary.BigEndian.AppendUint64([]byte{kindProbe}, t.Send())
+			err = errors.Join(err, pod.send(at, firstMirrorPort+round%mirrorPorts, data))
+		}
+		if t.name != p.self && unreached != "" {
+			err = errors.Join(err, pod.send(at, probePort, append([]byte{kindReport}, unreached...)))
+		}
+	}
+	return err
+}
