@@ -43,6 +43,7 @@ type machine struct {
 	network  *metered.Network
 	policies *policy.Controller
 	routes   *routes.Keeper
+	prober   *network.Prober
 	rollouts *traffic.Splitter
 
 	volumes *volumes.Volumes
@@ -82,7 +83,7 @@ func (p *Peer) composeNetwork(self cluster.Peer) error {
 	if err != nil {
 		return err
 	}
-	p.network = metered.New(packets)
+	p.network, p.prober = metered.New(packets), network.NewProber(packets, self.Name, p.live.Wake)
 	legacyregistry.Registerer().MustRegister(p.network)
 	inf := p.api.Informers()
 	p.policies = policy.New(policy.Config{

@@ -102,6 +102,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("http", p.serve)
 	g.start("kubelet port", p.kubelet.Run)
 	g.start("routes", p.routes.Run)
+	g.start("network probes", p.prober.Run)
 	g.start("services", p.balancer.Run)
 	g.start("policies", p.policies.Run)
 	g.start("refusals", p.refusals.Run)

@@ -66,6 +66,7 @@ func (p *Peer) composeServices() error {
 		return err
 	}
 	proxy.Slices, proxy.Source, proxy.Split = kube.Slices, p.network.ProxyAddress, p.rollouts.Split
+	proxy.Reached = p.prober.Reaches
 	proxy.Changed = p.live.Subscribe() // for as long as the daemon runs
 	proxy.Issue, proxy.Issued, proxy.Metrics = p.lanCA.Issue, p.lanCA.Issued, ingress.NewMetrics()
 	if p.proxy, err = ingress.New(proxy); err != nil {
@@ -75,13 +76,14 @@ func (p *Peer) composeServices() error {
 	selves := func() []services.Self { return balancerSelves(p.id.Name(), zone(), settings) }
 	p.balancer = services.New(services.Config{
 		Services: inf.Core().V1().Services(), Slices: inf.Discovery().V1().EndpointSlices(),
-		Alive: p.routes.Reached, Changed: p.live.Subscribe(), Zone: zone, Split: p.rollouts.Split,
+		Alive: p.routes.Reached, Reached: p.prober.Reaches, Changed: p.live.Subscribe(), Zone: zone, Split: p.rollouts.Split,
 		Rules: p.network, Section: network.ServicesSection, Families: selves(), Log: log,
 		Publishing: services.Publishing{Own: p.network.Own(), Yielded: []uint16{proxy.HTTP, proxy.HTTPS}},
 	})
 	p.netcheck = netcheck.New(netcheck.Config{
 		Self: p.id.Name(), Settings: settings, Network: p.network, Informers: inf, Records: p.registry.Peers,
 		Alive: p.live.Alive, Selves: selves, Split: p.rollouts.Split, Unserved: p.balancer.Unserved, Log: p.log,
+		Reached: p.prober.Reaches,
 	})
 	p.refusals = newRefusals(settings, inf.Core().V1().Pods().Lister(), log)
 	legacyregistry.Registerer().MustRegister(proxy.Metrics, p.policies, p.refusals)
@@ -100,6 +102,7 @@ func (p *Peer) newDNS(source *dnsserver.Kube) (*dnsserver.Server, error) {
 		cfg.Networks = append(cfg.Networks, r.PodCIDR, r.ServiceCIDR)
 	}
 	cfg.Source, cfg.Alive, cfg.Peers, cfg.LAN.Peers = source, p.live.Alive, p.addresses.Of, p.roster.Balancers
+	cfg.Reached = p.prober.Reaches
 	cfg.Pods = dnsserver.Pods{Kube: source, At: p.network.PodAt, Dial: p.network.DialFrom}
 	cfg.Logger = p.log.With("component", "dnsserver")
 	if cfg.LAN.Listen == nil && p.cfg.LANNames {

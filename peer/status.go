@@ -50,7 +50,7 @@ func (p *Peer) composeStatus() error {
 		Parts: collect.Parts{
 			Alive: p.live.Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping, Fenced: p.holder.Lost,
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
-			SelfChecks: p.newSelfCheck().Problems,
+			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached,
 			Volumes: func(ctx context.Context) []admin.Problem {
 				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
 			},
@@ -81,7 +81,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Self: p.id.Name(), DataDir: cfg.DataDir, Settings: p.id.Settings(), Leader: p.store.Leader,
 		Member: p.members.Member, Loops: loops, Agent: p.agent.Agent, Keys: p.keys, Backups: p.backups.Problems,
 		Pods: p.api.Informers().Core().V1().Pods().Lister(), AuthFailures: p.proxy.AuthFailures, Paths: p.network.Paths,
-		Strays: p.members.Strays, Conflicts: conflicts,
+		Strays: p.members.Strays, Conflicts: conflicts, Prober: p.prober,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 		},

@@ -118,6 +118,7 @@ func checkMachine(ctx context.Context, cfg config, pod bool) ([]check.Finding, e
 		}
 	}
 	all = append(all, kernel(ctx, cfg, settings)...)
+	all = append(all, cfg.probed(ctx)...)
 	all = append(all, check.Clock(time.Now()), check.Init(ctx), check.Btrfs(), check.LocalSizes(cfg.DataDir))
 	call, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -48,17 +48,25 @@ func checkPod(ctx context.Context, cfg config, engine runtime.Runtime) (all []ch
 	return all
 }
 
-// peersTrial asks this machine's peer, whatever KUBECONFIG names.
 func peersTrial(ctx context.Context, cfg config) (trial.Result, error) {
+	peer, err := cfg.ownPeer()
+	if err != nil {
+		return nil, err
+	}
+	return peer.TryPod(ctx)
+}
+
+// ownPeer is a client of this machine's peer, whatever KUBECONFIG names.
+func (c *config) ownPeer() (*admin.Client, error) {
 	var client *http.Client
-	local, err := clientcmd.BuildConfigFromFlags("", filepath.Join(cfg.DataDir, "admin.kubeconfig"))
+	local, err := clientcmd.BuildConfigFromFlags("", filepath.Join(c.DataDir, "admin.kubeconfig"))
 	if err == nil {
 		client, err = rest.HTTPClientFor(local)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	return (&admin.Client{Base: local.Host, HTTP: client}).TryPod(ctx)
+	return &admin.Client{Base: local.Host, HTTP: client}, nil
 }
 
 func ownTrial(ctx context.Context, cfg config, engine runtime.Runtime) (trial.Result, error) {

@@ -3,10 +3,16 @@ package main
 import (
 	"context"
 	"net/netip"
+	"slices"
+	"strings"
+	"time"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/check"
 )
 
 // networkFeatures is [network.Check], and whether a firewall lets clients in. What is wrong with the configuration
@@ -24,6 +30,37 @@ func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, backe
 	all := network.Check(ctx, pods, append(ports.Between(backend), clients...)...)
 	for _, p := range pods {
 		all = append(all, network.CheckPorts(ctx, p, clients...))
+	}
+	return all
+}
+
+// probed is what the probes of this machine's peer see on the pod network; nothing if no peer runs.
+func (c *config) probed(ctx context.Context) (all []check.Finding) {
+	const what = "pod network"
+	if pid, err := daemon.Running(c.DataDir); err != nil || pid == 0 { // preflight has said the error
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	var status admin.Status
+	peer, err := c.ownPeer()
+	if err == nil {
+		status, err = peer.Status(ctx)
+	}
+	if err != nil {
+		return []check.Finding{{What: what, Level: check.Warn, Found: "the peer does not say what its probes see: " + err.Error(),
+			Cure: "run this again when `rookery status` answers"}}
+	}
+	for _, p := range status.Problems {
+		switch id := strings.Split(p.ID, "/"); {
+		case p.ID == admin.PeerID(status.Peer, "forwarding"):
+			all = append(all, check.Finding{What: what, Level: check.Fatal, Found: p.What, Cure: p.Do})
+		case id[0] == "link" && slices.Contains(id[1:], status.Peer):
+			all = append(all, check.Finding{What: what, Level: check.Warn, Found: p.What, Cure: p.Do})
+		}
+	}
+	if all == nil {
+		return []check.Finding{{What: what, Level: check.OK, Found: "probes find no peer that this one does not reach"}}
 	}
 	return all
 }

@@ -80,7 +80,7 @@ func (p Peer) sight(o Peer) bool {
 // hiddenKeepalive is what WireGuard itself advises: NAT forgets a UDP flow after 30 s or more.
 const hiddenKeepalive = 25 * time.Second
 
-// keepalive is how often WireGuard sends something to the peer. 0: an idle cluster sends nothing.
+// keepalive is how often WireGuard sends something to the peer. 0: never.
 func (p Peer) keepalive() time.Duration {
 	if p.HiddenFrom {
 		return hiddenKeepalive

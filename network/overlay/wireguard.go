@@ -82,7 +82,7 @@ func (w *kernelWireGuard) configure(p wgtypes.PeerConfig) error {
 
 // add also greets the peer: the kernel sends a keepalive, and begins a handshake if there is no
 // session, when the interval of keepalives becomes other than 0. It goes back to what
-// it is to be: as a rule 0, for an idle cluster sends nothing.
+// it is to be: as a rule 0.
 //
 // What was agreed with one that is back is kept: the kernel's sessions outlive daemons, and who has
 // lost its own greets. Only one that this machine is hidden from cannot.

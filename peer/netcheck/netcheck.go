@@ -47,6 +47,7 @@ type Config struct {
 	Informers informers.SharedInformerFactory // with those of pods, policies, Services and their slices running
 	Records   func() ([]cluster.Peer, error)
 	Alive     func(peer string) bool
+	Reached   func(peer string) bool // by the probes; nil: all are
 	// Selves and Split are what the rules of Services are written with.
 	Selves func() []services.Self
 	Split  func(*corev1.Service) *balance.Split

@@ -9,6 +9,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/internal/reach"
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -42,9 +43,12 @@ func (c *Checker) Service(namespace, name string) (admin.Service, error) {
 	if svc.Annotations[podoptions.AllPortsAnnotation] == "true" {
 		out.Ports = append(out.Ports, "every port and protocol at its cluster IPs")
 	}
-	used := false
+	used, nodes := false, reach.Nodes(of, c.cfg.Alive, c.cfg.Reached)
 	for _, self := range c.cfg.Selves() {
-		for _, e := range services.Explain(svc, of, c.cfg.Split, c.cfg.Alive, self) {
+		for _, e := range services.Explain(svc, of, c.cfg.Split, nodes, self) {
+			if !nodes(e.Node) && c.cfg.Alive(e.Node) {
+				e.LeftOut = "probes do not reach peer " + e.Node
+			}
 			used = used || e.LeftOut == ""
 			out.Endpoints = append(out.Endpoints, admin.Endpoint{
 				Port: e.Port, Address: e.At.String(), Peer: e.Node, Pod: e.Pod, LeftOut: e.LeftOut,

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -32,10 +33,6 @@ func (f Facts) network() (all []admin.Problem) {
 		all = append(all, f.own("routes", admin.Critical, fmt.Sprintf("pods of %s may not reach those of others: %s", self, f.Unrouted),
 			"mend that, it is tried again every few seconds; if that machine cannot do it, `rookery net use wireguard` works on every machine"))
 	}
-	if f.Silence != nil {
-		all = append(all, f.own("network", admin.Warning, fmt.Sprintf("which peers answer %s on the pod network is not known: %v", self, f.Silence),
-			"see the log of rookery there; what has ended is brought up again by itself"))
-	}
 	for _, peer := range f.Status.Peers {
 		if other, lives := f.Others[peer.Name]; lives {
 			all = append(all, f.between(peer, other)...)
@@ -50,14 +47,18 @@ func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
 	p := admin.Problem{ID: "link/" + a + "/" + b, Severity: admin.Critical, Patience: settleTime}
 	switch {
 	case other.Unmet != nil:
-		p.What = fmt.Sprintf("peers %s and %s cannot dial each other: neither pods nor logs nor the cluster's state pass between them: %s", a, b, other.Unmet)
+		p.What = fmt.Sprintf("peers %s and %s cannot dial each other: they do not reach each other directly, "+
+			"for pods, logs or the cluster's state: %s", a, b, other.Unmet)
 		p.Do = fmt.Sprintf("let one of the two be dialled: its firewall or router has to let in %d/tcp, %d/tcp and udp, and %d/udp",
 			f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard)
-	case other.Silent:
-		p.What = fmt.Sprintf("pods of %s and of %s do not reach each other: WireGuard's handshakes were not answered when there was last something to send", a, b)
-		p.Do = fmt.Sprintf("let %d/udp pass in both directions between the two machines, then look again: `rookery net check`", f.Ports.WireGuard)
 	case f.Status.Network == "wireguard" || !peer.Hidden && other.Undialled == "":
-		return nil
+		if !other.Silent {
+			return nil
+		}
+		p.What = fmt.Sprintf("pods of %s and of %s do not reach each other directly: probes between them are lost", a, b)
+		packets := map[string]string{"wireguard": fmt.Sprintf("%d/udp", f.Ports.WireGuard), "vxlan": "4789/udp"}
+		p.Do = fmt.Sprintf("check the link between the two machines and their firewalls: %s must pass in both directions",
+			cmp.Or(packets[f.Status.Network], "pods' packets"))
 	default:
 		who, whom := f.Status.Peer, peer.Name
 		if !peer.Hidden {

@@ -38,7 +38,9 @@ type Facts struct {
 	Unrouted string
 	// Others are the peers that live, by name, without this one.
 	Others map[string]Other
-	// Silence is why it is not known which of them are silent; nil: it is.
+	// Silence is ignored.
+	//
+	// Deprecated: the result of the probes is always known.
 	Silence error
 	// Announced are the peers that said that they stop, and have not come back.
 	Announced map[string]bool
@@ -65,7 +67,7 @@ type Ports struct{ API, Gossip, WireGuard uint16 }
 // Other is another peer that lives.
 type Other struct {
 	Unmet     error  // why neither can dial the other; nil: one can
-	Silent    bool   // it has answered none of WireGuard's handshakes when there was last something to send
+	Silent    bool   // the probes of the pod network do not reach it
 	Undialled string // why it cannot dial this peer; empty: it can
 	// Ahead is how far its clock is before this peer's, if Timed.
 	Ahead  time.Duration

@@ -46,7 +46,6 @@ func TestProblems(t *testing.T) {
 		{"no route", func(f *Facts) { f.Unrouted = "no device" }, []string{"pods of a may not reach those of others: no device"}},
 		{"neither dials", func(f *Facts) { f.Others["b"] = Other{Unmet: errors.New("timeout"), Silent: true} }, []string{"peers a and b cannot dial each other"}},
 		{"silent", func(f *Facts) { f.Others["c"] = Other{Silent: true} }, []string{"pods of a and of c do not reach each other"}},
-		{"silence is not known", func(f *Facts) { f.Silence = errors.New("it begins") }, []string{"which peers answer a on the pod network is not known"}},
 		{"one way is enough for wireguard", func(f *Facts) { f.Others["b"] = Other{Undialled: "timeout"} }, nil},
 		{"and not for vxlan", func(f *Facts) { f.Status.Network = "vxlan"; f.Others["b"] = Other{Undialled: "timeout"} }, []string{"pods of a and of b may not reach each other: b cannot dial a"}},
 		{"nor the other way", func(f *Facts) { f.Status.Network = "direct"; f.Status.Peers[1].Hidden = true }, []string{"pods of a and of b may not reach each other: a cannot dial b"}},

@@ -75,8 +75,10 @@ func machineFaults() []fault {
 	return []fault{
 		{id: "peer/h3/podman", says: "Podman on h3 does not answer", within: time.Minute,
 			then: on((*site).KillPodman, "h3"), mend: func(t *testing.T, s *site) { must(t, s.StartPodman(t.Context(), "h3")) }},
-		{id: "peer/h2/firewall/ip", says: "would drop packets of pods", within: 6 * time.Minute,
-			then: shell("h2", "nft add table ip other; nft add chain ip other forward '{ type filter hook forward priority 0; policy drop; }'"),
+		{id: "peer/h2/forwarding", says: "the chain forward of table ip other", within: time.Minute,
+			also: []string{"link/", "peer/h2/"},
+			then: shell("h2", "nft add table ip other; nft add chain ip other forward '{ type filter hook forward priority 0; }'; "+
+				"nft add rule ip other forward ip saddr 10.0.0.0/8 drop"),
 			mend: shell("h2", "nft delete table ip other")},
 		{id: "peer/h2/disk", says: "is nearly full", within: time.Minute, also: []string{"peer/h2/"},
 			then: func(t *testing.T, s *site) { must(t, s.FillDisk("h2")) }, mend: func(t *testing.T, s *site) { must(t, s.FreeDisk("h2")) }},

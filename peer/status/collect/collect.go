@@ -48,7 +48,7 @@ type Gossip interface {
 // Network is the pod network. [network.Network] is one.
 type Network interface {
 	Backend() string
-	Silent() ([]string, error)
+	Silent() ([]string, error) // not called: see [Parts.Unreached]
 	Paths(ctx context.Context, look bool) []network.Path
 }
 
@@ -83,6 +83,7 @@ type Parts struct {
 	Ping       func(context.Context) error // of Podman
 	Fenced     func() bool
 	Unrouted   func() string
+	Unreached  func() []string // by the probes of the pod network; nil: none
 	Refusals   func() apiserver.Refusals
 	Faults     func() []ingress.Fault
 	Served     func() map[string]*x509.Certificate

@@ -2,7 +2,6 @@ package collect
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -39,9 +38,12 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 	var asking sync.WaitGroup
 	asking.Go(func() { _, f.Engine = c.engineStatus(ctx) })
 	asking.Go(func() { f.Found = c.cfg.Parts.SelfChecks(ctx, thorough) })
-	silent, silence := c.silent(ctx)
 	asking.Wait()
-	f.Others, f.Silence = c.cfg.Roster.Others(silent), silence
+	var unreached []string
+	if c.cfg.Parts.Unreached != nil {
+		unreached = c.cfg.Parts.Unreached()
+	}
+	f.Others = c.cfg.Roster.Others(unreached)
 
 	r := monitor.Report{Running: time.Since(c.cfg.Daemon.Started), Lacks: map[string]string{}}
 	r.New = slices.ContainsFunc(f.Status.Peers, func(peer admin.PeerInfo) bool {
@@ -74,28 +76,6 @@ func (c *Collector) addressFacts() status.Address {
 	a.Dialled = met && !self.Hidden
 	a.Have, a.Unread = cluster.Addresses(c.cfg.Daemon.Settings.Networks())
 	return a
-}
-
-// silent is [network.Network.Silent] within 3 s: it waits where the network is being brought up again,
-// and that is when somebody asks.
-func (c *Collector) silent(ctx context.Context) ([]string, error) {
-	type answer struct {
-		names []string
-		err   error
-	}
-	answers := make(chan answer, 1)
-	go func() {
-		names, err := c.cfg.Network.Silent()
-		answers <- answer{names, err}
-	}()
-	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-	defer cancel()
-	select {
-	case a := <-answers:
-		return a.names, a.err
-	case <-ctx.Done():
-		return nil, errors.New("the network between the peers is being brought up or changed")
-	}
 }
 
 // Shared is what any peer can see.

@@ -96,6 +96,17 @@ func (c *Checker) paths(ctx context.Context) (all []admin.Problem) {
 	return all
 }
 
+// forwarding says that the probes of this peer to itself are lost.
+func (c *Checker) forwarding() []admin.Problem {
+	if c.cfg.Prober == nil {
+		return nil
+	}
+	if err := c.cfg.Prober.Fault(); err != nil {
+		return []admin.Problem{c.problem("forwarding", admin.Critical, err.Error(), c.cfg.Prober.Cure())}
+	}
+	return nil
+}
+
 func (c *Checker) firewall(ctx context.Context, thorough bool) (all []admin.Problem) {
 	c.mu.Lock()
 	recent := time.Since(c.open) < firewallEvery

@@ -71,6 +71,8 @@ type Config struct {
 	Paths         func(ctx context.Context, look bool) []network.Path
 	// Conflicts are the load balancer addresses that another machine answers for; nil: there are no such addresses.
 	Conflicts func() []announce.Conflict
+	// Prober knows whether this peer forwards pods' packets; nil: it does.
+	Prober *network.Prober
 	// Firewall reads other programs' rules for one of the pod networks.
 	Firewall func(ctx context.Context, pods netip.Prefix) network.Feature
 	Backups  func() []schedule.Problem
@@ -92,7 +94,7 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
-		c.conflicts(), c.firewall(ctx, thorough), c.strays(), c.keys(), c.backups())
+		c.conflicts(), c.forwarding(), c.firewall(ctx, thorough), c.strays(), c.keys(), c.backups())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)
 	}
