@@ -43,7 +43,9 @@ type Prober struct {
 	cause   atomic.Pointer[cause]
 	losing  chan struct{} // wakes the upkeep
 
-	targets map[netip.Addr]*target // Run's own
+	// Run's own.
+	targets     map[netip.Addr]*target
+	reportUntil int // a round
 }
 
 // verdict is the outcome of a round.
@@ -188,13 +190,16 @@ func (p *Prober) judge(round int) time.Duration {
 // send sends the probes of a round, and tells the others whom this peer does not reach.
 func (p *Prober) send(round int, pod *probePod) (err error) {
 	turns, unreached := max(1, (len(p.targets)-1+perRound-1)/perRound), strings.Join(p.Unreached(), " ")
+	if unreached != "" { // empty reports follow, so that both ends leave a detour together
+		p.reportUntil = round + reportRounds
+	}
 	for i, at := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
 		t := p.targets[at]
 		if t.name == p.self || t.Suspect() || i%turns == round%turns {
 			data := binary.BigEndian.AppendUint64([]byte{kindProbe}, t.Send())
 			err = errors.Join(err, pod.send(at, firstMirrorPort+round%mirrorPorts, data))
 		}
-		if t.name != p.self && unreached != "" {
+		if t.name != p.self && round < p.reportUntil {
 			err = errors.Join(err, pod.send(at, probePort, append([]byte{kindReport}, unreached...)))
 		}
 	}
