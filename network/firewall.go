@@ -54,6 +54,7 @@ type filter struct {
 
 	own     []string // its own rules, in order
 	drops   bool     // by its policy
+	owned   bool     // only the program that made its table may write it
 	path    string   // for nft: family, table and chain
 	program string   // of the old iptables, if it is theirs
 }
@@ -152,6 +153,7 @@ func listFilters(ctx context.Context, family knftables.Family, hook string) (out
 			out = append(out, filter{
 				name: fmt.Sprintf("the chain %s of table %s %s", c.Name, of.name, c.Table.Name), hook: hook,
 				rules: all, own: linesWith(own, " # handle "), drops: drops, path: of.name + " " + c.Table.Name + " " + c.Name,
+				owned: strings.Contains(string(table), "flags owner"),
 			})
 		}
 	}

@@ -47,7 +47,7 @@ func (n *Network) openFirewalls(ctx context.Context) error {
 // before its catch-all rule, or else at its end. So a rule that refuses certain packets still holds.
 func (c filter) opening(pods netip.Prefix) (commands [][]string) {
 	at := slices.IndexFunc(c.own, catchAll.MatchString)
-	if at < 0 && !c.drops {
+	if c.owned || at < 0 && !c.drops {
 		return nil
 	} else if at < 0 {
 		at = len(c.own)
