@@ -17,6 +17,7 @@ func (p *Peer) runFitness(ctx context.Context) error {
 	probes := append(p.diskProbes(),
 		fitness.Probe{Ability: fitness.Containers, Check: func() fitness.Finding { return p.probeEngine(ctx) },
 			Hangs: fitness.Finding{Cause: "Podman does not answer", Patience: time.Minute}},
+		fitness.Probe{Ability: fitness.Network, Check: p.probeNetwork},
 		fitness.Probe{Ability: fitness.State, Check: p.stateProbe()},
 		fitness.Probe{Ability: fitness.Lease, Check: p.probeLease},
 	)
@@ -69,6 +70,20 @@ func (p *Peer) probeEngine(ctx context.Context) fitness.Finding {
 		return fitness.Finding{Cause: "Podman does not answer", Patience: patience}
 	}
 	return fitness.Finding{}
+}
+
+// probeNetwork blames this peer for its own forwarding, or if all its links are broken. One link has two ends.
+func (p *Peer) probeNetwork() fitness.Finding {
+	if !p.serving.Load() {
+		return fitness.Finding{}
+	}
+	f := fitness.Finding{Patience: 3 * time.Second}
+	if err := p.prober.Fault(); err != nil {
+		f.Cause = err.Error()
+	} else if len(p.prober.Unreached()) > 1 && !slices.ContainsFunc(p.roster.Living(), p.prober.Reaches) {
+		f.Cause = "the packets of its pods reach no other peer"
+	}
+	return f
 }
 
 // stateProbe finds that another peer has changes which this one lacks, and that none arrives.

@@ -177,7 +177,8 @@ func graver(a, b admin.Problem) int {
 			return -3
 		case absence(p.ID):
 			return -2
-		case p.Severity != admin.Remark && (strings.HasPrefix(p.ID, "link/") || ofPeer("podman") || ofPeer("memorypressure")):
+		case p.Severity == admin.Remark:
+		case strings.HasPrefix(p.ID, "link/"), strings.Contains(p.ID, "/damaged/"), ofPeer("podman"), ofPeer("memorypressure"):
 			return -1
 		}
 		return slices.Index([]string{admin.Critical, admin.Warning, admin.Remark}, p.Severity)
