@@ -146,3 +146,16 @@ func TestRepeatedRestoreKeepsWhatItReplaces(t *testing.T) {
 		t.Errorf("it does %+v", a)
 	}
 }
+
+// Its disk takes no snapshot, and its pods end with the lease. To call the copy outdated would rule the failover out.
+func TestUnfitPrimaryLeavesItsCopyInSync(t *testing.T) {
+	for _, yielding := range []bool{false, true} {
+		v := pair("h1")
+		v.Now, v.Broken, v.Peers["h1"] = v.Now+time.Hour, true, Peer{Yielding: yielding}
+		v.Pods = []Pod{{Name: "db", Peer: "h1", Volumes: []string{"data", "log"}, Running: true}}
+		outdates := slices.ContainsFunc(Plan(v), func(a Action) bool { return a.Kind == Write && len(a.Records[0].InSync) == 0 })
+		if outdates == yielding || Leasable(v) == nil {
+			t.Errorf("yielding %t: the copy is outdated: %t; the lease: %v", yielding, outdates, Leasable(v))
+		}
+	}
+}

@@ -56,8 +56,8 @@ func (p *planner) withCramped(g group, want []string) []string {
 	return want
 }
 
-// yields tells whether a copy that is wanted elsewhere is deleted before its time, to make room.
-func (p *planner) yields(g group, r *Record) bool {
+// makesRoom tells whether a copy that is wanted elsewhere is deleted before its time, to make room.
+func (p *planner) makesRoom(g group, r *Record) bool {
 	return !r.Frozen && !r.Unwatched && p.lacksRoom(r) && !p.wanted(g) && p.Now-p.Memory.get(r.Name).Changed > handedOver &&
 		len(among(r.InSync, p.undamaged(g))) >= r.Wanted
 }

@@ -39,7 +39,7 @@ func (p *planner) secondary(g group) {
 	for _, r := range g {
 		unwanted := !slices.Contains(r.Copies, p.Self) && r.Target != p.Self && r.Promote != p.Self
 		safe := p.Peers[r.Primary()].Alive && len(r.InSync) >= r.Wanted && !g.damaged(r.Primary())
-		due := p.Now-p.Memory.get(r.Name).Changed > surplus || p.yields(g, r)
+		due := p.Now-p.Memory.get(r.Name).Changed > surplus || p.makesRoom(g, r)
 		if unwanted && safe && p.Local[r.Name].exists() && due && !p.needed(r.Name) {
 			p.do(Action{Kind: Discard, Volumes: []string{r.Name}})
 		}

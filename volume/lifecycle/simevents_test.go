@@ -26,7 +26,12 @@ func (w *world) fault() {
 			m = w.machine(name)
 		}
 	}
-	switch w.fate.IntN(19) {
+	switch w.fate.IntN(21) {
+	case 19, 20:
+		if len(w.machines) > 2 {
+			m.unfit, m.full, m.sudden = true, w.fate.IntN(2) == 0, w.now
+			w.tell("%s is unfit; its disk takes no writes: %t", m.name, m.full)
+		}
 	case 16, 17:
 		if r, ok := pick(w, w.records); ok {
 			m.noteDamage(r.Name, "file")
@@ -84,7 +89,7 @@ func (w *world) fault() {
 
 func (w *world) heal(m *machine) {
 	w.tell("%s is well", m.name)
-	m.cut, m.full, m.small, m.fuse = false, false, false, 0
+	m.unfit, m.cut, m.full, m.small, m.fuse = false, false, false, false, 0
 	m.start()
 }
 

@@ -24,6 +24,7 @@ type machine struct {
 	clock                  time.Duration // by how much it is wrong
 	fuse                   int           // it loses its power at this write from now; 0: it does not
 	heard                  time.Duration // when the leader last did of it
+	unfit                  bool          // it counts as dead, and goes on working without a lease
 	sudden                 time.Duration // when it last suffered something that nobody had planned
 	wiped                  time.Duration // when its disk was last replaced
 	setBack                time.Duration // by an image of itself
@@ -359,7 +360,7 @@ func (m *machine) commit(j *job, to *machine) error {
 
 // runPods does what the lease, the guard and the agent do.
 func (m *machine) runPods() {
-	if m.daemon != nil && slices.ContainsFunc(m.pods, m.fenced) && m.reaches(m.leader) && m.view.Synced && Leasable(m.look()) == nil {
+	if m.daemon != nil && !m.unfit && slices.ContainsFunc(m.pods, m.fenced) && m.reaches(m.leader) && m.view.Synced && Leasable(m.look()) == nil {
 		m.lease, m.renewed[m] = m.now+10*time.Second, m.now
 		m.listen(true)
 	}

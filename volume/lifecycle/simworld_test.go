@@ -124,8 +124,10 @@ func (w *world) peersSeenBy(m *machine) map[string]Peer {
 	for _, other := range w.machines {
 		if !other.removed {
 			alive := m.reaches(other) || m.reaches(w.leader) && w.now-other.heard < 4*time.Second
+			alive = alive && !other.unfit
 			peers[other.name] = Peer{
-				Alive: alive, Dead: !alive, Witness: other.witness, Ready: alive && !other.witness, Cordoned: other.cordoned,
+				Yielding: other.unfit,
+				Alive:    alive, Dead: !alive, Witness: other.witness, Ready: alive && !other.witness, Cordoned: other.cordoned,
 				Absent: !alive && w.now-other.heard > 100*time.Second,
 			}
 		}
@@ -219,7 +221,7 @@ func (w *world) second() {
 		w.lead()
 	}
 	for _, m := range w.machines {
-		if m.cut || m.full {
+		if m.cut || m.full || m.unfit {
 			m.sudden = w.now
 		}
 		if m.on && !m.witness {
@@ -268,7 +270,7 @@ func (w *world) elect() {
 		}
 	}
 	for _, m := range w.machines {
-		if m.reaches(w.leader) {
+		if m.reaches(w.leader) && !m.unfit {
 			m.heard = w.now
 		}
 	}
