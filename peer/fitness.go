@@ -1,127 +1,17 @@
 package peer
 
-import (
-	"context"
-	"fmt"
-	"path/filepath"
-	"slices"
-	"time"
+import "github.com/rundigitalplatform/rookery/peer/internal/abilities"
 
-	"github.com/rundigitalplatform/rookery/cluster"
-	"github.com/rundigitalplatform/rookery/internal/fitness"
-	"github.com/rundigitalplatform/rookery/internal/fitness/disk"
-)
-
-// runFitness probes this peer, and gossips what it cannot do.
-func (p *Peer) runFitness(ctx context.Context) error {
-	probes := append(p.diskProbes(),
-		fitness.Probe{Ability: fitness.Containers, Check: func() fitness.Finding { return p.probeEngine(ctx) },
-			Hangs: fitness.Finding{Cause: "Podman does not answer", Patience: time.Minute}},
-		fitness.Probe{Ability: fitness.Network, Check: p.probeNetwork},
-		fitness.Probe{Ability: fitness.State, Check: p.stateProbe()},
-		fitness.Probe{Ability: fitness.Lease, Check: p.probeLease},
-	)
-	var told fitness.Verdict
-	fitness.Monitor(ctx, probes, func(f fitness.Fault) {
-		p.members.SetFault(f)
-		if verdict := p.roster.Verdict(p.id.Name()); verdict != told && p.serving.Load() {
-			told = verdict
-			go p.agent.FitnessChanged() // its locks may wait for the disk
-		}
-	}, p.log.With("component", "fitness"))
-	return nil
-}
-
-func (p *Peer) diskProbes() []fitness.Probe {
-	in := func(path string) string { return filepath.Join(p.cfg.DataDir, path) }
-	volumes := []disk.Place{
-		{Path: in("volumes/ledger.json"), Grows: true}, {Path: in("volumes/replicated/pool.img")},
-		{Path: in("volumes/replicated/pool")}, {Path: in("volumes/replicated/plain"), Grows: true},
-	}
-	return []fitness.Probe{
-		disk.Probe("its data directory", func() []disk.Place {
-			return []disk.Place{{Path: in("raft/raft.db"), Required: p.serving.Load(), Grows: true}}
-		}),
-		disk.Probe("its volumes", func() []disk.Place { return volumes }),
-		disk.Probe("its containers", func() []disk.Place {
-			if !p.serving.Load() || p.agent.EngineInfo().StoreDir == "" {
+// probed is this peer for the probes of its fitness, which begin before its machine's parts are made.
+func probed(p *Peer) abilities.Peer {
+	return abilities.Peer{
+		Self: p.id.Name(), DataDir: p.cfg.DataDir, Gossip: p.members, Roster: p.roster, Store: p.store,
+		Ping: p.cfg.Engine.Ping, Log: p.log.With("component", "fitness"),
+		Serving: func() *abilities.Machine {
+			if !p.serving.Load() {
 				return nil
 			}
-			dir := p.agent.EngineInfo().StoreDir
-			return []disk.Place{{Path: dir}, {Path: filepath.Join(dir, "defaultNetworkBackend")}}
-		}),
+			return &abilities.Machine{Agent: p.agent.Agent, Lease: p.holder.Lease, Prober: p.prober}
+		},
 	}
-}
-
-// probeEngine is patient while all containers run on: to move them would interrupt what still works.
-func (p *Peer) probeEngine(ctx context.Context) fitness.Finding {
-	const patience = 5 * time.Minute
-	if !p.serving.Load() {
-		return fitness.Finding{Cause: "its daemon does not finish starting", Patience: patience}
-	}
-	if pod := p.agent.Unattended(); pod != "" {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-		defer cancel()
-		if p.cfg.Engine.Ping(ctx) != nil {
-			return fitness.Finding{Cause: "Podman does not answer, and cannot restart " + pod, Patience: 8 * time.Second}
-		}
-	}
-	if p.agent.Engine() != nil {
-		return fitness.Finding{Cause: "Podman does not answer", Patience: patience}
-	}
-	return fitness.Finding{}
-}
-
-// probeNetwork blames this peer for its own forwarding, or if all its links are broken. One link has two ends.
-func (p *Peer) probeNetwork() fitness.Finding {
-	if !p.serving.Load() {
-		return fitness.Finding{}
-	}
-	f := fitness.Finding{Patience: 3 * time.Second}
-	if err := p.prober.Fault(); err != nil {
-		f.Cause = err.Error()
-	} else if len(p.prober.Unreached()) > 1 && !slices.ContainsFunc(p.roster.Living(), p.prober.Reaches) {
-		f.Cause = "the packets of its pods reach no other peer"
-	}
-	return f
-}
-
-// stateProbe finds that another peer has changes which this one lacks, and that none arrives.
-func (p *Peer) stateProbe() func() fitness.Finding {
-	var last uint64
-	return func() fitness.Finding {
-		before := last
-		last = p.store.Progress()
-		ahead := func(m cluster.Member) bool { return m.State.Up() && m.Index > last }
-		if last == before && p.serving.Load() && slices.ContainsFunc(p.members.Snapshot(), ahead) && p.meetsQuorum() {
-			return fitness.Finding{Cause: "the changes of the cluster do not reach it", Patience: 20 * time.Second}
-		}
-		return fitness.Finding{}
-	}
-}
-
-// probeLease finds a lease that has expired although a quorum is there to renew it.
-func (p *Peer) probeLease() fitness.Finding {
-	if !p.serving.Load() || p.roster.Yields(p.id.Name()) {
-		return fitness.Finding{}
-	}
-	ever, err := p.holder.Overdue()
-	if err == nil || !p.meetsQuorum() {
-		return fitness.Finding{}
-	}
-	// It is overdue 4 s after its last renewal, and expires after 10 s.
-	f := fitness.Finding{Cause: fmt.Sprint("it cannot renew its lease: ", err), Patience: 8 * time.Second}
-	if p.store.Leader() == "" {
-		f.Cause = "it does not reach the leader, and so has no lease"
-	}
-	if !ever { // a machine that boots is slow, and may have writes that its copies lack
-		f.Patience = time.Minute
-	}
-	return f
-}
-
-// meetsQuorum tells whether gossip sees most voters. If not, this peer is an island, and that is no fault of its own.
-func (p *Peer) meetsQuorum() bool {
-	s := p.store.Status()
-	return 2*len(s.Missing) < len(s.Voters)
 }

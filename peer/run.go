@@ -32,7 +32,7 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	lower.start("liveness", p.live.Run)
 	lower.start("memory", memory.Tidy)
 	lower.start("disk", func(ctx context.Context) error { return p.store.WatchDisk(ctx, p.members.SetFull) })
-	lower.start("fitness", p.runFitness)
+	lower.start("fitness", probed(p).Run)
 	lower.start("gossip key", p.gossipKey.Follow)
 
 	upperCtx, endUpper := context.WithCancel(context.WithoutCancel(ctx))

@@ -1,0 +1,152 @@
+// Package abilities has the probes by which a peer finds what it cannot do. Package fitness runs and judges them.
+package abilities
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/fitness/disk"
+	"github.com/rundigitalplatform/rookery/network"
+	"github.com/rundigitalplatform/rookery/node"
+	"github.com/rundigitalplatform/rookery/peer/roster"
+	"github.com/rundigitalplatform/rookery/raftstore"
+)
+
+// Peer is what is probed; all of it is required.
+type Peer struct {
+	Self, DataDir string
+	Gossip        *cluster.Members
+	Roster        *roster.Roster
+	Store         *raftstore.Replicated
+	Ping          func(context.Context) error // of Podman
+	Serving       func() *Machine             // nil while the daemon starts
+	Log           *slog.Logger
+}
+
+// Machine are the parts that run pods.
+type Machine struct {
+	Agent  *node.Agent
+	Lease  *fence.Lease
+	Prober *network.Prober
+}
+
+// Run probes the peer and gossips its fault, until ctx ends.
+func (p Peer) Run(ctx context.Context) error {
+	probes := append(p.diskProbes(),
+		fitness.Probe{Ability: fitness.Containers, Check: func() fitness.Finding { return p.probeEngine(ctx) },
+			Hangs: fitness.Finding{Cause: "Podman does not answer", Patience: time.Minute}},
+		fitness.Probe{Ability: fitness.Network, Check: p.probeNetwork},
+		fitness.Probe{Ability: fitness.State, Check: p.stateProbe()},
+		fitness.Probe{Ability: fitness.Lease, Check: p.probeLease},
+	)
+	var told fitness.Verdict
+	fitness.Monitor(ctx, probes, func(f fitness.Fault) {
+		p.Gossip.SetFault(f)
+		if verdict := p.Roster.Verdict(p.Self); verdict != told && p.Serving() != nil {
+			told = verdict
+			go p.Serving().Agent.FitnessChanged() // its locks may wait for the disk
+		}
+	}, p.Log)
+	return nil
+}
+
+func (p Peer) diskProbes() []fitness.Probe {
+	in := func(path string) string { return filepath.Join(p.DataDir, path) }
+	volumes := []disk.Place{
+		{Path: in("volumes/ledger.json"), Grows: true}, {Path: in("volumes/replicated/pool.img")},
+		{Path: in("volumes/replicated/pool")}, {Path: in("volumes/replicated/plain"), Grows: true},
+	}
+	return []fitness.Probe{
+		disk.Probe("its data directory", func() []disk.Place {
+			return []disk.Place{{Path: in("raft/raft.db"), Required: p.Serving() != nil, Grows: true}}
+		}),
+		disk.Probe("its volumes", func() []disk.Place { return volumes }),
+		disk.Probe("its containers", func() []disk.Place {
+			if p.Serving() == nil || p.Serving().Agent.EngineInfo().StoreDir == "" {
+				return nil
+			}
+			dir := p.Serving().Agent.EngineInfo().StoreDir
+			return []disk.Place{{Path: dir}, {Path: filepath.Join(dir, "defaultNetworkBackend")}}
+		}),
+	}
+}
+
+// probeEngine is patient while all containers run on: to move them would interrupt what still works.
+func (p Peer) probeEngine(ctx context.Context) fitness.Finding {
+	const patience = 5 * time.Minute
+	if p.Serving() == nil {
+		return fitness.Finding{Cause: "its daemon does not finish starting", Patience: patience}
+	}
+	if pod := p.Serving().Agent.Unattended(); pod != "" {
+		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+		if p.Ping(ctx) != nil {
+			return fitness.Finding{Cause: "Podman does not answer, and cannot restart " + pod, Patience: 8 * time.Second}
+		}
+	}
+	if p.Serving().Agent.Engine() != nil {
+		return fitness.Finding{Cause: "Podman does not answer", Patience: patience}
+	}
+	return fitness.Finding{}
+}
+
+// probeNetwork blames this peer for its own forwarding, or if all its links are broken. One link has two ends.
+func (p Peer) probeNetwork() fitness.Finding {
+	if p.Serving() == nil {
+		return fitness.Finding{}
+	}
+	f := fitness.Finding{Patience: 3 * time.Second}
+	if err := p.Serving().Prober.Fault(); err != nil {
+		f.Cause = err.Error()
+	} else if len(p.Serving().Prober.Unreached()) > 1 && !slices.ContainsFunc(p.Roster.Living(), p.Serving().Prober.Reaches) {
+		f.Cause = "the packets of its pods reach no other peer"
+	}
+	return f
+}
+
+// stateProbe finds that another peer has changes which this one lacks, and that none arrives.
+func (p Peer) stateProbe() func() fitness.Finding {
+	var last uint64
+	return func() fitness.Finding {
+		before := last
+		last = p.Store.Progress()
+		ahead := func(m cluster.Member) bool { return m.State.Up() && m.Index > last }
+		if last == before && p.Serving() != nil && slices.ContainsFunc(p.Gossip.Snapshot(), ahead) && p.meetsQuorum() {
+			return fitness.Finding{Cause: "the changes of the cluster do not reach it", Patience: 20 * time.Second}
+		}
+		return fitness.Finding{}
+	}
+}
+
+// probeLease finds a lease that has expired although a quorum is there to renew it.
+func (p Peer) probeLease() fitness.Finding {
+	if p.Serving() == nil || p.Roster.Yields(p.Self) {
+		return fitness.Finding{}
+	}
+	ever, err := p.Serving().Lease.Overdue()
+	if err == nil || !p.meetsQuorum() {
+		return fitness.Finding{}
+	}
+	// It is overdue 4 s after its last renewal, and expires after 10 s.
+	f := fitness.Finding{Cause: fmt.Sprint("it cannot renew its lease: ", err), Patience: 8 * time.Second}
+	if p.Store.Leader() == "" {
+		f.Cause = "it does not reach the leader, and so has no lease"
+	}
+	if !ever { // a machine that boots is slow, and may have writes that its copies lack
+		f.Patience = time.Minute
+	}
+	return f
+}
+
+// meetsQuorum tells whether gossip sees most voters. If not, this peer is an island, and that is no fault of its own.
+func (p Peer) meetsQuorum() bool {
+	s := p.Store.Status()
+	return 2*len(s.Missing) < len(s.Voters)
+}
