@@ -94,6 +94,9 @@ func (s *scrubber) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case answer := <-s.requests:
+			s.mu.Lock()
+			clear(s.found) // a person knows of it; what is still damaged is in the ledger
+			s.mu.Unlock()
 			answer <- s.all(ctx, false, true)
 			continue
 		case <-time.After(countEvery):

@@ -45,7 +45,8 @@ func damaged(r lifecycle.Record, peer, files string, found inventory.Damage) adm
 	}
 	p.What = fmt.Sprintf("%s on %s has damaged files: %s", what, peer, files)
 	if files == "" {
-		p.ID, p.Severity, p.Do = p.ID+"/mended", admin.Remark, disk+". This is told for a day"
+		p.ID, p.Severity, p.Do = p.ID+"/mended", admin.Warning,
+			disk+". This is told for a day, or until `rookery volumes scrub` finds no more"
 		p.What = fmt.Sprintf("%s on %s had damaged files, which are mended or replaced: %s", what, peer, found.Files)
 	} else if found.Unmended != "" {
 		p.What += "; they are not mended yet: " + found.Unmended

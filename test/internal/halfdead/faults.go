@@ -6,9 +6,11 @@ import (
 	"context"
 	"regexp"
 	"strings"
+	"time"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/ledger"
+	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // Options are those of a lab in which every fault can be injected. A cured peer is not under pressure for minutes more.
@@ -68,7 +70,16 @@ func (f Fault) Inject(ctx context.Context, at Target) error {
 }
 
 // Cure ends it, which may power-cycle the host. It does not wait for the peer.
-func (f Fault) Cure(ctx context.Context, at Target) error { return f.set(ctx, at, lab.OK) }
+func (f Fault) Cure(ctx context.Context, at Target) error {
+	err := f.set(ctx, at, lab.OK)
+	if err != nil || f.state != rotten {
+		return err
+	}
+	return poll.Retry(ctx, patience, time.Second, func() error { // the first may mend, and the second ends the warning
+		_, err := at.Lab.Run(ctx, at.Host, "sh", "-c", "rookery volumes scrub && rookery volumes scrub")
+		return err
+	})
+}
 
 func (f Fault) set(ctx context.Context, at Target, to lab.State) error {
 	switch f.part {
