@@ -45,12 +45,16 @@ type claim struct {
 	Started int64         `json:"started"` // in nanoseconds of Unix time; it only tells processes apart
 	Applied uint64        `json:"applied"` // Raft index
 	Uptime  time.Duration `json:"uptime"`
+	Company time.Duration `json:"company"` // for how long it has been with other peers
 	Port    uint16        `json:"port"`
 }
 
-// beats prefers the machine that the cluster has kept up to date, and then the one that was there first.
+// beats prefers the machine that has clearly been longer with the other peers. The log decides only
+// after that: a copy of a sole voter writes its own while it is cut off.
 func (c claim) beats(other claim) bool {
-	return cmp.Or(cmp.Compare(c.Applied, other.Applied), cmp.Compare(c.Uptime, other.Uptime)) > 0
+	const clearly = 10 * time.Second
+	return cmp.Or(int((c.Company-other.Company)/clearly),
+		cmp.Compare(c.Applied, other.Applied), cmp.Compare(c.Uptime, other.Uptime)) > 0
 }
 
 // clones settles which of two machines with this peer's key goes on.
@@ -120,6 +124,11 @@ func (c *clones) claim() claim {
 	own := claim{Started: c.m.started.UnixNano(), Uptime: time.Since(c.m.started), Port: c.m.cfg.Port}
 	if c.m.cfg.Applied != nil {
 		own.Applied = c.m.cfg.Applied()
+	}
+	for _, m := range c.m.Snapshot() {
+		if !m.Self && m.State.Up() {
+			own.Company = max(own.Company, time.Since(m.Since))
+		}
 	}
 	return own
 }

@@ -60,3 +60,15 @@ func TestWhichOfTwoMachinesGoesOn(t *testing.T) {
 		}
 	}
 }
+
+func TestWhichOfTwoGoesOn(t *testing.T) {
+	for why, pair := range map[string][2]claim{
+		"a clone of a sole voter has booted without its cable": {{Company: time.Hour, Uptime: time.Hour, Applied: 5}, {Uptime: time.Minute, Applied: 9}},
+		"the original has restarted meanwhile":                 {{Company: time.Minute, Uptime: time.Minute}, {Uptime: time.Hour}},
+		"both boot together":                                   {{Uptime: time.Second, Applied: 9}, {Uptime: 3 * time.Second, Applied: 5}},
+	} {
+		if !pair[0].beats(pair[1]) || pair[1].beats(pair[0]) {
+			t.Errorf("%s: the wrong one goes on", why)
+		}
+	}
+}
