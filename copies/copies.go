@@ -24,7 +24,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -109,7 +108,7 @@ func New(cfg Config) *Copier {
 		cfg: cfg, began: time.Now().Add(-time.Nanosecond), line: &line{limit: cfg.Limit}, turns: make(chan struct{}, atOnce),
 		news: make(chan struct{}), state: newState(), work: newWork(),
 	}
-	c.scrubs = &scrubber{c: c, requests: make(chan chan inventory.Scrub, 1), found: map[string]finding{}}
+	c.scrubs = &scrubber{c: c, requests: make(chan scrubRequest, 1), found: map[string]finding{}}
 	logged := ""
 	c.loop = follow.NewLoop(follow.Config{
 		Apply:  func(ctx context.Context, _ bool) error { return c.apply(ctx) },

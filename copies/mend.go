@@ -168,7 +168,7 @@ func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
 		if err == nil {
 			return nil
 		}
-		err = fmt.Errorf("take %q from %s: %w", flaw.Path, donor.Peer, err)
+		err = fmt.Errorf("%q is not to be had from %s: %w", flaw.Path, donor.Peer, err)
 	}
 	return err
 }
@@ -228,7 +228,7 @@ func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
 	q.Flaw.Path = string(q.Path)
 	data, err := q.Flaw.Read(dir)
 	if damage.Is(err) {
-		err = errors.New("it is damaged there too")
+		err = errors.New("that version of it is damaged there too")
 	}
 	return donation{data}, err
 }
@@ -238,4 +238,10 @@ func (c *Copier) snapshotPath(name, id string) (string, error) {
 		return store.Find(name, id)
 	}
 	return "", volume.ErrNoSnapshot
+}
+
+// damagedOnlyThere tells whether a copy is known to be damaged, and this peer's data is not.
+func (c *Copier) damagedOnlyThere(to route) bool {
+	l, record := mender{c: c, name: to.volume}.local()
+	return record != nil && l.Damaged == "" && slices.Contains(record.Damaged, to.peer)
 }

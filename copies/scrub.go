@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"maps"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -38,7 +39,7 @@ type checksummed interface {
 // scrubber reads this peer's volumes and copies: on a schedule, on request, and when the error counters rise.
 type scrubber struct {
 	c        *Copier
-	requests chan chan inventory.Scrub
+	requests chan scrubRequest
 	last     struct { // the last scrub of all volumes, as it is on the disk
 		Ended  time.Time `json:"ended"`
 		Errors uint64    `json:"errors"` // the counters that it accounts for
@@ -49,15 +50,21 @@ type scrubber struct {
 	failed string
 }
 
+type scrubRequest struct {
+	only   []string
+	answer chan<- inventory.Scrub
+}
+
 type finding struct {
 	inventory.Damage
 	at time.Duration
 }
 
 // Scrub has a peer read all its volumes and copies at full speed, and mend what it can. That goes on if ctx ends.
-func (c *Copier) Scrub(ctx context.Context, peer string) (result inventory.Scrub, err error) {
+// With names, it reads only those, as far as it has them.
+func (c *Copier) Scrub(ctx context.Context, peer string, only ...string) (result inventory.Scrub, err error) {
 	if peer != c.cfg.Peer {
-		if err = c.ask(ctx, peer, http.MethodPost, "scrub", nil, &result); unknown(err) {
+		if err = c.ask(ctx, peer, http.MethodPost, "scrub?"+url.Values{"volume": only}.Encode(), nil, &result); unknown(err) {
 			err = errors.New("it runs an earlier version of Rookery, so upgrade it")
 		}
 		return result, err
@@ -67,7 +74,7 @@ func (c *Copier) Scrub(ctx context.Context, peer string) (result inventory.Scrub
 	}
 	for requests, answer := c.scrubs.requests, make(chan inventory.Scrub, 1); ; requests = nil {
 		select {
-		case requests <- answer:
+		case requests <- scrubRequest{only, answer}:
 		case result = <-answer:
 			return result, nil
 		case <-ctx.Done():
@@ -93,11 +100,8 @@ func (s *scrubber) run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case answer := <-s.requests:
-			s.mu.Lock()
-			clear(s.found) // a person knows of it; what is still damaged is in the ledger
-			s.mu.Unlock()
-			answer <- s.all(ctx, false, true)
+		case r := <-s.requests:
+			r.answer <- s.requested(ctx, r.only)
 			continue
 		case <-time.After(countEvery):
 		}
@@ -126,6 +130,16 @@ func (s *scrubber) run(ctx context.Context) {
 		}
 		attempts++
 	}
+}
+
+func (s *scrubber) requested(ctx context.Context, only []string) inventory.Scrub {
+	if all, _ := s.volumes(); len(only) > 0 {
+		return s.some(ctx, slices.DeleteFunc(all, func(name string) bool { return !slices.Contains(only, name) }), false)
+	}
+	s.mu.Lock()
+	clear(s.found) // a person knows of it; what is still damaged is in the ledger
+	s.mu.Unlock()
+	return s.all(ctx, false, true)
 }
 
 // slowly is a scheduled scrub. It gives way to a fast one as soon as there is a reason for that.

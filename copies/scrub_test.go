@@ -106,6 +106,21 @@ func TestMendingTakesBackNoWrite(t *testing.T) {
 	s.scrubbed("a", "")
 }
 
+func TestACopyThatTakesNoDifferenceIsSentAnew(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.begin("a", "b", first+tail)
+	s.copied("b")
+	s.rot("a", first)
+	s.rot("b", first)
+	s.scrubbed("b", `"file"`)
+	s.write("a", "file", "replaced")
+	s.end()
+	s.scrubbed("a", "")
+	s.copied("b")
+	s.scrubbed("b", "")
+	s.finds("b", "data", "replaced")
+}
+
 func TestChecksumsFindRotWithoutBtrfs(t *testing.T) {
 	s := newSite(t, "a", "plain")
 	s.begin("a", "plain", first+tail)

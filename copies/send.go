@@ -50,7 +50,9 @@ func (c *Copier) send(ctx context.Context, t *transfer, to route, id, origin str
 		if err != nil {
 			return err
 		}
-		theirs = append(theirs, got...)
+		if theirs = append(theirs, got...); last.half != "" && len(got) == 0 && c.damagedOnlyThere(to) {
+			theirs = nil // a difference cannot be written into a bad block
+		}
 	}
 	if !slices.ContainsFunc(theirs, has) {
 		base := common(ours, theirs, "")

@@ -35,7 +35,7 @@ func (c *Copier) Handler() http.Handler {
 	handle("POST", "discard", asked(func(ctx context.Context, id string) (any, error) { return struct{}{}, c.discard(ctx, id) }))
 	handle("POST", "capture", asked(func(ctx context.Context, s captureStep) (any, error) { return c.captureHere(ctx, s) }))
 	handle("POST", "scrub", func(_ http.ResponseWriter, r *http.Request, _ string) (any, error) {
-		return c.Scrub(r.Context(), c.cfg.Peer)
+		return c.Scrub(r.Context(), c.cfg.Peer, r.URL.Query()["volume"]...)
 	})
 	handle("POST", "blocks", asked(c.donate))
 	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {

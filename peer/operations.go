@@ -31,6 +31,7 @@ func newOperations(ctx context.Context, p *Peer) operations {
 		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Backups: p.cfg.Backups,
 		Take: p.taker.Take, ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: o.Log,
 		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive, Leader: p.store.Leader,
+		Scrub: p.volumes.Copier.Scrub,
 	})
 	o.Kinds = o.routes.Kinds()
 	maps.Copy(o.Kinds, requests.Kinds(api))

@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/raftstore"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // Caller gives the rights of who has sent a request. [caller.Caller] is one.
@@ -61,6 +62,8 @@ type Config struct {
 	Alive  func(peer string) bool
 	// Leader is "" while there is none.
 	Leader func() string
+	// Scrub is that of a move. It may be nil.
+	Scrub func(ctx context.Context, peer string, volumes ...string) (inventory.Scrub, error)
 }
 
 // Server answers the routes. It does nothing until it is asked.

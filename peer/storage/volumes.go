@@ -105,7 +105,9 @@ func (s *Server) runMove(ctx context.Context, run *runner.Run, spec moveSpec) er
 			}
 		}
 	})
-	err = spec.move(client, run).Run(ctx)
+	m := spec.move(client, run)
+	m.Scrub = s.cfg.Scrub
+	err = m.Run(ctx)
 	return withdrawn(ctx, client, err, volume.TargetAnnotation, run.Operation.Claims, func(int) string { return spec.To })
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -96,6 +97,39 @@ func (m *Move) checkSources(ctx context.Context, volumes []claims.Claimed) error
 			return fmt.Errorf("the volume of claim %s is on %s, which is away: bring that back, "+
 				"or go on from a copy with `rookery volumes promote %s/%[1]s`", v.Claim, volume.Home(v.PV), m.Namespace)
 		}
+	}
+	return nil
+}
+
+// verify has the target read the copies that it has had before the move: they may have rotted unseen.
+func (m *Move) verify(ctx context.Context, volumes []claims.Claimed) error {
+	var names []string
+	for _, v := range volumes {
+		if slices.Contains(volume.Copies(v.PV), m.To) && v.PV.Annotations[volume.TargetAnnotation] == "" {
+			names = append(names, volume.Name(v.PV))
+		}
+	}
+	if m.Scrub == nil || len(names) == 0 {
+		return nil
+	}
+	fmt.Fprintf(m.Out, "The copy on %s is checked for damage first.\n", m.To)
+	found, err := m.Scrub(ctx, m.To, names...)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	} else if err != nil {
+		found.Failed = err.Error()
+	}
+	for _, d := range found.Damage {
+		if d.Unmended != "" {
+			return fmt.Errorf("the copy of claim %s on %s has damaged files: %s. `rookery status` says what to do", d.Claim, m.To, d.Files)
+		}
+		fmt.Fprintf(m.Out, "Damaged files of claim %s are mended there: %s.\n", d.Claim, d.Files)
+	}
+	if found.Failed != "" {
+		fmt.Fprintf(m.Out, "The move goes on although %s has not checked it: %s.\n", m.To, found.Failed)
+	}
+	if len(found.Damage) > 0 { // the records follow in a moment
+		return claims.Pause(ctx, 2*time.Second)
 	}
 	return nil
 }

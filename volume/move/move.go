@@ -19,6 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // Move is the move of one claim's volume. All exported fields are required.
@@ -27,6 +28,8 @@ type Move struct {
 	Out              io.Writer // is told each step, for a person
 	Namespace, Claim string
 	To               string // the peer
+	// Scrub has a peer read and mend what it has of some volumes. nil: the target's copies are taken unread.
+	Scrub func(ctx context.Context, peer string, volumes ...string) (inventory.Scrub, error)
 
 	evicted bool // a pod has been evicted, so its successor may be bound to the target
 	stays   bool // a successor is bound to another peer, and the volumes follow that
@@ -46,6 +49,9 @@ func (m *Move) Run(ctx context.Context) error {
 		return nil
 	}
 	m.announce(g)
+	if err := m.verify(ctx, volumes); err != nil {
+		return err
+	}
 	if err := m.move(ctx, volumes); err != nil {
 		return m.callOff(ctx, volumes, err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/damage"
 )
 
 // suffix ends the name of an archive that is stored.
@@ -46,7 +47,7 @@ func (t Transfer) Export(ctx context.Context, namespace, claim string) (*Export,
 
 // Store compresses the files into a target, and returns the address of the store and the file's name in it. The target
 // is a directory or a bucket, where the name has the claim and the time, or a file whose name ends in .tar.zst. That is
-// replaced only if overwrite is set.
+// replaced only if overwrite is set. An archive that lacks damaged files is stored, and that is an error.
 func (e *Export) Store(ctx context.Context, target string, overwrite bool) (address, name string, err error) {
 	if address, name, err = exportTarget(target); err != nil {
 		return "", "", err
@@ -69,7 +70,8 @@ func (e *Export) Store(ctx context.Context, target string, overwrite bool) (addr
 		return "", "", err
 	}
 	compressed, in := io.Pipe()
-	go func() { in.CloseWithError(compress(in, e.Files)) }()
+	files := &partial{Reader: e.Files}
+	go func() { in.CloseWithError(compress(in, files)) }()
 	defer compressed.Close()
 	if replace {
 		err = store.Put(ctx, name, compressed, e.atMost)
@@ -77,7 +79,24 @@ func (e *Export) Store(ctx context.Context, target string, overwrite bool) (addr
 		err = fmt.Errorf("there is a file %s in %s already: choose another name, or replace it with --overwrite",
 			name, address)
 	}
+	if err == nil && files.leftOut != nil {
+		err = fmt.Errorf("%s is in %s, but %w", name, address, files.leftOut)
+	}
 	return address, name, err
+}
+
+// partial lets an archive end that lacks only damaged files.
+type partial struct {
+	io.Reader
+	leftOut *damage.LeftOut
+}
+
+func (p *partial) Read(b []byte) (int, error) {
+	n, err := p.Reader.Read(b)
+	if errors.As(err, &p.leftOut) {
+		err = io.EOF
+	}
+	return n, err
 }
 
 // exportTarget splits a target into a store and the name of a file; "": the target is a directory or a prefix.
