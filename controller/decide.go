@@ -35,6 +35,8 @@ type verdict struct {
 	retaint bool
 	// silence says that the node's pods cannot be Ready, because nobody can know it.
 	silence bool
+	// unfit says that its peer lives, so that a [triage] decides about each pod.
+	unfit bool
 }
 
 // tenure is the time of this leader.
@@ -108,7 +110,7 @@ func ofLiving(node *corev1.Node, m Member, refuge bool) []corev1.Taint {
 		taints = append(taints, closed)
 	}
 	return slices.DeleteFunc(taints, func(t corev1.Taint) bool {
-		return !refuge && t.Key == corev1.TaintNodeNotReady && t.Effect == corev1.TaintEffectNoExecute
+		return (m.Recovering || !refuge && t.Key == corev1.TaintNodeNotReady) && t.Effect == corev1.TaintEffectNoExecute
 	})
 }
 
@@ -133,8 +135,11 @@ func lost(node *corev1.Node, m Member, since time.Time) verdict {
 		c.Status, c.Reason, c.Message, c.LastTransitionTime = corev1.ConditionUnknown, reasonUnknown, message, metav1.NewTime(since)
 		changed = true
 	}
-	v := retaint(node, wanted(node.Spec.Unschedulable, conditions), since)
-	v.silence = true
+	unfit := m.Unfit != ""
+	v := retaint(node, slices.DeleteFunc(wanted(node.Spec.Unschedulable, conditions), func(t corev1.Taint) bool {
+		return unfit && t.Effect == corev1.TaintEffectNoExecute
+	}), since)
+	v.silence, v.unfit = true, unfit
 	if changed {
 		v.conditions = conditions
 	}

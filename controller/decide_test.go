@@ -97,7 +97,7 @@ func TestDecide(t *testing.T) {
 		{"half is no majority", "a+ b- c- d+", "b ready=True", "-"},
 		{"a witness counts", "a+ b- w+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
 		{"replicas do not: the second of two, or all after a recovery", "a+ r-", "r ready=True", "ready=Unknown " + unreachable + " silence"},
-		{"unfit", "a+ b! c+", "b ready=True", "ready=Unknown " + unreachable + " silence"},
+		{"unfit", "a+ b! c+", "b ready=True", "ready=Unknown taints=~/unreachable:NoSchedule silence"},
 		{"an unfit peer still counts for the quorum", "a+ b- c!", "b ready=True", "ready=Unknown " + unreachable + " silence"},
 		{"recovering", "a+ b~ c+", "b ready=True" + bothTaints, "taints=~/not-ready:NoSchedule"},
 		{"none is ready: nothing is evicted", "b+", "b ready=False", "taints=~/not-ready:NoSchedule"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,9 +18,10 @@ import (
 // health carries out what [decide] says.
 type health struct {
 	*env
-	nodes corelisters.NodeLister
-	pods  cache.Indexer
-	wake  waker
+	nodes  corelisters.NodeLister
+	pods   cache.Indexer
+	wake   waker
+	triage func() triage
 }
 
 // runHealth keeps Nodes in step with gossip.
@@ -34,10 +36,17 @@ func runHealth(ctx context.Context, e *env) error {
 	}
 	members, cancel := e.cfg.Members.Subscribe()
 	defer cancel()
-	if err := e.synced(ctx, nodes.Informer(), pods.Informer()); err != nil {
+	claims, volumes := e.Core().V1().PersistentVolumeClaims(), e.Core().V1().PersistentVolumes()
+	if err := e.synced(ctx, nodes.Informer(), pods.Informer(), claims.Informer(), volumes.Informer()); err != nil {
 		return err
 	}
 	h := &health{env: e, nodes: nodes.Lister(), pods: pods.Informer().GetIndexer(), wake: w}
+	h.triage = func() triage {
+		t := triage{claims: claims.Lister(), volumes: volumes.Lister()}
+		t.nodes, _ = nodes.Lister().List(labels.Everything()) // a cache does not fail
+		t.pods, _ = pods.Lister().List(labels.Everything())
+		return t
+	}
 	defer time.AfterFunc(time.Until(e.began.Add(e.cfg.Settle)), w.wake).Stop()
 	e.loop(ctx, w, members, tick, h.reconcile)
 	return nil
@@ -87,10 +96,16 @@ func (h *health) carryOut(ctx context.Context, node *corev1.Node, v verdict) err
 		}
 		h.logger.Info("node is tainted anew", "node", node.Name, "taints", len(v.taints))
 	}
-	if v.silence {
-		return errors.Join(h.silence(ctx, node.Name), h.evict(ctx, node))
+	if !v.silence {
+		return nil
 	}
-	return nil
+	leaving, err := podsOn(h.pods, node.Name)
+	unready := leaving
+	if v.unfit {
+		t := h.triage()
+		unready, leaving = slices.DeleteFunc(slices.Clone(leaving), t.serves), slices.DeleteFunc(leaving, t.stays)
+	}
+	return errors.Join(err, h.silence(ctx, unready, v.unfit), h.evict(ctx, node, leaving))
 }
 
 func (h *health) remove(ctx context.Context, node *corev1.Node) error {
@@ -104,16 +119,15 @@ func (h *health) remove(ctx context.Context, node *corev1.Node) error {
 
 // silence sets the pods of a lost node not Ready, so that their endpoints go at
 // once; the agent will say otherwise when it is back.
-func (h *health) silence(ctx context.Context, node string) error {
-	pods, err := podsOn(h.pods, node)
-	if err != nil {
-		return err
-	}
+func (h *health) silence(ctx context.Context, pods []*corev1.Pod, unfit bool) error {
 	var errs []error
 	for _, pod := range pods {
 		updated := silenced(pod, time.Now())
 		if updated == nil {
 			continue
+		}
+		for i := 0; unfit && i < len(updated.Status.ContainerStatuses); i++ { // a daemon that only restarts adopts these
+			updated.Status.ContainerStatuses[i].Ready = false
 		}
 		if _, err := h.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, updated, metav1.UpdateOptions{}); err != nil && !stale(err) {
 			errs = append(errs, fmt.Errorf("set pod %s/%s not ready: %w", pod.Namespace, pod.Name, err))
