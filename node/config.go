@@ -67,7 +67,7 @@ type Config struct {
 	Volumes mounts.Store
 	// Once is for pods that must not run twice in the cluster; nil: there are none.
 	Once Once
-	// Unfit is why this peer counts as dead, so that neither it nor its pods are ready; "" or nil: it does not. It must
+	// Unfit is why this peer counts as dead, so that its Node is not ready; "" or nil: it does not. It must
 	// not block, and [Agent.FitnessChanged] is to be called when the answer changes.
 	Unfit func() string
 	// ClaimsChanged is told that [Agent.ClaimUsers] may answer otherwise. It must not block, and may be nil.

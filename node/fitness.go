@@ -25,24 +25,46 @@ func (c *Config) unfit() string {
 	return c.Unfit()
 }
 
-// Unattended names a pod with a container whose process has ended, and of which the engine has not told; "": there is
-// none. It does not ask the engine.
+// silenced tells whether the leader has called the pod not ready since this peer became unfit. Called with mu.
+func (w *worker) silenced() bool {
+	said := slices.ContainsFunc(w.pod.Status.Conditions, func(c v1.PodCondition) bool {
+		return c.Type == v1.PodReady && c.Reason == "NodeStatusUnknown"
+	})
+	w.reports.silenced = (said || w.reports.silenced) && w.a.cfg.unfit() != ""
+	return w.reports.silenced
+}
+
+// processFinder is a runtime that finds a process of a container without its engine; 0: it has none.
+type processFinder interface {
+	Process(s *runtime.Sandbox, container string) (pid int, err error)
+}
+
+// Unattended names a pod with a container that has ended, of which the engine has not told; "": there is none. It does
+// not ask the engine.
 func (a *Agent) Unattended() string {
+	finder, can := a.cfg.Runtime.(processFinder)
 	for _, w := range a.allWorkers() {
-		if w.unattended() {
+		if can && w.unattended(finder) {
 			return w.name()
 		}
 	}
 	return ""
 }
 
-func (w *worker) unattended() bool {
+func (w *worker) unattended(finder processFinder) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.view.sandbox == nil || w.pod.Spec.RestartPolicy != v1.RestartPolicyAlways {
+	s := w.view.sandbox
+	if s == nil || !s.Running || w.pod.Spec.RestartPolicy != v1.RestartPolicyAlways {
 		return false
 	}
-	return slices.ContainsFunc(w.view.sandbox.Containers, func(c runtime.Container) bool {
-		return c.State == runtime.Running && c.PID > 0 && errors.Is(syscall.Kill(c.PID, 0), syscall.ESRCH)
+	lives := func(pid int) bool { return pid > 0 && !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
+	return slices.ContainsFunc(s.Containers, func(c runtime.Container) bool {
+		if c.State != runtime.Running || lives(w.container(c.ID).pid) {
+			return false
+		}
+		pid, err := finder.Process(s, c.ID)
+		w.container(c.ID).pid = pid
+		return pid == 0 && (err == nil || !lives(s.PID))
 	})
 }

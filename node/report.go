@@ -34,10 +34,10 @@ func (w *worker) report(now time.Time, done bool) v1.PodStatus {
 		Restarting:        w.ending.halt.Since.IsZero() && plan.Trigger(w.pod, w.view.sandbox, w.memory) != nil,
 		Containers:        map[string]status.Container{},
 	}
-	fit := w.a.cfg.unfit() == ""
+	silenced := w.silenced()
 	for _, c := range spec.Containers(w.pod) {
 		k := w.reportContainer(c, now)
-		k.Ready = k.Ready && fit
+		k.Ready = k.Ready && !silenced
 		in.Containers[c.Name] = k
 	}
 	out := status.Build(in)

@@ -78,15 +78,17 @@ type ending struct {
 
 // reports are what was told of the pod.
 type reports struct {
-	status *v1.PodStatus
-	events map[string]string // the last message of each kind, not to repeat it
-	saved  []byte            // for the next daemon
-	use    claimUse
+	status   *v1.PodStatus
+	events   map[string]string // the last message of each kind, not to repeat it
+	saved    []byte            // for the next daemon
+	use      claimUse
+	silenced bool // see [worker.silenced]
 }
 
 // container is what is known of one attempt beside what the engine says.
 type container struct {
 	ours       bool              // this daemon has started it
+	pid        int               // of one of its processes; 0: none is known
 	unhealthy  string            // why it must be restarted; empty: it need not
 	stopped    bool              // this daemon has stopped it
 	failed     string            // the probe or hook for which it did; empty: it was an ordinary stop

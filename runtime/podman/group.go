@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strconv"
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -24,6 +25,19 @@ func (r *Runtime) Group(s *runtime.Sandbox) (string, error) {
 		return "", errors.New("there is no control group for each pod, as Podman makes one by default")
 	}
 	return dir, nil
+}
+
+// Process returns one of the processes of a container in a running sandbox; 0: it has none. It does not ask Podman.
+func (r *Runtime) Process(s *runtime.Sandbox, container string) (pid int, err error) {
+	groups, at, err := r.locate(s)
+	if err != nil {
+		return 0, err
+	}
+	all, err := members(groups.of(groups.mounts.spent, at.spent, container), "cgroup.procs")
+	if len(all) == 0 {
+		return 0, ifThere(err)
+	}
+	return strconv.Atoi(all[0])
 }
 
 // locate finds the control groups of a running sandbox.
