@@ -61,6 +61,13 @@ func (l *Lease) Held() (turn int, held bool) {
 	return turn, l.cfg.Machine.Uptime() < until
 }
 
+// Err is why the last renewal has failed; nil: it has not, or no pod needs one.
+func (l *Lease) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.err
+}
+
 // Overdue says why a lease that pods need has missed a renewal; nil: it has not. ever tells whether this machine has
 // had one since it booted.
 func (l *Lease) Overdue() (ever bool, err error) {
@@ -127,7 +134,9 @@ func (l *Lease) Run(ctx context.Context) error {
 			pods.Any, pods.Groups = len(last.Groups) > 0, last.Groups
 		}
 		l.mu.Lock()
-		l.wanted = pods.Any
+		if l.wanted = pods.Any; !l.wanted {
+			l.err = nil
+		}
 		l.mu.Unlock()
 		if !pods.Any {
 			if err := l.cfg.Machine.Dismiss(); err != nil {

@@ -129,9 +129,6 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		return err
 	}
 	guarded := fence.System{Guard: cfg.Guard, Dir: fence.Dir(cfg.DataDir), Watchdog: cfg.Watchdog}
-	if err := guarded.CheckWatchdog(); err != nil {
-		return err
-	}
 	p.holder = lease.NewHolder(lease.HolderConfig{
 		Renew: p.leases.Renew, Sync: p.store.Sync, Records: p.registry.Peers,
 		Claims: core.PersistentVolumeClaims().Lister(), Volumes: core.PersistentVolumes().Lister(),

@@ -48,8 +48,7 @@ func (p *Peer) composeStatus() error {
 		Store: p.store, Roster: p.roster, Gossip: p.members, Network: p.network, Agent: p.agent.Agent,
 		Objects: objects, Informers: p.api.Informers(), Log: p.log,
 		Parts: collect.Parts{
-			Alive:   func(peer string) bool { return p.live.Alive(peer) && p.roster.Unfit(peer) == "" },
-			Backend: p.registry.Backend, Ping: cfg.Engine.Ping, Fenced: p.holder.Lost,
+			Alive: p.live.Alive, Backend: p.registry.Backend, Ping: cfg.Engine.Ping, Fenced: p.holder.Lost,
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
 			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached,
 			Volumes: func(ctx context.Context) []admin.Problem {

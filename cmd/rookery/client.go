@@ -100,6 +100,11 @@ func clientConfig() (*rest.Config, error) {
 // errNoCluster says in one line why no kubeconfig was found, and what to do.
 func errNoCluster() error {
 	const elsewhere = "set KUBECONFIG to a file that `rookery kubeconfig` printed on a peer"
+	if own := (&config{DataDir: dataDir()}); own.footprint() != nil && target.kubeconfig == "" {
+		if err := own.checkDisks(); err != nil {
+			return err
+		}
+	}
 	if path := cmp.Or(target.kubeconfig, os.Getenv("KUBECONFIG")); path != "" {
 		return fmt.Errorf("no cluster is known here: the kubeconfig %s is missing, empty or has no current context; "+
 			"make a cluster with `sudo rookery up`, or %s", path, elsewhere)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/peer/check"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -39,6 +40,7 @@ func preflight(ctx context.Context, cfg config, engine runtime.Runtime) (all []c
 	if engine != nil {
 		all = append(all, check.Engine(ctx, engine, cfg.PodmanSocket, check.Versions{Check: podman.CheckVersion, Lacks: podman.Lacks})...)
 		fatal("configuration", cfg.usable())
+		fatal("watchdog", fence.System{Dir: fence.Dir(cfg.DataDir), Watchdog: cfg.Watchdog}.CheckWatchdog())
 	}
 	id, err := cfg.standing()
 	if quoted := cfg.curlyQuoted(); err != nil && len(quoted) > 0 {

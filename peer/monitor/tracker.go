@@ -181,7 +181,10 @@ func graver(a, b admin.Problem) int {
 		case strings.HasPrefix(p.ID, "link/"), strings.Contains(p.ID, "/damaged/"), ofPeer("podman"), ofPeer("memorypressure"):
 			return -1
 		}
+		return 0
+	}
+	severity := func(p admin.Problem) int {
 		return slices.Index([]string{admin.Critical, admin.Warning, admin.Remark}, p.Severity)
 	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.ID, b.ID))
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(severity(a), severity(b)), cmp.Compare(a.ID, b.ID))
 }

@@ -12,8 +12,7 @@ import (
 func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 	ports := fmt.Sprintf("look at its load, and at what may block %d/tcp between it and the other peers", f.Ports.API)
 	cure := map[fitness.Ability]string{
-		fitness.Disk: "see `dmesg` and `df -h` there; free some space, or repair the disk and reboot; " +
-			"if it has to be replaced: `rookery peers remove " + peer.Name + "`",
+		fitness.Disk:       "see `dmesg` and `df -h` there; free some space, or repair or replace the disk and reboot",
 		fitness.Containers: "there: `systemctl restart podman.socket podman.service`, and see the log of rookery",
 		fitness.Network:    "run `rookery check` and `rookery net check` there",
 		fitness.State:      ports, fitness.Lease: ports,
@@ -25,9 +24,13 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 	}
 	switch peer.Fitness {
 	case fitness.Unfit:
-		p.What += "Other peers take its pods, volumes and addresses"
+		if !f.Status.Quorum {
+			p.What += "Nothing is moved without a quorum"
+			break
+		}
+		p.What += "Other peers take its addresses, and the pods that can run elsewhere"
 	case fitness.Spared:
-		p.What += "It keeps its pods, because the rest of the site would do no better"
+		p.What += "Nothing is moved, because no other peer would do better"
 	case fitness.Recovering:
 		p.What = fmt.Sprintf("peer %s works again (before, %s), and gets no new pods yet", peer.Name, peer.Fault.Cause)
 		p.Severity, p.Do = admin.Warning, "nothing: it takes pods when it has been steady for 30 s"

@@ -31,6 +31,8 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 	switch {
 	case !s.Quorum:
 		return total("", "There is no quorum: if a machine is lost now, nothing moves to another one.")
+	case len(machines) == 0 && len(away) > 0:
+		return total("", "No machine can do all its work: nothing would move to another one.")
 	case len(machines) == 1 && len(s.Peers) == 1:
 		return total(machines[0], "This site is one machine: nothing would survive its loss.")
 	case len(machines) == 1:

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
@@ -56,7 +57,9 @@ func TestNetCheckNamesTheBrokenWays(t *testing.T) {
 	}
 	t.Cleanup(func() { mend(context.Background()) })
 	for h, rules := range brokenWays {
-		text := "table ip breaks {\n"
+		// Nor is there a detour through h3. The probes that it sends back are translated.
+		text := fmt.Sprintf("table ip breaks {\nchain forward { type filter hook forward priority -10; "+
+			"ct status dnat accept; iifname %[1]q oifname %[1]q drop; }\n", overlay.WireGuardDevice)
 		for _, hook := range []string{"prerouting", "output"} {
 			text += fmt.Sprintf("chain %s { type filter hook %[1]s priority -310; %s; }\n", hook, rules)
 		}
