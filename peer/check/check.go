@@ -149,12 +149,22 @@ func Existing(dir string) string {
 	}
 }
 
+// tryWriting gives up on a disk that hangs. The write cannot be ended, nor can the process until it returns.
 func tryWriting(dir string, _ *unix.Statfs_t) error {
-	tmp, err := os.CreateTemp(dir, ".rookery-check-*")
-	if err != nil {
+	done := make(chan error, 1)
+	go func() {
+		tmp, err := os.CreateTemp(dir, ".rookery-check-*")
+		if err == nil {
+			err = errors.Join(tmp.Close(), os.Remove(tmp.Name()))
+		}
+		done <- err
+	}()
+	select {
+	case err := <-done:
 		return err
+	case <-time.After(20 * time.Second):
+		return os.ErrDeadlineExceeded
 	}
-	return errors.Join(tmp.Close(), os.Remove(tmp.Name()))
 }
 
 func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error) Finding {
@@ -167,6 +177,8 @@ func dataDir(dir string, writable func(dir string, st *unix.Statfs_t) error) Fin
 	switch err := writable(probe, &st); {
 	case errors.Is(err, syscall.EROFS):
 		return Finding{f.What, Fatal, dir + " is on a read-only file system", "remount it writable (mount -o remount,rw), check the disk if it turned read-only by itself, or choose another with --data-dir"}
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return Finding{f.What, Fatal, "the disk of " + dir + " does not answer", "see `dmesg`; repair or replace the disk, and reboot"}
 	case errors.Is(err, syscall.ENOSPC):
 		return Finding{f.What, Fatal, dir + " is on a full disk", "free some space, or choose another with --data-dir"}
 	case err != nil:
