@@ -126,9 +126,9 @@ func (m *Monitor) ask(ctx context.Context, site Site, q question) map[string]rep
 
 // heard sums up replies. A peer that has started since it said that it stops is back.
 func (m *Monitor) heard(replies map[string]reply) Heard {
-	h := Heard{Lacks: map[string]map[string]string{}, Announced: map[string]bool{}}
+	h := Heard{Lacks: map[string]map[string]string{}, Announced: map[string]bool{}, Digests: map[string]Digest{}}
 	for peer, r := range replies {
-		h.Lacks[peer] = r.Lacks
+		h.Lacks[peer], h.Digests[peer] = r.Lacks, r.Digest
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()

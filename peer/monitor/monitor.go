@@ -37,6 +37,13 @@ type Heard struct {
 	Lacks map[string]map[string]string
 	// Announced are the peers that said that they stop, and have not come back.
 	Announced map[string]bool
+	Digests   map[string]Digest // by peer
+}
+
+// Digest is the hash of a peer's state at a revision; zero: it is not known.
+type Digest struct {
+	Revision int64  `json:"revision"`
+	Sum      string `json:"sum"`
 }
 
 // Config is what a monitor needs. All of it is required.
@@ -64,6 +71,7 @@ type Report struct {
 	// Running is how long its daemon has run. New: it has joined with this start, so nothing was there before.
 	Running time.Duration `json:"running"`
 	New     bool          `json:"new,omitempty"`
+	Digest  Digest        `json:"digest,omitzero"`
 }
 
 // verdict is the problems of the site after one look.

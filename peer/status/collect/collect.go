@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -20,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/ingress"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -106,7 +108,10 @@ type Config struct {
 }
 
 // Collector gathers facts. Its methods may be called concurrently.
-type Collector struct{ cfg Config }
+type Collector struct {
+	cfg      Config
+	digested atomic.Pointer[monitor.Digest] // the last one
+}
 
 // New returns the collector of this peer.
 func New(cfg Config) *Collector { return &Collector{cfg: cfg} }

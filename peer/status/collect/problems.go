@@ -59,7 +59,7 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 			r.Lacks[pod.Namespace+"/"+pod.Name] = why
 		}
 	}
-	r.Problems = f.Own()
+	r.Problems, r.Digest = f.Own(), c.digest(c.cfg.Store.Revision())
 	return r
 }
 
@@ -99,6 +99,9 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 	found := append(f.Shared(), status.Certificates(c.cfg.Parts.Served(), f.Now)...)
 	if quorum { // else the objects say how it was
 		found = append(found, objects.Problems()...)
+	}
+	if quorum && f.Status.Leader == f.Status.Peer {
+		found = append(found, c.diverged(h.Digests)...)
 	}
 	if err != nil {
 		found = append(found, admin.Problem{

@@ -1,0 +1,28 @@
+package collect
+
+import (
+	"errors"
+	"fmt"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/peer/monitor"
+)
+
+type tenRevisions struct{ Store }
+
+func (tenRevisions) Digest(at int64) (string, int64, error) {
+	if at > 10 {
+		return "", 0, errors.New("in the future")
+	}
+	return fmt.Sprint("sum", at), at, nil
+}
+
+func TestDiverged(t *testing.T) {
+	all := New(Config{Store: tenRevisions{}}).diverged(map[string]monitor.Digest{
+		"same": {Revision: 10, Sum: "sum10"}, "behind": {Revision: 7, Sum: "sum7"}, "ahead": {Revision: 11, Sum: "sum11"},
+		"older": {}, "other": {Revision: 7, Sum: "else"},
+	})
+	if len(all) != 1 || all[0].ID != "peer/other/diverged" {
+		t.Errorf("%+v", all)
+	}
+}
