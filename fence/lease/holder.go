@@ -100,7 +100,7 @@ func (h *Holder) Covers(s *runtime.Sandbox) bool {
 func (h *Holder) Lost() bool {
 	_, held := h.Held()
 	_, any, _ := h.cfg.Agent.RunningOnce()
-	return any && !held && h.Err() != nil // a pod that has just come only waits for the first answer
+	return any && !held
 }
 
 // Unleased implements copies.Config.
