@@ -71,6 +71,9 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	switch {
 	case !member:
 		what, do = "its peer "+name+" was removed", promote
+	case primary.Yielding && g.any((*Record).manual):
+		return Risk{What: "stays on " + name + ", which cannot do its work; its pods may still write there", Waits: true,
+			Do: "repair " + name + "; or turn it off, and then " + promote}
 	case !primary.Alive:
 		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
 	case h.Broken != "":

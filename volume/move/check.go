@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -72,6 +73,12 @@ func (m *Move) checkTarget(ctx context.Context) error {
 	node, err := claims.ReadyNode(ctx, m.API, m.To)
 	if err == nil && node.Spec.Unschedulable {
 		return fmt.Errorf("%s takes no pods: `rookery uncordon %s` ends that", m.To, m.To)
+	}
+	tainted := func(effect v1.TaintEffect) bool {
+		return slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeNotReady && t.Effect == effect })
+	}
+	if err == nil && tainted(v1.TaintEffectNoSchedule) && !tainted(v1.TaintEffectNoExecute) {
+		return fmt.Errorf("%s has only just recovered from a fault, and takes no pods yet: try again in 30 s", m.To)
 	}
 	return err
 }

@@ -111,13 +111,17 @@ func (p Peer) probeNetwork() fitness.Finding {
 	return f
 }
 
-// stateProbe finds that another peer has changes which this one lacks, and that none arrives.
+// stateProbe finds that the leader has changes which this peer lacks, and that none arrives. Other peers count only
+// while no leader is known: one that is ahead of the leader has diverged.
 func (p Peer) stateProbe() func() fitness.Finding {
 	var last uint64
 	return func() fitness.Finding {
 		before := last
 		last = p.Store.Progress()
-		ahead := func(m cluster.Member) bool { return m.State.Up() && m.Index > last }
+		leader := p.Store.Leader()
+		ahead := func(m cluster.Member) bool {
+			return m.State.Up() && m.Index > last && (leader == "" || m.Name == leader)
+		}
 		if last == before && p.Serving() != nil && slices.ContainsFunc(p.Gossip.Snapshot(), ahead) && p.meetsQuorum() {
 			return fitness.Finding{Cause: "the changes of the cluster do not reach it", Patience: 20 * time.Second}
 		}

@@ -1,6 +1,7 @@
 package collect
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -23,15 +24,16 @@ func (c *Collector) digest(revision int64) monitor.Digest {
 	return d
 }
 
-// diverged are the peers that have another state than this one had at the same revision. Raft cannot see that: it
-// happens when two machines have led under one name.
-func (c *Collector) diverged(theirs map[string]monitor.Digest) (all []admin.Problem) {
+// diverged are the peers that have another state than this one had at the same revision, or a revision that
+// was never committed. Raft cannot see that: it happens when two machines have led under one name.
+func (c *Collector) diverged(ctx context.Context, theirs map[string]monitor.Digest) (all []admin.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(theirs)) {
 		d := theirs[peer]
 		if d.Revision == 0 {
 			continue
 		}
-		if own := c.digest(d.Revision); own.Sum != "" && own != d {
+		ahead := d.Revision > c.cfg.Store.Revision() && c.hasQuorum(ctx) && d.Revision > c.cfg.Store.Revision() // after a Sync
+		if own := c.digest(d.Revision); ahead || own.Sum != "" && own != d {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer, "diverged"), Severity: admin.Critical,
 				What: fmt.Sprintf("peer %s has another state of the cluster than %s, as after following a clone", peer, c.cfg.Daemon.Name),

@@ -1,6 +1,7 @@
 package collect
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -17,12 +18,15 @@ func (tenRevisions) Digest(at int64) (string, int64, error) {
 	return fmt.Sprint("sum", at), at, nil
 }
 
+func (tenRevisions) Revision() int64            { return 10 }
+func (tenRevisions) Sync(context.Context) error { return nil }
+
 func TestDiverged(t *testing.T) {
-	all := New(Config{Store: tenRevisions{}}).diverged(map[string]monitor.Digest{
+	all := New(Config{Store: tenRevisions{}}).diverged(t.Context(), map[string]monitor.Digest{
 		"same": {Revision: 10, Sum: "sum10"}, "behind": {Revision: 7, Sum: "sum7"}, "ahead": {Revision: 11, Sum: "sum11"},
 		"older": {}, "other": {Revision: 7, Sum: "else"},
 	})
-	if len(all) != 1 || all[0].ID != "peer/other/diverged" {
+	if len(all) != 2 || all[0].ID != "peer/ahead/diverged" || all[1].ID != "peer/other/diverged" {
 		t.Errorf("%+v", all)
 	}
 }

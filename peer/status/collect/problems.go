@@ -101,7 +101,7 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		found = append(found, objects.Problems()...)
 	}
 	if quorum && f.Status.Leader == f.Status.Peer {
-		found = append(found, c.diverged(h.Digests)...)
+		found = append(found, c.diverged(ctx, h.Digests)...)
 	}
 	if err != nil {
 		found = append(found, admin.Problem{
