@@ -47,7 +47,7 @@ func TestVotesWaitForSpace(t *testing.T) {
 	for _, tt := range []struct {
 		dir string
 		err error
-	}{{t.TempDir(), errNoSpace}, {"/proc", hidden}} { // statfs says that /proc has no space
+	}{{t.TempDir(), errNoSpace}, {t.TempDir(), syscall.EROFS}, {t.TempDir(), syscall.EIO}, {"/proc", hidden}} { // statfs says that /proc has no space
 		synctest.Test(t, func(t *testing.T) {
 			disk := newCrowded()
 			disk.full.Store(&tt.err)
@@ -65,10 +65,10 @@ func TestVotesWaitForSpace(t *testing.T) {
 			}
 		})
 	}
-	disk, broken := newCrowded(), error(syscall.EIO)
+	disk, broken := newCrowded(), error(syscall.EINVAL)
 	disk.full.Store(&broken)
-	if err := disk.patient(make(chan struct{}), t.TempDir()).SetUint64([]byte("term"), 7); !errors.Is(err, syscall.EIO) {
-		t.Errorf("a broken disk: %v", err)
+	if err := disk.patient(make(chan struct{}), t.TempDir()).SetUint64([]byte("term"), 7); !errors.Is(err, syscall.EINVAL) {
+		t.Errorf("an error that is not the disk's: %v", err)
 	}
 }
 
