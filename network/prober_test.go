@@ -40,14 +40,15 @@ func probedLab(t *testing.T, hosts int, backend, families string) []*machine {
 }
 
 func TestProbesFindBrokenLinksAndFirewalls(t *testing.T) {
-	for _, families := range []string{"46", "64"} {
-		t.Run(families, func(t *testing.T) {
-			h := probedLab(t, 3, "wireguard", families)
+	for _, name := range []string{"wireguard/46", "wireguard/64", "vxlan/46", "direct/64"} {
+		t.Run(name, func(t *testing.T) {
+			backend, families, _ := strings.Cut(name, "/")
+			h := probedLab(t, 3, backend, families)
 			a, c := h[0].pod("a"), h[2].pod("c")
 			drop := func(hook, match string) {
 				h[0].run("nft", "table inet other { chain c { type filter hook "+hook+" priority 0; "+match+" drop; }; }")
 			}
-			drop("input", "ip saddr "+h[2].addr.String())
+			drop("prerouting", "ether saddr "+strings.Fields(h[2].run("ip", "-br", "link", "show", "eth0"))[2])
 			h[0].finds(t, "[h3] <nil>")
 			h[2].finds(t, "[h1] <nil>")
 			h[1].finds(t, "[] <nil>")

@@ -58,6 +58,7 @@ type Peer struct {
 	Mirrors bool
 
 	allowed []netip.Prefix // see [Overlay.allowedIPs]
+	via     netip.Addr     // the Endpoint of [Overlay.nextHop]
 }
 
 func (p Peer) equal(o Peer) bool {
@@ -74,7 +75,7 @@ func (p Peer) back(o Peer) bool {
 // sight tells whether the way between the machines is as it was.
 func (p Peer) sight(o Peer) bool {
 	return p.Endpoint == o.Endpoint && p.Hidden == o.Hidden && p.HiddenFrom == o.HiddenFrom &&
-		slices.Equal(p.allowed, o.allowed)
+		slices.Equal(p.allowed, o.allowed) && p.via == o.via
 }
 
 // hiddenKeepalive is what WireGuard itself advises: NAT forgets a UDP flow after 30 s or more.
@@ -311,7 +312,7 @@ func (o *Overlay) SetPeers(peers []Peer) error {
 
 func (o *Overlay) set(p Peer) error {
 	old := o.peers[p.Name]
-	p.allowed = o.allowedIPs(p)
+	p.allowed, p.via = o.allowedIPs(p), o.nextHop(p).Endpoint
 	if p.Started.IsZero() { // its daemon has just begun and will say, or its kernel has WireGuard now
 		p.Started = old.Started
 	}
@@ -327,34 +328,6 @@ func (o *Overlay) set(p Peer) error {
 	err := o.reroute(p)
 	o.peers[p.Name] = known{p, true, err == nil}
 	return err
-}
-
-// reroute writes the routes to p's ranges of those families that this peer has too.
-func (o *Overlay) reroute(p Peer) error {
-	if !p.Alive {
-		return o.unroute(p)
-	}
-	var errs []error
-	for _, cidr := range p.PodCIDRs {
-		own := o.cfg.own(cidr)
-		if !own.IsValid() {
-			continue
-		}
-		r, err := o.b.route(p, cidr)
-		if err != nil { // what was written before leads where the peer is no more
-			errs = append(errs, fmt.Errorf("route %s: %w", cidr, err), o.unrouteTo(cidr))
-			continue
-		}
-		r.Dst, r.Src, r.Protocol = ipNet(cidr), own.AsSlice(), PeerRoutes
-		if mtu := o.routeMTU(p, cidr); mtu < o.cfg.MTU {
-			// Locked: else kernels before 5.10, and all of IPv6, look at the device's when they forward.
-			r.MTU, r.MTULock = mtu, true
-		}
-		if err := netlink.RouteReplace(&r); err != nil {
-			errs = append(errs, fmt.Errorf("route %s: %w", cidr, err))
-		}
-	}
-	return errors.Join(errs...)
 }
 
 // routeMTU is what pods can send to a range of p in one packet: at most the device's MTU, and of

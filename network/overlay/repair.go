@@ -3,9 +3,7 @@ package overlay
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
-	"slices"
 
 	"github.com/vishvananda/netlink"
 )
@@ -54,36 +52,6 @@ func (o *Overlay) Repair() error {
 		}
 	}
 	return nil
-}
-
-// SetDetours has the packets to and from some peers' pods pass a third peer: detours has its name by theirs. The
-// other end must choose the same one. Only WireGuard does that. Idempotent.
-func (o *Overlay) SetDetours(detours map[string]string) error {
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	if o.kind != "wireguard" || o.ctx.Err() != nil {
-		return nil
-	}
-	if !maps.Equal(o.detours, detours) {
-		o.cfg.Log.Info("the detours round broken links have changed", "via", detours)
-	}
-	o.detours = detours
-	return o.rewrite()
-}
-
-// allowedIPs are the addresses that WireGuard sends to p and accepts from it. Under mu.
-func (o *Overlay) allowedIPs(p Peer) []netip.Prefix {
-	if o.detours[p.Name] != "" { // probes stay on the direct link, to see it heal
-		probe := p.PodCIDRs[0].Masked().Addr()
-		return []netip.Prefix{netip.PrefixFrom(probe, probe.BitLen())}
-	}
-	all := p.PodCIDRs
-	for _, to := range slices.Sorted(maps.Keys(o.detours)) {
-		if o.detours[to] == p.Name {
-			all = slices.Concat(all, o.peers[to].PodCIDRs)
-		}
-	}
-	return all
 }
 
 // rewrite writes what is missing of the known peers. Under mu.

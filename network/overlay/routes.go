@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
@@ -64,8 +65,46 @@ func Routes(mark netlink.RouteProtocol) ([]netlink.Route, error) {
 	return out, nil
 }
 
-func (o *Overlay) unroute(p Peer) error {
+// reroute writes the routes to p's ranges of those families that this peer has too.
+func (o *Overlay) reroute(p Peer) error {
+	if !p.Alive {
+		return o.unroute(p)
+	}
 	var errs []error
+	hop := o.nextHop(p)
+	for _, cidr := range p.PodCIDRs {
+		errs = append(errs, o.routeTo(cidr, hop))
+	}
+	if hop.Name != p.Name {
+		return errors.Join(append(errs, o.routeTo(p.probe(), p))...)
+	}
+	return errors.Join(append(errs, o.unrouteTo(p.probe()))...)
+}
+
+// routeTo leads the packets for a range to a peer, if both machines have its family.
+func (o *Overlay) routeTo(cidr netip.Prefix, hop Peer) error {
+	own := o.cfg.own(cidr)
+	i := slices.IndexFunc(hop.PodCIDRs, func(its netip.Prefix) bool { return its.Addr().Is4() == cidr.Addr().Is4() })
+	if !own.IsValid() || i < 0 {
+		return nil
+	}
+	r, err := o.b.route(hop, hop.PodCIDRs[i])
+	if err != nil { // what was written before leads where the peer is no more
+		return errors.Join(fmt.Errorf("route %s: %w", cidr, err), o.unrouteTo(cidr))
+	}
+	r.Dst, r.Src, r.Protocol = ipNet(cidr), own.AsSlice(), PeerRoutes
+	if mtu := o.routeMTU(hop, cidr); mtu < o.cfg.MTU {
+		// Locked: else kernels before 5.10, and all of IPv6, look at the device's when they forward.
+		r.MTU, r.MTULock = mtu, true
+	}
+	if err := netlink.RouteReplace(&r); err != nil {
+		return fmt.Errorf("route %s: %w", cidr, err)
+	}
+	return nil
+}
+
+func (o *Overlay) unroute(p Peer) error {
+	errs := []error{o.unrouteTo(p.probe())}
 	for _, cidr := range p.PodCIDRs {
 		if o.cfg.own(cidr).IsValid() {
 			errs = append(errs, o.unrouteTo(cidr))
