@@ -53,6 +53,8 @@ type Config struct {
 	ConsolePeers func() []ConsolePeer
 	// Leader names the leader, or is "" while this peer knows none. It must not block. nil: there always is one.
 	Leader func() string
+	// Fenced tells whether this peer has stopped a pod for lack of a lease. It must not block. nil: it never has.
+	Fenced func(namespace, name string) bool
 
 	// FrontProxy makes what the API shows to extension servers. It is called once, again
 	// after [Server.RenewFrontProxy], and where there are none only by the leader. nil: there can be no extension servers.

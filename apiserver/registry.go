@@ -46,6 +46,7 @@ type builder struct {
 	authz     authorizer.Authorizer
 	rules     authorizer.RuleResolver
 	quorum    func(context.Context) error // see services
+	fenced    func(namespace, name string) bool
 	// components are what componentstatuses shows.
 	components func() map[string]componentstatus.Server
 

@@ -72,6 +72,9 @@ func (b *builder) core() (resources, rest.Storage) {
 		return nil, nil
 	}
 	nodes.Proxy.Connection = b.agents
+	if b.fenced != nil {
+		pods.Pod.Storage.Storage = fencedPods{pods.Pod.Storage.Storage, b.fenced}
+	}
 	all.add(resources{
 		"nodes": nodes.Node, "nodes/status": nodes.Status, "nodes/proxy": &nodeProxy{nodes.Proxy, b.agents},
 		"bindings": pods.LegacyBinding,

@@ -132,6 +132,7 @@ func (s *Server) build() error {
 	b := &builder{
 		options: restOptions{store: s.cfg.Store, secrets: s.cfg.Secrets, prefixes: &s.prefixes}, components: s.componentServers, agents: agents{s.cfg}, proxy: podTransport(), client: s.client, tokens: s.cfg.TokenKeys.Generator(authentication.Issuer),
 		addresses: s.addresses, nodePorts: s.nodePorts, authn: authn, authz: authz, rules: rules, quorum: s.quorum, bound: bound,
+		fenced: s.cfg.Fenced,
 	}
 	core, events := b.core()
 	groups := []group{{"", v1(core)}}

@@ -80,6 +80,14 @@ func (l *Lease) Overdue() (ever bool, err error) {
 	return l.until > 0, err
 }
 
+// Expired tells whether pods need the lease, and it has run out or was refused.
+func (l *Lease) Expired() bool {
+	now := l.cfg.Machine.Uptime()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.wanted && now >= l.until && (l.until > 0 || l.err != nil)
+}
+
 // Guards tells whether the guard kills a control group when the lease ends.
 func (l *Lease) Guards(group string) bool {
 	l.mu.Lock()

@@ -15,3 +15,14 @@ func probed(p *Peer) abilities.Peer {
 		},
 	}
 }
+
+// fencedPod tells whether this peer has stopped a pod for lack of a lease.
+func fencedPod(p *Peer) func(namespace, name string) bool {
+	return func(namespace, name string) bool {
+		if !p.serving.Load() || !p.holder.Expired() {
+			return false
+		}
+		pod, err := p.api.Informers().Core().V1().Pods().Lister().Pods(namespace).Get(name)
+		return err == nil && pod.Spec.NodeName == p.id.Name() && p.holder.Applies(pod)
+	}
+}

@@ -63,7 +63,7 @@ func (p *Peer) composeAPI() (err error) {
 		ClientCAs: id.Pool, Revoked: p.remote.Revoked, TokenKeys: id.ServiceAccountKeys, OIDC: cfg.OIDC, Audit: cfg.Audit,
 		ServiceCIDRs: serviceCIDRs, NodePorts: cfg.Ports.Node, APIPort: int(cfg.Ports.API),
 		Kubelet: p.remote.Endpoint, KubeletPort: int(cfg.Ports.Kubelet), ConsolePath: console.Path,
-		ConsolePeers: p.roster.Consoles, Leader: p.store.Leader,
+		ConsolePeers: p.roster.Consoles, Leader: p.store.Leader, Fenced: fencedPod(p),
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
 		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check,
 		ValueProblem: valueProblem, ClassProblem: volume.CheckClass, ImagePins: p.imageUpdates.Pin,

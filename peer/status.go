@@ -52,7 +52,7 @@ func (p *Peer) composeStatus() error {
 			// A pod that has just come only waits for the first answer.
 			Fenced:   func() bool { return p.holder.Lost() && p.holder.Err() != nil },
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
-			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached,
+			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached, FencedPod: fencedPod(p),
 			Volumes: func(ctx context.Context) []admin.Problem {
 				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
 			},

@@ -114,5 +114,6 @@ func (r *Replicated) noQuorum() error {
 		return &NoQuorumError{}
 	}
 	voters, _ := r.servers()
-	return &NoQuorumError{Missing: r.missing(voters), Voters: len(voters)}
+	to, _ := r.target()
+	return &NoQuorumError{Missing: r.missing(voters), Voters: len(voters), Leader: to.peer}
 }

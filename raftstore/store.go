@@ -164,10 +164,14 @@ const MaxTxnBytes = 4 << 20
 type NoQuorumError struct {
 	Missing []string // names of voters that are not reachable, sorted; empty if unknown
 	Voters  int      // how many voters there are, 0 if unknown
+	Leader  string   // whose heartbeats arrive, if that is another peer
 }
 
 func (e *NoQuorumError) Error() string {
 	switch missing := strings.Join(e.Missing, ", "); {
+	case e.Leader != "" && missing == "":
+		return fmt.Sprintf("no quorum for this peer: it does not get the changes of the leader %s; see `rookery status`, "+
+			"or ask another peer", e.Leader)
 	case missing == "":
 		return "no quorum: the cluster has no leader right now"
 	case 2*len(e.Missing) < e.Voters: // others may be on their way to be found missing, or elect one

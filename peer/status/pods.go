@@ -111,6 +111,9 @@ func overdue(pod *corev1.Pod, now time.Time) bool {
 
 // waitingReason is why a pod does not get on, as far as its status has a reason.
 func waitingReason(pod *corev1.Pod) string {
+	if pod.Status.Reason == "Fenced" {
+		return reasoned(pod.Status.Reason, pod.Status.Message)
+	}
 	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && !gatedByUs(pod, c) {
 			return c.Reason + ": " + c.Message

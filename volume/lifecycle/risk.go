@@ -74,6 +74,8 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	case primary.Yielding && g.any((*Record).manual):
 		return Risk{What: "stays on " + name + ", which cannot do its work; its pods may still write there", Waits: true,
 			Do: "repair " + name + "; or turn it off, and then " + promote}
+	case primary.Yielding:
+		what, do = "its peer "+name+" cannot do its work", "repair "+name+"; or "+promote
 	case !primary.Alive:
 		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
 	case h.Broken != "":
@@ -105,7 +107,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		why = "no copy is in sync"
 	case !slices.ContainsFunc(inSync, func(peer string) bool { return p.Peers[peer].Alive }):
 		why = "so is the copy on " + strings.Join(inSync, " and ")
-		if !member || primary.Alive { // it is not merely away itself
+		if !member || primary.Alive || primary.Yielding { // it is not merely away itself
 			why = "the copy on " + strings.Join(inSync, " and ") + " is away"
 			do = "bring " + strings.Join(inSync, " or ") + " back, whose copy is in sync; or " + do
 		}
@@ -130,6 +132,8 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 	var why []string
 	for _, peer := range g.copies() {
 		switch {
+		case p.Peers[peer].Yielding:
+			why = append(why, peer+" cannot do its work")
 		case !p.Peers[peer].Alive:
 			why = append(why, peer+" is away")
 		case g.cramped(peer) && !g.inSync(peer):

@@ -84,6 +84,7 @@ type Parts struct {
 	Backend    func() string               // that the cluster wants
 	Ping       func(context.Context) error // of Podman
 	Fenced     func() bool
+	FencedPod  func(namespace, name string) bool // nil: none is
 	Unrouted   func() string
 	Unreached  func() []string // by the probes of the pod network; nil: none
 	Refusals   func() apiserver.Refusals

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/netcheck"
@@ -110,6 +111,12 @@ func (c *Collector) pods(ctx context.Context) admin.Pods {
 	pods, err := c.cfg.Informers.Core().V1().Pods().Lister().List(labels.Everything())
 	if err != nil {
 		c.cfg.Log.Error("pods are not readable", "err", err)
+	}
+	for i, pod := range pods {
+		if fenced := c.cfg.Parts.FencedPod; fenced != nil && podutil.IsPodReady(pod) && fenced(pod.Namespace, pod.Name) {
+			pods[i] = &corev1.Pod{ObjectMeta: pod.ObjectMeta, Spec: pod.Spec}
+			pods[i].Status.Reason, pods[i].Status.Message = "Fenced", "this peer has no lease"
+		}
 	}
 	return status.Pods(pods, time.Now(), func(pod *corev1.Pod) string {
 		return status.LastWarning(slices.DeleteFunc(c.cfg.Objects.Events(ctx, pod), func(e corev1.Event) bool {
