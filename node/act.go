@@ -73,6 +73,9 @@ func (w *worker) launchWhole(t task, reason, format string, f func(ctx context.C
 		if ctx.Err() == nil { // otherwise the daemon ends; nothing failed
 			w.event(v1.EventTypeWarning, reason, format, err)
 			w.a.log.Warn("act for pod", "pod", w.name(), "action", t.Kind, "err", err, "retry", delay)
+			if t.Kind == plan.RunSandbox || t.Kind == plan.Attach {
+				w.doubtMachine()
+			}
 		}
 		return false
 	})

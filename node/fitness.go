@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 	"syscall"
+	"time"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -40,15 +41,15 @@ type processFinder interface {
 }
 
 // Unattended names a pod with a container that has ended, of which the engine has not told; "": there is none. It does
-// not ask the engine.
-func (a *Agent) Unattended() string {
+// not ask the engine. Such containers are no longer ready.
+func (a *Agent) Unattended() (pod string) {
 	finder, can := a.cfg.Runtime.(processFinder)
 	for _, w := range a.allWorkers() {
 		if can && w.unattended(finder) {
-			return w.name()
+			pod = w.name()
 		}
 	}
-	return ""
+	return pod
 }
 
 func (w *worker) unattended(finder processFinder) bool {
@@ -64,7 +65,28 @@ func (w *worker) unattended(finder processFinder) bool {
 			return false
 		}
 		pid, err := finder.Process(s, c.ID)
-		w.container(c.ID).pid = pid
-		return pid == 0 && (err == nil || !lives(s.PID))
+		known, gone := w.container(c.ID), pid == 0 && (err == nil || !lives(s.PID))
+		if gone && w.view.late == nil { // the engine has no event if conmon cannot fork, as in a fenced pod
+			w.markDirty()
+		}
+		if gone != known.gone || gone && w.view.late == nil {
+			go w.kick() // it takes mu
+		}
+		known.pid, known.gone = pid, gone
+		return gone
 	})
+}
+
+// reportGone tells of containers that are gone before the engine is asked, which may hang.
+func (w *worker) reportGone() {
+	w.mu.Lock()
+	s, pod := w.view.sandbox, w.pod
+	gone := func(c runtime.Container) bool { return c.State == runtime.Running && w.container(c.ID).gone }
+	if s == nil || w.reports.status == nil || !slices.ContainsFunc(s.Containers, gone) {
+		w.mu.Unlock()
+		return
+	}
+	status := w.report(time.Now(), w.ending.over)
+	w.mu.Unlock()
+	w.a.writer.submit(pod, status, false)
 }

@@ -69,11 +69,13 @@ func (w *worker) fenced() bool {
 	switch {
 	case !held:
 		if w.view.sandbox != nil && w.admission.turn != 0 {
-			w.tellOnce("fenced", v1.EventTypeWarning, "Fenced", "This peer was cut off from the others, or cannot do its work: the pod is stopped here, so that it does not run twice")
+			w.tellOnce("fenced", v1.EventTypeWarning, "Fenced", "This peer was cut off from the others, or cannot do its work: "+
+				"the pod is stopped here, so that it does not run twice")
 		}
 	case w.admission.turn != turn:
 		if w.busy[""] == nil {
-			w.launchWhole(task{Task: plan.Task{Kind: confirm}}, "FailedSync", "Look whether the pod is still this peer's: %v", func(ctx context.Context) error { return w.confirm(ctx, turn) })
+			w.launchWhole(task{Task: plan.Task{Kind: confirm}}, "FailedSync", "Look whether the pod is still this peer's: %v",
+				func(ctx context.Context) error { return w.confirm(ctx, turn) })
 		}
 		return true
 	case w.view.sandbox == nil || once.Covers(w.view.sandbox):

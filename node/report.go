@@ -37,7 +37,7 @@ func (w *worker) report(now time.Time, done bool) v1.PodStatus {
 	silenced := w.silenced()
 	for _, c := range spec.Containers(w.pod) {
 		k := w.reportContainer(c, now)
-		k.Ready = k.Ready && !silenced
+		k.Ready = k.Ready && !silenced && (k.Actual == nil || !w.container(k.Actual.ID).gone)
 		in.Containers[c.Name] = k
 	}
 	out := status.Build(in)

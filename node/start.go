@@ -93,6 +93,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 	}
 	if err != nil {
 		w.a.images.Forget(c.Image) // it may be the reason
+		w.doubtMachine()
 		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
 		return false, &waiting{"CreateContainerError", err.Error(), retryConfig}
 	}
@@ -125,6 +126,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 	} else if err != nil {
 		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
 		w.tellStartError(pod, c, id, err)
+		w.doubtMachine()
 		w.mu.Lock()
 		now := metav1.Now()
 		m.Ended = &v1.ContainerStateTerminated{
@@ -138,6 +140,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 	}
 	w.mu.Lock()
 	w.didStart(id, began)
+	w.setup.doubted = false
 	w.mu.Unlock()
 	w.containerEvent(c.Name, v1.EventTypeNormal, "Started", "Container started")
 	w.prune(ctx, sandbox, c.Name, attempt)

@@ -20,6 +20,7 @@ const retryEngine = 5 * time.Second
 // step looks, decides, begins what is to be done and reports. It waits for nothing
 // but the look.
 func (w *worker) step() {
+	w.reportGone()
 	if !w.look() {
 		w.mu.Lock()
 		// Each question to one that hangs leaves it with a thread that waits.

@@ -44,6 +44,23 @@ func (a *Agent) TryPod(ctx context.Context) (trial.Result, error) {
 // Tried is the result of the last trial pod; nil: none was needed since the daemon began.
 func (a *Agent) Tried() trial.Result { return a.node.gate.State().Result }
 
+// CannotStart is why no pod starts on this machine any more; "": nothing says so.
+func (a *Agent) CannotStart() string {
+	if state := a.node.gate.State(); state.Broken {
+		return state.Result[0].Found
+	}
+	return ""
+}
+
+// doubtMachine has the trial pod run after a start has failed, once until a container of the pod starts again.
+func (w *worker) doubtMachine() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.setup.doubted && w.a.cfg.Trial.Program != nil && w.a.cfg.unfit() == "" && !w.leaseLost() {
+		w.setup.doubted = w.a.node.gate.Doubt()
+	}
+}
+
 // inUse tells whether what a pod has on this machine is to stay.
 func (a *Agent) inUse(uid types.UID) bool {
 	return a.worker(uid) != nil || uid == trial.UID && a.node.gate.State().Running

@@ -61,6 +61,7 @@ type setup struct {
 	podIPs   []string
 	retryAt  time.Time // of the next action for the pod as a whole
 	failures int       // of such actions in a row
+	doubted  bool      // see [worker.doubtMachine]
 
 	doublings int // see startContext
 }
@@ -89,6 +90,7 @@ type reports struct {
 type container struct {
 	ours       bool              // this daemon has started it
 	pid        int               // of one of its processes; 0: none is known
+	gone       bool              // it has no process, whatever the engine has last said
 	unhealthy  string            // why it must be restarted; empty: it need not
 	stopped    bool              // this daemon has stopped it
 	failed     string            // the probe or hook for which it did; empty: it was an ordinary stop

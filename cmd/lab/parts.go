@@ -18,7 +18,7 @@ func partVerbs(dir *string) []*cobra.Command {
 			func(ctx context.Context, l *lab.Lab, args []string) error {
 				return l.SetLink(ctx, args[0], args[1], lab.State(args[2]))
 			}),
-		verb(dir, "podman HOST hung|ok", "Have a host's Podman answer no request, or go on", cobra.ExactArgs(2),
+		verb(dir, "podman HOST hung|broken|ok", "Break or cure a host's Podman", cobra.ExactArgs(2),
 			func(ctx context.Context, l *lab.Lab, args []string) error {
 				return l.SetPodman(ctx, args[0], lab.State(args[1]))
 			}),

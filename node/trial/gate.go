@@ -26,7 +26,7 @@ type GateConfig struct {
 }
 
 // Gate runs the trial once on each system, which is a kernel with its command line and a version of the engine. A
-// trial with a step that failed is repeated, at growing intervals.
+// trial with a step that failed is repeated, at growing intervals. [Gate.Doubt] asks for another.
 type Gate struct {
 	cfg  GateConfig
 	wake chan struct{}
@@ -37,6 +37,14 @@ type Gate struct {
 	proven  bool
 	running bool
 	last    Result // on this system
+	doubt   doubt
+}
+
+// doubt is that of a system on which the trial has passed before.
+type doubt struct {
+	since    time.Time
+	open     bool // no trial pod has started since
+	failures int
 }
 
 // State is what is known of this system.
@@ -44,10 +52,15 @@ type State struct {
 	Pending bool   // it is new, and its first trial has not ended
 	Running bool   // the pod may exist now
 	Result  Result // of the last trial since the daemon began; nil: there was none
+	// Broken: pods did start on this system, and now neither one of the user's nor the trial pod does. Result says why.
+	Broken bool
 }
 
 // The pause after a trial that failed. Each trial writes some MB to the disk.
 const firstRetry, lastRetry = 10 * time.Second, time.Hour
+
+// doubtEvery bounds the trials that pods with mistakes of their own cause, and how long a repair goes unnoticed.
+const doubtEvery = 3 * time.Minute
 
 // NewGate returns a gate that waits to be told of the engine.
 func NewGate(cfg GateConfig) *Gate { return &Gate{cfg: cfg, wake: make(chan struct{}, 1)} }
@@ -74,9 +87,22 @@ func (g *Gate) setSystem(system string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if system != g.system {
-		g.system, g.proven, g.last = system, string(passed) == system, nil
+		g.system, g.proven, g.last, g.doubt = system, string(passed) == system, nil, doubt{}
 	}
 	g.kick()
+}
+
+// Doubt says that a pod has failed to start. A trial then tells whether the pod or the machine is at fault, unless
+// there has just been one for that, or the system is not proven anyway. It does not block.
+func (g *Gate) Doubt() (tried bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.proven || time.Since(g.doubt.since) < doubtEvery {
+		return false
+	}
+	g.doubt = doubt{since: time.Now(), open: true}
+	g.kick()
+	return true
 }
 
 func (g *Gate) kick() {
@@ -90,7 +116,10 @@ func (g *Gate) kick() {
 func (g *Gate) State() State {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return State{Pending: g.system != "" && !g.proven && g.last == nil, Running: g.running, Result: g.last}
+	return State{
+		Pending: g.system != "" && !g.proven && g.last == nil, Running: g.running, Result: g.last,
+		Broken: g.doubt.failures > 1,
+	}
 }
 
 // Run runs the trials that are due until ctx ends.
@@ -107,7 +136,7 @@ func (g *Gate) Run(ctx context.Context) {
 		}
 		var again <-chan time.Time
 		if g.due() {
-			again, pause = time.After(pause), backoff.Next(pause, firstRetry, lastRetry)
+			again, pause = time.After(min(pause, g.longestPause())), backoff.Next(pause, firstRetry, lastRetry)
 		} else {
 			pause = firstRetry
 		}
@@ -122,7 +151,19 @@ func (g *Gate) Run(ctx context.Context) {
 func (g *Gate) due() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.system != "" && !g.proven
+	return g.system != "" && !g.proven || g.doubt.open
+}
+
+func (g *Gate) longestPause() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch g.doubt.failures {
+	case 0:
+		return lastRetry
+	case 1: // a pod waits for the verdict
+		return 2 * time.Second
+	}
+	return doubtEvery
 }
 
 // Try runs a trial now, after one that is running, and takes its result for this system's.
@@ -143,6 +184,11 @@ func (g *Gate) Try(ctx context.Context) (Result, error) {
 			g.kick() // it is repeated from now on
 		}
 		g.last, g.proven = result, passed
+		if step, _ := result.Fatal(); g.doubt.open && step.Name == "start" {
+			g.doubt.failures++
+		} else {
+			g.doubt = doubt{since: g.doubt.since}
+		}
 	}
 	g.mu.Unlock()
 	if counts {

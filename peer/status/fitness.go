@@ -13,7 +13,7 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 	ports := fmt.Sprintf("look at its load, and at what may block %d/tcp between it and the other peers", f.Ports.API)
 	cure := map[fitness.Ability]string{
 		fitness.Disk:       "see `dmesg` and `df -h` there; free some space, or repair or replace the disk and reboot",
-		fitness.Containers: "there: `systemctl restart podman.socket podman.service`, and see the log of rookery",
+		fitness.Containers: "there: `systemctl restart podman.socket podman.service`, then `rookery check --pod`",
 		fitness.Network:    "run `rookery check` and `rookery net check` there",
 		fitness.State:      ports, fitness.Lease: ports,
 	}

@@ -28,6 +28,7 @@ const (
 	Flapping State = "flapping"
 
 	Hung      State = "hung"
+	Broken    State = "broken"
 	Exhausted State = "exhausted"
 )
 

@@ -30,13 +30,21 @@ func (l *Lab) StartPodman(ctx context.Context, host string, flags ...string) err
 	return err
 }
 
-// SetPodman has a host's Podman service accept connections and answer none (Hung), or go on (OK). Containers live on.
+// SetPodman breaks or cures a host's Podman.
+//
+//   - Hung: its service accepts connections and answers none. Containers live on.
+//   - Broken: it answers, but its OCI runtime fails. Containers are killed, and cannot start again.
 func (l *Lab) SetPodman(ctx context.Context, host string, to State) error {
-	signal, known := map[State]string{Hung: "STOP", OK: "CONT"}[to]
+	const runtimes = `for r in $(command -v runc || true) $(command -v crun || true); do `
+	script, known := map[State]string{
+		Hung:   signalPodman("STOP"),
+		Broken: runtimes + `mount --bind /bin/false $r; done; for c in $(pidof conmon); do pkill -9 -P $c || true; done`,
+		OK:     runtimes + `! cmp -s /bin/false $r || umount -l $r; done; ` + signalPodman("CONT"),
+	}[to]
 	if !known {
-		return fmt.Errorf("a Podman can be hung or ok, not %q", to)
+		return fmt.Errorf("a Podman can be hung, broken or ok, not %q", to)
 	}
-	_, err := l.Run(ctx, host, "sh", "-ec", signalPodman(signal))
+	_, err := l.Run(ctx, host, "sh", "-ec", script)
 	return err
 }
 

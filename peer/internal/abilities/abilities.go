@@ -84,6 +84,9 @@ func (p Peer) probeEngine(ctx context.Context) fitness.Finding {
 	if p.Serving() == nil {
 		return fitness.Finding{Cause: "its daemon does not finish starting", Patience: patience}
 	}
+	if why := p.Serving().Agent.CannotStart(); why != "" {
+		return fitness.Finding{Cause: why}
+	}
 	if pod := p.Serving().Agent.Unattended(); pod != "" {
 		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()

@@ -48,6 +48,7 @@ func Faults() []Fault {
 		{"link", lab.Lossy, link},
 		{"link", lab.Flapping, link},
 		{"podman", lab.Hung, `Podman`},
+		{"podman", lab.Broken, `cannot be started`},
 		{"memory", lab.Exhausted, `memory`},
 	}
 }
