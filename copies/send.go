@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -155,8 +156,8 @@ func (c *Copier) sendRest(ctx context.Context, t *transfer, to route, store volu
 // post sends what write writes, and makes sure that the peer has the snapshot then. Before write begins to write
 // it may take as long as it likes, and calls skipped for what it reads.
 func (c *Copier) post(ctx context.Context, t *transfer, to route, id string, write func(ctx context.Context, w io.Writer, skipped func(bytes int)) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	out, in := io.Pipe()
 	defer out.Close()
 	go func() {
@@ -167,15 +168,16 @@ func (c *Copier) post(ctx context.Context, t *transfer, to route, id string, wri
 	if _, err := body.Peek(1); err != nil {
 		return err
 	}
-	stalled := time.AfterFunc(patience, func() { cancel(fmt.Errorf("nothing was sent for %s", patience)) })
-	defer stalled.Stop()
+	watched, stop := stall.Watch(ctx, patience)
+	defer stop()
+	context.AfterFunc(watched, cancel) // ends write too
 	var got volume.Snapshot
 	count := &sending{route: to, whole: c.last(to).id == ""}
 	t.sending.Store(count)
 	defer t.sending.Store(nil)
-	stream := &paced{Reader: moving{io.TeeReader(body, count), stalled}, ctx: ctx, line: c.line, t: t, began: time.Now()}
+	stream := &paced{Reader: stall.Reader(watched, io.TeeReader(body, count)), ctx: ctx, line: c.line, t: t, began: time.Now()}
 	if err := c.ask(ctx, to.peer, http.MethodPost, to.volume+"/snapshots?"+commitFollows, stream, &got); err != nil {
-		return errors.Join(err, context.Cause(ctx))
+		return errors.Join(err, context.Cause(watched))
 	}
 	if got.ID != id {
 		return fmt.Errorf("it got the snapshot %s instead of %s", got.ID, id)
@@ -185,17 +187,6 @@ func (c *Copier) post(ctx context.Context, t *transfer, to route, id string, wri
 
 // patience is how long a peer may take for an answer, or for the next part of a snapshot.
 const patience = 30 * time.Second
-
-// moving puts off a timer whenever something is read.
-type moving struct {
-	io.Reader
-	stalled *time.Timer
-}
-
-func (m moving) Read(b []byte) (int, error) {
-	m.stalled.Reset(patience)
-	return m.Reader.Read(b)
-}
 
 // Snapshots are those that a peer has of a volume, oldest first.
 func (c *Copier) Snapshots(ctx context.Context, peer, name string) (all []volume.Snapshot, err error) {

@@ -27,7 +27,7 @@ const (
 	backOffTimeout = 30 * time.Second
 	// evictTimeout is how long two pods run for one while the old one may not be evicted.
 	evictTimeout = time.Minute
-	// handOverTimeout is for the last changes of a volume, after its pod has ended.
+	// handOverTimeout is for a volume that stays where it is after its pod was evicted, and is not being sent.
 	handOverTimeout = time.Hour
 )
 
@@ -148,7 +148,7 @@ func (l *Leader) arrive(c *cluster, s State, w *workload, old *corev1.Pod) Step 
 	grace := time.Duration(min(ptr.Deref(w.Template.Spec.TerminationGracePeriodSeconds, 0), 1<<20)) * time.Second
 	var late bool
 	if slices.ContainsFunc(a.Volumes, func(name string) bool { pv := c.volume(name); return pv != nil && volume.Home(pv) != a.To }) {
-		late = l.took(a, "hand over", grace+handOverTimeout)
+		late = (old != nil || !c.sending(a)) && l.took(a, "hand over", grace+handOverTimeout)
 	} else {
 		late = l.took(a, "arrive", grace+w.deadline)
 	}
@@ -168,6 +168,15 @@ func (l *Leader) arrive(c *cluster, s State, w *workload, old *corev1.Pod) Step 
 		return l.end(c, s, Failed, "the pod in its place was not put there")
 	}
 	return Step{}
+}
+
+// sending tells whether the last changes of a move's volumes are on their way. A copy that stalls is recorded as refused.
+func (c *cluster) sending(a *Active) bool {
+	return open(c.nodes[a.From]) && !slices.ContainsFunc(a.Volumes, func(name string) bool {
+		pv := c.volume(name)
+		return pv == nil || pv.Annotations[volume.TargetAnnotation] != a.To ||
+			slices.Contains(volume.RecordOf(pv, nil).Refusing, a.To)
+	})
 }
 
 // takeBack fails a move whose old pod has ended, and sends the new one back. A pod with a volume is left alone: the

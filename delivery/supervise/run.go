@@ -19,7 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
-// pullTime is what a run may take beyond the Source's timeout. Most of it is for images on a slow uplink.
+// pullTime is what a run may take beyond the Source's timeout. It ends no pull: the next run joins that.
 const pullTime = time.Hour
 
 // run does one run of a Source, and kills it when ctx ends.

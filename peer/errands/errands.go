@@ -15,10 +15,11 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/errand"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
-// The time limits. Most of the long one is for images on a slow uplink.
+// The time limits. They begin anew after each pull of an image, however long that takes.
 const shortTime, longTime = 2 * time.Minute, time.Hour
 
 // Config is what the routes need. All of it is required.
@@ -110,15 +111,14 @@ func (rt *Routes) run(r *http.Request, e errand.Errand) (none errand.Outcome, _ 
 		return none, err
 	}
 	defer done()
-	api, hangUp, err := rt.proxy(r, limit)
+	ctx, stop := stall.Watch(ctx, limit)
+	defer stop()
+	api, err := rt.proxy(r, func() { stall.Progress(ctx) })
 	if err != nil {
 		return none, err
 	}
-	defer hangUp()
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
 	outcome, err := rt.cfg.Run(ctx, e, api)
-	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+	if err != nil && errors.Is(context.Cause(ctx), stall.ErrStalled) {
 		err = caller.Errorf(http.StatusGatewayTimeout, "this has not ended within %s, and was stopped: ask again", limit)
 	} else if outcome.Error != "" {
 		err = caller.Errorf(outcome.Status, "%s", outcome.Error)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -15,6 +16,7 @@ import (
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/delivery/errand"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
@@ -106,5 +108,25 @@ func TestOneUserLeavesATurnToOthers(t *testing.T) {
 	time.AfterFunc(time.Millisecond, done)
 	if _, err := all.take(t.Context(), "ann", time.Minute); err != nil {
 		t.Errorf("after one has ended: %v", err)
+	}
+}
+
+func TestAPullIsProgress(t *testing.T) {
+	pulling := make(chan struct{})
+	peer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { <-pulling }))
+	defer peer.Close()
+	rt := New(Config{As: caller.New(api{}), Log: slog.New(slog.DiscardHandler),
+		Kubeconfig: func(string, time.Duration) ([]byte, error) {
+			return fmt.Appendf(nil, "current-context: a\ncontexts: [{name: a, context: {cluster: a}}]\n"+
+				"clusters: [{name: a, cluster: {server: %q}}]", peer.URL), nil
+		}})
+	admin := request.WithUser(t.Context(), &user.DefaultInfo{Name: "jane", Groups: []string{user.SystemPrivilegedGroup}})
+	r, w := httptest.NewRequestWithContext(admin, "POST", facts.PullPath, nil), httptest.NewRecorder()
+	proxy, err := rt.proxy(r, sync.OnceFunc(func() { close(pulling) }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if proxy.ServeHTTP(w, r); w.Code != http.StatusOK {
+		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -32,8 +33,11 @@ const (
 	kindStaged = "staged"
 	// A fill is tried so often, with such pauses: it fails when the leader changes, or its peer restarts.
 	fillTries, fillPause = 3, 5 * time.Second
-	// sealTime is how long staged files may take to become kept data. Without btrfs they are copied for that.
+	// sealTime is how long staged files may wait to become kept data while their peer does not work on them.
 	sealTime = time.Hour
+	// busyAfter: a live peer that has not told a volume's head by then is taking its snapshot. Without btrfs that is
+	// a copy of all files.
+	busyAfter = 20 * time.Second
 )
 
 // staging turns the files of backups into kept data, for one run.
@@ -148,16 +152,17 @@ func (s staging) prepare(ctx context.Context, w *restoration, from *restore.Cont
 
 // seal deletes the staging claims, and continues with their kept data, which it notes in spec.
 func (s staging) seal(ctx context.Context, spec *restoreSpec) error {
-	ctx, cancel := context.WithTimeout(ctx, sealTime)
-	defer cancel()
+	ctx, stop := stall.Watch(ctx, sealTime)
+	defer stop()
 	for i, item := range spec.Items {
 		if item.From.Kind != kindStaged {
 			continue
 		}
 		data, err := s.awaitKept(ctx, item)
 		if err != nil {
-			return fmt.Errorf("set the backup's files of claim %s aside: %w", item.Claim, err)
+			return fmt.Errorf("set the backup's files of claim %s aside: %w", item.Claim, stall.Explain(ctx, err))
 		}
+		stall.Progress(ctx)
 		data.Claim = item.Claim
 		spec.Items[i].From, spec.Staged = data, append(spec.Staged, data.ID)
 		if _, err := s.restorer.Add(ctx, new(rewind.Plan), data, ""); err != nil { // only now its size is known
@@ -188,7 +193,12 @@ func (s staging) awaitKept(ctx context.Context, item rewind.Item) (inventory.Kep
 			return inventory.Kept{}, errors.New("they are of a local volume: restore them beside the claim, with --as")
 		}
 		s.run.Waits(fmt.Sprintf("%s has not taken a snapshot of the backup's files yet", volume.Home(pv)))
-		report, silent := s.cfg.Stores.Heads(ctx, volume.Home(pv), []string{name})
+		asking, cancel := context.WithTimeout(ctx, busyAfter)
+		report, silent := s.cfg.Stores.Heads(asking, volume.Home(pv), []string{name})
+		if asking.Err() != nil && s.cfg.Alive(volume.Home(pv)) {
+			stall.Progress(ctx)
+		}
+		cancel()
 		if silent == nil && report.Heads[name].Snapshot != "" {
 			if err := s.remove(ctx, item, pv.Name); err != nil {
 				return inventory.Kept{}, err
