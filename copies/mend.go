@@ -125,6 +125,11 @@ func (m mender) scan(ctx context.Context) (scan *scrub.Scan, err error) {
 	if err != nil {
 		return nil, err
 	}
+	if l, _ := m.local(); l.Damaged != "" && len(scan.Flaws) == 0 {
+		m.c.mu.Lock()
+		m.c.state.memory.Cured(m.name)
+		m.c.mu.Unlock()
+	}
 	return scan, m.c.holding(ctx, func() error { return d.Ledger.NoteDamage(m.name, scan.Files()) }, m.name)
 }
 

@@ -142,6 +142,19 @@ func (m Memories) Failed(a Action, now time.Duration) {
 	}
 }
 
+// Cured notes that a volume is no longer damaged here. The syncs that it has failed, those of its whole group, say
+// nothing of their peers.
+func (m Memories) Cured(name string) {
+	for peer, cured := range m.get(name).Acks {
+		for _, mem := range m {
+			if ack, ok := mem.Acks[peer]; ok && ack.Failed == cured.Failed {
+				ack.Failing, ack.Failed = 0, 0
+				mem.Acks[peer] = ack
+			}
+		}
+	}
+}
+
 // Received notes that this peer has accepted a commit. What it knew as a primary is over.
 func (m Memories) Received(c Commit, now time.Duration) {
 	for name := range c.Heads {
