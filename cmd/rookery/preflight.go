@@ -15,6 +15,7 @@ import (
 	metavalidation "k8s.io/apimachinery/pkg/apis/meta/v1/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/fence"
@@ -41,6 +42,12 @@ func preflight(ctx context.Context, cfg config, engine runtime.Runtime) (all []c
 		all = append(all, check.Engine(ctx, engine, cfg.PodmanSocket, check.Versions{Check: podman.CheckVersion, Lacks: podman.Lacks})...)
 		fatal("configuration", cfg.usable())
 		fatal("watchdog", fence.System{Dir: fence.Dir(cfg.DataDir), Watchdog: cfg.Watchdog}.CheckWatchdog())
+	}
+	if cfg.checking && cluster.IsClone(cfg.DataDir) { // a start goes further, to tell the original
+		all = append(all, check.Finding{What: "identity", Level: check.Fatal,
+			Found: "this machine is a clone: another one was found running with the same keys",
+			Cure: "save what you need of its volumes, type `rookery reset`, and join under another name; " +
+				"`rookery up` says how to take the other's place instead"})
 	}
 	id, err := cfg.standing()
 	if quoted := cfg.curlyQuoted(); err != nil && len(quoted) > 0 {

@@ -1,8 +1,10 @@
 package main
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -65,5 +67,18 @@ func TestTokenInCurlyQuotes(t *testing.T) {
 	found, _ := preflight(t.Context(), *c, nil)
 	if got := found[len(found)-1].Found; !strings.Contains(got, "curly quotes") {
 		t.Errorf("found %q", got)
+	}
+}
+
+func TestCheckFindsAClone(t *testing.T) {
+	c := configOf(t, "")
+	runningIn(t, c.DataDir) // so that no port is tried
+	if err := os.WriteFile(filepath.Join(c.DataDir, "clone"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c.checking = range []bool{true, false} {
+		if found, _ := preflight(t.Context(), *c, nil); strings.Contains(fmt.Sprint(found), "is a clone") != c.checking {
+			t.Errorf("checking is %v: %v", c.checking, found)
+		}
 	}
 }

@@ -135,6 +135,7 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 	if err != nil {
 		return err
 	}
+	warnIfSilent(ctx, engine.Ping, cfg.PodmanSocket, log)
 	kept := &storage{podman: engine, dir: cfg.DataDir}
 	if err := kept.mendFiles(ctx, log); err != nil {
 		return err
@@ -191,6 +192,15 @@ func runPeer(ctx context.Context, cfg config, program *selfupdate.Program, ready
 		}))
 	}
 	return err
+}
+
+// warnIfSilent says what the start is about to wait for, which may take minutes. Other errors are for [preflight].
+func warnIfSilent(ctx context.Context, ping func(context.Context) error, socket string, log *slog.Logger) {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if errors.Is(ping(ctx), context.DeadlineExceeded) {
+		log.Warn("waiting for Podman, which does not answer; if that lasts, `systemctl restart podman`", "socket", socket)
+	}
 }
 
 // engine is this machine's Podman, which is not asked anything yet.
