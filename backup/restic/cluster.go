@@ -26,6 +26,7 @@ func SaveAll(ctx context.Context, c Cluster, b *backup.Backup, each func(backup.
 		if err == nil {
 			saved, err = c.SaveToRestic(ctx, Job{
 				Repository: repository.ID, Cluster: b.Cluster, Backup: b.Name(nil), Volume: v.Name, Claim: v.Claim,
+				Partial: true,
 			})
 		}
 		if ctx.Err() != nil {
@@ -36,6 +37,7 @@ func SaveAll(ctx context.Context, c Cluster, b *backup.Backup, each func(backup.
 			continue
 		}
 		v.Snapshot, v.Sum, v.Files, v.Bytes = saved.Snapshot, "restic-"+saved.Snapshot, saved.Files, saved.Bytes
+		v.Damaged = saved.Damaged
 		b.NoteUnsettled(i)
 		each(*v, saved)
 	}

@@ -1,15 +1,14 @@
 package restic
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"fmt"
+	"io"
 	"slices"
-	"time"
-)
 
-// maintenanceTime bounds a prune or a check, which hold up the next backup. An interrupted prune does no harm.
-const maintenanceTime = 6 * time.Hour
+	"github.com/rundigitalplatform/rookery/internal/stall"
+)
 
 // Prune forgets the snapshots of those backups of a cluster that have expired, and deletes the data that no snapshot
 // needs. expired gets [Job.Backup]. Snapshots of other clusters and programs stay, and those with the tag "keep".
@@ -39,8 +38,22 @@ func (r Repository) Prune(ctx context.Context, cluster string, expired func(back
 // not download the data: [Repository.Verify] does.
 func (r Repository) Check(ctx context.Context) error { return r.maintain(ctx, "check", "--with-cache") }
 
+// maintain runs a command for as long as it makes progress. An interrupted prune does no harm.
 func (r Repository) maintain(ctx context.Context, args ...string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, maintenanceTime, fmt.Errorf("not done after %v", maintenanceTime))
-	defer cancel()
-	return r.whenUnlocked(ctx, func() error { return r.run(ctx, call{args: append(args, "--quiet")}) })
+	return r.whenUnlocked(ctx, func() error {
+		ctx, stop := stall.Watch(ctx, stallTime)
+		defer stop()
+		return r.run(ctx, call{args: args, env: []string{reportProgress}, stdout: counters(ctx)})
+	})
+}
+
+// counters takes lines such as "[0:10] 12.00%  3 / 25 packs repacked". A change after the time is progress.
+func counters(ctx context.Context) io.Writer {
+	last := ""
+	return &lineWriter{each: func(line []byte) {
+		if count := string(line[bytes.IndexByte(line, ']')+1:]); count != last {
+			last = count
+			stall.Progress(ctx)
+		}
+	}}
 }

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -325,5 +326,25 @@ func TestHowChangesAreFound(t *testing.T) {
 		if got := strings.Join(comparison(earlier, Source{Peer: "h1", Linked: c.linked}, now), " "); got != c.want {
 			t.Errorf("%+v: %s", c, got)
 		}
+	}
+}
+
+func TestAnUnreadableFileIsNamedAndTheRestIsSaved(t *testing.T) {
+	r := pretend(t, `echo '{"message_type":"error","error":{"Err":5},"during":"archival","item":"shop/data/bad"}' >&2
+echo '{"message_type":"summary","snapshot_id":"12345678","files_new":2}'; exit 3`)
+	at, err := r.mount(t.TempDir(), "shop/data", false)
+	must(t, err)
+	saved, err := r.save(t.Context(), call{args: []string{"backup"}, mount: at}, Source{})
+	if err != nil || saved.Damaged != `"bad"` {
+		t.Errorf("%+v, %v", saved, err)
+	}
+}
+
+func TestTimeAloneIsNoProgress(t *testing.T) {
+	steps := 0
+	fmt.Fprint(counters(stall.OnProgress(t.Context(), func() { steps++ })),
+		"repacking packs\n[0:10] 1 / 9 packs\n[0:20] 1 / 9 packs\n[0:30] 2 / 9 packs\n")
+	if steps != 3 {
+		t.Errorf("%d steps, want 3", steps)
 	}
 }

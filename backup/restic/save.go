@@ -12,12 +12,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/damage"
 	"github.com/rundigitalplatform/rookery/internal/stall"
 )
 
 const (
-	// stallTime is how long a backup may make no progress: longer than restic's own retries.
+	// stallTime is how long a backup, a prune or a check may make no progress: longer than restic's own retries.
 	stallTime = 30 * time.Minute
+	// reportProgress has restic print its counters every 10 s, also without a terminal.
+	reportProgress = "RESTIC_PROGRESS_FPS=0.1"
 	// rereadAfter bounds how long a change can stay unseen that has kept a file's size and mtime.
 	rereadAfter = 30 * 24 * time.Hour
 	// stableTrees leaves the device number out of directories, since 0.17. Each btrfs snapshot has another, so without
@@ -32,6 +35,8 @@ type Job struct {
 	Backup     string `json:"backup"` // the name of its file, without ".age"
 	Volume     string `json:"volume"`
 	Claim      string `json:"claim"` // NAMESPACE/NAME
+	// Partial: the caller reads [Saved.Damaged]. Earlier versions do not, so for them such files are an error.
+	Partial bool `json:"partial,omitempty"`
 }
 
 // Source is where a volume's files are on this machine.
@@ -50,6 +55,8 @@ type Saved struct {
 	Bytes    int64  `json:"bytes"`    // in them
 	Read     int64  `json:"read"`     // files that were new or changed
 	Added    int64  `json:"added"`    // bytes that the repository did not have, before compression
+	// Damaged names the files that could not be read. The snapshot has all others.
+	Damaged string `json:"damaged,omitempty"`
 }
 
 // Save makes a snapshot of a volume. It reads only the files that have changed since the volume's last one.
@@ -65,7 +72,7 @@ func (r Repository) Save(ctx context.Context, job Job, from Source) (Saved, erro
 	if err != nil {
 		return Saved{}, err
 	}
-	c := call{mount: at, env: []string{"RESTIC_PROGRESS_FPS=0.1"}, args: append([]string{
+	c := call{mount: at, env: []string{reportProgress}, args: append([]string{
 		"backup", "./" + job.Claim, "--json", "--cleanup-cache", "--host", job.Cluster, "--tag", claimTag + job.Claim,
 		"--tag", volumeTag + job.Volume, "--tag", backupTag + job.Backup, "--tag", peerTag + from.Peer,
 	}, comparison(earlier, from, time.Now())...)}
@@ -78,6 +85,9 @@ func (r Repository) Save(ctx context.Context, job Job, from Source) (Saved, erro
 		saved, err = r.save(ctx, c, from)
 		return err
 	})
+	if err == nil && saved.Damaged != "" && !job.Partial {
+		err = fmt.Errorf("restic cannot read %s: restore or delete these files", saved.Damaged)
+	}
 	return saved, err
 }
 
@@ -156,7 +166,7 @@ func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved,
 			stall.Progress(ctx)
 		}
 	}}
-	vanished, unread := 0, 0
+	vanished, unread := 0, []string(nil)
 	c.stderr = func(line []byte) {
 		var m message
 		switch err := json.Unmarshal(line, &m); {
@@ -164,11 +174,14 @@ func (r Repository) save(ctx context.Context, c call, from Source) (saved Saved,
 		case from.Live && m.vanished(c.mount):
 			vanished++
 		default:
-			unread++
+			name, _ := m.file(c.mount)
+			unread = append(unread, name)
 		}
 	}
-	if err = r.run(ctx, c); errors.Is(err, errIncomplete) && vanished > 0 && unread == 0 {
-		err = nil
+	err = r.run(ctx, c)
+	nothingRead := len(unread) > 0 && saved.Files == 0
+	if errors.Is(err, errIncomplete) && vanished+len(unread) > 0 && !nothingRead {
+		saved.Damaged, err = damage.List(unread), nil
 	}
 	if err == nil && saved.Snapshot == "" {
 		err = errors.New("restic has not said which snapshot it made: install restic 0.14 or newer")
@@ -182,7 +195,12 @@ func (m message) vanished(at *mount) bool {
 	if bytes.Contains(m.Error, []byte(`"Err":2}`)) || bytes.Contains(m.Error, []byte("no such file or directory")) {
 		return true
 	}
-	name, ok := strings.CutPrefix(strings.TrimPrefix(strings.TrimPrefix(m.Item, at.top), "/"), at.claim+"/")
+	name, ok := m.file(at)
 	_, err := os.Lstat(filepath.Join(at.dir, name))
 	return ok && errors.Is(err, fs.ErrNotExist)
+}
+
+// file is the path in the volume that an error is about, if it is inside.
+func (m message) file(at *mount) (name string, inside bool) {
+	return strings.CutPrefix(strings.TrimPrefix(strings.TrimPrefix(m.Item, at.top), "/"), at.claim+"/")
 }

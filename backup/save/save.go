@@ -15,6 +15,7 @@ import (
 	"github.com/docker/go-units"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/blobstore"
@@ -116,7 +117,13 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; do not rely on that file: check %s, and save again", err, r.To)
 	}
-	return &Saved{Name: name, Backup: b, Contents: contents}, nil
+	saved := &Saved{Name: name, Backup: b, Contents: contents}
+	if saved.Lacking() != nil {
+		if err := incomplete.Mark(ctx, store, name); err != nil {
+			fmt.Fprintln(s.Out, "Warning:", err)
+		}
+	}
+	return saved, nil
 }
 
 // addVolumes has the files of the request's volumes be read when the backup is written.
@@ -186,12 +193,24 @@ func (w watchedStore) Get(ctx context.Context, name string) (io.ReadCloser, erro
 
 // List returns the files in a directory or a bucket that are named as backups are, of any cluster, by name.
 func List(ctx context.Context, address string) ([]blobstore.File, error) {
+	files, _, err := ListMarked(ctx, address)
+	return files, err
+}
+
+// ListMarked is [List], and tells by name which backups were marked as incomplete when they were made.
+func ListMarked(ctx context.Context, address string) (files []blobstore.File, marked map[string]bool, err error) {
 	store, err := blobstore.Open(address)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	all, err := store.List(ctx)
-	return slices.DeleteFunc(all, func(f blobstore.File) bool {
-		return !strings.HasPrefix(f.Name, "rookery-") || !strings.Contains(f.Name, backup.Suffix)
-	}), err
+	marked = map[string]bool{}
+	for _, f := range all {
+		if strings.HasPrefix(f.Name, "rookery-") && strings.Contains(f.Name, backup.Suffix) {
+			marker := incomplete.Marker(f.Name)
+			marked[f.Name] = slices.ContainsFunc(all, func(other blobstore.File) bool { return other.Name == marker })
+			files = append(files, f)
+		}
+	}
+	return files, marked, err
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -30,8 +31,8 @@ type record struct {
 	Failed string `json:"failed,omitempty"`
 	// Restic says why the repository could not be pruned or checked after the newest backup; "": it could.
 	Restic string `json:"restic,omitempty"`
-	// Mounts are the mount points that backup-to and backup-restic were last found on, if they are directories.
-	Mounts [2]string `json:"mounts,omitzero"`
+	// Mounts are, by peer, the mount points that backup-to and backup-restic were last found on, if they are directories.
+	Mounts map[string][2]string `json:"peerMounts,omitempty"`
 	// Unmounted is what the leader missed of them at its last try; zero: nothing.
 	Unmounted mountpoint.Unmounted `json:"unmounted,omitzero"`
 }
@@ -80,7 +81,7 @@ func readRecord(store raftstore.Store) (r record, err error) {
 
 // write replaces the record if it has changed.
 func (r record) write(ctx context.Context, store raftstore.Store) error {
-	if old, err := readRecord(store); err == nil && old == r {
+	if old, err := readRecord(store); err == nil && reflect.DeepEqual(old, r) {
 		return nil
 	}
 	value, err := json.Marshal(r)
@@ -112,9 +113,14 @@ func (s *Scheduler) checkMounts(ctx context.Context) error {
 			if !filepath.IsAbs(dir) {
 				continue
 			}
+			if r.Mounts == nil {
+				r.Mounts = map[string][2]string{}
+			}
+			own := r.Mounts[s.cfg.Self]
 			// The backup itself says why a directory cannot be read.
-			if point, err := mountpoint.Of(dir, r.Mounts[i]); err == nil {
-				r.Mounts[i] = point
+			if point, err := mountpoint.Of(dir, own[i]); err == nil {
+				own[i] = point
+				r.Mounts[s.cfg.Self] = own
 			} else if errors.As(err, &r.Unmounted) {
 				return
 			}

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -41,7 +42,7 @@ func TestBackupRecordIsReplaced(t *testing.T) {
 		if err := r.write(t.Context(), store); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := readRecord(store); err != nil || got != r {
+		if got, err := readRecord(store); err != nil || !reflect.DeepEqual(got, r) {
 			t.Errorf("%+v, %v, want %+v", got, err, r)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -33,6 +34,7 @@ type ReadBack func(ctx context.Context, store blobstore.Store, name string, key 
 
 // Config is what a [Scheduler] needs; all but Settings, Restoring, Updating and Restic is required.
 type Config struct {
+	Self     string // this peer
 	Settings Settings
 	Taker    Taker
 	Store    raftstore.Store // has the record
@@ -180,6 +182,11 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 	if err != nil {
 		return nil, err
 	}
+	if b.Lacking() != nil {
+		if err := incomplete.Mark(ctx, store, b.Name(to.Key)); err != nil {
+			s.cfg.Log.Warn("backups", "err", err)
+		}
+	}
 	s.cfg.Log.Info("backup made", "component", "backup", "to", to.To, "name", b.Name(to.Key), "revision", b.Revision,
 		"verified", verified, "key", to.keyKind())
 	return b, nil
@@ -212,6 +219,9 @@ func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []
 	for _, old := range r.outdated(backup.Old(slices.Compact(append(earlier, name)), b.Cluster, s.cfg.Settings.Keep)) {
 		if err := store.Remove(ctx, old); err != nil {
 			return nil, err
+		}
+		if err := store.Remove(ctx, incomplete.Marker(old)); err != nil {
+			s.cfg.Log.Warn("backups", "err", err)
 		}
 		deleted = append(deleted, old)
 		s.cfg.Log.Info("old backup deleted", "component", "backup", "name", old, "keep", s.cfg.Settings.Keep)

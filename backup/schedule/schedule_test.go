@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/save"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
@@ -61,7 +62,7 @@ func TestOnlyAWholeBackupReplacesAWholeOne(t *testing.T) {
 		{taker{island: true}, true, "2"},
 		{taker{damaged: errors.New("damaged")}, true, "2"},
 		{taker{volumes: []backup.Volume{{Claim: "shop/data", Lacks: "h3 is away"}}}, false, "2 5"},
-		{taker{volumes: []backup.Volume{{Claim: "shop/data", Lacks: "h3 is away"}}}, false, "2 6"},
+		{taker{volumes: []backup.Volume{{Claim: "shop/data", Damaged: "a file"}}}, false, "2 6"},
 		{taker{}, false, "7"},
 		{taker{volumes: []backup.Volume{{Claim: "shop/data", Unsettled: "an update"}}}, false, "7 8"},
 	} {
@@ -198,9 +199,13 @@ func TestNoBackupGoesOntoABareMountPoint(t *testing.T) {
 	f := &taker{}
 	s := newScheduler(t, f)
 	to := s.cfg.Settings.To
-	if err := (record{Mounts: [2]string{to}}).write(t.Context(), s.cfg.Store); err != nil {
+	if err := (record{Mounts: map[string][2]string{"h1": {to}}}).write(t.Context(), s.cfg.Store); err != nil {
 		t.Fatal(err)
 	}
+	if err := s.checkMounts(t.Context()); err != nil {
+		t.Errorf("a peer that never had that mount: %v", err)
+	}
+	s.cfg.Self = "h1"
 	if _, err := s.backUp(t.Context()); err == nil || f.made > 0 || !strings.Contains(s.trouble().What, "not mounted") {
 		t.Errorf("%d backups: %v, %+v", f.made, err, s.trouble())
 	}
@@ -209,5 +214,21 @@ func TestNoBackupGoesOntoABareMountPoint(t *testing.T) {
 	}
 	if backUps(t, s, 1); strings.Contains(s.trouble().What, "not mounted") {
 		t.Error("the problem has stayed")
+	}
+}
+
+func TestAnIncompleteBackupIsMarkedForAsLongAsItIsKept(t *testing.T) {
+	f := &taker{volumes: []backup.Volume{{Claim: "shop/data", Damaged: "a file"}}}
+	s := newScheduler(t, f)
+	for _, want := range []bool{true, false} {
+		backUps(t, s, 1)
+		files, marked, err := save.ListMarked(t.Context(), s.cfg.Settings.To)
+		if err != nil || len(files) != 1 || marked[files[0].Name] != want {
+			t.Errorf("%v, %v, want one that is %v", marked, err, want)
+		}
+		f.volumes = nil
+	}
+	if left, err := os.ReadDir(s.cfg.Settings.To); err != nil || len(left) != 1 {
+		t.Errorf("left: %v, %v", left, err)
 	}
 }

@@ -20,6 +20,8 @@ type listedBackup struct {
 	Name   string    `json:"name"`
 	Bytes  int64     `json:"bytes"`
 	Stored time.Time `json:"stored"`
+	// Incomplete: it lacked a volume or files when it was made.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 func backupListCommand() *cobra.Command {
@@ -30,13 +32,13 @@ func backupListCommand() *cobra.Command {
   rookery backup list 's3://backups/site?endpoint=https://nas:9000' -o json`}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		files, err := save.List(c.Context(), args[0])
+		files, incomplete, err := save.ListMarked(c.Context(), args[0])
 		if err != nil {
 			return err
 		}
 		var all []listedBackup
 		for _, f := range files {
-			all = append(all, listedBackup{Name: f.Name, Bytes: f.Bytes, Stored: f.At})
+			all = append(all, listedBackup{Name: f.Name, Bytes: f.Bytes, Stored: f.At, Incomplete: incomplete[f.Name]})
 		}
 		return output.Print(c.OutOrStdout(), all, func() error { return printBackups(c.OutOrStdout(), args[0], all) })
 	}
@@ -51,8 +53,11 @@ func printBackups(out io.Writer, store string, all []listedBackup) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "NAME\tSIZE\tAGE")
 	for _, f := range all {
-		size := units.BytesSize(float64(f.Bytes))
-		fmt.Fprintf(w, "%s\t%s\t%s\n", f.Name, size, ago(time.Since(f.Stored)))
+		size, note := units.BytesSize(float64(f.Bytes)), ""
+		if f.Incomplete {
+			note = "\tincomplete: `rookery backup verify` says what it lacks"
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s%s\n", f.Name, size, ago(time.Since(f.Stored)), note)
 	}
 	return w.Flush()
 }
