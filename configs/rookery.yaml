@@ -130,6 +130,9 @@
 # their tolerationSeconds say otherwise.
 #evict-after: 5s
 
+# Add no accept rules for pods to other firewalls' forward chains. `rookery status` then says what to allow.
+#manual-firewall: false
+
 # A hardware watchdog that resets this machine if its fenced pods cannot be stopped in time. Default: none.
 #watchdog: /dev/watchdog0
 

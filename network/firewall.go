@@ -78,6 +78,11 @@ func (c filter) cure(family knftables.Family, pods netip.Prefix, ports []string)
 	case ufwChain.MatchString(c.rules):
 		return fmt.Sprintf("ufw route allow from %[1]s && ufw route allow to %[1]s && ufw allow from %[1]s", pods) +
 			strings.ReplaceAll(each("", " && ufw allow ", ports), "-", ":")
+	case c.hook == "forward" && len(c.opening(pods)) > 0: // it refuses by default
+		if c.isOfIPTables() {
+			return fmt.Sprintf("%[1]s -I FORWARD -s %[2]s -j ACCEPT && %[1]s -I FORWARD -d %[2]s -j ACCEPT, "+
+				"at each start of the machine", iptables, pods)
+		}
 	case c.hook == "forward":
 		return fmt.Sprintf("remove the rule of %s that refuses packets from or to %s, or accept them before it", c.name, pods)
 	case c.isOfIPTables():

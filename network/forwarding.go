@@ -27,10 +27,14 @@ var (
 		`(?i:drop|reject)\b`)
 )
 
-// openFirewalls has other programs' forward chains accept pods' packets.
+// openFirewalls has other programs' forward chains accept pods' packets, or undoes that: [Config.ManualFirewall].
 func (n *Network) openFirewalls(ctx context.Context) error {
 	var errs []error
 	for _, f := range n.cfg.Families {
+		if n.cfg.ManualFirewall {
+			errs = append(errs, closeFirewalls(ctx, f.Table()))
+			continue
+		}
 		chains, err := listFilters(ctx, f.Table(), "forward")
 		errs = append(errs, err)
 		for _, c := range chains {

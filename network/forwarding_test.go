@@ -16,6 +16,7 @@ func TestForwardChainsAreOpenedOnlyWhereTheyRefuseByDefault(t *testing.T) {
 	nfttest.Namespace(t)
 	pods := netip.MustParsePrefix("10.42.0.0/16")
 	n := &Network{cfg: Config{Families: []Family{{PodCIDR: pods, ClusterCIDR: pods}}}, log: slog.New(slog.DiscardHandler)}
+	manual := &Network{cfg: Config{Families: n.cfg.Families, ManualFirewall: true}}
 	for rules, want := range map[string]string{
 		"ipt -A FORWARD -d 192.0.2.1 -j DROP":                           "DROP",
 		"ipt -A FORWARD -d 192.0.2.1 -j DROP; ipt -P FORWARD DROP":      "DROP ACCEPT ACCEPT",
@@ -38,8 +39,11 @@ func TestForwardChainsAreOpenedOnlyWhereTheyRefuseByDefault(t *testing.T) {
 		if got := strings.ReplaceAll(targets, "-j ", ""); got != want {
 			t.Errorf("%s: %s, want %s", rules, got, want)
 		}
-		if err := closeFirewalls(t.Context(), "ip"); err != nil || sh("ipt -S") != before {
+		if err := manual.openFirewalls(t.Context()); err != nil || sh("ipt -S") != before {
 			t.Errorf("%s: %v, and left:\n%s", rules, err, sh("ipt -S"))
+		}
+		if cure := likelyCause(t.Context(), pods, nil).cure; strings.Contains(cure, "-I FORWARD") != (want != "DROP") {
+			t.Errorf("%s: the cure is %q", rules, cure)
 		}
 	}
 }

@@ -51,6 +51,8 @@ type Config struct {
 	Port     int        // UDP port of WireGuard, the same on every peer; default 51820
 	MTU      int        // of the network between the machines, at most; default: that of the device with Address
 	Dir      string     // where ipam.json and hostports.json are kept
+	// ManualFirewall: other programs' forward chains get no accept rules for pods, and lose those that they got.
+	ManualFirewall bool
 	// DNSPort is where the cluster's DNS server listens at [Family.DNS]: port 53 of these addresses leads there.
 	// 0: it listens on port 53.
 	DNSPort uint16

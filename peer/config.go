@@ -65,6 +65,8 @@ type Config struct {
 	Guard []string
 	// Watchdog is the device that resets this machine if the guard fails too. "": there is none.
 	Watchdog string
+	// ManualFirewall leaves the forward chains of other firewalls to the administrator.
+	ManualFirewall bool
 	// Delivery returns the path of the program that follows Sources.
 	Delivery func() (string, error)
 	// MachineStops is asked when the peer is stopped: whether the machine stops with it. nil: it does not.

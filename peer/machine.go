@@ -73,7 +73,7 @@ func (p *Peer) composeNetwork(self cluster.Peer) error {
 		Address: p.addresses.Underlay(), Families: families(settings, self.PodCIDR), DNSPort: dnsPort(settings),
 		Backend: p.registry.Backend(), Key: network.Key(p.id.WireGuardKey()), Port: int(ports.WireGuard),
 		WireGuard: p.cfg.WireGuard, Began: p.members.SetWireGuardStarted,
-		Dir: filepath.Join(p.cfg.DataDir, "network"), Log: log,
+		Dir: filepath.Join(p.cfg.DataDir, "network"), ManualFirewall: p.cfg.ManualFirewall, Log: log,
 		Reserved: map[string]uint16{
 			"the API and the other peers": ports.API, "gossip": ports.Gossip, "the pod network": ports.WireGuard,
 		},
@@ -139,7 +139,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Version: cfg.Version, Identity: p.id, Store: p.store, Keys: p.keys, Records: p.registry.Peers, Volumes: p.volumes,
 	})
 	p.backups = schedule.New(schedule.Config{
-		Settings: cfg.Backups, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
+		Self: p.id.Name(), Settings: cfg.Backups, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
 		Restoring: p.volumes.Restoring, Restic: p.volumes, Updating: p.volumes.Unsettled,
 	})
 	return nil

@@ -32,24 +32,25 @@ type config struct {
 	Token   string
 	Witness bool
 	clusterConfig
-	NodePorts     string
-	LoadBalancer  []string // ranges of addresses
-	PodmanSocket  string
-	Names         namesConfig
-	Labels        map[string]string
-	UnsafeSysctls []string
-	EvictAfter    time.Duration
-	Watchdog      string
-	Rebalance     rebalanceAfter
-	CopyLimit     uint32 // MB/s; 0: none
-	LogLevel      string
-	AlertsFile    string
-	Audit         auditConfig
-	OIDC          oidcConfig
-	Ingress       ingressConfig
-	Backup        backupConfig
-	Images        imageConfig
-	Resources     resourcesConfig
+	NodePorts      string
+	LoadBalancer   []string // ranges of addresses
+	PodmanSocket   string
+	Names          namesConfig
+	Labels         map[string]string
+	UnsafeSysctls  []string
+	EvictAfter     time.Duration
+	Watchdog       string
+	ManualFirewall bool
+	Rebalance      rebalanceAfter
+	CopyLimit      uint32 // MB/s; 0: none
+	LogLevel       string
+	AlertsFile     string
+	Audit          auditConfig
+	OIDC           oidcConfig
+	Ingress        ingressConfig
+	Backup         backupConfig
+	Images         imageConfig
+	Resources      resourcesConfig
 
 	mended []string // no setting: the files that were put back before all this was read
 
@@ -180,6 +181,8 @@ func (c *config) podFlags(f *pflag.FlagSet) {
 		"where containers print to, as log shippers expect it; links to it are in containers/ beside it")
 	f.StringSliceVar(&c.UnsafeSysctls, "unsafe-sysctls", nil,
 		"namespaced kernel settings that pods on this peer may have beside the safe ones; a name may end in *")
+	f.BoolVar(&c.ManualFirewall, "manual-firewall", false,
+		"add no accept rules for pods to the forward chains of other firewalls, and remove those that were added")
 	f.StringVar(&c.Watchdog, "watchdog", "",
 		"hardware watchdog, such as /dev/watchdog0, that resets this machine if its fenced pods cannot be stopped in time")
 	f.Var(cli.DurationOrZero(&c.EvictAfter, 5*time.Second), "evict-after",

@@ -26,6 +26,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},
 	}
 	cfg.Pods.Trial = trial.Program()
+	cfg.ManualFirewall = c.ManualFirewall
 	cfg.Rebalance = c.Rebalance.after
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }
