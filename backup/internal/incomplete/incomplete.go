@@ -5,10 +5,10 @@ package incomplete
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/blobstore"
 )
 
 // Marker is the name of that file. It neither begins nor ends as that of a backup.
@@ -17,8 +17,13 @@ func Marker(name string) string {
 	return "incomplete-" + stem
 }
 
+// Store has the backup. Package blobstore has such.
+type Store interface {
+	Put(ctx context.Context, name string, r io.Reader, atMost int64) error
+}
+
 // Mark stores the marker of a backup.
-func Mark(ctx context.Context, store blobstore.Store, name string) error {
+func Mark(ctx context.Context, store Store, name string) error {
 	if err := store.Put(ctx, Marker(name), strings.NewReader(""), 0); err != nil {
 		return fmt.Errorf("mark %s as incomplete for `rookery backup list`: %w", name, err)
 	}
