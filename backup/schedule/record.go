@@ -33,6 +33,8 @@ type record struct {
 	Restic string `json:"restic,omitempty"`
 	// Mounts are, by peer, the mount points that backup-to and backup-restic were last found on, if they are directories.
 	Mounts map[string][2]string `json:"peerMounts,omitempty"`
+	// Unowned are those that an earlier version has noted without their peer. The next leader takes them for its own.
+	Unowned [2]string `json:"mounts,omitzero"`
 	// Unmounted is what the leader missed of them at its last try; zero: nothing.
 	Unmounted mountpoint.Unmounted `json:"unmounted,omitzero"`
 }
@@ -114,7 +116,7 @@ func (s *Scheduler) checkMounts(ctx context.Context) error {
 				continue
 			}
 			if r.Mounts == nil {
-				r.Mounts = map[string][2]string{}
+				r.Mounts, r.Unowned = map[string][2]string{s.cfg.Self: r.Unowned}, [2]string{}
 			}
 			own := r.Mounts[s.cfg.Self]
 			// The backup itself says why a directory cannot be read.
