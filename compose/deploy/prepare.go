@@ -221,10 +221,13 @@ func (u *upgrade) provide(ctx context.Context, services []string) error {
 
 func (u *upgrade) filler() fill.Filler {
 	if u.client.Unattended != nil {
-		return fill.Filler{API: u.api, Peers: importer{u.client.Unattended.Admin}, Tell: u.tell, Unpacked: true}
+		return fill.Filler{
+			API: u.api, Peers: importer{u.client.Unattended.Admin}, Tell: u.tell, Unpacked: true, Room: u.survey.Room,
+		}
 	}
 	return fill.Filler{
 		API: u.api, Peers: u.client.Peers, Tell: u.tell, Directory: u.model.WorkingDir, Down: len(u.before.workloads) == 0,
+		Room: u.survey.Room,
 	}
 }
 

@@ -15,6 +15,7 @@ type Question struct {
 	Devices []string         `json:"devices,omitempty"` // CDI names
 	Ports   []published.Port `json:"ports,omitempty"`
 	Images  []string         `json:"images,omitempty"` // fully qualified references
+	Room    bool             `json:"room,omitempty"`
 }
 
 // Peer is the answer of one peer that runs pods. The keys of its maps are those of the question.
@@ -32,6 +33,8 @@ type Peer struct {
 	Devices      []string          `json:"devices,omitempty"`
 	Ports        published.Machine `json:"ports,omitzero"`
 	Images       map[string]Image  `json:"images,omitempty"` // without those that it lacks
+	// Room is how many bytes more its volumes may have, by their kind. Earlier versions do not say.
+	Room map[string]int64 `json:"room,omitempty"`
 	// Unknown has the paths, devices and images that it could not look up, with the reason. [Ports] is a key too.
 	Unknown map[string]string `json:"unknown,omitempty"`
 }

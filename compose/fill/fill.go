@@ -34,6 +34,8 @@ type Filler struct {
 	Down      bool
 	// Unpacked: the sources are unpacked anew for each run, so their owners and times mean nothing.
 	Unpacked bool
+	// Room returns the bytes that a peer has free, by the kind of volume, as far as it says. nil: it is not checked.
+	Room func(ctx context.Context, peer string) (map[string]int64, error)
 	// Tell gets what a person should know of a copy: that it takes long, or may be torn. It is called concurrently.
 	Tell func(compose.Finding)
 }

@@ -2,10 +2,12 @@ package fill
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -260,6 +262,26 @@ func TestANewOwnerIsAChange(t *testing.T) {
 		}
 		if findings, err := s.up(); err != nil || len(findings) != 1 || !strings.Contains(findings[0].Message, "has changed") {
 			t.Errorf("%s at first: %v, %v", name, findings, err)
+		}
+	}
+}
+
+func TestWhatDoesNotFitIsRefusedBeforeTheCopy(t *testing.T) {
+	s := newSite(t, volume.AwaitImport)
+	random := make([]byte, 1<<20) // which no file system compresses
+	rand.Read(random)
+	s.write("a", string(random))
+	s.write("holes", "")
+	if err := errors.Join(os.Link(s.source+"/a", s.source+"/b"), os.Truncate(s.source+"/holes", 1<<30)); err != nil {
+		t.Fatal(err)
+	}
+	for room, refused := range map[int64]int{60 << 20: 0, 58 << 20: 2} {
+		plan := &compose.Plan{Namespace: "app", Fills: slices.Repeat([]compose.Fill{{Claim: "data", Source: s.source}}, 60)}
+		f := Filler{API: s.api, Peers: s, Room: func(context.Context, string) (map[string]int64, error) {
+			return map[string]int64{volume.KindReplicated: room}, nil
+		}}
+		if err := f.Prepare(t.Context(), plan, nil); err != nil || len(plan.Findings) != refused {
+			t.Errorf("with room for %d bytes: %v, %v", room, plan.Findings, err)
 		}
 	}
 }

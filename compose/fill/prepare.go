@@ -22,10 +22,10 @@ import (
 func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[string]*v1.PersistentVolumeClaim) error {
 	group, looking := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
-	findings := make([]compose.Finding, len(plan.Fills))
+	findings, sizes := make([]compose.Finding, len(plan.Fills)), make([]int64, len(plan.Fills))
 	for i, fill := range plan.Fills {
 		group.Go(func() (err error) {
-			findings[i], err = f.prepare(looking, plan, fill, claims[fill.Claim])
+			findings[i], sizes[i], err = f.prepare(looking, plan, fill, claims[fill.Claim])
 			return err
 		})
 	}
@@ -36,6 +36,9 @@ func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[stri
 		if finding.Path = plan.Fills[i].Path; finding.Message != "" {
 			plan.Findings = append(plan.Findings, finding)
 		}
+	}
+	if err := f.checkRoom(ctx, plan, sizes); err != nil {
+		return err
 	}
 	return f.warnOfFormerProjects(ctx, plan, claims)
 }
@@ -67,37 +70,38 @@ func (f Filler) warnOfFormerProjects(ctx context.Context, plan *compose.Plan,
 	return nil
 }
 
-// prepare returns the finding about one fill, without a message if there is none. claim is nil if it does not exist yet.
+// prepare returns the finding about one fill, without a message if there is none, and the bytes to be copied.
+// claim is nil if it does not exist yet.
 func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fill, claim *v1.PersistentVolumeClaim) (
-	none compose.Finding, err error) {
+	none compose.Finding, bytes int64, err error) {
 	if claim != nil && claim.Spec.DataSourceRef != nil { // somebody has made it of a snapshot, or of another claim
 		dropImport(plan, fill.Claim)
-		return none, nil
+		return none, 0, nil
 	}
 	if claim != nil && claim.Spec.VolumeName != "" {
 		if awaits, err := f.Awaits(ctx, claim); err != nil || !awaits {
 			if claim.Annotations[volume.ImportAnnotation] == "" {
 				dropImport(plan, fill.Claim) // so that it is not written again
 			}
-			return f.changed(fill, claim), err
+			return f.changed(fill, claim), 0, err
 		}
 	}
-	entries, err := readable(ctx, fill.Source)
+	entries, bytes, err := readable(ctx, fill.Source)
 	if err != nil {
-		return refusal("%s cannot be copied into its volume: %v. Run `up` as root", fill.Source, err), ctx.Err()
+		return refusal("%s cannot be copied into its volume: %v. Run `up` as root", fill.Source, err), 0, ctx.Err()
 	}
 	_, err = f.Peers.Self(ctx)
 	switch {
 	case err == nil:
 	case !f.forbidden(ctx):
-		return none, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
+		return none, 0, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
 	case entries > 0:
 		return refusal("only an administrator of the cluster can copy %s into a volume: ask one to run the first `up`, "+
-			"or use a named volume", fill.Source), nil
+			"or use a named volume", fill.Source), 0, nil
 	default:
 		dropImport(plan, fill.Claim)
 	}
-	return none, nil
+	return none, bytes, nil
 }
 
 // forbidden tells whether the user is kept from the cluster's volumes.

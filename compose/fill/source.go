@@ -99,8 +99,10 @@ func identify(dir string) string {
 	return fmt.Sprintf("%d@%d.%09d", stat.Ino, stat.Btime.Sec, stat.Btime.Nsec)
 }
 
-// readable is an error if this user cannot read all of a source. entries is as in a summary.
-func readable(ctx context.Context, source string) (entries int, err error) {
+// readable is an error if this user cannot read all of a source. entries is as in a summary. bytes is what a copy
+// takes at least: holes and further hard links take nothing.
+func readable(ctx context.Context, source string) (entries int, bytes int64, err error) {
+	linked := map[[2]uint64]bool{}
 	err = walk(source, func(path, relative string, entry fs.DirEntry) error {
 		if relative != "" || !entry.IsDir() {
 			entries++
@@ -109,10 +111,22 @@ func readable(ctx context.Context, source string) (entries int, err error) {
 			if err := unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS); err != nil {
 				return &fs.PathError{Op: "read", Path: path, Err: err}
 			}
+			info, err := entry.Info()
+			if err != nil {
+				return err
+			}
+			stat := info.Sys().(*syscall.Stat_t)
+			id := [2]uint64{uint64(stat.Dev), stat.Ino}
+			if !linked[id] {
+				bytes += min(stat.Size, stat.Blocks*512)
+			}
+			if stat.Nlink > 1 {
+				linked[id] = true
+			}
 		}
 		return ctx.Err()
 	})
-	return entries, err
+	return entries, bytes, err
 }
 
 // pack writes what a volume begins with as a tar archive. After an error the archive lacks its end.

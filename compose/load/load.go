@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -94,6 +95,9 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	}
 	for _, file := range details.ConfigFiles {
 		project.ComposeFiles = append(project.ComposeFiles, file.Filename)
+	}
+	for _, volume := range project.Volumes { // files offer NFS or a bind by variables that may be unset
+		maps.DeleteFunc(volume.DriverOpts, func(_, value string) bool { return value == "" })
 	}
 	if err := project.CheckContainerNameUnicity(); err != nil {
 		return nil, err

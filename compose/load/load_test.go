@@ -269,3 +269,11 @@ func TestErrorsSayWhere(t *testing.T) {
 		t.Errorf("without a file the error is %v", err)
 	}
 }
+
+func TestEmptyDriverOptionsAreNone(t *testing.T) {
+	enter(t, files{"compose.yaml": `services: {a: {image: a, volumes: ["v:/v"]}}
+volumes: {v: {driver_opts: {type: "${TYPE:-}", o: "", device: "${DEVICE:-}"}}}`})
+	if project, _ := must(t, Options{}); len(project.Volumes["v"].DriverOpts) > 0 {
+		t.Error(project.Volumes["v"].DriverOpts)
+	}
+}

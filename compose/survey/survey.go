@@ -146,6 +146,21 @@ func (s *Survey) ask(ctx context.Context) (err error) {
 	return nil
 }
 
+// Room asks a peer for [facts.Peer.Room]. It is nil if the peer does not say; a failure there is among the Findings.
+func (s *Survey) Room(ctx context.Context, peer string) (map[string]int64, error) {
+	if s.unasked != nil {
+		return nil, nil
+	}
+	answers, err := s.catalog.Peers.Survey(ctx, peer, facts.Question{Room: true})
+	if err != nil || len(answers) == 0 {
+		return nil, err
+	}
+	if answers[0].Answered() {
+		s.tellGaps(answers)
+	}
+	return answers[0].Room, nil
+}
+
 func (s *Survey) find(severity compose.Severity, path, format string, args ...any) {
 	s.Findings = append(s.Findings, compose.Finding{Severity: severity, Path: path, Message: fmt.Sprintf(format, args...)})
 }

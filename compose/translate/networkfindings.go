@@ -12,6 +12,8 @@ import (
 
 const (
 	noMACAddress = "a pod has a MAC address of its own, which no other machine sees"
+	noLANAddress = "a pod cannot have an address on the LAN: publish its ports, " +
+		"or use network_mode: host if it needs broadcasts"
 	// dockerGateway is the machine on Docker's default network. Many files name it to reach a program there.
 	dockerGateway = "172.17.0.1"
 )
@@ -30,15 +32,28 @@ func (t *translation) reportNetworks() {
 		if used {
 			t.reportNetwork("networks."+key+".", config)
 		}
+		if used && bool(config.External) && t.looksLikeLAN(key, config.Name) {
+			t.warn("networks."+key+".external", "if %s is a macvlan or ipvlan network in Docker, the LAN will not reach "+
+				"its services: here it is an ordinary network of the cluster, and %s", config.Name, noLANAddress)
+		}
 	}
+}
+
+// looksLikeLAN guesses the driver of an external network, which the files do not have: by the usual names, also of
+// Unraid and QNAP, and by a service's fixed address on it.
+func (t *translation) looksLikeLAN(key, name string) bool {
+	named := regexp.MustCompile(`(?i)vlan|(^|[^a-z])(lan|qnet|(br|eth|bond)[0-9]+)($|[^a-z])`).MatchString(key + " " + name)
+	return name != hostNetwork && (named || slices.ContainsFunc(t.services(), func(s *service) bool {
+		at, on := s.Networks[key]
+		return on && s.MacAddress != "" || at != nil && at.Ipv4Address+at.Ipv6Address+at.MacAddress != ""
+	}))
 }
 
 func (t *translation) reportNetwork(path string, config types.NetworkConfig) {
 	switch config.Driver {
 	case "", "default", bridgeNetwork, "overlay", hostNetwork:
 	case "macvlan", "ipvlan":
-		t.refuse(path+"driver", "a pod cannot have an address on the LAN: publish its ports, "+
-			"or use network_mode: host if it needs broadcasts")
+		t.refuse(path+"driver", noLANAddress)
 		return
 	default:
 		t.warn(path+"driver", "the driver %q is not used: this is an ordinary network of the cluster", config.Driver)

@@ -171,6 +171,8 @@ func TestFindingsOfNetworks(t *testing.T) {
 		{"network_mode: host", "{}", compose.Note, "services.a.network_mode", "only on the peer that runs it"},
 		{"environment: [DB=172.17.0.1]", "{}", compose.Warning, "services.a.environment.DB", "host-gateway"},
 		{"networks: [n]", "{driver: macvlan}", compose.Refusal, "networks.n.driver", "network_mode: host"},
+		{"networks: [n]", "{external: true, name: my_macvlan}", compose.Warning, "networks.n.external", "publish its ports"},
+		{fixed, "{external: true}", compose.Warning, "networks.n.external", "the LAN will not reach"},
 		{"networks: [n]", "{ipam: {config: [{subnet: 172.20.0.0/24}]}}", compose.Warning, "networks.n.ipam", "pod network"},
 		{"networks: {n: {aliases: ['*.x']}}", "{}", compose.Warning, "services.a.networks", "does not resolve"},
 		{"dns: dns.example", "{}", compose.Refusal, "services.a.dns", "not an IP address"},

@@ -59,6 +59,10 @@ func (s *Server) look(ctx context.Context, q facts.Question) facts.Peer {
 		machine, err := s.Ports(q.Ports)
 		a.note(facts.Ports, err, func() { a.Ports = machine })
 	}
+	if q.Room && s.Room != nil {
+		room, err := s.Room()
+		a.note("its free space", err, func() { a.Room = room })
+	}
 	if len(q.Devices) > 0 {
 		lookAtDevices(q.Devices, cdiDirs(), a)
 	}

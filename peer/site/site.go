@@ -43,6 +43,7 @@ type Server struct {
 	Images Images
 	Ahead  Prefetcher
 	Ports  func([]published.Port) (published.Machine, error)
+	Room   func() (map[string]int64, error) // see [facts.Peer.Room]; may be nil
 
 	paths pathReader
 }

@@ -39,6 +39,13 @@ func reserveOf(dir string, settings eviction.Settings) (int64, error) {
 	return reserve, nil
 }
 
+// Room is how many bytes more the volumes of each kind may have on this machine.
+func (v *Volumes) Room() (map[string]int64, error) {
+	replicated, err := v.roomOf(filepath.Join(v.cfg.Dir, "replicated"))
+	local, localErr := v.roomOf(filepath.Join(v.cfg.Dir, "local"))
+	return map[string]int64{volume.KindReplicated: replicated, volume.KindLocal: local}, errors.Join(err, localErr)
+}
+
 // roomOf is how many bytes more of replicated volumes there is room for, whether the machine has had any or not.
 func (v *Volumes) roomOf(dir string) (int64, error) {
 	for {
