@@ -30,7 +30,8 @@ func (s *Server) bootstrapRoles(ctx context.Context) error {
 		})
 	}
 
-	for _, role := range slices.Concat(bootstrappolicy.ClusterRoles(), bootstrappolicy.ControllerRoles(), []rbacv1.ClusterRole{metricsReader()}, aggregatedRoles()) {
+	for _, role := range slices.Concat(bootstrappolicy.ClusterRoles(), bootstrappolicy.ControllerRoles(),
+		[]rbacv1.ClusterRole{metricsReader()}, aggregatedRoles(), socketRoles()) {
 		if err := roles(reconciliation.ClusterRoleRuleOwner{ClusterRole: &role}, reconciliation.ClusterRoleModifier{Client: rbac.ClusterRoles()}); err != nil {
 			return err
 		}

@@ -17,4 +17,7 @@ const (
 	// LabelsAnnotation has, as JSON and by service, the labels that cannot be annotations of their own: their names are
 	// too long or have other characters, or another service of the pod gives them another value.
 	LabelsAnnotation = "compose.rookery.io/labels"
+	// ExposedAnnotation of a workload has the TCP ports that its services and their images name, as JSON by container.
+	// Only a project that mounts docker.sock has it.
+	ExposedAnnotation = "compose.rookery.io/exposed"
 )
