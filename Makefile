@@ -36,7 +36,7 @@ LAST       := $(shell sed -n 's/^const last = "\(.*\)"/\1/p' test/release/build_
 RELEASE     = $(if $(RUN),,$(shell git cat-file -e $(LAST) 2>/dev/null && echo bin/rookery-$(LAST)))
 HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
-DOCKER      = $(if $(SHORT),,bin/docker-compose bin/systems/debian13)
+DOCKER      = $(if $(SHORT),,bin/docker-compose bin/docker-clients bin/systems/debian13)
 GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
 OPERATORS   = $(if $(SHORT),,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
@@ -61,7 +61,7 @@ bin/.inputs/%: always | deps-go
 	@mkdir -p $(@D) && go list -deps -f '$(INPUTS)' ./$* | sed 's|^$(CURDIR)/||' | xargs -d '\n' sha256sum go.mod go.sum >$@.$$$$ && \
 	  if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
 
-PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard,cmd/rookery/$p/$p.zst)
+PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard dockersocket,cmd/rookery/$p/$p.zst)
 
 bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
 bin/rookery: bin/.inputs/cmd/rookery
@@ -98,6 +98,11 @@ cmd/rookery/witness/witness.zst: bin/.inputs/cmd/witness
 cmd/rookery/trial/trial.zst: bin/.inputs/cmd/trial
 	$(GO) build -ldflags '-s -w' -o bin/.trial ./cmd/trial
 	zstd -q -12 -f bin/.trial -o $@ && rm bin/.trial
+
+# And the sidecar that serves docker.sock, which becomes one too.
+cmd/rookery/dockersocket/dockersocket.zst: bin/.inputs/cmd/dockersocket
+	$(GO) build -ldflags '-s -w' -o bin/.dockersocket ./cmd/dockersocket
+	zstd -q -12 -f bin/.dockersocket -o $@ && rm bin/.dockersocket
 
 # And the two processes that outlive the daemon: the fencing guard, and userspace WireGuard.
 cmd/rookery/guard/guard.zst: bin/.inputs/cmd/guard
@@ -201,6 +206,10 @@ bin/docker-compose:
 	  micromamba create -q -y -p '$(CURDIR)/$@.env' -c conda-forge docker-compose=5.5.1 && cp $@.env/bin/docker-compose $@ && rm -rf $@.env; \
 	else cp "$$(command -v docker-compose)" $@ || { echo 'put micromamba or docker-compose on PATH' >&2; exit 1; }; fi
 
+# Docker's command line and Traefik, as clients of docker.sock.
+bin/docker-clients:
+	micromamba create -q -y -p '$(CURDIR)/$@' -c conda-forge docker-cli traefik
+
 # A fresh Debian with the package and what that needs, downloaded.
 bin/debian: bin/rookery test/packages/debian.sh
 	$(MAKE) packages ARCHS=$(shell go env GOARCH)
@@ -280,7 +289,7 @@ check: deps-go check-console
 	cd test/operators/cnpg && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard # numbers of 32 bits
+	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \

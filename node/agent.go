@@ -43,6 +43,7 @@ type Agent struct {
 	reporting
 	images   *images.Manager
 	copies   imageCopies
+	carried  carriedImage
 	prober   *probe.Prober
 	node     *registrar
 	usage    *usage.Sampler

@@ -105,6 +105,8 @@ type Config struct {
 	Host spec.Host
 	// Trial proves that the machine can run pods.
 	Trial Trial
+	// DockerSocket unpacks the program of the image localhost/rookery-docker-socket; nil: this peer has none.
+	DockerSocket func() ([]byte, error)
 	// Resync is how often everything is compared although no event came, by default 60 s.
 	Resync time.Duration
 	// Resources are what pods may use of the machine.

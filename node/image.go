@@ -14,6 +14,7 @@ import (
 	"k8s.io/kubernetes/pkg/util/parsers"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/carried"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -42,6 +43,11 @@ func (w *worker) findImage(ctx context.Context, pod *v1.Pod, container, ref stri
 	if _, _, _, err := parsers.ParseImageName(ref); err != nil {
 		w.containerEvent(container, v1.EventTypeWarning, "InspectFailed", "Failed to apply default image tag %q: %v", ref, err)
 		return runtime.Image{}, &waiting{"InvalidImageName", fmt.Sprintf("Failed to apply default image tag %q: %v", ref, err), retryConfig}
+	}
+	if ref == carried.SocketImage && w.a.cfg.DockerSocket != nil {
+		if err := w.a.carried.load(ctx, w.a.images, w.a.cfg.DockerSocket); err != nil {
+			return runtime.Image{}, w.pullFailed(container, ref, err.Error(), retryConfig)
+		}
 	}
 	call, cancel := context.WithTimeout(ctx, callTimeout)
 	image, err := w.a.images.Lookup(call, ref)

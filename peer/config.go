@@ -98,4 +98,5 @@ type Pods struct {
 	Resources     node.Resources
 	Images        images.Policy
 	Trial         func() ([]byte, error) // the program of the trial pod; nil: none is run
+	DockerSocket  func() ([]byte, error) // see [node.Config]
 }

@@ -198,6 +198,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		NodeAddresses: func() []corev1.NodeAddress { return addresses.OfNode(p.addresses.Self(), settings) },
 		Unfit:         func() string { return p.roster.Unfit(self.Name) },
 		Trial:         node.Trial{File: filepath.Join(cfg.DataDir, "trial-passed"), Program: pods.Trial},
+		DockerSocket:  pods.DockerSocket,
 	})
 	if err != nil {
 		return err

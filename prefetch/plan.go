@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/internal/carried"
 	"github.com/rundigitalplatform/rookery/placement"
 )
 
@@ -51,7 +52,7 @@ func pullsOf(pod Pod) (all []facts.Pull) {
 		if policy == corev1.PullNever || strings.HasPrefix(ref, "localhost/") {
 			from = facts.Peers
 		}
-		if ref != "" {
+		if ref != "" && ref != carried.SocketImage {
 			all = append(all, facts.Pull{Ref: ref, From: from, Namespace: pod.Namespace, Logins: pod.Logins})
 		}
 	}

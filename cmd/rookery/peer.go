@@ -8,6 +8,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/dockersocket"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
@@ -26,6 +27,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},
 	}
 	cfg.Pods.Trial = trial.Program()
+	cfg.Pods.DockerSocket = dockersocket.Program
 	cfg.Rebalance = c.Rebalance.after
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }

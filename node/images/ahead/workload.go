@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/carried"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/workloads"
@@ -57,7 +58,9 @@ func (i Image) hasRegistry() bool {
 func Images(pod *v1.Pod) (out []Image) {
 	mounted := map[string]bool{}
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
-		out = append(out, Image{c.Image, c.ImagePullPolicy, c.Name})
+		if c.Image != carried.SocketImage { // each peer makes its own
+			out = append(out, Image{c.Image, c.ImagePullPolicy, c.Name})
+		}
 		for _, mount := range c.VolumeMounts {
 			mounted[mount.Name] = true
 		}
