@@ -174,7 +174,7 @@ func (p *Project) sweep(ctx context.Context, live inventory, staying []*workload
 	for _, w := range staying {
 		specs += jsonOf(w.template.Spec)
 	}
-	unneeded := filter(live.of(kindIngress, kindService, kindPolicy, kindConfigMap, kindSecret), func(o *object) bool {
+	unneeded := filter(live.of(supportKinds()...), func(o *object) bool {
 		switch {
 		case !p.made(o) || keyOf(o) == key{kindConfigMap, recordName} || isContent(o) && names(specs, o):
 			return false

@@ -30,6 +30,8 @@ const (
 	kindService    = "Service"
 	kindPolicy     = "NetworkPolicy"
 	kindIngress    = "Ingress"
+	kindAccount    = "ServiceAccount"
+	kindBinding    = "RoleBinding"
 	kindDeployment = "Deployment"
 	kindDaemonSet  = "DaemonSet"
 	kindJob        = "Job"
@@ -59,10 +61,15 @@ func workloadKinds() []string { return []string{kindDeployment, kindDaemonSet, k
 
 func isWorkload(o *object) bool { return slices.Contains(workloadKinds(), o.GetKind()) }
 
+// supportKinds are those that go when no workload needs them.
+func supportKinds() []string {
+	return []string{kindIngress, kindService, kindPolicy, kindConfigMap, kindSecret, kindBinding, kindAccount}
+}
+
 // allKinds are those that a plan may have, and those that its workloads make.
 func allKinds() []string {
 	return append(workloadKinds(), kindReplicaSet, kindPod, kindConfigMap, kindSecret, kindClaim, kindService, kindPolicy,
-		kindIngress)
+		kindIngress, kindAccount, kindBinding)
 }
 
 // resource is the client for a kind. All kinds are built in, so it needs no discovery.
@@ -75,6 +82,8 @@ func (p *Project) resource(kind, namespace string) dynamic.ResourceInterface {
 		gvk.Group = "batch"
 	case kindPolicy, kindIngress:
 		gvk.Group = "networking.k8s.io"
+	case kindBinding:
+		gvk.Group = "rbac.authorization.k8s.io"
 	case kindNamespace:
 		namespace = ""
 	}
@@ -99,7 +108,10 @@ func (in inventory) of(kinds ...string) (found []*object) {
 func (p *Project) list(ctx context.Context, kinds ...string) (inventory, error) {
 	lists := make([]*unstructured.UnstructuredList, len(kinds))
 	err := each(kinds, func(i int, kind string) (err error) {
-		if lists[i], err = p.resource(kind, p.Namespace).List(ctx, metav1.ListOptions{}); err != nil {
+		lists[i], err = p.resource(kind, p.Namespace).List(ctx, metav1.ListOptions{})
+		if apierrors.IsForbidden(err) && (kind == kindAccount || kind == kindBinding) {
+			lists[i] = &unstructured.UnstructuredList{} // only docker.sock needs these rights, and its dry run says so
+		} else if err != nil {
 			return fmt.Errorf("list the objects of project %s: %w", p.Name, err)
 		}
 		return nil

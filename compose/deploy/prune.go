@@ -33,7 +33,7 @@ func (u *upgrade) prune(ctx context.Context) error {
 
 // unplanned are the objects beside workloads and claims that only an earlier plan had.
 func (u *upgrade) unplanned() []*object {
-	return filter(u.before.objects.of(kindService, kindPolicy, kindIngress, kindConfigMap, kindSecret), func(o *object) bool {
+	return filter(u.before.objects.of(supportKinds()...), func(o *object) bool {
 		if !u.made(o) || u.planned[keyOf(o)] {
 			return false
 		}

@@ -166,7 +166,8 @@ func (u *upgrade) selectOneOff(o RunOptions) (*object, error) {
 		case u.before.objects[keyOf(o)] != nil || isWorkload(o):
 			return false
 		}
-		return workloadOf(o) == "" || workloadOf(o) == typedPod.Name || isContent(o) && names(spec, o)
+		return workloadOf(o) == "" || workloadOf(o) == typedPod.Name || isContent(o) && names(spec, o) ||
+			o.GetName() == typedPod.Spec.ServiceAccountName // and its RoleBinding
 	})
 	if err != nil {
 		return nil, err

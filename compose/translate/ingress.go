@@ -109,10 +109,9 @@ func hostName(text string, wildcard bool) (string, error) {
 	return host, nil
 }
 
-// defaultPort is the lowest TCP port that the service or its image names, as Traefik takes it.
-func (t *translation) defaultPort(s *service, key, cure string) int32 {
-	image, known := t.site.Images[s.Name]
-	ports := slices.Clone(image.Ports)
+// exposedPorts are the TCP ports that the service or its image names.
+func (t *translation) exposedPorts(s *service) []int32 {
+	ports := slices.Clone(t.site.Images[s.Name].Ports)
 	for _, entry := range s.Ports {
 		if strings.EqualFold(cmp.Or(entry.Protocol, "tcp"), "tcp") {
 			ports = append(ports, int32(entry.Target))
@@ -125,6 +124,13 @@ func (t *translation) defaultPort(s *service, key, cure string) int32 {
 			ports = append(ports, int32(port))
 		}
 	}
+	return ports
+}
+
+// defaultPort is the lowest TCP port that the service or its image names, as Traefik takes it.
+func (t *translation) defaultPort(s *service, key, cure string) int32 {
+	_, known := t.site.Images[s.Name]
+	ports := t.exposedPorts(s)
 	switch {
 	case len(ports) > 0:
 		return slices.Min(ports)

@@ -177,10 +177,9 @@ func TestHostsOfTheExtension(t *testing.T) {
 
 func TestTheIngressNeedsItsPorts(t *testing.T) {
 	o := translatedAt(t, siteWithHolders(), `services:
-  proxy: {image: "traefik:v3", ports: ["80:80"], volumes: ["/var/run/docker.sock:/var/run/docker.sock"]}
+  proxy: {image: "traefik:v3", ports: ["80:80"]}
   old: {image: x, ports: ["443:443"]}
   web: {image: x, deploy: {labels: {traefik.http.routers.a.rule: "Host(\"a.example\")"}}, expose: [80]}`)
-	o.wantFinding(compose.Warning, "services.proxy.image", "remove the service proxy")
 	o.wantFinding(compose.Refusal, "services.proxy.ports", "remove the service proxy")
 	o.wantFinding(compose.Refusal, "services.old.ports", `"8443:443"`)
 }

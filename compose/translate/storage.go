@@ -143,10 +143,7 @@ func (m *mounting) mount(u user, all []user) {
 	case kind == types.VolumeTypeVolume:
 		m.mountNamed(u, all)
 	case kind == types.VolumeTypeBind && engineSocket(u.mount.Source):
-		m.refuse(u.mount.key, "%s is the socket of one machine's container engine. It shows nothing of the other peers, "+
-			"and what is changed through it is undone. Remove this mount, or the service if it manages containers. "+
-			"To leave the file as it is, give the service `profiles: [docker]`, or its other mounts as "+
-			"`volumes: !override […]`, in compose.override.yaml", u.mount.Source)
+		m.mountSocket(u)
 	case kind == types.VolumeTypeBind && relative:
 		m.mountRelative(u)
 	case kind == types.VolumeTypeBind:

@@ -247,7 +247,6 @@ func TestAbsolutePaths(t *testing.T) {
 		{"/var/run:/var/run", "", compose.Warning, "a socket of Docker or Podman"},
 		{"/dev/ttyUSB0:/dev/ttyUSB0", "", compose.Refusal, "no peer has /dev/ttyUSB0"},
 		{"{type: bind, source: /new, target: /n, bind: {create_host_path: false}}", "", compose.Refusal, "no peer has /new"},
-		{"/var/run/docker.sock:/var/run/docker.sock:ro", "", compose.Refusal, "container engine"},
 	} {
 		t.Run(c.list, func(t *testing.T) {
 			o := translatedAt(t, site, withVolumes(c.list))

@@ -27,8 +27,15 @@ type traefik struct {
 	unrouted []*service
 }
 
-// traefikRouters reads the traefik.* labels of all services.
+// traefikRouters reads the traefik.* labels of all services, unless the project's own Traefik does that, from
+// docker.sock or a proxy of it.
 func (t *translation) traefikRouters() (all []*router) {
+	if i := slices.IndexFunc(t.services(), isTraefik); i >= 0 && slices.ContainsFunc(t.pods, (*pod).hasSocket) {
+		s := t.services()[i]
+		t.note(s.key("image"), "it serves this project's traefik.* labels, so they give no Ingresses. Those of other "+
+			"projects do. To have Rookery's Ingress serve all, on every peer, remove the service %s", s.Name)
+		return nil
+	}
 	labels := &traefik{translation: t}
 	for _, s := range t.services() {
 		labels.read(s)
@@ -42,13 +49,6 @@ func (t *translation) traefikRouters() (all []*router) {
 		if len(s.extension.Hosts) == 0 && !slices.ContainsFunc(all, func(r *router) bool { return r.backend.pod == s.pod }) {
 			t.warn(s.key("labels"), "it gets no host name, since Traefik's defaultRule is not known here: add the label "+
 				"traefik.http.routers.%s.rule=Host(`app.home.arpa`)", s.Name)
-		}
-	}
-	for _, s := range t.services() {
-		socket := func(v types.ServiceVolumeConfig) bool { return strings.HasSuffix(v.Source, ".sock") }
-		if isTraefik(s) && slices.ContainsFunc(s.Volumes, socket) {
-			t.warn(s.key("image"), "Traefik finds no containers here, and is not needed: Rookery's Ingress serves the "+
-				"traefik.* labels of every project, with certificates; remove the service %s", s.Name)
 		}
 	}
 	return all

@@ -35,6 +35,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	mappings := t.ports()
 	t.ingresses(mappings)
 	t.images()
+	t.sockets()
 	t.initContainers()
 	t.placement()
 	t.followUpdates()

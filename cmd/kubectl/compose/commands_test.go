@@ -41,7 +41,7 @@ func inProject(t *testing.T) {
 	t.Setenv(handover.Version, "1.2.3")
 	for name, text := range map[string]string{
 		"compose.yaml": file, "web.env": "A=1\n", "site.conf": "x", "other.yaml": "services: {db: {image: other}}",
-		"socket.yaml": `services: {web: {volumes: ["/var/run/docker.sock:/var/run/docker.sock"]}}`,
+		"socket.yaml": `services: {web: {volumes: [{type: npipe, source: engine, target: /engine}]}}`,
 	} {
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

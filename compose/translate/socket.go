@@ -1,0 +1,108 @@
+package translate
+
+import (
+	"encoding/json"
+	"slices"
+
+	v1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/carried"
+)
+
+const (
+	// socketName is that of the sidecar which serves Docker's API, and of the volume with its socket.
+	socketName = "rookery-docker-socket"
+	socketFile = "docker.sock"
+	// tokenVolume has the sidecar's credentials. No other container mounts it.
+	tokenVolume = socketName + "-token"
+)
+
+func (p *pod) hasSocket() bool {
+	return slices.ContainsFunc(p.template.Spec.Volumes, func(v v1.Volume) bool { return v.Name == socketName })
+}
+
+// socketAccount is the ServiceAccount whose rights the pod's socket has.
+func (p *pod) socketAccount() string { return "docker-socket." + p.name }
+
+// mountSocket mounts the sidecar's socket in place of a container engine's.
+func (m *mounting) mountSocket(u user) {
+	if allInternal(m.networksOf(u.pod.services[0].ServiceConfig)) {
+		m.refuse(u.mount.key, "%s is served from the cluster's API, which a service cannot reach on internal networks "+
+			"alone or with network_mode: none: add a network that is not internal", u.mount.Source)
+		return
+	}
+	u.attach(socketName, v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{Medium: v1.StorageMediumMemory}}, socketFile)
+	m.warn(u.mount.key, "%s is read-only, and shows this project's containers on all peers, without their variables. "+
+		"Requests that create, change or enter containers are refused. An administrator can show it all projects: "+
+		"`rookery create clusterrolebinding %[2]s.%[3]s --clusterrole %[4]s --serviceaccount %[2]s:%[3]s`",
+		u.mount.Source, m.plan.Namespace, u.pod.socketAccount(), carried.SocketRole)
+}
+
+// sockets gives each pod that mounts the socket its sidecar, with the right to read the namespace.
+func (t *translation) sockets() {
+	if !slices.ContainsFunc(t.pods, (*pod).hasSocket) {
+		return
+	}
+	for _, p := range t.pods {
+		exposed := map[string][]int32{}
+		for _, s := range p.services {
+			exposed[s.container.Name] = t.exposedPorts(s)
+		}
+		text, _ := json.Marshal(exposed) // numbers cannot fail
+		p.annotations[compose.ExposedAnnotation] = string(text)
+		if !p.hasSocket() {
+			continue
+		}
+		account, spec := p.socketAccount(), &p.template.Spec
+		spec.ServiceAccountName, spec.InitContainers = account, append(spec.InitContainers, socketSidecar())
+		p.addVolume(tokenVolume, socketCredentials())
+		t.add(&v1.ServiceAccount{ObjectMeta: t.metaFor(p, account)})
+		t.add(&rbacv1.RoleBinding{
+			ObjectMeta: t.metaFor(p, account),
+			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: carried.SocketRole},
+			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: t.plan.Namespace, Name: account}},
+		})
+	}
+}
+
+// socketSidecar meets the Pod Security level restricted.
+func socketSidecar() v1.Container {
+	const socket = "/socket/" + socketFile
+	return v1.Container{
+		Name: socketName, Image: carried.SocketImage, ImagePullPolicy: v1.PullIfNotPresent,
+		Command: []string{carried.SocketProgram, "serve", socket, "/account"},
+		VolumeMounts: []v1.VolumeMount{
+			{Name: socketName, MountPath: "/socket"}, {Name: tokenVolume, MountPath: "/account", ReadOnly: true},
+		},
+		// The others mount the socket's inode. So they start when it exists, and again when there is a new one.
+		StartupProbe: &v1.Probe{
+			ProbeHandler:  v1.ProbeHandler{Exec: &v1.ExecAction{Command: []string{carried.SocketProgram, "probe", socket}}},
+			PeriodSeconds: 1, TimeoutSeconds: 30, FailureThreshold: 60,
+		},
+		RestartPolicy: new(v1.ContainerRestartPolicyAlways),
+		RestartPolicyRules: []v1.ContainerRestartRule{{
+			Action:    v1.ContainerRestartRuleActionRestartAllContainers,
+			ExitCodes: &v1.ContainerRestartRuleOnExitCodes{Operator: v1.ContainerRestartRuleOnExitCodesOpNotIn},
+		}},
+		SecurityContext: &v1.SecurityContext{
+			RunAsUser: new(int64(65531)), RunAsGroup: new(int64(65531)), RunAsNonRoot: new(true),
+			AllowPrivilegeEscalation: new(false), Capabilities: &v1.Capabilities{Drop: []v1.Capability{"ALL"}},
+			SeccompProfile: &v1.SeccompProfile{Type: v1.SeccompProfileTypeRuntimeDefault},
+		},
+	}
+}
+
+func socketCredentials() v1.VolumeSource {
+	var pod v1.DownwardAPIProjection
+	for _, field := range []string{"namespace", "name", "uid"} {
+		pod.Items = append(pod.Items,
+			v1.DownwardAPIVolumeFile{Path: field, FieldRef: &v1.ObjectFieldSelector{FieldPath: "metadata." + field}})
+	}
+	return v1.VolumeSource{Projected: &v1.ProjectedVolumeSource{Sources: []v1.VolumeProjection{
+		{ServiceAccountToken: &v1.ServiceAccountTokenProjection{Path: "token"}},
+		{ConfigMap: &v1.ConfigMapProjection{LocalObjectReference: v1.LocalObjectReference{Name: "kube-root-ca.crt"}}},
+		{DownwardAPI: &pod},
+	}}}
+}
