@@ -1,0 +1,92 @@
+// Command mount is both ends of `rookery volumes mount`. rookery carries it (cmd/rookery/mount).
+//
+//	mount serve DIR TENURE ro|rw   answers a daemon's requests on its standard input, which is a socket
+//	mount attach SOURCE DIR        mounts the job on its standard input, and says so on its standard output
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"log/syslog"
+	"os"
+	"os/exec"
+	"os/signal"
+	"runtime"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
+	"github.com/rundigitalplatform/rookery/internal/mountwire"
+)
+
+func main() {
+	err := errors.New("this program is started by `rookery volumes mount`")
+	switch args := os.Args[1:]; {
+	case len(args) == 4 && args[0] == "serve":
+		err = serve(args[1], args[2], args[3] != "rw")
+	case len(args) == 3 && args[0] == "attach": // the arguments are for lists of processes
+		err = attach()
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+// serve keeps only the capabilities for other users' files. With CAP_SYS_RESOURCE it would exceed a quota of ext4.
+func serve(dir, tenure string, readOnly bool) error {
+	const keep = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER | 1<<unix.CAP_FSETID | 1<<unix.CAP_MKNOD
+	runtime.LockOSThread() // capabilities are a thread's
+	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
+	err := unix.Capget(&header, &sets[0])
+	sets = [2]unix.CapUserData{{Effective: sets[0].Effective & keep, Permitted: sets[0].Permitted & keep}}
+	if err := errors.Join(err, unix.Capset(&header, &sets[0])); err != nil {
+		return fmt.Errorf("drop capabilities: %w", err)
+	}
+	unix.Umask(0)
+	return remotefs.Serve(os.Stdin, dir, tenure, readOnly)
+}
+
+// attach returns when the volume is unmounted, or unmounts it at a signal.
+func attach() error {
+	var job mountwire.Job
+	if err := json.NewDecoder(os.Stdin).Decode(&job); err != nil {
+		return fmt.Errorf("read what to mount: %w", err)
+	}
+	peers, err := newDialer(job)
+	if err != nil {
+		return err
+	}
+	signal.Ignore(unix.SIGPIPE) // in the background nobody reads the output
+	var out io.Writer = os.Stdout
+	if !job.Foreground {
+		if system, err := syslog.New(syslog.LOG_DAEMON|syslog.LOG_NOTICE, "rookery-mount"); err == nil {
+			out = system
+		}
+	}
+	server, err := remotefs.Mount(job, peers.dial, slog.New(slog.NewTextHandler(out, nil)).With("dir", job.Dir))
+	if err != nil {
+		return err
+	}
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, unix.SIGINT, unix.SIGTERM, unix.SIGHUP)
+	umount := "umount"
+	if os.Geteuid() != 0 {
+		umount = "fusermount -u"
+	}
+	fmt.Printf("%s is mounted on %s, until `%s %[2]s`.\n", job.Source, job.Dir, umount)
+	go func() {
+		server.Wait()
+		stop <- nil
+	}()
+	switch {
+	case <-stop == nil:
+		return nil
+	case os.Geteuid() == 0:
+		return unix.Unmount(job.Dir, unix.MNT_DETACH)
+	}
+	return exec.Command("fusermount", "-uz", job.Dir).Run()
+}
