@@ -45,6 +45,9 @@ func (c *Copier) Flush(ctx context.Context) (waiting, unsafe []string) {
 		return nil, nil
 	}
 	_ = c.await(ctx, func() (bool, error) { // what is left is told
+		if c.state.stopping && len(c.state.mounts) > 0 {
+			return false, nil // they are about to end
+		}
 		return !slices.ContainsFunc(lifecycle.Plan(c.view()), func(a lifecycle.Action) bool {
 			f := c.work.failures[taskOf(a)]
 			givenUp := f != nil && f.count >= persistent && (a.Kind != lifecycle.Write || c.now()-began > unrecorded)

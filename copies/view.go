@@ -27,12 +27,13 @@ type state struct {
 
 	lost     map[string]time.Duration // claims whose files have gone from this peer, and when that was seen
 	opening  map[string]int           // calls of Open, by volume
+	mounts   map[string]int           // calls of Mount that are not done, by volume
 	stopping bool
 }
 
 func newState() state {
 	return state{
-		local: map[string]lifecycle.Local{}, looked: map[string]look{}, memory: lifecycle.Memories{},
+		local: map[string]lifecycle.Local{}, looked: map[string]look{}, memory: lifecycle.Memories{}, mounts: map[string]int{},
 		reports: map[string]report{}, opening: map[string]int{}, ending: map[string]*stored{}, lost: map[string]time.Duration{},
 	}
 }
@@ -107,6 +108,9 @@ func (c *Copier) view() *lifecycle.View {
 	v.PodsUnknown = !known
 	if c.cfg.Unleased != nil && slices.ContainsFunc(v.Records, func(r lifecycle.Record) bool { return r.Pinned }) {
 		v.Unleased = c.cfg.Unleased()
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.mounts)) {
+		v.Pods = append(v.Pods, lifecycle.Pod{Name: lifecycle.Mount, Peer: c.cfg.Peer, Volumes: []string{name}, Running: true})
 	}
 	for _, u := range users {
 		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running}

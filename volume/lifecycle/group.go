@@ -60,7 +60,7 @@ func (p *planner) parts(g group) (all []group) {
 	for i, r := range g {
 		used := false
 		for _, pod := range p.Pods {
-			if !slices.Contains(pod.Volumes, r.Name) {
+			if pod.Name == Mount || !slices.Contains(pod.Volumes, r.Name) {
 				continue
 			}
 			used = true

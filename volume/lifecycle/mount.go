@@ -1,0 +1,29 @@
+package lifecycle
+
+import (
+	"errors"
+	"slices"
+)
+
+// Mount is the name of the [Pod] that stands for the mounts of a volume. It writes as any other, but has to give way.
+const Mount = "(a mount)"
+
+// ErrLeaving is that a volume is about to go on elsewhere or later, with all that was written.
+var ErrLeaving = errors.New("it is being moved, or its peer is being stopped")
+
+// Mountable says why the mounts of a volume have to end, and no new one may wait for it; nil: they are in nobody's way.
+func Mountable(v *View, name string) error {
+	if err := Readable(v, name); err != nil {
+		return err
+	}
+	without := *v
+	without.Pods = slices.DeleteFunc(slices.Clone(v.Pods), func(pod Pod) bool { return pod.Name == Mount })
+	p := newPlanner(&without)
+	switch g := p.groupOf(name); {
+	case g.any(func(r *Record) bool { return r.Ending || r.Restore.Name != "" || r.Promote != "" }) || !p.whole(g):
+		return Openable(v, name)
+	case p.Stopping || p.user(g) == nil && p.destination(g) != "":
+		return ErrLeaving
+	}
+	return nil
+}
