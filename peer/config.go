@@ -63,6 +63,8 @@ type Config struct {
 	WireGuard []string
 	// Guard is the command that kills pods when this peer is cut off, with a directory behind it.
 	Guard []string
+	// Mount returns the path of the program that serves the files of a mounted volume.
+	Mount func() (string, error)
 	// Watchdog is the device that resets this machine if the guard fails too. "": there is none.
 	Watchdog string
 	// Delivery returns the path of the program that follows Sources.

@@ -30,6 +30,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/departure"
 	"github.com/rundigitalplatform/rookery/peer/history/sampler"
 	"github.com/rundigitalplatform/rookery/peer/images"
+	"github.com/rundigitalplatform/rookery/peer/internal/mounts"
 	"github.com/rundigitalplatform/rookery/peer/shutdown"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
 	"github.com/rundigitalplatform/rookery/rollout/traffic"
@@ -124,6 +125,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		API:         p.api, Agent: &p.agent, Remote: p.remote, Liveness: p.live, Sync: p.store.Sync, Log: p.log,
 		Peers:    func() map[string]lifecycle.Peer { return p.roster.VolumePeers(nodes) },
 		Unleased: func() bool { return p.holder.Unleased() }, // the holder is made next: it needs the copies
+		Lease:    func() mounts.Lease { return p.holder }, MountProgram: cfg.Mount,
 	})
 	if err != nil {
 		return err
@@ -132,7 +134,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	p.holder = lease.NewHolder(lease.HolderConfig{
 		Renew: p.leases.Renew, Sync: p.store.Sync, Records: p.registry.Peers,
 		Claims: core.PersistentVolumeClaims().Lister(), Volumes: core.PersistentVolumes().Lister(),
-		Agent: &p.agent, Copies: p.volumes.Copier, Group: cfg.Engine.Group,
+		Agent: &p.agent, Copies: p.volumes.Copier, Group: cfg.Engine.Group, Mounted: p.volumes.Mounts.NeedLease,
 		Machine: guarded, Yields: func() bool { return p.roster.Yields(self.Name) }, Log: p.log,
 	})
 	p.taker = take.New(take.Config{

@@ -118,6 +118,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("snapshots", p.volumes.RunSnapshots)
 	g.start("events of volumes", p.volumes.RunEvents)
 	g.start("peers of volumes", p.volumes.RunPeers)
+	g.start("mounts of volumes", p.volumes.Mounts.Run)
 	g.start("leases", p.holder.Run)
 	g.start("rollouts", p.rollouts.Run)
 	g.start("logind", p.shutdown.WatchLogind)

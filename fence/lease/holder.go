@@ -42,6 +42,8 @@ type HolderConfig struct {
 	// Group is the control group of a sandbox.
 	Group   func(*runtime.Sandbox) (string, error)
 	Machine fence.Machine
+	// Mounted tells whether mounts of volumes need the lease. They check it themselves. nil: never.
+	Mounted func() bool
 	// Yields tells whether the lease is to expire, so that other peers take the pods. nil: never.
 	Yields func() bool
 	Log    *slog.Logger // without a component
@@ -114,7 +116,7 @@ func (h *Holder) Unleased() bool {
 
 func (h *Holder) pods() fence.Pods {
 	sandboxes, any, known := h.cfg.Agent.RunningOnce()
-	out := fence.Pods{Known: known, Any: any}
+	out := fence.Pods{Known: known, Any: any || h.cfg.Mounted != nil && h.cfg.Mounted()}
 	for _, s := range sandboxes {
 		group, err := h.cfg.Group(s)
 		if err != nil {

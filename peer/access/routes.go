@@ -62,6 +62,7 @@ func commandRoutes() []route {
 		{"GET " + v1 + "bundles/{peer}/layers/{digest}", both, audited},
 		{"GET " + v1 + "archives/{volume}", both, audited},
 		{"PUT " + v1 + "archives/{volume}", both, audited},
+		{"GET " + v1 + "mounts/{namespace}/{name}", both, audited},
 		{"POST " + v1 + "restic/repository", admins, audited},
 		{"POST " + v1 + "restic/snapshots", both, audited},
 		{"POST " + v1 + "restic/restores", both, audited},

@@ -113,6 +113,9 @@ func (s *Server) Handler() http.Handler {
 	s.handleHistory(mux)
 	mux.HandleFunc("GET "+Prefix+"archives/{volume}", s.readVolume)
 	mux.HandleFunc("PUT "+Prefix+"archives/{volume}", s.fillVolume)
+	mux.HandleFunc("GET "+Prefix+"mounts/{namespace}/{name}", func(w http.ResponseWriter, r *http.Request) {
+		s.Volumes.Mount.ServeHTTP(w, r)
+	})
 	mux.HandleFunc(Prefix+"debug/pprof/profile", pprof.Profile)
 	mux.HandleFunc(Prefix+"debug/pprof/trace", pprof.Trace)
 	mux.HandleFunc(Prefix+"debug/pprof/{name}", func(w http.ResponseWriter, r *http.Request) {

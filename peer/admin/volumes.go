@@ -36,6 +36,8 @@ type Volumes struct {
 	Fill func(ctx context.Context, volume string, r io.Reader) error
 	// Restic saves and restores volumes in the repository of backups.
 	Restic Restic
+	// Mount answers the sessions of mounted volumes.
+	Mount http.Handler
 }
 
 // leftOutTrailer carries a [damage.LeftOut] to a client that has readsTrailer in its query. Earlier versions would take

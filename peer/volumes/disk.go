@@ -75,23 +75,23 @@ func (v *Volumes) openReplicated(dir string) (volume.Snapshotter, error) {
 		if err != nil {
 			return nil, err
 		}
-		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: v.log, Reserve: reserve, Freeze: pods.Freeze})
+		store, err := btrfs.Open(btrfs.Config{Dir: dir, Log: v.log, Reserve: reserve, Freeze: v.freeze})
 		if !errors.Is(err, btrfs.ErrUnsupported) {
 			return store, err
 		}
 		v.log.Warn("replicated volumes are kept in plain directories here from now on, and copied every few minutes", "err",
 			err)
 	}
-	return plain.Open(plain.Config{Dir: dir, Freeze: v.Files.Guard(pods.Freeze)})
+	return plain.Open(plain.Config{Dir: dir, Freeze: v.Files.Guard(v.freeze)})
 }
 
-// freeze implements copies.Config. It shares the count of who wants a pod frozen with the store.
+// freeze holds the pods and the mounts of a volume still, for the copier and the store.
 func (v *Volumes) freeze(ctx context.Context, name string) (thaw func() error, any bool, err error) {
 	pods := v.frozen.Load()
 	if pods == nil {
 		return nil, false, errors.New("the replicated volumes are not open yet")
 	}
-	return pods.Freeze(ctx, name)
+	return v.Mounts.Freeze(pods.Freeze)(ctx, name)
 }
 
 // Opened is the store of a volume's kind, nil if that is not open yet, and whether it walks the files to tell their

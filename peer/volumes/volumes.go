@@ -34,6 +34,7 @@ import (
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/internal/mounts"
 	"github.com/rundigitalplatform/rookery/peer/survey"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -96,6 +97,9 @@ type Config struct {
 	Peers    func() map[string]lifecycle.Peer
 	Unleased func() bool
 	Log      *slog.Logger // without a component
+	// Lease and MountProgram are Lease and Program of [mounts.Config].
+	Lease        func() mounts.Lease
+	MountProgram func() (string, error)
 }
 
 // Volumes are the parts that look after this machine's PersistentVolumes. The caller runs Copier, Keeper and the Run
@@ -106,6 +110,7 @@ type Volumes struct {
 	Keeper *keeper.Keeper
 	Files  *files.Volumes
 	Survey survey.Survey
+	Mounts *mounts.Server
 
 	cfg    Config
 	log    *slog.Logger
@@ -125,13 +130,21 @@ func New(cfg Config) (*Volumes, error) {
 		local: directory.New(filepath.Join(cfg.Dir, "local")), events: record.NewBroadcaster(),
 	}
 	v.events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	if v.Copier, err = v.newCopier(); err != nil {
-		return nil, err
+	config := cfg.API.ClientConfig(user, "system:masters")
+	config.ContentConfig = rest.ContentConfig{} // kinds that are not built in have no protobuf
+	kept, err := snapshots.NewForConfig(config)
+	if err != nil {
+		return nil, fmt.Errorf("make client for snapshots: %w", err)
 	}
+	v.Copier = v.newCopier(kept)
 	core, classes := cfg.API.Informers().Core().V1(), cfg.API.Informers().Storage().V1().StorageClasses().Lister()
 	pvs, claims := core.PersistentVolumes(), core.PersistentVolumeClaims()
 	v.Files = files.New(files.Config{
 		Self: cfg.Self, Client: client, Cached: pvs.Lister(), Local: v.local, Replicated: v.Copier, Agent: cfg.Agent,
+	})
+	v.Mounts = mounts.New(mounts.Config{
+		Self: cfg.Self, Client: client, Snapshots: kept, Claims: claims.Lister(), Volumes: pvs.Lister(), Copier: v.Copier,
+		Files: v.Files, Lease: cfg.Lease, Program: cfg.MountProgram, Endpoint: cfg.Remote.Endpoint, Log: v.log,
 	})
 	v.Keeper = keeper.New(keeper.Config{
 		Peer: cfg.Self, Store: v.Files.Store, Client: client, Volumes: pvs, Claims: claims, Log: v.log,
@@ -149,13 +162,7 @@ func New(cfg Config) (*Volumes, error) {
 	return v, nil
 }
 
-func (v *Volumes) newCopier() (*copies.Copier, error) {
-	config := v.cfg.API.ClientConfig(user, "system:masters")
-	config.ContentConfig = rest.ContentConfig{} // kinds that are not built in have no protobuf
-	kept, err := snapshots.NewForConfig(config)
-	if err != nil {
-		return nil, fmt.Errorf("make client for snapshots: %w", err)
-	}
+func (v *Volumes) newCopier(kept snapshots.Interface) *copies.Copier {
 	core, replicated := v.cfg.API.Informers().Core().V1(), filepath.Join(v.cfg.Dir, "replicated")
 	return copies.New(copies.Config{
 		Peer: v.cfg.Self, Client: v.Client, Snapshots: kept, Current: v.cfg.Sync, Log: v.log,
@@ -168,7 +175,7 @@ func (v *Volumes) newCopier() (*copies.Copier, error) {
 		Room:      func() (int64, error) { return v.roomOf(replicated) },
 		LocalRoom: func() (int64, error) { return v.roomOf(filepath.Join(v.cfg.Dir, "local")) },
 		Events:    v.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: volume.Driver, Host: v.cfg.Self}),
-	}), nil
+	})
 }
 
 // claimUsers implements copies.Config. An archive that is unpacked is a user, too.
@@ -225,7 +232,7 @@ func (v *Volumes) RunEvents(ctx context.Context) error {
 func (v *Volumes) Admin() admin.Volumes {
 	return admin.Volumes{
 		List: v.Survey.Volumes, Kept: v.Survey.Kept, Discard: v.Survey.Discard, Costs: v.Survey.Costs,
-		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v, Scrub: v.scrub,
+		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v, Scrub: v.scrub, Mount: v.Mounts,
 	}
 }
 

@@ -85,13 +85,24 @@ func (v *Volumes) Store(pv *v1.PersistentVolume) (volume.Store, error) {
 	return v.cfg.Local, nil
 }
 
+// Withheld is an error while a volume is being filled, or waits for that.
+func (v *Volumes) Withheld(pv *v1.PersistentVolume) error {
+	if v.fills.busy(claimOf(pv)) {
+		return errFilling
+	}
+	if pv.Annotations[volume.AwaitsAnnotation] != "" {
+		return awaited(pv)
+	}
+	return nil
+}
+
+// Settle completes an import into a volume's directory that lacked only its last step, and fails if it lacks more.
+func (v *Volumes) Settle(dir string) error { return settle(dir) }
+
 // Open implements mounts.Store.
 func (v *Volumes) Open(ctx context.Context, pv *v1.PersistentVolume) (string, error) {
-	if v.fills.busy(claimOf(pv)) {
-		return "", errFilling
-	}
-	if pv.Annotations[volume.AwaitsAnnotation] != "" { // before it is moved: a copy of nothing is worse than none
-		return "", awaited(pv)
+	if err := v.Withheld(pv); err != nil { // before it is moved: a copy of nothing is worse than none
+		return "", err
 	}
 	path, err := v.open(ctx, pv)
 	if err != nil {
@@ -137,11 +148,8 @@ func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, 
 	if err != nil {
 		return err
 	}
-	if v.fills.busy(claimOf(pv)) {
-		return errFilling
-	}
-	if pv.Annotations[volume.AwaitsAnnotation] != "" {
-		return awaited(pv)
+	if err := v.Withheld(pv); err != nil {
+		return err
 	}
 	if volume.Kind(pv) != volume.KindReplicated {
 		path, err := v.cfg.Local.Path(volume.Name(pv))
@@ -153,7 +161,7 @@ func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, 
 		}
 		return read(path, true)
 	}
-	path, done, err := v.snapshot(ctx, volume.Name(pv))
+	path, done, err := v.Snapshot(ctx, volume.Name(pv))
 	if err != nil {
 		return err
 	}
@@ -165,8 +173,8 @@ type snapshotter interface {
 	Snapshot(ctx context.Context, name string) (path string, done func() error, err error)
 }
 
-// snapshot is the path of a replicated volume's files as they are now, until done is called.
-func (v *Volumes) snapshot(ctx context.Context, name string) (path string, done func() error, err error) {
+// Snapshot is the path of a replicated volume's files as they are now, until done is called.
+func (v *Volumes) Snapshot(ctx context.Context, name string) (path string, done func() error, err error) {
 	if s, ok := v.cfg.Replicated.(snapshotter); ok {
 		if path, done, err = s.Snapshot(ctx, name); err != nil || !archive.Staged(path) {
 			return path, done, err

@@ -44,6 +44,15 @@ func (t Transfer) Import(ctx context.Context, archive io.Reader, namespace, clai
 	return volume.Home(filled), nil
 }
 
+// Provision gives a claim that waits for its first pod a volume on the peer that answers.
+func (t Transfer) Provision(ctx context.Context, namespace, claim string) error {
+	peer, err := t.Peers.Self(ctx)
+	if err == nil {
+		_, err = t.provisioned(ctx, namespace, claim, peer)
+	}
+	return err
+}
+
 const (
 	// selectedNode is the annotation by which the scheduler says where the first pod of a claim will be.
 	selectedNode = "volume.kubernetes.io/selected-node"
