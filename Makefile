@@ -21,7 +21,7 @@ STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/versi
 BENCH      ?= .
 PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without.
-RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./node/... ./peer/monitor ./raftstore/... ./runtime/...
+RACE       := ./alert ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./node/... ./peer/internal/mounts ./peer/monitor ./raftstore/... ./runtime/...
 # The two that take longest come first.
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
@@ -61,7 +61,7 @@ bin/.inputs/%: always | deps-go
 	@mkdir -p $(@D) && go list -deps -f '$(INPUTS)' ./$* | sed 's|^$(CURDIR)/||' | xargs -d '\n' sha256sum go.mod go.sum >$@.$$$$ && \
 	  if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
 
-PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard,cmd/rookery/$p/$p.zst)
+PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard mount,cmd/rookery/$p/$p.zst)
 
 bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
 bin/rookery: bin/.inputs/cmd/rookery
@@ -107,6 +107,11 @@ cmd/rookery/guard/guard.zst: bin/.inputs/cmd/guard
 cmd/rookery/wireguard/wireguard.zst: bin/.inputs/cmd/wireguard
 	$(GO) build -ldflags '-s -w' -o bin/.wireguard ./cmd/wireguard
 	zstd -q -12 -f bin/.wireguard -o $@ && rm bin/.wireguard
+
+# And both ends of a mounted volume.
+cmd/rookery/mount/mount.zst: bin/.inputs/cmd/mount
+	$(GO) build -ldflags '-s -w' -o bin/.mount ./cmd/mount
+	zstd -q -12 -f bin/.mount -o $@ && rm bin/.mount
 
 bin/lab: bin/.inputs/cmd/lab
 	$(GO) build -ldflags '-s -w' -o $@ ./cmd/lab
@@ -280,7 +285,7 @@ check: deps-go check-console
 	cd test/operators/cnpg && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard # numbers of 32 bits
+	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/mount # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \

@@ -32,6 +32,7 @@ func goList(t *testing.T, args ...string) []string {
 func TestSmallProgramsStaySmall(t *testing.T) {
 	for program, without := range map[string][]string{
 		"guard": {"k8s.io/", "net/http"}, "wireguard": {"k8s.io/", "net/http"}, "trial": {"k8s.io/"}, "witness": {"k8s.io/"},
+		"mount": {"k8s.io/"},
 	} {
 		for _, path := range goList(t, "-deps", "./cmd/"+program) {
 			if slices.ContainsFunc(without, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {
@@ -73,5 +74,11 @@ func TestLibrariesPageNamesTestsThatExist(t *testing.T) {
 		if !slices.Contains(strings.Fields(string(declared)), name) {
 			t.Errorf("there is no %s", name)
 		}
+	}
+}
+
+func TestOnlyMountLinksFUSE(t *testing.T) {
+	if slices.Contains(goList(t, "-deps", "./cmd/rookery"), "github.com/hanwen/go-fuse/v2/fuse") {
+		t.Error("rookery links go-fuse; that is for cmd/mount")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/mount"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
 	"github.com/rundigitalplatform/rookery/peer"
@@ -21,6 +22,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		Ports: c.ports(), EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
 		Watchdog:  c.Watchdog,
 		Delivery:  delivery.Path,
+		Mount:     mount.Path,
 		WireGuard: companion(wireguard.Verb, wireguard.Carried(), log),
 		Guard:     companion(guard.Verb, guard.Carried(), log), Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},

@@ -54,7 +54,7 @@ func parse(t *testing.T, args ...string) (out string, c *cobra.Command, err erro
 func acts() []string {
 	return strings.Split("up,init,join,down,reset,recover,upgrade,bundle,report,kubeconfig,console,lan-ca,completion,man,"+
 		"help,kubectl,token revoke,peers add,peers remove,net use,rotate secrets,rotate ca,rotate lan-ca,rotate gossip,"+
-		"volumes move,volumes export,volumes import,volumes promote,volumes restore,volumes discard,"+
+		"volumes move,volumes export,volumes import,volumes mount,volumes promote,volumes restore,volumes discard,"+
 		"operations wait,operations cancel,bundle apply,bundle keygen,bundle trust,bundle distrust,"+
 		"backup save,backup restore,backup keys", ",")
 }

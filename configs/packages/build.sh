@@ -12,7 +12,7 @@ mkdir -p "$out"
 export GOARCH=$arch GOARM=7
 # These are in the program, and those of this machine's architecture must stay where they are.
 replace=
-for program in kubectl delivery witness trial guard wireguard; do
+for program in kubectl delivery witness trial guard wireguard mount; do
   flags='-s -w'
   case $program in kubectl | delivery) flags=$stamp ;; esac
   go build -ldflags "$flags" -o "$stage/$program" ./cmd/$program
