@@ -48,7 +48,7 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) error {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	for failures := 0; ; {
-		if err := flush(w); err != nil || failures > 0 && !pause(ctx, backoff.Delay(failures, settle, 5*time.Second)) {
+		if err := flush(w); err != nil || failures > 0 && !backoff.Sleep(ctx, backoff.Delay(failures, settle, 5*time.Second)) {
 			return err
 		}
 		after, err := s.next(ctx, before)
@@ -67,25 +67,16 @@ func (s *server) events(w http.ResponseWriter, r *http.Request) error {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 // next returns the view after a pod has changed, or after a minute, in which a grant may have.
 func (s *server) next(ctx context.Context, v *view) (*view, error) {
 	path := "/api/v1" + v.scope + "/pods?watch=true&timeoutSeconds=60&resourceVersion=" + v.version
 	watch, err := s.cluster.open(ctx, http.MethodGet, path, nil)
 	if err == nil {
 		_, err = io.ReadFull(watch, make([]byte, 1))
-		pause(ctx, settle)
+		backoff.Sleep(ctx, settle)
 		watch.Close()
 	}
-	if err != nil && !errors.Is(err, io.EOF) && pause(ctx, time.Second) {
+	if err != nil && !errors.Is(err, io.EOF) && backoff.Sleep(ctx, time.Second) {
 		s.log.Warn("watch pods", "err", err)
 	}
 	return s.look(ctx)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/moby/moby/api/types/container"
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/backoff"
 )
 
 // usageEvery is how often a stream of stats asks the cluster. In between it repeats the rates.
@@ -43,7 +45,7 @@ func (s *server) stats(w http.ResponseWriter, r *http.Request, c *instance) erro
 			Stats: map[string]uint64{"inactive_file": 0}, // clients subtract it
 		}
 		err := errors.Join(send(w, stats), flush(w))
-		if err != nil || r.FormValue("stream") != "" && !isSet(r, "stream") || !pause(r.Context(), time.Second) {
+		if err != nil || r.FormValue("stream") != "" && !isSet(r, "stream") || !backoff.Sleep(r.Context(), time.Second) {
 			return err
 		}
 	}
