@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"syscall"
@@ -65,14 +66,16 @@ func (w *worker) unattended(finder processFinder) bool {
 			return false
 		}
 		pid, err := finder.Process(s, c.ID)
-		known, gone := w.container(c.ID), pid == 0 && (err == nil || !lives(s.PID))
+		// In a virtual machine, as with Kata, a container never has a process that can be found.
+		known := w.container(c.ID)
+		gone := pid == 0 && (err == nil && known.pid != 0 || !lives(s.PID))
 		if gone && w.view.late == nil { // the engine has no event if conmon cannot fork, as in a fenced pod
 			w.markDirty()
 		}
 		if gone != known.gone || gone && w.view.late == nil {
 			go w.kick() // it takes mu
 		}
-		known.pid, known.gone = pid, gone
+		known.pid, known.gone = cmp.Or(pid, known.pid), gone
 		return gone
 	})
 }
