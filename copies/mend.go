@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/internal/damage"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/internal/scrub"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -206,36 +205,6 @@ func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Fla
 		return errors.Join(flaw.Overwrite(files, data), thaw())
 	}
 	return errors.Join(flaw.Replace(files, snapshot, data), thaw())
-}
-
-// blocks asks a peer for what a snapshot has in the place of a flaw.
-type blocks struct {
-	Volume   string     `json:"volume"`
-	Snapshot string     `json:"snapshot"`
-	Path     []byte     `json:"path"` // the flaw's, which need not be UTF-8
-	Flaw     scrub.Flaw `json:"flaw"`
-}
-
-// donation is the answer.
-type donation struct {
-	Data []byte `json:"data"`
-}
-
-func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
-	l, _ := mender{c: c, name: q.Volume}.local()
-	if _, verified := c.opened().(checksummed); !verified && q.Flaw.Sum == nil && l.Damaged != "" {
-		return nil, errors.New("its data is damaged too")
-	}
-	dir, err := c.snapshotPath(q.Volume, q.Snapshot)
-	if err != nil {
-		return nil, err
-	}
-	q.Flaw.Path = string(q.Path)
-	data, err := q.Flaw.Read(dir)
-	if damage.Is(err) {
-		err = errors.New("that version of it is damaged there too")
-	}
-	return donation{data}, err
 }
 
 func (c *Copier) snapshotPath(name, id string) (string, error) {

@@ -130,6 +130,9 @@ func TestChecksumsFindRotWithoutBtrfs(t *testing.T) {
 	was, err := os.Stat(path)
 	s.must(err)
 	s.must(errors.Join(os.WriteFile(path, []byte(second+tail), 0), os.Chtimes(path, time.Time{}, was.ModTime())))
+	if s.peer("plain").vouch(t.Context(), "data", filepath.Base(filepath.Dir(path))) == nil {
+		t.Error("the rotten snapshot would be sent to a new copy")
+	}
 	s.scrubbed("plain", "")
 	s.finds("plain", "data", first+tail)
 }

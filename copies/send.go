@@ -58,6 +58,11 @@ func (c *Copier) send(ctx context.Context, t *transfer, to route, id, origin str
 	if !slices.ContainsFunc(theirs, has) {
 		base := common(ours, theirs, "")
 		c.note(to, sent{id: base, half: id})
+		if base == "" {
+			if err := c.vouch(ctx, to.volume, id); err != nil {
+				return err
+			}
+		}
 		err = c.post(ctx, t, to, id, func(ctx context.Context, w io.Writer, _ func(int)) error {
 			return store.Send(ctx, to.volume, id, base, w)
 		})

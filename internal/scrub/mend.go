@@ -28,6 +28,18 @@ func (f Flaw) Read(snapshot string) (data []byte, err error) {
 	return data[:min(int64(len(data)), f.Length)], err
 }
 
+// Refute tells whether what [Flaw.Read] would return is in a chunk that no longer has its checksum.
+func (s Sums) Refute(f Flaw, snapshot string) (bool, error) {
+	scan := Scan{Before: s, After: Sums{}, buf: make([]byte, chunk)}
+	err := f.in(snapshot, func(fd int) error {
+		return direct(fd, func(file *os.File) error {
+			version, err := versionOf(file, false)
+			return cmp.Or(err, scan.chunk(file, version, Flaw{Offset: f.Offset / chunk * chunk}, chunk))
+		})
+	})
+	return len(scan.Flaws) > 0, err
+}
+
 // Overwrite mends a snapshot in place, with what [Flaw.Read] has returned for the same snapshot. A file with a Version
 // is mended only if it still has that, and nobody may write meanwhile.
 func (f Flaw) Overwrite(tree string, data []byte) error {

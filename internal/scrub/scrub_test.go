@@ -1,6 +1,7 @@
 package scrub
 
 import (
+	"errors"
 	"hash/crc32"
 	"os"
 	"path/filepath"
@@ -47,4 +48,19 @@ func TestOverwriteKeepsWhatAPodHasWritten(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestADonorKnowsItsOwnRot(t *testing.T) {
+	dir, scan := t.TempDir(), Scan{After: Sums{}}
+	if err := errors.Join(os.WriteFile(dir+"/file", make([]byte, 9000), 0o600), scan.Tree(t.Context(), dir, false)); err != nil {
+		t.Fatal(err)
+	}
+	for _, want := range []bool{false, true} {
+		if rotten, err := scan.After.Refute(Flaw{Path: "file", Offset: 4096, Length: 4096}, dir); rotten != want || err != nil {
+			t.Errorf("rotten is %t, want %t: %v", rotten, want, err)
+		}
+		for key := range scan.After {
+			scan.After[key]++
+		}
+	}
 }
