@@ -109,7 +109,7 @@ func (p *paths) mtu(to netip.Addr) int {
 	return p.ways[to].mtu
 }
 
-// learn takes in that a router says it dropped a packet on the way there.
+// learn takes in that packets were dropped on the way there, by the word of a router or of the probes.
 func (p *paths) learn(to netip.Addr) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -106,6 +106,7 @@ func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports
 			fmt.Sprintf("%s saddr %s %s daddr != %s masquerade fully-random", ip, f.PodCIDR.Masked(), ip, inside),
 		),
 	}
+	countingRules(s, f)
 	hostports.Rules(s, ip, ports, pods, f.ServiceCIDR)
 	return s
 }

@@ -80,7 +80,20 @@ func openProbePod(f Family) (*probePod, error) {
 	if err := unix.Bind(p.socket, sockaddr(all, probePort)); err != nil {
 		return nil, errors.Join(fmt.Errorf("bind a UDP socket: %w", err), p.close())
 	}
+	// A route with a smaller MTU fragments a large probe, which then needs no ICMP. IPv6 has only that.
+	if err := unix.SetsockoptInt(p.socket, unix.IPPROTO_IP, unix.IP_MTU_DISCOVER, unix.IP_PMTUDISC_DONT); err != nil {
+		return nil, errors.Join(fmt.Errorf("allow fragments: %w", err), p.close())
+	}
 	return p, nil
+}
+
+// room is the payload of a probe that fills an MTU.
+func (p *probePod) room(mtu int) int {
+	const overIPv4, overIPv6 = 28, 48 // with the UDP header
+	if p.family.Own().Is6() {
+		return min(mtu, ethernet) - overIPv6
+	}
+	return min(mtu, ethernet) - overIPv4
 }
 
 // connect attaches it as any pod. Idempotent.

@@ -21,13 +21,15 @@ const (
 	calmRound, suspectRound = 2 * time.Second, 500 * time.Millisecond
 	// perRound is how many peers without a loss are probed in a round, so that the cost does not grow with the cluster.
 	perRound = 4
+	// largeEvery: one of so many probes is as large as a pod's packets can be, and all are after a loss.
+	largeEvery = 4
 	// reportRounds is how long a peer's report holds. It is repeated in each round, over a link that may be lossy.
 	reportRounds = 6
 )
 
 // The first byte of a datagram.
 const (
-	kindProbe  = 'p' // its number follows
+	kindProbe  = 'p' // its number follows, and padding
 	kindReport = 'u' // the names of the peers that the sender does not reach follow, with spaces between them
 )
 
@@ -60,8 +62,9 @@ type verdict struct {
 type target struct {
 	probe.Link
 	name      string
-	unreached []string // by its last report
-	reported  int      // in this round
+	machine   netip.Addr // zero if the MTU of the path is not measured from here
+	unreached []string   // by its last report
+	reported  int        // in this round
 }
 
 // NewProber returns the prober of the peer self. changed is called when Unreached or Fault have another answer, and
@@ -124,16 +127,20 @@ func (p *Prober) Run(ctx context.Context) error {
 func (p *Prober) follow(f Family) {
 	was := p.targets
 	p.targets = map[netip.Addr]*target{}
-	add := func(name string, at netip.Addr) {
+	add := func(name string, at, machine netip.Addr) {
 		if p.targets[at] = was[at]; was[at] == nil || was[at].name != name {
 			p.targets[at] = &target{name: name}
 		}
+		p.targets[at].machine = machine
 	}
-	add(p.self, f.Own())
+	add(p.self, f.Own(), netip.Addr{})
 	if peers := p.net.probed.Load(); peers != nil {
 		for _, peer := range *peers {
+			if peer.Hidden {
+				peer.Endpoint = netip.Addr{}
+			}
 			if peer.Alive && peer.Mirrors {
-				add(peer.Name, probeAddress(peer.PodCIDRs[0]))
+				add(peer.Name, probeAddress(peer.PodCIDRs[0]), peer.Endpoint)
 			}
 		}
 	}
@@ -142,7 +149,7 @@ func (p *Prober) follow(f Family) {
 func (p *Prober) receive(round int, from netip.Addr, data []byte) {
 	switch t := p.targets[from]; {
 	case t == nil || len(data) == 0:
-	case data[0] == kindProbe && len(data) == 9:
+	case data[0] == kindProbe && len(data) >= 9:
 		t.Answer(binary.BigEndian.Uint64(data[1:]))
 	case data[0] == kindReport:
 		t.unreached, t.reported = strings.Fields(string(data[1:])), round
@@ -159,6 +166,9 @@ func (p *Prober) judge(round int) time.Duration {
 			v.losing, v.broken = t.Lost(1) > 0, unreached
 		} else if others = append(others, t.name); unreached {
 			v.unreached = append(v.unreached, t.name)
+		}
+		if t.Lost(3) == 3 { // the path may carry less than it did
+			p.net.paths.learn(t.machine)
 		}
 		if round-t.reported < reportRounds {
 			reports[t.name] = t.unreached
@@ -196,7 +206,11 @@ func (p *Prober) send(round int, pod *probePod) (err error) {
 	for i, at := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
 		t := p.targets[at]
 		if t.name == p.self || t.Suspect() || i%turns == round%turns {
-			data := binary.BigEndian.AppendUint64([]byte{kindProbe}, t.Send())
+			suspect, number := t.Suspect(), t.Send()
+			data := binary.BigEndian.AppendUint64([]byte{kindProbe}, number)
+			if t.machine.IsValid() && (suspect || number%largeEvery == 0) {
+				data = append(data, make([]byte, pod.room(int(p.net.mtu.Load()))-len(data))...)
+			}
 			err = errors.Join(err, pod.send(at, firstMirrorPort+round%mirrorPorts, data))
 		}
 		if t.name != p.self && round < p.reportUntil {

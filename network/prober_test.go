@@ -1,6 +1,7 @@
 package network_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -61,6 +62,36 @@ func TestProbesFindBrokenLinksAndFirewalls(t *testing.T) {
 			h[0].finds(t, "the chain c of table inet other")
 			h[1].finds(t, "[h1] <nil>")
 		})
+	}
+}
+
+func TestProbesFindABlackHoleForLargePackets(t *testing.T) {
+	for _, families := range []string{"46", "64"} {
+		t.Run(families, func(t *testing.T) {
+			h := probedLab(t, 2, "wireguard", families)
+			h[0].pod("a").reaches(t, h[1].pod("b"))
+			drop := "table inet other { chain c { type filter hook input priority 0; iifname eth0 %s meta length gt 1400 drop; }; }"
+			h[0].run("nft", fmt.Sprintf(drop, "udp dport 51820")) // which the measurement of the path does not see
+			h[0].finds(t, "[h2] <nil>")
+			h[0].run("nft", fmt.Sprintf(drop, ""))
+			h[0].finds(t, "[] <nil>")
+			h[1].finds(t, "[] <nil>")
+		})
+	}
+}
+
+func TestDroppedConnectionsAreFoundWhereProbesPass(t *testing.T) {
+	h := probedLab(t, 2, "vxlan", "46")
+	a, b := h[0].pod("a"), h[1].pod("b")
+	h[1].run("nft", "table inet other { chain c { type filter hook forward priority 0; meta l4proto tcp reject; }; }")
+	for range 10 {
+		a.dial("tcp", on(b.addr, 8080), 1, briefly)
+	}
+	h[1].finds(t, "on rookery-vx are dropped, probably because of a firewall rule in the chain c of table inet other")
+	h[1].run("nft", "delete table inet other")
+	a.reaches(t, b)
+	if got := h[1].ask(request{Verb: "probed"}); got != "[] <nil>" {
+		t.Errorf("after the cure: %s", got)
 	}
 }
 

@@ -176,7 +176,8 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		go func() { done <- h.prober.Run(ctx) }()
 		return "", nil
 	case "probed":
-		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault()), nil
+		firewalled, _ := h.prober.Firewalled(context.Background())
+		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault(), firewalled), nil
 	case "silent":
 		names, err := h.net.Silent()
 		return strings.Join(names, " "), err

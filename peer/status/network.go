@@ -62,7 +62,8 @@ func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
 		}
 		p.What = fmt.Sprintf("pods of %s and of %s do not reach each other directly: probes between them are lost", a, b)
 		packets := map[string]string{"wireguard": fmt.Sprintf("%d/udp", f.Ports.WireGuard), "vxlan": "4789/udp"}
-		p.Do = fmt.Sprintf("check the link between the two machines and their firewalls: %s must pass in both directions",
+		p.Do = fmt.Sprintf("check the link between the two machines and their firewalls: %s must pass in both directions, "+
+			"also in packets of the full MTU",
 			cmp.Or(packets[f.Status.Network], "pods' packets"))
 	default:
 		who, whom := f.Status.Peer, peer.Name

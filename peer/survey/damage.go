@@ -34,7 +34,8 @@ func (t *site) damage() (all []admin.Problem) {
 func damaged(r lifecycle.Record, peer, files string, found inventory.Damage) admin.Problem {
 	p := admin.Problem{ID: "volume/" + cmp.Or(r.Claim, r.Name) + "/damaged/" + peer, Object: claimObject(r.Claim)}
 	what, disk := "the copy of claim "+r.Claim, "check the disk of "+peer+" with `journalctl -k` and `smartctl`"
-	p.Do = "it is mended as soon as a peer has the same blocks whole; " + disk
+	p.Do = "it is mended as soon as a peer has the same blocks whole. If the files were deleted or replaced, " +
+		"run `rookery volumes scrub` once the copy has caught up. Also " + disk
 	if r.Frozen {
 		what, p.Object = "VolumeSnapshot "+r.Claim, admin.ObjectOf("VolumeSnapshot", r.Claim)
 		p.ID = "snapshots/" + r.Claim + "/damaged/" + peer

@@ -96,13 +96,16 @@ func (c *Checker) paths(ctx context.Context) (all []admin.Problem) {
 	return all
 }
 
-// forwarding says that the probes of this peer to itself are lost.
-func (c *Checker) forwarding() []admin.Problem {
+// forwarding says that the probes of this peer to itself are lost, or the connections of clients.
+func (c *Checker) forwarding(ctx context.Context) []admin.Problem {
 	if c.cfg.Prober == nil {
 		return nil
 	}
 	if err := c.cfg.Prober.Fault(); err != nil {
 		return []admin.Problem{c.problem("forwarding", admin.Critical, err.Error(), c.cfg.Prober.Cure())}
+	}
+	if what, cure := c.cfg.Prober.Firewalled(ctx); what != "" {
+		return []admin.Problem{c.problem("forwarding", admin.Critical, what, cure)}
 	}
 	return nil
 }
