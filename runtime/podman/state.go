@@ -133,7 +133,11 @@ func (r *Runtime) fill(ctx context.Context, out []runtime.Sandbox, all []entitie
 		byID[out[i].ID] = &out[i]
 	}
 	infras := map[string]string{}
-	for _, c := range all {
+	for i := range all {
+		c := &all[i]
+		if r.endedUnrecorded(ctx, *c) {
+			c.State, c.ExitCode = define.ContainerStateExited.String(), int32(lost)
+		}
 		if s := byID[c.Pod]; s != nil && c.IsInfra {
 			infras[c.Pod] = c.ID
 			if s.Running = c.State == define.ContainerStateRunning.String(); s.Running {

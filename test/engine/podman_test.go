@@ -125,6 +125,10 @@ func TestRemovedBehindOurBack(t *testing.T) {
 	if now := shared.Identities(t, "removed")["side"]; now != side {
 		t.Errorf("the other container was %s, is %s", side, now)
 	}
+	restarted(t, "removed", "side", func(id string) { // with its conmon, so that Podman never hears of it
+		time.Sleep(3 * time.Second) // for a round of probes
+		shared.Sh(t, "h1", "kill -9 "+podmanMust(t, "inspect -f '{{.State.ConmonPid}} {{.State.Pid}}' "+id))
+	})
 	restarted(t, "removed", "side", func(string) { podmanMust(t, "pod rm -f -t 0 -a") })
 	shared.WaitReady(t, patience, "removed")
 	running := shared.Containers(t, "removed")
