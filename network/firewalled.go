@@ -35,9 +35,13 @@ func countingRules(s nft.State, f Family) {
 	}
 }
 
-// Firewalled says that clients keep connecting to pods by some device, and that none has got through for 30 s. Both
-// texts are empty otherwise, and with [Config.ManualFirewall].
+// Firewalled says that pods do not reach the cluster's DNS; or, without [Config.ManualFirewall], that clients keep
+// connecting to pods by some device and none has got through for 30 s. Both texts are empty otherwise.
 func (p *Prober) Firewalled(ctx context.Context) (what, cure string) {
+	if f := p.net.cfg.Families[0]; p.unanswered.Load() > dnsLost {
+		return fmt.Sprintf("pods get no answer from the cluster's DNS at %s", f.DNS),
+			fmt.Sprintf("have the firewall's input chain accept packets from %s: `nft list ruleset` shows it", f.ClusterCIDR.Masked())
+	}
 	if p.net.cfg.ManualFirewall {
 		return "", ""
 	}

@@ -60,7 +60,9 @@ func TestHostPorts(t *testing.T) {
 	if _, err := h1.try(request{Verb: "attach", UID: "b", PID: b.pid, Ports: []corev1.ContainerPort{port("", "TCP", 8082)}}); err == nil || !strings.Contains(err.Error(), "hostPort 8082/TCP is already taken") {
 		t.Errorf("a port that is taken: %v", err)
 	}
-	state := func() string { return h1.run("nft", "list", "table", "ip", "rookery") }
+	state := func() string { // without what the packet path fills
+		return h1.run("sh", "-c", "nft list table ip rookery | grep -v expires")
+	}
 	before := state()
 	h1.kill()
 	only(t, h2.dial("tcp4", "192.168.77.1:8080", 1, "NETT_FROM=192.168.77.2"), "a 192.168.77.2")

@@ -23,6 +23,8 @@ const (
 	perRound = 4
 	// largeEvery: one of so many probes is as large as a pod's packets can be, and all are after a loss.
 	largeEvery = 4
+	// The cluster's DNS is asked in one of dnsEvery rounds, and is unreached after dnsLost questions in a row.
+	dnsEvery, dnsLost = 4, 4
 	// reportRounds is how long a peer's report holds. It is repeated in each round, over a link that may be lossy.
 	reportRounds = 6
 )
@@ -41,9 +43,10 @@ type Prober struct {
 	self    string
 	changed func()
 
-	verdict atomic.Pointer[verdict]
-	cause   atomic.Pointer[cause]
-	losing  chan struct{} // wakes the upkeep
+	verdict    atomic.Pointer[verdict]
+	cause      atomic.Pointer[cause]
+	losing     chan struct{} // wakes the upkeep
+	unanswered atomic.Int32  // questions to the DNS since its last answer
 
 	// Run's own.
 	targets     map[netip.Addr]*target
@@ -148,6 +151,8 @@ func (p *Prober) follow(f Family) {
 
 func (p *Prober) receive(round int, from netip.Addr, data []byte) {
 	switch t := p.targets[from]; {
+	case from == p.net.cfg.Families[0].DNS:
+		p.unanswered.Store(0)
 	case t == nil || len(data) == 0:
 	case data[0] == kindProbe && len(data) >= 9:
 		t.Answer(binary.BigEndian.Uint64(data[1:]))
@@ -202,6 +207,10 @@ func (p *Prober) send(round int, pod *probePod) (err error) {
 	turns, unreached := max(1, (len(p.targets)-1+perRound-1)/perRound), strings.Join(p.Unreached(), " ")
 	if unreached != "" { // empty reports follow, so that both ends leave a detour together
 		p.reportUntil = round + reportRounds
+	}
+	if round%dnsEvery == 0 && p.net.cfg.DNSPort != 0 {
+		p.unanswered.Add(1)
+		err = pod.send(pod.family.DNS, 53, make([]byte, 12)) // a bare header: it is refused before it counts as a question
 	}
 	for i, at := range slices.SortedFunc(maps.Keys(p.targets), netip.Addr.Compare) {
 		t := p.targets[at]

@@ -303,7 +303,7 @@ func objects(m *machine, family string) (out []object) {
 			if elements, ok := o["elem"].([]any); ok {
 				slices.SortFunc(elements, func(a, b any) int { return strings.Compare(fmt.Sprint(a), fmt.Sprint(b)) })
 			}
-			if strings.HasPrefix(name, "refused-") {
+			if strings.HasPrefix(name, "refused-") || strings.HasPrefix(name, "connections-") {
 				delete(o, "elem") // what the packet path fills
 			}
 			text, err := json.Marshal(o)

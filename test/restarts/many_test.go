@@ -177,7 +177,7 @@ func traces(t *testing.T) map[string][]string {
 		"containers":     containers,
 		"interfaces":     lines("sh", "-c", `ip -o link | sed 's/^[0-9]*: \([^:@]*\).*/\1/'`),
 		"routes":         lines("ip", "route", "show", "table", "all"),
-		"packet rules":   lines("sh", "-c", `nft list ruleset | sed 's/counter packets [0-9]* bytes [0-9]*//'`),
+		"packet rules":   lines("sh", "-c", `nft list ruleset | sed '/ expires /d; s/counter packets [0-9]* bytes [0-9]*//'`),
 		"mounts":         lines("sh", "-c", `cut -d' ' -f5 /proc/self/mountinfo`),
 		"control groups": controlGroups(t, append(pods, containers...)...),
 		"processes":      lines("sh", "-c", `for p in /proc/[0-9]*; do tr '\0' ' ' <$p/cmdline 2>/dev/null | grep -a -e conmon -e catatonit -e many- -e 'sleep 100000'; done; true`),
