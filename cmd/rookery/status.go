@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 func statusCommand() *cobra.Command {
@@ -44,7 +45,9 @@ func statusCommand() *cobra.Command {
 
 func printStatus(out io.Writer, s admin.Status) error {
 	quorum := "yes, the leader is " + s.Leader
-	if !s.Quorum {
+	if other := status.LeftBehind(s); other != "" {
+		quorum = "NO for this peer, which shows what it last knew: ask " + other
+	} else if !s.Quorum {
 		quorum = "NO: nothing can be changed; this peer shows what it last knew"
 		if len(s.Missing) > 0 {
 			quorum += ". Missing: " + strings.Join(s.Missing, ", ")

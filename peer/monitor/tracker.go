@@ -175,7 +175,7 @@ func graver(a, b admin.Problem) int {
 		switch {
 		case ofPeer(admin.Unfit) && p.Severity == admin.Critical:
 			return -3
-		case absence(p.ID):
+		case absence(p.ID), ofPeer("forwarding"), ofPeer("diverged"):
 			return -2
 		case p.Severity == admin.Remark:
 		case strings.HasPrefix(p.ID, "link/"), strings.Contains(p.ID, "/damaged/"), ofPeer("podman"), ofPeer("memorypressure"):

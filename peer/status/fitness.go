@@ -24,7 +24,7 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 	}
 	switch peer.Fitness {
 	case fitness.Unfit:
-		if !f.Status.Quorum {
+		if !f.Status.Quorum && LeftBehind(f.Status) == "" {
 			p.What += "Nothing is moved without a quorum"
 			break
 		}
@@ -43,4 +43,25 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 // works tells whether a peer lives and can do its work.
 func works(peer admin.PeerInfo) bool {
 	return peer.State == admin.Alive && (peer.Fault.Ability == "" || peer.Fault.Over)
+}
+
+// LeftBehind names another peer to ask, if this one lacks a quorum only by a fault of its own; else it is "".
+func LeftBehind(s admin.Status) (other string) {
+	unfit, working := false, 0
+	for _, peer := range s.Peers {
+		switch {
+		case peer.Name == s.Peer:
+			unfit = peer.Fitness == fitness.Unfit
+		case !works(peer):
+			return ""
+		default:
+			if working++; !peer.Witness {
+				other = peer.Name
+			}
+		}
+	}
+	if s.Quorum || !unfit || working < 2 {
+		return ""
+	}
+	return other
 }

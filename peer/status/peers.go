@@ -23,6 +23,10 @@ func (f Facts) quorum() []admin.Problem {
 			"stop the peers that are left of the lost one. Where machines have got other addresses and are not on one LAN: " +
 			"set `join: HOST`, one of them, in the configuration of the others, and restart those",
 	}
+	if other := LeftBehind(f.Status); other != "" {
+		p.What = fmt.Sprintf("%s gets no changes of the cluster, and shows what it last knew; the other peers work", f.Status.Peer)
+		p.Do = "type commands on " + other + " until this peer is repaired"
+	}
 	if missing := f.Status.Missing; len(missing) > 0 {
 		p.What += "; missing: " + strings.Join(missing, ", ")
 		if !slices.ContainsFunc(missing, func(name string) bool { return !f.Announced[name] }) {

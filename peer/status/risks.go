@@ -29,7 +29,7 @@ func Survival(s admin.Status, local []admin.Risk) admin.Survival {
 		}
 	}
 	switch {
-	case !s.Quorum:
+	case !s.Quorum && LeftBehind(s) == "":
 		return total("", "There is no quorum: if a machine is lost now, nothing moves to another one.")
 	case len(machines) == 0 && len(away) > 0:
 		return total("", "No machine can do all its work: nothing would move to another one.")
