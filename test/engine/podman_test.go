@@ -127,7 +127,11 @@ func TestRemovedBehindOurBack(t *testing.T) {
 	}
 	restarted(t, "removed", "side", func(id string) { // with its conmon, so that Podman never hears of it
 		time.Sleep(3 * time.Second) // for a round of probes
-		shared.Sh(t, "h1", "kill -9 "+podmanMust(t, "inspect -f '{{.State.ConmonPid}} {{.State.Pid}}' "+id))
+		pids, err := shared.Podman(t, "inspect -f '{{.State.ConmonPid}} {{.State.Pid}}' "+id)
+		if err != nil {
+			t.Fatal(err)
+		}
+		shared.Sh(t, "kill -9 "+pids)
 	})
 	restarted(t, "removed", "side", func(string) { podmanMust(t, "pod rm -f -t 0 -a") })
 	shared.WaitReady(t, patience, "removed")
