@@ -127,11 +127,11 @@ func TestRemovedBehindOurBack(t *testing.T) {
 	}
 	restarted(t, "removed", "side", func(id string) { // with its conmon, so that Podman never hears of it
 		time.Sleep(3 * time.Second) // for a round of probes
-		pids, err := shared.Podman(t, "inspect -f '{{.State.ConmonPid}} {{.State.Pid}}' "+id)
+		pids, err := shared.Podman(t, "inspect -f {{.State.ConmonPid}},{{.State.Pid}} "+id)
 		if err != nil {
 			t.Fatal(err)
 		}
-		shared.Sh(t, "kill -9 "+pids)
+		shared.Sh(t, "kill -9 "+strings.ReplaceAll(pids, ",", " "))
 	})
 	restarted(t, "removed", "side", func(string) { podmanMust(t, "pod rm -f -t 0 -a") })
 	shared.WaitReady(t, patience, "removed")
