@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -35,8 +36,9 @@ type Replicated struct {
 	lead    atomic.Pointer[leadership] // nil while this peer does not lead
 	changed broadcast                  // something about who leads
 
-	fetching atomic.Bool            // it has begun with empty files, and not caught up yet
-	repair   atomic.Pointer[Repair] // nil: the files were whole
+	fetching atomic.Bool               // it has begun with empty files, and not caught up yet
+	forked   atomic.Pointer[time.Time] // see [Replicated.Forked]
+	repair   atomic.Pointer[Repair]    // nil: the files were whole
 
 	ran     atomic.Bool
 	started chan struct{} // closed when the state is loaded or fetched, and Raft runs
@@ -125,7 +127,8 @@ func (r *Replicated) Run(ctx context.Context) error {
 		return err
 	}
 	logs := &timedLog{LogStore: f.logs}
-	trans := newRaftTransport(&r.cfg, r.raft.Load, r.refusal, func() bool { return r.stalled(logs) })
+	refusal := func(request any) error { return cmp.Or(r.refusal(request), r.refuseFork(logs, request)) }
+	trans := newRaftTransport(&r.cfg, r.raft.Load, refusal, func() bool { return r.stalled(logs) })
 	notify := make(chan bool, 8)
 	conf := r.raftConfig(notify)
 	if r.fetching.Load() || superseded(f.last, f.term) {

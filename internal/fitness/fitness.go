@@ -14,6 +14,9 @@ const (
 	Lease      Ability = "lease"      // it renews its fencing lease
 )
 
+// Forked is a cause for [State] that has a cure of its own.
+const Forked = "its log contradicts a leader's, as when a clone of the only voter has run"
+
 // Fault is an ability that a peer lacks. The zero value: it lacks none.
 type Fault struct {
 	Ability Ability `json:"ability"`

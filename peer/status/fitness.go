@@ -12,15 +12,20 @@ import (
 func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 	ports := fmt.Sprintf("look at its load, and at what may block %d/tcp between it and the other peers", f.Ports.API)
 	cure := map[fitness.Ability]string{
-		fitness.Disk:       "see `dmesg` and `df -h` there; free some space, or repair or replace the disk and reboot",
-		fitness.Containers: "there: `systemctl restart podman.socket podman.service`, then `rookery check --pod`",
-		fitness.Network:    "run `rookery check` and `rookery net check` there",
-		fitness.State:      ports, fitness.Lease: ports,
+		fitness.Disk: "see `dmesg`, `df -h` and `df -i` there; free some space, or repair or replace the disk and reboot",
+		fitness.Containers: "there: `systemctl restart podman.socket podman.service`, then `rookery check --pod`; " +
+			"see that /run has room, and that runc or crun runs",
+		fitness.Network: "run `rookery check` and `rookery net check` there",
+		fitness.State:   ports, fitness.Lease: ports,
 	}
 	p := admin.Problem{
 		ID: admin.PeerID(peer.Name, admin.Unfit), Severity: admin.Critical, Patience: electionTime,
 		What: fmt.Sprintf("peer %s cannot do its work: %s. ", peer.Name, peer.Fault.Cause),
 		Do:   cmp.Or(cure[peer.Fault.Ability], "see the log of rookery there"),
+	}
+	if peer.Fault.Cause == fitness.Forked {
+		p.Do = fmt.Sprintf("stop the clone. If this lasts for two minutes more, stop rookery on %s, move the folder raft out "+
+			"of its data directory, and start it again: it fetches the leader's state", peer.Name)
 	}
 	switch peer.Fitness {
 	case fitness.Unfit:

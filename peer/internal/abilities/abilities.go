@@ -121,6 +121,9 @@ func (p Peer) stateProbe() func() fitness.Finding {
 	return func() fitness.Finding {
 		before := last
 		last = p.Store.Progress()
+		if last == before && p.Store.Forked() {
+			return fitness.Finding{Cause: fitness.Forked, Patience: 10 * time.Second}
+		}
 		leader := p.Store.Leader()
 		ahead := func(m cluster.Member) bool {
 			return m.State.Up() && m.Index > last && (leader == "" || m.Name == leader)
