@@ -1,6 +1,7 @@
 package raftstore
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 	"strconv"
@@ -40,11 +41,13 @@ func (r *Replicated) refuseFork(log raft.LogStore, request any) error {
 	return errForked
 }
 
-// lastConflict is the highest index up to applied at which the log has another term than entries; 0: there is none.
+// lastConflict is the highest index up to applied at which the log differs from entries; 0: there is none.
+// Both histories may have reached the same term.
 func lastConflict(log raft.LogStore, entries []*raft.Log, applied uint64) uint64 {
 	for _, theirs := range slices.Backward(entries) {
 		var ours raft.Log
-		if theirs.Index <= applied && log.GetLog(theirs.Index, &ours) == nil && ours.Term != theirs.Term {
+		if theirs.Index <= applied && log.GetLog(theirs.Index, &ours) == nil &&
+			(ours.Term != theirs.Term || !bytes.Equal(ours.Data, theirs.Data)) {
 			return theirs.Index
 		}
 	}
