@@ -1,6 +1,11 @@
 package roster
 
-import "github.com/rundigitalplatform/rookery/internal/fitness"
+import (
+	"slices"
+
+	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
+)
 
 // Verdict says whether a peer can do its work. One that is dead has no fault.
 func (ro *Roster) Verdict(peer string) fitness.Verdict { return fitness.Judge(ro.faults(), peer) }
@@ -14,11 +19,19 @@ func (ro *Roster) Unfit(peer string) (cause string) {
 }
 
 // Yields tells whether a peer lets its lease expire on purpose.
-func (ro *Roster) Yields(peer string) bool { return yields(ro.faults(), peer) }
+func (ro *Roster) Yields(peer string) bool { return ro.yields(ro.faults(), peer) }
+
+// leaderIgnoresFaults tells whether the leader is of an earlier version, which would replace no pod that is given up.
+func (ro *Roster) leaderIgnoresFaults() bool {
+	records, err := ro.cfg.Records.Peers()
+	leader := ro.cfg.Raft.Status().Leader
+	return err == nil &&
+		slices.ContainsFunc(records, func(r cluster.Peer) bool { return r.Name == leader && r.Forms < cluster.MirroredProbes })
+}
 
 // yields: an unfit peer does, unless the lease is all that it lacks.
-func yields(site map[string]fitness.Fault, peer string) bool {
-	return fitness.Judge(site, peer) == fitness.Unfit && site[peer].Ability != fitness.Lease
+func (ro *Roster) yields(site map[string]fitness.Fault, peer string) bool {
+	return fitness.Judge(site, peer) == fitness.Unfit && site[peer].Ability != fitness.Lease && !ro.leaderIgnoresFaults()
 }
 
 // faults are those of the living peers that run pods.

@@ -47,7 +47,7 @@ func (ro *Roster) Snapshot() map[string]controller.Member {
 		}
 		switch fitness.Judge(site, r.Name) {
 		case fitness.Unfit:
-			member.Liveness, member.Unfit, member.Yielding = controller.Dead, site[r.Name].Cause, yields(site, r.Name)
+			member.Liveness, member.Unfit, member.Yielding = controller.Dead, site[r.Name].Cause, ro.yields(site, r.Name)
 		case fitness.Recovering:
 			member.Recovering = true
 		}
