@@ -201,6 +201,11 @@ func (w *worker) admit() {
 		w.a.ledger.keep(w.pod, w.admission.devices)
 		return
 	}
+	if other := w.a.predecessor(w.pod); other != "" {
+		w.tellOnce("predecessor", v1.EventTypeNormal, "WaitingForVolume", "The evicted pod %s has to end first: it has the same claim", other)
+		w.admission.booked, w.admission.waits = false, true
+		return
+	}
 	given, err := w.a.admit(w.pod)
 	var no rejection
 	if errors.As(err, &no) && w.a.preempt(w.pod, no) {

@@ -22,14 +22,27 @@ func (a *Agent) watchRuntime(ctx context.Context) {
 	a.spawn(func() { a.resyncLoop(ctx) })
 	a.spawn(func() { a.pingLoop(ctx) })
 	var pause time.Duration
+	cut := 0 // streams in a row that have ended at once
 	for ctx.Err() == nil {
+		began, opened := time.Now(), false
 		err := a.cfg.Runtime.Events(ctx, func() {
-			pause = 0
+			pause, opened = 0, true
 			a.node.engineUp()
 			a.spawn(func() { a.resync(ctx, true) })
 		}, a.engineEvent)
 		if ctx.Err() != nil {
 			return
+		}
+		if cut++; !opened || time.Since(began) > pollEvery {
+			cut = 0
+		}
+		if cut > 1 { // as with a torn line in its log of events. Each try lists the containers
+			if cut == 2 {
+				a.log.Warn("the container engine answers and keeps no stream of events open, so it is polled; "+
+					"a reboot clears its log of events", "err", err)
+			}
+			backoff.Sleep(ctx, pollEvery)
+			continue
 		}
 		pause = backoff.Next(pause, time.Second, 10*time.Second) // short: Podman may be back at any time
 		a.log.Warn("events of the container engine ended", "err", err, "retry", pause)
@@ -37,6 +50,9 @@ func (a *Agent) watchRuntime(ctx context.Context) {
 		backoff.Sleep(ctx, pause)
 	}
 }
+
+// pollEvery is how often an engine without events is asked.
+const pollEvery = 5 * time.Second
 
 // An engine that hangs keeps its event stream open and says nothing: only a question tells.
 const (

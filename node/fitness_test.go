@@ -5,6 +5,11 @@ import (
 	"testing"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -49,4 +54,52 @@ func TestAContainerThatEndsWithoutAnEventIsNoticed(t *testing.T) {
 			t.Errorf("it is not restarted before the next list: %+v", s)
 		}
 	})
+}
+
+// torn is an engine whose streams of events end at once.
+type torn struct{ runtime.Runtime }
+
+func (torn) Events(_ context.Context, ready func(), _ func(runtime.Event)) error {
+	ready()
+	return runtime.ErrUnavailable
+}
+
+func TestAnEngineWithoutEventsIsPolled(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stop()
+		w.wrap = func(r runtime.Runtime) runtime.Runtime { return torn{r} }
+		w.start()
+		w.create("metadata: {name: a}\nspec: {containers: [{name: web, image: 'localhost/hello:1'}]}")
+		w.sleep(10 * time.Second)
+		w.kill("web", 1)
+		w.sleep(20 * time.Second)
+		if s := w.pod("a").Status.ContainerStatuses[0]; s.RestartCount != 1 || w.agent.Engine() != nil {
+			t.Errorf("%d restarts; the engine: %v", s.RestartCount, w.agent.Engine())
+		}
+	})
+}
+
+func TestAPodWaitsForTheEvictedOneThatHasItsClaim(t *testing.T) {
+	with := func(name, claim string) *v1.Pod {
+		source := v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: claim}}
+		return &v1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: v1.PodSpec{Volumes: []v1.Volume{{VolumeSource: source}}}}
+	}
+	old, pods := with("old", "data"), cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
+	if err := pods.Add(old); err != nil {
+		t.Fatal(err)
+	}
+	a := &Agent{}
+	a.api.pods = corelisters.NewPodLister(pods)
+	waits := func(when, claim, want string) {
+		if got := a.predecessor(with("new", claim)); got != want {
+			t.Errorf("%s it waits for %q, want %q", when, got, want)
+		}
+	}
+	waits("beside a running pod", "data", "")
+	old.DeletionTimestamp = new(metav1.Now())
+	old.Status.Conditions = []v1.PodCondition{{Type: v1.DisruptionTarget, Reason: "DeletionByTaintManager"}}
+	waits("after an eviction", "data", "old")
+	waits("with another claim", "other", "")
+	old.Status.Phase = v1.PodFailed
+	waits("after its end", "data", "")
 }
