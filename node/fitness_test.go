@@ -10,6 +10,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
+	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -97,7 +98,7 @@ func TestAPodWaitsForTheEvictedOneThatHasItsClaim(t *testing.T) {
 	}
 	waits("beside a running pod", "data", "")
 	old.DeletionTimestamp = new(metav1.Now())
-	old.Status.Conditions = []v1.PodCondition{{Type: v1.DisruptionTarget, Reason: "DeletionByTaintManager"}}
+	old.Status.Conditions = []v1.PodCondition{{Type: podoptions.LostCondition, Status: v1.ConditionTrue}}
 	waits("after an eviction", "data", "old")
 	waits("with another claim", "other", "")
 	old.Status.Phase = v1.PodFailed

@@ -5,6 +5,8 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
+
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // predecessor names a pod here that was evicted while this peer did not answer, has not ended yet, and has one of a new
@@ -16,9 +18,7 @@ func (a *Agent) predecessor(pod *v1.Pod) string {
 	}
 	others, _ := a.api.pods.Pods(pod.Namespace).List(everything()) // a cache cannot fail
 	for _, other := range others {
-		_, why := podutil.GetPodCondition(&other.Status, v1.DisruptionTarget)
-		if other.Spec.NodeName == pod.Spec.NodeName && other.DeletionTimestamp != nil && !podutil.IsPodTerminal(other) &&
-			why != nil && why.Reason == "DeletionByTaintManager" &&
+		if other.Spec.NodeName == pod.Spec.NodeName && podoptions.Lost(other) && !podutil.IsPodTerminal(other) &&
 			slices.ContainsFunc(claimNames(other), func(name string) bool { return slices.Contains(claims, name) }) {
 			return other.Name
 		}
