@@ -8,6 +8,8 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 const shop = `
@@ -207,9 +209,11 @@ func TestInterruptedVerbsAreFinished(t *testing.T) {
 				t.Errorf("there are %v, want %d objects", got, want)
 			}
 			twice(func() error { return u.down(DownOptions{Volumes: true}) })
-			if left := u.objects(append(kinds, kindPod, kindReplicaSet)...); len(left) > 0 {
+			if left := u.objects(append(kinds, kindPod)...); len(left) > 0 {
 				t.Errorf("down has left %v", left)
 			}
+			// A controller whose cache still has the Deployment may make an empty one again, for the garbage collector.
+			poll.Until(t, patience, "no ReplicaSet is left", func() bool { return len(u.objects(kindReplicaSet)) == 0 })
 		})
 	}
 }
