@@ -61,7 +61,7 @@ bin/.inputs/%: always | deps-go
 	@mkdir -p $(@D) && go list -deps -f '$(INPUTS)' ./$* | sed 's|^$(CURDIR)/||' | xargs -d '\n' sha256sum go.mod go.sum >$@.$$$$ && \
 	  if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
 
-PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard dockersocket mount,cmd/rookery/$p/$p.zst)
+PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard internal/dockersocket internal/mount,cmd/rookery/$p/$(notdir $p).zst)
 
 bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
 bin/rookery: bin/.inputs/cmd/rookery
@@ -100,7 +100,7 @@ cmd/rookery/trial/trial.zst: bin/.inputs/cmd/trial
 	zstd -q -12 -f bin/.trial -o $@ && rm bin/.trial
 
 # And the sidecar that serves docker.sock, which becomes one too.
-cmd/rookery/dockersocket/dockersocket.zst: bin/.inputs/cmd/dockersocket
+cmd/rookery/internal/dockersocket/dockersocket.zst: bin/.inputs/cmd/dockersocket
 	$(GO) build -ldflags '-s -w' -o bin/.dockersocket ./cmd/dockersocket
 	zstd -q -12 -f bin/.dockersocket -o $@ && rm bin/.dockersocket
 
@@ -114,7 +114,7 @@ cmd/rookery/wireguard/wireguard.zst: bin/.inputs/cmd/wireguard
 	zstd -q -12 -f bin/.wireguard -o $@ && rm bin/.wireguard
 
 # And both ends of a mounted volume.
-cmd/rookery/mount/mount.zst: bin/.inputs/cmd/mount
+cmd/rookery/internal/mount/mount.zst: bin/.inputs/cmd/mount
 	$(GO) build -ldflags '-s -w' -o bin/.mount ./cmd/mount
 	zstd -q -12 -f bin/.mount -o $@ && rm bin/.mount
 

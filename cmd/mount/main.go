@@ -1,4 +1,4 @@
-// Command mount is both ends of `rookery volumes mount`. rookery carries it (cmd/rookery/mount).
+// Command mount is both ends of `rookery volumes mount`. rookery carries it (cmd/rookery/internal/mount).
 //
 //	mount serve DIR TENURE ro|rw   answers a daemon's requests on its standard input, which is a socket
 //	mount attach SOURCE DIR        mounts the job on its standard input, and says so on its standard output

@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/cmd/rookery/mount"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )

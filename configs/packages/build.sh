@@ -12,12 +12,13 @@ mkdir -p "$out"
 export GOARCH=$arch GOARM=7
 # These are in the program, and those of this machine's architecture must stay where they are.
 replace=
-for program in kubectl delivery witness trial guard wireguard dockersocket mount; do
+for carrier in kubectl delivery witness trial guard wireguard internal/dockersocket internal/mount; do
+  program=${carrier#internal/}
   flags='-s -w'
   case $program in kubectl | delivery) flags=$stamp ;; esac
   go build -ldflags "$flags" -o "$stage/$program" ./cmd/$program
   zstd -q -12 "$stage/$program"
-  replace+="${replace:+, }\"$PWD/cmd/rookery/$program/$program.zst\": \"$stage/$program.zst\""
+  replace+="${replace:+, }\"$PWD/cmd/rookery/$carrier/$program.zst\": \"$stage/$program.zst\""
 done
 echo "{\"Replace\": {$replace}}" >"$stage/overlay.json"
 go build -overlay "$stage/overlay.json" -ldflags "$stamp" -o "$stage/rookery" ./cmd/rookery
