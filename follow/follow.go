@@ -43,7 +43,9 @@ func Watch(ctx context.Context, log *slog.Logger, handlers Handlers) (stop func(
 	var synced []cache.InformerSynced
 	for informer, handler := range handlers {
 		handle, err := informer.AddEventHandler(handler)
-		if err != nil {
+		if err != nil && ctx.Err() != nil { // the informer has ended with it
+			return stop, nil
+		} else if err != nil {
 			return stop, fmt.Errorf("watch objects: %w", err)
 		}
 		added = append(added, func() error { return informer.RemoveEventHandler(handle) })
