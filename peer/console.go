@@ -29,6 +29,7 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 
 	// Volumes and backups.
 	p.operations.routes.Register(mux)
+	p.volumes.Mounts.Register(mux, as)
 
 	// Machines, Sources and alerts.
 	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)

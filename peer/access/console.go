@@ -24,6 +24,7 @@ func consoleRoutes() []route {
 		// Volumes and backups.
 		{"POST " + inNamespace + "volumes/{claim}/move", users, audited},
 		{"POST " + inNamespace + "volumes/{claim}/promote", users, audited},
+		{inNamespace + "files/{name}", users, audited},
 		{"GET " + inNamespace + "kept", users, quiet},
 		{"GET " + inNamespace + "restore-points", users, quiet},
 		{"POST " + inNamespace + "restore", users, audited},

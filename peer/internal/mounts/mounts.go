@@ -1,5 +1,6 @@
 // Package mounts is the daemon's part of `rookery volumes mount`. It routes a session to the volume's peer, and there
 // passes its requests to a process of cmd/mount for as long as that may have the files. See docs/design/mounts.md.
+// Requests for single files take the same way, without a process. See docs/design/files.md.
 package mounts
 
 import (
@@ -36,6 +37,7 @@ type Lease interface {
 // Config is what a [Server] needs; all of it is required.
 type Config struct {
 	Self      string
+	Spool     string // the directory in which uploads are received
 	Client    kubernetes.Interface
 	Snapshots snapshots.Interface
 	Claims    corelisters.PersistentVolumeClaimLister
@@ -54,6 +56,7 @@ type Server struct {
 	cfg      Config
 	leased   atomic.Int32 // sessions that need the lease
 	sessions sync.RWMutex // each holds it for reading
+	writing  sync.Map     // the volumes in which a single file is being changed
 	life     context.Context
 	stop     context.CancelFunc
 }
@@ -101,7 +104,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			s.cfg.Log.Info("the session of a mount has ended", "volume", pv.Name, "reason", err)
 		}
 	case r.Header.Get(forwarded) != "":
-		http.Error(w, "the volume has just moved: try again", http.StatusServiceUnavailable)
+		http.Error(w, errMoved.Error(), http.StatusServiceUnavailable)
 	default:
 		s.forward(w, r, volume.Home(pv))
 	}
