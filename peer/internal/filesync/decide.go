@@ -1,0 +1,48 @@
+package filesync
+
+// Base is what both sides were when they were last equal. It is comparable, and the caller stores it as JSON. Its zero
+// value means that this is not known.
+type Base struct {
+	Version  version `json:"version,omitzero"`
+	Modified int64   `json:"modified,omitempty"` // of the volume's file, in Unix nanoseconds
+	Stamp    string  `json:"stamp,omitempty"`    // of the volume's file: the last push
+	// Machine and Volume are the ETags with which a side is known to have Version.
+	Machine string `json:"machine,omitempty"`
+	Volume  string `json:"volume,omitempty"`
+	// Kept is the hash of the losing version while a conflict is not settled, so that it is kept only once.
+	Kept string `json:"kept,omitempty"`
+}
+
+// version is what is compared. It is zero for a missing file.
+type version struct {
+	Hash string `json:"hash"`
+	UID  uint32 `json:"uid"`
+	GID  uint32 `json:"gid"`
+	Mode uint32 `json:"mode"`
+}
+
+type direction int
+
+const (
+	equal direction = iota
+	push            // from the machine to the volume
+	pull
+)
+
+// decide tells which way to copy, and whether what is overwritten has to be kept first.
+func decide(base Base, machine, volume side) (_ direction, keep bool) {
+	known, differ := base.Version != version{}, machine.version.Hash != volume.version.Hash
+	wentBack := volume.Modified.UnixNano() < base.Modified || volume.Stamp != base.Stamp
+	switch {
+	case volume.version == version{}:
+		return push, false
+	case volume.Torn:
+	case machine.version == volume.version:
+		return equal, false
+	case !known && volume.Modified.After(machine.Modified):
+		return pull, differ
+	case machine.version == base.Version && !wentBack:
+		return pull, false
+	}
+	return push, differ && volume.version.Hash != base.Version.Hash
+}

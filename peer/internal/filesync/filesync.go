@@ -1,0 +1,178 @@
+// Package filesync keeps an ordinary file of this machine equal to the only file of a claim, in both directions. A file
+// that a Compose service mounts cannot be a mount point, because editors replace it. See docs/design/files.md.
+package filesync
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
+)
+
+// Volumes reaches the files of claims. mounts.Server does.
+type Volumes interface {
+	File(context.Context, fileops.Request) (fileops.File, io.ReadCloser, error)
+}
+
+// Pair is a file of this machine and its claim. Calls of Sync for one file must not overlap.
+type Pair struct {
+	Dir              *os.File // the open directory of the machine's file
+	Name             string
+	Namespace, Claim string
+	Volumes          Volumes
+	// Keep creates the file in Dir in which a losing version is kept. Sync closes it. It removes it again, by the last
+	// element of its Name, if that version turns out not to be overwritten.
+	Keep func() (*os.File, error)
+}
+
+// ErrBusy is that a side was written to while it was copied. That is no fault: call Await and Sync again.
+var ErrBusy = fileops.ErrChanged
+
+// pullRate, in bytes a second, bounds what a file that changes all the time writes to the machine's disk.
+const pullRate = 256 << 10
+
+// Sync makes both sides equal. If neither has changed, it reads no content and returns base. The result replaces base
+// after an error too.
+func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
+	machine, volume, err := p.look(ctx, base)
+	if err != nil {
+		return base, err
+	}
+	way, keep := decide(base, machine, volume)
+	if way == equal {
+		return baseOf(machine.version, machine, volume), nil
+	}
+	winner, loser, overwrite := &machine, &volume, p.push
+	if way == pull {
+		winner, loser, overwrite = &volume, &machine, p.pull
+	}
+	kept := ""
+	if keep && base.Kept != loser.version.Hash {
+		if kept, err = p.keep(ctx, *loser); err != nil {
+			return base, fmt.Errorf("keep the other version of %s: %w", p.Name, err)
+		}
+		base.Kept = loser.version.Hash
+	}
+	if loser.File, err = overwrite(ctx, *winner, *loser); err != nil {
+		if kept != "" && errors.Is(err, ErrBusy) {
+			base.Kept, err = "", errors.Join(err, p.remove(kept))
+		}
+		return base, fmt.Errorf("copy %s: %w", p.Name, err)
+	}
+	// The new ETag may cover somebody else's write too, so it counts only if the content bears it out.
+	if err = loser.hash(ctx); errors.Is(err, ErrBusy) {
+		err = nil
+	}
+	return baseOf(winner.version, machine, volume), err
+}
+
+func baseOf(v version, machine, volume side) Base {
+	base := Base{Version: v, Modified: volume.Modified.UnixNano(), Stamp: volume.Stamp}
+	if machine.version == v {
+		base.Machine = machine.ETag
+	}
+	if volume.version == v {
+		base.Volume = volume.ETag
+	}
+	return base
+}
+
+func (p Pair) push(ctx context.Context, machine, volume side) (f fileops.File, err error) {
+	put := fileops.Request{Op: fileops.Put, IfMatch: volume.ETag, Size: machine.Size, Meta: &machine.Meta}
+	if put.Meta.Stamp = rand.Text(); volume.ETag == "" {
+		put.IfNoneMatch = "*"
+	}
+	err = machine.read(ctx, func(content io.Reader) error {
+		put.Body = content
+		f, _, err = p.volume(ctx, put)
+		return err
+	})
+	return f, err
+}
+
+func (p Pair) pull(ctx context.Context, volume, machine side) (f fileops.File, err error) {
+	dir, temp := int(p.Dir.Fd()), fmt.Sprintf(".rookery-%.8x", sha256.Sum256([]byte(p.Name)))
+	if err := p.remove(temp); err != nil { // left by a crash
+		return f, err
+	}
+	fd, err := unix.Openat(dir, temp, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+	if err != nil {
+		return f, fmt.Errorf("create a temporary file beside it: %w", err)
+	}
+	if err = volume.save(ctx, os.NewFile(uintptr(fd), temp)); err == nil {
+		err = machine.unchanged(ctx)
+	}
+	if err == nil {
+		err = unix.Renameat(dir, temp, dir, p.Name)
+	}
+	if err != nil {
+		return f, errors.Join(err, p.remove(temp))
+	}
+	f, err = machine.at.stat(ctx)
+	return f, cmp.Or(err, durable.SyncDir(p.dir()))
+}
+
+func (p Pair) keep(ctx context.Context, loser side) (name string, _ error) {
+	f, err := p.Keep()
+	if err != nil {
+		return "", err
+	}
+	name = filepath.Base(f.Name())
+	if err := loser.save(ctx, f); err != nil {
+		return "", errors.Join(err, p.remove(name))
+	}
+	return name, durable.SyncDir(p.dir())
+}
+
+func (p Pair) remove(name string) error {
+	if err := unix.Unlinkat(int(p.Dir.Fd()), name, 0); err != nil && err != unix.ENOENT {
+		return fmt.Errorf("remove %s: %w", name, err)
+	}
+	return nil
+}
+
+// Await returns when ctx ends, or when a side may differ from base or cannot be asked, but never within half a second.
+// A change in the volume is reported 4 s later for each MiB of the file.
+func (p Pair) Await(ctx context.Context, base Base) {
+	if !backoff.Sleep(ctx, time.Second/2) {
+		return
+	}
+	ctx, changed := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer changed()
+		p.awaitVolume(ctx, base.Volume)
+	}()
+	machine := side{at: p.machine, File: fileops.File{ETag: base.Machine}}
+	for machine.unchanged(ctx) == nil && backoff.Sleep(ctx, time.Second) {
+	}
+	changed()
+	<-done
+}
+
+func (p Pair) awaitVolume(ctx context.Context, etag string) {
+	for again := true; again; again = backoff.Sleep(ctx, time.Second/2) {
+		poll, cancel := context.WithTimeout(ctx, time.Minute+patience)
+		f, _, err := p.volume(poll, fileops.Request{Op: fileops.Wait, IfNoneMatch: etag})
+		if cancel(); err != nil { // Sync reports it, if it lasts
+			return
+		}
+		if f.ETag != etag || etag == "" {
+			backoff.Sleep(ctx, time.Duration(f.Size/pullRate)*time.Second)
+			return
+		}
+	}
+}
