@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/netip"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 // addressInterval is how often our own address is looked at: a system call, no packet.
@@ -29,13 +31,11 @@ func (m *Members) advertise() (netip.Addr, error) {
 // it has none (the cable is out) nothing changes. It returns when ctx ends, or if
 // gossip cannot be started again.
 func (m *Members) watchAddress(ctx context.Context) error {
-	t := time.NewTicker(addressInterval)
-	defer t.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-t.C:
+		case <-time.After(tick.Next(addressInterval)):
 		}
 		a, err := m.advertise()
 		if err != nil {

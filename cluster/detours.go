@@ -10,11 +10,12 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 const (
 	// linkEvery is how often a peer looks for doubtful links, and detourEvery how often it tests one that it avoids.
-	linkEvery, detourEvery = 2 * probeInterval, 2 * time.Second
+	linkEvery, detourEvery = time.Second, 2 * time.Second
 	// linkTries connections make a test of a link. Each has linkTime, which is less than TCP waits to send a lost
 	// packet again. The other kernel accepts them, however busy its daemon is.
 	linkTries, linkTime = 8, 700 * time.Millisecond
@@ -58,7 +59,7 @@ func (k *Keepers) watchLinks(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	var testing sync.Map
-	for ; ctx.Err() == nil; backoff.Sleep(ctx, linkEvery) {
+	for ; ctx.Err() == nil; backoff.Sleep(ctx, tick.Next(linkEvery)) {
 		for _, m := range k.members.Snapshot() {
 			if _, busy := testing.Load(m.Name); !busy && k.doubtful(m) {
 				testing.Store(m.Name, true)

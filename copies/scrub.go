@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -103,7 +104,7 @@ func (s *scrubber) run(ctx context.Context) {
 		case r := <-s.requests:
 			r.answer <- s.requested(ctx, r.only)
 			continue
-		case <-time.After(countEvery):
+		case <-time.After(tick.Next(countEvery)):
 		}
 		began := s.c.now()
 		switch all, damaged := s.volumes(); {

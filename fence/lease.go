@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 // Config is what a [Lease] needs; all fields are required.
@@ -150,7 +152,7 @@ func (l *Lease) Run(ctx context.Context) error {
 			if err := l.cfg.Machine.Dismiss(); err != nil {
 				l.cfg.Log.Warn("the guard of leases goes on with nothing to guard", "err", err)
 			}
-			timer.Reset(every) // pods that run come to need it when a peer joins, or their claim changes
+			timer.Reset(tick.Next(every)) // pods that run come to need it when a peer joins, or their claim changes
 			continue
 		}
 		// They run since before an update, or since this peer was alone: the first answer may take a moment.

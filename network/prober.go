@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/tick"
 	"github.com/rundigitalplatform/rookery/network/internal/probe"
 )
 
@@ -119,7 +120,9 @@ func (p *Prober) Run(ctx context.Context) error {
 		}
 		p.follow(pod.family)
 		unread := pod.drain(func(from netip.Addr, data []byte) { p.receive(round, from, data) })
-		pause = p.judge(round)
+		if pause = p.judge(round); pause == calmRound {
+			pause = tick.Next(pause)
+		}
 		if err := errors.Join(unread, p.send(round, pod)); err != nil {
 			p.net.log.Debug("probes count as lost", "err", err)
 		}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 const (
@@ -47,8 +49,6 @@ func (d *disk) observe(free uint64, now time.Time) {
 // with less than 64 MB of free space, and ends when 128 MB have been free for a minute. Until it begins, 16 MB are set
 // aside for the log, with which the peer takes part for some time when nothing is left. It returns nil when ctx ends.
 func (r *Replicated) WatchDisk(ctx context.Context, tell func(full bool)) error {
-	t := time.NewTicker(diskInterval)
-	defer t.Stop()
 	var d disk
 	set := aside{path: filepath.Join(r.cfg.Dir, logFile)}
 	for {
@@ -69,7 +69,7 @@ func (r *Replicated) WatchDisk(ctx context.Context, tell func(full bool)) error 
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-t.C:
+		case <-time.After(tick.Next(diskInterval)):
 		}
 	}
 }

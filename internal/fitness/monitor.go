@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/tick"
 )
 
 const (
@@ -30,7 +31,7 @@ func Monitor(ctx context.Context, probes []Probe, tell func(Fault), log *slog.Lo
 	running, states := make([]chan Finding, len(probes)), make([]debouncer, len(probes))
 	var told Fault
 	for ctx.Err() == nil {
-		began, findings, pause := time.Now(), round(ctx, probes, running), atRest
+		began, pause, findings := time.Now(), tick.Next(atRest), round(ctx, probes, running)
 		for _, f := range findings {
 			if f.Cause != "" {
 				pause = alert

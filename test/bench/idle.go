@@ -52,8 +52,8 @@ func (b *bench) during(ctx context.Context, pids map[string]int, length time.Dur
 	return written, cpu, nil
 }
 
-// measureIdle watches what an idle cluster with 30 pods costs for a minute:
-// bytes that the daemons wrote to storage, and processor time.
+// measureIdle watches what an idle cluster with 30 pods costs: bytes that the daemons wrote to storage, and processor
+// time. Go collects garbage every two minutes at rest, so a shorter look would count that twice or not at all.
 func measureIdle(ctx context.Context, b *bench) ([]figure, error) {
 	if err := b.scale(ctx, replicas); err != nil {
 		return nil, err
@@ -65,12 +65,12 @@ func measureIdle(ctx context.Context, b *bench) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	written, cpu, err := b.during(ctx, pids, time.Minute)
+	written, cpu, err := b.during(ctx, pids, 2*time.Minute)
 	if err != nil {
 		return nil, err
 	}
 	return []figure{
-		{name: "idle/disk-writes", value: written, unit: "bytes/min", yardstick: "-", budget: 1},
+		{name: "idle/disk-writes", value: written / 2, unit: "bytes/min", yardstick: "-", budget: 1},
 		{name: "idle/cpu", value: cpu, unit: "% of a core", yardstick: "k3s 5-6", budget: 1},
 	}, nil
 }
