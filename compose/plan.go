@@ -20,7 +20,11 @@ type Plan struct {
 	// Creates has the peer on which each absolute path is created that none has.
 	Creates map[string]string
 	// Homes are those of the site, with what this plan adds and moves.
-	Homes    Homes
+	Homes Homes
+	// Common is the claim by which the project's volumes are one group; "": none is needed.
+	Common string
+	// Ties say what keeps services on one machine, and so from surviving it.
+	Ties     []string
 	Findings []Finding
 }
 
@@ -39,6 +43,8 @@ type Fill struct {
 	Path   string // of the first key that mounts it, for a finding
 	// ReadOnly: no service writes to it.
 	ReadOnly bool
+	// Live: Source goes on showing the claim. File: it is no directory then.
+	Live, File bool
 	// Owners, if not nil, changes the owners of the files to those that a rootless container saw.
 	Owners *Owners
 }

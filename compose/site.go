@@ -33,6 +33,8 @@ type Site struct {
 	Created []string
 	// Homes say where the project has written to absolute paths so far.
 	Homes Homes
+	// Folders say what becomes of bind mounts.
+	Folders Folders
 	// Nodes are by name. They are known only if Paths are needed, and the user may list them.
 	Nodes map[string]*v1.Node
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.

@@ -133,6 +133,9 @@
 # Add no accept rules for pods to other firewalls' forward chains. `rookery status` then says what to allow.
 #manual-firewall: false
 
+# The bind mounts of Compose projects that are first brought up here: live, as in Docker, or copy.
+#compose-folders: live
+
 # A hardware watchdog that resets this machine if its fenced pods cannot be stopped in time. Default: none.
 #watchdog: /dev/watchdog0
 

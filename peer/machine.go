@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/fence"
 	"github.com/rundigitalplatform/rookery/fence/lease"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/network/policy"
@@ -30,6 +31,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/departure"
 	"github.com/rundigitalplatform/rookery/peer/history/sampler"
 	"github.com/rundigitalplatform/rookery/peer/images"
+	"github.com/rundigitalplatform/rookery/peer/internal/folders"
 	"github.com/rundigitalplatform/rookery/peer/internal/mounts"
 	"github.com/rundigitalplatform/rookery/peer/shutdown"
 	"github.com/rundigitalplatform/rookery/peer/volumes"
@@ -48,6 +50,7 @@ type machine struct {
 	rollouts *traffic.Splitter
 
 	volumes *volumes.Volumes
+	folders *folders.Manager
 	holder  *lease.Holder
 	taker   *take.Taker
 	backups *schedule.Scheduler
@@ -130,6 +133,11 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	if err != nil {
 		return err
 	}
+	p.folders = folders.New(folders.Config{
+		Self: self.Name, Machine: folder.Machine(cfg.DataDir), Client: p.volumes.Client, Snapshots: p.volumes.Snapshots,
+		Informers: core, Sync: p.store.Sync, Files: p.volumes.Mounts, Program: cfg.Mount, Kubeconfig: p.id.KubeconfigPath(),
+		Members: p.members.Snapshot, Log: p.log.With("component", "folders"),
+	})
 	guarded := fence.System{Guard: cfg.Guard, Dir: fence.Dir(cfg.DataDir), Watchdog: cfg.Watchdog}
 	p.holder = lease.NewHolder(lease.HolderConfig{
 		Renew: p.leases.Renew, Sync: p.store.Sync, Records: p.registry.Peers,

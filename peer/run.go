@@ -112,6 +112,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("refusals", p.refusals.Run)
 	g.start("dns", p.dns.Run)
 	g.start("ingress", p.proxy.Run)
+	g.start("folders", p.folders.Run)
 	g.start("agent", p.agent.Run)
 	g.start("volumes", p.volumes.Keeper.Run)
 	g.start("copies of volumes", p.volumes.Copier.Run)

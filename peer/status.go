@@ -88,7 +88,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
 		},
 		More: []func() []admin.Problem{
-			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p),
+			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

@@ -51,6 +51,9 @@ func carriedEnv() []string {
 	env := append(os.Environ(), handover.Version+"="+version, handover.Podman+"="+c.PodmanSocket)
 	if id, err := identity.Load(c.DataDir); err == nil { // else there is no peer, or this user may not know
 		env = append(env, handover.Peer+"="+id.Name())
+		if os.Geteuid() == 0 {
+			env = append(env, handover.DataDir+"="+c.DataDir, handover.Folders+"="+c.ComposeFolders)
+		}
 	}
 	if path, ok := localKubeconfig(); ok && os.Getenv("KUBECONFIG") == "" {
 		env = kubectl.WithKubeconfig(env, path)

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 const (
@@ -41,6 +42,7 @@ type config struct {
 	EvictAfter     time.Duration
 	Watchdog       string
 	ManualFirewall bool
+	ComposeFolders string
 	Rebalance      rebalanceAfter
 	CopyLimit      uint32 // MB/s; 0: none
 	LogLevel       string
@@ -183,6 +185,8 @@ func (c *config) podFlags(f *pflag.FlagSet) {
 		"namespaced kernel settings that pods on this peer may have beside the safe ones; a name may end in *")
 	f.BoolVar(&c.ManualFirewall, "manual-firewall", false,
 		"add no accept rules for pods to the forward chains of other firewalls, and remove those that were added")
+	f.StringVar(&c.ComposeFolders, "compose-folders", compose.LiveFolders,
+		"the bind mounts of Compose projects that are first brought up here: live, as in Docker, or copy")
 	f.StringVar(&c.Watchdog, "watchdog", "",
 		"hardware watchdog, such as /dev/watchdog0, that resets this machine if its fenced pods cannot be stopped in time")
 	f.Var(cli.DurationOrZero(&c.EvictAfter, 5*time.Second), "evict-after",

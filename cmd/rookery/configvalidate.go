@@ -7,7 +7,9 @@ import (
 	"log/slog"
 	"net/netip"
 	"path/filepath"
+	"slices"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
@@ -29,6 +31,9 @@ func (c *config) validate() error {
 	}
 	if err := c.validateBalancer(made.Networks()); err != nil {
 		return err
+	}
+	if !slices.Contains([]string{compose.LiveFolders, compose.CopiedFolders}, c.ComposeFolders) {
+		return fmt.Errorf("--compose-folders is %q: write live or copy", c.ComposeFolders)
 	}
 	if err := spec.ValidSysctls(c.UnsafeSysctls); err != nil {
 		return fmt.Errorf("--unsafe-sysctls: %w", err)

@@ -20,7 +20,7 @@ import (
 )
 
 func downCommand() *cobra.Command {
-	var pods bool
+	var pods, folders bool
 	var grace time.Duration
 	c := &cobra.Command{Use: "down", Short: "Stop this machine's peer; its state is kept and its pods live on", Args: cobra.NoArgs,
 		Example: `  sudo rookery down
@@ -32,7 +32,7 @@ a volume whose pod still runs waits for this peer, and the pod is stopped after
 with their volumes, as at a shutdown of the machine, and the others are ended.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			request, limit := "", time.Duration(0)
-			if pods {
+			if pods = pods || folders; pods {
 				request, limit = grace.String(), 3*grace // ordinary pods, critical ones, the last copies
 			}
 			dir := dataDir()
@@ -62,9 +62,13 @@ with their volumes, as at a shutdown of the machine, and the others are ended.`,
 				return err
 			}
 			defer unlock()
-			return reset.EndPods(c.Context(), peer)
+			if err = reset.EndPods(c.Context(), peer); folders {
+				err = errors.Join(err, reset.ReleaseFolders(c.Context(), peer))
+			}
+			return err
 		}}
 	c.Flags().BoolVar(&pods, "pods", false, "end its pods, too, and take their network away; they start again with the peer, or elsewhere")
+	c.Flags().BoolVar(&folders, "folders", false, "as --pods, and make its live folders ordinary ones until it starts again")
 	c.Flags().Var(cli.DurationOrZero(&grace, 30*time.Second), "grace", "how long pods may take to end")
 	return c
 }

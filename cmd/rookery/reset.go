@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/peer/reset"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
@@ -34,7 +35,8 @@ func resetCommand() *cobra.Command {
   # In a script
   sudo rookery reset --yes`,
 		Long: `Ends the pods of this machine, takes their network away, and deletes the data directory, with
-the persistent volumes in it. Images, the configuration and the program stay.
+the persistent volumes in it. Images, the configuration and the program stay. The live folders
+of Compose projects get their data first.
 
 Move away first what is to go on: 'rookery drain NAME --ignore-daemonsets --delete-emptydir-data'.
 Then stop rookery, and run this. Afterwards 'rookery peers remove NAME', on another peer,
@@ -99,6 +101,7 @@ func (cfg *config) stopped(grace time.Duration, stderr io.Writer) (_ reset.Confi
 	}()
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	peer := reset.Config{DataDir: cfg.DataDir, Logs: podlogs.Dir(cfg.PodLogsDir), Grace: grace, Log: log}
+	peer.Mount, peer.Out = mount.Path, stderr
 	votes, err := identity.IsWitness(cfg.DataDir)
 	if last := cfg.footprint(); err != nil || votes || last != nil && last.Witness {
 		return peer, unlock, err

@@ -20,6 +20,9 @@ import (
 // remappedIDs is how many IDs Docker's userns-remap gives a container.
 const remappedIDs = 65536
 
+// MapsOwners tells whether its containers saw other owners of files than the machine does.
+func (o *Original) MapsOwners() bool { return o.owners != nil }
+
 // findOwners returns how the containers saw the owners of files; nil: as the machine does. place is the engine's
 // socket, or the directory of its volumes, and belongs to the user of a rootless engine.
 //

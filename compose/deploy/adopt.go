@@ -1,8 +1,10 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/adopt"
 	"github.com/rundigitalplatform/rookery/compose/fill"
 )
@@ -16,6 +18,9 @@ func (p *Project) Adopt(ctx context.Context, original *adopt.Original, o UpOptio
 	}
 	if o.Images.Policy.Adopted, err = adoption.Images(ctx); err != nil {
 		return err
+	}
+	if original.MapsOwners() { // the services would see other owners than they have
+		o.Folders = cmp.Or(o.Folders, compose.CopiedFolders)
 	}
 	o.Amend, o.BeforeStart = adoption.Amend, adoption.BeforeStart
 	return p.Up(ctx, adoption.Model(), o)

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
 // deleteClaims deletes the project's claims that are chosen and that no pod needs, and waits until they are gone.
@@ -139,10 +140,10 @@ func (w *workload) writesIn(dir string) bool {
 	return false
 }
 
-// ofPath tells whether a claim stands for a relative path.
+// ofPath tells whether a claim stands for a relative path that is no live folder.
 func ofPath(claim *v1.PersistentVolumeClaim) bool {
 	kind := claim.Labels[compose.ClaimLabel]
-	return kind == compose.DirectoryClaim || kind == compose.FileClaim
+	return (kind == compose.DirectoryClaim || kind == compose.FileClaim) && folder.StatusOf(claim).Peer == ""
 }
 
 // pruneCopies deletes the copies of read-only directories that no workload or pod had when this `up` began, and that

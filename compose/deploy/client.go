@@ -35,6 +35,8 @@ type Client struct {
 	Peers transfer.Peers
 	// LocalPeer is the name of the peer on this machine, if there is one. Podman is the socket of this machine's Podman.
 	LocalPeer, Podman string
+	// DataDir is that peer's, for root. Then there can be live folders, and Folders is the mode of a new project.
+	DataDir, Folders string
 	// DryRun has the verbs report what they would do, and change nothing.
 	DryRun bool
 	Report Reporter

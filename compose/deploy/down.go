@@ -60,8 +60,8 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	if len(o.Services) == 0 && o.Model != nil {
 		p.warnOfStaying(staying, o.Model)
 	}
-	if !o.Volumes {
-		return nil
+	if err := p.releaseFolders(ctx, live); err != nil || !o.Volumes {
+		return err
 	}
 	err = p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {
 		return compose.Disposable(claim) && o.hasVolume(claim, leaving) || isCopy(claim) && len(staying) == 0

@@ -108,6 +108,9 @@ func (u *upgrade) unbuilt() (found []compose.Finding) {
 
 // hasData tells whether a claim has the data of a relative path, or of a directory that it is in.
 func (u *upgrade) hasData(source string) bool {
+	if _, live := u.survey.Site.Folders.Sources[source]; live {
+		return true
+	}
 	for _, claim := range u.survey.Site.Claims {
 		kind, of := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
 		if (kind == compose.DirectoryClaim || kind == compose.FileClaim) && isWithin(source, of) {

@@ -125,7 +125,7 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if p.stale.Load() {
 		return nil, errors.New("the peer has no quorum, so nothing was changed: see `rookery status`")
 	}
-	if err := u.translate(); err != nil {
+	if err := u.translate(ctx); err != nil {
 		return nil, err
 	}
 	for _, s := range u.plan.Services { // those that share their pods
@@ -185,7 +185,7 @@ func (u *upgrade) look(ctx context.Context) error {
 	return nil
 }
 
-func (u *upgrade) translate() error {
+func (u *upgrade) translate(ctx context.Context) error {
 	claims, err := allTyped[v1.PersistentVolumeClaim](u.before.objects.of(kindClaim))
 	if err != nil {
 		return err
@@ -195,6 +195,11 @@ func (u *upgrade) translate() error {
 		u.survey.Site.Claims[claim.Name] = claim
 	}
 	u.survey.Observe(u.before.homes())
+	if u.plan == nil {
+		if err := u.decideFolders(ctx); err != nil {
+			return err
+		}
+	}
 	u.plan = translate.Translate(u.model, u.survey.Site)
 	return nil
 }
@@ -216,7 +221,7 @@ func (u *upgrade) provide(ctx context.Context, services []string) error {
 			return err
 		}
 	}
-	return u.translate()
+	return u.translate(ctx)
 }
 
 func (u *upgrade) filler() fill.Filler {
@@ -235,6 +240,7 @@ func (u *upgrade) filler() fill.Filler {
 func (u *upgrade) beforeStart(ctx context.Context) error {
 	u.survey.Expect(u.plan.Creates)
 	u.survey.Settle(u.plan.Homes)
+	u.survey.Site.Folders.Common = u.plan.Common
 	if err := u.survey.Save(ctx); err != nil {
 		return err
 	}
@@ -243,5 +249,11 @@ func (u *upgrade) beforeStart(ctx context.Context) error {
 			return err
 		}
 	}
-	return u.filler().Run(ctx, u.plan)
+	if err := u.registerFolders(ctx); err != nil {
+		return err
+	}
+	if err := u.filler().Run(ctx, u.plan); err != nil {
+		return err
+	}
+	return u.attachFolders(ctx)
 }

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -51,7 +52,7 @@ func (p *Project) Remove(ctx context.Context, services []string, o RemoveOptions
 	if err := p.remove(ctx, leaving, nil); err != nil {
 		return err
 	}
-	if err := p.sweep(ctx, live, staying); err != nil || !o.Anonymous {
+	if err := errors.Join(p.sweep(ctx, live, staying), p.releaseFolders(ctx, live)); err != nil || !o.Anonymous {
 		return err
 	}
 	return p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {

@@ -58,6 +58,7 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		p.progress("Container", name, "Created")
 		return name, nil
 	}
+	defer p.FlushFiles(ctx)
 	defer func() {
 		if o.Detach && err == nil {
 			return

@@ -34,6 +34,12 @@ type UpOptions struct {
 	// Files, if not nil, are stored with the project before anything else of it changes. If they have none, those of an
 	// earlier `up` are deleted.
 	Files *compose.Files
+	// Folders, if not "", changes the project's [compose.Folders.Mode]. Otherwise an absolute path that has data becomes a
+	// live folder only if Agrees, which may be nil, says so.
+	Folders string
+	Agrees  func(path string) bool
+	// Started, if not nil, is called when the containers have.
+	Started func(*compose.Plan)
 	// Amend, if not nil, may change the plan before it is tried. BeforeStart runs when all but the workloads is applied.
 	Amend, BeforeStart func(context.Context, *compose.Plan) error
 }
@@ -204,7 +210,13 @@ func (u *upgrade) finish(ctx context.Context) error {
 	group.Go(func() error {
 		err := starter.run(running)
 		u.disarm(ctx, err == nil && len(keys) > 0)
-		return cmp.Or(u.blocked(ctx), err)
+		if err = cmp.Or(u.blocked(ctx), err); err == nil {
+			err = u.releaseFolders(ctx, u.before.objects)
+		}
+		if err == nil && u.options.Started != nil {
+			u.options.Started(u.plan)
+		}
+		return err
 	})
 	if u.options.Attach != nil && !u.client.DryRun && len(keys) > 0 {
 		group.Go(func() error { return u.followLogs(running, *u.options.Attach, starter.before) })

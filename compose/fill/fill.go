@@ -113,7 +113,7 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 		}
 		return err
 	}
-	if after, err := f.look(fill.Source); err != nil || after.fingerprint != before.fingerprint {
+	if after, err := f.look(fill.Source); !fill.Live && (err != nil || after.fingerprint != before.fingerprint) {
 		f.tell(compose.Warning, fill, "%s has changed during the copy. If a database was running on it, "+
 			"stop that and copy it again: %s", fill.Source, again(claim))
 	}

@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -60,7 +61,7 @@ func (f Filler) warnOfFormerProjects(ctx context.Context, plan *compose.Plan,
 	}
 	for _, old := range all.Items {
 		i := slices.IndexFunc(fresh, func(fill compose.Fill) bool { return fill.Claim == old.Name })
-		if i >= 0 && old.Annotations[compose.DirectoryAnnotation] == id {
+		if i >= 0 && old.Annotations[compose.DirectoryAnnotation] == id && folder.StatusOf(&old).Peer == "" {
 			plan.Findings = append(plan.Findings, compose.Finding{Severity: compose.Warning, Path: fresh[i].Path,
 				Message: fmt.Sprintf("this directory has run under another project name, and what was written to %s then is "+
 					"in the claim %s/%s only. To go on with that, run `rookery compose down`, and write the former name "+
@@ -137,6 +138,9 @@ func (f Filler) Awaits(ctx context.Context, claim *v1.PersistentVolumeClaim) (bo
 // changed warns of a source that is not what its claim was filled from. One that was emptied counts only while the
 // project is down: that is how Docker's users begin anew. Otherwise the stale original was tidied away.
 func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) compose.Finding {
+	if fill.Live {
+		return compose.Finding{}
+	}
 	now, err := f.look(fill.Source)
 	if err != nil {
 		return compose.Finding{Severity: compose.Note,

@@ -26,8 +26,9 @@ type record struct {
 	Machines map[string]machine       `json:"machines,omitempty"`
 	Images   map[string]images.Choice `json:"images,omitempty"`
 	// Created is [compose.Site.Created].
-	Created []string      `json:"created,omitempty"`
-	Homes   compose.Homes `json:"homes,omitempty"`
+	Created []string        `json:"created,omitempty"`
+	Homes   compose.Homes   `json:"homes,omitempty"`
+	Folders compose.Folders `json:"folders,omitzero"`
 
 	stored *v1.ConfigMap // nil: there is none
 }
@@ -78,7 +79,7 @@ func (s *Survey) Expect(creates map[string]string) {
 
 // Save records the survey in the project's namespace, which has to exist. It writes only if something has changed.
 func (s *Survey) Save(ctx context.Context) error {
-	if s.unasked == nil {
+	if s.record.Folders = s.Site.Folders; s.unasked == nil {
 		s.record.Images = s.catalog.Choices
 	} else if len(s.record.Homes) == 0 {
 		return nil

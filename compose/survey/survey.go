@@ -113,7 +113,7 @@ func take(ctx context.Context, project *types.Project, o Options, api corev1.Cor
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}
-	s.Site.Homes = s.record.Homes
+	s.Site.Homes, s.Site.Folders = s.record.Homes, s.record.Folders
 	if s.record.Images != nil {
 		s.catalog.Choices = s.record.Images
 	}
@@ -144,6 +144,16 @@ func (s *Survey) ask(ctx context.Context) (err error) {
 		return fmt.Errorf("ask the peers about their machines: %w", err)
 	}
 	return nil
+}
+
+// Answering names the peers that have answered.
+func (s *Survey) Answering() (names []string) {
+	for _, peer := range s.catalog.Answers {
+		if peer.Answered() {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
 }
 
 // Room asks a peer for [facts.Peer.Room]. It is nil if the peer does not say; a failure there is among the Findings.

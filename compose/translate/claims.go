@@ -170,7 +170,7 @@ func (m *mounting) warnOfStranded() {
 // dropped tells whether a claim is of a named volume or a relative path that no service of any profile has.
 func (m *mounting) dropped(claim *v1.PersistentVolumeClaim) bool {
 	kind, source := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
-	if !isLasting(claim) || m.made["claim/"+claim.Name] {
+	if !isLasting(claim) || m.made["claim/"+claim.Name] || !m.hasCopy(claim.Name) {
 		return false
 	}
 	for _, s := range m.project.AllServices() {

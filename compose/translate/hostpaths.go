@@ -84,7 +84,7 @@ func (m *mounting) mountHostPath(u user, source string) *v1.VolumeMount {
 // warnOfClaim warns of an absolute path that was relative before: the directory lacks what was written since.
 func (m *mounting) warnOfClaim(u user, source string) {
 	for _, tr := range m.trees {
-		if tr.exists && len(tr.users) == 0 && below(source, m.place(tr.relative)) {
+		if tr.exists && len(tr.users) == 0 && !m.made["claim/"+tr.claim] && below(source, m.place(tr.relative)) {
 			m.warn(u.mount.key, "what was written to %s is in the claim %s, and not in %s. To move it there, use "+
 				"`rookery volumes export %[4]s/%[2]s -`; then delete the claim", shown(tr.relative), tr.claim, source, m.plan.Namespace)
 		}

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -37,6 +38,9 @@ func (t *translation) placement() {
 		t.constrain(s)
 	}
 	t.findHomes()
+	if t.site.Folders.Mode == compose.LiveFolders {
+		t.joinProject()
+	}
 	for _, group := range t.volumeGroups() {
 		var all pod
 		for _, p := range group {

@@ -129,7 +129,8 @@ func (m *mounting) mountsFrom(s *service, entry string) (all []mount) {
 // mount translates one mount; all are those of the project.
 func (m *mounting) mount(u user, all []user) {
 	_, relative := relativeSource(u.mount.ServiceVolumeConfig)
-	claimed := relative || u.mount.Type == types.VolumeTypeVolume && u.mount.Source == ""
+	live := m.folderOf(u)
+	claimed := relative || live.Path != "" || u.mount.Type == types.VolumeTypeVolume && u.mount.Source == ""
 	if !claimed && u.mount.wishes != (claimExtension{}) {
 		m.refuse(u.mount.key, "x-rookery of a mount is for a relative path or an anonymous volume, and %s is neither. "+
 			"A named volume has it in the top-level key volumes", u.mount.Target)
@@ -144,6 +145,10 @@ func (m *mounting) mount(u user, all []user) {
 		m.mountNamed(u, all)
 	case kind == types.VolumeTypeBind && engineSocket(u.mount.Source):
 		m.mountSocket(u)
+	case live.Stays != "":
+		m.mountStaying(u, live)
+	case live.Path != "":
+		m.mountFolder(u, live, all)
 	case kind == types.VolumeTypeBind && relative:
 		m.mountRelative(u)
 	case kind == types.VolumeTypeBind:

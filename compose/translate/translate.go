@@ -38,6 +38,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t.sockets()
 	t.initContainers()
 	t.placement()
+	t.findTies()
 	t.followUpdates()
 	t.workloads()
 	t.reportUnkept()

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -33,11 +34,11 @@ func (m *mounting) findTrees(all []user) {
 	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
 		claim := m.site.Claims[name]
 		kind, relative := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
-		if name == treeClaim(kind, relative) { // not a copy that was restored beside it
+		if IsOfPath(claim) && m.hasCopy(name) {
 			m.trees = append(m.trees, &tree{kind: kind, relative: relative, source: m.place(relative), claim: name, exists: true})
 		}
 	}
-	users := slices.DeleteFunc(slices.Clone(all), func(u user) bool { return u.relative() == "" })
+	users := slices.DeleteFunc(slices.Clone(all), func(u user) bool { return u.relative() == "" || m.folderOf(u).Path != "" })
 	// Parents come first, and of one file's mounts those that can make it a claim.
 	order := func(u user) string {
 		return fmt.Sprint(m.place(u.relative()), "\x00", u.mount.ReadOnly && u.mount.wishes == claimExtension{})
@@ -67,7 +68,12 @@ func (u user) relative() string {
 }
 
 // place makes relative paths comparable: ".." contains "data".
-func (m *mounting) place(relative string) string { return path.Join(m.project.WorkingDir, relative) }
+func (m *mounting) place(relative string) string {
+	if path.IsAbs(relative) { // of a live folder
+		return relative
+	}
+	return path.Join(m.project.WorkingDir, relative)
+}
 
 // treeOf returns the innermost tree that has a mount's source; nil: none has, or it is a file that is only read.
 func (m *mounting) treeOf(u user) (found *tree) {
@@ -113,7 +119,13 @@ func (m *mounting) newTree(u user) *tree {
 		kind = compose.FileClaim
 	}
 	claim := treeClaim(kind, u.relative()) // it exists if it was made by hand, as of a snapshot
-	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: claim, exists: m.site.Claims[claim] != nil}
+	return &tree{kind: kind, relative: u.relative(), source: u.mount.Source, claim: claim, exists: m.hasCopy(claim)}
+}
+
+// hasCopy tells whether a claim exists, and is not that of a live folder.
+func (m *mounting) hasCopy(name string) bool {
+	claim := m.site.Claims[name]
+	return claim != nil && (folder.StatusOf(claim).Peer == "" || m.site.Folders.Mode != compose.LiveFolders)
 }
 
 // treeClaim is the name of a tree's claim.
@@ -132,15 +144,7 @@ func (m *mounting) settleTree(tr *tree) {
 	if missing && !tr.exists && !first.creates() {
 		m.refuse(first.key, "%s does not exist, and create_host_path is false: create it", tr.source)
 	}
-	var wishes claimExtension
-	for _, u := range tr.users {
-		if given := u.mount.wishes; given != (claimExtension{}) {
-			if wishes = cmp.Or(wishes, given); wishes != given {
-				m.refuse(u.mount.key, "the mounts of %s are one volume, and differ in x-rookery: set it once", tr.source)
-			}
-		}
-	}
-	readOnly := tr.readOnly()
+	wishes, readOnly := m.wishesOf(tr), tr.readOnly()
 	if readOnly && !tr.exists && tr.kind == compose.DirectoryClaim && wishes == (claimExtension{}) && m.innerTrees(tr) == nil {
 		if tr.archive = m.pack(tr.source); tr.archive != nil {
 			if missing {
@@ -165,6 +169,17 @@ func (m *mounting) settleTree(tr *tree) {
 	}
 }
 
+func (m *mounting) wishesOf(tr *tree) (wishes claimExtension) {
+	for _, u := range tr.users {
+		if given := u.mount.wishes; given != (claimExtension{}) {
+			if wishes = cmp.Or(wishes, given); wishes != given {
+				m.refuse(u.mount.key, "the mounts of %s are one volume, and differ in x-rookery: set it once", tr.source)
+			}
+		}
+	}
+	return wishes
+}
+
 func (tr *tree) readOnly() bool {
 	return len(tr.users) > 0 && !slices.ContainsFunc(tr.users, func(u user) bool { return !u.mount.ReadOnly })
 }
@@ -186,7 +201,7 @@ func (m *mounting) claimTree(tr *tree, key, kind string, wishes claimExtension) 
 
 // shown is a relative path as a file has it.
 func shown(relative string) string {
-	if relative == "." || below(relative, "..") {
+	if relative == "." || below(relative, "..", "/") {
 		return relative
 	}
 	return "./" + relative

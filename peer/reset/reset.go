@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -33,6 +34,9 @@ type Config struct {
 	Engine  runtime.Runtime // that runs its pods; nil: it was a witness, which has none, and no network for them
 	Grace   time.Duration   // how long a pod may take to end
 	Log     *slog.Logger
+	// Mount finds the program for mounts, and Out is the user. Both are needed only for live folders.
+	Mount func() (path string, err error)
+	Out   io.Writer
 }
 
 // Run ends the pods, takes their network away, and deletes the data directory last: until then it can be called again.
@@ -51,6 +55,9 @@ func Run(ctx context.Context, cfg Config) error {
 		return fmt.Errorf("%s is mounted in the data directory, and its files would be deleted; unmount it first", strings.Join(others, ", "))
 	}
 	if err := EndPods(ctx, cfg); err != nil {
+		return err
+	}
+	if err := ReleaseFolders(ctx, cfg); err != nil {
 		return err
 	}
 	if mounts, err = mountinfo.GetMounts(nil); err != nil {

@@ -105,12 +105,13 @@ type Config struct {
 // Volumes are the parts that look after this machine's PersistentVolumes. The caller runs Copier, Keeper and the Run
 // methods.
 type Volumes struct {
-	Client kubernetes.Interface
-	Copier *copies.Copier
-	Keeper *keeper.Keeper
-	Files  *files.Volumes
-	Survey survey.Survey
-	Mounts *mounts.Server
+	Client    kubernetes.Interface
+	Snapshots snapshots.Interface
+	Copier    *copies.Copier
+	Keeper    *keeper.Keeper
+	Files     *files.Volumes
+	Survey    survey.Survey
+	Mounts    *mounts.Server
 
 	cfg    Config
 	log    *slog.Logger
@@ -136,7 +137,7 @@ func New(cfg Config) (*Volumes, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make client for snapshots: %w", err)
 	}
-	v.Copier = v.newCopier(kept)
+	v.Copier, v.Snapshots = v.newCopier(kept), kept
 	core, classes := cfg.API.Informers().Core().V1(), cfg.API.Informers().Storage().V1().StorageClasses().Lister()
 	pvs, claims := core.PersistentVolumes(), core.PersistentVolumeClaims()
 	v.Files = files.New(files.Config{

@@ -40,7 +40,7 @@ func onePeer(p *project) string {
 func TestDataOutlastsEditsAndDownWithVolumes(t *testing.T) {
 	t.Parallel()
 	p := newChain(t, "storage")
-	p.must("up", "-d")
+	p.must("up", "-d", "--folders=copy")
 	onePeer(p)
 	contains(t, p.sh("middle", "cat /sub/first; echo written | tee /sub/new >/named/new"), "from the directory")
 	contains(t, p.sh("right", "echo b >>/app.conf; cat /app.conf"), "a\nb")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/adopt"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 )
@@ -23,6 +24,7 @@ ends as 'up -d' does. The originals are only read. After an interruption, run it
 	c.Flags().StringVar(&from, "from", "",
 		"the engine's socket, or the directory of its volumes (default: DOCKER_HOST, or each usual `path`)")
 	c.Flags().BoolVar(&o.NoStart, "no-start", false, "take it over, and leave its services stopped")
+	foldersFlag(c.Flags(), &o.Folders)
 	waitFlags(c.Flags(), &o.Wait.Healthy, &waitSeconds)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		if err := incompatible(c.Flags(), "wait", "no-start"); err != nil {
@@ -45,6 +47,7 @@ ends as 'up -d' does. The originals are only read. After an interruption, run it
 			return err
 		}
 		o.Images.Progress, o.Wait.Timeout = s.imageProgress(false), time.Duration(waitSeconds)*time.Second
+		o.Agrees, o.Started = s.asker(c.Context(), false), func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 		if err := project.Adopt(c.Context(), original, o); err != nil || s.dryRun {
 			return err
 		}

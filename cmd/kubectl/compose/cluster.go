@@ -25,6 +25,7 @@ func (e noClusterError) Error() string { return string(e) }
 func (s *session) client() (deploy.Client, error) {
 	client := deploy.Client{
 		DryRun: s.dryRun, Report: s.report(), LocalPeer: os.Getenv(handover.Peer), Podman: os.Getenv(handover.Podman),
+		DataDir: os.Getenv(handover.DataDir), Folders: os.Getenv(handover.Folders),
 	}
 	if why := os.Getenv(handover.NoCluster); why != "" && *s.cluster.KubeConfig == "" && *s.cluster.APIServer == "" {
 		return client, noClusterError(why)

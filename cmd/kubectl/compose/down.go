@@ -18,7 +18,9 @@ func downCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "down [SERVICE...]", Short: "Stop and remove containers, and keep their data", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose down\n  rookery compose -p shop down -v",
-		Long: `The namespace and the claims stay. -v deletes the claims of named and anonymous volumes, never those of bind
+		Long: `Live folders become ordinary ones, with the current data.
+
+The namespace and the claims stay. -v deletes the claims of named and anonymous volumes, never those of bind
 mounts such as ./data or of external volumes. For a day, 'rookery volumes restore' brings a deleted claim back.`,
 	}
 	f := c.Flags()
@@ -52,6 +54,7 @@ func stopCommand(s *session) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			defer project.FlushFiles(c.Context())
 			return project.Stop(c.Context(), enabled(model, args), grace)
 		},
 	}

@@ -42,6 +42,8 @@ func execCommand(s *session) *cobra.Command {
 		if err != nil {
 			return err
 		}
+		project.FlushFiles(c.Context())
+		defer project.FlushFiles(c.Context())
 		lookup := os.LookupEnv
 		if model != nil {
 			lookup = model.Environment.Resolve

@@ -147,6 +147,7 @@ func (s *session) find(ctx context.Context, services []string) (*types.Project, 
 func (s *session) findToRestart(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
 	model, project, err := s.find(ctx, services)
 	if err == nil {
+		project.FlushFiles(ctx)
 		err = project.WarnOfEdits(ctx, model, services)
 	}
 	return model, project, err

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 )
 
@@ -19,7 +20,7 @@ type upFlags struct {
 	deploy.UpOptions
 	images      imageFlags
 	logs        logPrinter
-	detach      bool
+	detach, yes bool
 	waitSeconds uint
 	scale       []string
 
@@ -62,7 +63,8 @@ logs, and Ctrl-C stops the containers.`,
 		u.Services, u.Images, u.Wait.Timeout = args, u.images.options(s), time.Duration(u.waitSeconds)*time.Second
 		u.RemoveOrphans = u.RemoveOrphans || !f.Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
 		u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
-		u.Files = s.collect(model)
+		u.Files, u.Agrees = s.collect(model), s.asker(c.Context(), u.yes)
+		u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 		if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
 			return project.Up(c.Context(), model, u.UpOptions)
 		}
@@ -93,8 +95,8 @@ func (u *upFlags) addFlags(f *pflag.FlagSet) {
 	f.StringVar(&u.exitCodeFrom, "exit-code-from", "", "as --abort-on-container-exit, with the exit code of this `service`")
 	u.logs.addFlags(f)
 	f.BoolVar(&u.logs.timestamps, "timestamps", false, "print the time of each line")
-	f.BoolP("yes", "y", false, "") // up asks nothing
-	hide(f, "yes")
+	foldersFlag(f, &u.Folders)
+	f.BoolVarP(&u.yes, "yes", "y", false, "replicate the absolute paths that are new to the project without asking")
 	missingFlags(f, "run `up -d --build` after a change", "watch,w")
 	missingFlags(f, "leave it out", "menu")
 }

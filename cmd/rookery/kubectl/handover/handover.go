@@ -10,6 +10,9 @@ const (
 	// Peer has the name of the peer on this machine, if there is one, and Podman the socket of this machine's Podman.
 	Peer   = "ROOKERYCOMPOSE_PEER"
 	Podman = "ROOKERYCOMPOSE_PODMAN"
+	// DataDir is that peer's, for root only. Folders is the setting compose-folders.
+	DataDir = "ROOKERYCOMPOSE_DATA_DIR"
+	Folders = "ROOKERYCOMPOSE_FOLDERS"
 	// Version is that of rookery.
 	Version = "ROOKERYCOMPOSE_VERSION"
 	// NoCluster says why no kubeconfig was found, and what to do. Not every verb needs one.

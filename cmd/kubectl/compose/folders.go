@@ -1,0 +1,68 @@
+package compose
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+	"golang.org/x/term"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/printable"
+)
+
+func foldersFlag(f *pflag.FlagSet, mode *string) {
+	f.Var(choice{mode, []string{compose.LiveFolders, compose.CopiedFolders}}, "folders",
+		"live: replicate the bind mounts in place from now on, absolute paths too; copy: give a new project copies of them")
+}
+
+// asker returns [deploy.UpOptions.Agrees]. One answer holds for all paths that follow if it is "all".
+func (s *session) asker(ctx context.Context, yes bool) func(string) bool {
+	in, _ := s.In.(*os.File)
+	return func(path string) bool {
+		if yes || s.dryRun || in == nil || !term.IsTerminal(int(in.Fd())) {
+			return yes
+		}
+		fmt.Fprintf(s.ErrOut, "Replicate %s, so that its service survives this machine? Its files are copied into a volume, "+
+			"which is mounted on it until `down`. [y/N/all] ", printable.Text(path))
+		answers := make(chan string, 1)
+		go func() {
+			line, _ := bufio.NewReader(in).ReadString('\n') // no answer is no
+			answers <- strings.ToLower(strings.TrimSpace(line))
+		}()
+		select {
+		case <-ctx.Done():
+			return false
+		case answer := <-answers:
+			yes = answer == "all" || answer == "a"
+			return yes || answer == "y" || answer == "yes"
+		}
+	}
+}
+
+// tellSurvival is the last line of `up`. A user who may not list the peers gets none.
+func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
+	client, err := s.client()
+	if err != nil || s.progress == "quiet" || s.progress == "json" {
+		return
+	}
+	if all, err := client.Peers.(peers).Peers(ctx); err == nil {
+		s.report().line(survival(plan, len(all)))
+	}
+}
+
+// survival counts witnesses among the peers.
+func survival(plan *compose.Plan, peers int) string {
+	ties := plan.Ties
+	if peers < 3 {
+		ties = slices.Concat([]string{"that takes three peers, or two and a witness (`rookery peers add`)"}, ties)
+	}
+	if len(ties) == 0 {
+		return fmt.Sprintf("Project %s survives the loss of its machine.", plan.Project)
+	}
+	return fmt.Sprintf("Project %s does not survive the loss of its machine: %s.", plan.Project, strings.Join(ties, "; "))
+}

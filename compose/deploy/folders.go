@@ -1,0 +1,164 @@
+package deploy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/compose/survey"
+	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// decideFolders settles which bind mounts are live folders, once. It needs the site's claims and homes.
+func (u *upgrade) decideFolders(ctx context.Context) error {
+	site, asked := &u.survey.Site, u.options.Folders
+	here := u.client.DataDir != "" && slices.Contains(u.survey.Answering(), site.Local)
+	mode := cmp.Or(asked, site.Folders.Mode)
+	if mode == "" && here && u.isNew() && cmp.Or(site.PodSecurity, "privileged") == "privileged" {
+		mode = u.client.Folders
+	}
+	elsewhere := len(site.Folders.Sources) > 0 && (!here || site.Folders.Peer != site.Local)
+	switch {
+	case asked == compose.LiveFolders && !here:
+		return errors.New("--folders=live needs root on the peer that has the project's directory")
+	case asked == compose.CopiedFolders && len(site.Folders.Sources) > 0:
+		return errors.New("--folders=copy is for a new project, and this one has live folders. " +
+			"To leave one on its machine, give its mount `x-rookery: {local: true}`, and run `down` and `up`")
+	case elsewhere && asked == "":
+		u.warn("volumes", "the services use the project's folders and mounted files on %s, not those beside these Compose "+
+			"files. To have them on another peer, run `up --folders=live` there as root", site.Folders.Peer)
+		return nil
+	}
+	if site.Folders.Mode = mode; mode != compose.LiveFolders || !here {
+		return nil
+	}
+	sources, err := u.chooseFolders(ctx, binds.Sources(u.model, translate.OfMachine))
+	if err != nil {
+		return fmt.Errorf("look at the project's folders: %w", err)
+	}
+	site.Folders.Peer, site.Folders.Sources, site.Folders.Here = site.Local, sources, true
+	return nil
+}
+
+// isNew tells a project that has never run.
+func (u *upgrade) isNew() bool {
+	for _, claim := range u.survey.Site.Claims {
+		if u.has(claim) && claim.Spec.VolumeName != "" {
+			return false
+		}
+	}
+	return len(u.before.workloads) == 0 && u.before.objects[key{kindConfigMap, survey.RecordName}] == nil
+}
+
+func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (map[string]compose.Folder, error) {
+	if len(sources) == 0 {
+		return nil, nil
+	}
+	site := u.survey.Site
+	entries, err := u.client.machine().List(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("this machine's daemon has to run, in this version: %w", err)
+	}
+	pods, err := u.api.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + site.Local})
+	if err != nil {
+		return nil, err
+	}
+	return binds.Decision{
+		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
+		IsOriginal: translate.IsOfPath, Agrees: u.agrees,
+		Disk: &binds.Machine{
+			DataDir: u.client.DataDir, Directory: u.model.WorkingDir,
+			Room: sync.OnceValues(func() (int64, error) { return u.roomForCopies(ctx) }),
+		},
+	}.Decide(sources)
+}
+
+// agrees asks only about a path that is new to the project.
+func (u *upgrade) agrees(path string) bool {
+	before, known := u.survey.Site.Folders.Sources[path]
+	if u.options.Folders == compose.LiveFolders || known && before.Stays != binds.Unasked {
+		return true
+	}
+	return !known && u.options.Agrees != nil && u.options.Agrees(path)
+}
+
+// roomForCopies is what both this peer and the roomiest other one have for replicated volumes.
+func (u *upgrade) roomForCopies(ctx context.Context) (int64, error) {
+	own, other := int64(math.MaxInt64), int64(-1)
+	for _, peer := range u.survey.Answering() {
+		rooms, err := u.survey.Room(ctx, peer)
+		switch room, known := rooms[volume.KindReplicated]; {
+		case err != nil:
+			return 0, fmt.Errorf("ask %s for its free space: %w", peer, err)
+		case known && peer == u.survey.Site.Local:
+			own = room
+		case known:
+			other = max(other, room)
+		}
+	}
+	if other < 0 {
+		return own, nil
+	}
+	return min(own, other), nil
+}
+
+func (c Client) machine() folder.Machine { return folder.Machine(c.DataDir) }
+
+// registerFolders creates what is missing, as Docker does, and tells this machine's daemon of the live folders. It comes
+// before their claims are filled.
+func (u *upgrade) registerFolders(ctx context.Context) error {
+	for source, f := range u.survey.Site.Folders.Sources {
+		if u.survey.Site.Folders.Here && f.Stays != "" && !f.File && !path.IsAbs(source) {
+			if err := os.MkdirAll(f.Path, 0o755); err != nil {
+				return err
+			}
+		}
+	}
+	return each(filter(u.plan.Fills, func(f compose.Fill) bool { return f.Live }), func(_ int, f compose.Fill) error {
+		var status folder.Status
+		if claim := u.survey.Site.Claims[f.Claim]; claim != nil {
+			status = folder.StatusOf(claim)
+		}
+		if status.State != folder.Attached || status.Peer != u.client.LocalPeer {
+			if names := binds.Occupants(f.Source); len(names) > 0 {
+				u.warn(f.Path, "%s is the working directory of %s, which will not see its volume: `cd \"$PWD\"` there",
+					f.Source, strings.Join(names, ", "))
+			}
+		}
+		entry := folder.Entry{Namespace: u.Namespace, Claim: f.Claim, Path: f.Source, File: f.File}
+		if err := u.client.machine().Register(ctx, entry); err != nil {
+			return fmt.Errorf("make %s a live folder: %w", f.Source, err)
+		}
+		return nil
+	})
+}
+
+// flushTime is how long a verb waits for single files.
+const flushTime = 5 * time.Second
+
+// FlushFiles has the single files that the project mounts from this machine copied now, in either direction, instead of
+// within a second or so. It warns if they are not.
+func (p *Project) FlushFiles(ctx context.Context) {
+	if _, err := os.Stat(p.client.machine().Socket()); err != nil || p.client.DryRun {
+		return
+	}
+	limited, cancel := context.WithTimeout(ctx, flushTime)
+	defer cancel()
+	if err := p.client.machine().Flush(limited, p.Namespace); err != nil && ctx.Err() == nil {
+		p.warn("volumes", "a mounted file may differ from what its service has: %v", err)
+	}
+}

@@ -1,0 +1,232 @@
+package binds
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/folder"
+)
+
+// Disk is this machine's files.
+type Disk interface {
+	Look(path string) (Facts, error)
+	// Unfit says why the files at a path cannot go into a volume, beside those before them; "": they can.
+	Unfit(path string, absolute bool) (string, error)
+}
+
+// Facts are what is at a path.
+type Facts struct {
+	Path string // without symlinks
+	// File: it exists, and is no directory. Empty is also what is Missing.
+	File, Missing, Empty bool
+	// Stays says why nothing can be mounted on it.
+	Stays string
+	// OtherDisk: it is on neither the file system of the volumes nor that of the project.
+	OtherDisk bool
+}
+
+// Decision has what the folders of one project depend on.
+type Decision struct {
+	Namespace, Directory string
+	Site                 compose.Site   // with the Folders of the last time
+	Entries              []folder.Entry // of all projects on this machine
+	Pods                 []v1.Pod       // of this machine
+	Disk                 Disk
+	// IsOriginal tells the claims of bind mounts.
+	IsOriginal func(*v1.PersistentVolumeClaim) bool
+	// Agrees asks whether an absolute path may be taken over.
+	Agrees func(path string) bool
+}
+
+// Unasked is why a path stays that needs the user's word.
+const Unasked = "`up --folders=live` replicates it"
+
+// Decide returns the next [compose.Folders.Sources].
+func (d Decision) Decide(sources []Source) (map[string]compose.Folder, error) {
+	var all []found
+	for _, s := range sources {
+		facts, err := d.look(s)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Path, err)
+		}
+		all = append(all, found{s, facts})
+	}
+	slices.SortStableFunc(all, func(a, b found) int { return cmp.Compare(a.is.Path, b.is.Path) }) // parents first
+	decided := map[string]compose.Folder{}
+	var outer []compose.Folder
+	for _, s := range all {
+		f, err := d.decide(s, outer)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.Path, err)
+		} else if f.Path != "" {
+			decided[s.Key], outer = f, append(outer, f)
+		}
+	}
+	return decided, nil
+}
+
+type found struct {
+	Source
+	is Facts
+}
+
+// look does not ask a mounted volume, which may be away.
+func (d Decision) look(s Source) (Facts, error) {
+	for _, e := range d.Entries {
+		if e.Path == s.Path && e.State == folder.Attached && !e.File {
+			return Facts{Path: e.Path}, nil
+		}
+	}
+	facts, err := d.Disk.Look(s.Path)
+	if before := d.Site.Folders.Sources[s.Key]; facts.Missing && before.File && before.Sub == "" {
+		facts.File = true
+	}
+	return facts, err
+}
+
+// decide is zero for a source that is treated as in [compose.CopiedFolders].
+func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, _ error) {
+	if s.Spread && !s.Written {
+		return none, nil
+	}
+	if f, has := d.inClaim(s); has {
+		return f, nil
+	}
+	if s.Placed || s.Required && s.is.Missing || d.isElsewhere(s) {
+		return none, nil
+	}
+	before, stays := d.Site.Folders.Sources[s.Key], compose.Folder{Path: s.is.Path, File: s.is.File}
+	if before.Stays != "" && d.Site.Folders.Peer != d.Site.Local && s.is.Empty {
+		return none, fmt.Errorf("it is not replicated, and only %s has its files: copy them here first", d.Site.Folders.Peer)
+	}
+	for _, f := range outer {
+		switch {
+		case !folder.Contains(f.Path, s.is.Path):
+		case f.Stays == "":
+			f.Sub = below(f.Path, s.is.Path)
+			return f, nil
+		default:
+			stays.Stays = "it is in " + f.Path
+			return stays, nil
+		}
+	}
+	var err error
+	if stays.Stays, err = d.whyStays(s, before); stays.Stays != "" || err != nil {
+		return stays, err
+	}
+	return compose.Folder{Top: s.Key, Path: s.is.Path, File: s.is.File}, nil
+}
+
+func below(dir, path string) string { return strings.TrimPrefix(strings.TrimPrefix(path, dir), "/") }
+
+// inClaim finds a source whose current data is in a claim, and so has to go on with that. The result is zero if that is a
+// copy which cannot be mounted here.
+func (d Decision) inClaim(s found) (f compose.Folder, has bool) {
+	copied := false
+	for _, name := range slices.Sorted(maps.Keys(d.Site.Claims)) {
+		claim := d.Site.Claims[name]
+		kind, top := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
+		entry := d.entry(claim)
+		if !d.IsOriginal(claim) || entry.State == folder.Released || entry.State == folder.Importing {
+			continue
+		}
+		in := compose.Folder{Top: top, Path: entry.Path, File: kind == compose.FileClaim}
+		if entry.Path != "" && !in.File && folder.Contains(entry.Path, s.is.Path) {
+			in.Sub = below(entry.Path, s.is.Path)
+			return in, true
+		}
+		there := top
+		if !path.IsAbs(top) {
+			there = path.Join(d.Directory, top)
+		}
+		switch {
+		case entry.Path != "" && top == s.Key:
+			in.Path = s.is.Path
+			return in, true
+		case entry.Path != "":
+		case !folder.Contains(there, s.Path):
+			copied = copied || folder.Contains(s.Path, there)
+		case has:
+			copied = true
+		default:
+			is, err := d.Disk.Look(there)
+			in.Path, in.Sub = is.Path, below(there, s.Path)
+			f, has, copied = in, true, copied || err != nil || s.Placed && !path.IsAbs(top) || is.Stays != "" || d.neighbour(is) != ""
+		}
+	}
+	if copied {
+		return compose.Folder{}, true
+	}
+	return f, has
+}
+
+// entry is zero unless the claim's folder is on this machine.
+func (d Decision) entry(claim *v1.PersistentVolumeClaim) folder.Entry {
+	for _, e := range d.Entries {
+		if e.Namespace == d.Namespace && e.Claim == claim.Name && folder.StatusOf(claim).Peer == d.Site.Local {
+			return e
+		}
+	}
+	return folder.Entry{}
+}
+
+// isElsewhere tells an absolute path that means another peer's.
+func (d Decision) isElsewhere(s found) bool {
+	if !path.IsAbs(s.Key) || d.Site.Folders.Sources[s.Key].Top != "" {
+		return false
+	}
+	if homes := d.Site.Homes.Peers(s.Key, ""); len(homes) > 0 {
+		return !slices.Contains(homes, d.Site.Local)
+	}
+	for peer, file := range d.Site.Paths[s.Key] {
+		if peer != d.Site.Local && (s.is.Missing || s.is.Empty && !file.Empty) {
+			return true
+		}
+	}
+	return false
+}
+
+func (d Decision) whyStays(s found, before compose.Folder) (string, error) {
+	if why := cmp.Or(s.Stays, s.is.Stays); why != "" {
+		return why, nil
+	}
+	absolute, known := path.IsAbs(s.Key), slices.ContainsFunc(d.Entries, func(e folder.Entry) bool {
+		return e.Namespace == d.Namespace && e.Path == s.is.Path
+	})
+	if absolute && !known && (!s.is.Empty || s.is.OtherDisk || before.Stays == Unasked) && !d.Agrees(s.Key) {
+		return Unasked, nil
+	}
+	if why := d.neighbour(s.is); why != "" || known {
+		return why, nil
+	}
+	return d.Disk.Unfit(s.is.Path, absolute)
+}
+
+// neighbour says who else has the files, and would not see the same ones.
+func (d Decision) neighbour(is Facts) string {
+	for _, e := range d.Entries {
+		if e.State == folder.Attached && folder.Overlap(e.Path, is.Path) && !(e.File && is.File) {
+			if e.Namespace == d.Namespace {
+				return e.Path + " is a volume of its own: `down` and `up` make one of both"
+			}
+			return fmt.Sprintf("project %s has %s too", e.Namespace, e.Path)
+		}
+	}
+	for i := range d.Pods {
+		switch pod := &d.Pods[i]; {
+		case is.File || !folder.Binds(pod, is.Path):
+		case pod.Namespace == d.Namespace:
+			return "it is in use: `down` and `up --folders=live` look at it anew"
+		default:
+			return fmt.Sprintf("the pod %s/%s mounts it too", pod.Namespace, pod.Name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,166 @@
+package binds
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	securejoin "github.com/cyphar/filepath-securejoin"
+	"github.com/docker/go-units"
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+)
+
+// Machine implements [Disk].
+type Machine struct {
+	DataDir, Directory string // the peer's, and the project's
+	// Room returns how many bytes fit into a volume here and into its copy elsewhere.
+	Room func() (int64, error)
+
+	taken int64
+}
+
+// Look implements [Disk].
+func (m *Machine) Look(path string) (f Facts, err error) {
+	if f.Path, err = securejoin.SecureJoin("/", path); err != nil {
+		return f, err
+	}
+	info, err := os.Stat(f.Path)
+	if f.Missing = errors.Is(err, fs.ErrNotExist); err != nil && !f.Missing {
+		return f, err
+	}
+	if target, err := os.Readlink(path); f.Missing && err == nil {
+		return f, fmt.Errorf("it is a link to %s, which does not exist: mount or create that", target)
+	}
+	f.File, f.Empty = !f.Missing && !info.IsDir(), f.Missing || info.IsDir() && isEmpty(f.Path)
+	point, err := mountpoint.Of(f.Path, "")
+	if err != nil {
+		return f, err
+	}
+	project, err1 := filepath.EvalSymlinks(m.Directory)
+	data, err2 := filepath.EvalSymlinks(m.DataDir)
+	mounts, err3 := mountinfo.GetMounts(nil)
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return f, err
+	}
+	if _, err := os.Lstat(filepath.Join(f.Path, folder.Notice)); err == nil {
+		return f, fmt.Errorf("it stands for a volume that is not mounted: see %s in it", folder.Notice)
+	}
+	f.OtherDisk = !folder.Contains(point, project) && !folder.Contains(point, data)
+	switch {
+	case f.File && !info.Mode().IsRegular(), f.Missing && strings.HasSuffix(path, ".sock"):
+		f.Stays = "it is a socket, a pipe or a device"
+	case folder.Contains(f.Path, project):
+		f.Stays = "it has the project's directory: mount the directories in it one by one"
+	case folder.Overlap(f.Path, data), !folder.Contains(project, f.Path) && ofSystem(f.Path):
+		f.Stays = "it belongs to the system"
+	default:
+		f.Stays = unmountable(f.Path, point, mounts)
+	}
+	return f, nil
+}
+
+// isEmpty is false for a directory that cannot be read, as on NFS with root_squash.
+func isEmpty(path string) bool {
+	dir, err := os.Open(path)
+	if err == nil {
+		defer dir.Close()
+		_, err = dir.Readdirnames(1)
+	}
+	return err == io.EOF
+}
+
+// ofSystem tells the paths that the machine needs without a cluster, as for a login.
+func ofSystem(path string) bool {
+	matches := func(patterns ...string) bool {
+		return slices.ContainsFunc(patterns, func(pattern string) bool { is, _ := filepath.Match(pattern, path); return is })
+	}
+	if matches("/home", "/home/*", "/root", "/home/*/.*", "/root/.*", "/media", "/mnt", "/opt", "/srv", "/var", "/var/lib", "/var/tmp") {
+		return true
+	}
+	for ; path != "/"; path = filepath.Dir(path) {
+		if matches("/bin", "/boot", "/dev", "/etc", "/lib", "/lib64", "/proc", "/run", "/sbin", "/sys", "/usr", "/var/log",
+			"/var/spool", "/var/lib/docker", "/var/lib/containers", "/home/*/.ssh", "/root/.ssh", "/tmp/.*") {
+			return true
+		}
+	}
+	return false
+}
+
+// unmountable judges a path by the mounts in it, and by the one at point, which it is on.
+func unmountable(path, point string, mounts []*mountinfo.Info) (why string) {
+	local := []string{"bcachefs", "btrfs", "ext2", "ext3", "ext4", "f2fs", "overlay", "tmpfs", "xfs", "zfs", "fuse.rookery"}
+	for _, m := range mounts {
+		switch {
+		case folder.Contains(path, m.Mountpoint) && !strings.HasPrefix(m.Source, folder.SourcePrefix):
+			return "a file system of its own is mounted on " + m.Mountpoint
+		case m.Mountpoint != point:
+		case !slices.Contains(local, m.FSType):
+			why = "it is on " + m.FSType
+		case strings.HasPrefix(m.Options, "ro"):
+			why = "its file system is read-only"
+		default:
+			why = "" // it hides those before it
+		}
+	}
+	return why
+}
+
+// small is the size up to which no peer is asked for its room.
+const small = 50 << 20
+
+// Unfit implements [Disk]. Folders get half of the room at most: their volumes and snapshots have to grow.
+func (m *Machine) Unfit(path string, absolute bool) (why string, err error) {
+	size, linked := m.taken, map[uint64]bool{}
+	err = filepath.WalkDir(path, func(name string, entry fs.DirEntry, err error) error {
+		var stat unix.Stat_t
+		if err := cmp.Or(err, unix.Lstat(name, &stat)); errors.Is(err, fs.ErrNotExist) || linked[stat.Ino] {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if absolute && entry.Type() == fs.ModeSocket {
+			why = "it has the socket " + name + ": delete that if nothing listens on it"
+			return fs.SkipAll
+		}
+		if stat.Nlink > 1 && !entry.IsDir() {
+			linked[stat.Ino] = true
+		}
+		if size += stat.Blocks * 512; size < small {
+			return nil
+		}
+		room, err := m.Room()
+		if err == nil && size > room/2 {
+			why = fmt.Sprintf("it needs more than half of the %s that two peers have free", units.BytesSize(float64(room)))
+			return fs.SkipAll
+		}
+		return err
+	})
+	if why == "" {
+		m.taken = size
+	}
+	return why, err
+}
+
+// Occupants names the processes whose working directory is in dir.
+func Occupants(dir string) (names []string) {
+	links, _ := filepath.Glob("/proc/[0-9]*/cwd") // the pattern is valid
+	for _, link := range links {
+		if cwd, err := os.Readlink(link); err == nil && folder.Contains(dir, cwd) {
+			if name, err := os.ReadFile(filepath.Join(link, "../comm")); err == nil { // else it has ended
+				names = append(names, fmt.Sprintf("%s (%s)", bytes.TrimSpace(name), filepath.Base(filepath.Dir(link))))
+			}
+		}
+	}
+	return names
+}

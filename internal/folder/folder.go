@@ -1,0 +1,93 @@
+// Package folder is what `rookery compose` and the daemon both know of live folders: a directory or file of one machine
+// that shows the data of a claim. Root on that machine registers it, through [Machine]. From then on, whoever may change
+// the claim can have it attached and released. See docs/design/folders.md.
+package folder
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// StatusAnnotation of a claim has its folder's [Status], and RequestAnnotation the last [Request].
+	StatusAnnotation, RequestAnnotation = "rookery.io/folder", "rookery.io/folder-request"
+	// Finalizer keeps a claim until its folder has its data.
+	Finalizer = "rookery.io/folder"
+	// SourcePrefix begins the source of a folder's volume in the table of mounts.
+	SourcePrefix = "folder:"
+	// Notice is the file that stands in a directory's place while that is attached and nothing is mounted on it.
+	Notice = "ROOKERY-NOT-MOUNTED.txt"
+)
+
+// State says which side has the current data.
+type State string
+
+// The states.
+const (
+	Released  State = "released"  // the folder is an ordinary one
+	Importing State = "importing" // so it is, and the volume has only a part of its changes
+	Attached  State = "attached"  // the folder shows the volume
+)
+
+// Status is what a folder's machine says of it.
+type Status struct {
+	Peer  string `json:"peer"`
+	Path  string `json:"path"`
+	State State  `json:"state"`
+	// Answers is the last request that was carried out, or has failed with Error, or was refused because of HeldBy.
+	Answers Request `json:"answers,omitempty"`
+	Error   string  `json:"error,omitempty"`
+	HeldBy  string  `json:"heldBy,omitempty"` // a pod, as NAMESPACE/NAME
+	// Kept are the paths of versions that have lost a conflict, and still exist.
+	Kept []string `json:"kept,omitempty"`
+	// Snapshot has what the volume held before the folder's changes were last imported.
+	Snapshot string `json:"snapshot,omitempty"`
+}
+
+// StatusOf is zero for a claim without a folder.
+func StatusOf(claim metav1.Object) (s Status) {
+	if json.Unmarshal([]byte(claim.GetAnnotations()[StatusAnnotation]), &s) != nil {
+		return Status{} // the folder's machine, if there is one, writes it again
+	}
+	return s
+}
+
+// Request asks for a state. No two are equal.
+type Request string
+
+// NewRequest asks for [Attached] or [Released].
+func NewRequest(want State) Request { return Request(string(want) + "/" + rand.Text()[:8]) }
+
+// RequestOf is a claim's last one.
+func RequestOf(claim metav1.Object) Request {
+	return Request(claim.GetAnnotations()[RequestAnnotation])
+}
+
+// Wants is [Released] for the zero Request.
+func (r Request) Wants() State {
+	if strings.HasPrefix(string(r), string(Attached)) {
+		return Attached
+	}
+	return Released
+}
+
+// Contains tells whether a clean path is dir, or is in it.
+func Contains(dir, path string) bool {
+	return strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
+}
+
+// Overlap tells whether one of two clean paths contains the other.
+func Overlap(a, b string) bool { return Contains(a, b) || Contains(b, a) }
+
+// Binds tells whether a pod has a hostPath volume that overlaps a directory. Such a pod goes on seeing what it has got
+// at its start, so the directory can be neither attached nor released. A mount of / is taken to be for monitoring.
+func Binds(pod *v1.Pod, dir string) bool {
+	return slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool {
+		return v.HostPath != nil && v.HostPath.Path != "/" && Overlap(v.HostPath.Path, dir)
+	}) && pod.Status.Phase != v1.PodSucceeded && pod.Status.Phase != v1.PodFailed
+}

@@ -1,0 +1,58 @@
+package folder
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"path/filepath"
+
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+)
+
+// Entry is a folder of this machine.
+type Entry struct {
+	Namespace string `json:"namespace"`
+	Claim     string `json:"claim"`
+	Path      string `json:"path"` // absolute, without symlinks
+	File      bool   `json:"file,omitempty"`
+	State     State  `json:"state,omitempty"` // in a list
+}
+
+// Machine is the daemon that has this data directory. Only root reaches it.
+type Machine string
+
+// RunDir has the daemon's sockets and mounts for folders.
+func (m Machine) RunDir() string {
+	return fmt.Sprintf("/run/rookery-folders-%.4x", sha256.Sum256([]byte(m)))
+}
+
+// Socket is where the daemon answers.
+func (m Machine) Socket() string { return filepath.Join(m.RunDir(), "daemon.sock") }
+
+// List returns all folders of the machine.
+func (m Machine) List(ctx context.Context) (all []Entry, err error) {
+	err = m.call(ctx, http.MethodGet, "/folders", nil, &all)
+	return all, err
+}
+
+// Register makes a path the folder of a claim, in place of any other machine's. If that claim has never had files, the
+// folder's count; otherwise the volume's do. It creates a path that is missing, and is idempotent.
+func (m Machine) Register(ctx context.Context, e Entry) error {
+	return m.call(ctx, http.MethodPut, "/folders", e, nil)
+}
+
+// Flush returns when the attached single files of a namespace are equal to those in their claims.
+func (m Machine) Flush(ctx context.Context, namespace string) error {
+	return m.call(ctx, http.MethodPost, "/flush/"+url.PathEscape(namespace), nil, nil)
+}
+
+func (m Machine) call(ctx context.Context, method, path string, body, into any) error {
+	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "unix", m.Socket())
+	}
+	client := &http.Client{Transport: &http.Transport{DialContext: dial, DisableKeepAlives: true}}
+	return peerhttp.At("http://localhost", client).Call(ctx, method, path, body, into)
+}

@@ -1,0 +1,211 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/folder"
+)
+
+// volumeSide is what attaching and releasing need of a directory's volume.
+type volumeSide interface {
+	// open returns its files.
+	open() (*os.File, error)
+	// bind has the folder show them, and unbind ends that. Both are idempotent.
+	bind() error
+	unbind() error
+}
+
+// trees compares and copies directories. cmd/mount does: the daemon never waits for a mount that it may serve itself.
+type trees interface {
+	fingerprint(ctx context.Context, dir *os.File) (string, error)
+	// mirror makes to equal to from. Files with one size and time are equal, unless they were touched after since.
+	mirror(ctx context.Context, from, to *os.File, since int64) error
+}
+
+// directory takes the steps for a folder that is one. After an error or a crash, either method may follow.
+type directory struct {
+	place
+	trees  trees
+	volume volumeSide
+}
+
+// verdict says what becomes of a directory's own files when it is attached.
+type verdict int
+
+const (
+	obsolete    verdict = iota // the volume has all of them, or has superseded them
+	newer                      // they replace the volume's
+	conflicting                // both sides have changed: the volume goes on, and they are kept
+)
+
+// judge compares the fingerprints of now with the record's. used: a pod has the volume.
+func judge(r *record, files, volume string, used bool) verdict {
+	switch {
+	case files == volume, files == r.Files && !r.Importing:
+		return obsolete
+	case !used && (r.Fresh || r.Importing || volume == r.Volume):
+		return newer
+	}
+	return conflicting
+}
+
+// attach has the folder show the volume, which first gets what was changed while the folder was an ordinary one.
+// beforeImport is called before that.
+func (d directory) attach(ctx context.Context, used bool, beforeImport func() error) error {
+	r := d.record
+	if r.Phase == uncovering {
+		if err := d.release(ctx); err != nil {
+			return err
+		}
+	}
+	if r.Phase == ordinary { // what takes long or may not fit comes while the user has the files
+		if d.isCovered() {
+			return fmt.Errorf("it stands for another volume: see %s in it", folder.Notice)
+		}
+		if _, err := d.send(ctx, used, beforeImport); err != nil {
+			return err
+		}
+		if err := r.enter(covering); err != nil {
+			return err
+		}
+	}
+	if r.Phase == covering {
+		if err := d.cover(); err != nil {
+			return err
+		}
+		found, err := d.send(ctx, used, beforeImport)
+		if err == nil && found == conflicting {
+			err = d.keepFiles()
+		}
+		if err != nil {
+			return err
+		}
+		r.Fresh, r.Importing, r.Volume = false, false, ""
+		if err := r.enter(covered); err != nil {
+			return err
+		}
+	}
+	return d.show()
+}
+
+var errUncovered = errors.New("the directory on which it was mounted is gone: mount its disk, or run `rookery compose up -d` " +
+	"in its project's directory")
+
+// show mounts the volume on a folder that is covered.
+func (d directory) show() error {
+	if !d.isCovered() {
+		return errUncovered
+	}
+	return errors.Join(d.volume.bind(), d.in(d.name, d.keepStrays))
+}
+
+// both calls do with the directory's own files and the volume's.
+func (d directory) both(do func(files, volume *os.File) error) error {
+	volume, err := d.volume.open()
+	if err != nil {
+		return err
+	}
+	defer volume.Close()
+	return d.files(func(files *os.File) error { return do(files, volume) })
+}
+
+// send imports the directory's own files if they are newer.
+func (d directory) send(ctx context.Context, used bool, beforeImport func() error) (found verdict, err error) {
+	r, began := d.record, time.Now().Unix()
+	err = d.both(func(files, volume *os.File) error {
+		ours, err := d.trees.fingerprint(ctx, files)
+		if err != nil || ours == r.Files && !r.Importing {
+			return err
+		}
+		theirs, err := d.trees.fingerprint(ctx, volume)
+		if found = judge(r, ours, theirs, used); err != nil || found == conflicting {
+			return err
+		}
+		if found == newer {
+			if err := beforeImport(); err != nil {
+				return err
+			}
+			if err := d.trees.mirror(ctx, files, volume, r.Equal); err != nil {
+				return fmt.Errorf("copy its changes into the volume: %w", err)
+			}
+			if theirs, err = d.trees.fingerprint(ctx, volume); err != nil {
+				return err
+			}
+		}
+		r.Files, r.Volume, r.Equal, r.Fresh, r.Importing = ours, theirs, began, false, false
+		return r.save()
+	})
+	return found, err
+}
+
+// release makes the folder an ordinary one with the volume's files.
+func (d directory) release(ctx context.Context) error {
+	r := d.record
+	if r.Phase == covered {
+		if err := d.fetch(ctx); err != nil {
+			return err
+		}
+	}
+	return d.restore()
+}
+
+// restore puts the directory's own files back in their place, as they are.
+func (d directory) restore() error {
+	if err := d.record.enter(uncovering); err != nil {
+		return err
+	}
+	if err := d.volume.unbind(); err != nil {
+		return err
+	}
+	if err := d.uncover(); err != nil {
+		return err
+	}
+	return d.record.enter(ordinary)
+}
+
+// fetch brings the covered files up to date. The folder stays mounted for all but the last changes.
+func (d directory) fetch(ctx context.Context) error {
+	r := d.record
+	if !d.isCovered() {
+		return errUncovered
+	}
+	err := d.both(func(files, _ *os.File) error {
+		// A shell that was in the directory when it was covered has stayed with these files.
+		ours, err := d.trees.fingerprint(ctx, files)
+		if err == nil && ours != r.Files && r.Files != scratch {
+			return d.keepFiles()
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	r.Files = scratch
+	if err := r.save(); err != nil {
+		return err
+	}
+	return d.both(func(files, volume *os.File) error {
+		began := time.Now().Unix()
+		if err := d.trees.mirror(ctx, volume, files, r.Equal); err != nil {
+			return fmt.Errorf("copy the volume's files into it: %w", err)
+		}
+		if err := d.volume.unbind(); err != nil {
+			return err
+		}
+		// Before the last copy: a file that is still open may change the volume later, and the next attach has to see that.
+		theirs, err := d.trees.fingerprint(ctx, volume)
+		if err := cmp.Or(err, d.trees.mirror(ctx, volume, files, began)); err != nil {
+			return err
+		}
+		ours, err := d.trees.fingerprint(ctx, files)
+		if err == nil {
+			r.Files, r.Volume, r.Equal = ours, theirs, time.Now().Unix()
+		}
+		return err
+	})
+}

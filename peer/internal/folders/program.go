@@ -1,0 +1,41 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"runtime"
+	"strconv"
+	"strings"
+	"syscall"
+)
+
+// program finds cmd/mount. It implements [trees].
+type program func() (path string, err error)
+
+func (p program) fingerprint(ctx context.Context, dir *os.File) (string, error) {
+	return p.run(ctx, []*os.File{dir}, "fingerprint")
+}
+
+func (p program) mirror(ctx context.Context, from, to *os.File, since int64) error {
+	_, err := p.run(ctx, []*os.File{from, to}, "mirror", strconv.FormatInt(since, 10))
+	return err
+}
+
+// run has the process end with this one: the next daemon must not find it at work.
+func (p program) run(ctx context.Context, dirs []*os.File, args ...string) (string, error) {
+	path, err := p()
+	if err != nil {
+		return "", err
+	}
+	runtime.LockOSThread() // the signal comes when the thread ends
+	defer runtime.UnlockOSThread()
+	cmd := exec.CommandContext(ctx, path, args...)
+	cmd.ExtraFiles, cmd.SysProcAttr = dirs, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	out, err := cmd.Output()
+	if failed, ok := errors.AsType[*exec.ExitError](err); ok && len(failed.Stderr) > 0 {
+		err = errors.New(strings.TrimSpace(string(failed.Stderr)))
+	}
+	return strings.TrimSpace(string(out)), err
+}

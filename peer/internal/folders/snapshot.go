@@ -1,0 +1,70 @@
+package folders
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+)
+
+const (
+	// snapshotOf labels the restore points of a claim's imports with its UID. They are kept for snapshotLife.
+	snapshotOf   = "rookery.io/folder-of"
+	snapshotLife = 24 * time.Hour
+	// snapshotPatience is for a peer without btrfs, which copies the files.
+	snapshotPatience = 30 * time.Minute
+)
+
+// snapshot makes a restore point of a claim, and notes it in the record.
+func (w *worker) snapshot(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	ctx, cancel := context.WithTimeout(ctx, snapshotPatience)
+	defer cancel()
+	api := w.cfg.Snapshots.SnapshotV1().VolumeSnapshots(claim.Namespace)
+	taken, err := api.Create(ctx, &snapshotv1.VolumeSnapshot{
+		ObjectMeta: metav1.ObjectMeta{
+			GenerateName: claim.Name + "-before-up-", Labels: map[string]string{snapshotOf: string(claim.UID)},
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "PersistentVolumeClaim", Name: claim.Name, UID: claim.UID}},
+		},
+		Spec: snapshotv1.VolumeSnapshotSpec{Source: snapshotv1.VolumeSnapshotSource{PersistentVolumeClaimName: &claim.Name}},
+	}, metav1.CreateOptions{})
+	for ; err == nil; taken, err = api.Get(ctx, taken.Name, metav1.GetOptions{}) {
+		w.record.Snapshot = taken.Name
+		status := ptr.Deref(taken.Status, snapshotv1.VolumeSnapshotStatus{})
+		if ptr.Deref(status.ReadyToUse, false) {
+			return nil
+		}
+		if status.Error != nil {
+			return errors.Join(errors.New(ptr.Deref(status.Error.Message, "it has failed")), api.Delete(ctx, taken.Name, metav1.DeleteOptions{}))
+		}
+		backoff.Sleep(ctx, 100*time.Millisecond)
+	}
+	return err
+}
+
+// expire deletes the restore points that are old, unless an import is unfinished.
+func (w *worker) expire(ctx context.Context) error {
+	r := w.record
+	if r.Snapshot == "" || r.Importing {
+		return nil
+	}
+	api := w.cfg.Snapshots.SnapshotV1().VolumeSnapshots(r.Namespace)
+	all, err := api.List(ctx, metav1.ListOptions{LabelSelector: snapshotOf + "=" + string(r.UID)})
+	if err != nil {
+		return err
+	}
+	if len(all.Items) == 0 {
+		r.Snapshot = ""
+	}
+	for _, old := range all.Items {
+		if time.Since(old.CreationTimestamp.Time) > snapshotLife {
+			err = errors.Join(err, api.Delete(ctx, old.Name, metav1.DeleteOptions{}))
+		}
+	}
+	return err
+}

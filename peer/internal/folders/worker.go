@@ -1,0 +1,297 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+const (
+	// look is how often a folder is looked at although nothing is known to have changed.
+	look = time.Minute
+	// tries is how often a request fails before it is answered with the error.
+	tries = 3
+)
+
+var errNoClaim = errors.New("its claim is gone: `rookery volumes points` lists what it can be restored from")
+
+// worker keeps one folder as its claim asks.
+type worker struct {
+	*Manager
+	wake chan struct{}
+	seen atomic.Pointer[sight]
+
+	busy     sync.Mutex // guards the rest
+	record   *record
+	failures int  // in a row
+	waiting  bool // for the pods of a claim that was deleted
+	ended    bool
+}
+
+// sight is a folder after a step.
+type sight struct {
+	folder.Entry
+	kept []string
+	err  error
+}
+
+func (w *worker) report(err error) {
+	now := &sight{w.record.Entry, w.record.kept(), err}
+	now.State = w.record.state()
+	w.seen.Store(now)
+}
+
+func (w *worker) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := w.step(ctx)
+		w.busy.Lock()
+		r, pause, ended := *w.record, tick.Next(look), w.ended
+		switch {
+		case err != nil && r.File:
+			pause = backoff.Delay(w.failures, 200*time.Millisecond, 5*time.Second)
+		case err != nil: // a try may copy much
+			pause = backoff.Delay(w.failures, 200*time.Millisecond, 5*look)
+		case w.waiting:
+			pause = 2 * time.Second
+		}
+		if w.busy.Unlock(); ended {
+			return
+		}
+		resting, end := context.WithTimeout(ctx, pause)
+		var watching sync.WaitGroup
+		if err == nil && r.File && r.Phase == covered {
+			watching.Go(func() { w.awaitFile(resting, &r); end() })
+		}
+		select {
+		case <-resting.Done():
+		case <-w.wake:
+		}
+		end()
+		watching.Wait()
+	}
+}
+
+func (w *worker) step(ctx context.Context) error {
+	w.busy.Lock()
+	defer w.busy.Unlock()
+	if w.ended {
+		return nil
+	}
+	err := w.remount() // first: that needs no cluster
+	if w.claims.HasSynced() {
+		err = w.reconcile(ctx, err)
+	}
+	if w.failures++; err == nil {
+		w.failures = 0
+	} else if w.failures == tries {
+		w.cfg.Log.Warn("a live folder is not as it should be", "path", w.record.Path, "err", err)
+	}
+	w.report(err)
+	return err
+}
+
+// aim is the phase that a claim asks for. final: the folder is forgotten then.
+func (w *worker) aim(claim *v1.PersistentVolumeClaim) (_ phase, final bool) {
+	if claim == nil || claim.DeletionTimestamp != nil || w.isForeign(claim) || claim.UID != w.record.UID && w.record.Phase == ordinary {
+		return ordinary, true
+	}
+	request, status := folder.RequestOf(claim), folder.StatusOf(claim)
+	if request == "" || status.Answers == request && status.HeldBy != "" {
+		return w.record.Phase, false
+	} else if request.Wants() == folder.Attached {
+		return covered, false
+	}
+	return ordinary, false
+}
+
+// reconcile carries out the claim's request, and answers it. failed is what has gone wrong before.
+func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
+	r := w.record
+	cached, _, _ := w.claims.GetStore().GetByKey(r.Namespace + "/" + r.Claim) // a cache has no errors
+	claim, _ := cached.(*v1.PersistentVolumeClaim)
+	if want, final := w.aim(claim); want != r.Phase || final || claim.UID != r.UID || w.hasMissed(claim) {
+		if claim, err = w.current(ctx, r.Namespace, r.Claim); err != nil {
+			return err
+		}
+	}
+	want, final := w.aim(claim)
+	if claim == nil && r.Phase == covered && !r.File {
+		return errNoClaim
+	} else if claim != nil && claim.UID != r.UID && r.Phase != ordinary { // it was restored
+		r.estrange()
+		r.UID = claim.UID
+	}
+	var heldBy string
+	switch {
+	case want == ordinary && w.hasMissed(claim):
+		if failed = w.attach(ctx, claim); failed == nil {
+			heldBy, failed = w.release(ctx, claim)
+		}
+	case want != r.Phase && want == covered:
+		failed = w.attach(ctx, claim)
+	case want != r.Phase:
+		heldBy, failed = w.release(ctx, claim)
+	case r.File && r.Phase == covered:
+		failed = w.syncFile(ctx)
+	}
+	if w.waiting = final; final && r.Phase == ordinary && failed == nil {
+		return w.end(ctx, claim)
+	} else if final {
+		return failed
+	}
+	request := folder.RequestOf(claim)
+	return errors.Join(failed, w.expire(ctx), w.publish(ctx, claim, func(s *folder.Status) {
+		switch {
+		case failed == nil && s.Answers == request:
+			s.Error = ""
+		case failed == nil:
+			s.Answers, s.Error, s.HeldBy = request, "", heldBy
+		case s.Answers != request && w.failures+1 >= tries && ctx.Err() == nil:
+			s.Answers, s.Error, s.HeldBy = request, failed.Error(), ""
+		}
+	}))
+}
+
+// hasMissed tells whether the project may have been up while this machine was away, and its folder an ordinary one.
+func (w *worker) hasMissed(claim *v1.PersistentVolumeClaim) bool {
+	r := w.record
+	return claim != nil && claim.UID == r.UID && !w.isForeign(claim) && folder.StatusOf(claim).Answers != folder.RequestOf(claim) &&
+		r.Phase != covered && !r.Fresh && !r.Importing && w.failures < tries
+}
+
+// publish saves the record, and has the claim say the same.
+func (w *worker) publish(ctx context.Context, claim *v1.PersistentVolumeClaim, answer func(*folder.Status)) error {
+	w.report(w.seen.Load().err)
+	return errors.Join(w.record.save(), w.change(ctx, claim, func(c *v1.PersistentVolumeClaim) {
+		if !w.isForeign(c) {
+			w.setStatus(c, w.record, answer)
+		}
+	}))
+}
+
+func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	r := w.record
+	pv, err := w.volumeOf(ctx, claim)
+	if err != nil || pv == nil {
+		return cmp.Or(err, errors.New("its volume has no files yet: run `rookery compose up -d` on its machine"))
+	}
+	if r.VolumeName = volume.Name(pv); r.File {
+		if err := w.syncFile(ctx); err != nil {
+			return err
+		}
+		r.Fresh = false
+		return r.enter(covered)
+	}
+	ofClaim, ofPath, err := w.users(ctx, r)
+	if err != nil {
+		return err
+	} else if ofPath != "" {
+		return fmt.Errorf("the pod %s has it mounted, and would go on with old files: stop that first", ofPath)
+	}
+	for _, other := range w.all() {
+		if e := other.seen.Load(); other != w && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
+			return fmt.Errorf("%s is attached for project %s: take that down first", e.Path, e.Namespace)
+		}
+	}
+	return w.directory(func(d directory) error {
+		return d.attach(ctx, ofClaim != "", func() error {
+			if !r.Importing && volume.Kind(pv) == volume.KindReplicated {
+				if err := w.snapshot(ctx, claim); err != nil {
+					return fmt.Errorf("take a snapshot of its volume before that gets its changes: %w", err)
+				}
+			}
+			r.Importing = true
+			return w.publish(ctx, claim, nil)
+		})
+	})
+}
+
+// release does nothing while a pod holds the folder. claim may be nil.
+func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (heldBy string, _ error) {
+	r := w.record
+	ofClaim, heldBy, err := w.users(ctx, r)
+	if claim != nil && !w.isForeign(claim) {
+		heldBy = cmp.Or(heldBy, ofClaim)
+	}
+	if err != nil || heldBy != "" {
+		return heldBy, err
+	}
+	if r.File {
+		if _, missing := os.Lstat(r.Path); claim != nil && missing == nil {
+			if err := w.syncFile(ctx); err != nil {
+				return "", err
+			}
+		}
+		return "", r.enter(ordinary)
+	}
+	if err := w.directory(func(d directory) error { return d.release(ctx) }); err != nil {
+		return "", errors.Join(err, w.remount())
+	}
+	return "", w.keeper.unmount(w.mount().dir())
+}
+
+// end forgets a folder that is an ordinary one. claim may be nil.
+func (w *worker) end(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	err := w.keeper.unmount(w.mount().dir())
+	if err == nil && claim != nil {
+		err = w.unlink(ctx, claim, w.cfg.Self)
+	}
+	if err == nil {
+		err = os.Remove(w.record.file)
+	}
+	if w.ended = err == nil; w.ended {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.workers, w.record.key())
+	}
+	return err
+}
+
+// remount is for a directory that is attached: after a reboot, the keeper's death or somebody's umount.
+func (w *worker) remount() error {
+	if w.record.Phase != covered || w.record.File {
+		return nil
+	}
+	return errors.Join(w.mount().follow(), w.directory(directory.show))
+}
+
+func (w *worker) directory(do func(directory) error) error {
+	return at(w.record, func(p place) error { return do(directory{p, program(w.cfg.Program), w.mount()}) })
+}
+
+func (w *worker) mount() mount {
+	m := mount{record: w.record, machine: w.cfg.Machine}
+	m.stage = func() error {
+		access, err := clientcmd.BuildConfigFromFlags("", w.cfg.Kubeconfig)
+		if err != nil {
+			return fmt.Errorf("read the credentials for its mount: %w", err)
+		}
+		job := mountwire.Job{
+			Servers: []string{access.Host}, ServerName: access.ServerName, CA: access.CAData, Cert: access.CertData, Key: access.KeyData,
+			Route:  admin.Prefix + "mounts/" + m.record.Namespace + "/" + m.record.Claim,
+			Source: m.source(), Dir: m.dir(), AllowOther: true,
+		}
+		for _, other := range w.cfg.Members() {
+			if !other.Self && !other.Witness && other.APIAddr() != "" {
+				job.Servers = append(job.Servers, "https://"+other.APIAddr())
+			}
+		}
+		return w.keeper.mount(job)
+	}
+	return m
+}
