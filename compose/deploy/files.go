@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -46,7 +48,11 @@ func (u *upgrade) storeFiles(ctx context.Context) error {
 	if u.options.Files == nil || u.client.DryRun {
 		return nil
 	}
-	err := u.writeFiles(ctx, *u.options.Files)
+	files := *u.options.Files
+	if u.edited == nil { // an edit of such a copy would do nothing
+		files.Files = slices.DeleteFunc(slices.Clone(files.Files), u.isOnlyLive)
+	}
+	err := u.writeFiles(ctx, files)
 	if err != nil && u.edited == nil {
 		u.warn("", "the console cannot show this project's files: %v", err)
 		return nil
@@ -54,6 +60,16 @@ func (u *upgrade) storeFiles(ctx context.Context) error {
 		return ErrEditedMeanwhile
 	}
 	return err
+}
+
+// isOnlyLive tells a file that services get from a live folder, and that the project is not made from.
+func (u *upgrade) isOnlyLive(file compose.File) bool {
+	_, live := u.survey.Site.Folders.Sources[file.Name]
+	read := []any{u.model.ComposeFiles, u.model.Secrets, u.model.Configs}
+	for _, service := range u.model.Services {
+		read = append(read, service.EnvFiles)
+	}
+	return live && file.Name != ".env" && !strings.Contains(jsonOf(read), jsonOf(filepath.Join(u.model.WorkingDir, file.Name)))
 }
 
 // writeFiles writes nothing if neither the files nor the project change.

@@ -34,7 +34,7 @@ func (m *mounting) findTrees(all []user) {
 	for _, name := range slices.Sorted(maps.Keys(m.site.Claims)) {
 		claim := m.site.Claims[name]
 		kind, relative := claim.Labels[compose.ClaimLabel], claim.Annotations[compose.SourceAnnotation]
-		if IsOfPath(claim) && m.hasCopy(name) {
+		if name == treeClaim(kind, relative) && m.hasCopy(name) { // not one that was restored beside it
 			m.trees = append(m.trees, &tree{kind: kind, relative: relative, source: m.place(relative), claim: name, exists: true})
 		}
 	}

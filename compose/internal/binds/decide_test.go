@@ -1,0 +1,118 @@
+package binds
+
+import (
+	"path"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/folder"
+)
+
+// disk says by a path's last name what it is.
+type disk struct{}
+
+func (disk) Look(name string) (Facts, error) {
+	f := Facts{Path: name, File: path.Ext(name) != "", Missing: path.Base(name) == "new", OtherDisk: strings.HasPrefix(name, "/mnt")}
+	if f.Empty = f.Missing; name == "/app" {
+		f.Stays = "project"
+	}
+	return f, nil
+}
+
+func (disk) Unfit(name string, _ bool) (string, error) {
+	return map[string]string{"huge": "large"}[path.Base(name)], nil
+}
+
+// withClaim gives a source a claim, and with a state a folder on this machine.
+func withClaim(source string, state folder.State) func(*Decision) {
+	return func(d *Decision) {
+		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: source, Annotations: map[string]string{compose.SourceAnnotation: source}}}
+		if d.Site.Claims[source] = claim; state != "" {
+			claim.Annotations[folder.StatusAnnotation] = `{"peer":"a"}`
+			d.Entries = append(d.Entries, folder.Entry{Namespace: "app", Claim: source, Path: path.Join("/app", source), State: state})
+		}
+	}
+}
+
+func TestDecide(t *testing.T) {
+	other := func(path string) func(*Decision) {
+		return func(d *Decision) {
+			d.Entries = []folder.Entry{{Namespace: "tv", Path: path, File: strings.Contains(path, "."), State: folder.Attached}}
+		}
+	}
+	binds := func(path string) func(*Decision) {
+		return func(d *Decision) {
+			d.Pods = []v1.Pod{{Spec: v1.PodSpec{Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{HostPath: &v1.HostPathVolumeSource{Path: path}}}}}}}
+		}
+	}
+	for _, tt := range []struct {
+		name, sources, want string // for each source: TOP+SUB, "stays" or "copy"
+		with                func(*Decision)
+	}{
+		{"nested ones are one", "data/db data data-2 data/a.conf", "data+db data+ data-2+ data+a.conf", nil},
+		{"however they are written", "/app/data/db data", "data+db data+", nil},
+		{"what is in one that stays, stays", ". data", "stays stays", nil},
+		{"too large", "huge huge/a data", "stays stays data+", nil},
+		{"absolute, not agreed", "/srv/db /srv/new /mnt/new", "stays /srv/new+ stays", nil},
+		{"absolute, agreed", "/srv/db", "/srv/db+", func(d *Decision) { d.Agrees = func(string) bool { return true } }},
+		{"another peer's", "/srv/new", "copy", func(d *Decision) { d.Site.Paths = map[string]compose.HostPath{"/srv/new": {"b": {}}} }},
+		{"at home elsewhere", "/srv/db", "copy", func(d *Decision) { d.Site.Homes = compose.Homes{{Path: "/srv/db", Peers: []string{"b"}}} }},
+		{"another project's", "../media/films data", "stays data+", other("/media")},
+		{"a file of two projects", "a.conf", "a.conf+", other("/app/a.conf")},
+		{"in a pod's hostPath", "data a.conf", "stays a.conf+", binds("/app")},
+		{"a monitor has all", "data", "data+", binds("/")},
+		{"the parent's mount is dropped", "data/db", "data+db", withClaim("data", folder.Attached)},
+		{"the parent's mount is added", "data data/db", "stays data/db+", withClaim("data/db", folder.Attached)},
+		{"and after down", "data data/db", "data+ data+db", withClaim("data/db", folder.Released)},
+		{"a copy has the data, whatever its size", "huge huge/a", "huge+ huge+a", withClaim("huge", "")},
+		{"a copy that cannot be mounted", ". data", "copy copy", withClaim(".", "")},
+		{"a copy within", "data", "copy", withClaim("data/db", "")},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			d := Decision{
+				Namespace: "app", Directory: "/app", Disk: disk{}, Agrees: func(string) bool { return false },
+				IsOriginal: func(*v1.PersistentVolumeClaim) bool { return true },
+				Site:       compose.Site{Local: "a", Claims: map[string]*v1.PersistentVolumeClaim{}},
+			}
+			if tt.with != nil {
+				tt.with(&d)
+			}
+			var sources []Source
+			for _, key := range strings.Fields(tt.sources) {
+				sources = append(sources, Source{Key: key, Path: map[bool]string{true: key, false: path.Join("/app", key)}[path.IsAbs(key)]})
+			}
+			decided, err := d.Decide(sources)
+			var got []string
+			for _, s := range sources {
+				switch f, live := decided[s.Key]; {
+				case !live:
+					got = append(got, "copy")
+				case f.Stays != "":
+					got = append(got, "stays")
+				default:
+					got = append(got, f.Top+"+"+f.Sub)
+				}
+			}
+			if err != nil || strings.Join(got, " ") != tt.want {
+				t.Errorf("got %v, %v, want %s", got, err, tt.want)
+			}
+		})
+	}
+}
+
+func TestOfSystem(t *testing.T) {
+	for want, paths := range map[bool]string{
+		true:  "/etc/letsencrypt /home/pi /home/pi/.ssh/id /root/.config /srv /var/log/nginx /tmp/.X11-unix",
+		false: "/srv/app /home/pi/photos /home/pi/.config/app /var/lib/gitea /data /library",
+	} {
+		for _, path := range strings.Fields(paths) {
+			if ofSystem(path) != want {
+				t.Errorf("%s: want %v", path, want)
+			}
+		}
+	}
+}

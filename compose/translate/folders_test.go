@@ -1,0 +1,53 @@
+package translate
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+func TestLiveFolders(t *testing.T) {
+	const file = `
+services:
+  app: {image: app, volumes: ["/srv/uploads:/uploads", "/srv/uploads/new:/new"]}
+  db: {image: db, volumes: ["db:/db"]}
+  proxy: {image: proxy, volumes: ["./proxy.conf:/proxy.conf:ro"]}
+  player: {image: player, volumes: ["./films:/films", "cache:/cache"]}
+volumes: {db: {}, cache: {}}
+`
+	site := threePeers()
+	site.Folders = compose.Folders{Mode: compose.LiveFolders, Peer: "a", Here: true, Sources: map[string]compose.Folder{
+		"/srv/uploads":     {Top: "/srv/uploads", Path: "/srv/uploads"},
+		"/srv/uploads/new": {Top: "/srv/uploads", Path: "/srv/uploads", Sub: "new"},
+		"proxy.conf":       {Top: "proxy.conf", Path: "/app/proxy.conf", File: true},
+		"films":            {Path: "/app/films", Stays: "it is large"},
+	}}
+	here := translatedAt(t, site, file)
+	for name, want := range map[string]bool{"app": true, "db": true, "proxy": false, "player": false} {
+		spec := objectOf[*appsv1.Deployment](here, name).Spec.Template.Spec
+		if joins := slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool { return v.Name == "claim-db" }); joins != want {
+			t.Errorf("%s fails over with the database: %v", name, joins)
+		}
+	}
+	if len(here.Fills) != 2 || !slices.Equal(here.Ties, []string{"./films is not replicated (it is large)"}) {
+		t.Errorf("fills: %v, ties: %v", here.Fills, here.Ties)
+	}
+
+	site.Local, site.Folders.Here, site.Claims = "b", false, map[string]*v1.PersistentVolumeClaim{}
+	if early := translatedAt(t, site, file); !strings.Contains(fmt.Sprint(early.Findings), "run `up` as root on a") {
+		t.Errorf("another machine would begin with empty volumes: %v", early.Findings)
+	}
+	for _, claim := range objectsOf[*v1.PersistentVolumeClaim](here) {
+		site.Claims[claim.Name] = claim
+	}
+	if there := translatedAt(t, site, file); !reflect.DeepEqual(there.Objects, here.Objects) || len(there.Fills) > 0 {
+		t.Errorf("another machine makes another plan: %v", there.Findings)
+	}
+}
