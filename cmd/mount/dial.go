@@ -3,11 +3,13 @@ package main
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
@@ -18,13 +20,19 @@ import (
 const step = 3 * time.Second
 
 // dialer asks the job's first peer for each session, and the next when that fails.
-type dialer struct {
+type dialer struct{ peers atomic.Pointer[peers] }
+
+type peers struct {
 	job       mountwire.Job
 	transport *http.Transport
-	failures  int
+	failures  atomic.Uint32
 }
 
-func newDialer(job mountwire.Job) (*dialer, error) {
+// set applies to the sessions that follow. It may be called during a dial.
+func (d *dialer) set(job mountwire.Job) error {
+	if len(job.Servers) == 0 {
+		return errors.New("the address of a peer is missing")
+	}
 	config := &tls.Config{ServerName: job.ServerName, InsecureSkipVerify: job.Insecure, NextProtos: []string{"http/1.1"}}
 	if len(job.CA) > 0 {
 		config.RootCAs = x509.NewCertPool()
@@ -33,36 +41,38 @@ func newDialer(job mountwire.Job) (*dialer, error) {
 	if len(job.Cert) > 0 {
 		pair, err := tls.X509KeyPair(job.Cert, job.Key)
 		if err != nil {
-			return nil, fmt.Errorf("read the kubeconfig's certificate: %w", err)
+			return fmt.Errorf("read the kubeconfig's certificate: %w", err)
 		}
 		config.Certificates = []tls.Certificate{pair}
 	}
-	return &dialer{job: job, transport: &http.Transport{
+	d.peers.Store(&peers{job: job, transport: &http.Transport{
 		TLSClientConfig: config, Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: step}).DialContext,
 		TLSHandshakeTimeout: step, ResponseHeaderTimeout: step, DisableKeepAlives: true,
-	}}, nil
+	}})
+	return nil
 }
 
 func (d *dialer) dial() (io.ReadWriteCloser, error) {
-	server := d.job.Servers[d.failures%len(d.job.Servers)]
-	req, err := http.NewRequest(http.MethodGet, server+d.job.Route, nil)
+	p := d.peers.Load()
+	server := p.job.Servers[p.failures.Load()%uint32(len(p.job.Servers))]
+	req, err := http.NewRequest(http.MethodGet, server+p.job.Route, nil)
 	if err != nil {
 		return nil, err
 	}
 	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {mountwire.Protocol}}
-	if d.job.Token != "" {
-		req.Header.Set("Authorization", "Bearer "+d.job.Token)
+	if p.job.Token != "" {
+		req.Header.Set("Authorization", "Bearer "+p.job.Token)
 	}
-	resp, err := d.transport.RoundTrip(req)
+	resp, err := p.transport.RoundTrip(req)
 	if err != nil {
-		d.failures++
+		p.failures.Add(1)
 		return nil, fmt.Errorf("reach the volume through %s: %w; `rookery status` says which peers are away", server, err)
 	}
 	if conn, ok := resp.Body.(io.ReadWriteCloser); ok {
-		d.failures = 0
+		p.failures.Store(0)
 		return conn, nil
 	}
-	d.failures++
+	p.failures.Add(1)
 	defer resp.Body.Close()
 	defer time.AfterFunc(step, func() { resp.Body.Close() }).Stop()
 	text, err := io.ReadAll(io.LimitReader(resp.Body, 4096))

@@ -1,7 +1,11 @@
-// Command mount is both ends of `rookery volumes mount`. rookery carries it (cmd/rookery/internal/mount).
+// Command mount is both ends of `rookery volumes mount` and of live folders. rookery carries it
+// (cmd/rookery/internal/mount).
 //
 //	mount serve DIR TENURE ro|rw   answers a daemon's requests on its standard input, which is a socket
 //	mount attach SOURCE DIR        mounts the job on its standard input, and says so on its standard output
+//	mount keep                     mounts the jobs that arrive at the listening socket with descriptor 3
+//	mount mirror SINCE             makes the directory with descriptor 4 equal to that with 3
+//	mount fingerprint              prints a hash of the tree with descriptor 3
 package main
 
 import (
@@ -15,9 +19,11 @@ import (
 	"os/exec"
 	"os/signal"
 	"runtime"
+	"strconv"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 )
@@ -29,6 +35,18 @@ func main() {
 		err = serve(args[1], args[2], args[3] != "rw")
 	case len(args) == 3 && args[0] == "attach": // the arguments are for lists of processes
 		err = attach()
+	case len(args) == 1 && args[0] == "keep":
+		err = keep(os.NewFile(3, "socket"))
+	case len(args) == 2 && args[0] == "mirror":
+		var since int64
+		if since, err = strconv.ParseInt(args[1], 10, 64); err == nil {
+			err = mirror.Run(os.NewFile(3, "source"), os.NewFile(4, "target"), since)
+		}
+	case len(args) == 1 && args[0] == "fingerprint":
+		var line string
+		if line, err = mirror.Fingerprint(os.NewFile(3, "directory")); err == nil {
+			_, err = fmt.Println(line)
+		}
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -38,7 +56,8 @@ func main() {
 
 // serve keeps only the capabilities for other users' files. With CAP_SYS_RESOURCE it would exceed a quota of ext4.
 func serve(dir, tenure string, readOnly bool) error {
-	const keep = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER | 1<<unix.CAP_FSETID | 1<<unix.CAP_MKNOD
+	const keep = 1<<unix.CAP_CHOWN | 1<<unix.CAP_DAC_OVERRIDE | 1<<unix.CAP_FOWNER | 1<<unix.CAP_FSETID |
+		1<<unix.CAP_MKNOD | 1<<unix.CAP_SETFCAP
 	runtime.LockOSThread() // capabilities are a thread's
 	header, sets := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, [2]unix.CapUserData{}
 	err := unix.Capget(&header, &sets[0])
@@ -56,8 +75,8 @@ func attach() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&job); err != nil {
 		return fmt.Errorf("read what to mount: %w", err)
 	}
-	peers, err := newDialer(job)
-	if err != nil {
+	var peers dialer
+	if err := peers.set(job); err != nil {
 		return err
 	}
 	signal.Ignore(unix.SIGPIPE) // in the background nobody reads the output

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/hanwen/go-fuse/v2/fs"
@@ -16,18 +17,23 @@ type file struct {
 	handle uint64
 	flags  uint32
 	whole  *answer // of its opening, if that has all its data
+	lost   bool    // a lock of it has ended with its session; guarded by the node's mu
 }
 
 func (n *node) newFile(flags uint32) *file { return &file{handle: n.link.handles.Add(1), flags: flags} }
 
 // opened notes a file, and returns how the kernel is to treat it.
-func (n *node) opened(f *file) uint32 {
+//
+// An append bypasses the cache, because pods append too. So does SQLite's WAL index, which makes a shared mmap of it
+// fail: that memory would not be the pod's, and the database would be corrupted.
+func (n *node) opened(f *file, name string) uint32 {
+	n.link.use(1)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.files = append(n.files, f); f.flags&unix.O_APPEND != 0 {
-		return fuse.FOPEN_NOFLUSH | fuse.FOPEN_DIRECT_IO // pods append too: only the peer knows where the data lands
+	if n.files = append(n.files, f); f.flags&unix.O_APPEND != 0 || strings.HasSuffix(name, "-shm") {
+		return fuse.FOPEN_DIRECT_IO
 	}
-	return fuse.FOPEN_NOFLUSH
+	return 0
 }
 
 func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
@@ -42,7 +48,8 @@ func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, sys
 	if uint64(len(a.data)) == a.Attr.Size {
 		f.whole = a
 	}
-	return f, n.opened(f), 0
+	name, _ := n.Parent()
+	return f, n.opened(f, name), 0
 }
 
 func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out *fuse.EntryOut) (
@@ -56,7 +63,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	if errno != 0 {
 		return nil, nil, 0, errno
 	}
-	return inode, f, inode.Operations().(*node).opened(f), 0
+	return inode, f, inode.Operations().(*node).opened(f, name), 0
 }
 
 func (n *node) Read(_ context.Context, f fs.FileHandle, dest []byte, offset int64) (fuse.ReadResult, syscall.Errno) {
@@ -82,19 +89,29 @@ func (n *node) Write(_ context.Context, f fs.FileHandle, data []byte, offset int
 	return a.Written, 0
 }
 
-func (n *node) Fsync(ctx context.Context, f fs.FileHandle, _ uint32) syscall.Errno {
+func (n *node) Lseek(_ context.Context, f fs.FileHandle, offset uint64, whence uint32) (uint64, syscall.Errno) {
+	a, errno := n.ask(f, request{Op: opSeek, Offset: int64(offset), Flags: int(whence)})
+	if errno != 0 {
+		return 0, errno
+	}
+	return uint64(a.Offset), 0
+}
+
+func (n *node) Fsync(_ context.Context, f fs.FileHandle, _ uint32) syscall.Errno {
 	if n.IsDir() {
 		f = n.newFile(unix.O_RDONLY)
-		defer n.Release(ctx, f)
+		defer n.link.release(f.(*file))
 	}
 	return status(n.ask(f, request{Op: opSync}))
 }
 
 func (n *node) Release(_ context.Context, f fs.FileHandle) syscall.Errno {
+	defer n.link.use(-1)
+	n.unlock(func(h holder) bool { return h.file == f })
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.files = slices.DeleteFunc(n.files, func(open *file) bool { return open == f })
-	n.link.last.Load().release(f.(*file).handle)
+	n.link.release(f.(*file))
 	return 0
 }
 
@@ -110,9 +127,9 @@ func (n *node) OpendirHandle(context.Context, uint32) (fs.FileHandle, uint32, sy
 	return &listing{dir: n}, 0, 0
 }
 
-func (l *listing) read(ctx context.Context) syscall.Errno {
+func (l *listing) read() syscall.Errno {
 	f := l.dir.newFile(unix.O_RDONLY)
-	defer l.dir.Release(ctx, f)
+	defer l.dir.link.release(f)
 	for in := (*session)(nil); ; {
 		a, errno := l.dir.ask(f, request{Op: opList})
 		if errno != 0 {
@@ -131,9 +148,9 @@ func (l *listing) read(ctx context.Context) syscall.Errno {
 	}
 }
 
-func (l *listing) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno) {
+func (l *listing) Readdirent(context.Context) (*fuse.DirEntry, syscall.Errno) {
 	if l.names == nil {
-		if errno := l.read(ctx); errno != 0 {
+		if errno := l.read(); errno != 0 {
 			return nil, errno
 		}
 	}
@@ -142,7 +159,7 @@ func (l *listing) Readdirent(ctx context.Context) (*fuse.DirEntry, syscall.Errno
 	}
 	entry := &fuse.DirEntry{Name: l.names[l.next], Mode: unix.S_IFDIR, Off: l.next + 1}
 	if a := l.pages[entry.Name]; a != nil {
-		entry.Mode, entry.Ino = a.Entries[entry.Name].Mode, a.Entries[entry.Name].Ino
+		entry.Mode, entry.Ino = a.Entries[entry.Name].Attr.Mode, a.Entries[entry.Name].Attr.Ino
 	}
 	l.next++
 	return entry, 0

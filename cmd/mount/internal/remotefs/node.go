@@ -2,73 +2,58 @@ package remotefs
 
 import (
 	"context"
-	"fmt"
-	"io"
-	"log/slog"
 	"path"
+	"slices"
 	"sync"
 	"syscall"
-	"time"
 
 	"github.com/hanwen/go-fuse/v2/fs"
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
-
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
 )
-
-// Mount mounts what dial leads to, once that has answered. dial is called again, one call at a time, whenever the
-// connection is lost and needed.
-func Mount(job mountwire.Job, dial func() (io.ReadWriteCloser, error), log *slog.Logger) (*fuse.Server, error) {
-	l := &link{dial: dial, log: log}
-	first := l.begin(patience)
-	if <-first.done; first.err != nil {
-		return nil, first.err
-	}
-	cached := time.Second // so long may a pod's change go unseen, except in a file that is opened
-	options := &fs.Options{
-		EntryTimeout: &cached, AttrTimeout: &cached, NullPermissions: true, RootStableAttr: &fs.StableAttr{Ino: 1},
-		MountOptions: fuse.MountOptions{
-			Name: "rookery", FsName: job.Source, Options: []string{"nosuid", "nodev"}, AllowOther: job.AllowOther,
-			DirectMountStrict: unix.Geteuid() == 0, MaxWrite: maxData, DisableXAttrs: true, DisableSplice: true,
-		},
-	}
-	if job.AllowOther {
-		options.Options = append(options.Options, "default_permissions")
-	}
-	if job.ReadOnly {
-		options.Options, options.DirectMountFlags = append(options.Options, "ro"), unix.MS_RDONLY
-	}
-	server, err := fs.Mount(job.Dir, &node{link: l}, options)
-	if err != nil {
-		return nil, fmt.Errorf("%w; this needs /dev/fuse, and root or the package fuse3", err)
-	}
-	return server, nil
-}
 
 // node is a file of any type. Its exported methods implement the interfaces of package fs.
 type node struct {
 	fs.Inode
-	link *link
+	link    *link
+	locking sync.Mutex // is held while a lock is changed
 
-	mu    sync.Mutex
-	last  *answer // the newest with its attributes; nil only for the root
-	files []*file // that are open
+	mu      sync.Mutex
+	last    *seen   // nil only for the root
+	files   []*file // that are open
+	holders []holder
+}
+
+// seen is the newest attributes of a node.
+type seen struct {
+	Meta
+	asked
 }
 
 func (n *node) path(name string) string { return path.Join(n.Path(n.Root()), name) }
 
-func (n *node) latest() *answer {
+func (n *node) latest() *seen {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.last
 }
 
-func (n *node) saw(a *answer, attr fuse.Attr) {
+// anyFile is for calls such as fchmod, which come without their file. That may have lost its name.
+func (n *node) anyFile() fs.FileHandle {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.expire()
+	if i := slices.IndexFunc(n.files, func(f *file) bool { return !f.lost }); i >= 0 {
+		return n.files[i]
+	}
+	return nil
+}
+
+func (n *node) saw(a *answer, m Meta) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.last == nil || !a.at.Before(n.last.at) {
-		n.last = &answer{reply: reply{Attr: attr}, session: a.session, at: a.at, changes: a.changes}
+		n.last = &seen{m, a.asked}
 	}
 }
 
@@ -84,15 +69,19 @@ func (n *node) identity(s *session) *identity {
 
 // ask sends a request about the node itself, through a handle if that is a file.
 func (n *node) ask(handle fs.FileHandle, q request) (*answer, syscall.Errno) {
-	if f, ok := handle.(*file); ok {
+	f, open := handle.(*file)
+	if open {
 		q.Handle, q.Access = f.handle, int(f.flags&unix.O_ACCMODE)
 	}
 	a, errno := n.link.call(func(s *session) *request {
+		if open && q.Op != opStat && n.lost(f) { // package fs lends any open file to a stat
+			return nil
+		}
 		q.Path, q.Expect = n.path(""), n.identity(s)
 		return &q
 	})
 	if errno == 0 {
-		n.saw(a, a.Attr)
+		n.saw(a, a.Meta)
 	}
 	return a, errno
 }
@@ -106,12 +95,12 @@ func (n *node) askBelow(name string, q request) (*answer, syscall.Errno) {
 }
 
 // child is the node of an entry. Working directories and open files keep theirs when the volume moves.
-func (n *node) child(ctx context.Context, name string, a *answer, attr fuse.Attr, out *fuse.EntryOut) *fs.Inode {
-	inode := n.GetChild(name)
+func (n *node) child(ctx context.Context, name string, a *answer, m Meta, out *fuse.EntryOut) *fs.Inode {
+	inode, attr := n.GetChild(name), m.Attr
 	if inode == nil || !inode.Operations().(*node).identity(a.session).matches(attr) {
 		inode = n.NewInode(ctx, &node{link: n.link}, fs.StableAttr{Mode: attr.Mode, Ino: attr.Ino})
 	}
-	inode.Operations().(*node).saw(a, attr)
+	inode.Operations().(*node).saw(a, m)
 	out.Attr = attr
 	return inode
 }
@@ -127,7 +116,7 @@ func (n *node) entry(ctx context.Context, name string, q request, out *fuse.Entr
 	if q.Op == opMake {
 		n.RmChild(name)
 	}
-	return n.child(ctx, name, a, a.Attr, out), 0
+	return n.child(ctx, name, a, a.Meta, out), 0
 }
 
 func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
@@ -184,11 +173,15 @@ func (n *node) Access(_ context.Context, mask uint32) syscall.Errno {
 	return 0
 }
 
-func (n *node) Getattr(_ context.Context, f fs.FileHandle, out *fuse.AttrOut) (errno syscall.Errno) {
-	a := n.latest()
-	if a == nil || !a.fresh() {
-		a, errno = n.ask(f, request{Op: opStat})
+func (n *node) Getattr(_ context.Context, f fs.FileHandle, out *fuse.AttrOut) syscall.Errno {
+	if last := n.latest(); last != nil && last.fresh() {
+		out.Attr = last.Attr
+		return 0
 	}
+	if n.IsRoot() && n.link.alsoDown() {
+		return unix.EHOSTDOWN
+	}
+	a, errno := n.ask(f, request{Op: opStat})
 	if errno == 0 {
 		out.Attr = a.Attr
 	}
@@ -196,11 +189,9 @@ func (n *node) Getattr(_ context.Context, f fs.FileHandle, out *fuse.AttrOut) (e
 }
 
 func (n *node) Setattr(_ context.Context, f fs.FileHandle, in *fuse.SetAttrIn, out *fuse.AttrOut) syscall.Errno {
-	n.mu.Lock()
-	if f == nil && len(n.files) > 0 { // fchmod comes without its file, which may have lost its name
-		f = n.files[0]
+	if f == nil {
+		f = n.anyFile()
 	}
-	n.mu.Unlock()
 	a, errno := n.ask(f, request{Op: opSetattr, Set: in.SetAttrInCommon})
 	if errno == 0 {
 		out.Attr, out.Ino = a.Attr, n.StableAttr().Ino
@@ -209,6 +200,9 @@ func (n *node) Setattr(_ context.Context, f fs.FileHandle, in *fuse.SetAttrIn, o
 }
 
 func (n *node) Statfs(_ context.Context, out *fuse.StatfsOut) syscall.Errno {
+	if n.link.alsoDown() {
+		return unix.EHOSTDOWN
+	}
 	a, errno := n.link.call(func(*session) *request { return &request{Op: opStatfs} })
 	if errno == 0 {
 		*out = *a.Statfs

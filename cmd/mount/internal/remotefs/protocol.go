@@ -30,6 +30,11 @@ const (
 	opReadlink
 	opStatfs
 	opSync
+	opSyncfs
+	opSeek
+	opXattrs
+	opLock
+	opTestLock
 )
 
 // These change files.
@@ -40,6 +45,8 @@ const (
 	opRemove
 	opRename
 	opLink
+	opSetxattr
+	opRemovexattr
 )
 
 func (o op) kind() byte {
@@ -58,22 +65,34 @@ type request struct {
 	Access int       // of the handle, such as O_RDWR
 	Closed []uint64  // handles that are done with
 
-	To     string // the new name, or the target of a symlink
+	To     string // the new name, the target of a symlink, or the name of an extended attribute
 	Offset int64
 	Size   uint32
 	Flags  int // of the system call
 	New    fuse.Attr
 	Set    fuse.SetAttrInCommon
+	Lock   *fuse.FileLock
+	Holder uint64 // the handle under which the locks of its owner are kept
 
 	data []byte
 }
 
+// Meta is a file's attributes. It is exported for encoding/gob.
+type Meta struct {
+	Attr    fuse.Attr
+	Xattrs  map[string]string
+	Partial bool // Xattrs were left out
+}
+
 type reply struct {
-	Errno   syscall.Errno
-	Attr    fuse.Attr // afterwards
-	Written uint32
-	Entries map[string]fuse.Attr
-	Statfs  *fuse.StatfsOut
+	Meta     // afterwards
+	Errno    syscall.Errno
+	Written  uint32
+	Offset   int64
+	Entries  map[string]Meta
+	Statfs   *fuse.StatfsOut
+	Conflict fuse.FileLock
+	Unlocked bool // the holder has no lock left, and its handle is closed
 
 	data []byte
 }

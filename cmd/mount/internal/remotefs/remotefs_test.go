@@ -2,6 +2,7 @@ package remotefs
 
 import (
 	"bytes"
+	"encoding/hex"
 	"errors"
 	"io"
 	"log/slog"
@@ -183,9 +184,8 @@ func TestSilentPeerIsAnErrorWithinSeconds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		go io.Copy(io.Discard, server)
-		l := &link{log: slog.New(slog.DiscardHandler), attempt: &attempt{done: make(chan struct{})}}
+		l := &link{log: slog.New(slog.DiscardHandler), group: new(Group)}
 		l.dial = func() (io.ReadWriteCloser, error) { return nil, io.ErrClosedPipe }
-		close(l.attempt.done)
 		l.last.Store(newSession(client))
 		began := time.Now()
 		for _, want := range []syscall.Errno{syscall.EIO, syscall.EHOSTDOWN, syscall.EHOSTDOWN} {
@@ -198,4 +198,43 @@ func TestSilentPeerIsAnErrorWithinSeconds(t *testing.T) {
 		}
 		<-l.attempt.done
 	})
+}
+
+func TestUnusedSessionEnds(t *testing.T) {
+	p := &peer{dir: t.TempDir()}
+	synctest.Test(t, func(t *testing.T) {
+		var log bytes.Buffer
+		l := &link{dial: p.dial, log: slog.New(slog.NewTextHandler(&log, nil)), group: new(Group)}
+		for _, files := range []int{0, 1, -1} {
+			l.use(files)
+			a, errno := l.call(func(*session) *request { return &request{Op: opStat} })
+			time.Sleep(2 * linger)
+			if errno != 0 || over(a.session.done) != (files < 1) || log.Len() > 0 {
+				t.Errorf("after opening %d files: errno %d, log %q, or the session's end is wrong", files, errno, &log)
+			}
+		}
+	})
+}
+
+func TestDfWaitsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		group, began := new(Group), time.Now()
+		for range 40 {
+			l := &link{log: slog.New(slog.DiscardHandler), group: group}
+			l.dial = func() (io.ReadWriteCloser, error) { return nil, io.ErrClosedPipe }
+			if errno := (&node{link: l}).Statfs(t.Context(), nil); errno != syscall.EHOSTDOWN || time.Since(began) > patience {
+				t.Errorf("statfs gives %v after %s", errno, time.Since(began))
+			}
+		}
+		time.Sleep(2 * patience)
+	})
+}
+
+func TestACLs(t *testing.T) {
+	dir := mounted(t, &peer{dir: t.TempDir()})
+	sh(t, dir, "umask 027; mkdir d; touch f; mkfifo p; test $(stat --printf %a d f p) = 750640640; chmod 755 d")
+	// user::rwx user:5:rwx group::--- mask::rwx other::---
+	acl, _ := hex.DecodeString("02000000" + "01000700ffffffff0200070005000000" + "04000000ffffffff10000700ffffffff20000000ffffffff")
+	must(t, syscall.Setxattr(dir+"/d", defaultACL, acl, 0))
+	sh(t, dir+"/d", `umask 077; touch f; setpriv --reuid 5 sh -c 'echo 1 >f'; setpriv --reuid 6 cat f 2>&1 | grep denied`)
 }

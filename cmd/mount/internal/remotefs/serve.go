@@ -21,10 +21,11 @@ import (
 const page = 1000
 
 type server struct {
-	dir    *beneath.Dir
-	tenure string
-	open   map[uint64]*os.File
-	buf    []byte
+	dir      *beneath.Dir
+	tenure   string
+	readOnly bool
+	open     map[uint64]*os.File
+	buf      []byte
 }
 
 // Serve answers requests one at a time until conn ends. It follows no symlink, and opens only regular files and
@@ -35,7 +36,7 @@ func Serve(conn io.ReadWriter, dir, tenure string, readOnly bool) error {
 		return err
 	}
 	defer root.Close()
-	s := &server{dir: root, tenure: tenure, open: map[uint64]*os.File{}, buf: make([]byte, maxData)}
+	s := &server{dir: root, tenure: tenure, readOnly: readOnly, open: map[uint64]*os.File{}, buf: make([]byte, maxData)}
 	var frame mountwire.Frame
 	for in, c := bufio.NewReader(conn), newCodec(); err == nil; {
 		var q request
@@ -76,6 +77,15 @@ func (s *server) do(q *request, r *reply) error {
 	switch q.Op {
 	case opPing:
 		return nil
+	case opSyncfs:
+		return s.dir.On("", func(fd int) error {
+			root, err := os.Open(beneath.Self(fd))
+			if err != nil {
+				return err
+			}
+			defer root.Close()
+			return unix.Syncfs(int(root.Fd()))
+		})
 	case opRemove:
 		return s.dir.In(q.Path, func(dir int, name string) error { return unix.Unlinkat(dir, name, q.Flags) })
 	case opRename:
@@ -88,8 +98,13 @@ func (s *server) do(q *request, r *reply) error {
 		}
 	}
 	return s.on(q, func(fd int) (err error) {
-		if err = s.apply(fd, q, r); err == nil {
-			r.Attr, err = s.stat(fd, "")
+		if err = s.apply(fd, q, r); err != nil {
+			return err
+		}
+		if q.Op != opXattrs {
+			r.Meta, err = s.describe(fd, fewXattrs)
+		} else if r.Meta, err = s.describe(fd, maxData); r.Partial {
+			return unix.EIO
 		}
 		return err
 	})
@@ -101,7 +116,7 @@ func (s *server) on(q *request, do func(fd int) error) error {
 		return do(int(f.Fd()))
 	}
 	err := s.dir.On(q.Path, func(fd int) error {
-		switch attr, err := s.stat(fd, ""); {
+		switch attr, err := s.stat(fd); {
 		case err != nil:
 			return err
 		case q.Expect != nil && !q.Expect.matches(attr):
@@ -111,13 +126,10 @@ func (s *server) on(q *request, do func(fd int) error) error {
 		case !attr.IsRegular() && !attr.IsDir():
 			return unix.EACCES
 		}
-		// O_NONBLOCK: a pod's lease on the file must not hold up the session.
-		fd, err := unix.Open(procPath(fd), q.Access&unix.O_ACCMODE|unix.O_CLOEXEC|unix.O_NOATIME|unix.O_NONBLOCK, 0)
-		if err != nil {
+		if err := s.reopen(fd, q.Handle, q.Access); err != nil {
 			return err
 		}
-		s.open[q.Handle] = os.NewFile(uintptr(fd), q.Path)
-		return do(fd)
+		return do(int(s.open[q.Handle].Fd()))
 	})
 	if errors.Is(err, unix.ELOOP) || q.Expect != nil && errors.Is(err, unix.ENOENT) {
 		return unix.ESTALE // the kernel looks the path up again
@@ -125,15 +137,21 @@ func (s *server) on(q *request, do func(fd int) error) error {
 	return err
 }
 
-// procPath leads to what fd refers to, and no further if that is a symlink.
-func procPath(fd int) string { return fmt.Sprint("/proc/self/fd/", fd) }
+// reopen opens what fd refers to under a handle. O_NONBLOCK: a pod's lease on the file must not hold up the session.
+func (s *server) reopen(fd int, handle uint64, access int) error {
+	fd, err := unix.Open(beneath.Self(fd), access&unix.O_ACCMODE|unix.O_CLOEXEC|unix.O_NOATIME|unix.O_NONBLOCK, 0)
+	if err == nil {
+		s.open[handle] = os.NewFile(uintptr(fd), beneath.Self(fd))
+	}
+	return err
+}
 
 func (s *server) apply(fd int, q *request, r *reply) (err error) {
 	n := 0
 	switch q.Op {
-	case opStat, opMake:
+	case opStat, opMake, opXattrs:
 	case opOpen:
-		if attr, err := s.stat(fd, ""); err == nil && attr.Size <= smallFile && q.Access == unix.O_RDONLY {
+		if attr, err := s.stat(fd); err == nil && attr.Size <= smallFile && q.Access == unix.O_RDONLY {
 			n, _ = unix.Pread(fd, s.buf[:attr.Size], 0) // after a failure the client reads, and gets the error
 		}
 	case opRead:
@@ -150,11 +168,17 @@ func (s *server) apply(fd int, q *request, r *reply) (err error) {
 		r.Entries, err = s.list(s.open[q.Handle])
 	case opSync:
 		return unix.Fsync(fd)
+	case opSeek:
+		r.Offset, err = unix.Seek(fd, q.Offset, q.Flags)
+	case opLock, opTestLock:
+		return s.lock(fd, q, r)
+	case opSetxattr, opRemovexattr:
+		return q.changeXattr(fd)
 	case opSetattr:
 		return setattr(fd, &q.Set)
 	case opLink:
 		return s.dir.In(q.To, func(dir int, name string) error {
-			return unix.Linkat(unix.AT_FDCWD, procPath(fd), dir, name, unix.AT_SYMLINK_FOLLOW)
+			return unix.Linkat(unix.AT_FDCWD, beneath.Self(fd), dir, name, unix.AT_SYMLINK_FOLLOW)
 		})
 	case opStatfs:
 		var disk syscall.Statfs_t
@@ -168,8 +192,8 @@ func (s *server) apply(fd int, q *request, r *reply) (err error) {
 }
 
 // list returns the next entries of a directory; less than a page at its end.
-func (s *server) list(dir *os.File) (map[string]fuse.Attr, error) {
-	entries := map[string]fuse.Attr{}
+func (s *server) list(dir *os.File) (map[string]Meta, error) {
+	entries := map[string]Meta{}
 	for len(entries) < page {
 		names, err := dir.Readdirnames(1)
 		if errors.Is(err, io.EOF) {
@@ -177,9 +201,12 @@ func (s *server) list(dir *os.File) (map[string]fuse.Attr, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if attr, err := s.stat(int(dir.Fd()), names[0]); err == nil {
-			entries[names[0]] = attr
-		} else if !errors.Is(err, unix.ENOENT) {
+		fd, err := unix.Openat(int(dir.Fd()), names[0], unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		if err == nil {
+			entries[names[0]], err = s.describe(fd, fewXattrs)
+			unix.Close(fd)
+		}
+		if err != nil && !errors.Is(err, unix.ENOENT) {
 			return nil, err
 		}
 	}
@@ -187,9 +214,9 @@ func (s *server) list(dir *os.File) (map[string]fuse.Attr, error) {
 }
 
 // stat hashes the time of birth into the inode number, because file systems reuse theirs.
-func (s *server) stat(fd int, name string) (fuse.Attr, error) {
+func (s *server) stat(fd int) (fuse.Attr, error) {
 	var x unix.Statx_t
-	err := unix.Statx(fd, name, unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &x)
+	err := unix.Statx(fd, "", unix.AT_EMPTY_PATH|unix.AT_SYMLINK_NOFOLLOW, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &x)
 	ino := fnv.New64a()
 	fmt.Fprintln(ino, s.tenure, x.Dev_major, x.Dev_minor, x.Ino, x.Btime.Sec, x.Btime.Nsec)
 	return fuse.Attr{
@@ -202,6 +229,11 @@ func (s *server) stat(fd int, name string) (fuse.Attr, error) {
 
 // make creates a file of any type for its owner.
 func (q *request) make(dir int, name string) error {
+	umask := q.New.Mode >> umaskShift
+	q.New.Mode &= 1<<umaskShift - 1
+	if size, _ := unix.Getxattr(beneath.Self(dir), defaultACL, nil); size <= 0 { // it fails if there is none
+		q.New.Mode &^= umask
+	}
 	var above unix.Stat_t
 	err := unix.Fstat(dir, &above)
 	switch {
@@ -229,10 +261,10 @@ func setattr(fd int, set *fuse.SetAttrInCommon) (err error) {
 		err = unix.Fchownat(fd, "", int(uid), int(gid), unix.AT_EMPTY_PATH)
 	}
 	if mode, ok := set.GetMode(); ok && err == nil {
-		err = unix.Chmod(procPath(fd), mode)
+		err = unix.Chmod(beneath.Self(fd), mode)
 	}
 	if size, ok := set.GetSize(); ok && err == nil {
-		err = unix.Truncate(procPath(fd), int64(size))
+		err = unix.Truncate(beneath.Self(fd), int64(size))
 	}
 	atime, accessed := set.GetATime()
 	mtime, modified := set.GetMTime()

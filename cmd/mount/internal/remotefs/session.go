@@ -30,7 +30,7 @@ type session struct {
 	codec   *codec
 	sending sync.Mutex
 	pending chan *answer
-	changes atomic.Uint64 // requests so far that change files
+	changes atomic.Uint64 // requests so far that change files or take locks
 
 	mu     sync.Mutex
 	closed []uint64 // handles, for the next request
@@ -43,14 +43,18 @@ type session struct {
 // answer is a reply, and when it was asked for.
 type answer struct {
 	reply
+	asked
+	ready chan struct{}
+}
+
+type asked struct {
 	session *session
 	at      time.Time
 	changes uint64
-	ready   chan struct{}
 }
 
 // fresh tells whether asking again is needless.
-func (a *answer) fresh() bool {
+func (a asked) fresh() bool {
 	return time.Since(a.at) < reuse && a.changes == a.session.changes.Load() && !over(a.session.done)
 }
 
@@ -69,6 +73,9 @@ func newSession(conn io.ReadWriteCloser) *session {
 		s.err = s.receive()
 		close(s.done)
 		conn.Close()
+		s.sending.Lock()
+		defer s.sending.Unlock()
+		s.codec = nil // nodes remember the session, and must not keep its buffers
 	}()
 	go func() {
 		for err := error(nil); err == nil; _, err = s.call(&request{Op: opPing}) {
@@ -115,7 +122,7 @@ func (s *session) receive() (err error) {
 
 // call fails only when the session has ended. A read puts its data into that of the request.
 func (s *session) call(q *request) (*answer, error) {
-	a := &answer{session: s, ready: make(chan struct{})}
+	a := &answer{asked: asked{session: s}, ready: make(chan struct{})}
 	if !s.send(q, a) {
 		return nil, errUnsent
 	}
@@ -138,7 +145,7 @@ func (s *session) send(q *request, a *answer) bool {
 	if over(s.done) {
 		return false
 	}
-	if q.Op.kind() == mountwire.Change {
+	if q.Op.kind() == mountwire.Change || q.Op == opLock {
 		s.changes.Add(1)
 	} else {
 		a.data = q.data

@@ -1,0 +1,72 @@
+package remotefs
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/mountwire"
+)
+
+func TestFlock(t *testing.T) {
+	p := &peer{dir: t.TempDir()}
+	sh(t, mounted(t, p), "V="+p.dir+`
+refused() { ! "$@"; }
+flock f sh -c "! flock -n $V/f true && ! flock -sn f true"
+exec 3<$V/f; flock -s 3; flock -sn f true; refused flock -w 0.05 f true
+flock f true & flock -u 3; wait $!`)
+}
+
+func TestLockEndsWithItsSession(t *testing.T) {
+	p := &peer{dir: t.TempDir()}
+	dir := mounted(t, p)
+	files := map[error]*os.File{}
+	for want, last := range map[error]int16{unix.EIO: unix.F_RDLCK, nil: unix.F_UNLCK} {
+		f, err := os.CreateTemp(dir, "")
+		must(t, err)
+		defer f.Close()
+		for _, kind := range []int16{unix.F_WRLCK, last} {
+			must(t, unix.FcntlFlock(f.Fd(), unix.F_SETLK, &unix.Flock_t{Type: kind, Start: 5, Len: 1}))
+		}
+		files[want] = f
+	}
+	p.goOn(t, mountwire.Ended, p.dir)
+	for want, f := range files {
+		if _, err := f.WriteString("1"); !errors.Is(err, want) {
+			t.Errorf("the write gives %v, want %v", err, want)
+		}
+		must(t, os.WriteFile(f.Name(), []byte("opened again"), 0))
+	}
+}
+
+func TestSQLiteBesideAPod(t *testing.T) {
+	if err := exec.Command("python3", "-c", "import sqlite3").Run(); err != nil {
+		t.Skipf("this needs python3 with sqlite3: %v", err)
+	}
+	p := &peer{dir: t.TempDir()}
+	sh(t, mounted(t, p), "python3 - "+p.dir+` <<END
+import sqlite3, sys
+def connect(dir):
+    db = sqlite3.connect(dir + "/db", timeout=0, isolation_level=None)
+    db.execute("pragma synchronous=off")
+    return lambda sql: db.execute(sql).fetchall()
+def refused(run, sql, why):
+    try: run(sql)
+    except sqlite3.OperationalError as e: assert why in str(e), e
+    else: assert False, sql
+pod, host = connect(sys.argv[1]), connect(".")
+pod("create table t(x)")
+for i, (one, other) in enumerate([(pod, host), (host, pod)] * 10):
+    one("begin immediate"); one("insert into t values(randomblob(3000))")
+    refused(other, "delete from t", "locked")
+    assert other("select count(*) from t") == [(i,)]
+    one("commit")
+pod("pragma journal_mode=wal"); pod("insert into t values(1)")
+refused(host, "delete from t", "I/O error")
+del host, one, other
+assert pod("select count(*) from t") + pod("pragma integrity_check") == [(21,), ("ok",)]
+END`)
+}
