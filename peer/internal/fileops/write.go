@@ -67,7 +67,7 @@ func (r Request) change(dir int, name string) error {
 			err = on(at, name, Meta{UID: parent.UID, GID: parent.GID, Mode: parent.Mode}.Apply)
 		}
 	case old.Kind == "":
-		r.Meta = cmp.Or(r.Meta, &Meta{UID: parent.UID, GID: parent.GID, Mode: parent.Mode & 0o666})
+		r.Meta = cmp.Or(r.Meta, &Meta{UID: parent.UID, GID: parent.GID, Mode: parent.Mode & 0o664})
 		err = r.create(dir, name)
 	default:
 		return on(at, name, func(fd int) error { return beneath.Regular(fd, os.O_RDWR, r.overwrite) })

@@ -44,7 +44,7 @@ var ErrBusy = fileops.ErrChanged
 const pullRate = 256 << 10
 
 // Sync makes both sides equal. If neither has changed, it reads no content and returns base. The result replaces base
-// after an error too.
+// after an error too. After one other than [ErrBusy] the caller backs off: each try may copy the whole file.
 func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 	machine, volume, err := p.look(ctx, base)
 	if err != nil {

@@ -67,7 +67,7 @@ func (s *Server) moved(pv *v1.PersistentVolume) bool {
 	return err != nil || volume.Home(now) != volume.Home(pv)
 }
 
-// stat takes no grant, so it writes nothing and holds nothing up.
+// stat waits without a grant, so it writes nothing and holds nothing up.
 func (s *Server) stat(ctx context.Context, pv *v1.PersistentVolume, r fileops.Request) (f fileops.File, _ error) {
 	if err := s.yields(pv); err != nil {
 		return f, err
@@ -77,6 +77,10 @@ func (s *Server) stat(ctx context.Context, pv *v1.PersistentVolume, r fileops.Re
 		return f, err
 	}
 	dir, err := store.Path(volume.Name(pv))
+	if errors.Is(err, volume.ErrMissing) { // a volume that has moved here stays a snapshot until it is first opened
+		g, failed := s.acquire(ctx, pv, s.openClaim)
+		dir, err = g.dir, errors.Join(failed, g.release())
+	}
 	if err != nil {
 		return f, err
 	}
