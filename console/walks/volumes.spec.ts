@@ -79,6 +79,32 @@ async function list(page: Page, namespace: string, route: string) {
   await page.reload();
 }
 
+/** From the volume's page and back: reads the snapshot's note, uploads a file, and edits the note to "tuesday". */
+async function changeFiles(page: Page, namespace: string) {
+  const link = (name: string) => page.getByRole("link", { name, exact: true });
+  const note = page.getByRole("textbox", { name: "note" });
+  await choose(page, "Actions for before", "Browse files");
+  await link("note").click();
+  await expect(note).toHaveText("monday");
+  await link("Current files").click();
+
+  const file = { name: "<b>ä?&#%.html", mimeType: "text/html", buffer: Buffer.from([60, 0, 255]) };
+  await page.locator("input[type=file]").setInputFiles(file);
+  await submit(page, "Upload");
+  const [saved] = await Promise.all([page.waitForEvent("download"), button(page, `Download ${file.name}`).click()]);
+  expect(await readFile(await saved.path())).toEqual(file.buffer);
+
+  await link("note").click();
+  await note.fill("tuesday");
+  await write(namespace, "meanwhile");
+  await button(page, "Save").click();
+  await expect(page.getByRole("textbox", { name: "Current content" })).toHaveText("meanwhile");
+  await button(page, "Overwrite").click();
+  await expect(button(page, "Save")).toBeDisabled();
+  await expectNote(namespace, "tuesday");
+  await page.goto(`#/volume/${namespace}/data`);
+}
+
 test.describe.configure({ timeout: 300_000 });
 
 asEachRole((role) => {
@@ -100,7 +126,7 @@ asEachRole((role) => {
     await expect(user.getByRole("row", { name: /^before / })).toContainText("Ready", patient);
     await expect(button(user, "Move")).toHaveCount(role === "admin" ? 1 : 0);
     await accessible(user);
-    await write(namespace, "tuesday");
+    await changeFiles(user, namespace);
 
     await button(user, "Restore snapshot/before").click();
     await confirmBy(user, "data", "Replace the data");

@@ -17,10 +17,11 @@ export function failureOf(thrown: unknown): Failure {
 
 export interface Options {
   method?: string;
-  /** A string is sent as it is, anything else as JSON. */
+  /** A string or a Blob is sent as it is, anything else as JSON. */
   body?: unknown;
   type?: string;
   accept?: string;
+  headers?: Record<string, string>;
   signal?: AbortSignal;
   /** The request goes on if the tab is closed. */
   keepalive?: boolean;
@@ -36,10 +37,10 @@ export const url = (text: TemplateStringsArray, ...parts: (string | number)[]) =
 export async function ask(path: string, options: Options = {}): Promise<Response> {
   const { method, body, signal, keepalive, type = "application/json", accept = "application/json" } = options;
   const shown = options.token === undefined ? token.peek() : options.token;
-  const headers = new Headers({ Accept: accept });
+  const headers = new Headers({ Accept: accept, ...options.headers });
   if (shown) headers.set("Authorization", `Bearer ${shown}`);
   if (body !== undefined) headers.set("Content-Type", type);
-  const text = body === undefined || typeof body === "string" ? body : JSON.stringify(body);
+  const text = body === undefined || typeof body === "string" || body instanceof Blob ? body : JSON.stringify(body);
   const sent = Date.now();
   const answer = await fetch(path, { method, headers, signal, keepalive, body: text, cache: "no-store" }).catch((thrown: unknown) => {
     throw signal?.aborted ? thrown : new Failure(0, unanswered(method));

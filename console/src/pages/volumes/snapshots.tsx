@@ -1,12 +1,13 @@
 // The snapshots of a namespace, and those of one volume.
 
-import { CalendarClock, Camera, Pin, Trash2 } from "lucide-preact";
+import { CalendarClock, Camera, FileText, Pin, Trash2 } from "lucide-preact";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
 import { useList } from "../../api/watch";
+import { go } from "../../frame/place";
 import { byText } from "../../model/format";
 import { Button, ButtonLink } from "../../ui/button";
 import { Ago, StateMark } from "../../ui/marks";
@@ -17,6 +18,7 @@ import { Filter, matches, Name, Table } from "../../ui/table";
 import { snapshots } from "./api";
 import { originOf, scheduleKey, snapshotState, takenAt, type Holding } from "./model";
 import { opener } from "./dialogs";
+import { pageOf } from "./files-api";
 import { RestoreButton } from "./restore";
 import { deleteSnapshot, keepSnapshot, ScheduleSnapshots } from "./snapshot-dialogs";
 import type { Snapshot } from "./types";
@@ -107,6 +109,8 @@ function Actions({ snapshot, claims }: { snapshot: Snapshot; claims: kinds.Claim
         <RestoreButton point={{ namespace, name: `snapshot/${name}`, claims: [claim] }} />
       )}
       <Menu small label={`Actions for ${name}`} items={[
+        snapshot.status?.readyToUse && !!claim && may("create", kinds.pods) && may("create", kinds.claims) &&
+          { label: "Browse files", icon: FileText, run: () => { go(pageOf({ namespace, claim, snapshot: name, path: "" })); } },
         origin === "Scheduled" && may("patch", snapshots) &&
           { label: "Keep for good", icon: Pin, run: () => keepSnapshot(snapshot) },
         // That of a Checkpoint goes with it: without one of its snapshots, an update could not be undone with its data.

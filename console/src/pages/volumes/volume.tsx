@@ -1,4 +1,4 @@
-// The page of one volume: #/volume/NAMESPACE/NAME[/points].
+// The page of one volume: #/volume/NAMESPACE/NAME[/points|/files].
 
 import { Database } from "lucide-preact";
 import { url } from "../../api/client";
@@ -20,6 +20,7 @@ import { ProblemCard } from "../problems/list";
 import { useActions } from "./actions";
 import { persistentVolumes } from "./api";
 import { Copies } from "./copies";
+import { Files } from "./files";
 import { useHolding, usePromptAnswers } from "./holdings";
 import { KeptOf } from "./kept";
 import { claimState, isLost, lacksFiles, makerOf, type Holding } from "./model";
@@ -33,7 +34,8 @@ const above: [string, string][] = [["Volumes", "#/volumes"]];
 export function Volume({ parts: [namespace = "", name = "", tab] }: PageProps) {
   const live = useHolding(namespace, name), holding = live.value;
   const created = Date.parse(holding?.claim.metadata.creationTimestamp ?? ""); // earlier tasks were about another claim
-  const home = url`#/volume/${namespace}/${name}`, points = tab === "points";
+  const home = url`#/volume/${namespace}/${name}`, points = tab === "points", files = tab === "files";
+  const browsable = useRights(namespace).may("create", kinds.pods) && !!holding?.volume;
   usePromptAnswers(namespace);
   const missing = (
     <Card flush>
@@ -45,11 +47,13 @@ export function Volume({ parts: [namespace = "", name = "", tab] }: PageProps) {
     <>
       {holding ? <Header holding={holding} /> : <PageHeader title={name} above={above} />}
       <Tabs label="Parts of the volume" tabs={[
-        { label: "Overview", href: home, current: !points },
+        { label: "Overview", href: home, current: !points && !files },
+        (browsable || files) && { label: "Files", href: `${home}/files`, current: files },
         { label: "Restore points", href: `${home}/points`, current: points },
       ]} />
       <Tasks about={({ claims, ended }) => !!claims?.includes(`${namespace}/${name}`) && !(ended && Date.parse(ended) < created)} />
       {points ? <PointList namespace={namespace} of={name} />
+        : files ? <Files namespace={namespace} claim={name} />
         : <Await live={live}>{(found) => (found ? <Details holding={found} /> : missing)}</Await>}
       {!points && holding === null && <KeptOf namespace={namespace} name={name} />}
     </>

@@ -1,0 +1,69 @@
+// Requests for the files of a volume. The types follow those of the package peer/internal/fileops.
+
+import { ask, url } from "../../api/client";
+import { decoded } from "../../editor/file";
+import { download } from "../../ui/download";
+
+/** A path in a claim, or in one of its snapshots. The empty path is the top folder. */
+export interface FilePath {
+  namespace: string;
+  claim: string;
+  snapshot: string;
+  path: string;
+}
+
+export interface Entry {
+  name: string;
+  kind: "file" | "directory" | "symlink" | "special";
+  size: number;
+  modified: string;
+  uid: number;
+  gid: number;
+  mode: number;
+  etag: string;
+  torn?: boolean;
+}
+
+export interface Listing {
+  items: Entry[];
+  truncated?: boolean;
+}
+
+export const below = (at: FilePath, name: string): FilePath => ({ ...at, path: at.path ? `${at.path}/${name}` : name });
+
+export const nameOf = ({ path }: FilePath) => path.slice(path.lastIndexOf("/") + 1);
+
+export const routeOf = ({ namespace, claim, snapshot, path }: FilePath) =>
+  url`/rookery/v1/namespaces/${namespace}/files/${snapshot || claim}?path=${path}` + (snapshot && "&snapshot");
+
+export const pageOf = ({ namespace, claim, snapshot, path }: FilePath, as: "folder" | "file" = "folder") =>
+  url`#/volume/${namespace}/${claim}/files?${as}=${path}` + (snapshot && url`&snapshot=${snapshot}`);
+
+/** Replaces the version with that ETag, or creates a file if there is none. It returns the new ETag. */
+export async function put(at: FilePath, body: Blob | string, etag?: string): Promise<string> {
+  const headers: HeadersInit = etag ? { "If-Match": etag } : { "If-None-Match": "*" };
+  const answer = await ask(routeOf(at), { method: "PUT", type: "application/octet-stream", body, headers });
+  return answer.headers.get("ETag") ?? "";
+}
+
+const brokenOff = () => { throw new Error("The download broke off: the file or its volume may have changed. Try again."); };
+
+export async function downloadFile(at: FilePath): Promise<void> {
+  download(nameOf(at), await (await ask(routeOf(at))).blob().catch(brokenOff));
+}
+
+export interface Version {
+  etag: string;
+  /** Undefined unless it is text in UTF-8, of 1 MiB at most. */
+  text?: string;
+}
+
+export async function readText(at: FilePath): Promise<Version> {
+  const answer = await ask(routeOf(at)), etag = answer.headers.get("ETag") ?? "";
+  if (Number(answer.headers.get("Content-Length")) > 1 << 20) {
+    await answer.body?.cancel();
+    return { etag };
+  }
+  const bytes = new Uint8Array(await answer.arrayBuffer().catch(brokenOff));
+  return { etag, text: bytes.includes(0) ? undefined : decoded(bytes) };
+}
