@@ -18,20 +18,21 @@ import (
 )
 
 // working are the goroutines that serve definitions: informers, queues, controllers.
-func working(t *testing.T) int {
+func working(t *testing.T) int { return len(workingStacks(t)) }
+
+func workingStacks(t *testing.T) (stacks []string) {
 	t.Helper()
 	var all bytes.Buffer
 	if err := pprof.Lookup("goroutine").WriteTo(&all, 2); err != nil {
 		t.Fatal(err)
 	}
-	n := 0
 	for _, stack := range strings.Split(all.String(), "\n\n") {
 		// AwaitKey is the watch on the store; it alone is there without definitions.
 		if strings.Contains(stack, "apiextensions") || strings.Contains(stack, "customresources.") && !strings.Contains(stack, "AwaitKey") && !strings.Contains(stack, "RunControllers") {
-			n++
+			stacks = append(stacks, stack)
 		}
 	}
-	return n
+	return stacks
 }
 
 // Without definitions nothing of them runs, however often somebody asks.
@@ -124,6 +125,7 @@ func TestDefinitionsOnEveryPeer(t *testing.T) {
 		t.Errorf("create after a restart: %v", err)
 	}
 	again.stop()
+	defer func() { t.Log(strings.Join(workingStacks(t), "\n\n")) }()
 	poll.Until(t, patience, "nothing is left of a peer that has stopped", func() bool { return working(t) == 0 })
 }
 

@@ -64,6 +64,8 @@ func (m *Machine) Look(path string) (f Facts, err error) {
 		f.Stays = "it has the project's directory: mount the directories in it one by one"
 	case folder.Overlap(f.Path, data), !folder.Contains(project, f.Path) && ofSystem(f.Path):
 		f.Stays = "it belongs to the system"
+	case !f.File && unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil:
+		f.Stays = "this machine has no /dev/fuse"
 	default:
 		f.Stays = unmountable(f.Path, point, mounts)
 	}
