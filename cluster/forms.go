@@ -11,7 +11,7 @@ import (
 
 // Forms is the newest form of what is stored that this program reads. A newer form is written only when every peer's record
 // has its number, and who does not know it cannot join from then on.
-const Forms = MirroredProbes
+const Forms = TunnelledClients
 
 const (
 	// EncryptedSecrets is the form in which Secrets may be encrypted.
@@ -25,6 +25,8 @@ const (
 	OtherGossipKeys = 4
 	// MirroredProbes is the form from which a peer sends back the probes of the pod network. It is never required.
 	MirroredProbes = 5
+	// TunnelledClients is the form from which a peer has the tunnel for published ports. It is never required.
+	TunnelledClients = 6
 )
 
 // formsKey has the number of the newest form that is, or is about to be, written.

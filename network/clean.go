@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
 
@@ -20,7 +21,7 @@ import (
 // allocations in its Dir. Pods that still run lose their network. It must not be called
 // while Run runs. Idempotent. Forwarding is left on: others may rely on it by now.
 func Clean(ctx context.Context, dir string, log *slog.Logger) error {
-	var errs []error
+	errs := []error{clienttunnel.Remove()}
 	links, err := overlay.Dump(netlink.LinkList)
 	if err != nil {
 		errs = append(errs, fmt.Errorf("list devices: %w", err))

@@ -163,6 +163,14 @@ func TestBesideFirewalls(t *testing.T) {
 				only(t, outside.dial("tcp", on(h1.at(ip), 80), 1), "proxy "+outside.at(ip))
 			}
 
+			for p, entry := range map[*pod]*machine{a: h2, c: h1} {
+				l.put(l.publishing(nil, p))
+				for _, ip := range p.addrs {
+					only(t, outside.dial("udp", on(entry.at(ip), 53), 1), p.uid+" "+outside.at(ip))
+				}
+			}
+			l.put(services, slices)
+
 			theirs := func() (out string) {
 				for _, table := range w.tables {
 					out += h1.run("sh", "-c", "nft --stateless list table "+table)

@@ -52,6 +52,8 @@ type machine struct {
 	backend string
 	dnsPort uint16 // of its configuration
 
+	previous bool // the others take it for a peer of the previous version
+
 	started time.Time // the daemon
 	cmd     *exec.Cmd
 	in      io.WriteCloser
@@ -326,7 +328,8 @@ func (l *lab) peers(dead ...string) {
 
 // peer is the machine as the others know it.
 func (m *machine) peer(alive bool) network.Peer {
-	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true}
+	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true,
+		TunnelsClients: !m.previous}
 }
 
 // put hands objects to every running daemon, as an informer would, and waits until each has written the rules of

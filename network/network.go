@@ -165,6 +165,7 @@ type Network struct {
 	sweep   chan struct{}
 	changed chan struct{} // the backend has
 	paths   *paths
+	clients clients
 
 	tunnels
 	podSection
@@ -205,7 +206,12 @@ func New(cfg Config) (*Network, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Network{cfg: cfg.withDefaults(), tunnels: tunnels{address: cfg.Address}, log: cfg.Log, ready: make(chan struct{}), sweep: make(chan struct{}, 1), changed: make(chan struct{}, 1), paths: newPaths(cfg.Log)}, nil
+	n := &Network{
+		cfg: cfg.withDefaults(), tunnels: tunnels{address: cfg.Address}, log: cfg.Log, ready: make(chan struct{}),
+		sweep: make(chan struct{}, 1), changed: make(chan struct{}, 1), paths: newPaths(cfg.Log),
+	}
+	n.clients.net = n
+	return n, nil
 }
 
 // ProxyAddress is the one under which this peer's ingress proxy asks a pod, which NetworkPolicies let in; not valid if

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/knftables"
 
 	"github.com/rundigitalplatform/rookery/network/hostports"
+	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 	"github.com/rundigitalplatform/rookery/network/refused"
@@ -90,6 +91,7 @@ func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports
 	post := []string{
 		// Over loopback nothing leaves, and the loopback address is no good as a source.
 		`oifname "lo" return`,
+		fmt.Sprintf("oifname %q return", clienttunnel.Device),
 	}
 	if ip == knftables.IPv4Family {
 		// A host port that was asked for under the loopback address.
@@ -116,7 +118,8 @@ func podRules(f Family, pods map[string]netip.Addr, ports map[string][]hostports
 // one is still listened to after a change to the other.
 func outsideSources(f Family, segments []string) string {
 	var devices []string
-	for _, d := range append([]string{"lo", anchorDevice, probeDevice, overlay.WireGuardDevice, overlay.VXLANDevice}, segments...) {
+	ours := []string{"lo", anchorDevice, probeDevice, overlay.WireGuardDevice, overlay.VXLANDevice, clienttunnel.Device}
+	for _, d := range append(ours, segments...) {
 		devices = append(devices, strconv.Quote(d))
 	}
 	return fmt.Sprintf(`iifname != "%s*" iifname != { %s } %s saddr { %s, %s } goto pod-forged`,

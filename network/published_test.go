@@ -60,6 +60,10 @@ func TestPublishedPorts(t *testing.T) {
 			t.Run("a program keeps its port", func(t *testing.T) { programKeepsItsPort(t, l, a) })
 			t.Run("nothing is left", func(t *testing.T) {
 				l.put(l.hello(a))
+				left := l.hosts[0].run("sh", "-c", "ip link; ip rule; ip -6 rule; ip route show table all")
+				if strings.Contains(left, "rookery-pub") || strings.Contains(left, "fwmark") || strings.Contains(left, "throw") {
+					t.Error(left)
+				}
 				eventually(t, patience, func() string {
 					if rules := l.hosts[0].run("nft", "list", "ruleset"); strings.Contains(rules, "published") {
 						return rules
@@ -84,7 +88,7 @@ func publishedPorts(t *testing.T, l *lab, ip string, a, b *pod) {
 	answers(h2, "tcp", localhost, 80, "a")
 	for network, port := range map[string]int{"tcp": 80, "udp": 53} {
 		only(t, outside.dial(network, on(h1.at(ip), port), 2), "a "+outside.at(ip))
-		only(t, outside.dial(network, on(h2.at(ip), port), 2), "a "+h2.own(ip))
+		only(t, outside.dial(network, on(h2.at(ip), port), 2), "a "+outside.at(ip))
 		only(t, h1.dial(network, on(localhost, port), 2), "a "+h1.own(ip))
 		only(t, h2.dial(network, on(localhost, port), 2), "a "+h2.own(ip))
 		only(t, h2.dial(network, on(h2.at(ip), port), 2), "a "+h2.own(ip))

@@ -195,7 +195,7 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		h.services.Add(h.barrier.marker())
 		return "", nil
 	case "current":
-		return "", h.barrier.wait(ctx)
+		return "", errors.Join(h.barrier.wait(ctx), h.net.PublishingErr())
 	case "policies":
 		replace(h, "policies", r.Policies)
 		replace(h, "pods", r.Pods)
@@ -335,7 +335,7 @@ func (h *host) start(ctx context.Context, r request) error {
 		Split:      h.barrier.split,
 		Alive:      func(node string) bool { h.mu.Lock(); defer h.mu.Unlock(); return !h.dead[node] },
 		Families:   balanced(r.Node, cfg.Families),
-		Publishing: services.Publishing{Own: h.net.Own()},
+		Publishing: services.Publishing{Own: h.net.Own(), Prepare: h.net.SetPublishing},
 	})
 	h.admission = policy.New(policy.Config{
 		Policies: inf.Networking().V1().NetworkPolicies(), Pods: pods, Namespaces: inf.Core().V1().Namespaces(),

@@ -30,7 +30,9 @@ func (p *Prober) upkeep(ctx context.Context, pod *probePod) {
 			read, closed = time.Now(), n.openFirewalls(ctx)
 			p.cause.Store(likelyCause(ctx, pod.family.ClusterCIDR, err))
 		}
-		if err = errors.Join(err, closed); err != nil && ctx.Err() == nil && err.Error() != logged {
+		n.clients.sync(ctx)
+		err = errors.Join(err, closed, n.PublishingErr())
+		if err != nil && ctx.Err() == nil && err.Error() != logged {
 			n.log.Warn("the pod network could not be repaired", "err", err)
 		}
 		logged = fmt.Sprint(err)

@@ -78,7 +78,9 @@ func (p *Peer) composeServices() error {
 		Services: inf.Core().V1().Services(), Slices: inf.Discovery().V1().EndpointSlices(),
 		Alive: p.routes.Reached, Reached: p.prober.Reaches, Changed: p.live.Subscribe(), Zone: zone, Split: p.rollouts.Split,
 		Rules: p.network, Section: network.ServicesSection, Families: selves(), Log: log,
-		Publishing: services.Publishing{Own: p.network.Own(), Yielded: []uint16{proxy.HTTP, proxy.HTTPS}},
+		Publishing: services.Publishing{
+			Own: p.network.Own(), Yielded: []uint16{proxy.HTTP, proxy.HTTPS}, Prepare: p.network.SetPublishing,
+		},
 	})
 	p.netcheck = netcheck.New(netcheck.Config{
 		Self: p.id.Name(), Settings: settings, Network: p.network, Informers: inf, Records: p.registry.Peers,

@@ -74,6 +74,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Node: p.agent.NodeErr, Volumes: p.volumes.Keeper.Err, GossipKey: p.gossipKey.Err,
 		Services: p.balancer.Err, Policies: p.policies.Err, AppArmor: cfg.Engine.ProfileErr,
 		ACMEDNS: cfg.Ingress.ACME.DNS.Validate, Usage: p.history.Usage.Err, Crashes: p.history.Crashes.Err,
+		ClientTunnel: p.network.PublishingErr,
 	}
 	var conflicts func() []announce.Conflict
 	if p.announcer != nil {

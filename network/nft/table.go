@@ -73,6 +73,21 @@ func (t *Table) Set(ctx context.Context, section string, state State) error {
 	return t.change(ctx, section, was, state)
 }
 
+// Expect adds a section that has not been set to those of [New].
+func (t *Table) Expect(section string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.pending[section] = true
+}
+
+// Has tells whether a section is set or expected.
+func (t *Table) Has(section string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	_, set := t.sections[section]
+	return set || t.pending[section]
+}
+
 // Patch changes a section that was set, as [Table.Set] with the whole section would. It looks
 // at nothing but what the patch names, however large the section is. What is in the patch is
 // the table's from then on.

@@ -56,6 +56,8 @@ type Peer struct {
 	Alive bool
 	// Mirrors: it sends probes back, which earlier versions do not.
 	Mirrors bool
+	// TunnelsClients: it has the tunnel for clients of published ports, which earlier versions have not.
+	TunnelsClients bool
 
 	allowed []netip.Prefix // see [Overlay.allowedIPs]
 	via     netip.Addr     // the Endpoint of [Overlay.nextHop]

@@ -201,6 +201,7 @@ func (k *Keeper) set(ctx context.Context, leaving departures) error {
 			WireGuardKey: network.Key(key),
 			Started:      m.WireGuardStarted, Alive: routed[r.Name], Mirrors: r.Forms >= cluster.MirroredProbes,
 			Hidden: hidden, HiddenFrom: k.cfg.Meeting(r.Name).Undialled != "",
+			TunnelsClients: r.Forms >= cluster.TunnelledClients,
 		})
 	}
 	err = errors.Join(k.cfg.Network.SetAddress(ctx, k.cfg.Underlay()), k.cfg.Network.Use(ctx, k.cfg.Records.Backend()),

@@ -25,6 +25,8 @@ type Publishing struct {
 	Own []netip.Addr
 	// Yielded are TCP ports at which this process may listen, and which a Service gets all the same: the Ingress proxy's.
 	Yielded []uint16
+	// Prepare is told whether anything is published, each time before rules are written. It may be nil.
+	Prepare func(ctx context.Context, publishing bool) error
 }
 
 const (
@@ -67,6 +69,12 @@ func (p *publisher) write(ctx context.Context, keys iter.Seq[string], selves []S
 		return nil
 	}
 	all, due := p.note(keys, o)
+	if prepare := p.cfg.Publishing.Prepare; prepare != nil {
+		if err := prepare(ctx, len(all) > 0); err != nil {
+			p.outdate()
+			return fmt.Errorf("publish ports: %w", err)
+		}
+	}
 	if !due {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/knftables"
 
 	"github.com/rundigitalplatform/rookery/internal/reach"
+	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/published"
 )
@@ -108,6 +109,10 @@ func (r *publishedRules) publish(svc *corev1.Service, spec corev1.ServicePort, p
 	ip, balanced := p.ip(), "cluster-"+p.name
 	p.balance(balanced, to)
 	rules := []string{fmt.Sprintf("%s saddr %s %s saddr set %s goto %s", ip, r.loopback(), ip, r.own, balanced)}
+	if slices.ContainsFunc(to, func(e endpoint) bool { return !e.local }) {
+		rules = append(rules, fmt.Sprintf("%s saddr != %s fib saddr type != local meta mark set %#x",
+			ip, r.self.ClusterCIDR.Masked(), clienttunnel.EntryMark))
+	}
 	if len(svc.Spec.LoadBalancerSourceRanges) == 0 {
 		r.table.chains[p.name] = nft.Chain{Rules: append(rules, "goto "+balanced)}
 		return
