@@ -32,7 +32,8 @@
 # The API, Raft and peer traffic (TCP); gossip (TCP and UDP); pod traffic (UDP).
 #port: 6443
 #gossip-port: 7946
-#wireguard-port: 51820
+# 0 is the port that the cluster was made with: 7820, or 51820 if an earlier version made it.
+#wireguard-port: 0
 
 # Where monitoring finds this peer's pods (TCP), as on a kubelet: Prometheus, metrics-server, agents of Datadog or
 # OpenTelemetry. 0 is none. A program that needs the port itself, such as a pod with hostNetwork, can have it then.

@@ -38,6 +38,7 @@ func TestPublishedPortsKeepTheClientsAddress(t *testing.T) {
 		t.Run(way, func(t *testing.T) {
 			l := &policed{lab: newLabOf(t, 2, backend, families), t: t}
 			entry, home := l.hosts[0], l.hosts[1]
+			entry.port, home.port = 7820, 51820 // peers need not agree
 			for _, m := range l.hosts {
 				m.run("sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/rp_filter")
 				m.up()

@@ -52,7 +52,8 @@ type machine struct {
 	backend string
 	dnsPort uint16 // of its configuration
 
-	previous bool // the others take it for a peer of the previous version
+	port     uint16 // of WireGuard; 0: the default
+	previous bool   // the others take it for a peer of the previous version
 
 	started time.Time // the daemon
 	cmd     *exec.Cmd
@@ -216,7 +217,7 @@ func (m *machine) up(objects ...request) {
 func (m *machine) config() *network.Config {
 	return &network.Config{
 		Address: m.addr, Families: m.ranges, Backend: m.backend, Key: network.Key(m.key), Dir: filepath.Join(m.dir, "network"),
-		DNSPort: m.dnsPort,
+		DNSPort: m.dnsPort, Port: int(m.port),
 	}
 }
 
@@ -329,7 +330,7 @@ func (l *lab) peers(dead ...string) {
 // peer is the machine as the others know it.
 func (m *machine) peer(alive bool) network.Peer {
 	return network.Peer{Name: m.name, Endpoint: m.addr, Other: m.other, PodCIDRs: m.cidrs(), WireGuardKey: network.Key(m.key.PublicKey()), Started: m.started, Alive: alive, Mirrors: true,
-		TunnelsClients: !m.previous}
+		TunnelsClients: !m.previous, Port: m.port}
 }
 
 // put hands objects to every running daemon, as an informer would, and waits until each has written the rules of

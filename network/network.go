@@ -48,7 +48,7 @@ type Config struct {
 	Families []Family   // one, or two of different IP families; the first is whose address comes first
 	Backend  string     // "wireguard" (default), "vxlan" or "direct"
 	Key      Key        // WireGuard private key; not looked at by the other backends
-	Port     int        // UDP port of WireGuard, the same on every peer; default 51820
+	Port     int        // UDP port of WireGuard; default 51820
 	MTU      int        // of the network between the machines, at most; default: that of the device with Address
 	Dir      string     // where ipam.json and hostports.json are kept
 	// ManualFirewall: other programs' forward chains get no accept rules for pods, and lose those that they got.

@@ -25,6 +25,9 @@ type Settings struct {
 	// Backend is how packets travel between peers, as the cluster was made: "wireguard",
 	// "vxlan" or "direct".
 	Backend string `json:"backend"`
+	// WireGuardPort is the UDP port of WireGuard on peers that set none. 0: 51820, as in clusters that were made
+	// before this setting.
+	WireGuardPort uint16 `json:"wireGuardPort,omitempty"`
 }
 
 // Ranges are a cluster's addresses in one IP family.

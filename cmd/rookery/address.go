@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 // settings are those of the cluster that this machine would make.
 func (c *config) settings() (identity.Settings, error) {
 	s := identity.Settings{Domain: c.ClusterDomain, Backend: c.Network}
+	s.WireGuardPort = cmp.Or(c.WireGuardPort, newWireGuardPort)
 	families := len(c.PodCIDR)
 	if families < 1 || families > 2 || len(c.ServiceCIDR) != families || len(c.ClusterDNS) > 0 && len(c.ClusterDNS) != families {
 		return s, fmt.Errorf("--pod-cidr %q, --service-cidr %q and --cluster-dns %q: each needs one value, or one for IPv4 and one for IPv6 in the same order, such as 10.42.0.0/16,fd42::/56", c.PodCIDR, c.ServiceCIDR, c.ClusterDNS)

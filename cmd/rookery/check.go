@@ -188,7 +188,7 @@ func kernel(ctx context.Context, cfg config, settings identity.Settings) (all []
 	for _, r := range settings.Ranges() {
 		pods = append(pods, r.PodCIDR)
 	}
-	for _, f := range cfg.networkFeatures(ctx, pods, settings.Backend) {
+	for _, f := range cfg.networkFeatures(ctx, pods, settings) {
 		found := check.Finding{What: "kernel: " + f.Name, Level: check.OK, Found: f.Detail, Cure: f.Cure}
 		switch {
 		case f.OK:

@@ -78,7 +78,8 @@ type portsConfig struct {
 func (c *portsConfig) flags(f *pflag.FlagSet) {
 	f.Uint16Var(&c.Port, "port", 6443, "TCP port of the API, Raft and peer traffic")
 	f.Uint16Var(&c.GossipPort, "gossip-port", 7946, "TCP and UDP port of gossip")
-	f.Uint16Var(&c.WireGuardPort, "wireguard-port", 51820, "UDP port of the pod network's tunnels")
+	f.Uint16Var(&c.WireGuardPort, "wireguard-port", 0,
+		"UDP port of the pod network's tunnels; unset: the one that the cluster was made with, 7820 for a new one")
 	f.Uint16Var(&c.KubeletPort, "kubelet-port", 10250, "TCP port where monitoring finds this peer's pods, as on a kubelet; 0 for none")
 }
 

@@ -176,3 +176,18 @@ func TestCommentedConfigurationIsComplete(t *testing.T) {
 		}
 	})
 }
+
+func TestWireGuardPort(t *testing.T) {
+	for _, tt := range []struct{ founder, own, want, wantEarlier uint16 }{
+		{0, 0, 7820, 51820}, {4000, 0, 4000, 51820}, {0, 51820, 51820, 51820}, {4000, 5000, 5000, 5000},
+	} {
+		c, _ := settings()
+		c.DataDir, c.Name, c.WireGuardPort = t.TempDir(), "h1", tt.founder
+		made := foundCluster(t, c).Settings()
+		c.WireGuardPort = tt.own
+		got, earlier := c.ports(made).WireGuard, c.ports(identity.Settings{}).WireGuard
+		if got != tt.want || earlier != tt.wantEarlier {
+			t.Errorf("%+v: got %d, and %d in an earlier version's cluster", tt, got, earlier)
+		}
+	}
+}

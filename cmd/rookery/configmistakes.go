@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -156,7 +157,7 @@ func (c *config) portUses() []portUse {
 	uses := []portUse{
 		{"port", c.Port, true, false},
 		{"gossip-port", c.GossipPort, true, true},
-		{"wireguard-port", c.WireGuardPort, false, true},
+		{"wireguard-port", cmp.Or(c.WireGuardPort, newWireGuardPort), false, true},
 		{"kubelet-port", c.KubeletPort, true, false},
 		{"ingress-http", c.Ingress.HTTP, true, false},
 		{"ingress-https", c.Ingress.HTTPS, true, false},

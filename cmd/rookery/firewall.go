@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/dnsserver"
 	"github.com/rundigitalplatform/rookery/network"
@@ -17,8 +18,8 @@ import (
 
 // networkFeatures is [network.Check], and whether a firewall lets clients in. What is wrong with the configuration
 // has been said by then.
-func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, backend string) []network.Feature {
-	ports := c.ports()
+func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, made identity.Settings) []network.Feature {
+	ports := c.ports(made)
 	if first, count, err := c.nodePorts(); err == nil {
 		ports.Node = apiserver.PortRange{First: first, Last: first + count - 1}
 	}
@@ -27,7 +28,7 @@ func (c *config) networkFeatures(ctx context.Context, pods []netip.Prefix, backe
 		lan = &server.LAN
 	}
 	clients := ports.ForClients(lan, c.Ingress.HTTP, c.Ingress.HTTPS)
-	all := network.Check(ctx, pods, append(ports.Between(backend), clients...)...)
+	all := network.Check(ctx, pods, append(ports.Between(made.Backend), clients...)...)
 	for _, p := range pods {
 		all = append(all, network.CheckPorts(ctx, p, clients...))
 	}

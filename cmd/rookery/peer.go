@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"log/slog"
 	"net/netip"
 
@@ -20,7 +21,8 @@ import (
 func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log *slog.Logger) (cfg peer.Config, err error) {
 	cfg = peer.Config{
 		Version: version, KubernetesVersion: kubernetesVersion(), Identity: id, DataDir: c.DataDir, Mended: c.mended, SecretsKeys: c.secretsKeys(), Address: addr, Seeds: c.seeds(),
-		Ports: c.ports(), EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
+		Ports:      c.ports(id.Settings()),
+		EvictAfter: c.EvictAfter, CopyLimit: int64(c.CopyLimit) * 1e6, LANNames: c.Names.serves(), Engine: kept.podman, Storage: kept,
 		Watchdog:  c.Watchdog,
 		Delivery:  delivery.Path,
 		Mount:     mount.Path,
@@ -72,7 +74,12 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	return cfg, err
 }
 
-// ports are those of this machine, without the node ports.
-func (c *config) ports() peer.Ports {
-	return peer.Ports{API: c.Port, Gossip: c.GossipPort, WireGuard: c.WireGuardPort, Kubelet: c.KubeletPort}
+// New clusters leave WireGuard's usual port to the user's VPN. Theirs is below the ephemeral ports, and the ranges that
+// media servers publish.
+const newWireGuardPort, usualWireGuardPort = 7820, 51820
+
+// ports are those of this machine in a cluster, without the node ports.
+func (c *config) ports(made identity.Settings) peer.Ports {
+	tunnels := cmp.Or(c.WireGuardPort, made.WireGuardPort, usualWireGuardPort)
+	return peer.Ports{API: c.Port, Gossip: c.GossipPort, WireGuard: tunnels, Kubelet: c.KubeletPort}
 }

@@ -114,9 +114,9 @@ func (m mapping) clash(h published.Holder, peers, cure string) string {
 	case slices.Contains([]string{"conmon", "rootlessport", "docker-proxy", "dockerd"}, h.Program):
 		return fmt.Sprintf("%s is published by a container of Docker or Podman on %s: stop that (`rookery compose "+
 			"adopt` takes over a stopped project with its volumes); or %s", h.Port, peers, cure)
-	case h.Port.First == 51820 && h.Port.Protocol == "UDP":
-		return fmt.Sprintf("%s is in use on %s, and is the pod network's by default: %s; or give the peers another "+
-			"wireguard-port", h.Port, peers, cure)
+	case (h.Port.First == 51820 || h.Port.First == 7820) && h.Port.Protocol == "UDP":
+		return fmt.Sprintf("%s is in use on %s, by a VPN or by the pod network: %s; or stop that VPN, or give the "+
+			"peers another wireguard-port", h.Port, peers, cure)
 	}
 	if m.host.Everywhere() && !h.Port.Everywhere() {
 		cure += "; or put an address of the machine before the port"

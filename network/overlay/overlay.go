@@ -8,6 +8,7 @@
 package overlay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,6 +43,7 @@ type Peer struct {
 	Other        netip.Addr     // its address of the other IP family there; zero: none is known
 	PodCIDRs     []netip.Prefix // its pod ranges, one of each family; the first address of each is its own
 	WireGuardKey Key            // public; only looked at by WireGuard
+	Port         uint16         // of its WireGuard; zero: as before, at first this machine's
 	PathMTU      int            // of the way to Endpoint, in bytes; zero: as much as the backend ever sends
 	// Started is when its WireGuard did, by that machine's clock, if that is a process; zero: not known.
 	Started time.Time
@@ -76,7 +78,7 @@ func (p Peer) back(o Peer) bool {
 
 // sight tells whether the way between the machines is as it was.
 func (p Peer) sight(o Peer) bool {
-	return p.Endpoint == o.Endpoint && p.Hidden == o.Hidden && p.HiddenFrom == o.HiddenFrom &&
+	return p.Endpoint == o.Endpoint && p.Port == o.Port && p.Hidden == o.Hidden && p.HiddenFrom == o.HiddenFrom &&
 		slices.Equal(p.allowed, o.allowed) && p.via == o.via
 }
 
@@ -315,6 +317,9 @@ func (o *Overlay) SetPeers(peers []Peer) error {
 func (o *Overlay) set(p Peer) error {
 	old := o.peers[p.Name]
 	p.allowed, p.via = o.allowedIPs(p), o.nextHop(p).Endpoint
+	p.Port = cmp.Or(p.Port, old.Port, uint16(o.cfg.Port))
+	// Earlier versions send to the port that they have themselves, until they hear from another.
+	p.HiddenFrom = p.HiddenFrom || !p.TunnelsClients && int(p.Port) != o.cfg.Port
 	if p.Started.IsZero() { // its daemon has just begun and will say, or its kernel has WireGuard now
 		p.Started = old.Started
 	}

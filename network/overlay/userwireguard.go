@@ -59,7 +59,7 @@ func (w *userWireGuard) device() (netlink.Link, error) {
 func (w *userWireGuard) add(p Peer, back bool) error {
 	peer := userwg.Peer{Key: wgtypes.Key(p.WireGuardKey), AllowedIPs: p.allowed, Keepalive: p.keepalive(), Greet: p.Alive, Back: back}
 	if !p.Hidden {
-		peer.Endpoint = netip.AddrPortFrom(p.Endpoint, uint16(w.cfg.Port))
+		peer.Endpoint = netip.AddrPortFrom(p.Endpoint, p.Port)
 	}
 	return w.process.Set(peer)
 }

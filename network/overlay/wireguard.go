@@ -104,7 +104,7 @@ func (w *kernelWireGuard) add(p Peer, back bool) error {
 		PublicKey: wgtypes.Key(p.WireGuardKey), PersistentKeepaliveInterval: &greet, ReplaceAllowedIPs: true, AllowedIPs: allowed,
 	}
 	if !p.Hidden {
-		peer.Endpoint = &net.UDPAddr{IP: p.Endpoint.AsSlice(), Port: w.cfg.Port}
+		peer.Endpoint = &net.UDPAddr{IP: p.Endpoint.AsSlice(), Port: int(p.Port)}
 	}
 	rest := wgtypes.PeerConfig{PublicKey: peer.PublicKey, UpdateOnly: true, PersistentKeepaliveInterval: &then}
 	return w.ctl.ConfigureDevice(WireGuardDevice, wgtypes.Config{Peers: []wgtypes.PeerConfig{peer, rest}})

@@ -198,8 +198,8 @@ func (k *Keeper) set(ctx context.Context, leaving departures) error {
 		}
 		peers = append(peers, network.Peer{
 			Name: r.Name, Endpoint: at, Other: r.OtherAddress, PodCIDRs: settings.PeerCIDRs(r.PodCIDR),
-			WireGuardKey: network.Key(key),
-			Started:      m.WireGuardStarted, Alive: routed[r.Name], Mirrors: r.Forms >= cluster.MirroredProbes,
+			WireGuardKey: network.Key(key), Port: m.WireGuardPort,
+			Started: m.WireGuardStarted, Alive: routed[r.Name], Mirrors: r.Forms >= cluster.MirroredProbes,
 			Hidden: hidden, HiddenFrom: k.cfg.Meeting(r.Name).Undialled != "",
 			TunnelsClients: r.Forms >= cluster.TunnelledClients,
 		})

@@ -158,7 +158,7 @@ func TestNeighbourSendsGarbage(t *testing.T) {
 		n.sends(1, "udp", "7946", "\x00\x81\xa5SeqNo\x01"), // a ping in clear text
 		n.sends(1, "udp", "7946", "\x01"+noise(60_000)),
 		n.sends(1, "udp", "7946", "rookery call 1 "+noise(100)),
-		n.sends(1, "udp", "51820", "\x01\x00\x00\x00"+noise(144)),
+		n.sends(1, "udp", "7820", "\x01\x00\x00\x00"+noise(144)),
 		n.sends(1, "tcp", "7946", "\x06\x81\xa5Nodes\xce\x7f\xff\xff\xff"), // two thousand million members
 		n.sends(30, "tcp", "7946", "\x0a\x01\x40\x00\x00"+noise(19<<20)),   // most of an encrypted state of 20 MiB
 		n.sends(1, "tcp", "6443", "\x00\x81\xa4Term\xcf"+noise(8)),         // Raft in clear text

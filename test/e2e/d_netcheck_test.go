@@ -16,7 +16,7 @@ import (
 // brokenWays are rules between peers that live: WireGuard does not pass between h1 and h2, and
 // on h3 neither the API's Service nor DNS answers. They come before everything of the cluster's.
 var brokenWays = map[string]string{
-	"h1": "ip saddr 10.77.0.2 udp dport 51820 drop; ip daddr 10.77.0.2 udp dport 51820 drop",
+	"h1": "ip saddr 10.77.0.2 udp dport 7820 drop; ip daddr 10.77.0.2 udp dport 7820 drop",
 	"h3": "ip daddr 10.43.0.1 tcp dport 443 drop; ip daddr " + labtest.ClusterDNS + " meta l4proto { tcp, udp } th dport 53 drop",
 }
 
