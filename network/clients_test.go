@@ -54,6 +54,9 @@ func TestPublishedPortsKeepTheClientsAddress(t *testing.T) {
 				only(t, v.dial("tcp", on(ip, 8080), 1), "a "+entry.own(ip)) // no published port
 			}
 
+			if testing.Short() {
+				return
+			}
 			t.Log("beside firewalld's reverse path filter, and a VPN that takes all routes")
 			home.run("sh", "-ec", "ip rule add to 203.0.113.0/24 blackhole")
 			for _, m := range l.hosts {

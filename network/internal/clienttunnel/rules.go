@@ -43,7 +43,8 @@ func (t Tunnel) Rules(pods, cluster, services netip.Prefix) nft.State {
 		"ct direction original $ip saddr != $cluster $ip daddr $pods fib daddr type != local "+
 			"ct mark set ether daddr map $marks meta mark set ct mark meta pkttype set host accept",
 		"drop")
-	chain("departure", filter(knftables.PreroutingHook, "-97"),
+	// After those filters: in IPv6 they do not follow the throw route to the pod.
+	chain("departure", filter(knftables.PreroutingHook, "200"),
 		// Every other connection from outside to another peer's pod is masqueraded.
 		"ct status dnat ct status confirmed ct direction original $ip daddr $cluster $ip daddr != $pods "+
 			"ct reply $ip daddr != $cluster meta mark set $entry",
