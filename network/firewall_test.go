@@ -163,14 +163,6 @@ func TestBesideFirewalls(t *testing.T) {
 				only(t, outside.dial("tcp", on(h1.at(ip), 80), 1), "proxy "+outside.at(ip))
 			}
 
-			for p, entry := range map[*pod]*machine{a: h2, c: h1} {
-				l.put(l.publishing(nil, p))
-				for _, ip := range p.addrs {
-					only(t, outside.dial("udp", on(entry.at(ip), 53), 1), p.uid+" "+outside.at(ip))
-				}
-			}
-			l.put(services, slices)
-
 			theirs := func() (out string) {
 				for _, table := range w.tables {
 					out += h1.run("sh", "-c", "nft --stateless list table "+table)
@@ -182,6 +174,15 @@ func TestBesideFirewalls(t *testing.T) {
 			works()
 			if got := strings.Join(canonical(h1), "\n"); got != ours {
 				t.Errorf("what is ours is changed by a reload:\n%s\nbefore:\n%s", got, ours)
+			}
+			for p, entry := range map[*pod]*machine{a: h2, c: h1} {
+				services, slices := l.publishing(nil, p)
+				services[0].Spec.Ports[0].Port = 8000
+				l.put(services, slices)
+				for _, ip := range p.addrs {
+					dial := func() map[string]int { return outside.dial("tcp", on(entry.at(ip), 8000), 1) }
+					soon(t, "a published port", dial, p.uid+" "+outside.at(ip))
+				}
 			}
 			before := theirs()
 			h1.ask(request{Verb: "clean"})

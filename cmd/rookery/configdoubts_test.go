@@ -25,7 +25,7 @@ func TestDoubts(t *testing.T) {
 		"service-cidr: 10.44.0.0/16":                      "service-cidr 10.44.0.0/16 has no effect",
 		"upstream-dns: 10.43.0.10":                        "the cluster's own DNS",
 		"dns-forward: {corp.example: '10.43.0.10:53'}":    "the cluster's own DNS",
-		"node-ports: 5000-9000":                           "includes port 6443, gossip-port 7946, which",
+		"node-ports: 5000-9000":                           "includes port 6443, gossip-port 7946, wireguard-port 7820, which",
 	} {
 		c := configOf(t, file)
 		c.checking = true
