@@ -213,7 +213,7 @@ func (n *Network) SetPeers(ctx context.Context, peers []Peer) error {
 	defer n.overlayMu.Unlock()
 	n.peers = peers
 	n.probed.Store(&peers)
-	n.clients.sync(ctx) // before a route, by which clients would be masqueraded
+	n.clients.sync(ctx)
 	n.watchPaths()
 	return n.overlay.SetPeers(n.measured())
 }

@@ -64,7 +64,7 @@ func checkDevices() []Feature {
 		checkLink("bridge", &netlink.Bridge{LinkAttrs: attrs()}, true, "", "load the kernel module bridge: modprobe bridge"),
 		checkTUN(),
 		checkLink("vxlan", &netlink.Vxlan{LinkAttrs: attrs(), VxlanId: 1, Port: overlay.VXLANPort}, false,
-			"needed by the vxlan backend, and by published ports on several peers",
+			"needed by the vxlan backend, and to keep the addresses of published ports' clients",
 			"load the kernel module vxlan (modprobe vxlan)"),
 		checkLink("wireguard", &netlink.Wireguard{LinkAttrs: attrs()}, false,
 			"WireGuard runs as a process of its own, which is slower", "load the kernel module wireguard: modprobe wireguard"),

@@ -2,6 +2,7 @@ package network
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 
@@ -13,12 +14,16 @@ const clientsSection = "clients"
 
 // clients keeps the tunnel for clients of published ports, while there are such ports and peers that have one too.
 type clients struct {
-	net     *Network
-	failure atomic.Pointer[error] // of the last sync
+	net         *Network
+	failure     atomic.Pointer[error] // of the last sync
+	masqueraded atomic.Pointer[[]Peer]
+	wake        chan struct{} // starts a round of probes
 
-	mu         sync.Mutex // one writer
-	publishing *bool      // nil: not known yet, so what an earlier run left stays
-	removed    bool       // the kernel has nothing of the tunnel
+	mu         sync.Mutex            // one writer
+	publishing *bool                 // nil: not known yet, so what an earlier run left stays
+	removed    bool                  // the kernel has nothing of the tunnel
+	carries    map[netip.Prefix]bool // see [clienttunnel.Tunnel]
+	paths      []clienttunnel.Path   // to living peers
 }
 
 // SetPublishing says whether the cluster has published ports, whose clients need a tunnel to keep their addresses. The
@@ -52,10 +57,17 @@ func (c *clients) sync(ctx context.Context) {
 	if c.publishing != nil {
 		c.failure.Store(new(c.write(ctx)))
 	}
+	if len(c.paths) > 0 {
+		select {
+		case c.wake <- struct{}{}:
+		default:
+		}
+	}
 }
 
 func (c *clients) write(ctx context.Context) error {
 	if !*c.publishing {
+		c.follow(nil)
 		return c.remove(ctx)
 	}
 	peers := c.net.probed.Load()
@@ -66,15 +78,7 @@ func (c *clients) write(ctx context.Context) error {
 		c.removed = false
 		return nil
 	}
-	t := clienttunnel.Tunnel{MTU: int(c.net.mtu.Load())}
-	for _, f := range c.net.cfg.Families {
-		t.Self = append(t.Self, f.PodCIDR)
-	}
-	for _, p := range *peers {
-		if p.TunnelsClients && len(p.PodCIDRs) == len(t.Self) {
-			t.Peers = append(t.Peers, p.PodCIDRs)
-		}
-	}
+	t := c.follow(*peers)
 	if len(t.Peers) == 0 {
 		return c.remove(ctx)
 	}
@@ -86,6 +90,39 @@ func (c *clients) write(ctx context.Context) error {
 		}
 	}
 	return t.Open()
+}
+
+// follow returns the tunnel to these peers, and forgets all others.
+func (c *clients) follow(peers []Peer) clienttunnel.Tunnel {
+	t := clienttunnel.Tunnel{MTU: int(c.net.mtu.Load()), Carries: map[netip.Prefix]bool{}}
+	for _, f := range c.net.cfg.Families {
+		t.Self = append(t.Self, f.PodCIDR)
+	}
+	var masqueraded []Peer
+	c.paths = nil
+	for _, p := range peers {
+		tunnels, broken := p.TunnelsClients && len(p.PodCIDRs) == len(t.Self), false
+		for _, pods := range p.PodCIDRs {
+			if !tunnels {
+				c.note(pods, false)
+			}
+			if carries, known := c.carries[pods]; known {
+				t.Carries[pods], broken = carries, broken || !carries
+			}
+		}
+		if tunnels {
+			t.Peers = append(t.Peers, p.PodCIDRs)
+		}
+		if tunnels && p.Alive {
+			c.paths = append(c.paths, t.Paths(p.PodCIDRs)...)
+		}
+		if broken && p.Alive {
+			masqueraded = append(masqueraded, p)
+		}
+	}
+	c.carries = t.Carries
+	c.masqueraded.Store(&masqueraded)
+	return t
 }
 
 func (c *clients) remove(ctx context.Context) error {

@@ -162,3 +162,47 @@ func TestTheClientsTunnel(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestClientsAreMasqueradedWhereTheTunnelIsBroken(t *testing.T) {
+	l := newLabOf(t, 2, "wireguard", "46")
+	entry, home := l.hosts[0], l.hosts[1]
+	entry.up()
+	home.up()
+	l.peers()
+	a, v := home.pod("a"), entry.visitor()
+	l.put(l.publishing(nil, a))
+	v.isSeenBy(t, a, v.at)
+	says := func(want string) {
+		t.Helper()
+		said := func() map[string]int { return map[string]int{entry.ask(request{Verb: "masqueraded"}): 1} }
+		soon(t, "masqueraded", said, want)
+	}
+	firewall := func(hook, rules string) [2]string {
+		const table = "nft 'table inet other { chain c { type filter hook %s priority 10; %s; }; }'"
+		return [2]string{fmt.Sprintf(table, hook, rules), "nft delete table inet other"}
+	}
+	port := 40000
+	for _, fault := range few(1,
+		firewall("forward", "ct state established accept; ct status dnat accept; "+ // firewalld, with trusted pods
+			"ip saddr 10.42.0.0/16 accept; ip6 saddr fd42::/56 accept; reject"),
+		firewall("input", "policy drop; ct state established accept; iifname { eth0, wan } accept"),
+		firewall("prerouting", "meta l4proto { tcp, udp } fib saddr . iif oif missing drop"),
+		[2]string{"ip link del rookery-pub; ip link add other type vxlan id 290 dstport 290", "ip link del other"},
+	) {
+		for _, m := range few(1, home, entry) {
+			t.Log(m.name, fault[0])
+			port++
+			flow := func() map[string]int { return v.dial("udp", wan(a.addr, 53), 1, "NETT_FROM="+on(v.at(a.addr), port)) }
+			soon(t, "a UDP flow", flow, "a "+v.at(a.addr))
+			m.run("sh", "-ec", fault[0])
+			l.peers()
+			says("h2")
+			v.isSeenBy(t, a, entry.own)
+			soon(t, "the same flow", flow, "a "+entry.own(a.addr))
+			m.run("sh", "-ec", fault[1])
+			l.peers()
+			says("")
+			v.isSeenBy(t, a, v.at)
+		}
+	}
+}

@@ -210,7 +210,7 @@ func New(cfg Config) (*Network, error) {
 		cfg: cfg.withDefaults(), tunnels: tunnels{address: cfg.Address}, log: cfg.Log, ready: make(chan struct{}),
 		sweep: make(chan struct{}, 1), changed: make(chan struct{}, 1), paths: newPaths(cfg.Log),
 	}
-	n.clients.net = n
+	n.clients = clients{net: n, wake: make(chan struct{}, 1), carries: map[netip.Prefix]bool{}}
 	return n, nil
 }
 
@@ -248,6 +248,7 @@ func (n *Network) Run(ctx context.Context) error {
 	var wait sync.WaitGroup
 	wait.Go(func() { n.followPaths(ctx) })
 	wait.Go(func() { n.guard.Run(ctx) })
+	wait.Go(func() { n.clients.probe(ctx) })
 	n.keep(ctx)
 	wait.Wait()
 	return n.close()

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 	"sigs.k8s.io/knftables"
 
+	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 	"github.com/rundigitalplatform/rookery/network/overlay"
 )
@@ -19,7 +20,7 @@ const (
 	probePort = 4282
 	// Probes go to mirrorPorts ports from firstMirrorPort on, in turn. So each is a new connection, which meets the
 	// rules as they are now.
-	firstMirrorPort, mirrorPorts = 512, 512
+	firstMirrorPort, mirrorPorts = clienttunnel.MirrorPort, 512
 )
 
 // probeAddress is that of the probe's pod: the network address of a peer's range, which no other pod gets.

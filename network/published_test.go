@@ -88,7 +88,8 @@ func publishedPorts(t *testing.T, l *lab, ip string, a, b *pod) {
 	answers(h2, "tcp", localhost, 80, "a")
 	for network, port := range map[string]int{"tcp": 80, "udp": 53} {
 		only(t, outside.dial(network, on(h1.at(ip), port), 2), "a "+outside.at(ip))
-		only(t, outside.dial(network, on(h2.at(ip), port), 2), "a "+outside.at(ip))
+		tunnelled := func() map[string]int { return outside.dial(network, on(h2.at(ip), port), 2) }
+		soon(t, "through another peer", tunnelled, "a "+outside.at(ip))
 		only(t, h1.dial(network, on(localhost, port), 2), "a "+h1.own(ip))
 		only(t, h2.dial(network, on(localhost, port), 2), "a "+h2.own(ip))
 		only(t, h2.dial(network, on(h2.at(ip), port), 2), "a "+h2.own(ip))

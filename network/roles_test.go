@@ -178,6 +178,12 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 	case "probed":
 		firewalled, _ := h.prober.Firewalled(context.Background())
 		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault(), firewalled), nil
+	case "masqueraded":
+		var names []string
+		for _, p := range h.net.Masqueraded() {
+			names = append(names, p.Name)
+		}
+		return strings.Join(names, " "), nil
 	case "silent":
 		names, err := h.net.Silent()
 		return strings.Join(names, " "), err

@@ -87,6 +87,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Strays: p.members.Strays, Clones: p.members.Clones, Conflicts: conflicts, Prober: p.prober,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
+			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn,
 		},
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/rundigitalplatform/rookery/network/conntrack"
 	"github.com/rundigitalplatform/rookery/network/listening"
@@ -182,6 +183,24 @@ func (p *publisher) watch(ctx context.Context) {
 
 // Unserved returns the published ports that programs of this machine have. It does not block.
 func (c *Controller) Unserved() []Unserved { return c.publisher.holders.last() }
+
+// PublishedOn returns the Services, as NAMESPACE/NAME, whose published ports lead to pods of that other peer. It does
+// not block.
+func (c *Controller) PublishedOn(peer string) (keys []string) {
+	there := func(s *discoveryv1.EndpointSlice) bool {
+		return slices.ContainsFunc(s.Endpoints, func(e discoveryv1.Endpoint) bool {
+			return e.NodeName != nil && *e.NodeName == peer
+		})
+	}
+	for _, pub := range c.publisher.publications() {
+		key := pub.svc.Namespace + "/" + pub.svc.Name
+		local := pub.svc.Spec.ExternalTrafficPolicy == corev1.ServiceExternalTrafficPolicyLocal
+		if !local && !pub.ports[0].Addr.IsLoopback() && slices.ContainsFunc(c.slices(key), there) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
 
 // Survey says who has some of the ports on this machine now, and which addresses it has. The Ingress proxy is left
 // out: admission knows whose Ingresses it serves. It may be called concurrently.

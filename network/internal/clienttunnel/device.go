@@ -63,7 +63,7 @@ func (t Tunnel) device() (netlink.Link, error) {
 		return link, nil
 	}
 	if err := errors.Join(overlay.DeleteLink(Device), netlink.LinkAdd(want)); err != nil {
-		return nil, fmt.Errorf("create device %s: %w; does the kernel have vxlan?", Device, err)
+		return nil, fmt.Errorf("create device %s: %w; load the kernel module: modprobe vxlan", Device, err)
 	}
 	return want, nil
 }

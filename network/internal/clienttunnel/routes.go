@@ -57,6 +57,9 @@ func (t Tunnel) route(link, i int) error {
 	for _, p := range t.Peers {
 		for _, r := range t.routesTo(p, link, i, t.room(cmp.Or(mtus[p[i].Masked().String()], t.MTU))) {
 			have, ok := stale[key(r)]
+			if carries, known := t.Carries[p[i]]; r.Table == EntryMark && !carries && (known || !ok) {
+				continue
+			}
 			delete(stale, key(r))
 			if ok && have.MTU == r.MTU {
 				continue
@@ -69,7 +72,7 @@ func (t Tunnel) route(link, i int) error {
 	return deleteRoutes(stale)
 }
 
-// routesTo lead answers back to a peer, and clients to its pods.
+// routesTo lead answers and probes back to a peer, and clients to its pods.
 func (t Tunnel) routesTo(p Ranges, link, i, room int) []netlink.Route {
 	gateway, mtu := p.end().AsSlice(), room
 	if p[i].Addr().Is6() {
@@ -88,7 +91,8 @@ func (t Tunnel) routesTo(p Ranges, link, i, room int) []netlink.Route {
 	if mtu > room && p.end().Is6() { // outer packets of IPv6 are not fragmented
 		return back
 	}
-	return append(back, through(EntryMark, p[i]))
+	probe := probeAddress(t.Self[i])
+	return append(back, through(p.mark(), netip.PrefixFrom(probe, probe.BitLen())), through(EntryMark, p[i]))
 }
 
 // write writes a route after the entries of its next hop, which the kernel drops whenever it drops the route.

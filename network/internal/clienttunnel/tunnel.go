@@ -14,11 +14,14 @@ import (
 const (
 	// Device is the tunnel's, for all peers.
 	Device = "rookery-pub"
-	// EntryMark on a connection's first packet sends it through the tunnel, if its pod is on one of [Tunnel.Peers].
+	// EntryMark on a connection's first packet sends it through the tunnel, where [Tunnel.Carries] allows that.
 	// Each mark is also the number of its routing table.
 	EntryMark = 0x52000000
 	// returnMark plus a peer's index marks the connections that have entered at that peer.
 	returnMark, indexMask = 0x53000000, 0xffff
+
+	// MirrorPort is the first at which peers send back the probes of the pod network.
+	MirrorPort = 512
 
 	// port is unassigned, and below the ranges that are commonly published.
 	port = 290
@@ -31,6 +34,9 @@ type Tunnel struct {
 	Self  Ranges
 	Peers []Ranges // not empty
 	MTU   int      // of the pod network
+	// Carries has the [Prober]'s verdicts, by pod range. Clients enter the tunnel only where it is true. A range without
+	// a verdict stays as the kernel has it: masqueraded at first, and unchanged by a restart.
+	Carries map[netip.Prefix]bool
 }
 
 // Ranges are the pod ranges of a peer, one of each of the cluster's IP families, in the same order for all peers.

@@ -30,8 +30,8 @@ func (c *Checker) loops() (all []admin.Problem) {
 	failed(l.GossipKey, "gossip-key", admin.Warning, "the cluster's new gossip key is not taken over")
 	failed(l.Services, "services", admin.Critical, "the rules of Services are not written")
 	failed(l.Policies, "policies", admin.Critical, "the rules of NetworkPolicies are not written")
-	failed(l.ClientTunnel, "client-tunnel", admin.Critical,
-		"clients of published ports lose their address through this peer, and do not reach its pods through others")
+	failed(l.ClientTunnel, "client-tunnel", admin.Warning,
+		"the tunnel that keeps the addresses of published ports' clients is not set up")
 	failed(l.AppArmor, "apparmor", admin.Warning,
 		"processes in containers with allowPrivilegeEscalation: false cannot signal each other")
 	failed(l.ACMEDNS, "acme-dns", admin.Warning, "no certificate could be ordered by DNS-01")

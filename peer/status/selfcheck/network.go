@@ -60,6 +60,31 @@ func (c *Checker) published() (all []admin.Problem) {
 	return all
 }
 
+// masqueraded are the Services that answer through this peer, but do not see who asks.
+func (c *Checker) masqueraded() (all []admin.Problem) {
+	if c.cfg.Ports.Masqueraded == nil {
+		return nil
+	}
+	for _, p := range c.cfg.Ports.Masqueraded() {
+		names := c.cfg.Ports.PublishedOn(p.Name)
+		if len(names) == 0 {
+			continue
+		}
+		why := "the tunnel between the two peers carries no packets"
+		cure := fmt.Sprintf("run `rookery check` on %s and %s. Both need the kernel module vxlan, and a firewall must "+
+			"accept 290/udp from the pod range and forward what arrives on the device rookery-pub", c.cfg.Self, p.Name)
+		if !p.TunnelsClients {
+			why, cure = p.Name+" runs an earlier version", "upgrade "+p.Name
+		}
+		problem := c.problem("client-tunnel/"+p.Name, admin.Warning, fmt.Sprintf(
+			"published ports answer, but the pods of %s on %s see a private address in place of their clients': %s",
+			strings.Join(names, ", "), p.Name, why), cure)
+		problem.Early = admin.Hidden
+		all = append(all, problem)
+	}
+	return all
+}
+
 // conflicts are this peer's load balancer addresses that another machine has, too.
 func (c *Checker) conflicts() (all []admin.Problem) {
 	if c.cfg.Conflicts == nil {

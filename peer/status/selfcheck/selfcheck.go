@@ -52,6 +52,10 @@ type Ports struct {
 	Kubelet func() *admin.Problem
 	// Published may be nil.
 	Published func() []services.Unserved
+	// Masqueraded are the peers whose pods do not see the clients of published ports, and PublishedOn the Services
+	// that have pods on one. Both may be nil.
+	Masqueraded func() []network.Peer
+	PublishedOn func(peer string) []string
 }
 
 // Config is the parts that are asked; all of it is required.
@@ -95,7 +99,8 @@ func New(cfg Config) *Checker { return &Checker{cfg: cfg} }
 // Problems are those that the parts know themselves. thorough: a person waits, and nothing old will do.
 func (c *Checker) Problems(ctx context.Context, thorough bool) []admin.Problem {
 	all := slices.Concat(c.loops(), c.ports(), c.published(), c.signIns(), c.disks(), c.unenforced(), c.trial(), c.paths(ctx),
-		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups())
+		c.conflicts(), c.forwarding(ctx), c.firewall(ctx, thorough), c.strays(), c.clones(), c.keys(), c.backups(),
+		c.masqueraded())
 	for _, more := range c.cfg.More {
 		all = append(all, more()...)
 	}
