@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/tick"
 	"github.com/rundigitalplatform/rookery/network/internal/clienttunnel"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
@@ -12,7 +13,7 @@ import (
 const (
 	// The tunnel is probed every tunnelRound, or every tunnelShare for each path if that is longer, so that the cost
 	// does not grow with the cluster. A change of a firewall starts a round at once.
-	tunnelRound, tunnelShare = 5 * time.Second, 500 * time.Millisecond
+	tunnelRound, tunnelShare = 6 * time.Second, 500 * time.Millisecond
 	// tunnelRetry follows a round that has left a path without a verdict.
 	tunnelRetry = time.Second
 )
@@ -63,7 +64,7 @@ func (c *clients) probe(ctx context.Context) {
 		if changed {
 			c.sync(ctx)
 		}
-		pause := max(tunnelRound, time.Duration(len(paths))*tunnelShare)
+		pause := tick.Next(max(tunnelRound, time.Duration(len(paths))*tunnelShare))
 		if err == nil && len(verdicts) < len(paths) {
 			pause = tunnelRetry
 		}
