@@ -175,6 +175,15 @@ func TestBesideFirewalls(t *testing.T) {
 			if got := strings.Join(canonical(h1), "\n"); got != ours {
 				t.Errorf("what is ours is changed by a reload:\n%s\nbefore:\n%s", got, ours)
 			}
+			for p, entry := range map[*pod]*machine{a: h2, c: h1} {
+				services, slices := l.publishing(nil, p)
+				services[0].Spec.Ports[0].Port = 8000
+				l.put(services, slices)
+				for _, ip := range p.addrs {
+					dial := func() map[string]int { return outside.dial("tcp", on(entry.at(ip), 8000), 1) }
+					soon(t, "a published port", dial, p.uid+" "+outside.at(ip))
+				}
+			}
 			before := theirs()
 			h1.ask(request{Verb: "clean"})
 			if got := theirs(); got != before {

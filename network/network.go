@@ -48,7 +48,7 @@ type Config struct {
 	Families []Family   // one, or two of different IP families; the first is whose address comes first
 	Backend  string     // "wireguard" (default), "vxlan" or "direct"
 	Key      Key        // WireGuard private key; not looked at by the other backends
-	Port     int        // UDP port of WireGuard, the same on every peer; default 51820
+	Port     int        // UDP port of WireGuard; default 51820
 	MTU      int        // of the network between the machines, at most; default: that of the device with Address
 	Dir      string     // where ipam.json and hostports.json are kept
 	// ManualFirewall: other programs' forward chains get no accept rules for pods, and lose those that they got.
@@ -165,6 +165,7 @@ type Network struct {
 	sweep   chan struct{}
 	changed chan struct{} // the backend has
 	paths   *paths
+	clients clients
 
 	tunnels
 	podSection
@@ -205,7 +206,12 @@ func New(cfg Config) (*Network, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	return &Network{cfg: cfg.withDefaults(), tunnels: tunnels{address: cfg.Address}, log: cfg.Log, ready: make(chan struct{}), sweep: make(chan struct{}, 1), changed: make(chan struct{}, 1), paths: newPaths(cfg.Log)}, nil
+	n := &Network{
+		cfg: cfg.withDefaults(), tunnels: tunnels{address: cfg.Address}, log: cfg.Log, ready: make(chan struct{}),
+		sweep: make(chan struct{}, 1), changed: make(chan struct{}, 1), paths: newPaths(cfg.Log),
+	}
+	n.clients = clients{net: n, wake: make(chan struct{}, 1), carries: map[netip.Prefix]bool{}}
+	return n, nil
 }
 
 // ProxyAddress is the one under which this peer's ingress proxy asks a pod, which NetworkPolicies let in; not valid if
@@ -242,6 +248,7 @@ func (n *Network) Run(ctx context.Context) error {
 	var wait sync.WaitGroup
 	wait.Go(func() { n.followPaths(ctx) })
 	wait.Go(func() { n.guard.Run(ctx) })
+	wait.Go(func() { n.clients.probe(ctx) })
 	n.keep(ctx)
 	wait.Wait()
 	return n.close()

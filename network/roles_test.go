@@ -178,6 +178,12 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 	case "probed":
 		firewalled, _ := h.prober.Firewalled(context.Background())
 		return fmt.Sprint(h.prober.Unreached(), h.prober.Fault(), firewalled), nil
+	case "masqueraded":
+		var names []string
+		for _, p := range h.net.Masqueraded() {
+			names = append(names, p.Name)
+		}
+		return strings.Join(names, " "), nil
 	case "silent":
 		names, err := h.net.Silent()
 		return strings.Join(names, " "), err
@@ -195,7 +201,7 @@ func (h *host) do(ctx context.Context, r request) (string, error) {
 		h.services.Add(h.barrier.marker())
 		return "", nil
 	case "current":
-		return "", h.barrier.wait(ctx)
+		return "", errors.Join(h.barrier.wait(ctx), h.net.PublishingErr())
 	case "policies":
 		replace(h, "policies", r.Policies)
 		replace(h, "pods", r.Pods)
@@ -335,7 +341,7 @@ func (h *host) start(ctx context.Context, r request) error {
 		Split:      h.barrier.split,
 		Alive:      func(node string) bool { h.mu.Lock(); defer h.mu.Unlock(); return !h.dead[node] },
 		Families:   balanced(r.Node, cfg.Families),
-		Publishing: services.Publishing{Own: h.net.Own()},
+		Publishing: services.Publishing{Own: h.net.Own(), Prepare: h.net.SetPublishing},
 	})
 	h.admission = policy.New(policy.Config{
 		Policies: inf.Networking().V1().NetworkPolicies(), Pods: pods, Namespaces: inf.Core().V1().Namespaces(),

@@ -74,6 +74,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Node: p.agent.NodeErr, Volumes: p.volumes.Keeper.Err, GossipKey: p.gossipKey.Err,
 		Services: p.balancer.Err, Policies: p.policies.Err, AppArmor: cfg.Engine.ProfileErr,
 		ACMEDNS: cfg.Ingress.ACME.DNS.Validate, Usage: p.history.Usage.Err, Crashes: p.history.Crashes.Err,
+		ClientTunnel: p.network.PublishingErr,
 	}
 	var conflicts func() []announce.Conflict
 	if p.announcer != nil {
@@ -86,6 +87,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		Strays: p.members.Strays, Clones: p.members.Clones, Conflicts: conflicts, Prober: p.prober,
 		Ports: selfcheck.Ports{
 			DNS: p.dns.Unserved, Ingress: p.faults.List, Kubelet: p.kubelet.Problem, Published: p.balancer.Unserved,
+			Masqueraded: p.network.Masqueraded, PublishedOn: p.balancer.PublishedOn,
 		},
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
