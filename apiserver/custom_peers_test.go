@@ -18,21 +18,20 @@ import (
 )
 
 // working are the goroutines that serve definitions: informers, queues, controllers.
-func working(t *testing.T) int { return len(workingStacks(t)) }
-
-func workingStacks(t *testing.T) (stacks []string) {
+func working(t *testing.T) int {
 	t.Helper()
 	var all bytes.Buffer
 	if err := pprof.Lookup("goroutine").WriteTo(&all, 2); err != nil {
 		t.Fatal(err)
 	}
+	n := 0
 	for _, stack := range strings.Split(all.String(), "\n\n") {
 		// AwaitKey is the watch on the store; it alone is there without definitions.
 		if strings.Contains(stack, "apiextensions") || strings.Contains(stack, "customresources.") && !strings.Contains(stack, "AwaitKey") && !strings.Contains(stack, "RunControllers") {
-			stacks = append(stacks, stack)
+			n++
 		}
 	}
-	return stacks
+	return n
 }
 
 // Without definitions nothing of them runs, however often somebody asks.
@@ -91,8 +90,8 @@ func TestNoDefinitionsNoCost(t *testing.T) {
 
 // What was established by one peer is served by all at once, also by those that nobody
 // has asked yet, and after a restart.
+// It counts the goroutines of the process, so no other test runs beside it.
 func TestDefinitionsOnEveryPeer(t *testing.T) {
-	t.Parallel()
 	store := raftstore.NewMemory()
 	leader, follower := startCustom(t, store), startCustom(t, store)
 	end := leader.lead(t)
@@ -125,7 +124,6 @@ func TestDefinitionsOnEveryPeer(t *testing.T) {
 		t.Errorf("create after a restart: %v", err)
 	}
 	again.stop()
-	defer func() { t.Log(strings.Join(workingStacks(t), "\n\n")) }()
 	poll.Until(t, patience, "nothing is left of a peer that has stopped", func() bool { return working(t) == 0 })
 }
 
