@@ -61,7 +61,7 @@ bin/.inputs/%: always | deps-go
 	@mkdir -p $(@D) && go list -deps -f '$(INPUTS)' ./$* | sed 's|^$(CURDIR)/||' | xargs -d '\n' sha256sum go.mod go.sum >$@.$$$$ && \
 	  if cmp -s $@.$$$$ $@; then rm $@.$$$$; else mv $@.$$$$ $@; fi
 
-PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard internal/dockersocket internal/mount,cmd/rookery/$p/$(notdir $p).zst)
+PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount,cmd/rookery/$p/$(notdir $p).zst)
 
 bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
 bin/rookery: bin/.inputs/cmd/rookery
@@ -103,6 +103,11 @@ cmd/rookery/trial/trial.zst: bin/.inputs/cmd/trial
 cmd/rookery/internal/dockersocket/dockersocket.zst: bin/.inputs/cmd/dockersocket
 	$(GO) build -ldflags '-s -w' -o bin/.dockersocket ./cmd/dockersocket
 	zstd -q -12 -f bin/.dockersocket -o $@ && rm bin/.dockersocket
+
+# And what `compose cp` runs in a container.
+cmd/rookery/internal/filetools/filetools.zst: bin/.inputs/cmd/filetools
+	$(GO) build -ldflags '-s -w' -o bin/.filetools ./cmd/filetools
+	zstd -q -12 -f bin/.filetools -o $@ && rm bin/.filetools
 
 # And the two processes that outlive the daemon: the fencing guard, and userspace WireGuard.
 cmd/rookery/guard/guard.zst: bin/.inputs/cmd/guard
@@ -294,7 +299,7 @@ check: deps-go check-console
 	cd test/operators/cnpg && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket ./cmd/mount # numbers of 32 bits
+	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket ./cmd/filetools ./cmd/mount # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \

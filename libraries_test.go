@@ -32,8 +32,8 @@ func goList(t *testing.T, args ...string) []string {
 func TestSmallProgramsStaySmall(t *testing.T) {
 	for program, without := range map[string][]string{
 		"guard": {"k8s.io/", "net/http"}, "wireguard": {"k8s.io/", "net/http"}, "trial": {"k8s.io/"}, "witness": {"k8s.io/"},
-		"dockersocket": {"k8s.io/client-go/kubernetes"},
-		"mount":        {"k8s.io/"},
+		"dockersocket": {"k8s.io/client-go/kubernetes"}, "filetools": {"k8s.io/", "net/http"},
+		"mount": {"k8s.io/"},
 	} {
 		for _, path := range goList(t, "-deps", "./cmd/"+program) {
 			if slices.ContainsFunc(without, func(prefix string) bool { return strings.HasPrefix(path, prefix) }) {

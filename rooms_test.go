@@ -81,6 +81,7 @@ var annexes = map[string][]string{
 // shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.
 var shared = map[string][]string{
 	"internal/claims":             {"volume"},
+	"internal/filetools":          {"volume"},
 	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
 	"internal/operation/runner":   {"raftstore"},
 	"internal/restorepoint":       {"checkpoint", "volume"},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -107,6 +108,8 @@ type Config struct {
 	Trial Trial
 	// DockerSocket unpacks the program of the image localhost/rookery-docker-socket; nil: this peer has none.
 	DockerSocket func() ([]byte, error)
+	// FileTools is the [runtime.ExecOptions.Program] of the command [carried.FileTools]; nil: this peer has none.
+	FileTools func() (*os.File, error)
 	// Resync is how often everything is compared although no event came, by default 60 s.
 	Resync time.Duration
 	// Resources are what pods may use of the machine.

@@ -9,6 +9,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/carried"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/node/stream"
@@ -93,7 +94,13 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 	of := w.pod
 	return stream.Container{
 		ID: actual.ID, Running: actual.State == runtime.Running, TTY: c.TTY, Stdin: c.Stdin,
-		Exec: func(command []string) (runtime.ExecOptions, error) { return spec.Exec(of, c, command) },
+		Exec: func(command []string) (runtime.ExecOptions, error) {
+			run, err := spec.Exec(of, c, command)
+			if err == nil && len(run.Command) < len(command) && run.Command[0] == carried.FileTools { // only with options
+				run.Program = s.a.cfg.FileTools
+			}
+			return run, err
+		},
 	}, nil
 }
 

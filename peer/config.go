@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/alert/notify"
@@ -103,4 +104,6 @@ type Pods struct {
 	Images        images.Policy
 	Trial         func() ([]byte, error) // the program of the trial pod; nil: none is run
 	DockerSocket  func() ([]byte, error) // see [node.Config]
+
+	FileTools func() (*os.File, error) // see [node.Config]
 }

@@ -201,6 +201,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		Unfit:         func() string { return p.roster.Unfit(self.Name) },
 		Trial:         node.Trial{File: filepath.Join(cfg.DataDir, "trial-passed"), Program: pods.Trial},
 		DockerSocket:  pods.DockerSocket,
+		FileTools:     pods.FileTools,
 	})
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"os"
 	"time"
 )
 
@@ -376,6 +377,9 @@ type ExecOptions struct {
 	User    *ExecUser // nil: the container's
 	WorkDir string    // empty: the container's
 	Env     []string  // NAME=VALUE, on top of the container's
+	// Program, if not nil, opens a static executable that runs in place of Command[0]. The container gets the
+	// descriptor, so it must be sealed against writes. Exec closes it.
+	Program func() (*os.File, error)
 	Streams
 	// Timeout is how long the command may run, from when it does: how long the engine takes to start it
 	// does not count. Then it is killed, and the error is context.DeadlineExceeded. 0: as long as it likes.

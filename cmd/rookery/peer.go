@@ -10,6 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/dockersocket"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/filetools"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
@@ -31,6 +32,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 	cfg.Pods.Trial = trial.Program()
 	cfg.ManualFirewall = c.ManualFirewall
 	cfg.Pods.DockerSocket = dockersocket.Program
+	cfg.Pods.FileTools = filetools.Program
 	cfg.Rebalance = c.Rebalance.after
 	request := stopRequest(c.DataDir)
 	cfg.EndPods, cfg.Stopped = request.endPods, func(notice string) { request.answer(notice, log) }

@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/compose/internal/filecopy"
+	"github.com/rundigitalplatform/rookery/internal/carried"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
@@ -39,15 +40,16 @@ func (o CopyOptions) owner(uid, gid int) *archive.Owner {
 	return &archive.Owner{UID: uid, GID: gid}
 }
 
-// CopyOut copies files out of a running container that has tar, as `docker compose cp` does.
+// CopyOut copies files out of a running container, as `docker compose cp` does.
 func (p *Project) CopyOut(ctx context.Context, service string, o CopyOptions) error {
 	c, err := p.Container(ctx, service, o.Index)
-	switch from := (tarIn{p, c}); {
+	switch {
 	case err != nil || p.client.DryRun:
 	case o.Destination == "-":
-		err = filecopy.StreamOut(ctx, from, o.Source, o.Stdout)
+		err = filecopy.StreamOut(ctx, p.tarIn(ctx, c), o.Source, o.Stdout)
 	default:
-		if err = filecopy.Out(ctx, from, o.Source, o.Destination, o.owner(os.Geteuid(), os.Getegid())); err == nil {
+		err = filecopy.Out(ctx, p.tarIn(ctx, c), o.Source, o.Destination, o.owner(os.Geteuid(), os.Getegid()))
+		if err == nil {
 			p.progress("Container", c.Name, "Copied")
 		}
 	}
@@ -66,7 +68,7 @@ func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) err
 	if err != nil || p.client.DryRun {
 		return explain(err, first)
 	} else if o.Source == "-" {
-		return explain(filecopy.StreamIn(ctx, tarIn{p, first}, o.Stdin, o.Destination), first)
+		return explain(filecopy.StreamIn(ctx, p.tarIn(ctx, first), o.Stdin, o.Destination), first)
 	}
 	all, err := p.Containers(ctx, []string{service})
 	if err != nil {
@@ -80,7 +82,7 @@ func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) err
 			p.warn(servicePath(service), "container %s is %s, and gets no copy", c.Name, c.State)
 			continue
 		}
-		to := tarIn{p, c}
+		to := p.tarIn(ctx, c)
 		if err := filecopy.In(ctx, to, o.Source, o.Destination, o.owner(to.user())); err != nil {
 			return explain(err, c)
 		}
@@ -91,8 +93,8 @@ func (p *Project) CopyIn(ctx context.Context, service string, o CopyOptions) err
 
 const byRun = "rookery compose run --rm -T --no-deps --entrypoint tar %s "
 
-// errNoTools is about an image without tar or test.
-var errNoTools = errors.New("`cp` needs tar and test in the image")
+// errNoTools is about an image without tar or test, where [carried.FileTools] does not run.
+var errNoTools = errors.New("its peer cannot run its own there: that is of an earlier version, or a security policy forbids it")
 
 // copyError adds the command that works where `cp` cannot: a pipeline with `run`, or these arguments of `podman cp`.
 func copyError(err error, c Container, pipeline, podman string) error {
@@ -115,6 +117,25 @@ func copyError(err error, c Container, pipeline, podman string) error {
 type tarIn struct {
 	project *Project
 	Container
+	tools []string // what comes before each command
+}
+
+// tarIn uses the peer's tools if they start, and else the image's. Any other failure recurs with the next command.
+func (p *Project) tarIn(ctx context.Context, c Container) tarIn {
+	t := tarIn{p, c, []string{carried.FileTools}}
+	if works, err := t.Test(ctx, "-d", "/"); err != nil || !works {
+		t.tools = nil
+	}
+	return t
+}
+
+func (t tarIn) Resolve(ctx context.Context, file string) (string, error) {
+	var target strings.Builder
+	code, said, err := t.run(ctx, Streams{Stdout: &target}, "readlink", "-f", file)
+	if code != 0 {
+		err = fmt.Errorf("container %s: resolve %s: %s", t.Name, file, said)
+	}
+	return strings.TrimSuffix(target.String(), "\n"), err
 }
 
 func (t tarIn) Test(ctx context.Context, operator, file string) (bool, error) {
@@ -144,11 +165,11 @@ func (t tarIn) Tar(ctx context.Context, stdin io.Reader, stdout io.Writer, args 
 func (t tarIn) run(ctx context.Context, streams Streams, command ...string) (code int, said string, _ error) {
 	var stderr strings.Builder
 	streams.Stderr = &stderr
-	o := podoptions.Exec{Env: []string{"LC_ALL=C"}}
-	if uid, _ := t.user(); uid != 0 && t.hasRoot() { // as in Docker, a copy reaches all files
+	o := podoptions.Exec{Env: []string{"LC_ALL=C", "GOMAXPROCS=1"}} // threads count towards pids_limit
+	if uid, _ := t.user(); uid != 0 && t.hasRoot() {                // as in Docker, a copy reaches all files
 		o.User = "0"
 	}
-	err := t.project.Exec(ctx, t.Container, command, o, streams)
+	err := t.project.Exec(ctx, t.Container, slices.Concat(t.tools, command), o, streams)
 	ended, ok := errors.AsType[*ExitError](err)
 	switch {
 	case err == nil:

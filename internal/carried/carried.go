@@ -18,6 +18,9 @@ const (
 	SocketRestartRole = "rookery:docker-socket-restart"
 )
 
+// FileTools is the name of cmd/filetools in an exec with options. The peer provides it, not the image.
+const FileTools = "rookery-filetools"
+
 // Archive is an image of one program at /FILE, as `docker save` writes it.
 func Archive(name, path string, program []byte) ([]byte, error) {
 	layer, err := tarOf(file{path[1:], program})

@@ -63,7 +63,7 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 	}
 	started := make(chan result, 1)
 	go func() {
-		c, err := oci.start(context.WithoutCancel(ctx), id, processOf(first, opts), opts.Streams)
+		c, err := oci.start(context.WithoutCancel(ctx), id, processOf(first, opts), opts)
 		started <- result{c, err}
 	}()
 	select {
@@ -93,6 +93,9 @@ func (r *Runtime) exec(ctx context.Context, id string, opts runtime.ExecOptions)
 func processOf(first *spec.Process, opts runtime.ExecOptions) *spec.Process {
 	p := *first
 	p.Args, p.Terminal, p.ConsoleSize = opts.Command, opts.TTY, nil
+	if opts.Program != nil { // see [ociRuntime.start]
+		p.Args = append([]string{"/proc/self/fd/3"}, p.Args[1:]...)
+	}
 	p.Cwd, p.Env = cmp.Or(opts.WorkDir, p.Cwd), withEnv(p.Env, opts.Env)
 	if opts.TTY && !slices.ContainsFunc(p.Env, func(v string) bool { return strings.HasPrefix(v, "TERM=") }) {
 		p.Env = append(slices.Clone(p.Env), "TERM=xterm")

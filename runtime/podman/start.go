@@ -30,7 +30,7 @@ const startTime = 2 * time.Minute
 
 // start has the OCI runtime start a further process in a container, and returns it once it runs:
 // that it cannot be started is an error, in the OCI runtime's words.
-func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process, streams runtime.Streams) (_ *command, err error) {
+func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process, opts runtime.ExecOptions) (_ *command, err error) {
 	ctx, cancel := context.WithTimeout(ctx, startTime)
 	defer cancel()
 	dir, err := os.MkdirTemp(execDir, "rookery-exec-")
@@ -59,6 +59,14 @@ func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process,
 	}()
 	run := exec.CommandContext(ctx, o.path)
 	run.Env = []string{"PATH=" + os.Getenv("PATH")} // an XDG_RUNTIME_DIR would lead it elsewhere
+	if opts.Program != nil {
+		program, err := opts.Program()
+		if err != nil {
+			return nil, err
+		}
+		defer program.Close()
+		run.ExtraFiles, args = []*os.File{program}, append(args, "--preserve-fds", "1")
+	}
 	var terminal *net.UnixListener
 	if process.Terminal {
 		if terminal, err = net.ListenUnix("unix", &net.UnixAddr{Name: files.console, Net: "unix"}); err != nil {
@@ -67,7 +75,7 @@ func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process,
 		defer terminal.Close()
 		args = append(args, "--console-socket", files.console)
 	} else {
-		theirs, err := c.connect(run, streams)
+		theirs, err := c.connect(run, opts.Streams)
 		defer func() {
 			for _, f := range theirs {
 				f.Close()
@@ -98,7 +106,7 @@ func (o ociRuntime) start(ctx context.Context, id string, process *spec.Process,
 		if c.stdout, err = receiveFile(terminal); err != nil {
 			return nil, fmt.Errorf("receive its terminal: %w", err)
 		}
-		if streams.Stdin != nil {
+		if opts.Stdin != nil {
 			c.stdin = c.stdout
 		}
 	}

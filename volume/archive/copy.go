@@ -8,7 +8,6 @@ import (
 	"os"
 	"path"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -32,28 +31,15 @@ func (o *Owner) take(h *tar.Header) {
 // Pack writes a file, link or directory under another name; with the name ".", only a directory's contents. Unlike that
 // of [Write], the archive suits any tar, also BusyBox's: it has no holes and no extended attributes.
 func Pack(ctx context.Context, w io.Writer, source, name string, owner *Owner) error {
-	info, err := os.Lstat(source)
-	if err != nil {
-		return err
-	}
-	dir, base := source, ""
-	if !info.IsDir() {
-		dir, base = filepath.Dir(source), filepath.Base(source)
-	}
-	d, err := beneath.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer d.Close()
 	t := writer{out: &output{ctx: ctx, to: w}, first: map[inode]string{}, portable: func(h *tar.Header) {
 		h.Format, h.PAXRecords, h.AccessTime, h.ChangeTime = tar.FormatGNU, nil, time.Time{}, time.Time{}
 		owner.take(h)
 	}}
 	t.Writer = tar.NewWriter(t.out)
-	err = d.Walk(base, func(file string, fd int, stat *unix.Stat_t) error {
-		if entry := path.Join(name, strings.TrimPrefix(file, base)); entry != "." {
+	err := beneath.Walk(source, func(file string, fd int, stat *unix.Stat_t) error {
+		if entry := path.Join(name, file); entry != "." {
 			if err := t.add(entry, fd, stat); err != nil {
-				return fmt.Errorf("pack %s: %w", filepath.Join(dir, file), err)
+				return fmt.Errorf("pack %s: %w", filepath.Join(source, file), err)
 			}
 		}
 		return nil

@@ -117,6 +117,16 @@ func (d *Dir) Walk(path string, each func(path string, fd int, stat *unix.Stat_t
 	return d.On(path, func(fd int) error { return walk(path, fd, each) })
 }
 
+// Walk is [Dir.Walk] from a path of this machine, which may also be a file, a symbolic link or a mount point.
+func Walk(top string, each func(path string, fd int, stat *unix.Stat_t) error) error {
+	f, err := os.OpenFile(top, unix.O_PATH|unix.O_NOFOLLOW, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return walk("", int(f.Fd()), each)
+}
+
 func walk(path string, fd int, each func(string, int, *unix.Stat_t) error) error {
 	var stat unix.Stat_t
 	if err := unix.Fstat(fd, &stat); err != nil {

@@ -15,7 +15,7 @@ func cpCommand(s *session) *cobra.Command {
 		Use: "cp SOURCE DESTINATION", Short: "Copy files into or out of a container", Args: cobra.ExactArgs(2),
 		Example: "  rookery compose cp dump.sql db:/tmp\n  rookery compose cp web:/var/log/app.log .",
 		Long: "One of the two is SERVICE:PATH. The other may be - for a tar archive. " +
-			"Modes, times, hard links and symbolic links are kept. The container has to run, and needs tar.",
+			"Modes, times, hard links and symbolic links are kept. The container has to run.",
 	}
 	f := c.Flags()
 	f.IntVar(&o.Index, "index", 0, "the `number` of the replica (default: into all, out of the first)")

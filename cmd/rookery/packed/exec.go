@@ -28,17 +28,26 @@ func (p Program) ExecFromCache(args []string) error {
 // ExecFromMemory is [Program.ExecFromCache] without any file system (memfd_create(2)). The whole program stays in
 // shared memory for as long as it runs. The sysctl vm.memfd_noexec=2 or a security module may refuse it.
 func (p Program) ExecFromMemory(args []string) error {
-	program, err := p.Bytes()
+	file, err := p.InMemory()
 	if err != nil {
 		return err
-	}
-	file, err := inMemory(p.Name, program)
-	if err != nil {
-		return fmt.Errorf("unpack %s to memory: %w", p.Name, err)
 	}
 	defer file.Close()
 	err = syscall.Exec(fmt.Sprintf("/proc/self/fd/%d", file.Fd()), args, os.Environ())
 	return fmt.Errorf("run %s from memory: %w", p.Name, err)
+}
+
+// InMemory unpacks the program to a sealed file in memory, which the caller closes.
+func (p Program) InMemory() (*os.File, error) {
+	program, err := p.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	file, err := inMemory(p.Name, program)
+	if err != nil {
+		return nil, fmt.Errorf("unpack %s to memory: %w", p.Name, err)
+	}
+	return file, nil
 }
 
 // inMemory returns a file that has the program, can be executed, and cannot be changed.

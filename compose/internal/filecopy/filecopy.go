@@ -1,4 +1,4 @@
-// Package filecopy copies files into and out of a container with the container's tar, by the rules of `docker cp`.
+// Package filecopy copies files into and out of a container by a tar that runs in it, by the rules of `docker cp`.
 // Package deploy finds the container, and runs the commands in it.
 package filecopy
 
@@ -21,6 +21,8 @@ type Container interface {
 	Tar(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error
 	// Test runs test(1) with an operator such as -d.
 	Test(ctx context.Context, operator, file string) (bool, error)
+	// Resolve follows the symbolic links in the path of a file that exists.
+	Resolve(ctx context.Context, file string) (string, error)
 }
 
 // In copies a path of this machine to an absolute path of the container. After an error, a part may be there.
@@ -37,6 +39,12 @@ func In(ctx context.Context, c Container, source, destination string, owner *arc
 		exists, err := c.Test(ctx, "-e", dir+name)
 		if err = cmp.Or(err, checkRenamed(info.IsDir(), destination, exists)); err != nil {
 			return err
+		}
+		if exists {
+			if destination, err = c.Resolve(ctx, destination); err != nil {
+				return err
+			}
+			dir, name = path.Split(destination)
 		}
 	}
 	return pipe(

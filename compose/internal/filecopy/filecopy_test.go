@@ -5,9 +5,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/filetools"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 
@@ -26,6 +28,27 @@ func (shell) Test(ctx context.Context, operator, file string) (bool, error) {
 	return exec.CommandContext(ctx, "test", operator, file).Run() == nil, nil
 }
 
+func (shell) Resolve(_ context.Context, file string) (string, error) {
+	return filepath.EvalSymlinks(file)
+}
+
+// scratch is a container with this machine's files, and the peer's tools.
+type scratch struct{}
+
+func (scratch) Tar(ctx context.Context, stdin io.Reader, stdout io.Writer, args ...string) error {
+	return filetools.Run(ctx, append([]string{"tar"}, args...), stdin, stdout)
+}
+
+func (scratch) Test(ctx context.Context, operator, file string) (bool, error) {
+	return filetools.Run(ctx, []string{"test", operator, file}, nil, nil) == nil, nil
+}
+
+func (scratch) Resolve(ctx context.Context, file string) (string, error) {
+	var out strings.Builder
+	err := filetools.Run(ctx, []string{"readlink", "-f", file}, nil, &out)
+	return strings.TrimSpace(out.String()), err
+}
+
 func sh(t *testing.T, script string) string {
 	t.Helper()
 	out, err := exec.Command("sh", "-ec", script).CombinedOutput()
@@ -39,7 +62,7 @@ func sh(t *testing.T, script string) string {
 func enter(t *testing.T) string {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	sh(t, `mkdir -p src/sub dir; echo old >file; ln -s src link; ln -s dir dirlink; cd src
+	sh(t, `mkdir -p src/sub dir; echo old >file; ln -s src link; ln -s dir dirlink; ln -s file filelink; cd src
 		echo data >a; ln a sub/hard; ln -s /nowhere soft; mkfifo pipe; truncate -s 1M holes
 		chmod 751 a sub; touch -hd @1000000000 * .`)
 	return dir + "/"
@@ -50,17 +73,22 @@ func describe(t *testing.T, name string) string {
 }
 
 func TestPathsMeanWhatTheyDoInDocker(t *testing.T) {
+	t.Run("the image's tools", func(t *testing.T) { testPaths(t, plainTar) })
+	t.Run("the peer's tools", func(t *testing.T) { testPaths(t, scratch{}) })
+}
+
+func testPaths(t *testing.T, c Container) {
 	type direction func(context.Context, Container, string, string, *archive.Owner) error
 	for _, row := range []string{ // source and destination; then an original and its copy, unless it fails
 		"src new src new", "src new/ src new", "src dir src dir/src", "src/ dir src dir/src", "src dirlink src dir/src",
 		"src/. dir src/sub dir/sub", "src/. new src new", "link new link new", "link/ dir src dir/link",
-		"src/a new src/a new", "src/a file src/a file", "src/a dir src/a dir/a",
+		"src/a new src/a new", "src/a file src/a file", "src/a dir src/a dir/a", "src/a filelink src/a file",
 		"src file", "src/a new/", "src/a/ new", "src/a no/new", "absent dir",
 	} {
 		for name, copy := range map[string]direction{"in": In, "out": Out} {
 			t.Run(name+" "+row, func(t *testing.T) {
 				dir, words := enter(t), strings.Fields(row)
-				err := copy(t.Context(), plainTar, dir+words[0], dir+words[1], nil)
+				err := copy(t.Context(), c, dir+words[0], dir+words[1], nil)
 				if (err != nil) != (len(words) == 2) {
 					t.Fatalf("the error is %v", err)
 				}

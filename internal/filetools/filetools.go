@@ -1,0 +1,82 @@
+// Package filetools has the forms of tar, test and readlink that `rookery compose cp` runs in a container, so that the
+// image needs none. It confines nothing itself: cmd/filetools is an ordinary process of the container.
+package filetools
+
+import (
+	"archive/tar"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume/archive"
+)
+
+// ErrFalse is the negative answer of test.
+var ErrFalse = errors.New("the test is false")
+
+// Run runs a command, which begins with the name of the tool.
+func Run(ctx context.Context, command []string, in io.Reader, out io.Writer) error {
+	is := func(form ...string) bool { // "" stands for any word
+		return slices.EqualFunc(form, command, func(want, word string) bool { return want == "" || want == word })
+	}
+	switch {
+	case is("test", "-e", ""), is("test", "-d", ""):
+		if info, err := os.Stat(command[2]); err != nil || command[1] == "-d" && !info.IsDir() {
+			return ErrFalse
+		}
+		return nil
+	case is("readlink", "-f", ""):
+		target, err := filepath.EvalSymlinks(command[2])
+		if err == nil {
+			_, err = fmt.Fprintln(out, target)
+		}
+		return err
+	case is("tar", "-cf", "-", "-C", "", "--", ""):
+		return pack(ctx, out, command[4], command[6])
+	case is("tar", "-xpf", "-", "-C", ""):
+		return unpack(ctx, in, command[4])
+	}
+	return fmt.Errorf("this peer has no file tool for %q: use a rookery of the peer's version", command)
+}
+
+func pack(ctx context.Context, out io.Writer, dir, name string) error {
+	if name == "." { // Pack leaves the directory itself out
+		info, err := os.Stat(dir)
+		if err != nil {
+			return err
+		}
+		h, err := tar.FileInfoHeader(info, "")
+		if err != nil {
+			return err
+		}
+		h.Name = "./"
+		if err := tar.NewWriter(out).WriteHeader(h); err != nil {
+			return err
+		}
+	}
+	return archive.Pack(ctx, out, strings.TrimSuffix(dir, "/")+"/"+name, name, nil) // not cleaned: LINK/. follows LINK
+}
+
+// unpack keeps the archive's owners if this process may give files away.
+func unpack(ctx context.Context, in io.Reader, dir string) error {
+	var capabilities [2]unix.CapUserData
+	if err := unix.Capget(&unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}, &capabilities[0]); err != nil {
+		return fmt.Errorf("read the capabilities: %w", err)
+	}
+	var owner *archive.Owner
+	if needed := uint32(1<<unix.CAP_CHOWN | 1<<unix.CAP_FOWNER); capabilities[0].Effective&needed != needed {
+		owner = &archive.Owner{UID: os.Geteuid(), GID: os.Getegid()}
+	}
+	if err := archive.Unpack(ctx, in, dir, owner); err != nil {
+		return err
+	}
+	_, err := io.Copy(io.Discard, in) // tar pads its archive
+	return err
+}
