@@ -218,6 +218,7 @@ func (w *worker) removeSandbox(ctx context.Context, trigger string) error {
 	if trigger == "" {
 		w.event(v1.EventTypeNormal, "SandboxChanged", "Pod sandbox changed, it will be killed and re-created.")
 	}
+	w.tellLayer(w.a.layers.Hold(ctx, w.spec(), old.Containers, false))
 	if err := w.a.cfg.Runtime.RemoveSandbox(ctx, old.ID); err != nil {
 		return err
 	}
@@ -248,6 +249,7 @@ func (w *worker) teardown(ctx context.Context, remove bool) error {
 	if sandbox != nil {
 		end := w.a.cfg.Runtime.StopSandbox
 		if remove {
+			w.tellLayer(w.a.layers.Hold(ctx, pod, sandbox.Containers, true))
 			end = w.a.cfg.Runtime.RemoveSandbox
 		}
 		if err := end(ctx, sandbox.ID); err != nil && !errors.Is(err, runtime.ErrNotFound) {

@@ -9,6 +9,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -26,6 +27,7 @@ import (
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/images"
+	"github.com/rundigitalplatform/rookery/node/internal/layers"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/probe"
 	"github.com/rundigitalplatform/rookery/node/usage"
@@ -44,6 +46,7 @@ type Agent struct {
 	images   *images.Manager
 	copies   imageCopies
 	carried  carriedImage
+	layers   *layers.Keeper
 	prober   *probe.Prober
 	node     *registrar
 	usage    *usage.Sampler
@@ -160,6 +163,8 @@ func New(cfg Config) (*Agent, error) {
 	a.node.devices, a.node.thresholds, a.node.pressure = table, thresholds, a.pressure.Conditions
 	a.node.gate, a.node.occupied = a.newGate(), a.runsContainers
 	a.reclaim = a.Reclaim
+	a.layers = &layers.Keeper{Peer: cfg.Name, Pods: a.api.pods, Workloads: cmp.Or(cfg.Workloads, cfg.Client.AppsV1())}
+	a.layers.Engine, _ = cfg.Runtime.(runtime.Layers)
 	a.writer = newWriter(cfg.Client, a.api.pods, a.log)
 	a.usage = usage.NewSampler(a.sample, a.files)
 	return a, nil

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	typedapps "k8s.io/client-go/kubernetes/typed/apps/v1"
 	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/devices"
@@ -53,6 +54,8 @@ type Config struct {
 	Client kubernetes.Interface
 	// PullSecrets reads the imagePullSecrets of other peers' pods, whose images are copied here; nil: Client does.
 	PullSecrets typedcore.SecretsGetter
+	// Workloads reads which writable layers a Deployment or DaemonSet keeps; nil: Client does.
+	Workloads typedapps.AppsV1Interface
 	// Secrets encrypts what is kept of Secrets in Dir. nil: it is in clear text.
 	Secrets value.Transformer
 	// Informers is the process's shared factory, fed by the local peer. New asks it for Pods,

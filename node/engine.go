@@ -173,6 +173,7 @@ func (a *Agent) resync(ctx context.Context, renewed bool) {
 		a.removeOrphan(ctx, s)
 	}
 	a.cleanDirs(newest)
+	a.spawn(func() { a.sweepLayers(ctx) })
 	a.list.reconcile.Do(func() { a.spawn(func() { a.reconcileNetwork(ctx, newest) }) })
 }
 

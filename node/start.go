@@ -46,6 +46,7 @@ func (w *worker) start(ctx context.Context, action plan.Action) bool {
 	}
 	known := true
 	if fault == nil {
+		w.tellLayer(w.a.layers.Await(ctx, pod, c.Name))
 		known, fault = w.createAndStart(ctx, pod, sandbox, c, image, mounted, action.Attempt)
 	}
 	if fault == nil || ctx.Err() != nil {
@@ -113,6 +114,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 		w.a.log.Warn("link log", "pod", w.name(), "container", c.Name, "err", err)
 	}
 
+	w.tellLayer(w.inheritLayer(call, pod, sandbox, c.Name, id))
 	began := time.Now()
 	if err := rt.StartContainer(call, id); err != nil && ctx.Err() != nil {
 		return false, &waiting{plan.StartFailed, err.Error(), 0} // the pod has to end, or the daemon: nothing failed
@@ -241,6 +243,7 @@ func (w *worker) removeLeftover(ctx context.Context, sandboxID, name string) (ra
 		if c.State != runtime.Created || !c.Started.IsZero() {
 			return true, nil
 		}
+		w.tellLayer(w.a.layers.Hold(ctx, w.spec(), []runtime.Container{c}, false))
 		return false, w.a.cfg.Runtime.RemoveContainer(ctx, c.ID)
 	}
 	return false, nil

@@ -107,7 +107,7 @@ func scheduleWith(
 	sched, err := scheduler.New(ctx, client, resources, nil, profile.NewRecorderFactory(broadcaster),
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
-			localityName: newLocality, destinationName: newDestination, versionName: newVersion,
+			localityName: newLocality, destinationName: newDestination, versionName: newVersion, layersName: newLayers,
 		}),
 		scheduler.WithKubeConfig(restConfig),
 		scheduler.WithParallelism(parallelism),
@@ -188,7 +188,8 @@ func settings() ([]config.KubeSchedulerProfile, error) {
 		// It comes first, because a pod is told only of the first filter that refuses a node.
 		locality := config.Plugin{Name: localityName, Weight: localityWeight}
 		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality,
-			config.Plugin{Name: destinationName, Weight: destinationWeight}, config.Plugin{Name: versionName})
+			config.Plugin{Name: destinationName, Weight: destinationWeight}, config.Plugin{Name: versionName},
+			config.Plugin{Name: layersName, Weight: layersWeight})
 		for _, plugin := range p.PluginConfig {
 			if args, ok := plugin.Args.(*config.PodTopologySpreadArgs); ok && plugin.Name == names.PodTopologySpread {
 				evenly(args)

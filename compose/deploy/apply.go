@@ -40,6 +40,9 @@ func (u *upgrade) write(ctx context.Context, c *change) error {
 	case c.action == update && len(templateEditors(c.live)) > 0:
 		err = u.takeBack(ctx, c.key())
 	}
+	if err == nil && c.action == update && c.newPods {
+		err = u.dropLayers(ctx, c.running)
+	}
 	if err != nil {
 		return err
 	}

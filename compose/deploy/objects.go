@@ -154,12 +154,16 @@ func (p *Project) dryRun() []string {
 
 // patch merges a value into an object at a path. A nil value removes what is there.
 func (p *Project) patch(ctx context.Context, k key, value any, path ...string) error {
+	return p.patchAs(ctx, patcher, k, value, path...)
+}
+
+func (p *Project) patchAs(ctx context.Context, manager string, k key, value any, path ...string) error {
 	for _, field := range slices.Backward(path) {
 		value = map[string]any{field: value}
 	}
 	body, err := json.Marshal(value)
 	if err == nil {
-		options := metav1.PatchOptions{FieldManager: patcher, DryRun: p.dryRun()}
+		options := metav1.PatchOptions{FieldManager: manager, DryRun: p.dryRun()}
 		_, err = p.resource(k.kind, p.Namespace).Patch(ctx, k.name, types.MergePatchType, body, options)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/rundigitalplatform/rookery/internal/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -132,8 +133,29 @@ func keysOf(all []*workload) (keys []key) {
 	return keys
 }
 
+// keepLayers comes before a workload's pods are taken away, if the next ones are to have their writable layers.
+func (p *Project) keepLayers(ctx context.Context, w *workload) error {
+	pods := keptlayers.List(w.current)
+	if pods == "" || w.kind != kindDeployment && w.kind != kindDaemonSet {
+		return nil
+	}
+	// A field manager of its own, because `up` takes back all fields of the one that has stopped a DaemonSet.
+	return p.patchAs(ctx, patcher+"-layers", w.key(), pods, "metadata", "annotations", keptlayers.Annotation)
+}
+
+// dropLayers has the next pods of a workload begin from their images.
+func (p *Project) dropLayers(ctx context.Context, w *workload) error {
+	if w.Annotations[keptlayers.Annotation] == "" {
+		return nil
+	}
+	return p.patch(ctx, w.key(), nil, "metadata", "annotations", keptlayers.Annotation)
+}
+
 // recreate has a controller replace all pods, as `rollout restart` does.
 func (p *Project) recreate(ctx context.Context, w *workload) error {
+	if err := p.keepLayers(ctx, w); err != nil {
+		return err
+	}
 	return p.patch(ctx, w.key(), now(), "spec", "template", "metadata", "annotations", restartedAnnotation)
 }
 
@@ -156,6 +178,9 @@ func (w *workload) hasPartlyEnded() bool {
 func (p *Project) revive(ctx context.Context, w *workload) error {
 	for _, pod := range w.current {
 		if w.kind != kindJob && endedContainers(pod) == len(pod.Spec.Containers) {
+			if err := p.keepLayers(ctx, w); err != nil {
+				return err
+			}
 			if err := p.delete(ctx, kindPod, pod, nil); err != nil {
 				return err
 			}

@@ -22,6 +22,11 @@ func (p *Project) Stop(ctx context.Context, services []string, grace *int64) err
 	}
 	chosen := s.selected(services)
 	p.noteCompanions(chosen, services)
+	for _, w := range chosen {
+		if err := p.keepLayers(ctx, w); err != nil {
+			return err
+		}
+	}
 	return p.stop(ctx, chosen, grace)
 }
 

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -34,6 +35,15 @@ func TestStopStartAndRestart(t *testing.T) {
 	u.must(u.up(file, UpOptions{}))
 	u.wantStates(isUp)
 	u.wantReplaced(before, "agent", "db", "web")
+	u.must(u.do(func(ctx context.Context, p *Project) error {
+		s, err := p.snapshot(ctx)
+		for _, service := range []string{"agent", "db"} {
+			if err == nil && s.running(service).Annotations[keptlayers.Annotation] == "" {
+				t.Errorf("%s has lost its writable layers", service)
+			}
+		}
+		return err
+	}))
 
 	restart := func(alone bool, service string, replaced ...string) {
 		t.Helper()

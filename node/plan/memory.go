@@ -195,6 +195,7 @@ func gone(now time.Time) *v1.ContainerStateTerminated {
 // in the next one, the others as their restart policy says.
 func SandboxReplaced(pod *v1.Pod, memory map[string]*Memory, old *runtime.Sandbox, now time.Time, terminated func(name string, c *runtime.Container) *v1.ContainerStateTerminated) {
 	for name, m := range memory {
+		m.Unsynced = m.Unsynced || m.Options.Restart != nil && !m.Interrupted && m.Fate != Stays
 		if c := Newest(old, name); c != nil && m.Ended == nil {
 			switch {
 			case c.State == runtime.Exited:

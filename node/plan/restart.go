@@ -27,6 +27,8 @@ type Restarting struct {
 	// Resuming says that the next start follows an interruption, here or on another machine. Resumed is when it was.
 	Resuming bool      `json:"resuming,omitempty"`
 	Resumed  time.Time `json:"resumed,omitzero"`
+	// Unsynced: the container has lost its sandbox without being stopped, as in a power loss, and not run for long since.
+	Unsynced bool `json:"unsynced,omitempty"`
 
 	judged time.Time // when this daemon decided the fate
 }
@@ -95,6 +97,16 @@ func (m *Memory) Interrupt() {
 
 // Resume has a container start at once that did not end by itself.
 func (m *Memory) Resume() { m.Fate, m.Resuming, m.Attempts, m.Backoff = Again, true, 0, 0 }
+
+// Torn tells, once, that the attempt which was just created has to begin from its image: a power loss may have damaged
+// its writable layer, and it still ends early when what it needs has had hurryTime to come back.
+func (m *Memory) Torn(now time.Time) bool {
+	if !m.Unsynced || m.Resuming || m.Last == nil || now.Sub(m.Resumed).Abs() < hurryTime {
+		return false
+	}
+	m.Unsynced = false
+	return ran(m.Last) < earlyFailure
+}
 
 // retries tells whether a container that has ended by itself starts again, and counts that.
 func (m *Memory) retries(end *v1.ContainerStateTerminated, now time.Time) bool {

@@ -104,13 +104,22 @@ func (cfg Config) dir() (string, error) {
 	return dir, nil
 }
 
-// endPods stops the peer's pods, all at the same time, and removes them with their logs.
+// endPods stops the peer's pods, all at the same time, and removes them with their logs and kept layers.
 func endPods(ctx context.Context, cfg Config) error {
 	pods, err := cfg.Engine.List(ctx, nil)
 	if err != nil {
 		return fmt.Errorf("list the pods: %w", err)
 	}
 	g, ctx := errgroup.WithContext(ctx)
+	if layers, has := cfg.Engine.(runtime.Layers); has {
+		g.Go(func() error {
+			holders, err := layers.Holders(ctx)
+			for _, c := range holders {
+				err = errors.Join(err, layers.RemoveContainer(ctx, c.ID))
+			}
+			return err
+		})
+	}
 	for _, pod := range pods {
 		g.Go(func() error {
 			stops, all := errgroup.WithContext(ctx)

@@ -79,6 +79,7 @@ type Runtime struct {
 
 	handlers *ociHandlers
 	appArmor appArmor
+	moving   sync.Mutex // so that of two containers that ask for one layer, the second learns that it is gone
 
 	mu       sync.Mutex
 	homes    map[string]home           // by sandbox id

@@ -84,7 +84,7 @@ func restartCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restart [SERVICE...]", Short: "Restart services", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose restart web",
-		Long: `They get new containers, so files that are in no volume are lost. Edits of the Compose file, and of the files
+		Long: `Files that are in no volume are kept if a service stays on its peer. Edits of the Compose file, and of the files
 that it mounts, need up.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.findToRestart(c.Context(), args)

@@ -1,0 +1,93 @@
+package layers
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/kubernetes/fake"
+	corelisters "k8s.io/client-go/listers/core/v1"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/runtime"
+)
+
+// engine has one layer, in the container at, and one holder at most.
+type engine struct {
+	runtime.Runtime
+	at      string
+	holders []runtime.Container
+}
+
+func (e *engine) MoveLayer(_ context.Context, from, to string) (bool, error) {
+	if e.at == from {
+		e.at = to
+	}
+	return e.at == to, nil
+}
+
+func (e *engine) HoldLayer(ctx context.Context, from runtime.Container, labels map[string]string) (bool, error) {
+	e.holders = []runtime.Container{{ID: "holder", Labels: labels}}
+	return e.MoveLayer(ctx, from.ID, "holder")
+}
+
+func (e *engine) Holders(context.Context) ([]runtime.Container, error) {
+	return slices.Clone(e.holders), nil
+}
+
+func (e *engine) RemoveContainer(context.Context, string) error {
+	e.holders = nil
+	return nil
+}
+
+func newPod(uid types.UID) *v1.Pod {
+	return &v1.Pod{Spec: v1.PodSpec{Containers: []v1.Container{{Name: "app"}}}, ObjectMeta: metav1.ObjectMeta{
+		Namespace: "shop", UID: uid,
+		Annotations:     map[string]string{podoptions.Annotation: `{"containers": {"app": {"docker": true}}}`},
+		OwnerReferences: []metav1.OwnerReference{{Kind: "DaemonSet", Name: "app", Controller: new(true)}},
+	}}
+}
+
+func TestWhoGetsAHeldLayer(t *testing.T) {
+	running := []v1.ContainerStatus{{Name: "app", State: v1.ContainerState{Running: &v1.ContainerStateRunning{}}}}
+	for name, row := range map[string]struct {
+		listed      string
+		next        func(*v1.Pod)
+		stays, gets bool
+	}{
+		"stop and start":    {"old=h1", func(*v1.Pod) {}, true, true},
+		"reboot":            {"", func(p *v1.Pod) { p.UID = "old" }, true, true},
+		"recreated":         {"", func(*v1.Pod) {}, false, false},
+		"stopped elsewhere": {"later=h2", func(*v1.Pod) {}, false, false},
+		"runs elsewhere":    {"old=h1", func(p *v1.Pod) { p.Status.ContainerStatuses = running }, false, false},
+		"fails back":        {"old=h1", func(p *v1.Pod) { podoptions.Resume(p, nil) }, true, false},
+		"another namespace": {"old=h1", func(p *v1.Pod) { p.Namespace = "other" }, true, false},
+	} {
+		set := func(namespace string) *appsv1.DaemonSet {
+			return &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{
+				Namespace: namespace, Name: "app", Annotations: map[string]string{keptlayers.Annotation: row.listed},
+			}}
+		}
+		e, next := &engine{at: "first"}, newPod("new")
+		pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, cache.Indexers{cache.NamespaceIndex: cache.MetaNamespaceIndexFunc})
+		k := Keeper{Peer: "h1", Engine: e, Pods: corelisters.NewPodLister(pods),
+			Workloads: fake.NewClientset(set("shop"), set("other")).AppsV1()}
+		row.next(next)
+		first := runtime.Container{ID: "first", Labels: map[string]string{spec.LabelContainer: "app"}}
+		err := errors.Join(pods.Add(next),
+			k.Hold(t.Context(), newPod("old"), []runtime.Container{first}, false),
+			k.Sweep(t.Context(), func(pod types.UID, _ string) (bool, bool) { return pod == next.UID, true }),
+			k.Inherit(t.Context(), next, "app", "second", nil))
+		if err != nil || (e.holders != nil) != row.stays || (e.at == "second") != row.gets {
+			t.Errorf("%s: %d holders, and the layer is in %s: %v", name, len(e.holders), e.at, err)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package scheduler
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	appslisters "k8s.io/client-go/listers/apps/v1"
+	fwk "k8s.io/kube-scheduler/framework"
+
+	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/workloads"
+)
+
+const (
+	layersName = "KeptLayers"
+	// layersWeight is more than that of Kubernetes' plugins together, and less than destinationWeight.
+	layersWeight = 20
+)
+
+// layers is the plugin that prefers the nodes on which a writable layer waits for a pod of a Deployment.
+type layers struct{ deployments appslisters.DeploymentLister }
+
+var _ fwk.ScorePlugin = layers{}
+
+func newLayers(_ context.Context, _ runtime.Object, h fwk.Handle) (fwk.Plugin, error) {
+	return layers{h.SharedInformerFactory().Apps().V1().Deployments().Lister()}, nil
+}
+
+// Name implements fwk.Plugin.
+func (layers) Name() string { return layersName }
+
+// Score implements fwk.ScorePlugin.
+func (l layers) Score(_ context.Context, _ fwk.CycleState, pod *corev1.Pod, node fwk.NodeInfo) (int64, *fwk.Status) {
+	kind, name := workloads.Of(pod)
+	if kind != "Deployment" || !keptlayers.Inherits(pod) {
+		return 0, nil
+	}
+	deployment, err := l.deployments.Deployments(pod.Namespace).Get(name)
+	if err != nil { // a cache only fails to find it
+		return 0, nil
+	}
+	waiting := len(keptlayers.On(node.Node().Name, deployment.Annotations))
+	for _, info := range node.GetPods() {
+		other := info.GetPod()
+		if k, n := workloads.Of(other); k == kind && n == name && other.Namespace == pod.Namespace && other.DeletionTimestamp == nil {
+			waiting--
+		}
+	}
+	if waiting > 0 {
+		return fwk.MaxScore, nil
+	}
+	return 0, nil
+}
+
+// ScoreExtensions implements fwk.ScorePlugin.
+func (layers) ScoreExtensions() fwk.ScoreExtensions { return nil }
