@@ -1,6 +1,6 @@
 // Package adopt takes over a stopped Compose project of this machine's Docker or Podman: its volumes become the first
 // files of the project's claims, and its services keep the very images that they ran. It only reads the originals.
-// The `up` of package deploy does the rest, with the hooks of an [Adoption].
+// The `up` of package deploy does the rest, with the hooks of an [Adoption]. A [Target] is the way back.
 //
 // The state is in the cluster: a claim waits for its files until it has all of them (see package fill), so an adoption
 // can be interrupted and repeated.

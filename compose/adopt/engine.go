@@ -14,7 +14,7 @@ import (
 	"strings"
 )
 
-// engine is Docker's API, which Podman serves too. It only ever sends GET, so it changes nothing.
+// engine is Docker's API, which Podman serves too. An adoption only sends GET, so it changes nothing.
 type engine struct {
 	socket string
 	client *http.Client
@@ -32,11 +32,16 @@ var errNotFound = errors.New("it does not exist")
 
 // open returns the body of an answer. The path has no version, which means the engine's own.
 func (e *engine) open(ctx context.Context, path string, query url.Values) (io.ReadCloser, error) {
+	return e.send(ctx, http.MethodGet, path, query, nil)
+}
+
+func (e *engine) send(ctx context.Context, method, path string, query url.Values, body []byte) (io.ReadCloser, error) {
 	address := url.URL{Scheme: "http", Host: "engine", Path: path, RawQuery: query.Encode()}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address.String(), nil)
+	request, err := http.NewRequestWithContext(ctx, method, address.String(), bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}
+	request.Header.Set("Content-Type", "application/json")
 	response, err := e.client.Do(request)
 	if failed := (*url.Error)(nil); errors.As(err, &failed) {
 		err = failed.Err
@@ -44,7 +49,7 @@ func (e *engine) open(ctx context.Context, path string, query url.Values) (io.Re
 	if err != nil {
 		return nil, fmt.Errorf("ask the engine at %s: %w", e.socket, err)
 	}
-	if response.StatusCode == http.StatusOK {
+	if response.StatusCode/100 == 2 {
 		return response.Body, nil
 	}
 	defer response.Body.Close()
@@ -68,11 +73,12 @@ func (e *engine) get(ctx context.Context, path string, query url.Values, into an
 	return nil
 }
 
-// The labels that Docker Compose and podman-compose give a container.
+// The labels that Docker Compose and podman-compose give a container or a volume.
 const (
 	projectLabel = "com.docker.compose.project"
 	serviceLabel = "com.docker.compose.service"
 	oneOffLabel  = "com.docker.compose.oneoff"
+	volumeLabel  = "com.docker.compose.volume"
 )
 
 type container struct {
@@ -120,6 +126,26 @@ type volume struct {
 func (e *engine) volume(ctx context.Context, name string) (v volume, err error) {
 	err = e.get(ctx, "/volumes/"+name, nil, &v)
 	return v, err
+}
+
+// createVolume returns the directory of a new volume.
+func (e *engine) createVolume(ctx context.Context, name string, labels map[string]string) (string, error) {
+	body, _ := json.Marshal(map[string]any{"Name": name, "Labels": labels}) // strings always encode
+	answer, err := e.send(ctx, http.MethodPost, "/volumes/create", nil, body)
+	if err != nil {
+		return "", err
+	}
+	answer.Close()
+	v, err := e.volume(ctx, name)
+	return v.Mountpoint, err
+}
+
+func (e *engine) removeVolume(ctx context.Context, name string) error {
+	answer, err := e.send(ctx, http.MethodDelete, "/volumes/"+name, nil, nil)
+	if err != nil {
+		return err
+	}
+	return answer.Close()
 }
 
 type image struct {

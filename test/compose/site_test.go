@@ -2,6 +2,7 @@ package compose
 
 import (
 	"path/filepath"
+	"regexp"
 	"testing"
 )
 
@@ -44,4 +45,11 @@ volumes: {data: }
 	}
 	contains(t, p.sh("app", "cat /version /data/f"), "old\nlater")
 	contains(t, podman("run --rm --network none -v moved_data:/data localhost/moved:old cat /data/f"), "named")
+
+	back := []string{"hand-back", "--to", socket}
+	p.refused(back, "uses the claim data")
+	p.must("down", "-t", "1")
+	kept := regexp.MustCompile(`moved_data-before-[\w-]+`).FindString(p.must(back...))
+	contains(t, podman("run --rm --network none -v moved_data:/data -v "+kept+":/kept localhost/moved:old "+
+		"sh -c 'cat /data/f /kept/f; stat -c %u:%g /data/f'"), "later\nnamed\n999:998")
 }

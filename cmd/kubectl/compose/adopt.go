@@ -54,3 +54,39 @@ ends as 'up -d' does. The originals are only read. After an interruption, run it
 	}
 	return c
 }
+
+func handBackCommand(s *session) *cobra.Command {
+	var to string
+	c := &cobra.Command{
+		Use: "hand-back", Short: "Copy a stopped project's named volumes to Docker or Podman on this machine", Args: cobra.NoArgs,
+		Example: "  rookery compose down && sudo rookery compose hand-back && docker compose up -d",
+		Long: `The volumes get the names and labels that Docker Compose expects. Files that one has already are moved to a
+new volume, NAME-before-TIME. The claims stay in the cluster.`,
+	}
+	c.Flags().StringVar(&to, "to", "", "the `path` of the engine's socket (default: DOCKER_HOST, or Docker's, or Podman's)")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		model, project, err := s.loadAndOpen(c.Context(), nil)
+		if err != nil {
+			return err
+		}
+		client, err := s.client()
+		if err != nil {
+			return err
+		}
+		sockets := []string{to}
+		if to == "" {
+			sockets = adopt.Sockets(os.Getenv, client.Podman)
+		}
+		target, err := adopt.FindTarget(c.Context(), model, sockets)
+		if err != nil {
+			return err
+		}
+		if err := project.HandBack(c.Context(), model, target); err != nil || s.dryRun {
+			return err
+		}
+		s.report().line("The engine at " + target.Socket() + " has the volumes. Their claims stay in the cluster until " +
+			"`rookery compose down --volumes`.")
+		return nil
+	}
+	return c
+}

@@ -76,7 +76,7 @@ Verbs other than up, run, pull, build, config and convert need no file: -p NAME 
 		upCommand(s), downCommand(s), psCommand(s), logsCommand(s), execCommand(s), runCommand(s),
 		restartCommand(s), stopCommand(s), startCommand(s), killCommand(s), rmCommand(s),
 		pullCommand(s), buildCommand(s), imagesCommand(s), portCommand(s), cpCommand(s),
-		configCommand(s), convertCommand(s), lsCommand(s), adoptCommand(s), versionCommand(s),
+		configCommand(s), convertCommand(s), lsCommand(s), adoptCommand(s), handBackCommand(s), versionCommand(s),
 	)
 	addMissingVerbs(compose)
 	// Flags before the verb are parsed by themselves, so that -f and -p can mean something else behind `logs` and `run`.
