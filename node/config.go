@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"os"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -13,6 +14,7 @@ import (
 	"k8s.io/apiserver/pkg/storage/value"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	typedapps "k8s.io/client-go/kubernetes/typed/apps/v1"
 	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/devices"
@@ -52,6 +54,8 @@ type Config struct {
 	Client kubernetes.Interface
 	// PullSecrets reads the imagePullSecrets of other peers' pods, whose images are copied here; nil: Client does.
 	PullSecrets typedcore.SecretsGetter
+	// Workloads reads which writable layers a Deployment or DaemonSet keeps; nil: Client does.
+	Workloads typedapps.AppsV1Interface
 	// Secrets encrypts what is kept of Secrets in Dir. nil: it is in clear text.
 	Secrets value.Transformer
 	// Informers is the process's shared factory, fed by the local peer. New asks it for Pods,
@@ -107,6 +111,8 @@ type Config struct {
 	Trial Trial
 	// DockerSocket unpacks the program of the image localhost/rookery-docker-socket; nil: this peer has none.
 	DockerSocket func() ([]byte, error)
+	// FileTools is the [runtime.ExecOptions.Program] of the command [carried.FileTools]; nil: this peer has none.
+	FileTools func() (*os.File, error)
 	// Resync is how often everything is compared although no event came, by default 60 s.
 	Resync time.Duration
 	// Resources are what pods may use of the machine.
