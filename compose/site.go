@@ -35,7 +35,7 @@ type Site struct {
 	Homes Homes
 	// Folders say what becomes of bind mounts.
 	Folders Folders
-	// Nodes are by name. They are known only if Paths are needed, and the user may list them.
+	// Nodes are by name. They are known only if the user may list them.
 	Nodes map[string]*v1.Node
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine

@@ -27,9 +27,11 @@ func open(t *testing.T, dir string) *os.File {
 }
 
 func fingerprint(t *testing.T, dir string) string {
-	line, err := program([]*os.File{open(t, dir)}, "fingerprint").Output()
+	cmd := program([]*os.File{open(t, dir)}, "fingerprint")
+	cmd.Env = append(cmd.Env, "GOGC=1") // as a large tree does, which must not close the directory
+	line, err := cmd.Output()
 	must(t, err)
-	return string(line)
+	return strings.Fields(string(line))[0]
 }
 
 // scramble changes a tree at random. Many of the changes fail, which does no harm.
@@ -163,7 +165,7 @@ func TestMirrorReadsOnlyWhatHasChangedSince(t *testing.T) {
 			t.Errorf("since %d the copy has %q: %v", since, got, err)
 		}
 	}
-	if full := fingerprint(t, to); !strings.HasPrefix(empty, "empty") || strings.HasPrefix(full, "empty") {
+	if full := fingerprint(t, to); full == empty {
 		t.Errorf("the fingerprints are %s and %s", empty, full)
 	}
 }

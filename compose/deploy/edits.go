@@ -15,7 +15,7 @@ import (
 )
 
 // WarnOfEdits warns of the mounted files of these services, or of all, that were edited since the last `up`. In Docker
-// a restart or a SIGHUP is enough to have them read. Without a model it does nothing.
+// a restart or a SIGHUP is enough to have them read. Live files follow their links. Without a model it does nothing.
 func (p *Project) WarnOfEdits(ctx context.Context, model *types.Project, services []string) error {
 	if model == nil {
 		return nil
@@ -26,6 +26,9 @@ func (p *Project) WarnOfEdits(ctx context.Context, model *types.Project, service
 	}
 	claims, err := fill.Claims(ctx, p.api, p.Namespace)
 	if err != nil {
+		return err
+	}
+	if err := p.followLinks(ctx, model, claims); err != nil {
 		return err
 	}
 	objects, err := Objects(model, translate.Translate(model, compose.Site{Files: os.DirFS("/"), Claims: claims}))

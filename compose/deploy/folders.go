@@ -5,15 +5,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
 	"math"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
@@ -73,13 +79,16 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 	if err != nil {
 		return nil, fmt.Errorf("this machine's daemon has to run, in this version: %w", err)
 	}
+	if err := u.checkRenamed(ctx, entries); err != nil {
+		return nil, err
+	}
 	pods, err := u.api.CoreV1().Pods("").List(ctx, metav1.ListOptions{FieldSelector: "spec.nodeName=" + site.Local})
 	if err != nil {
 		return nil, err
 	}
 	return binds.Decision{
 		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
-		IsOriginal: translate.IsOfPath, Agrees: u.agrees,
+		IsOriginal: translate.IsOfPath, Agreed: u.options.Folders == compose.LiveFolders, Agrees: u.options.Agrees,
 		Disk: &binds.Machine{
 			DataDir: u.client.DataDir, Directory: u.model.WorkingDir,
 			Room: sync.OnceValues(func() (int64, error) { return u.roomForCopies(ctx) }),
@@ -87,13 +96,25 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 	}.Decide(sources)
 }
 
-// agrees asks only about a path that is new to the project.
-func (u *upgrade) agrees(path string) bool {
-	before, known := u.survey.Site.Folders.Sources[path]
-	if u.options.Folders == compose.LiveFolders || known && before.Stays != binds.Unasked {
-		return true
+// checkRenamed refuses a new project in a directory that was renamed while its project was up. Both would write to one
+// set of files.
+func (u *upgrade) checkRenamed(ctx context.Context, entries []folder.Entry) error {
+	for _, e := range entries {
+		if u.record != nil || e.State != folder.Attached || !folder.Contains(u.model.WorkingDir, e.Path) {
+			continue
+		}
+		other, err := u.api.CoreV1().ConfigMaps(e.Namespace).Get(ctx, recordName, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			continue
+		} else if err != nil {
+			return err
+		}
+		if _, err := os.Stat(other.Data[recordDirectory]); errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("project %s is up with %s, and its directory was renamed: go on with `rookery compose -p %[1]s up -d`. "+
+				"After that and `-p %[1]s down`, it can have another name", other.Data[recordProject], e.Path)
+		}
 	}
-	return !known && u.options.Agrees != nil && u.options.Agrees(path)
+	return nil
 }
 
 // roomForCopies is what both this peer and the roomiest other one have for replicated volumes.
@@ -145,6 +166,33 @@ func (u *upgrade) registerFolders(ctx context.Context) error {
 		}
 		return nil
 	})
+}
+
+// followLinks is for a restart, at which Docker resolves the symbolic links to a source anew. A single file of its own
+// follows them; of any other source it warns.
+func (p *Project) followLinks(ctx context.Context, model *types.Project, claims map[string]*v1.PersistentVolumeClaim) error {
+	if p.client.DataDir == "" || p.client.DryRun || p.record[recordDirectory] != model.WorkingDir {
+		return nil
+	}
+	folders, err := survey.Folders(ctx, p.api.CoreV1(), p.Namespace)
+	if err != nil || folders.Peer != p.client.LocalPeer {
+		return err
+	}
+	for _, s := range binds.Sources(model, translate.OfMachine) {
+		f := folders.Sources[s.Key]
+		now, unresolved := filepath.EvalSymlinks(s.Path)
+		claim := first(slices.Collect(maps.Values(claims)), func(c *v1.PersistentVolumeClaim) bool {
+			return f.File && f.Top == s.Key && c.Annotations[compose.SourceAnnotation] == s.Key && folder.StatusOf(c).Peer == folders.Peer
+		})
+		switch {
+		case unresolved != nil || f.Path == "" || f.Stays != "" && path.IsAbs(s.Key):
+		case claim == nil && now != path.Join(f.Path, f.Sub):
+			p.warn("volumes", "%s leads to %s now, and the services still have %s: run `up -d`", s.Path, now, path.Join(f.Path, f.Sub))
+		case claim != nil && now != folder.StatusOf(claim).Path:
+			err = errors.Join(err, p.client.machine().Register(ctx, folder.Entry{Namespace: p.Namespace, Claim: claim.Name, Path: now, File: true}))
+		}
+	}
+	return err
 }
 
 // flushTime is how long a verb waits for single files.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -39,6 +40,28 @@ func (p *Project) releaseFolders(ctx context.Context, live inventory) error {
 	}
 	using := slices.Concat(s.workloads, filter(s.oneOffs, (*workload).isActive))
 	return p.setFolders(ctx, folder.Released, func(claim string) bool { return p.userOf(claim, nil, using) == "" })
+}
+
+// releaseBorrowed releases the folders of other projects that only this one's pods have kept attached.
+func (p *Project) releaseBorrowed(ctx context.Context, gone []*workload) error {
+	if p.client.DryRun || !slices.ContainsFunc(gone, func(w *workload) bool {
+		return slices.ContainsFunc(w.template.Spec.Volumes, func(v v1.Volume) bool { return v.HostPath != nil })
+	}) {
+		return nil
+	}
+	all, err := p.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
+	if apierrors.IsForbidden(err) { // their own next `down` does it
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("list the folders of other projects: %w", err)
+	}
+	return each(all.Items, func(_ int, claim v1.PersistentVolumeClaim) error {
+		if !strings.HasPrefix(folder.StatusOf(&claim).HeldBy, p.Namespace+"/") || folder.RequestOf(&claim).Wants() != folder.Released {
+			return nil
+		}
+		owner := &Project{Namespace: claim.Namespace, client: p.client, api: p.api, dynamic: p.dynamic}
+		return owner.setFolders(ctx, folder.Released, func(name string) bool { return name == claim.Name })
+	})
 }
 
 func hasFolders(live inventory) bool {
@@ -114,6 +137,8 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 		return fmt.Errorf("%s is away, and has copied only a part of %s into its volume: wait for it, or go back with "+
 			"`rookery volumes restore %s/%s --from snapshot/%s` and run `up --folders=live` on another peer",
 			now.Peer, now.Path, p.Namespace, claim, now.Snapshot)
+	case away && attach && now.Answers == "":
+		return fmt.Errorf("%s is away, and has not finished the first copy of %s: run `up` there when it is back", now.Peer, now.Path)
 	case away && attach:
 		p.warn("volumes", "%s is away, so the services go on with their volumes as they were at `down`. "+
 			"What was changed there since is kept when it is back", now.Peer)
@@ -122,7 +147,7 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 	case now.Error != "":
 		return fmt.Errorf("%s on %s is not %s: %s. Nothing is lost, and it is tried again", now.Path, now.Peer, request.Wants(), now.Error)
 	case now.HeldBy != "":
-		p.warn("volumes", "%s goes on showing its volume, since the pod %s uses it: run `down` again after that", now.Path, now.HeldBy)
+		p.warn("volumes", "%s goes on showing its volume, until the project of the pod %s is down too", now.Path, now.HeldBy)
 	case attach:
 		p.progress("Folder", now.Path, "Attached")
 	default:

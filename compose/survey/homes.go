@@ -48,11 +48,8 @@ func Remember(ctx context.Context, api corev1.CoreV1Interface, namespace string,
 	return s.Site.Homes, s.writeRecord(ctx)
 }
 
-// readNodes reads what the choice of a home needs, if the user may.
+// readNodes reads what placement needs, if the user may.
 func (s *Survey) readNodes(ctx context.Context) error {
-	if len(s.options.Needs.Paths) == 0 {
-		return nil
-	}
 	nodes, err := s.api.Nodes().List(ctx, metav1.ListOptions{})
 	if apierrors.IsForbidden(err) {
 		return nil

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -129,4 +130,11 @@ func (s *Survey) login(ctx context.Context, image compose.Image) ([]byte, error)
 		return nil, fmt.Errorf("read the Secret %s/%s: %w", s.options.Namespace, image.Login, err)
 	}
 	return secret.Data[v1.DockerConfigJsonKey], nil
+}
+
+// Folders returns those that a project's last `up` has recorded.
+func Folders(ctx context.Context, api corev1.CoreV1Interface, namespace string) (compose.Folders, error) {
+	s := &Survey{api: api, options: Options{Namespace: namespace}}
+	err := s.readRecord(ctx)
+	return s.record.Folders, err
 }

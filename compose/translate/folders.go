@@ -1,7 +1,8 @@
 package translate
 
 import (
-	"fmt"
+	"errors"
+	"io/fs"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
@@ -47,6 +48,9 @@ func (m *mounting) mountFolder(u user, f compose.Folder, all []user) {
 		if f.File && !tr.readOnly() {
 			m.warnOfWAL(key, tr)
 		} else if !f.File && !exists {
+			if _, err := m.stat(f.Path); errors.Is(err, fs.ErrNotExist) {
+				m.note(key, "%s does not exist, and is created as a directory", shown(f.Top))
+			}
 			m.note(key, "%s is replicated: its volume is mounted on it until `down`. A backup that stays on one file system "+
 				"has to name it", shown(f.Top))
 		}
@@ -57,7 +61,7 @@ func (m *mounting) mountFolder(u user, f compose.Folder, all []user) {
 
 // mountStaying mounts a source that is not replicated.
 func (m *mounting) mountStaying(u user, f compose.Folder) {
-	u.pod.ties = append(u.pod.ties, fmt.Sprintf("%s is not replicated (%s)", shown(binds.Key(u.mount.ServiceVolumeConfig)), f.Stays))
+	u.pod.staying = append(u.pod.staying, binds.Key(u.mount.ServiceVolumeConfig))
 	if u.relative() == "" {
 		m.mountHostPath(u, u.mount.Source)
 		return

@@ -23,6 +23,7 @@ services:
 volumes: {db: {}, cache: {}}
 `
 	site := threePeers()
+	site.Images = map[string]compose.Image{"db": {Reference: "db", Architectures: []string{"amd64", "arm64"}}}
 	site.Folders = compose.Folders{Mode: compose.LiveFolders, Peer: "a", Here: true, Sources: map[string]compose.Folder{
 		"/srv/uploads":     {Top: "/srv/uploads", Path: "/srv/uploads"},
 		"/srv/uploads/new": {Top: "/srv/uploads", Path: "/srv/uploads", Sub: "new"},
@@ -36,7 +37,7 @@ volumes: {db: {}, cache: {}}
 			t.Errorf("%s fails over with the database: %v", name, joins)
 		}
 	}
-	if len(here.Fills) != 2 || !slices.Equal(here.Ties, []string{"./films is not replicated (it is large)"}) {
+	if len(here.Fills) != 2 || !slices.Equal(here.Ties, []string{"./films (it is large)"}) {
 		t.Errorf("fills: %v, ties: %v", here.Fills, here.Ties)
 	}
 

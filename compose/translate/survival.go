@@ -21,7 +21,8 @@ func (t *translation) joinProject() {
 	var claims []*v1.PersistentVolumeClaim
 	for _, group := range t.volumeGroups() {
 		own := t.claimsOf(group)
-		if slices.ContainsFunc(group, t.writesClaim) && !slices.ContainsFunc(group, t.isPlaced) && !slices.ContainsFunc(own, isUnreplicated) {
+		if slices.ContainsFunc(group, t.writesClaim) && !slices.ContainsFunc(own, isUnreplicated) &&
+			t.areFree(append(slices.Concat(joining...), group...)) {
 			joining, claims = append(joining, group), append(claims, own...)
 		}
 	}
@@ -63,8 +64,21 @@ func isUnreplicated(claim *v1.PersistentVolumeClaim) bool {
 	return ptr.Deref(claim.Spec.StorageClassName, "") != volume.KindReplicated
 }
 
-func (t *translation) isPlaced(p *pod) bool {
-	return len(p.rules) > 0 || p.peers != nil && len(p.peers) < max(len(t.site.Peers), 2)
+// areFree tells whether pods can fail over together, and nothing but the architectures of their images places them.
+func (t *translation) areFree(pods []*pod) bool {
+	var rules []nodeRule
+	for _, p := range pods {
+		if rules = append(rules, p.rules...); p.peers != nil && len(p.peers) < max(len(t.site.Peers), 2) {
+			return false
+		}
+	}
+	return len(t.allowedTogether(pods)) >= min(len(t.site.Peers), 2) && !slices.ContainsFunc(rules, func(r nodeRule) bool {
+		return r.label != v1.LabelArchStable || slices.ContainsFunc(rules, r.contradicts)
+	})
+}
+
+func (t *translation) allowedTogether(pods []*pod) []string {
+	return homing{t, [][]*pod{pods}}.allowed(pods[0])
 }
 
 func (t *translation) writesClaim(p *pod) bool {
@@ -81,28 +95,39 @@ func (t *translation) writesClaim(p *pod) bool {
 
 // findTies says what keeps services on one machine. It needs their pins.
 func (t *translation) findTies() {
+	subjects := map[string][]string{} // by what is said of them
 	for _, p := range t.pods {
-		var ties []string
+		tie := func(subject, format string, args ...any) {
+			if what := fmt.Sprintf(format, args...); p.kind == kindDeployment && !slices.Contains(subjects[what], subject) {
+				subjects[what] = append(subjects[what], subject)
+			}
+		}
 		for _, claim := range t.claimsOf([]*pod{p}) {
 			if ptr.Deref(claim.Spec.StorageClassName, "") == volume.KindLocal {
-				ties = append(ties, fmt.Sprintf("the volume %s is of the class local", claim.Name))
+				tie(claim.Name, "of the class local")
+			}
+		}
+		for _, rule := range p.rules {
+			if peers := t.allowedTogether([]*pod{{rules: []nodeRule{rule}}}); len(peers) == 1 && len(t.site.Peers) > 1 {
+				tie(rule.path, "only %s has %s", peers[0], rule)
 			}
 		}
 		for _, pin := range p.pins {
 			switch ofMount := strings.HasSuffix(pin.path, ".volumes"); {
 			case len(p.peers) != 1 || len(pin.peers) == len(t.site.Peers):
-			case ofMount && len(p.ties) > 0:
-				ties = append(ties, p.ties...)
+			case ofMount && len(p.staying) > 0:
+				for _, source := range p.staying {
+					tie(shown(source), "%s", t.site.Folders.Sources[source].Stays)
+				}
 			case ofMount && t.site.Folders.Mode != compose.LiveFolders:
-				ties = append(ties, fmt.Sprintf("%s has a path of %s (`up --folders=live` there replicates it)", pin.path, listed(pin.peers)))
+				tie(pin.path, "a path of %s: `down` and `up --folders=live` there would replicate it", listed(pin.peers))
 			default:
-				ties = append(ties, fmt.Sprintf("%s allows only %s", pin.path, listed(pin.peers)))
+				tie(pin.path, "only on %s", listed(pin.peers))
 			}
 		}
-		if p.kind == kindDeployment {
-			t.plan.Ties = append(t.plan.Ties, ties...)
-		}
+	}
+	for what, all := range subjects {
+		t.plan.Ties = append(t.plan.Ties, fmt.Sprintf("%s (%s)", listed(all), what))
 	}
 	slices.Sort(t.plan.Ties)
-	t.plan.Ties = slices.Compact(t.plan.Ties)
 }

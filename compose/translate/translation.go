@@ -41,8 +41,8 @@ type pod struct {
 	// pins are the reasons for peers, and rules what else its Node has to meet.
 	pins  []pin
 	rules []nodeRule
-	// ties say why some of its bind mounts are not replicated.
-	ties []string
+	// staying are the keys of its folders that are not replicated.
+	staying []string
 }
 
 // service becomes one container.

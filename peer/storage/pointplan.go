@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/rewind"
@@ -135,6 +136,14 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 		item, err := restorer.Add(r.Context(), &plan, data, as)
 		if op.Claims = append(op.Claims, item.Claim); err != nil {
 			return op, shown, refused(err)
+		}
+		if item.Volume != "" {
+			live, err := restorer.Client.CoreV1().PersistentVolumeClaims(r.PathValue("namespace")).Get(r.Context(), claim, metav1.GetOptions{})
+			if err != nil {
+				return op, shown, err
+			} else if f := folder.StatusOf(live); f.State == folder.Released {
+				plan.Notes = append(plan.Notes, fmt.Sprintf("%s on %s shows the restored data after the next `rookery compose up`.", f.Path, f.Peer))
+			}
 		}
 		if point.Kind == restorepoint.Kept {
 			plan.Consume(data.ID, len(point.Claims))

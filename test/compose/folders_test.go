@@ -55,7 +55,11 @@ app() { rookery compose exec -T app sh -ec "$1"; }; db() { rookery compose exec 
 
 func TestFolderHabits(t *testing.T) {
 	t.Parallel()
-	practise(t, "habits", func(*project) {})
+	practise(t, "habits", func(p *project) {
+		if p.must("ps", "-q") != "" {
+			onePeer(p)
+		}
+	})
 }
 
 // ROOKERY_SEED repeats a run.

@@ -48,7 +48,7 @@ func stopCommand(s *session) *cobra.Command {
 	var grace *int64
 	c := &cobra.Command{
 		Use: "stop [SERVICE...]", Short: "Stop services", Args: cobra.ArbitraryArgs, Example: "  rookery compose stop web",
-		Long: "Their pods go, and with them the logs and the files that are in no volume.",
+		Long: "Their pods go, and with them the logs. Live folders stay mounted.",
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.find(c.Context(), args)
 			if err != nil {
@@ -87,8 +87,8 @@ func restartCommand(s *session) *cobra.Command {
 	c := &cobra.Command{
 		Use: "restart [SERVICE...]", Short: "Restart services", Args: cobra.ArbitraryArgs,
 		Example: "  rookery compose restart web",
-		Long: `Files that are in no volume are kept if a service stays on its peer. Edits of the Compose file, and of the files
-that it mounts, need up.`,
+		Long: `Files that are in no volume are kept if a service stays on its peer. Edits of the Compose file, and of mounted
+files that are no live folders, need up.`,
 		RunE: func(c *cobra.Command, args []string) error {
 			model, project, err := s.findToRestart(c.Context(), args)
 			if err != nil {

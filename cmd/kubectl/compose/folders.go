@@ -23,8 +23,11 @@ func foldersFlag(f *pflag.FlagSet, mode *string) {
 // asker returns [deploy.UpOptions.Agrees]. One answer holds for all paths that follow if it is "all".
 func (s *session) asker(ctx context.Context, yes bool) func(string) bool {
 	in, _ := s.In.(*os.File)
+	if !yes && (s.dryRun || in == nil || !term.IsTerminal(int(in.Fd()))) {
+		return nil
+	}
 	return func(path string) bool {
-		if yes || s.dryRun || in == nil || !term.IsTerminal(int(in.Fd())) {
+		if yes || ctx.Err() != nil {
 			return yes
 		}
 		fmt.Fprintf(s.ErrOut, "Replicate %s, so that its service survives this machine? Its files are copied into a volume, "+
@@ -59,10 +62,10 @@ func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
 func survival(plan *compose.Plan, peers int) string {
 	ties := plan.Ties
 	if peers < 3 {
-		ties = slices.Concat([]string{"that takes three peers, or two and a witness (`rookery peers add`)"}, ties)
+		ties = slices.Concat([]string{"the cluster's size (it takes three peers, or two and a witness)"}, ties)
 	}
 	if len(ties) == 0 {
 		return fmt.Sprintf("Project %s survives the loss of its machine.", plan.Project)
 	}
-	return fmt.Sprintf("Project %s does not survive the loss of its machine: %s.", plan.Project, strings.Join(ties, "; "))
+	return fmt.Sprintf("Project %s does not survive the loss of its machine, because of %s.", plan.Project, strings.Join(ties, "; "))
 }

@@ -147,8 +147,8 @@ func (s *session) find(ctx context.Context, services []string) (*types.Project, 
 func (s *session) findToRestart(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
 	model, project, err := s.find(ctx, services)
 	if err == nil {
-		project.FlushFiles(ctx)
 		err = project.WarnOfEdits(ctx, model, services)
+		project.FlushFiles(ctx)
 	}
 	return model, project, err
 }

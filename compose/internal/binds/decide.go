@@ -41,12 +41,16 @@ type Decision struct {
 	Disk                 Disk
 	// IsOriginal tells the claims of bind mounts.
 	IsOriginal func(*v1.PersistentVolumeClaim) bool
-	// Agrees asks whether an absolute path may be taken over.
+	// Agreed: all absolute paths may be taken over. Otherwise Agrees, unless it is nil, asks that of one.
+	Agreed bool
 	Agrees func(path string) bool
 }
 
-// Unasked is why a path stays that needs the user's word.
-const Unasked = "`up --folders=live` replicates it"
+// Why a path stays that needs the user's word.
+const (
+	unasked  = "`down` and `up --folders=live` would replicate it"
+	declined = "you have said no; " + unasked
+)
 
 // Decide returns the next [compose.Folders.Sources].
 func (d Decision) Decide(sources []Source) (map[string]compose.Folder, error) {
@@ -97,7 +101,7 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 		return none, nil
 	}
 	if f, has := d.inClaim(s); has {
-		return f, nil
+		return f, d.checkUnmoved(f)
 	}
 	if s.Placed || s.Required && s.is.Missing || d.isElsewhere(s) {
 		return none, nil
@@ -122,6 +126,20 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 		return stays, err
 	}
 	return compose.Folder{Top: s.Key, Path: s.is.Path, File: s.is.File}, nil
+}
+
+// checkUnmoved is an error for a source that leads elsewhere than to the directory on which its volume is mounted.
+func (d Decision) checkUnmoved(f compose.Folder) error {
+	for _, claim := range d.Site.Claims {
+		e := d.entry(claim)
+		if e.State != folder.Attached || e.File || e.Path == f.Path || claim.Annotations[compose.SourceAnnotation] != f.Top {
+			continue
+		}
+		if there, err := d.Disk.Look(e.Path); err != nil || !there.Missing {
+			return fmt.Errorf("the project's volume for it is mounted on %s: run `rookery compose down` first", e.Path)
+		}
+	}
+	return nil
 }
 
 func below(dir, path string) string { return strings.TrimPrefix(strings.TrimPrefix(path, dir), "/") }
@@ -200,11 +218,21 @@ func (d Decision) whyStays(s found, before compose.Folder) (string, error) {
 	absolute, known := path.IsAbs(s.Key), slices.ContainsFunc(d.Entries, func(e folder.Entry) bool {
 		return e.Namespace == d.Namespace && e.Path == s.is.Path
 	})
-	if absolute && !known && (!s.is.Empty || s.is.OtherDisk || before.Stays == Unasked) && !d.Agrees(s.Key) {
-		return Unasked, nil
+	neighbour := d.neighbour(s.is)
+	switch {
+	case !absolute || known || d.Agreed || s.is.Empty && !s.is.OtherDisk && before.Stays == "":
+	case before.Stays != "" && before.Stays != unasked:
+		return before.Stays, nil
+	case neighbour != "":
+	case d.Agrees == nil:
+		return unasked, nil
+	case !d.Agrees(s.Key):
+		return declined, nil
 	}
-	if why := d.neighbour(s.is); why != "" || known {
-		return why, nil
+	if neighbour == unasked { // its own pods have it, for the reason that there was
+		return cmp.Or(before.Stays, unasked), nil
+	} else if neighbour != "" || known {
+		return neighbour, nil
 	}
 	return d.Disk.Unfit(s.is.Path, absolute)
 }
@@ -216,14 +244,14 @@ func (d Decision) neighbour(is Facts) string {
 			if e.Namespace == d.Namespace {
 				return e.Path + " is a volume of its own: `down` and `up` make one of both"
 			}
-			return fmt.Sprintf("project %s has %s too", e.Namespace, e.Path)
+			return fmt.Sprintf("project %s has %s too: only the services of one project can take it along", e.Namespace, e.Path)
 		}
 	}
 	for i := range d.Pods {
 		switch pod := &d.Pods[i]; {
 		case is.File || !folder.Binds(pod, is.Path):
 		case pod.Namespace == d.Namespace:
-			return "it is in use: `down` and `up --folders=live` look at it anew"
+			return unasked
 		default:
 			return fmt.Sprintf("the pod %s/%s mounts it too", pod.Namespace, pod.Name)
 		}

@@ -13,6 +13,11 @@ type Base struct {
 	Kept string `json:"kept,omitempty"`
 }
 
+// wentBack tells whether the volume's file is of before the base, as after a failover or a restore.
+func (b Base) wentBack(volume side) bool {
+	return volume.Modified.UnixNano() < b.Modified || volume.Stamp != b.Stamp
+}
+
 // version is what is compared. It is zero for a missing file.
 type version struct {
 	Hash string `json:"hash"`
@@ -32,7 +37,6 @@ const (
 // decide tells which way to copy, and whether what is overwritten has to be kept first.
 func decide(base Base, machine, volume side) (_ direction, keep bool) {
 	known, differ := base.Version != version{}, machine.version.Hash != volume.version.Hash
-	wentBack := volume.Modified.UnixNano() < base.Modified || volume.Stamp != base.Stamp
 	switch {
 	case volume.version == version{}:
 		return push, false
@@ -41,7 +45,7 @@ func decide(base Base, machine, volume side) (_ direction, keep bool) {
 		return equal, false
 	case !known && volume.Modified.After(machine.Modified):
 		return pull, differ
-	case machine.version == base.Version && !wentBack:
+	case machine.version == base.Version && !base.wentBack(volume):
 		return pull, false
 	}
 	return push, differ && volume.version.Hash != base.Version.Hash

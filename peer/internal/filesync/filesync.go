@@ -35,6 +35,8 @@ type Pair struct {
 	// Keep creates the file in Dir in which a losing version is kept. Sync closes it. It removes it again, by the last
 	// element of its Name, if that version turns out not to be overwritten.
 	Keep func() (*os.File, error)
+	// Restored, if not nil, tells whether a volume that has gone back since the base was meant to.
+	Restored func(context.Context) (bool, error)
 }
 
 // ErrBusy is that a side was written to while it was copied. That is no fault: call Await and Sync again.
@@ -49,6 +51,13 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 	machine, volume, err := p.look(ctx, base)
 	if err != nil {
 		return base, err
+	}
+	if base.wentBack(volume) && p.Restored != nil {
+		if meant, err := p.Restored(ctx); err != nil {
+			return base, err
+		} else if meant {
+			base.Modified, base.Stamp = volume.Modified.UnixNano(), volume.Stamp
+		}
 	}
 	way, keep := decide(base, machine, volume)
 	if way == equal {

@@ -24,12 +24,19 @@ func isLinked(claim *v1.PersistentVolumeClaim) bool {
 	return slices.Contains(claim.Finalizers, folder.Finalizer) || claim.Annotations[folder.StatusAnnotation] != ""
 }
 
+func (m *Manager) catchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if err := m.cfg.Sync(ctx); err != nil {
+		return fmt.Errorf("this peer has no quorum: %w", err)
+	}
+	return nil
+}
+
 // current reads a claim as the cluster has it; nil: there is none.
 func (m *Manager) current(ctx context.Context, namespace, name string) (*v1.PersistentVolumeClaim, error) {
-	limited, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	if err := m.cfg.Sync(limited); err != nil {
-		return nil, fmt.Errorf("this peer has no quorum: %w", err)
+	if err := m.catchUp(ctx); err != nil {
+		return nil, err
 	}
 	claim, err := m.cfg.Client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/folder"
@@ -43,13 +44,23 @@ const (
 	conflicting                // both sides have changed: the volume goes on, and they are kept
 )
 
-// judge compares the fingerprints of now with the record's. used: a pod has the volume.
+// alike tells whether two fingerprints differ at most in when their files were last touched.
+func alike(a, b string) bool {
+	a, _, _ = strings.Cut(a, " ")
+	b, _, _ = strings.Cut(b, " ")
+	return a == b
+}
+
+// judge compares the fingerprints of files that were touched, and of their volume, with the record's. used: a pod has
+// the volume.
 func judge(r *record, files, volume string, used bool) verdict {
 	switch {
-	case files == volume, files == r.Files && !r.Importing:
+	case alike(files, volume) && r.Files == "" && !r.Importing:
 		return obsolete
-	case !used && (r.Fresh || r.Importing || volume == r.Volume):
+	case !used && (r.Importing || r.Fresh || alike(volume, r.Volume)):
 		return newer
+	case alike(files, volume), alike(files, r.Files) && !r.Importing:
+		return obsolete
 	}
 	return conflicting
 }
@@ -123,7 +134,7 @@ func (d directory) send(ctx context.Context, used bool, beforeImport func() erro
 			return err
 		}
 		theirs, err := d.trees.fingerprint(ctx, volume)
-		if found = judge(r, ours, theirs, used); err != nil || found == conflicting {
+		if found = judge(r, ours, theirs, used); err != nil || found != newer && !alike(ours, theirs) {
 			return err
 		}
 		if found == newer {
@@ -177,7 +188,7 @@ func (d directory) fetch(ctx context.Context) error {
 	err := d.both(func(files, _ *os.File) error {
 		// A shell that was in the directory when it was covered has stayed with these files.
 		ours, err := d.trees.fingerprint(ctx, files)
-		if err == nil && ours != r.Files && r.Files != scratch {
+		if err == nil && !alike(ours, r.Files) && r.Files != scratch {
 			return d.keepFiles()
 		}
 		return err

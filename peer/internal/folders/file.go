@@ -1,13 +1,18 @@
 package folders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	v1 "k8s.io/api/core/v1"
+
 	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // pair returns the two sides of a single file. The caller closes its Dir.
@@ -25,18 +30,41 @@ func (m *Manager) pair(r *record) (filesync.Pair, error) {
 	}, err
 }
 
-func (w *worker) syncFile(ctx context.Context) error {
-	pair, err := w.pair(w.record)
+func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	r := w.record
+	pair, err := w.pair(r)
 	if err != nil {
-		return fmt.Errorf("%w: if its project was moved, run `rookery compose up -d` there", err)
+		return fmt.Errorf("%w: if its project was moved, run `rookery compose -p %s up -d` there", err, r.Namespace)
 	}
 	defer pair.Dir.Close()
+	history, err := w.history(ctx, claim)
+	if err != nil {
+		return err
+	}
+	pair.Restored = func(ctx context.Context) (_ bool, err error) {
+		if err = w.catchUp(ctx); err == nil {
+			history, err = w.history(ctx, claim)
+		}
+		return history.RestoredSince(r.Epoch), err
+	}
 	for range tries {
-		if w.record.Base, err = pair.Sync(ctx, w.record.Base); !errors.Is(err, filesync.ErrBusy) {
+		if r.Base, err = pair.Sync(ctx, r.Base); !errors.Is(err, filesync.ErrBusy) {
 			break
 		}
 	}
-	return errors.Join(err, w.record.save())
+	if err == nil {
+		r.Epoch = history.Epoch().Number
+	}
+	return errors.Join(err, r.save())
+}
+
+// history has the epochs of a claim's volume.
+func (m *Manager) history(ctx context.Context, claim *v1.PersistentVolumeClaim) (lifecycle.Record, error) {
+	pv, err := m.volumeOf(ctx, claim)
+	if err != nil || pv == nil {
+		return lifecycle.Record{}, cmp.Or(err, errNoVolume)
+	}
+	return volume.RecordOf(pv, claim), nil
 }
 
 // awaitFile returns when a side may have changed, or ctx ends.

@@ -47,7 +47,9 @@ type record struct {
 	Fresh     bool `json:"fresh,omitempty"`
 	Importing bool `json:"importing,omitempty"`
 
-	Base filesync.Base `json:"base,omitzero"` // of a single file
+	// Base is that of a single file. Epoch is that of the volume when the folder last got its data.
+	Base  filesync.Base `json:"base,omitzero"`
+	Epoch int           `json:"epoch,omitempty"`
 
 	Kept     []string `json:"kept,omitempty"`     // names beside the folder
 	Snapshot string   `json:"snapshot,omitempty"` // as in folder.Status

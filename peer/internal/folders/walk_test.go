@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -85,7 +86,7 @@ func (w *world) bind() error             { w.bound = true; return w.chance() }
 func (w *world) unbind() error           { w.bound = false; return w.chance() }
 
 func (w *world) fingerprint(_ context.Context, dir *os.File) (string, error) {
-	return fmt.Sprint(w.names(beneath.Self(fd(dir)))), w.chance()
+	return fmt.Sprint("/", path.Join(w.names(beneath.Self(fd(dir)))...), " ", w.random.IntN(2)), w.chance()
 }
 
 func (w *world) mirror(_ context.Context, from, to *os.File, _ int64) error {

@@ -28,7 +28,10 @@ const (
 	tries = 3
 )
 
-var errNoClaim = errors.New("its claim is gone: `rookery volumes points` lists what it can be restored from")
+var (
+	errNoClaim  = errors.New("its claim is gone: `rookery volumes points` lists what it can be restored from")
+	errNoVolume = errors.New("its volume has no files yet: run `rookery compose up -d` on its machine")
+)
 
 // worker keeps one folder as its claim asks.
 type worker struct {
@@ -147,7 +150,7 @@ func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
 	case want != r.Phase:
 		heldBy, failed = w.release(ctx, claim)
 	case r.File && r.Phase == covered:
-		failed = w.syncFile(ctx)
+		failed = w.syncFile(ctx, claim)
 	}
 	if w.waiting = final; final && r.Phase == ordinary && failed == nil {
 		return w.end(ctx, claim)
@@ -188,10 +191,10 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 	r := w.record
 	pv, err := w.volumeOf(ctx, claim)
 	if err != nil || pv == nil {
-		return cmp.Or(err, errors.New("its volume has no files yet: run `rookery compose up -d` on its machine"))
+		return cmp.Or(err, errNoVolume)
 	}
 	if r.VolumeName = volume.Name(pv); r.File {
-		if err := w.syncFile(ctx); err != nil {
+		if err := w.syncFile(ctx, claim); err != nil {
 			return err
 		}
 		r.Fresh = false
@@ -207,6 +210,11 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		if e := other.seen.Load(); other != w && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
 			return fmt.Errorf("%s is attached for project %s: take that down first", e.Path, e.Namespace)
 		}
+	}
+	// A failover since the release may have taken back writes that the directory has.
+	if history := volume.RecordOf(pv, claim); r.Phase == ordinary && ofClaim == "" && history.Epoch().Number != r.Epoch &&
+		!history.RestoredSince(r.Epoch) {
+		r.Files = ""
 	}
 	return w.directory(func(d directory) error {
 		return d.attach(ctx, ofClaim != "", func() error {
@@ -228,16 +236,22 @@ func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (
 	if claim != nil && !w.isForeign(claim) {
 		heldBy = cmp.Or(heldBy, ofClaim)
 	}
+	if r.File && claim != nil && err == nil {
+		if _, missing := os.Lstat(r.Path); missing == nil {
+			err = w.syncFile(ctx, claim)
+		}
+	}
 	if err != nil || heldBy != "" {
 		return heldBy, err
-	}
-	if r.File {
-		if _, missing := os.Lstat(r.Path); claim != nil && missing == nil {
-			if err := w.syncFile(ctx); err != nil {
-				return "", err
-			}
-		}
+	} else if r.File {
 		return "", r.enter(ordinary)
+	}
+	if claim != nil {
+		history, err := w.history(ctx, claim)
+		if err != nil {
+			return "", err
+		}
+		r.Epoch = history.Epoch().Number
 	}
 	if err := w.directory(func(d directory) error { return d.release(ctx) }); err != nil {
 		return "", errors.Join(err, w.remount())

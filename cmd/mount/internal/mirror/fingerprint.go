@@ -6,27 +6,26 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"runtime"
 	"slices"
 
 	"golang.org/x/sys/unix"
 )
 
 // Fingerprint is a hash of a tree's names, types, owners, modes and link targets, and of the sizes and modification
-// times of its regular files. Sockets do not count. That of an empty directory begins with "empty".
-// Fingerprints are stored, so the format must not change.
+// times of its regular files. Sockets do not count. After a space follows the latest ctime of those files, which no copy
+// shares. Fingerprints are stored, so the format must not change.
 func Fingerprint(dir *os.File) (string, error) {
+	defer runtime.KeepAlive(dir) // only its descriptor is used
 	top, err := root(dir)
 	if err != nil {
 		return "", err
 	}
-	hash, prefix := sha256.New(), "empty-"
+	hash, touched := sha256.New(), int64(0)
 	var add func(*entry) error
 	add = func(e *entry) error {
 		if e.kind() == unix.S_IFSOCK {
 			return nil
-		}
-		if e != top {
-			prefix = ""
 		}
 		target, unread := e.target()
 		names, err := e.list()
@@ -36,6 +35,7 @@ func Fingerprint(dir *os.File) (string, error) {
 		fmt.Fprintf(hash, "%s\x00%s\x00%o %d %d\n", e.path, target, e.Mode, e.Uid, e.Gid)
 		if e.kind() == unix.S_IFREG {
 			fmt.Fprintln(hash, e.Size, e.Mtime.Sec, e.Mtime.Nsec)
+			touched = max(touched, moment(e.Ctime).UnixNano())
 		}
 		for _, name := range slices.Sorted(maps.Keys(names)) {
 			if err := e.with(name, add); err != nil {
@@ -47,5 +47,5 @@ func Fingerprint(dir *os.File) (string, error) {
 	if err := add(top); err != nil {
 		return "", named(".", err)
 	}
-	return fmt.Sprintf("%s%x", prefix, hash.Sum(nil)), nil
+	return fmt.Sprintf("%x %d", hash.Sum(nil), touched), nil
 }

@@ -97,6 +97,10 @@ func (n *node) Lseek(_ context.Context, f fs.FileHandle, offset uint64, whence u
 	return uint64(a.Offset), 0
 }
 
+func (n *node) Allocate(_ context.Context, f fs.FileHandle, offset, size uint64, mode uint32) syscall.Errno {
+	return status(n.ask(f, request{Op: opAllocate, Offset: int64(offset), Flags: int(mode), Set: fuse.SetAttrInCommon{Size: size}}))
+}
+
 func (n *node) Fsync(_ context.Context, f fs.FileHandle, _ uint32) syscall.Errno {
 	if n.IsDir() {
 		f = n.newFile(unix.O_RDONLY)

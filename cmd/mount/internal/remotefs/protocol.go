@@ -47,6 +47,7 @@ const (
 	opLink
 	opSetxattr
 	opRemovexattr
+	opAllocate
 )
 
 func (o op) kind() byte {

@@ -168,6 +168,8 @@ func (s *server) apply(fd int, q *request, r *reply) (err error) {
 		r.Entries, err = s.list(s.open[q.Handle])
 	case opSync:
 		return unix.Fsync(fd)
+	case opAllocate:
+		return unix.Fallocate(fd, uint32(q.Flags), q.Offset, int64(q.Set.Size))
 	case opSeek:
 		r.Offset, err = unix.Seek(fd, q.Offset, q.Flags)
 	case opLock, opTestLock:
