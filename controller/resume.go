@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -36,6 +37,7 @@ type predecessor struct {
 	owner     types.UID
 	at        time.Time
 	exited    map[string]int32
+	layers    string // its successor's [keptlayers.Annotation]
 	succeeded bool
 }
 
@@ -61,6 +63,9 @@ func (s *succession) note(obj any) {
 	maps.DeleteFunc(s.left, func(_ types.UID, p *predecessor) bool { return time.Since(p.at) > 2*successionTime })
 	if s.left[pod.UID] == nil {
 		s.left[pod.UID] = &predecessor{owner: owner.UID, at: at, exited: podoptions.StayEnded(pod, at)}
+		if pod.DeletionTimestamp != nil { // a peer may have evicted it for the size of its layers
+			s.left[pod.UID].layers = keptlayers.List([]*corev1.Pod{pod})
+		}
 	}
 }
 
@@ -131,6 +136,9 @@ func (c resumingPods) Create(ctx context.Context, pod *corev1.Pod, o metav1.Crea
 	}
 	pod = pod.DeepCopy()
 	podoptions.Resume(pod, before.exited)
+	if before.layers != "" {
+		pod.Annotations[keptlayers.Annotation] = before.layers
+	}
 	created, err := c.PodInterface.Create(ctx, pod, o)
 	if err != nil {
 		c.mu.Lock()

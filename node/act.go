@@ -238,7 +238,7 @@ func (w *worker) teardown(ctx context.Context, remove bool) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	w.mu.Lock()
-	sandbox, pod := w.view.sandbox, w.pod
+	sandbox, pod, gone := w.view.sandbox, w.pod, w.gone
 	w.a.unfollow(pod.UID)
 	for name, m := range w.memory {
 		if c := plan.Newest(sandbox, name); c != nil && m.Ended == nil && !m.Fresh && c.State == runtime.Exited {
@@ -249,7 +249,7 @@ func (w *worker) teardown(ctx context.Context, remove bool) error {
 	if sandbox != nil {
 		end := w.a.cfg.Runtime.StopSandbox
 		if remove {
-			w.tellLayer(w.a.layers.Hold(ctx, pod, sandbox.Containers, true))
+			w.tellLayer(w.a.layers.Hold(ctx, pod, sandbox.Containers, !gone)) // its eviction may have been missed
 			end = w.a.cfg.Runtime.RemoveSandbox
 		}
 		if err := end(ctx, sandbox.ID); err != nil && !errors.Is(err, runtime.ErrNotFound) {

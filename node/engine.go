@@ -303,6 +303,9 @@ func (a *Agent) removeOrphan(ctx context.Context, s *runtime.Sandbox) {
 		}
 		call, cancel := context.WithTimeout(ctx, callTimeout)
 		defer cancel()
+		if err := a.layers.HoldOrphan(call, id, s.Containers); err != nil {
+			a.log.Warn("keep writable layer", "sandbox", s.Name, "err", err)
+		}
 		if err := a.cfg.Runtime.RemoveSandbox(call, s.ID); err != nil {
 			a.log.Warn("remove sandbox", "sandbox", s.Name, "err", err)
 			return // the next resync tries again

@@ -1,5 +1,5 @@
 // Package keptlayers is the annotation by which the writable layers of a workload's pods pass to its next pods.
-// compose/deploy writes it, the scheduler prefers its peers, and the node agent keeps the layers.
+// compose/deploy and controller write it, the scheduler prefers its peers, and the node agent keeps the layers.
 package keptlayers
 
 import (
@@ -12,7 +12,8 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-// Annotation of a Deployment or DaemonSet lists pods as UID=PEER, separated by spaces.
+// Annotation of a Deployment or DaemonSet lists pods as UID=PEER, separated by spaces. That of a pod has the one
+// that it takes over from: a service that can run nowhere else waits for its machine in a new pod.
 const Annotation = "rookery.io/keep-layers"
 
 // List is the value of [Annotation] for those of the pods that have run, and so have layers.
@@ -26,7 +27,7 @@ func List(pods []*v1.Pod) string {
 	return strings.Join(words, " ")
 }
 
-// On returns the pods that a workload's annotations list for a peer.
+// On returns the pods that an object's annotations list for a peer.
 func On(peer string, annotations map[string]string) (pods []types.UID) {
 	for word := range strings.FieldsSeq(annotations[Annotation]) {
 		if uid, found := strings.CutSuffix(word, "="+peer); found {
@@ -41,7 +42,7 @@ func HasRun(s v1.ContainerStatus) bool {
 	return s.State.Running != nil || s.State.Terminated != nil || s.LastTerminationState.Terminated != nil
 }
 
-// Inherits tells whether a pod may get the layers of a listed one. After a failover or an eviction they are outdated.
+// Inherits tells whether a pod may get the layers that its workload lists. After a failover they are outdated.
 func Inherits(pod *v1.Pod) bool {
 	return pod.Annotations[podoptions.Annotation] != "" && pod.Annotations[podoptions.ResumesAnnotation] == ""
 }

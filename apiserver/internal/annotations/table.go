@@ -112,7 +112,7 @@ func managedKeys() []key {
 		annotation("rookery.io/reloaded", "Pod"),
 		annotation("rookery.io/replaces", "Pod"),
 		annotation("rookery.io/resumes", "Pod"),
-		annotation("rookery.io/keep-layers", "Deployment", "DaemonSet").copied("ReplicaSet", "ControllerRevision"),
+		annotation("rookery.io/keep-layers", "Deployment", "DaemonSet", "Pod").copied("ReplicaSet", "ControllerRevision"),
 		annotation("rookery.io/image-digests", "Pod"),
 		annotation("rookery.io/definition-serial", "CustomResourceDefinition"),
 		annotation("rookery.io/drain", "Node"),

@@ -1,5 +1,5 @@
 // Package layers passes the writable layer of a container with the option docker on to its next run on this machine:
-// within its pod always, and to another pod of its workload if that lists it (package keptlayers). All state is in the
+// within its pod always, and to another pod of its workload if it is listed (package keptlayers). All state is in the
 // engine and the API. Package node calls it; see docs/design/compose.md.
 package layers
 
@@ -24,6 +24,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -56,16 +57,16 @@ func (k *Keeper) Keeps(pod *v1.Pod, container string) bool {
 		slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return c.Name == container })
 }
 
-// Hold saves the layers of a pod's containers, which are about to be removed. If the pod is deleted, it does so only
-// if its workload lists it, or cannot be read.
-func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Container, deleted bool) (errs error) {
+// Hold saves the layers of a pod's containers, which are about to be removed. For a terminating pod it does so only
+// if it was evicted, or its workload lists it or cannot be read.
+func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Container, terminating bool) (errs error) {
 	containers = slices.DeleteFunc(newestFirst(containers), func(c runtime.Container) bool {
 		return !k.Keeps(pod, c.Labels[spec.LabelContainer])
 	})
 	if len(containers) == 0 {
 		return nil
 	}
-	if deleted {
+	if _, evicted := podutil.GetPodCondition(&pod.Status, v1.DisruptionTarget); terminating && evicted == nil {
 		if listed, err := k.listed(ctx, pod.Namespace, workloadOf(pod)); err == nil && !slices.Contains(listed, pod.UID) {
 			return nil
 		}
@@ -84,24 +85,45 @@ func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Con
 	return errs
 }
 
+// HoldOrphan is [Keeper.Hold] for the containers of a pod that the API no longer has, if another takes over from it.
+func (k *Keeper) HoldOrphan(ctx context.Context, of spec.Identity, containers []runtime.Container) error {
+	pods, _ := k.Pods.Pods(of.Namespace).List(labels.Everything()) // a cache cannot fail
+	for _, heir := range pods {
+		if slices.Contains(keptlayers.On(k.Peer, heir.Annotations), of.UID) {
+			pod := *heir // it has the same template
+			pod.UID = of.UID
+			return k.Hold(ctx, &pod, containers, false)
+		}
+	}
+	return nil
+}
+
 // Await returns when the pods are gone that terminate here and will leave their layers for this container.
 func (k *Keeper) Await(ctx context.Context, pod *v1.Pod, container string) error {
-	if !k.Keeps(pod, container) || !keptlayers.Inherits(pod) {
+	if !k.Keeps(pod, container) {
 		return nil
 	}
+	leaving, grace := keptlayers.On(k.Peer, pod.Annotations), plan.PodGrace(pod)
 	for _, other := range k.podsOf(pod.Namespace, workloadOf(pod)) {
-		if other.DeletionTimestamp == nil || other.Spec.NodeName != k.Peer || other.UID == pod.UID {
+		if other.DeletionTimestamp == nil || other.Spec.NodeName != k.Peer || !keptlayers.Inherits(pod) {
 			continue
 		}
-		listed, err := k.listed(ctx, pod.Namespace, workloadOf(pod))
-		if err != nil {
+		if listed, err := k.listed(ctx, pod.Namespace, workloadOf(pod)); err != nil {
 			return err
+		} else if slices.Contains(listed, other.UID) {
+			leaving = append(leaving, other.UID)
 		}
-		for slices.Contains(listed, other.UID) && time.Since(other.DeletionTimestamp.Time) < removalTime && ctx.Err() == nil {
-			if _, err := k.Pods.Pods(other.Namespace).Get(other.Name); err != nil { // it is gone
-				break
-			}
-			backoff.Sleep(ctx, 50*time.Millisecond)
+	}
+	ctx, cancel := context.WithTimeout(ctx, grace+removalTime)
+	defer cancel()
+	for len(leaving) > 0 {
+		switch left, err := k.Engine.List(ctx, map[string]string{spec.LabelPodUID: string(leaving[0])}); {
+		case ctx.Err() != nil:
+			return fmt.Errorf("wait for the end of the pod before: %w", ctx.Err())
+		case err == nil && len(left) == 0: // a list may fail for a sandbox that is half removed
+			leaving = leaving[1:]
+		default:
+			backoff.Sleep(ctx, 200*time.Millisecond)
 		}
 	}
 	return nil
@@ -132,10 +154,13 @@ func (k *Keeper) Inherit(ctx context.Context, pod *v1.Pod, container, id string,
 	if len(holders) == 0 {
 		return err
 	}
-	if moved, err := take(holders, pod.UID); moved || err != nil || !keptlayers.Inherits(pod) {
+	if moved, err := take(holders, pod.UID); moved || err != nil {
 		return err
 	}
-	listed, err := k.listed(ctx, pod.Namespace, workloadOf(pod))
+	listed := keptlayers.On(k.Peer, pod.Annotations)
+	if keptlayers.Inherits(pod) {
+		listed, err = k.listed(ctx, pod.Namespace, workloadOf(pod))
+	}
 	if err == nil {
 		_, err = take(holders, listed...)
 	}
@@ -171,6 +196,9 @@ func (k *Keeper) hasHeir(ctx context.Context, holder runtime.Container) (bool, e
 	namespace, workload := holder.Labels[spec.LabelPodNamespace], holder.Labels[labelWorkload]
 	listed, err := k.listed(ctx, namespace, workload)
 	pods := k.podsOf(namespace, workload)
+	for _, pod := range pods {
+		listed = append(listed, keptlayers.On(k.Peer, pod.Annotations)...)
+	}
 	return slices.Contains(listed, podOf(holder)) && (len(pods) == 0 || slices.ContainsFunc(pods, func(pod *v1.Pod) bool {
 		return pod.DeletionTimestamp != nil || slices.Contains(listed, pod.UID) ||
 			!slices.ContainsFunc(pod.Status.ContainerStatuses, func(s v1.ContainerStatus) bool {

@@ -69,6 +69,10 @@ func TestWhoGetsAHeldLayer(t *testing.T) {
 		"stopped elsewhere": {"later=h2", func(*v1.Pod) {}, false, false},
 		"runs elsewhere":    {"old=h1", func(p *v1.Pod) { p.Status.ContainerStatuses = running }, false, false},
 		"fails back":        {"old=h1", func(p *v1.Pod) { podoptions.Resume(p, nil) }, true, false},
+		"waited for its peer": {"", func(p *v1.Pod) {
+			podoptions.Resume(p, nil)
+			p.Annotations[keptlayers.Annotation] = "old=h1"
+		}, true, true},
 		"another namespace": {"old=h1", func(p *v1.Pod) { p.Namespace = "other" }, true, false},
 	} {
 		set := func(namespace string) *appsv1.DaemonSet {
