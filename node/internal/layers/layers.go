@@ -57,16 +57,16 @@ func (k *Keeper) Keeps(pod *v1.Pod, container string) bool {
 		slices.ContainsFunc(pod.Spec.Containers, func(c v1.Container) bool { return c.Name == container })
 }
 
-// Hold saves the layers of a pod's containers, which are about to be removed. If the pod is deleted, it does so only
+// Hold saves the layers of a pod's containers, which are about to be removed. For a terminating pod it does so only
 // if it was evicted, or its workload lists it or cannot be read.
-func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Container, deleted bool) (errs error) {
+func (k *Keeper) Hold(ctx context.Context, pod *v1.Pod, containers []runtime.Container, terminating bool) (errs error) {
 	containers = slices.DeleteFunc(newestFirst(containers), func(c runtime.Container) bool {
 		return !k.Keeps(pod, c.Labels[spec.LabelContainer])
 	})
 	if len(containers) == 0 {
 		return nil
 	}
-	if _, evicted := podutil.GetPodCondition(&pod.Status, v1.DisruptionTarget); deleted && evicted == nil {
+	if _, evicted := podutil.GetPodCondition(&pod.Status, v1.DisruptionTarget); terminating && evicted == nil {
 		if listed, err := k.listed(ctx, pod.Namespace, workloadOf(pod)); err == nil && !slices.Contains(listed, pod.UID) {
 			return nil
 		}
