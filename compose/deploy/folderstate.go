@@ -125,8 +125,8 @@ func (p *Project) awaitFolder(ctx context.Context, name string, request folder.R
 
 func (p *Project) tellFolder(claim string, request folder.Request, was, now folder.Status) error {
 	for _, kept := range filter(now.Kept, func(path string) bool { return !slices.Contains(was.Kept, path) }) {
-		p.warn("volumes", "%s differed from its volume, and neither was the older one. The other version is in %s: "+
-			"take from that what you need, and delete it", now.Path, kept)
+		p.warn("volumes", "%s had another version than its service, which is kept in %s: compare them (`diff -r`), "+
+			"take what you need, and delete that", now.Path, kept)
 	}
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" {
 		p.note("volumes", "the volume has got the changes of %s. What it had before is snapshot/%s for a day", now.Path, now.Snapshot)
@@ -146,6 +146,8 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 		p.warn("volumes", "%s is away: its folders get the current data when it is back", now.Peer)
 	case now.Error != "":
 		return fmt.Errorf("%s on %s is not %s: %s. Nothing is lost, and it is tried again", now.Path, now.Peer, request.Wants(), now.Error)
+	case strings.HasPrefix(now.HeldBy, p.Namespace+"/"):
+		p.note("volumes", "%s becomes an ordinary one when the pod %s has ended", now.Path, now.HeldBy)
 	case now.HeldBy != "":
 		p.warn("volumes", "%s goes on showing its volume, until the project of the pod %s is down too", now.Path, now.HeldBy)
 	case attach:

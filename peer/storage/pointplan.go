@@ -138,7 +138,7 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 			return op, shown, refused(err)
 		}
 		if item.Volume != "" {
-			live, err := restorer.Client.CoreV1().PersistentVolumeClaims(r.PathValue("namespace")).Get(r.Context(), claim, metav1.GetOptions{})
+			live, err := restorer.API.CoreV1().PersistentVolumeClaims(r.PathValue("namespace")).Get(r.Context(), claim, metav1.GetOptions{})
 			if err != nil {
 				return op, shown, err
 			} else if f := folder.StatusOf(live); f.State == folder.Released {

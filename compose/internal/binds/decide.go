@@ -97,13 +97,10 @@ func (d Decision) look(s Source) (Facts, error) {
 
 // decide is zero for a source that is treated as in [compose.CopiedFolders].
 func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, _ error) {
-	if s.Spread && !s.Written {
-		return none, nil
-	}
 	if f, has := d.inClaim(s); has {
 		return f, d.checkUnmoved(f)
 	}
-	if s.Placed || s.Required && s.is.Missing || d.isElsewhere(s) {
+	if s.Placed || s.Spread && !s.Written || s.Required && s.is.Missing || d.isElsewhere(s) {
 		return none, nil
 	}
 	before, stays := d.Site.Folders.Sources[s.Key], compose.Folder{Path: s.is.Path, File: s.is.File}

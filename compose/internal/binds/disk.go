@@ -158,7 +158,7 @@ func (m *Machine) Unfit(path string, absolute bool) (why string, err error) {
 func Occupants(dir string) (names []string) {
 	links, _ := filepath.Glob("/proc/[0-9]*/cwd") // the pattern is valid
 	for _, link := range links {
-		if cwd, err := os.Readlink(link); err == nil && folder.Contains(dir, cwd) {
+		if cwd, err := os.Readlink(link); err == nil && folder.Contains(dir, cwd) && link != fmt.Sprintf("/proc/%d/cwd", os.Getpid()) {
 			if name, err := os.ReadFile(filepath.Join(link, "../comm")); err == nil { // else it has ended
 				names = append(names, fmt.Sprintf("%s (%s)", bytes.TrimSpace(name), filepath.Base(filepath.Dir(link))))
 			}

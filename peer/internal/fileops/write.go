@@ -86,7 +86,7 @@ func (r Request) create(dir int, name string) error {
 	}
 	f := os.NewFile(uintptr(fd), name)
 	defer f.Close()
-	if err := r.fill(f); err != nil {
+	if err := r.Fill(f); err != nil {
 		return err
 	}
 	if err = unix.Linkat(unix.AT_FDCWD, beneath.Self(fd), dir, name, unix.AT_SYMLINK_FOLLOW); err == unix.EEXIST {
@@ -112,7 +112,7 @@ func (r Request) overwrite(f *os.File) error {
 		err = ErrChanged
 	}
 	if err == nil {
-		if err := r.fill(f); err != nil {
+		if err := r.Fill(f); err != nil {
 			return fmt.Errorf("the file is partly written, so write it again: %w", err)
 		}
 	} else if before.Torn {
@@ -137,8 +137,9 @@ func reserve(fd int, size int64) error {
 	return errors.Join(full, err)
 }
 
-// fill writes only the blocks that differ: the others stay shared with snapshots, and are not replicated again.
-func (r Request) fill(f *os.File) error {
+// Fill gives an open file the Body and the Meta of a Put, durably.
+// It writes only the blocks that differ: the others stay shared with snapshots, and are not replicated again.
+func (r Request) Fill(f *os.File) error {
 	const block = 64 << 10
 	want, have := make([]byte, block), make([]byte, block)
 	for at := int64(0); at < r.Size; at += block {

@@ -41,6 +41,8 @@ func decide(base Base, machine, volume side) (_ direction, keep bool) {
 	case volume.version == version{}:
 		return push, false
 	case volume.Torn:
+	case machine.Torn: // the user may have edited it since
+		return pull, differ && machine.version.Hash != base.Version.Hash
 	case machine.version == volume.version:
 		return equal, false
 	case !known && volume.Modified.After(machine.Modified):

@@ -19,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
+	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
 // Volumes reaches the files of claims. mounts.Server does.
@@ -111,26 +112,49 @@ func (p Pair) push(ctx context.Context, machine, volume side) (f fileops.File, e
 	return f, err
 }
 
+// marker is the name of a file that exists while the machine's may be partly written.
+func (p Pair) marker() string { return fmt.Sprintf(".rookery-%.8x", sha256.Sum256([]byte(p.Name))) }
+
+// pull writes in place once it has the whole content, so that open files and hard links go on as under Docker.
 func (p Pair) pull(ctx context.Context, volume, machine side) (f fileops.File, err error) {
-	dir, temp := int(p.Dir.Fd()), fmt.Sprintf(".rookery-%.8x", sha256.Sum256([]byte(p.Name)))
-	if err := p.remove(temp); err != nil { // left by a crash
+	whole, err := os.CreateTemp(p.dir(), ".rookery-")
+	if err != nil {
+		return f, fmt.Errorf("create a temporary file beside it: %w", errors.Unwrap(err))
+	}
+	defer whole.Close()
+	if err := cmp.Or(os.Remove(whole.Name()), volume.copy(ctx, whole)); err != nil {
 		return f, err
 	}
-	fd, err := unix.Openat(dir, temp, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+	if err := unix.Mknodat(int(p.Dir.Fd()), p.marker(), unix.S_IFREG|0o600, 0); err != nil && err != unix.EEXIST {
+		return f, err
+	}
+	volume.Stamp = ""
+	put := fileops.Request{Body: io.NewSectionReader(whole, 0, volume.Size), Size: volume.Size, Meta: &volume.Meta}
+	if err = durable.SyncDir(p.dir()); err == nil {
+		err = p.open(func(file *os.File) error {
+			if err := machine.unchanged(ctx); err != nil {
+				return err
+			}
+			err := put.Fill(file)
+			machine.Torn = err != nil
+			return err
+		})
+	}
+	if machine.Torn {
+		return f, err
+	}
+	f, unread := machine.at.stat(ctx)
+	return f, cmp.Or(err, unread, p.remove(p.marker()), durable.SyncDir(p.dir()))
+}
+
+// open calls write with the machine's file, unless that is a link or a device by now.
+func (p Pair) open(write func(*os.File) error) error {
+	dir, err := beneath.Open(p.dir())
 	if err != nil {
-		return f, fmt.Errorf("create a temporary file beside it: %w", err)
+		return err
 	}
-	if err = volume.save(ctx, os.NewFile(uintptr(fd), temp)); err == nil {
-		err = machine.unchanged(ctx)
-	}
-	if err == nil {
-		err = unix.Renameat(dir, temp, dir, p.Name)
-	}
-	if err != nil {
-		return f, errors.Join(err, p.remove(temp))
-	}
-	f, err = machine.at.stat(ctx)
-	return f, cmp.Or(err, durable.SyncDir(p.dir()))
+	defer dir.Close()
+	return dir.On(p.Name, func(fd int) error { return beneath.Regular(fd, os.O_RDWR, write) })
 }
 
 func (p Pair) keep(ctx context.Context, loser side) (name string, _ error) {

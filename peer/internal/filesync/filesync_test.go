@@ -273,3 +273,26 @@ func TestAwait(t *testing.T) {
 		}
 	})
 }
+
+func TestRestoresAndInterruptedPulls(t *testing.T) {
+	inRig(t, func(r *rig) {
+		link := r.TempDir() + "/link"
+		check(os.Link(r.mine, link))
+		base := must(r.pair.Sync(r.Context(), Base{}))
+		pulls := func(want string, files int) {
+			r.Helper()
+			base = must(r.pair.Sync(r.Context(), base))
+			if all := must(os.ReadDir(filepath.Dir(r.mine))); ends(link) != want || len(all) != files {
+				r.Errorf("a hard link has %s, want %s; the directory has %v", ends(link), want, all)
+			}
+		}
+		restored := r.write(r.theirs)
+		check(os.Chtimes(r.theirs, time.Time{}, time.Unix(0, 1)))
+		r.pair.Restored = func(context.Context) (bool, error) { return true, nil }
+		pulls(restored, 1)
+
+		check(os.WriteFile(filepath.Join(filepath.Dir(r.mine), r.pair.marker()), nil, 0o600))
+		r.write(r.mine) // as a half-written file does, it differs from both
+		pulls(r.write(r.theirs), 2)
+	})
+}

@@ -11,6 +11,8 @@ import (
 	"os"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
@@ -67,6 +69,7 @@ func (p Pair) look(ctx context.Context, base Base) (machine, volume side, err er
 	case machine.Kind != fileops.Regular:
 		return machine, volume, fmt.Errorf("%s is not a regular file (%s): put one in its place", p.Name, machine.Kind)
 	}
+	machine.Torn = unix.Fstatat(int(p.Dir.Fd()), p.marker(), new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil
 	if volume.File, err = volume.at.stat(ctx); volume.Kind == "" {
 		volume.version = version{}
 	} else if err == nil && volume.ETag != base.Volume {

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
@@ -34,6 +36,10 @@ type directory struct {
 	trees  trees
 	volume volumeSide
 }
+
+// importer calls mirror, which changes the volume, with the record saying [record.Importing]. After it has succeeded, no
+// failover takes that change back.
+type importer func(mirror func() error) error
 
 // verdict says what becomes of a directory's own files when it is attached.
 type verdict int
@@ -66,8 +72,7 @@ func judge(r *record, files, volume string, used bool) verdict {
 }
 
 // attach has the folder show the volume, which first gets what was changed while the folder was an ordinary one.
-// beforeImport is called before that.
-func (d directory) attach(ctx context.Context, used bool, beforeImport func() error) error {
+func (d directory) attach(ctx context.Context, used bool, around importer) error {
 	r := d.record
 	if r.Phase == uncovering {
 		if err := d.release(ctx); err != nil {
@@ -78,7 +83,12 @@ func (d directory) attach(ctx context.Context, used bool, beforeImport func() er
 		if d.isCovered() {
 			return fmt.Errorf("it stands for another volume: see %s in it", folder.Notice)
 		}
-		if _, err := d.send(ctx, used, beforeImport); err != nil {
+		if !d.has(d.name) && r.Volume == "" && !r.Fresh && !r.Importing { // it was abandoned, and cannot count as newer
+			if err := unix.Mkdirat(fd(d.parent), d.name, 0o755); err != nil {
+				return err
+			}
+		}
+		if _, err := d.send(ctx, used, around); err != nil {
 			return err
 		}
 		if err := r.enter(covering); err != nil {
@@ -89,7 +99,7 @@ func (d directory) attach(ctx context.Context, used bool, beforeImport func() er
 		if err := d.cover(); err != nil {
 			return err
 		}
-		found, err := d.send(ctx, used, beforeImport)
+		found, err := d.send(ctx, used, around)
 		if err == nil && found == conflicting {
 			err = d.keepFiles()
 		}
@@ -126,7 +136,7 @@ func (d directory) both(do func(files, volume *os.File) error) error {
 }
 
 // send imports the directory's own files if they are newer.
-func (d directory) send(ctx context.Context, used bool, beforeImport func() error) (found verdict, err error) {
+func (d directory) send(ctx context.Context, used bool, around importer) (found verdict, err error) {
 	r, began := d.record, time.Now().Unix()
 	err = d.both(func(files, volume *os.File) error {
 		ours, err := d.trees.fingerprint(ctx, files)
@@ -138,10 +148,7 @@ func (d directory) send(ctx context.Context, used bool, beforeImport func() erro
 			return err
 		}
 		if found == newer {
-			if err := beforeImport(); err != nil {
-				return err
-			}
-			if err := d.trees.mirror(ctx, files, volume, r.Equal); err != nil {
+			if err := around(func() error { return d.trees.mirror(ctx, files, volume, r.Equal) }); err != nil {
 				return fmt.Errorf("copy its changes into the volume: %w", err)
 			}
 			if theirs, err = d.trees.fingerprint(ctx, volume); err != nil {

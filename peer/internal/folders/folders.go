@@ -24,6 +24,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 // Config is what a [Manager] needs; all of it is required.
@@ -36,6 +37,7 @@ type Config struct {
 	// Sync returns when this peer has all that the cluster has decided.
 	Sync    func(context.Context) error
 	Files   filesync.Volumes
+	Volumes func(context.Context) ([]inventory.Volume, error)
 	Program func() (path string, err error) // cmd/mount
 	// Kubeconfig is the administrator's file, and Members are whom a mount asks while this peer does not answer.
 	Kubeconfig string
@@ -182,7 +184,7 @@ func (m *Manager) Problems() (all []admin.Problem) {
 		}
 		if len(seen.kept) > 0 {
 			all = append(all, admin.OnPeer(m.cfg.Self, id+"/kept", admin.Warning,
-				fmt.Sprintf("%s and its volume have both changed. The version that its service does not have is in %s",
+				fmt.Sprintf("%s had another version than its service has now, which is kept in %s",
 					seen.Path, strings.Join(seen.kept, ", ")), "take from that what you need, and delete it"))
 		}
 	}

@@ -27,6 +27,9 @@ type Offline struct {
 func (o Offline) Release(ctx context.Context) error {
 	records, failed := readRecords(o.Machine)
 	for _, r := range records {
+		if r.File && r.Phase == covered {
+			fmt.Fprintf(o.Out, "%s stays as it is, and is no longer kept equal to its service's.\n", printable.Text(r.Path))
+		}
 		if r.File || r.Phase == ordinary {
 			continue
 		}
@@ -61,7 +64,8 @@ func (o Offline) release(ctx context.Context, p place, m mount) error {
 				p.record.Namespace, p.record.Claim)
 			release = d.abandon
 		case taken.IsZero():
-			outcome = "is an ordinary directory again, with the data that this machine's pods had last"
+			outcome = "is an ordinary directory again, with the data that this machine's pods had last. If they have gone on " +
+				"elsewhere, that peer has newer data"
 		default:
 			outcome = "is an ordinary directory again, with this machine's copy of " + taken.Local().Format(time.DateTime) +
 				". Another peer may have newer data"

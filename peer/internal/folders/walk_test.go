@@ -112,7 +112,10 @@ func (w *world) do(verb func(directory) error) error {
 }
 
 func (w *world) attach(d directory) error {
-	return d.attach(w.Context(), false, func() error { w.record.Importing = true; return w.record.save() })
+	return d.attach(w.Context(), false, func(mirror func() error) error {
+		w.record.Importing = true
+		return errors.Join(w.record.save(), mirror())
+	})
 }
 
 func (w *world) release(d directory) error { return d.release(w.Context()) }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -114,7 +115,9 @@ func (w *worker) aim(claim *v1.PersistentVolumeClaim) (_ phase, final bool) {
 		return ordinary, true
 	}
 	request, status := folder.RequestOf(claim), folder.StatusOf(claim)
-	if request == "" || status.Answers == request && status.HeldBy != "" {
+	// Another project's pod may be gone only for its restart, so that project's `down` asks again.
+	borrowed := status.Answers == request && status.HeldBy != "" && !strings.HasPrefix(status.HeldBy, claim.Namespace+"/")
+	if request == "" || borrowed {
 		return w.record.Phase, false
 	} else if request.Wants() == folder.Attached {
 		return covered, false
@@ -217,15 +220,7 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		r.Files = ""
 	}
 	return w.directory(func(d directory) error {
-		return d.attach(ctx, ofClaim != "", func() error {
-			if !r.Importing && volume.Kind(pv) == volume.KindReplicated {
-				if err := w.snapshot(ctx, claim); err != nil {
-					return fmt.Errorf("take a snapshot of its volume before that gets its changes: %w", err)
-				}
-			}
-			r.Importing = true
-			return w.publish(ctx, claim, nil)
-		})
+		return d.attach(ctx, ofClaim != "", func(mirror func() error) error { return w.importInto(ctx, claim, mirror) })
 	})
 }
 

@@ -1,8 +1,11 @@
 package folders
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
@@ -11,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 const (
@@ -20,6 +24,51 @@ const (
 	// snapshotPatience is for a peer without btrfs, which copies the files.
 	snapshotPatience = 30 * time.Minute
 )
+
+// importInto implements [importer].
+func (w *worker) importInto(ctx context.Context, claim *v1.PersistentVolumeClaim, mirror func() error) error {
+	before, err := w.history(ctx, claim)
+	if err != nil {
+		return err
+	}
+	if !w.record.Importing && !before.Local {
+		if err := w.snapshot(ctx, claim); err != nil {
+			return fmt.Errorf("take a snapshot first: %w", err)
+		}
+	}
+	w.record.Importing = true
+	if err := w.publish(ctx, claim, nil); err != nil {
+		return err
+	}
+	if err := mirror(); err != nil {
+		return err
+	}
+	if err := cmp.Or(w.awaitCopies(ctx, claim.Spec.VolumeName), w.catchUp(ctx)); err != nil {
+		return err
+	}
+	after, err := w.history(ctx, claim)
+	if err == nil && after.Epoch().Number != before.Epoch().Number {
+		return errors.New("it has moved or failed over meanwhile")
+	}
+	return err
+}
+
+// awaitCopies returns when each copy that could be promoted has all that the volume has now. One that takes longer than
+// the claim allows is outdated, and is not promoted.
+func (w *worker) awaitCopies(ctx context.Context, name string) error {
+	for since := time.Now(); backoff.Sleep(ctx, 300*time.Millisecond); {
+		all, err := w.cfg.Volumes(ctx)
+		i := slices.IndexFunc(all, func(v inventory.Volume) bool { return v.Name == name })
+		if err != nil || i < 0 {
+			return cmp.Or(err, errNoVolume)
+		}
+		behind := func(c inventory.Copy) bool { return !c.Outdated && !c.Away && (c.At == nil || c.At.Before(since)) }
+		if !slices.ContainsFunc(all[i].Copies, behind) || time.Since(since) > cmp.Or(all[i].MaxLag, time.Minute) {
+			return nil
+		}
+	}
+	return ctx.Err()
+}
 
 // snapshot makes a restore point of a claim, and notes it in the record.
 func (w *worker) snapshot(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
