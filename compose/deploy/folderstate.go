@@ -128,7 +128,7 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 		p.warn("volumes", "%s had another version than its service, which is kept in %s: compare them (`diff -r`), "+
 			"take what you need, and delete that", now.Path, kept)
 	}
-	if now.Snapshot != was.Snapshot && now.Snapshot != "" {
+	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {
 		p.note("volumes", "the volume has got the changes of %s. What it had before is snapshot/%s for a day", now.Path, now.Snapshot)
 	}
 	switch away, attach := now.Answers != request, request.Wants() == folder.Attached; {

@@ -22,7 +22,7 @@ func (p *Project) Stop(ctx context.Context, services []string, grace *int64) err
 	}
 	chosen := s.selected(services)
 	p.noteCompanions(chosen, services)
-	for _, w := range chosen {
+	for _, w := range slices.DeleteFunc(slices.Clone(chosen), (*workload).isIdle) { // those keep their pods
 		if err := p.keepLayers(ctx, w); err != nil {
 			return err
 		}

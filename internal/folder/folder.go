@@ -32,6 +32,7 @@ const (
 	Released  State = "released"  // the folder is an ordinary one
 	Importing State = "importing" // so it is, and the volume has only a part of its changes
 	Attached  State = "attached"  // the folder shows the volume
+	Orphaned  State = "orphaned"  // the claim has no folder any more, and so no Peer
 )
 
 // Status is what a folder's machine says of it.
@@ -55,6 +56,12 @@ func StatusOf(claim metav1.Object) (s Status) {
 		return Status{} // the folder's machine, if there is one, writes it again
 	}
 	return s
+}
+
+// Set writes it to a claim.
+func (s Status) Set(claim *v1.PersistentVolumeClaim) {
+	text, _ := json.Marshal(s) // strings
+	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, StatusAnnotation, string(text))
 }
 
 // Request asks for a state. No two are equal.

@@ -5,6 +5,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -18,6 +19,20 @@ func (c comparison) unfinishedProjects() (all []admin.Problem) {
 			Do: fmt.Sprintf("apply them again, in the console or with `rookery compose up -d`; or give it up: `rookery compose -p %s down`",
 				project.Name),
 		}))
+	}
+	return all
+}
+
+// orphanedFolders are the claims that have lost their live folder. Whoever edits that changes nothing for the service.
+func (c comparison) orphanedFolders() (all []admin.Problem) {
+	for _, claim := range c.Claims {
+		if s := folder.StatusOf(claim); s.State == folder.Orphaned && s.Path != "" && claim.DeletionTimestamp == nil {
+			all = append(all, c.about("claim", claim, admin.Problem{
+				ID: "folder", Early: admin.Hidden, Patience: settleTime,
+				What: fmt.Sprintf("is no longer what %s shows: it was restored, or that machine has left the cluster", s.Path),
+				Do:   "run `rookery compose up -d --folders=live` in the project's directory, on the peer that is to have the folder",
+			}))
+		}
 	}
 	return all
 }

@@ -13,6 +13,9 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 func foldersFlag(f *pflag.FlagSet, mode *string) {
@@ -53,18 +56,26 @@ func (s *session) tellSurvival(ctx context.Context, plan *compose.Plan) {
 	if err != nil || s.progress == "quiet" || s.progress == "json" {
 		return
 	}
-	if all, err := client.Peers.(peers).Peers(ctx); err == nil {
-		s.report().line(survival(plan, len(all)))
+	all, unlisted := client.Peers.(peers).Peers(ctx)
+	volumes, err := client.Peers.(peers).Volumes(ctx)
+	uncopied := slices.ContainsFunc(volumes, func(v admin.Volume) bool {
+		return strings.HasPrefix(v.Claim, plan.Namespace+"/") && v.Kind == volume.KindReplicated &&
+			!slices.ContainsFunc(v.Copies, func(c inventory.Copy) bool { return c.At != nil && !c.Outdated && !c.Away })
+	})
+	if unlisted == nil {
+		s.report().line(survival(plan, len(all), uncopied || err != nil))
 	}
 }
 
-// survival counts witnesses among the peers.
-func survival(plan *compose.Plan, peers int) string {
+// survival counts witnesses among the peers. uncopied: a volume is not known to have a copy yet.
+func survival(plan *compose.Plan, peers int, uncopied bool) string {
 	ties := plan.Ties
 	if peers < 3 {
 		ties = slices.Concat([]string{"the cluster's size (it takes three peers, or two and a witness)"}, ties)
 	}
-	if len(ties) == 0 {
+	if len(ties) == 0 && uncopied {
+		return fmt.Sprintf("Project %s survives the loss of its machine as soon as `rookery volumes` shows its copies.", plan.Project)
+	} else if len(ties) == 0 {
 		return fmt.Sprintf("Project %s survives the loss of its machine.", plan.Project)
 	}
 	return fmt.Sprintf("Project %s does not survive the loss of its machine, because of %s.", plan.Project, strings.Join(ties, "; "))

@@ -9,6 +9,8 @@ type Base struct {
 	// Machine and Volume are the ETags with which a side is known to have Version.
 	Machine string `json:"machine,omitempty"`
 	Volume  string `json:"volume,omitempty"`
+	// Seeded says of a base that is not known that the volume was just filled from the machine, whose file counts.
+	Seeded bool `json:"seeded,omitempty"`
 	// Kept is the hash of the losing version while a conflict is not settled, so that it is kept only once.
 	Kept string `json:"kept,omitempty"`
 }
@@ -45,7 +47,7 @@ func decide(base Base, machine, volume side) (_ direction, keep bool) {
 		return pull, differ && machine.version.Hash != base.Version.Hash
 	case machine.version == volume.version:
 		return equal, false
-	case !known && volume.Modified.After(machine.Modified):
+	case !known && !base.Seeded:
 		return pull, differ
 	case machine.version == base.Version && !base.wentBack(volume):
 		return pull, false

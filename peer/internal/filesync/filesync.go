@@ -68,8 +68,8 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 	if way == pull {
 		winner, loser, overwrite = &volume, &machine, p.pull
 	}
-	kept := "" // an empty file of 1970 only holds a place
-	if keep && (loser.Size > 0 || loser.Modified.Unix() > 0) && base.Kept != loser.version.Hash {
+	kept := "" // at first, an empty file only holds a place
+	if keep && (loser.Size > 0 || base.Version != version{}) && base.Kept != loser.version.Hash {
 		if kept, err = p.keep(ctx, *loser); err != nil {
 			return base, fmt.Errorf("keep the other version of %s: %w", p.Name, err)
 		}

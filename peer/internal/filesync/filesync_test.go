@@ -46,7 +46,7 @@ func TestDecide(t *testing.T) {
 		{"a2", "a2", "b3 torn", push, true},
 		{"a2", "b3", "b3 torn", push, false},
 		{"", "a1", "a2", equal, false},
-		{"", "a2", "b2", push, true},
+		{"", "a3", "b2", pull, true},
 		{"", "a1", "b2", pull, true},
 		{"", "a1", "a2+x", pull, false},
 		{"", "a1", "b2 torn", push, true},

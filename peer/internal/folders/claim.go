@@ -3,7 +3,6 @@ package folders
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -19,10 +18,6 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
 )
-
-func isLinked(claim *v1.PersistentVolumeClaim) bool {
-	return slices.Contains(claim.Finalizers, folder.Finalizer) || claim.Annotations[folder.StatusAnnotation] != ""
-}
 
 func (m *Manager) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
@@ -75,8 +70,7 @@ func (m *Manager) setStatus(claim *v1.PersistentVolumeClaim, r *record, answer f
 	if answer != nil {
 		answer(&status)
 	}
-	text, _ := json.Marshal(status) // strings
-	metav1.SetMetaDataAnnotation(&claim.ObjectMeta, folder.StatusAnnotation, string(text))
+	status.Set(claim)
 	if claim.DeletionTimestamp == nil && !slices.Contains(claim.Finalizers, folder.Finalizer) {
 		claim.Finalizers = append(claim.Finalizers, folder.Finalizer)
 	}
@@ -88,13 +82,14 @@ func (m *Manager) link(ctx context.Context, r *record) error {
 	if err != nil || claim == nil {
 		return cmp.Or(err, errNoClaim)
 	}
-	if claim.UID != r.UID {
+	if claim.UID != r.UID || m.isForeign(claim) && r.File {
 		r.estrange()
 		pv, err := m.volumeOf(ctx, claim)
 		if err != nil {
 			return err
 		}
 		r.UID, r.Fresh = claim.UID, pv == nil && claim.Spec.DataSourceRef == nil || pv != nil && volume.AwaitsImport(pv)
+		r.Base.Seeded = r.Fresh && r.File
 	}
 	if err := cmp.Or(r.createMissing(), r.save()); err != nil {
 		return err
@@ -113,8 +108,8 @@ func (m *Manager) volumeOf(ctx context.Context, claim *v1.PersistentVolumeClaim)
 // unlink takes a folder off a claim, unless another peer has taken that over.
 func (m *Manager) unlink(ctx context.Context, claim *v1.PersistentVolumeClaim, peer string) error {
 	return m.change(ctx, claim, func(c *v1.PersistentVolumeClaim) {
-		if cmp.Or(folder.StatusOf(c).Peer, peer) == peer {
-			delete(c.Annotations, folder.StatusAnnotation)
+		if status := folder.StatusOf(c); cmp.Or(status.Peer, peer) == peer {
+			folder.Status{Path: status.Path, State: folder.Orphaned}.Set(c)
 			delete(c.Annotations, folder.RequestAnnotation)
 			c.Finalizers = slices.DeleteFunc(c.Finalizers, func(name string) bool { return name == folder.Finalizer })
 		}

@@ -5,15 +5,31 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
 	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
+
+var errForeign = errors.New("another peer has taken it over")
+
+// ownFiles writes only to claims whose file is still this machine's. One that has been away learns that last.
+type ownFiles struct{ *Manager }
+
+func (o ownFiles) File(ctx context.Context, r fileops.Request) (fileops.File, io.ReadCloser, error) {
+	if r.Op == fileops.Put {
+		if claim, err := o.current(ctx, r.Namespace, r.Name); err != nil || claim != nil && o.isForeign(claim) {
+			return fileops.File{}, nil, cmp.Or(err, errForeign)
+		}
+	}
+	return o.cfg.Files.File(ctx, r)
+}
 
 // pair returns the two sides of a single file. The caller closes its Dir.
 func (m *Manager) pair(r *record) (filesync.Pair, error) {
@@ -26,7 +42,7 @@ func (m *Manager) pair(r *record) (filesync.Pair, error) {
 		return create(dir, name)
 	}
 	return filesync.Pair{
-		Dir: dir, Name: filepath.Base(r.Path), Namespace: r.Namespace, Claim: r.Claim, Volumes: m.cfg.Files, Keep: keep,
+		Dir: dir, Name: filepath.Base(r.Path), Namespace: r.Namespace, Claim: r.Claim, Volumes: ownFiles{m}, Keep: keep,
 	}, err
 }
 
@@ -45,14 +61,16 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 		if err = w.catchUp(ctx); err == nil {
 			history, err = w.history(ctx, claim)
 		}
-		return history.RestoredSince(r.Epoch), err
+		return history.RestoredSince(r.Epoch) || w.isForeign(claim), err
 	}
 	for range tries {
 		if r.Base, err = pair.Sync(ctx, r.Base); !errors.Is(err, filesync.ErrBusy) {
 			break
 		}
 	}
-	if err == nil {
+	if errors.Is(err, errForeign) { // both versions are here
+		err = nil
+	} else if err == nil {
 		r.Epoch = history.Epoch().Number
 	}
 	return errors.Join(err, r.save())

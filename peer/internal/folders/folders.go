@@ -91,7 +91,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		claim := follow.Last(obj).(*v1.PersistentVolumeClaim)
 		if w := m.worker(key(claim.Namespace, claim.Name)); w != nil {
 			signal(w.wake)
-		} else if isLinked(claim) {
+		} else if folder.StatusOf(claim).Peer != "" {
 			signal(orphans)
 		}
 	}

@@ -154,7 +154,7 @@ func (r *record) kept() (paths []string) {
 	return paths
 }
 
-// createMissing makes an empty directory, as Docker does, or a file that is older than any in its claim.
+// createMissing makes an empty directory, as Docker does, or a file that is to get its claim's.
 func (r *record) createMissing() error {
 	if !r.File && r.Phase != ordinary {
 		return nil
@@ -164,6 +164,5 @@ func (r *record) createMissing() error {
 		return os.MkdirAll(r.Path, 0o755)
 	}
 	r.estrange()
-	return cmp.Or(os.MkdirAll(filepath.Dir(r.Path), 0o755), unix.Mknod(r.Path, unix.S_IFREG|0o600, 0),
-		unix.Lutimes(r.Path, make([]unix.Timeval, 2)))
+	return cmp.Or(os.MkdirAll(filepath.Dir(r.Path), 0o755), unix.Mknod(r.Path, unix.S_IFREG|0o600, 0))
 }

@@ -7,6 +7,8 @@ import (
 	"io"
 	"os"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
@@ -16,11 +18,19 @@ const chunk, block = 1 << 20, 4 << 10
 var errDiffers = errors.New("the contents differ")
 
 // comparer finds the blocks in which two regular files differ.
-type comparer struct{ want, have [chunk]byte }
+type comparer struct {
+	want, have [chunk]byte
+	local      bool // the target is no volume
+}
 
 // patch writes only those blocks to f, which is to: holes stay holes, and snapshots go on sharing the rest.
 func (c *comparer) patch(from, to *entry, f *os.File) error {
 	size := int64(to.Size)
+	if more := int64(min(from.Size, from.Blocks*512)) - size; c.local && more > 0 {
+		if err := checkRoom(to, more); err != nil {
+			return err
+		}
+	}
 	err := c.compare(from, to, f, func(data []byte, offset int64) error {
 		size = max(size, offset+int64(len(data)))
 		_, err := f.WriteAt(data, offset)
@@ -30,6 +40,18 @@ func (c *comparer) patch(from, to *entry, f *os.File) error {
 		return err
 	}
 	return f.Truncate(int64(from.Size))
+}
+
+// checkRoom keeps a fiftieth of a disk free, up to 128 MiB: an unfinished copy is hidden, so its user cannot delete it.
+func checkRoom(on *entry, bytes int64) error {
+	var disk unix.Statfs_t
+	if err := unix.Fstatfs(on.fd, &disk); err != nil || disk.Blocks == 0 {
+		return err
+	}
+	if unit := int64(disk.Bsize); int64(disk.Bfree)*unit-bytes < min(int64(disk.Blocks)*unit/50, 128<<20) {
+		return unix.ENOSPC
+	}
+	return nil
 }
 
 func (c *comparer) equal(from, to *entry) (bool, error) {

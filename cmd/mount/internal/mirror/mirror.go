@@ -47,6 +47,10 @@ func Run(source, target *os.File, since int64) error {
 		return named(".", err)
 	}
 	m := &mirror{since: since, target: to, copies: map[inode]copied{}, taken: map[inode]bool{}}
+	tenure, err := tenures(target)
+	if m.local = tenure == ""; err != nil {
+		return err
+	}
 	if err := m.fill(from, to); err != nil {
 		return named(".", err)
 	}
