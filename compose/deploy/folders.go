@@ -33,14 +33,26 @@ import (
 func (u *upgrade) decideFolders(ctx context.Context) error {
 	site, asked := &u.survey.Site, u.options.Folders
 	here := u.client.DataDir != "" && slices.Contains(u.survey.Answering(), site.Local)
-	mode := cmp.Or(asked, site.Folders.Mode)
+	for _, claim := range site.Claims {
+		if peer := folder.StatusOf(claim).Peer; peer != "" && site.Folders.Mode == "" { // an earlier version has rewritten the record
+			if site.Folders.Mode = compose.LiveFolders; asked == "" && (!here || peer != site.Local) {
+				return fmt.Errorf("the project's record has lost its live folders: run `up` as root on %s", peer)
+			}
+		}
+	}
+	mode, outdated := cmp.Or(asked, site.Folders.Mode), strings.Join(u.survey.WithoutFolders(), ", ")
 	if mode == "" && here && u.isNew() && cmp.Or(site.PodSecurity, "privileged") == "privileged" {
-		mode = u.client.Folders
+		if mode = u.client.Folders; mode == compose.LiveFolders && outdated != "" {
+			mode = ""
+			u.warn("volumes", "the project gets no live folders: upgrade %s, and then run `up --folders=live`", outdated)
+		}
 	}
 	elsewhere := len(site.Folders.Sources) > 0 && (!here || site.Folders.Peer != site.Local)
 	switch {
 	case asked == compose.LiveFolders && !here:
 		return errors.New("--folders=live needs root on the peer that has the project's directory")
+	case asked == compose.LiveFolders && outdated != "":
+		return fmt.Errorf("--folders=live needs this version on all peers: upgrade %s", outdated)
 	case asked == compose.CopiedFolders && len(site.Folders.Sources) > 0:
 		return errors.New("--folders=copy is for a new project, and this one has live folders. " +
 			"To leave one on its machine, give its mount `x-rookery: {local: true}`, and run `down` and `up`")
@@ -150,16 +162,6 @@ func (u *upgrade) registerFolders(ctx context.Context) error {
 		}
 	}
 	return each(filter(u.plan.Fills, func(f compose.Fill) bool { return f.Live }), func(_ int, f compose.Fill) error {
-		var status folder.Status
-		if claim := u.survey.Site.Claims[f.Claim]; claim != nil {
-			status = folder.StatusOf(claim)
-		}
-		if status.State != folder.Attached || status.Peer != u.client.LocalPeer {
-			if names := binds.Occupants(f.Source); len(names) > 0 {
-				u.warn(f.Path, "%s is the working directory of %s, which will not see its volume: `cd \"$PWD\"` there",
-					f.Source, strings.Join(names, ", "))
-			}
-		}
 		entry := folder.Entry{Namespace: u.Namespace, Claim: f.Claim, Path: f.Source, File: f.File}
 		if err := u.client.machine().Register(ctx, entry); err != nil {
 			return fmt.Errorf("make %s a live folder: %w", f.Source, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
@@ -81,6 +82,12 @@ func (p *Project) setFolders(ctx context.Context, want folder.State, chosen func
 			continue
 		}
 		asking.Go(func() error {
+			if was.Peer == p.client.LocalPeer && was.State != want {
+				if names := binds.Occupants(was.Path); len(names) > 0 {
+					p.warn("volumes", "%s is the working directory of %s, which will not see the current files: `cd \"$PWD\"` there",
+						was.Path, strings.Join(names, ", "))
+				}
+			}
 			request := folder.NewRequest(want)
 			if err := p.patch(ctx, key{kindClaim, name}, request, "metadata", "annotations", folder.RequestAnnotation); err != nil {
 				return err
@@ -125,7 +132,7 @@ func (p *Project) awaitFolder(ctx context.Context, name string, request folder.R
 
 func (p *Project) tellFolder(claim string, request folder.Request, was, now folder.Status) error {
 	for _, kept := range filter(now.Kept, func(path string) bool { return !slices.Contains(was.Kept, path) }) {
-		p.warn("volumes", "%s had another version than its service, which is kept in %s: compare them (`diff -r`), "+
+		p.warn("volumes", "%s has what its service has. A version that differed is kept in %s: compare them (`diff -r`), "+
 			"take what you need, and delete that", now.Path, kept)
 	}
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {

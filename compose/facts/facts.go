@@ -25,6 +25,8 @@ type Peer struct {
 	// Away is why it has not answered. Outdated: it has answered that it does not know the question.
 	Away     string `json:"away,omitempty"`
 	Outdated bool   `json:"outdated,omitempty"`
+	// Folders: it can serve the volumes of live folders.
+	Folders bool `json:"folders,omitempty"`
 	// Self marks the peer that has asked the others.
 	Self bool `json:"self,omitempty"`
 

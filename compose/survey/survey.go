@@ -156,6 +156,16 @@ func (s *Survey) Answering() (names []string) {
 	return names
 }
 
+// WithoutFolders names those of them whose version has no live folders.
+func (s *Survey) WithoutFolders() (names []string) {
+	for _, peer := range s.catalog.Answers {
+		if peer.Answered() && !peer.Folders {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
+}
+
 // Room asks a peer for [facts.Peer.Room]. It is nil if the peer does not say; a failure there is among the Findings.
 func (s *Survey) Room(ctx context.Context, peer string) (map[string]int64, error) {
 	if s.unasked != nil {

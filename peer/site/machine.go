@@ -44,6 +44,7 @@ func (s *Server) look(ctx context.Context, q facts.Question) facts.Peer {
 	ctx, cancel := context.WithTimeout(ctx, ownTimeout)
 	defer cancel()
 	a := &answer{Peer: facts.Peer{
+		Folders:      true,
 		Architecture: goruntime.GOARCH,
 		Paths:        map[string]facts.File{}, Images: map[string]facts.Image{}, Unknown: map[string]string{},
 	}}

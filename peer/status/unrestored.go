@@ -36,7 +36,7 @@ func (c comparison) unrestored(cp *checkpoint.Checkpoint) admin.Problem {
 	}
 	return admin.Problem{
 		ID: "left", Severity: admin.Remark, Do: wayBack(cp),
-		What: fmt.Sprintf("has claim %s as of %s, before an update that failed; that data was not taken back",
+		What: fmt.Sprintf("has claim %s as of %s, before an update that has not proved itself; that data was not taken back",
 			strings.Join(cp.Select(checkpoint.Request{}).Claims, " and "), cp.Status.TakenAt.UTC().Format(time.RFC3339)),
 	}
 }

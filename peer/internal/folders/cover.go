@@ -127,10 +127,26 @@ func (p place) keepFiles() error {
 	return p.in(p.name, func(cover *os.File) error { return p.keep(cover, p.hidden()) })
 }
 
-// keepStrays takes out of a cover what was written to it while nothing was mounted.
-func (p place) keepStrays(cover *os.File) error {
+// strays are what was written to a cover while nothing was mounted on it.
+func (p place) strays(cover *os.File) ([]string, error) {
 	names, err := cover.Readdirnames(0)
-	names = slices.DeleteFunc(names, func(name string) bool { return name == folder.Notice || name == p.hidden() })
+	return slices.DeleteFunc(names, func(name string) bool { return name == folder.Notice || name == p.hidden() }), err
+}
+
+// adoptStrays moves those whose names are free into the directory that has just taken the cover's place.
+func (p place) adoptStrays(cover *os.File) error {
+	names, err := p.strays(cover)
+	for _, name := range names {
+		if !p.has(p.name + "/" + name) {
+			err = errors.Join(err, p.in(p.name, func(files *os.File) error { return move(cover, name, files, name) }))
+		}
+	}
+	return err
+}
+
+// keepStrays moves them beside the folder.
+func (p place) keepStrays(cover *os.File) error {
+	names, err := p.strays(cover)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -196,6 +212,9 @@ func (p place) uncover() error {
 	return p.in(p.hidden(), func(cover *os.File) error {
 		if p.has(p.hidden() + "/" + p.hidden()) {
 			if err := p.install(cover); err != nil {
+				return err
+			}
+			if err := p.adoptStrays(cover); err != nil {
 				return err
 			}
 		}

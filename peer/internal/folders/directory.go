@@ -192,6 +192,9 @@ func (d directory) fetch(ctx context.Context) error {
 	if !d.isCovered() {
 		return errUncovered
 	}
+	if err := d.in(d.name, d.keepStrays); err != nil { // those of a longer time may be a database that has begun anew
+		return err
+	}
 	err := d.both(func(files, _ *os.File) error {
 		// A shell that was in the directory when it was covered has stayed with these files.
 		ours, err := d.trees.fingerprint(ctx, files)

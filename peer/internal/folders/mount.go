@@ -91,7 +91,7 @@ func (m mount) unbind() error {
 		return err
 	}
 	defer parent.Close()
-	return detach(filepath.Join(beneath.Self(fd(parent)), filepath.Base(m.record.Path)))
+	return detach(filepath.Join(beneath.Self(fd(parent)), filepath.Base(m.record.Path)), 0)
 }
 
 // follow gives the record the path that its folder has now. A mount goes along when a directory above it is renamed.
@@ -113,9 +113,10 @@ func hasCover(r *record) (is bool) {
 	return at(r, func(p place) error { is = p.isCovered(); return nil }) == nil && is
 }
 
-// detach leaves open files and working directories what they have.
-func detach(path string) error {
-	if err := unix.Unmount(path, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil && err != unix.EINVAL && err != unix.ENOENT {
+// detach leaves open files and working directories what they have. With MNT_FORCE they fail from then on.
+func detach(path string, flags int) error {
+	err := unix.Unmount(path, flags|unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW)
+	if err != nil && err != unix.EINVAL && err != unix.ENOENT {
 		return fmt.Errorf("unmount its volume: %w", err)
 	}
 	return nil
@@ -125,8 +126,9 @@ func staged(m folder.Machine) ([]*mountinfo.Info, error) {
 	return mountinfo.GetMounts(mountinfo.PrefixFilter(m.RunDir()))
 }
 
+// unstage lets nobody go on writing to a volume that the folder no longer shows.
 func unstage(dir string) error {
-	if err := detach(dir); err != nil {
+	if err := detach(dir, unix.MNT_FORCE); err != nil {
 		return err
 	}
 	if err := unix.Rmdir(dir); err != nil && err != unix.ENOENT {
