@@ -32,7 +32,7 @@ func (o ownFiles) File(ctx context.Context, r fileops.Request) (fileops.File, io
 }
 
 // pair returns the two sides of a single file. The caller closes its Dir.
-func (m *Manager) pair(r *record) (filesync.Pair, error) {
+func (r *record) pair(volumes filesync.Volumes) (filesync.Pair, error) {
 	dir, err := openParent(r.Path)
 	keep := func() (*os.File, error) {
 		name, err := r.nextKept()
@@ -42,13 +42,13 @@ func (m *Manager) pair(r *record) (filesync.Pair, error) {
 		return create(dir, name)
 	}
 	return filesync.Pair{
-		Dir: dir, Name: filepath.Base(r.Path), Namespace: r.Namespace, Claim: r.Claim, Volumes: ownFiles{m}, Keep: keep,
+		Dir: dir, Name: filepath.Base(r.Path), Namespace: r.Namespace, Claim: r.Claim, Volumes: volumes, Keep: keep,
 	}, err
 }
 
 func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
 	r := w.record
-	pair, err := w.pair(r)
+	pair, err := r.pair(ownFiles{w.Manager})
 	if err != nil {
 		return fmt.Errorf("%w: if its project was moved, run `rookery compose -p %s up -d` there", err, r.Namespace)
 	}
@@ -70,6 +70,8 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 	}
 	if errors.Is(err, errForeign) { // both versions are here
 		err = nil
+	} else if errors.Is(err, filesync.ErrBusy) {
+		err = errors.New("it is written to without a pause, and so cannot be copied: mount its directory instead")
 	} else if err == nil {
 		r.Epoch = history.Epoch().Number
 	}
@@ -87,7 +89,7 @@ func (m *Manager) history(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 
 // awaitFile returns when a side may have changed, or ctx ends.
 func (m *Manager) awaitFile(ctx context.Context, r *record) {
-	if pair, err := m.pair(r); err == nil { // else the next step says why not
+	if pair, err := r.pair(m.cfg.Files); err == nil { // else the next step says why not
 		defer pair.Dir.Close()
 		pair.Await(ctx, r.Base)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
 )
 
 // Offline releases the folders of a machine whose daemon and pods have ended.
@@ -22,22 +23,18 @@ type Offline struct {
 	Out   io.Writer // for the user
 }
 
-// Release makes all directories ordinary ones, with the newest data that can be reached. A daemon that is started later
+// Release makes all folders ordinary ones, with the newest data that can be reached. A daemon that is started later
 // attaches them again.
 func (o Offline) Release(ctx context.Context) error {
 	records, failed := readRecords(o.Machine)
 	for _, r := range records {
-		if r.File && r.Phase == covered {
-			fmt.Fprintf(o.Out, "%s stays as it is, and is no longer kept equal to its service's.\n", printable.Text(r.Path))
-		}
-		if r.File || r.Phase == ordinary {
+		if r.Phase == ordinary {
 			continue
 		}
 		if o.Program == nil {
 			return fmt.Errorf("%s is a live folder: run `rookery down --folders` first", r.Path)
 		}
-		m := mount{record: r, machine: o.Machine, stage: func() error { return nil }}
-		if err := cmp.Or(m.follow(), at(r, func(p place) error { return o.release(ctx, p, m) })); err != nil {
+		if err := o.one(ctx, r); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("give %s its files back: %w (to give it up, delete %s)", r.Path, err, r.file))
 		}
 		for _, kept := range r.kept() {
@@ -48,6 +45,52 @@ func (o Offline) Release(ctx context.Context) error {
 		return failed
 	}
 	return unstageAll(o.Machine)
+}
+
+func (o Offline) one(ctx context.Context, r *record) error {
+	if r.File {
+		return o.file(ctx, r)
+	}
+	m := mount{record: r, machine: o.Machine, stage: func() error { return nil }}
+	return cmp.Or(m.follow(), at(r, func(p place) error { return o.release(ctx, p, m) }))
+}
+
+// file gives a single file what its service has written, as far as this machine has that.
+func (o Offline) file(ctx context.Context, r *record) error {
+	dir, _, err := o.Local(r.VolumeName)
+	if _, missing := os.Lstat(r.Path); err != nil || missing != nil {
+		return err
+	}
+	if dir != "" {
+		pair, err := r.pair(storedFiles(dir))
+		if err != nil {
+			return err
+		}
+		defer pair.Dir.Close()
+		pair.Restored = func(context.Context) (bool, error) { return false, errOlder }
+		if r.Base, err = pair.Sync(ctx, r.Base); err != nil && !errors.Is(err, errOlder) {
+			return err
+		}
+	}
+	_, err = fmt.Fprintf(o.Out, "%s has this machine's newest version. If its service has gone on elsewhere, "+
+		"`rookery compose cp` gets that one's.\n", printable.Text(r.Path))
+	return errors.Join(err, r.save())
+}
+
+var errOlder = errors.New("the volume's file is the older one")
+
+// storedFiles is a directory of the store, which is only read.
+type storedFiles string
+
+func (dir storedFiles) File(_ context.Context, r fileops.Request) (fileops.File, io.ReadCloser, error) {
+	switch r.Op {
+	case fileops.Get:
+		return fileops.Read(string(dir), r)
+	case fileops.Put:
+		return fileops.File{}, nil, errOlder
+	}
+	f, err := fileops.Describe(string(dir), r.Path)
+	return f, nil, err
 }
 
 func (o Offline) release(ctx context.Context, p place, m mount) error {

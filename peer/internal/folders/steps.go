@@ -1,0 +1,132 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	r := w.record
+	pv, err := w.volumeOf(ctx, claim)
+	if err != nil || pv == nil {
+		return cmp.Or(err, errNoVolume)
+	}
+	if r.VolumeName = volume.Name(pv); r.File {
+		if err := w.syncFile(ctx, claim); err != nil {
+			return err
+		}
+		r.Fresh = false
+		return r.enter(covered)
+	}
+	ofClaim, ofPath, err := w.users(ctx, r)
+	if err != nil {
+		return err
+	} else if ofPath != "" {
+		return fmt.Errorf("the pod %s has it mounted, and would go on with old files: stop that first", ofPath)
+	}
+	for _, other := range w.all() {
+		if e := other.seen.Load(); other != w && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
+			return fmt.Errorf("%s is attached for project %s: take that down first", e.Path, e.Namespace)
+		}
+	}
+	// A failover since the release may have taken back writes that the directory has.
+	if history := volume.RecordOf(pv, claim); r.Phase == ordinary && ofClaim == "" && history.Epoch().Number != r.Epoch &&
+		!history.RestoredSince(r.Epoch) {
+		r.Files = ""
+	}
+	return w.directory(func(d directory) error {
+		return d.attach(ctx, ofClaim != "", func(mirror func() error) error { return w.importInto(ctx, claim, mirror) })
+	})
+}
+
+// release does nothing while a pod holds the folder. claim may be nil.
+func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (heldBy string, _ error) {
+	r := w.record
+	ofClaim, heldBy, err := w.users(ctx, r)
+	if claim != nil && !w.isForeign(claim) {
+		heldBy = cmp.Or(heldBy, ofClaim)
+	}
+	if r.File && claim != nil && err == nil {
+		if _, missing := os.Lstat(r.Path); missing == nil {
+			err = w.syncFile(ctx, claim)
+		}
+	}
+	if err != nil || heldBy != "" {
+		return heldBy, err
+	} else if r.File {
+		return "", r.enter(ordinary)
+	}
+	if claim != nil {
+		history, err := w.history(ctx, claim)
+		if err != nil {
+			return "", err
+		}
+		r.Epoch = history.Epoch().Number
+	}
+	if err := w.directory(func(d directory) error { return d.release(ctx) }); err != nil {
+		return "", errors.Join(err, w.remount())
+	}
+	return "", w.keeper.unmount(w.mount().dir())
+}
+
+// end forgets a folder that is an ordinary one. claim may be nil.
+func (w *worker) end(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	err := w.keeper.unmount(w.mount().dir())
+	if err == nil && claim != nil {
+		err = w.unlink(ctx, claim, w.cfg.Self)
+	}
+	if err == nil {
+		err = os.Remove(w.record.file)
+	}
+	if w.ended = err == nil; w.ended {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.workers, w.record.key())
+	}
+	return err
+}
+
+// remount is for a directory that is attached: after a reboot, the keeper's death or somebody's umount.
+func (w *worker) remount() error {
+	if w.record.Phase != covered || w.record.File {
+		return nil
+	}
+	return errors.Join(w.mount().follow(), w.directory(directory.show))
+}
+
+func (w *worker) directory(do func(directory) error) error {
+	return at(w.record, func(p place) error { return do(directory{p, program(w.cfg.Program), w.mount()}) })
+}
+
+func (w *worker) mount() mount {
+	m := mount{record: w.record, machine: w.cfg.Machine}
+	m.stage = func() error {
+		access, err := clientcmd.BuildConfigFromFlags("", w.cfg.Kubeconfig)
+		if err != nil {
+			return fmt.Errorf("read the credentials for its mount: %w", err)
+		}
+		job := mountwire.Job{
+			Servers: []string{access.Host}, ServerName: access.ServerName, CA: access.CAData, Cert: access.CertData, Key: access.KeyData,
+			Route:  admin.Prefix + "mounts/" + m.record.Namespace + "/" + m.record.Claim,
+			Source: m.source(), Dir: m.dir(), AllowOther: true,
+		}
+		for _, other := range w.cfg.Members() {
+			if !other.Self && !other.Witness && other.APIAddr() != "" {
+				job.Servers = append(job.Servers, "https://"+other.APIAddr())
+			}
+		}
+		return w.keeper.mount(job)
+	}
+	return m
+}
