@@ -58,7 +58,7 @@ func (u Usage) links(workload string) bool {
 func (c *Checkpoint) observePod(seen *Observed, pod *corev1.Pod, now time.Time) {
 	kind, name := workloads.Of(pod)
 	key, links := kind+"/"+name, Links(pod.Annotations)
-	claims := slices.DeleteFunc(health.Claims(&pod.Spec), func(claim string) bool {
+	claims := slices.DeleteFunc(reachedClaims(pod), func(claim string) bool {
 		return !slices.ContainsFunc(c.Status.Volumes, func(v Volume) bool { return v.Claim == claim })
 	})
 	u := seen.Usage[key]
@@ -87,6 +87,23 @@ func (c *Checkpoint) observePod(seen *Observed, pod *corev1.Pod, now time.Time) 
 		u.Stayed = pod.Name
 	}
 	seen.Usage[key] = u
+}
+
+// reachedClaims leaves out a claim that a pod names beside those that it mounts, only to fail over with it.
+func reachedClaims(pod *corev1.Pod) []string {
+	containers := slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers)
+	for _, c := range pod.Spec.EphemeralContainers {
+		containers = append(containers, corev1.Container(c.EphemeralContainerCommon))
+	}
+	mounted := health.Claims(&corev1.PodSpec{Volumes: slices.DeleteFunc(slices.Clone(pod.Spec.Volumes), func(v corev1.Volume) bool {
+		return !slices.ContainsFunc(containers, func(c corev1.Container) bool {
+			return slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == v.Name })
+		})
+	})})
+	if len(mounted) == 0 {
+		return health.Claims(&pod.Spec)
+	}
+	return mounted
 }
 
 // union returns a new, sorted slice without repetitions.

@@ -118,8 +118,15 @@ func (s *set) stopPods(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	if cp.Status.Phase == checkpoint.Held { // one that has come since has the restored data, and holds up nothing
 		pods = slices.DeleteFunc(pods, func(pod corev1.Pod) bool { return !gateable(&pod) })
 	}
-	if err != nil || len(pods) == 0 {
+	if err != nil {
 		return err
+	}
+	return s.stop(ctx, pods)
+}
+
+func (s *set) stop(ctx context.Context, pods []corev1.Pod) error {
+	if len(pods) == 0 {
+		return nil
 	}
 	for _, pod := range pods {
 		if pod.DeletionTimestamp != nil || !gateable(&pod) {
@@ -142,7 +149,8 @@ func (s *set) restoreVolumes(ctx context.Context, cp *checkpoint.Checkpoint) (ke
 		return nil, err
 	}
 	if err := s.volumes().Advance(ctx, targets); err != nil {
-		return nil, err
+		pods, unlisted := s.volumes().Blocking(ctx, targets) // they keep their own data
+		return nil, cmp.Or(unlisted, s.stop(ctx, pods), err)
 	}
 	kept, err = s.volumes().Replaced(ctx, targets)
 	if err != nil && s.since("kept "+string(cp.UID)) >= rewind.KeptTime {

@@ -70,15 +70,26 @@ func (w *replacement) awaitStopped(ctx context.Context) error {
 	return nil
 }
 
+// Blocking returns the pods that keep ordered volumes from going back, because they run with others of their groups.
+// Their successors wait for the volumes.
+func (v Volumes) Blocking(ctx context.Context, all []*State) ([]v1.Pod, error) {
+	all = slices.DeleteFunc(slices.Clone(all), func(s *State) bool { return s.Record.Restore.Name != s.From.Name || s.promoted() })
+	if len(all) == 0 {
+		return nil, nil
+	}
+	pods, err := v.users(ctx, all)
+	return slices.DeleteFunc(pods, func(pod v1.Pod) bool { return !started(&pod) }), err
+}
+
 // users are the unfinished pods of the groups of volumes.
-func (w *replacement) users(ctx context.Context, of []*State) ([]v1.Pod, error) {
+func (v Volumes) users(ctx context.Context, of []*State) ([]v1.Pod, error) {
 	used := map[string]bool{}
 	for _, s := range of {
 		for _, r := range s.group {
 			used[path.Base(r.Claim)] = true
 		}
 	}
-	pods, err := claims.UnfinishedPods(ctx, w.API, path.Dir(of[0].Record.Claim))
+	pods, err := claims.UnfinishedPods(ctx, v.API, path.Dir(of[0].Record.Claim))
 	return slices.DeleteFunc(pods, func(pod v1.Pod) bool {
 		return !slices.ContainsFunc(claims.OfPod(&pod), func(claim string) bool { return used[claim] })
 	}), err

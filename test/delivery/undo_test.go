@@ -286,7 +286,12 @@ services:
     volumes: ["data:/data"]
     depends_on: {migrate: {condition: service_completed_successfully}}
     deploy: {update_config: {failure_action: rollback}}
-volumes: {data: {}}
+  neighbour: # fails over with the others, and goes on serving
+    image: localhost/busybox:1
+    command: [sh, -c, 'trap "echo last >>/own/log; exit" TERM; sleep infinity & wait']
+    restart: always
+    volumes: ["cache:/own"]
+volumes: {data: {}, cache: {}}
 `, migration, script)})
 		cluster.Must(t, "h1", "rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d")
 	}
@@ -295,6 +300,7 @@ volumes: {data: {}}
 	up("echo ruined >/data/state", "sleep 1; exit 1")
 	a.shows(a.line("get checkpoints"), "Released", "compose undo-project")
 	a.has("precious")
+	a.shows(a.line("exec deployment/neighbour -- cat /own/log"), "last")
 }
 
 // A migration reaches its database over the network, ruins it and fails. The application that waits for it never starts.
