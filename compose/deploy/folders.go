@@ -151,6 +151,25 @@ func (u *upgrade) roomForCopies(ctx context.Context) (int64, error) {
 
 func (c Client) machine() folder.Machine { return folder.Machine(c.DataDir) }
 
+// refuseOtherWriters is about the directories that are to be attached. A program that writes there would go on with the
+// covered files, and the volume would get them torn.
+func (u *upgrade) refuseOtherWriters() error {
+	for _, f := range filter(u.plan.Fills, func(f compose.Fill) bool { return f.Live && !f.File }) {
+		if claim := u.survey.Site.Claims[f.Claim]; claim != nil {
+			if s := folder.StatusOf(claim); s.State == folder.Attached && s.Peer == u.client.LocalPeer {
+				continue
+			}
+		}
+		if names, err := binds.Writers(f.Source); err != nil {
+			return fmt.Errorf("look who writes to %s: %w", f.Source, err)
+		} else if len(names) > 0 {
+			u.plan.Findings = append(u.plan.Findings, refusal(f.Path, "%s is written to by %s: stop that first "+
+				"(`docker compose stop`), or give the mount `x-rookery: {local: true}`", f.Source, strings.Join(names, ", ")))
+		}
+	}
+	return nil
+}
+
 // registerFolders creates what is missing, as Docker does, and tells this machine's daemon of the live folders. It comes
 // before their claims are filled.
 func (u *upgrade) registerFolders(ctx context.Context) error {
@@ -189,7 +208,7 @@ func (p *Project) followLinks(ctx context.Context, model *types.Project, claims 
 		switch {
 		case unresolved != nil || f.Path == "" || f.Stays != "" && path.IsAbs(s.Key):
 		case claim == nil && now != path.Join(f.Path, f.Sub):
-			p.warn("volumes", "%s leads to %s now, and the services still have %s: run `up -d`", s.Path, now, path.Join(f.Path, f.Sub))
+			p.warn("volumes", "%s leads to %s now, and the services still have %s: run `down` and `up`", s.Path, now, path.Join(f.Path, f.Sub))
 		case claim != nil && now != folder.StatusOf(claim).Path:
 			err = errors.Join(err, p.client.machine().Register(ctx, folder.Entry{Namespace: p.Namespace, Claim: claim.Name, Path: now, File: true}))
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
@@ -16,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/transfer"
 )
 
-// HandBack copies the project's named volumes to another engine. It only reads their claims, which no pod may write to.
+// HandBack copies the project's named volumes to another engine. No pod may write to their claims, which keep their files.
 func (p *Project) HandBack(ctx context.Context, model *types.Project, to *adopt.Target) error {
 	named, err := p.namedClaims(ctx, model)
 	if err != nil {
@@ -83,5 +84,26 @@ func (p *Project) handBack(ctx context.Context, to *adopt.Target, key, claim str
 	if kept != "" {
 		p.warn("volumes."+key, "the files that it had are now in the volume %s: remove that when you no longer need them", kept)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return p.markHandedBack(ctx, claim)
+}
+
+// handedBackAnnotation of a claim has the time at which another engine has got its files.
+const handedBackAnnotation = "compose.rookery.io/handed-back"
+
+func (p *Project) markHandedBack(ctx context.Context, claim string) error {
+	return p.patch(ctx, key{kindClaim, claim}, time.Now().Format(time.DateTime), "metadata", "annotations", handedBackAnnotation)
+}
+
+// refuseHandedBack keeps services from starting with current folders and outdated volumes.
+func (u *upgrade) refuseHandedBack() {
+	for _, claim := range u.before.objects.of(kindClaim) {
+		if at := claim.GetAnnotations()[handedBackAnnotation]; at != "" {
+			u.plan.Findings = append(u.plan.Findings, refusal("volumes", "the claim %s was handed back at %s, and lacks what "+
+				"was written since. To get that, run `down --volumes` and `adopt`. To go on without it: "+
+				"`rookery -n %s annotate pvc --all %s-`", claim.GetName(), at, u.Namespace, handedBackAnnotation))
+		}
+	}
 }

@@ -150,7 +150,11 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if err := u.filler().Prepare(ctx, u.plan, u.survey.Site.Claims); err != nil {
 		return nil, err
 	}
+	if err := u.refuseOtherWriters(); err != nil {
+		return nil, err
+	}
 	u.refuseCopiesInUse()
+	u.refuseHandedBack()
 	findings := u.findings(services)
 	u.notes = filter(findings, isNote)
 	return u, p.judge(slices.DeleteFunc(findings, isNote))

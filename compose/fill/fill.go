@@ -89,7 +89,10 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 	if claim.DeletionTimestamp != nil {
 		return errors.New("the claim is being deleted: stop the pods that use it with `rookery compose down`")
 	}
-	if awaits, err := f.Awaits(ctx, claim); err != nil || !awaits {
+	switch awaits, err := f.Awaits(ctx, claim); {
+	case err == nil && !awaits && fill.Live && claim.Spec.VolumeName == "": // as of a snapshot: its folder comes before its pod
+		return transfer.Transfer{API: f.API, Peers: f.Peers}.Provision(ctx, claim.Namespace, claim.Name)
+	case err != nil || !awaits:
 		return err
 	}
 	before, err := f.look(fill.Source)

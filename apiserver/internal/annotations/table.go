@@ -156,6 +156,7 @@ func managedKeys() []key {
 		label("compose.rookery.io/claim", claim),
 		annotation("compose.rookery.io/source", claim),
 		annotation("compose.rookery.io/filled", claim),
+		annotation("compose.rookery.io/handed-back", claim),
 		annotation("compose.rookery.io/directory", claim),
 		annotation("compose.rookery.io/volume-labels", claim),
 		annotation("compose.rookery.io/services"),

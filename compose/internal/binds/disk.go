@@ -1,7 +1,6 @@
 package binds
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -152,17 +151,4 @@ func (m *Machine) Unfit(path string, absolute bool) (why string, err error) {
 		m.taken = size
 	}
 	return why, err
-}
-
-// Occupants names the processes whose working directory is in dir.
-func Occupants(dir string) (names []string) {
-	links, _ := filepath.Glob("/proc/[0-9]*/cwd") // the pattern is valid
-	for _, link := range links {
-		if cwd, err := os.Readlink(link); err == nil && folder.Contains(dir, cwd) && link != fmt.Sprintf("/proc/%d/cwd", os.Getpid()) {
-			if name, err := os.ReadFile(filepath.Join(link, "../comm")); err == nil { // else it has ended
-				names = append(names, fmt.Sprintf("%s (%s)", bytes.TrimSpace(name), filepath.Base(filepath.Dir(link))))
-			}
-		}
-	}
-	return names
 }
