@@ -102,13 +102,12 @@ func (l *Lab) Command(ctx context.Context, host string, argv ...string) (*exec.C
 	if err != nil {
 		return nil, err
 	}
-	where := []string{"--wd=" + wd, "--"}
+	where := []string{"--wdns=" + wd, "--"} // --wd would open it among the machine's mounts
 	if l.Boots(host) {
 		where = []string{"--cgroup", "--", "/bin/sh", "-c", enterSystem, wd}
 	}
 	enter := []string{"--target", strconv.Itoa(resp.PID), "--mount", "--uts", "--ipc", "--net", "--pid"}
 	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, where, argv)...)
-	// nsenter opens the directory among the machine's mounts, so that getcwd(2) finds no path to it in the host.
 	cmd.Env = append(l.env(host), "PWD="+wd)
 	return cmd, nil
 }
