@@ -152,7 +152,7 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 	case away:
 		p.warn("volumes", "%s is away: its folders get the current data when it is back", now.Peer)
 	case now.Error != "":
-		return fmt.Errorf("%s on %s is not %s: %s. Nothing is lost, and it is tried again", now.Path, now.Peer, request.Wants(), now.Error)
+		return fmt.Errorf("%s on %s is not %s: %s. It is tried again by itself", now.Path, now.Peer, request.Wants(), now.Error)
 	case strings.HasPrefix(now.HeldBy, p.Namespace+"/"):
 		p.note("volumes", "%s becomes an ordinary one when the pod %s has ended", now.Path, now.HeldBy)
 	case now.HeldBy != "":

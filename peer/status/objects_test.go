@@ -237,6 +237,10 @@ func TestObjects(t *testing.T) {
 			other(o, "Gateway", `{listeners: [{conditions: [{type: Conflicted, status: "False"}]}]}`)
 		}, ""},
 		"a snapshot that failed": {func(o *Objects) { other(o, "VolumeSnapshot", `{error: {message: no claim}}`) }, "volumesnapshot/shop/x warning hidden: no claim"},
+		"a claim has lost its folder": {func(o *Objects) {
+			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data,
+ annotations: {rookery.io/folder: '{"path":"/srv/db","state":"orphaned"}'}}, status: {phase: Bound}}`))
+		}, "claim/shop/data/folder warning hidden: is no longer what /srv/db shows"},
 		"a claim does not grow": {func(o *Objects) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](
 				`{metadata: {namespace: shop, name: data}, spec: {resources: {requests: {storage: 2Gi}}}, status: {phase: Bound, capacity: {storage: 1Gi}}}`))

@@ -18,8 +18,9 @@ import (
 const (
 	// look is how often a folder is looked at although nothing is known to have changed.
 	look = time.Minute
-	// tries is how often a request fails before it is answered with the error.
-	tries = 3
+	// tries is how often a request fails before it is answered with the error. A single file fails at once while
+	// its volume fails over, and gets more.
+	tries, fileTries = 3, 9
 )
 
 var (
@@ -168,17 +169,24 @@ func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
 			s.Error = ""
 		case failed == nil:
 			s.Answers, s.Error, s.HeldBy = request, "", heldBy
-		case s.Answers != request && w.attempts >= tries && ctx.Err() == nil:
+		case s.Answers != request && w.attempts >= w.tries() && ctx.Err() == nil:
 			s.Answers, s.Error, s.HeldBy = request, failed.Error(), ""
 		}
 	}))
+}
+
+func (w *worker) tries() int {
+	if w.record.File {
+		return fileTries
+	}
+	return tries
 }
 
 // hasMissed tells whether the project may have been up while this machine was away, and its folder an ordinary one.
 func (w *worker) hasMissed(claim *v1.PersistentVolumeClaim) bool {
 	r := w.record
 	return claim != nil && claim.UID == r.UID && !w.isForeign(claim) && folder.StatusOf(claim).Answers != folder.RequestOf(claim) &&
-		r.Phase != covered && !r.Fresh && !r.Importing && w.attempts < tries
+		r.Phase != covered && !r.Fresh && !r.Importing && w.attempts < w.tries()
 }
 
 // publish saves the record, and has the claim say the same.
