@@ -25,6 +25,8 @@ type Folder struct {
 	// Top is the source that the claim stands for, and Sub the way from there to this one.
 	Top string `json:"top,omitempty"`
 	Sub string `json:"sub,omitempty"`
+	// Borrowed is the claim, as NAMESPACE/NAME, if that is another project's. Top is empty then.
+	Borrowed string `json:"borrowed,omitempty"`
 	// Path is where Top is, or this source if it stays. File: that is no directory.
 	Path string `json:"path"`
 	File bool   `json:"file,omitempty"`

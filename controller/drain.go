@@ -20,6 +20,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/printable"
@@ -145,7 +146,7 @@ func drainOperation(locks operation.Locks, node *corev1.Node, request *drain.Req
 			continue
 		}
 		for _, pod := range state.Pods {
-			if slices.Contains(request.Pods, pod.UID) && pod.Namespace == ref.Namespace && slices.Contains(claims.OfPod(&pod), ref.Name) {
+			if slices.Contains(request.Pods, pod.UID) && claimref.Uses(&pod, ref.Namespace, ref.Name) {
 				locked[pod.UID] = max(locked[pod.UID], refusalOf(busy))
 			}
 		}

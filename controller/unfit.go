@@ -8,6 +8,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -36,11 +37,9 @@ func (t triage) stays(pod *corev1.Pod) bool {
 
 // holds tells whether the data of a claim stays on the machine of a pod that has no lease.
 func (t triage) holds(pod *corev1.Pod, v *corev1.Volume) bool {
-	if v.PersistentVolumeClaim == nil {
-		return false
-	}
-	claim, err := t.claims.PersistentVolumeClaims(pod.Namespace).Get(v.PersistentVolumeClaim.ClaimName)
-	if err != nil {
+	namespace, name := claimref.Of(pod, v)
+	claim, err := t.claims.PersistentVolumeClaims(namespace).Get(name)
+	if err != nil || v.Ephemeral != nil {
 		return false
 	}
 	pv, err := t.volumes.Get(claim.Spec.VolumeName)

@@ -75,8 +75,8 @@ type Config struct {
 // User is a pod that uses claims.
 type User struct {
 	Namespace, Name string
-	Claims          []string
-	Running         bool // it has been given their files; else it waits for them
+	Claims          []string // NAMESPACE/NAME for a borrowed one
+	Running         bool     // it has been given their files; else it waits for them
 }
 
 // Copier looks after the volumes of this peer. Its methods may be called concurrently.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -115,7 +116,7 @@ func (c *Copier) view() *lifecycle.View {
 	for _, u := range users {
 		pod := lifecycle.Pod{Name: u.Name, Peer: c.cfg.Peer, Running: u.Running}
 		for _, claim := range u.Claims {
-			if name := s.volumeOf(u.Namespace + "/" + claim); name != "" {
+			if name := s.volumeOf(claimref.Key(claim, u.Namespace)); name != "" {
 				pod.Volumes = append(pod.Volumes, name)
 			}
 		}

@@ -32,7 +32,7 @@ func (s Scope) BlockingBudgets(state State, budgets []policyv1.PodDisruptionBudg
 			if len(covered) > max(allowed, 1) {
 				all = append(all, fmt.Sprintf("%d pods share claim %s/%s and can only leave together, but "+
 					"PodDisruptionBudget %s lets only %d be down: loosen it, or drain with --disable-eviction",
-					len(covered), budget.Namespace, pv.Spec.ClaimRef.Name, budget.Name, allowed))
+					len(covered), pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name, budget.Name, allowed))
 			}
 		}
 	}

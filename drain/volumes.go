@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -125,9 +126,9 @@ func usersAtHome(pv *v1.PersistentVolume, pods []v1.Pod) (users []*v1.Pod) {
 	for i := range pods {
 		pod := &pods[i]
 		switch {
-		case claim == nil || pod.Namespace != claim.Namespace || pod.Spec.NodeName != volume.Home(pv):
+		case claim == nil || pod.Spec.NodeName != volume.Home(pv):
 		case pod.DeletionTimestamp != nil || pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed:
-		case slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return volume.ClaimName(pod, &v) == claim.Name }):
+		case claimref.Uses(pod, claim.Namespace, claim.Name):
 			users = append(users, pod)
 		}
 	}

@@ -139,6 +139,7 @@ func New(cfg Config) (*Agent, error) {
 	a.events = a.caster.NewRecorder(scheme.Scheme, v1.EventSource{Component: "kubelet", Host: cfg.Name})
 	a.mounts = mounts.New(cfg.Dir, tokens{cfg.Client}, cfg.Volumes)
 	a.mounts.UseLabel(cfg.Host.FileLabel)
+	a.mounts.UseListers(core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister())
 	a.objects = newObjects(cfg.Client, a.mounts.PodDir, cfg.Secrets)
 	a.followed = newFollowed(cfg.Client, a.objects.news, a.filesChanged)
 	a.objects.read = a.followed.read

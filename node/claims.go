@@ -1,17 +1,16 @@
 package node
 
 import (
-	"slices"
-
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/runtime"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // ClaimUsers calls each for the pods of this peer that have claims and have not ended. running: it has been given
-// their files; else it waits for them. known is false while something else may run here.
+// their files; else it waits for them. known is false while something else may run here. A borrowed claim
+// is NAMESPACE/NAME.
 func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)) (known bool) {
 	a.mu.Lock()
 	known = a.list.known && len(a.list.orphans) == 0
@@ -20,16 +19,9 @@ func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)
 		w.mu.Lock()
 		pod, use := w.pod, w.use()
 		w.mu.Unlock()
-		if use == unused {
-			continue
+		if use != unused {
+			each(pod, claimref.All(pod, pod.Namespace), use == mounted)
 		}
-		var claims []string
-		for i := range pod.Spec.Volumes {
-			if name := volume.ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
-				claims = append(claims, name)
-			}
-		}
-		each(pod, claims, use == mounted)
 	}
 	return known
 }
@@ -45,9 +37,8 @@ const (
 
 // use is called with mu.
 func (w *worker) use() claimUse {
-	hasClaim := func(v v1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil }
 	switch {
-	case w.ending.over || !slices.ContainsFunc(w.pod.Spec.Volumes, hasClaim):
+	case w.ending.over || len(claimref.All(w.pod, "")) == 0:
 		return unused
 	case w.files.ready || !w.view.known || w.view.sandbox != nil && w.view.sandbox.Running:
 		return mounted
@@ -106,8 +97,7 @@ func (a *Agent) Sandboxes(namespace, claim string) (all []*runtime.Sandbox, star
 func (a *Agent) eachUser(namespace, claim string, do func(*worker)) {
 	for _, w := range a.allWorkers() {
 		w.mu.Lock()
-		isClaim := func(v v1.Volume) bool { return volume.ClaimName(w.pod, &v) == claim }
-		if !w.ending.over && w.pod.Namespace == namespace && slices.ContainsFunc(w.pod.Spec.Volumes, isClaim) {
+		if !w.ending.over && claimref.Uses(w.pod, namespace, claim) {
 			do(w)
 		}
 		w.mu.Unlock()

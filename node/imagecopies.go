@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/node/images/ahead"
@@ -103,13 +104,10 @@ func (a *Agent) site() ahead.Site {
 
 func (c imageCopies) volumesOf(pod *v1.Pod) (out []*v1.PersistentVolume) {
 	for i := range pod.Spec.Volumes {
-		source := pod.Spec.Volumes[i].PersistentVolumeClaim
-		if source == nil {
-			continue
-		}
-		claim, err := c.claims.PersistentVolumeClaims(pod.Namespace).Get(source.ClaimName)
+		namespace, name := claimref.Split(claimref.Named(&pod.Spec.Volumes[i]), pod.Namespace)
+		claim, err := c.claims.PersistentVolumeClaims(namespace).Get(name)
 		if err != nil {
-			continue // not there yet
+			continue // none, or not there yet
 		}
 		if pv, err := c.volumes.Get(claim.Spec.VolumeName); err == nil {
 			out = append(out, pv)

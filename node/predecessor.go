@@ -1,36 +1,26 @@
 package node
 
 import (
-	"slices"
-
 	v1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // predecessor names a pod here that was evicted while this peer did not answer, has not ended yet, and has one of a new
 // pod's claims; "": there is none. Controllers do not wait for such a pod, even with the strategy Recreate.
 func (a *Agent) predecessor(pod *v1.Pod) string {
-	claims := claimNames(pod)
+	claims := claimref.All(pod, pod.Namespace)
 	if len(claims) == 0 {
 		return ""
 	}
 	others, _ := a.api.pods.Pods(pod.Namespace).List(everything()) // a cache cannot fail
 	for _, other := range others {
 		if other.Spec.NodeName == pod.Spec.NodeName && podoptions.Lost(other) && !podutil.IsPodTerminal(other) &&
-			slices.ContainsFunc(claimNames(other), func(name string) bool { return slices.Contains(claims, name) }) {
+			claimref.Uses(other, pod.Namespace, claims...) {
 			return other.Name
 		}
 	}
 	return ""
-}
-
-func claimNames(pod *v1.Pod) (names []string) {
-	for _, v := range pod.Spec.Volumes {
-		if v.PersistentVolumeClaim != nil {
-			names = append(names, v.PersistentVolumeClaim.ClaimName)
-		}
-	}
-	return names
 }

@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -26,16 +27,17 @@ func (c *cluster) storageOf(pod *corev1.Pod) (s storage) {
 			s.fixed = fmt.Sprintf("its hostPath volume %s is on this machine", v.Name)
 		case v.Ephemeral != nil, v.EmptyDir != nil:
 			s.scratch = v.Name
-		case v.PersistentVolumeClaim != nil:
-			c.addClaim(&s, pod, v.PersistentVolumeClaim.ClaimName)
+		case claimref.Named(&v) != "":
+			c.addClaim(&s, pod, claimref.Named(&v))
 		}
 	}
 	return s
 }
 
-func (c *cluster) addClaim(s *storage, pod *corev1.Pod, name string) {
+func (c *cluster) addClaim(s *storage, pod *corev1.Pod, ref string) {
+	namespace, name := claimref.Split(ref, pod.Namespace)
 	var pv *corev1.PersistentVolume
-	claim := find(c.Claims, func(o *corev1.PersistentVolumeClaim) bool { return o.Namespace == pod.Namespace && o.Name == name })
+	claim := find(c.Claims, func(o *corev1.PersistentVolumeClaim) bool { return o.Namespace == namespace && o.Name == name })
 	if claim != nil && claim.DeletionTimestamp == nil {
 		pv = c.volume(claim.Spec.VolumeName)
 	}
@@ -52,13 +54,9 @@ func (c *cluster) addClaim(s *storage, pod *corev1.Pod, name string) {
 		return
 	}
 	s.oneWriter = name
-	if other := find(c.pods, func(o *corev1.Pod) bool { return o != pod && o.Namespace == pod.Namespace && uses(o, name) }); other != nil {
+	if other := find(c.pods, func(o *corev1.Pod) bool { return o != pod && claimref.Uses(o, namespace, name) }); other != nil {
 		s.fixed = fmt.Sprintf("it shares claim %s with pod %s: `rookery volumes move` moves them together", name, other.Name)
 	}
-}
-
-func uses(pod *corev1.Pod, claim string) bool {
-	return slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool { return volume.ClaimName(pod, &v) == claim })
 }
 
 // takenBy says why a node cannot have the volumes. The error reads after the node's name.

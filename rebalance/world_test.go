@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -173,7 +174,7 @@ func (w *world) agents() {
 	}
 	w.Pods = slices.DeleteFunc(w.Pods, func(pod *corev1.Pod) bool { return !active(pod) })
 	for _, pv := range w.Volumes {
-		user := find(w.Pods, func(pod *corev1.Pod) bool { return uses(pod, pv.Name) })
+		user := find(w.Pods, func(pod *corev1.Pod) bool { return claimref.Uses(pod, pod.Namespace, pv.Name) })
 		if to := pv.Annotations[volume.TargetAnnotation]; to != "" && (user == nil || user.Spec.NodeName == to) {
 			pv.Annotations[volume.HomeAnnotation] = to
 		}

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/rundigitalplatform/rookery/duration"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 const (
@@ -179,8 +180,8 @@ func Possible(d *appsv1.Deployment, oneWriter func(claim string) bool) error {
 		return errors.New("its strategy is Recreate, so that two versions never run at the same time")
 	}
 	for _, v := range d.Spec.Template.Spec.Volumes {
-		if v.PersistentVolumeClaim != nil && oneWriter(v.PersistentVolumeClaim.ClaimName) {
-			return fmt.Errorf("its claim %s can be used on one machine at a time", v.PersistentVolumeClaim.ClaimName)
+		if claim := claimref.Named(&v); claimref.Borrowed(&v) != "" || claim != "" && oneWriter(claim) {
+			return fmt.Errorf("its claim %s can be used on one machine at a time", claim)
 		}
 	}
 	return nil

@@ -12,6 +12,7 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/volumebinding"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 // binder is Kubernetes' volume binder with less delay. That one looks once a second whether the new claims of a pod are
@@ -69,8 +70,9 @@ func (b binder) bound(pod *corev1.Pod) bool {
 	if err != nil {
 		return false
 	}
-	for _, name := range claimsOf(pod) {
-		claim, err := b.claims.PersistentVolumeClaims(pod.Namespace).Get(name)
+	for _, ref := range claimref.All(pod, "") {
+		namespace, name := claimref.Split(ref, "")
+		claim, err := b.claims.PersistentVolumeClaims(namespace).Get(name)
 		if err != nil || claim.Annotations[storagehelpers.AnnBindCompleted] == "" {
 			return false
 		}

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -29,7 +30,7 @@ type location struct {
 	refusing []string
 }
 
-// locate returns the location of a claim in the pod's namespace; false: its volume is not, and will not be, replicated.
+// locate returns the location of a claim, as the pod refers to it; false: its volume is not, and will not be, replicated.
 type locate func(claim string) (location, bool)
 
 // placement is what replicated volumes demand of the node of a pod, and what they prefer.
@@ -45,15 +46,19 @@ type placement struct {
 	nodes   []string
 }
 
-// place decides for a pod, from the other pods of its namespace, with or without a node. A replicated volume is on one
+// place decides for a pod, from the other pods with claims, with or without a node. A replicated volume is on one
 // machine at a time, so the pod must join those that share a claim with it. It should join the rest of its group: the
 // pods and volumes that it is connected to through shared claims. The result does not depend on the order of others.
 func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
-	others = slices.DeleteFunc(slices.Clone(others), func(p *corev1.Pod) bool { return p.Name == pod.Name || !active(p) })
-	slices.SortFunc(others, func(a, b *corev1.Pod) int { return cmp.Compare(a.Name, b.Name) })
+	others = slices.DeleteFunc(slices.Clone(others), func(p *corev1.Pod) bool {
+		return p.Namespace == pod.Namespace && p.Name == pod.Name || !active(p)
+	})
+	slices.SortFunc(others, func(a, b *corev1.Pod) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Namespace, b.Namespace))
+	})
 	var p placement
 	p.volumes, p.nodes = group(pod, others, find)
-	for _, claim := range claimsOf(pod) {
+	for _, claim := range claimref.All(pod, pod.Namespace) {
 		at, replicated := find(claim)
 		if !replicated {
 			continue
@@ -64,7 +69,7 @@ func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
 			}
 			p.barred[node] = fmt.Sprintf("the volume of claim %s cannot be sent there (`rookery status` says why)", claim)
 		}
-		user := holder(claim, at, others)
+		user := holder(pod.Namespace, claim, at, others)
 		if user == nil {
 			continue
 		}
@@ -78,8 +83,8 @@ func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
 		case p.only == "":
 			p.only, p.why = node, use+advice(pod, user)
 		case p.only != node:
-			p.wait = fmt.Sprintf("%s, but %s: bring them together with `rookery volumes move %s/%s %s`",
-				p.why, use, pod.Namespace, claim, p.only)
+			p.wait = fmt.Sprintf("%s, but %s: bring them together with `rookery volumes move %s %s`",
+				p.why, use, claimref.Key(claim, pod.Namespace), p.only)
 			return p
 		}
 	}
@@ -98,10 +103,10 @@ func advice(pod, user *corev1.Pod) string {
 
 // holder returns the pod that ties a claim to a node; nil: there is none. Pods that were bound by others than this
 // scheduler may be on several nodes: then one at the volume's home counts, because the others cannot start.
-func holder(claim string, at location, pods []*corev1.Pod) (first *corev1.Pod) {
+func holder(from, claim string, at location, pods []*corev1.Pod) (first *corev1.Pod) {
 	for _, pod := range pods {
 		switch {
-		case pod.Spec.NodeName == "" || !slices.Contains(claimsOf(pod), claim):
+		case pod.Spec.NodeName == "" || !claimref.Uses(pod, from, claim):
 		case pod.Spec.NodeName == at.home:
 			return pod
 		case first == nil:
@@ -115,12 +120,12 @@ func holder(claim string, at location, pods []*corev1.Pod) (first *corev1.Pod) {
 func group(pod *corev1.Pod, others []*corev1.Pod, find locate) (volumes []location, nodes []string) {
 	users := map[string][]*corev1.Pod{}
 	for _, other := range others {
-		for _, claim := range claimsOf(other) {
+		for _, claim := range claimref.All(other, pod.Namespace) {
 			users[claim] = append(users[claim], other)
 		}
 	}
 	seen := map[string]bool{}
-	for queue := claimsOf(pod); len(queue) > 0; queue = queue[1:] {
+	for queue := claimref.All(pod, pod.Namespace); len(queue) > 0; queue = queue[1:] {
 		claim := queue[0]
 		if seen[claim] {
 			continue
@@ -132,7 +137,7 @@ func group(pod *corev1.Pod, others []*corev1.Pod, find locate) (volumes []locati
 		}
 		volumes = append(volumes, at)
 		for _, user := range users[claim] {
-			queue = append(queue, claimsOf(user)...)
+			queue = append(queue, claimref.All(user, pod.Namespace)...)
 			if node := user.Spec.NodeName; node != "" && !slices.Contains(nodes, node) {
 				nodes = append(nodes, node)
 			}
@@ -171,14 +176,4 @@ func (p *placement) score(node string) int64 {
 // active tells whether a pod is neither terminating nor finished.
 func active(pod *corev1.Pod) bool {
 	return pod.DeletionTimestamp == nil && pod.Status.Phase != corev1.PodSucceeded && pod.Status.Phase != corev1.PodFailed
-}
-
-// claimsOf returns the names of a pod's claims, those of its generic ephemeral volumes included.
-func claimsOf(pod *corev1.Pod) (claims []string) {
-	for i := range pod.Spec.Volumes {
-		if name := volume.ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
-			claims = append(claims, name)
-		}
-	}
-	return claims
 }

@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 // podOf reads "NAME[@NODE] WORD…". A word is terminating, finished, ephemeral=VOLUME, revision=HASH or a claim.
@@ -19,6 +21,8 @@ func podOf(text string) *corev1.Pod {
 		switch key, value, _ := strings.Cut(word, "="); key {
 		case "terminating":
 			pod.DeletionTimestamp = new(metav1.Now())
+		case "in":
+			pod.Namespace = value
 		case "finished":
 			pod.Status.Phase = corev1.PodSucceeded
 		case "revision":
@@ -27,8 +31,7 @@ func podOf(text string) *corev1.Pod {
 			source := corev1.VolumeSource{Ephemeral: &corev1.EphemeralVolumeSource{}}
 			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: value, VolumeSource: source})
 		default:
-			source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: word}}
-			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: word, VolumeSource: source})
+			pod.Spec.Volumes = append(pod.Spec.Volumes, corev1.Volume{Name: word, VolumeSource: claimref.Source(word)})
 		}
 	}
 	return pod
@@ -41,6 +44,7 @@ func TestPlace(t *testing.T) {
 		"moving":  {home: "h1", target: "h3", copies: []string{"h2"}},
 		"new-tmp": {home: "h2"},
 		"unbound": {},
+		"tv/a":    {home: "h2"},
 		"large":   {home: "h1", refusing: []string{"h3"}},
 	}
 	for _, tt := range []struct {
@@ -57,6 +61,9 @@ func TestPlace(t *testing.T) {
 		{"shared, and the volume is on its way", "new a", "old@h3 a", "- - 100", "pod old on h3"},
 		{"shared before it is bound", "new unbound", "old@h2 unbound", "- 100 -", "claim unbound"},
 		{"shared, not replicated", "new nfs", "old@h1 nfs", "0 0 0", ""},
+		{"borrowed", "new tv/a", "new@h2 a in=tv", "- 100 -", "claim tv/a is used by pod new on h2"},
+		{"lent", "new a", "old@h3 shop/a in=tv", "- - 100", "pod old on h3"},
+		{"a namesake in another namespace", "new a", "old@h3 a in=tv", "50 25 0", ""},
 		{"a terminating pod", "new a", "old@h3 a terminating", "50 25 0", ""},
 		{"a finished pod", "new a", "old@h3 a finished", "50 25 0", ""},
 		{"a pending pod", "new a", "old a", "50 25 0", ""},

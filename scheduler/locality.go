@@ -3,11 +3,11 @@ package scheduler
 import (
 	"context"
 	"fmt"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	storagelisters "k8s.io/client-go/listers/storage/v1"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
@@ -15,6 +15,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -66,12 +67,12 @@ func (l *locality) PreFilter(
 	_ context.Context, state fwk.CycleState, pod *corev1.Pod, nodes []fwk.NodeInfo,
 ) (*fwk.PreFilterResult, *fwk.Status) {
 	var p placement
-	if len(claimsOf(pod)) > 0 {
-		others, err := l.podsOf(pod.Namespace, nodes)
+	if hasClaims(pod) {
+		others, err := l.claimUsers(nodes)
 		if err != nil {
 			return nil, fwk.AsStatus(err)
 		}
-		p = place(pod, others, func(claim string) (location, bool) { return l.locate(pod.Namespace, claim) })
+		p = place(pod, others, func(claim string) (location, bool) { return l.locate(claimref.Split(claim, pod.Namespace)) })
 	}
 	state.Write(placementKey, &p)
 	if p.wait == "" && p.only == "" && len(p.barred) == 0 {
@@ -80,24 +81,26 @@ func (l *locality) PreFilter(
 	return nil, nil
 }
 
-// podsOf returns the pods of a namespace. Those with a node are taken from the scheduler's snapshot, which also has
+func hasClaims(pod *corev1.Pod) bool { return len(claimref.All(pod, "")) > 0 }
+
+// claimUsers returns the pods with claims. Those with a node are taken from the scheduler's snapshot, which also has
 // the assumed ones: they were given a node a moment ago, and the API does not know it yet.
-func (l *locality) podsOf(namespace string, nodes []fwk.NodeInfo) ([]*corev1.Pod, error) {
+func (l *locality) claimUsers(nodes []fwk.NodeInfo) ([]*corev1.Pod, error) {
 	var all []*corev1.Pod
-	placed := map[string]bool{}
+	placed := map[types.UID]bool{}
 	for _, node := range nodes {
 		for _, info := range node.GetPods() {
-			if pod := info.GetPod(); pod.Namespace == namespace {
-				all, placed[pod.Name] = append(all, pod), true
+			if pod := info.GetPod(); hasClaims(pod) {
+				all, placed[pod.UID] = append(all, pod), true
 			}
 		}
 	}
-	listed, err := l.pods.Pods(namespace).List(labels.Everything())
+	listed, err := l.pods.List(labels.Everything())
 	if err != nil {
-		return nil, fmt.Errorf("list pods of namespace %s: %w", namespace, err)
+		return nil, fmt.Errorf("list pods: %w", err)
 	}
 	for _, pod := range listed {
-		if pod.Spec.NodeName == "" && !placed[pod.Name] {
+		if pod.Spec.NodeName == "" && !placed[pod.UID] && hasClaims(pod) {
 			all = append(all, pod)
 		}
 	}
@@ -180,10 +183,9 @@ func afterPodChange(_ klog.Logger, pod *corev1.Pod, oldObj, newObj any) (fwk.Que
 	if err != nil {
 		return fwk.Queue, err
 	}
-	claims := claimsOf(pod)
+	claims := claimref.All(pod, "")
 	holds := func(other *corev1.Pod) bool {
-		return other != nil && other.Namespace == pod.Namespace && active(other) &&
-			slices.ContainsFunc(claimsOf(other), func(claim string) bool { return slices.Contains(claims, claim) })
+		return other != nil && active(other) && claimref.Uses(other, "", claims...)
 	}
 	if holds(before) == holds(after) {
 		return fwk.QueueSkip, nil

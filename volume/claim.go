@@ -14,6 +14,7 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/duration"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -112,7 +113,8 @@ func manifest(claim *v1.PersistentVolumeClaim) string {
 // UsedBy are our volumes that a pod uses, as far as its claims have some.
 func UsedBy(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) (all []*v1.PersistentVolume) {
 	for i := range pod.Spec.Volumes {
-		claim, err := claims.PersistentVolumeClaims(pod.Namespace).Get(ClaimName(pod, &pod.Spec.Volumes[i]))
+		namespace, name := claimref.Of(pod, &pod.Spec.Volumes[i])
+		claim, err := claims.PersistentVolumeClaims(namespace).Get(name)
 		if err != nil {
 			continue
 		}

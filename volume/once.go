@@ -5,6 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
+
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 const (
@@ -22,11 +24,11 @@ func RunsOnce(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volum
 	once := owner != nil && owner.Kind == "StatefulSet" && pod.Annotations[FailoverAnnotation] != FailoverWait
 	moves := false
 	for i := range pod.Spec.Volumes {
-		name := ClaimName(pod, &pod.Spec.Volumes[i])
+		namespace, name := claimref.Of(pod, &pod.Spec.Volumes[i])
 		if name == "" {
 			continue
 		}
-		claim, err := claims.PersistentVolumeClaims(pod.Namespace).Get(name)
+		claim, err := claims.PersistentVolumeClaims(namespace).Get(name)
 		if err != nil {
 			continue // not there: it keeps the pod nowhere
 		}
@@ -46,7 +48,7 @@ func RunsOnce(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volum
 	return once || moves
 }
 
-// ClaimName is that of the claim behind a pod's volume; "": there is none.
+// ClaimName is that of the claim behind a pod's volume; "": there is none in the pod's namespace.
 func ClaimName(pod *v1.Pod, v *v1.Volume) string {
 	switch {
 	case v.PersistentVolumeClaim != nil:

@@ -128,6 +128,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerAnnotationWarnings(plugins, cfg.ValueProblem)
 	registerStorageWarnings(plugins, cfg.ClassProblem)
 	registerSizeLimit(plugins, cfg.Client)
+	registerBorrowedClaims(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
@@ -172,6 +173,7 @@ func New(cfg Config) (admission.Interface, error) {
 		mutatingwebhook.PluginName,
 		holdersName,
 		sizeLimitName,
+		borrowedClaimsName,
 		validatingpolicy.PluginName,
 		validatingwebhook.PluginName,
 		resourcequota.PluginName,

@@ -2,7 +2,6 @@ package deploy
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -61,7 +60,7 @@ func (p *Project) Down(ctx context.Context, o DownOptions) error {
 	if len(o.Services) == 0 && o.Model != nil {
 		p.warnOfStaying(staying, o.Model)
 	}
-	if err := errors.Join(p.releaseFolders(ctx, live), p.releaseBorrowed(ctx, leaving)); err != nil || !o.Volumes {
+	if err := p.releaseFolders(ctx, live); err != nil || !o.Volumes {
 		return err
 	}
 	err = p.deleteClaims(ctx, live, staying, func(claim *v1.PersistentVolumeClaim) bool {

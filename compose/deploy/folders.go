@@ -41,7 +41,7 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 		}
 	}
 	mode, outdated := cmp.Or(asked, site.Folders.Mode), strings.Join(u.survey.WithoutFolders(), ", ")
-	if mode == "" && here && u.isNew() && cmp.Or(site.PodSecurity, "privileged") == "privileged" {
+	if mode == "" && here && u.isNew() && u.mayMountPaths() {
 		if mode = u.client.Folders; mode == compose.LiveFolders && outdated != "" {
 			mode = ""
 			u.warn("volumes", "the project gets no live folders: upgrade %s, and then run `up --folders=live`", outdated)
@@ -72,6 +72,11 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 	return nil
 }
 
+// mayMountPaths tells whether the namespace's pods may have a hostPath, and so reach all files of a machine.
+func (u *upgrade) mayMountPaths() bool {
+	return cmp.Or(u.survey.Site.PodSecurity, "privileged") == "privileged"
+}
+
 // isNew tells a project that has never run.
 func (u *upgrade) isNew() bool {
 	for _, claim := range u.survey.Site.Claims {
@@ -98,8 +103,12 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 	if err != nil {
 		return nil, err
 	}
+	lendable, err := u.lendable(ctx)
+	if err != nil {
+		return nil, err
+	}
 	return binds.Decision{
-		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
+		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items, Lendable: lendable,
 		IsOriginal: translate.IsOfPath, Agreed: u.options.Folders == compose.LiveFolders, Agrees: u.options.Agrees,
 		Disk: &binds.Machine{
 			DataDir: u.client.DataDir, Directory: u.model.WorkingDir,

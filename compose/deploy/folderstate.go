@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
@@ -24,45 +26,32 @@ func (u *upgrade) attachFolders(ctx context.Context) error {
 	if u.survey.Site.Folders.Mode != compose.LiveFolders && !hasFolders(u.before.objects) {
 		return nil
 	}
+	if err := u.borrowFolders(ctx); err != nil {
+		return err
+	}
 	defer u.FlushFiles(ctx)
 	return u.setFolders(ctx, folder.Attached, func(claim string) bool {
 		return slices.ContainsFunc(u.changes, func(c *change) bool { return c.key() == key{kindClaim, claim} })
 	})
 }
 
-// releaseFolders makes ordinary ones of the folders that no workload has any more. live may be from before the verb.
+// releaseFolders makes ordinary ones of the folders that no workload has any more, also those of other projects that
+// only this one has kept attached. live may be from before the verb.
 func (p *Project) releaseFolders(ctx context.Context, live inventory) error {
-	if !hasFolders(live) || p.client.DryRun {
+	if p.client.DryRun {
 		return nil
+	}
+	held, err := p.heldFolders(ctx)
+	if err != nil || len(held) == 0 && !hasFolders(live) {
+		return err
 	}
 	s, err := p.snapshot(ctx)
 	if err != nil {
 		return err
 	}
 	using := slices.Concat(s.workloads, filter(s.oneOffs, (*workload).isActive))
-	return p.setFolders(ctx, folder.Released, func(claim string) bool { return p.userOf(claim, nil, using) == "" })
-}
-
-// releaseBorrowed releases the folders of other projects that only this one's pods have kept attached.
-func (p *Project) releaseBorrowed(ctx context.Context, gone []*workload) error {
-	if p.client.DryRun || !slices.ContainsFunc(gone, func(w *workload) bool {
-		return slices.ContainsFunc(w.template.Spec.Volumes, func(v v1.Volume) bool { return v.HostPath != nil })
-	}) {
-		return nil
-	}
-	all, err := p.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
-	if apierrors.IsForbidden(err) { // their own next `down` does it
-		return nil
-	} else if err != nil {
-		return fmt.Errorf("list the folders of other projects: %w", err)
-	}
-	return each(all.Items, func(_ int, claim v1.PersistentVolumeClaim) error {
-		if !strings.HasPrefix(folder.StatusOf(&claim).HeldBy, p.Namespace+"/") || folder.RequestOf(&claim).Wants() != folder.Released {
-			return nil
-		}
-		owner := &Project{Namespace: claim.Namespace, client: p.client, api: p.api, dynamic: p.dynamic}
-		return owner.setFolders(ctx, folder.Released, func(name string) bool { return name == claim.Name })
-	})
+	return errors.Join(p.returnFolders(ctx, held, using),
+		p.setFolders(ctx, folder.Released, func(claim string) bool { return p.userOf(claim, nil, using) == "" }))
 }
 
 func hasFolders(live inventory) bool {
@@ -81,25 +70,29 @@ func (p *Project) setFolders(ctx context.Context, want folder.State, chosen func
 		if was.Peer == "" || !chosen(name) || was.State == want && last.Wants() == want && was.Answers == last && was.Error == "" {
 			continue
 		}
-		asking.Go(func() error {
-			if was.Peer == p.client.LocalPeer && was.State != want {
-				if names := binds.Occupants(was.Path); len(names) > 0 {
-					p.warn("volumes", "%s is the working directory of %s, which will not see the current files: `cd \"$PWD\"` there",
-						was.Path, strings.Join(names, ", "))
-				}
-			}
-			request := folder.NewRequest(want)
-			if err := p.patch(ctx, key{kindClaim, name}, request, "metadata", "annotations", folder.RequestAnnotation); err != nil {
-				return err
-			}
-			now, err := p.awaitFolder(ctx, name, request)
-			if err != nil {
-				return err
-			}
-			return p.tellFolder(name, request, was, now)
-		})
+		asking.Go(func() error { return p.askFolder(ctx, claim, folder.NewRequest(want), want) })
 	}
 	return asking.Wait()
+}
+
+// askFolder makes a request, and tells of its answer. want differs from the request for a borrower: that repeats the
+// owner's, which counts again when the claim is returned.
+func (p *Project) askFolder(ctx context.Context, claim *v1.PersistentVolumeClaim, request folder.Request, want folder.State) error {
+	was := folder.StatusOf(claim)
+	if was.Peer == p.client.LocalPeer && was.State != want && (want == folder.Attached || len(claimref.Borrowers(claim)) == 0) {
+		if names := binds.Occupants(was.Path); len(names) > 0 {
+			p.warn("volumes", "%s is the working directory of %s, which will not see the current files: `cd \"$PWD\"` there",
+				was.Path, strings.Join(names, ", "))
+		}
+	}
+	if err := p.patch(ctx, key{kindClaim, claim.Name}, request, "metadata", "annotations", folder.RequestAnnotation); err != nil {
+		return err
+	}
+	now, err := p.awaitFolder(ctx, claim.Name, request)
+	if err != nil {
+		return err
+	}
+	return p.tellFolder(claim, want, now, now.Answers != request)
 }
 
 // awaitFolder returns the answer to a request, or the last status of a machine that is away.
@@ -130,7 +123,9 @@ func (p *Project) awaitFolder(ctx context.Context, name string, request folder.R
 	return s, ctx.Err()
 }
 
-func (p *Project) tellFolder(claim string, request folder.Request, was, now folder.Status) error {
+// tellFolder compares an answer with the claim from before the request. away: it is only the last status.
+func (p *Project) tellFolder(claim *v1.PersistentVolumeClaim, want folder.State, now folder.Status, away bool) error {
+	was := folder.StatusOf(claim)
 	for _, kept := range filter(now.Kept, func(path string) bool { return !slices.Contains(was.Kept, path) }) {
 		p.warn("volumes", "%s has what its service has. A version that differed is kept in %s: compare them (`diff -r`), "+
 			"take what you need, and delete that", now.Path, kept)
@@ -138,12 +133,12 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {
 		p.note("volumes", "the volume has got the changes of %s. What it had before is snapshot/%s for a day", now.Path, now.Snapshot)
 	}
-	switch away, attach := now.Answers != request, request.Wants() == folder.Attached; {
+	switch attach := want == folder.Attached; {
 	case now.Peer == "":
 	case away && attach && now.State == folder.Importing:
 		return fmt.Errorf("%s is away, and has copied only a part of %s into its volume: wait for it, or go back with "+
 			"`rookery volumes restore %s/%s --from snapshot/%s` and run `up --folders=live` on another peer",
-			now.Peer, now.Path, p.Namespace, claim, now.Snapshot)
+			now.Peer, now.Path, p.Namespace, claim.Name, now.Snapshot)
 	case away && attach && now.Answers == "":
 		return fmt.Errorf("%s is away, and has not finished the first copy of %s: run `up` there when it is back", now.Peer, now.Path)
 	case away && attach:
@@ -152,13 +147,16 @@ func (p *Project) tellFolder(claim string, request folder.Request, was, now fold
 	case away:
 		p.warn("volumes", "%s is away: its folders get the current data when it is back", now.Peer)
 	case now.Error != "":
-		return fmt.Errorf("%s on %s is not %s: %s. It is tried again by itself", now.Path, now.Peer, request.Wants(), now.Error)
+		return fmt.Errorf("%s on %s is not %s: %s. It is tried again by itself", now.Path, now.Peer, want, now.Error)
 	case strings.HasPrefix(now.HeldBy, p.Namespace+"/"):
 		p.note("volumes", "%s becomes an ordinary one when the pod %s has ended", now.Path, now.HeldBy)
 	case now.HeldBy != "":
 		p.warn("volumes", "%s goes on showing its volume, until the project of the pod %s is down too", now.Path, now.HeldBy)
 	case attach:
 		p.progress("Folder", now.Path, "Attached")
+	case now.State == folder.Attached:
+		p.note("volumes", "%s goes on showing its volume, until these projects are down too: %s", now.Path,
+			strings.Join(claimref.Borrowers(claim), ", "))
 	default:
 		p.progress("Folder", now.Path, "Released")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/adopt"
 	"github.com/rundigitalplatform/rookery/compose/fill"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume/transfer"
 )
@@ -26,13 +27,13 @@ func (p *Project) HandBack(ctx context.Context, model *types.Project, to *adopt.
 	if len(named) == 0 {
 		return fmt.Errorf("project %s has no named volume with data in the cluster: `rookery volumes` lists all", p.Name)
 	}
-	pods, err := claims.UnfinishedPods(ctx, p.api, p.Namespace)
+	pods, err := claims.Pods(ctx, p.api, p.Namespace, slices.Collect(maps.Values(named))...)
 	if err != nil {
 		return err
 	}
 	for _, pod := range pods {
 		for _, claim := range named {
-			if slices.Contains(claims.OfPod(&pod), claim) && endedContainers(&pod) < len(pod.Spec.Containers) {
+			if claimref.Uses(&pod, p.Namespace, claim) && endedContainers(&pod) < len(pod.Spec.Containers) {
 				return fmt.Errorf("pod %s uses the claim %s: run `rookery compose down` first, without --volumes", pod.Name, claim)
 			}
 		}

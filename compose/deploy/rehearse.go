@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 // standIn is where objects are tried whose namespace does not exist yet. Every cluster has it, and like a new namespace
@@ -131,8 +132,13 @@ func (u *upgrade) tryNew(ctx context.Context, want *object, taken bool) error {
 
 // tryPod tries a pod of the workload's template: Pod Security, quotas and LimitRanges refuse only pods.
 func (u *upgrade) tryPod(ctx context.Context, c *change) error {
-	pod := &v1.Pod{ObjectMeta: *c.planned.template.ObjectMeta.DeepCopy(), Spec: c.planned.template.Spec}
+	pod := &v1.Pod{ObjectMeta: *c.planned.template.ObjectMeta.DeepCopy(), Spec: *c.planned.template.Spec.DeepCopy()}
 	pod.GenerateName = c.planned.Name + "-"
+	for i, v := range pod.Spec.Volumes {
+		if claimref.Borrowed(&v) != "" { // it is lent only when nothing was refused
+			pod.Spec.Volumes[i].VolumeSource = claimref.Source(v.Name)
+		}
+	}
 	_, err := u.api.CoreV1().Pods(u.Namespace).Create(ctx, pod, metav1.CreateOptions{DryRun: []string{metav1.DryRunAll}})
 	// All of these are Forbidden, and differ only in their messages.
 	switch message := messageOf(err); {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
@@ -122,12 +123,7 @@ func (p *Project) warnOfOrphans(orphans []*workload) {
 func (w *workload) mounts(claim string) bool { return mounts(w.template.Spec, claim) }
 
 func mounts(spec v1.PodSpec, claim string) bool {
-	for _, volume := range spec.Volumes {
-		if volume.PersistentVolumeClaim != nil && volume.PersistentVolumeClaim.ClaimName == claim {
-			return true
-		}
-	}
-	return false
+	return claim != "" && slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool { return claimref.Named(&v) == claim })
 }
 
 // withoutNamespace goes on for a user who has a namespace, and may not change it.

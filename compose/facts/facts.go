@@ -27,6 +27,8 @@ type Peer struct {
 	Outdated bool   `json:"outdated,omitempty"`
 	// Folders: it can serve the volumes of live folders.
 	Folders bool `json:"folders,omitempty"`
+	// Borrows: its pods can borrow the claims of other namespaces.
+	Borrows bool `json:"borrows,omitempty"`
 	// Self marks the peer that has asked the others.
 	Self bool `json:"self,omitempty"`
 

@@ -14,6 +14,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -33,16 +34,16 @@ func (f Filler) peerFor(ctx context.Context, plan *compose.Plan, claim string) (
 		return "", fmt.Errorf("list volumes: %w", err)
 	}
 	pods := usersOf(plan, claim)
-	return choose(nodes.Items, pods, cmp.Or(homeOf(volumes.Items, plan.Namespace, pods), self))
+	return choose(nodes.Items, pods, cmp.Or(homeOf(volumes.Items, pods), self))
 }
 
 // homeOf returns a peer that has data of the pods already, that of a local volume first; "": none has. Their volumes
 // have to come together, and a local one cannot move.
-func homeOf(volumes []v1.PersistentVolume, namespace string, pods []*v1.Pod) (home string) {
+func homeOf(volumes []v1.PersistentVolume, pods []*v1.Pod) (home string) {
 	for i := range volumes {
 		pv, ref := &volumes[i], volumes[i].Spec.ClaimRef
-		if ref == nil || ref.Namespace != namespace || pv.Status.Phase != v1.VolumeBound || volume.AwaitsImport(pv) ||
-			!slices.ContainsFunc(pods, func(pod *v1.Pod) bool { return uses(pod.Spec, ref.Name) }) {
+		if ref == nil || pv.Status.Phase != v1.VolumeBound || volume.AwaitsImport(pv) ||
+			!slices.ContainsFunc(pods, func(pod *v1.Pod) bool { return claimref.Uses(pod, ref.Namespace, ref.Name) }) {
 			continue
 		}
 		if home == "" || volume.Kind(pv) == volume.KindLocal {
@@ -50,12 +51,6 @@ func homeOf(volumes []v1.PersistentVolume, namespace string, pods []*v1.Pod) (ho
 		}
 	}
 	return home
-}
-
-func uses(spec v1.PodSpec, claim string) bool {
-	return slices.ContainsFunc(spec.Volumes, func(v v1.Volume) bool {
-		return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim
-	})
 }
 
 // choose returns the Ready node that suits the pods best: one that they may run on, then one that takes new pods, then
@@ -107,8 +102,9 @@ func usersOf(plan *compose.Plan, claim string) (pods []*v1.Pod) {
 		case *batchv1.Job:
 			spec = workload.Spec.Template.Spec
 		}
-		if uses(spec, claim) {
-			pods = append(pods, &v1.Pod{Spec: spec})
+		pod := &v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: plan.Namespace}, Spec: spec}
+		if claimref.Uses(pod, plan.Namespace, claim) {
+			pods = append(pods, pod)
 		}
 	}
 	return pods

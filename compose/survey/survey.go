@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
@@ -164,6 +165,11 @@ func (s *Survey) WithoutFolders() (names []string) {
 		}
 	}
 	return names
+}
+
+// CanBorrow tells whether the version of all of them lets one project use the folder's volume of another.
+func (s *Survey) CanBorrow() bool {
+	return !slices.ContainsFunc(s.catalog.Answers, func(peer facts.Peer) bool { return peer.Answered() && !peer.Borrows })
 }
 
 // Room asks a peer for [facts.Peer.Room]. It is nil if the peer does not say; a failure there is among the Findings.

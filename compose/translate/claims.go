@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -113,11 +114,7 @@ func (m *mounting) attachClaim(u user, inPod, claim, subPath string) *v1.VolumeM
 	case u.pod.replicas > 1 && len(m.site.Peers) != 1:
 		m.note(u.key("deploy.replicas"), "all replicas run on one peer and fail over together, because they share a volume")
 	}
-	return u.attach(stableLabel(inPod), claimSource(claim), subPath)
-}
-
-func claimSource(name string) v1.VolumeSource {
-	return v1.VolumeSource{PersistentVolumeClaim: &v1.PersistentVolumeClaimVolumeSource{ClaimName: name}}
+	return u.attach(stableLabel(inPod), claimref.Source(claim), subPath)
 }
 
 // joinGroups gives all pods of a chain of shared claims one claim in common, which they need not mount. The scheduler
@@ -137,7 +134,7 @@ func (m *mounting) joinGroups() {
 		common := slices.MaxFunc(slices.Sorted(maps.Keys(users)), func(a, b string) int { return users[a] - users[b] })
 		for _, p := range group {
 			if !slices.Contains(m.exclusiveClaims(p), common) {
-				p.addVolume(stableLabel("claim-"+common), claimSource(common))
+				p.addVolume(stableLabel("claim-"+common), claimref.Source(common))
 			}
 		}
 	}

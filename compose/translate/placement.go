@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -39,7 +40,9 @@ func (t *translation) placement() {
 	}
 	t.findHomes()
 	if t.site.Folders.Mode == compose.LiveFolders {
+		t.unborrowPinned()
 		t.joinProject()
+		t.joinLenders()
 	}
 	for _, group := range t.volumeGroups() {
 		var all pod
@@ -81,8 +84,8 @@ func (t *translation) volumeGroups() (groups [][]*pod) {
 // exclusiveClaims returns the pod's claims that are on one machine at a time.
 func (t *translation) exclusiveClaims(p *pod) (claims []string) {
 	for _, v := range p.template.Spec.Volumes {
-		if source := v.PersistentVolumeClaim; source != nil && !t.onManyMachines(source.ClaimName) {
-			claims = append(claims, source.ClaimName)
+		if claim := claimref.Named(&v); claim != "" && !t.onManyMachines(claim) {
+			claims = append(claims, claim)
 		}
 	}
 	return claims

@@ -147,6 +147,8 @@ func (m *mounting) mount(u user, all []user) {
 		m.mountSocket(u)
 	case live.Stays != "":
 		m.mountStaying(u, live)
+	case live.Borrowed != "":
+		m.mountBorrowed(u, live)
 	case live.Path != "":
 		m.mountFolder(u, live, all)
 	case kind == types.VolumeTypeBind && relative:

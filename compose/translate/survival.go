@@ -11,6 +11,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -36,7 +37,7 @@ func (t *translation) joinProject() {
 	t.plan.Common = common
 	for _, p := range slices.Concat(joining...) {
 		if !slices.Contains(t.exclusiveClaims(p), common) {
-			p.addVolume(stableLabel("claim-"+common), claimSource(common))
+			p.addVolume(stableLabel("claim-"+common), claimref.Source(common))
 		}
 	}
 }
@@ -85,7 +86,7 @@ func (t *translation) writesClaim(p *pod) bool {
 	for _, v := range p.template.Spec.Volumes {
 		for _, s := range p.services {
 			writes := func(vm v1.VolumeMount) bool { return vm.Name == v.Name && !vm.ReadOnly }
-			if v.PersistentVolumeClaim != nil && slices.ContainsFunc(s.container.VolumeMounts, writes) {
+			if claimref.Named(&v) != "" && slices.ContainsFunc(s.container.VolumeMounts, writes) {
 				return true
 			}
 		}

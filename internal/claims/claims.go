@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "k8s.io/api/core/v1"
@@ -18,14 +17,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 )
-
-// Split reads an argument of the form CLAIM or NAMESPACE/CLAIM. The first form is in the given namespace.
-func Split(arg, namespace string) (ns, name string) {
-	if ns, name, ok := strings.Cut(arg, "/"); ok {
-		return ns, name
-	}
-	return namespace, arg
-}
 
 // StagingPrefix begins the name of a claim that a restore unpacks a backup into, for another claim.
 const StagingPrefix = "rookery-restore-"

@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -26,7 +27,7 @@ type Group struct {
 	Pods    []v1.Pod // neither finished nor terminating
 }
 
-// Claimed is a volume with the name of its claim.
+// Claimed is a volume with a reference to its claim, from the namespace in which its group was asked for.
 type Claimed struct {
 	Claim string
 	PV    *v1.PersistentVolume
@@ -34,54 +35,58 @@ type Claimed struct {
 
 // GroupOf returns the group of a claim with a replicated volume.
 func GroupOf(ctx context.Context, client kubernetes.Interface, namespace, claim string) (g Group, _ error) {
-	rest, err := UnfinishedPods(ctx, client, namespace)
-	if err != nil {
-		return g, err
-	}
 	seen := map[string]bool{}
-	for queue := []string{claim}; len(queue) > 0; queue = queue[1:] {
-		name := queue[0]
-		if seen[name] {
-			continue
+	for next := []string{claim}; len(next) > 0; {
+		var connecting []string
+		for _, ref := range next {
+			if seen[ref] {
+				continue
+			}
+			seen[ref] = true
+			if connects, err := g.add(ctx, client, namespace, ref); err != nil {
+				return g, err
+			} else if connects {
+				connecting = append(connecting, ref)
+			}
 		}
-		seen[name] = true
-		connects, err := g.add(ctx, client, namespace, name)
+		pods, err := Pods(ctx, client, namespace, connecting...)
 		if err != nil {
 			return g, err
 		}
-		rest = slices.DeleteFunc(rest, func(pod v1.Pod) bool {
-			member := connects && pod.DeletionTimestamp == nil && slices.Contains(OfPod(&pod), name)
-			if member {
-				g.Pods, queue = append(g.Pods, pod), append(queue, OfPod(&pod)...)
+		next = nil
+		for _, pod := range pods {
+			same := func(other v1.Pod) bool { return other.Namespace == pod.Namespace && other.Name == pod.Name }
+			if pod.DeletionTimestamp == nil && !slices.ContainsFunc(g.Pods, same) {
+				g.Pods, next = append(g.Pods, pod), append(next, claimref.All(&pod, namespace)...)
 			}
-			return member
-		})
+		}
 	}
 	return g, nil
 }
 
 // add notes the volume of a claim, and tells whether the claim's pods belong to the group.
-func (g *Group) add(ctx context.Context, client kubernetes.Interface, namespace, name string) (bool, error) {
+func (g *Group) add(ctx context.Context, client kubernetes.Interface, from, ref string) (bool, error) {
+	namespace, name := claimref.Split(ref, from)
 	claim, err := client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) || err == nil && claim.Spec.VolumeName == "" {
 		return false, nil // no pod runs with it yet
 	}
 	if err != nil {
-		return false, fmt.Errorf("read claim %s: %w", name, err)
+		return false, fmt.Errorf("read claim %s: %w", ref, err)
 	}
 	pv, err := client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	if err != nil {
-		return false, fmt.Errorf("read the volume of claim %s: %w", name, err)
+		return false, fmt.Errorf("read the volume of claim %s: %w", ref, err)
 	}
 	if claim.DeletionTimestamp != nil {
-		g.deleted = name
+		g.deleted = ref
 	}
 	switch owner := metav1.GetControllerOf(claim); {
 	case owner != nil && owner.Kind == "Pod":
 	case volume.Kind(pv) == volume.KindReplicated:
-		g.Volumes = append(g.Volumes, Claimed{name, pv})
+		g.Volumes = append(g.Volumes, Claimed{ref, pv})
 	case volume.Kind(pv) == volume.KindLocal:
-		g.local = append(g.local, Claimed{name, pv})
+		g.local = append(g.local, Claimed{ref, pv})
 	}
 	return volume.Kind(pv) == volume.KindReplicated, nil
 }
@@ -137,7 +142,11 @@ func EvictableTogether(ctx context.Context, client kubernetes.Interface, pods []
 	if len(pods) < 2 {
 		return nil
 	}
-	budgets, err := client.PolicyV1().PodDisruptionBudgets(pods[0].Namespace).List(ctx, metav1.ListOptions{})
+	namespace := pods[0].Namespace
+	if slices.ContainsFunc(pods, func(pod v1.Pod) bool { return pod.Namespace != namespace }) {
+		namespace = metav1.NamespaceAll
+	}
+	budgets, err := client.PolicyV1().PodDisruptionBudgets(namespace).List(ctx, metav1.ListOptions{})
 	if err != nil {
 		return fmt.Errorf("list PodDisruptionBudgets: %w", err)
 	}
@@ -148,7 +157,7 @@ func EvictableTogether(ctx context.Context, client kubernetes.Interface, pods []
 		}
 		var covered int32
 		for _, pod := range pods {
-			if selector.Matches(labels.Set(pod.Labels)) {
+			if pod.Namespace == budget.Namespace && selector.Matches(labels.Set(pod.Labels)) {
 				covered++
 			}
 		}

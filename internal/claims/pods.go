@@ -14,34 +14,33 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
-// Pods returns the pods that use a claim and have not finished, pending and terminating ones included.
-func Pods(ctx context.Context, client kubernetes.Interface, namespace, claim string) ([]v1.Pod, error) {
-	pods, err := UnfinishedPods(ctx, client, namespace)
-	return slices.DeleteFunc(pods, func(pod v1.Pod) bool { return !slices.Contains(OfPod(&pod), claim) }), err
-}
-
-// UnfinishedPods returns the pods of a namespace that have neither succeeded nor failed.
-func UnfinishedPods(ctx context.Context, client kubernetes.Interface, namespace string) ([]v1.Pod, error) {
-	list, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list pods of namespace %s: %w", namespace, err)
-	}
-	return slices.DeleteFunc(list.Items, func(pod v1.Pod) bool {
-		return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed
-	}), nil
-}
-
-// OfPod returns the names of a pod's claims, those of its generic ephemeral volumes included.
-func OfPod(pod *v1.Pod) (claims []string) {
-	for i := range pod.Spec.Volumes {
-		if name := volume.ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
-			claims = append(claims, name)
+// Pods returns the pods that use one of these claims and have not finished, pending and terminating ones included. So are
+// those of the namespaces that a claim is lent to.
+func Pods(ctx context.Context, client kubernetes.Interface, from string, refs ...string) (pods []v1.Pod, _ error) {
+	var namespaces []string
+	for _, ref := range refs {
+		namespace, name := claimref.Split(ref, from)
+		namespaces = append(namespaces, namespace)
+		if claim, err := client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{}); err == nil {
+			namespaces = append(namespaces, claimref.Borrowers(claim)...)
+		} else if !apierrors.IsNotFound(err) {
+			return nil, fmt.Errorf("read claim %s: %w", ref, err)
 		}
 	}
-	return claims
+	slices.Sort(namespaces)
+	for _, namespace := range slices.Compact(namespaces) {
+		list, err := client.CoreV1().Pods(namespace).List(ctx, metav1.ListOptions{})
+		if err != nil {
+			return nil, fmt.Errorf("list pods of namespace %s: %w", namespace, err)
+		}
+		pods = append(pods, list.Items...)
+	}
+	return slices.DeleteFunc(pods, func(pod v1.Pod) bool {
+		return pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed || !claimref.Uses(&pod, from, refs...)
+	}), nil
 }
 
 // Stopping is how a pod is ended. The zero value is an eviction with the pod's own grace period.

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/uuid"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -72,7 +73,7 @@ func (r Restorer) create(ctx context.Context, item Item) error {
 }
 
 func (r Restorer) createClaim(ctx context.Context, item Item, found volume.Found) (*v1.PersistentVolumeClaim, error) {
-	namespace, name := claims.Split(item.Claim, "")
+	namespace, name := claimref.Split(item.Claim, "")
 	claim, err := found.Claim(namespace, name)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -137,9 +138,9 @@ func (p Plan) LeftOut(others []inventory.Kept) (notes []string) {
 // Add plans for the data of one claim, or says why it cannot be restored. It changes nothing but the plan. as is a new
 // claim that gets the data, as NAME or NAMESPACE/NAME; "": its own.
 func (r Restorer) Add(ctx context.Context, p *Plan, data inventory.Kept, as string) (item Item, err error) {
-	namespace, name := claims.Split(data.Claim, metav1.NamespaceDefault)
+	namespace, name := claimref.Split(data.Claim, metav1.NamespaceDefault)
 	if as != "" {
-		namespace, name = claims.Split(as, namespace)
+		namespace, name = claimref.Split(as, namespace)
 	}
 	if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return item, fmt.Errorf("%q is no name of a claim: use lower case letters, digits and dashes", as)
@@ -192,7 +193,7 @@ func (r Restorer) checkDeletion(ctx context.Context, data inventory.Kept) error 
 
 // inPlace completes an item whose claim has a volume.
 func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
-	namespace, name := claims.Split(item.Claim, "")
+	namespace, name := claimref.Split(item.Claim, "")
 	pv, err := claims.Volume(ctx, r.API, namespace, name)
 	switch data := item.From; {
 	case err != nil:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
@@ -83,16 +82,15 @@ func (v Volumes) Blocking(ctx context.Context, all []*State) ([]v1.Pod, error) {
 
 // users are the unfinished pods of the groups of volumes.
 func (v Volumes) users(ctx context.Context, of []*State) ([]v1.Pod, error) {
-	used := map[string]bool{}
+	var used []string
 	for _, s := range of {
 		for _, r := range s.group {
-			used[path.Base(r.Claim)] = true
+			if r.Claim != "" && !slices.Contains(used, r.Claim) {
+				used = append(used, r.Claim)
+			}
 		}
 	}
-	pods, err := claims.UnfinishedPods(ctx, v.API, path.Dir(of[0].Record.Claim))
-	return slices.DeleteFunc(pods, func(pod v1.Pod) bool {
-		return !slices.ContainsFunc(claims.OfPod(&pod), func(claim string) bool { return used[claim] })
-	}), err
+	return claims.Pods(ctx, v.API, "", used...)
 }
 
 // started tells whether a container of a pod has run, so that the pod has its volumes.

@@ -7,8 +7,10 @@ import (
 	"os"
 
 	v1 "k8s.io/api/core/v1"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/component-helpers/storage/ephemeral"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -20,9 +22,34 @@ type Store interface {
 	Open(ctx context.Context, pv *v1.PersistentVolume) (string, error)
 }
 
+// UseListers lets pods borrow the claims of other namespaces, which the API does not show to a node. Call it before Setup.
+func (m *Manager) UseListers(claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) {
+	m.claims, m.volumes = claims, volumes
+}
+
+// bound returns the claim behind a pod's volume, and its PersistentVolume.
+func (m *Manager) bound(pod *v1.Pod, v *v1.Volume, src spec.Sources) (*v1.PersistentVolumeClaim, *v1.PersistentVolume, error) {
+	key := claimref.Borrowed(v)
+	if key == "" {
+		return src.PersistentVolume(pod.Namespace, volume.ClaimName(pod, v))
+	} else if m.claims == nil {
+		return nil, nil, errors.ErrUnsupported
+	}
+	namespace, name := claimref.Of(pod, v)
+	claim, _ := m.claims.PersistentVolumeClaims(namespace).Get(name) // nil: there is none
+	if err := claimref.CheckLent(key, claim, pod.Namespace); err != nil {
+		return nil, nil, err
+	}
+	pv, err := m.volumes.Get(claim.Spec.VolumeName)
+	if err != nil || claim.Status.Phase != v1.ClaimBound || volume.Kind(pv) != volume.KindReplicated {
+		return nil, nil, fmt.Errorf("claim %s has no replicated volume: see `rookery -n %s describe pvc %s`", key, namespace, name)
+	}
+	return claim, pv, nil
+}
+
 // claimed makes the PersistentVolume behind a claim ready.
 func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src spec.Sources) error {
-	claim, pv, err := src.PersistentVolume(pod.Namespace, volume.ClaimName(pod, v))
+	claim, pv, err := m.bound(pod, v, src)
 	if err != nil {
 		return err
 	}

@@ -9,9 +9,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/du"
-	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // Disk is what a pod's directory takes.
@@ -39,7 +39,7 @@ func (m *Manager) Disk(ctx context.Context, pod *v1.Pod) (Disk, error) {
 				return out, err
 			}
 			out.EmptyDirs[v.Name] = u
-		} else if volume.ClaimName(pod, v) != "" || v.NFS != nil {
+		} else if _, claim := claimref.Of(pod, v); claim != "" || v.NFS != nil {
 			elsewhere[v.Name] = true // a look at it would wait for a server that is gone
 		}
 	}

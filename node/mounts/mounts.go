@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -111,6 +112,8 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 		users = nil                           // the engine's file system cannot be mapped; anybody may read it
 	case v.PersistentVolumeClaim != nil:
 		out.ReadOnly = out.ReadOnly || v.PersistentVolumeClaim.ReadOnly
+	case v.CSI != nil:
+		out.ReadOnly = out.ReadOnly || ptr.Deref(v.CSI.ReadOnly, false)
 	case v.NFS != nil:
 		out.ReadOnly = out.ReadOnly || v.NFS.ReadOnly
 	case v.EmptyDir == nil && v.Ephemeral == nil:

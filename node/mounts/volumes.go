@@ -18,7 +18,9 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	corelisters "k8s.io/client-go/listers/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -36,6 +38,9 @@ type Manager struct {
 	tokens Tokens
 	store  Store
 	label  string // see UseLabel
+	// See UseListers.
+	claims  corelisters.PersistentVolumeClaimLister
+	volumes corelisters.PersistentVolumeLister
 
 	seeding sync.Map // of the directories that are being filled from an image; see hold
 	paths   hostPaths
@@ -107,7 +112,7 @@ func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options 
 		return time.Time{}, hostPath(v.HostPath)
 	case projected(v):
 		return m.project(ctx, pod, v, info, src)
-	case volume.ClaimName(pod, v) != "":
+	case volume.ClaimName(pod, v) != "", claimref.Borrowed(v) != "":
 		return time.Time{}, m.claimed(ctx, pod, v, src)
 	case v.NFS != nil:
 		return time.Time{}, m.nfs(ctx, m.volumeDir(pod.UID, v.Name), v.NFS, options.MountOptions)

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 // sharedLabel is that of files which any container may use, in the policies of Fedora and of Debian. It has no
@@ -42,8 +44,12 @@ func SandboxLabel(pod *v1.Pod, host Host) []string {
 	if sc := pod.Spec.SecurityContext; sc != nil && sc.SELinuxOptions != nil {
 		o = *sc.SELinuxOptions
 	}
+	borrowed := slices.IndexFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return claimref.Borrowed(&v) != "" })
 	switch {
 	case o.Level != "", pod.Spec.HostPID, pod.Spec.HostIPC: // with the host's namespaces the engine does not confine it
+	case borrowed >= 0:
+		lender, _ := claimref.Of(pod, &pod.Spec.Volumes[borrowed])
+		o.Level = level("namespace " + lender)
 	case slices.ContainsFunc(pod.Spec.Volumes, func(v v1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil }):
 		o.Level = level("namespace " + pod.Namespace)
 	case labelled(&o) || slices.ContainsFunc(Containers(pod), func(c *v1.Container) bool {

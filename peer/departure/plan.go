@@ -16,6 +16,7 @@ import (
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -56,7 +57,7 @@ func plan(v view) []fate {
 	for i := range fates {
 		if f := &fates[i]; f.stays == nil {
 			f.stays = v.place(site, f.pod)
-			f.serves = f.stays == nil && podutil.IsPodReady(f.pod) && len(claimsOf(f.pod)) == 0 && v.surging[metav1.GetControllerOf(f.pod).UID]
+			f.serves = f.stays == nil && podutil.IsPodReady(f.pod) && len(claimref.All(f.pod, "")) == 0 && v.surging[metav1.GetControllerOf(f.pod).UID]
 		}
 	}
 	v.keepTogether(fates)
@@ -101,8 +102,9 @@ func (v view) place(site *placement.Site, pod *v1.Pod) error {
 
 // reaches says why the pod would not have its volumes on a node in time. The error reads after the node's name.
 func (v view) reaches(pod *v1.Pod, node *v1.Node) error {
-	for _, name := range claimsOf(pod) {
-		claim, err := v.claims.PersistentVolumeClaims(pod.Namespace).Get(name)
+	for _, ref := range claimref.All(pod, "") {
+		namespace, name := claimref.Split(ref, "")
+		claim, err := v.claims.PersistentVolumeClaims(namespace).Get(name)
 		if err != nil {
 			return fmt.Errorf("would not find claim %s", name)
 		}
@@ -154,15 +156,6 @@ func surges(strategy appsv1.DeploymentStrategy) bool {
 	}
 	surge, err := intstr.GetScaledValueFromIntOrPercent(rolling.MaxSurge, 100, true)
 	return err == nil && surge > 0
-}
-
-func claimsOf(pod *v1.Pod) (names []string) {
-	for i := range pod.Spec.Volumes {
-		if name := volume.ClaimName(pod, &pod.Spec.Volumes[i]); name != "" {
-			names = append(names, name)
-		}
-	}
-	return names
 }
 
 func priority(pod *v1.Pod) int32 {

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/prefetch"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -164,12 +165,10 @@ func (l *leader) heldByVolume(ctx context.Context, clients Clients, w workload) 
 	if err != nil {
 		return "", err
 	}
-	claims := map[string]bool{}
+	var claims []string
 	for _, pod := range pods {
 		if workloadOf(pod) == w {
-			for _, v := range pod.Spec.Volumes {
-				claims[volume.ClaimName(pod, &v)] = true
-			}
+			claims = append(claims, claimref.All(pod, "")...)
 		}
 	}
 	volumes, err := clients.Typed.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
@@ -178,7 +177,7 @@ func (l *leader) heldByVolume(ctx context.Context, clients Clients, w workload) 
 	}
 	for _, pv := range volumes.Items {
 		ref := pv.Spec.ClaimRef
-		if busy := volume.Busy(&pv, ""); busy != nil && ref != nil && ref.Namespace == w.Namespace && claims[ref.Name] {
+		if busy := volume.Busy(&pv, ""); busy != nil && ref != nil && slices.Contains(claims, ref.Namespace+"/"+ref.Name) {
 			return busy.Error(), nil
 		}
 	}

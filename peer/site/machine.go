@@ -45,6 +45,7 @@ func (s *Server) look(ctx context.Context, q facts.Question) facts.Peer {
 	defer cancel()
 	a := &answer{Peer: facts.Peer{
 		Folders:      true,
+		Borrows:      true,
 		Architecture: goruntime.GOARCH,
 		Paths:        map[string]facts.File{}, Images: map[string]facts.Image{}, Unknown: map[string]string{},
 	}}

@@ -83,7 +83,7 @@ func (o Objects) Problems() []admin.Problem {
 	sets := c.replicated()
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.sources(), c.unfinishedProjects(), c.orphanedFolders(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
-		c.danglingLinks(),
+		c.danglingLinks(), c.lentClaims(),
 		c.survival(sets), c.moves(sets), c.strategies(), c.outdatedPeers())
 }
 

@@ -2,9 +2,11 @@ package status
 
 import (
 	"fmt"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
@@ -31,6 +33,20 @@ func (c comparison) orphanedFolders() (all []admin.Problem) {
 				ID: "folder", Early: admin.Hidden, Patience: settleTime,
 				What: fmt.Sprintf("is no longer what %s shows: it was restored, or that machine has left the cluster", s.Path),
 				Do:   "run `rookery compose up -d --folders=live` in the project's directory, on the peer that is to have the folder",
+			}))
+		}
+	}
+	return all
+}
+
+// lentClaims are those that were deleted while other projects are up with their folders.
+func (c comparison) lentClaims() (all []admin.Problem) {
+	for _, claim := range c.Claims {
+		if others := strings.Join(claimref.Borrowers(claim), ", "); others != "" && claim.DeletionTimestamp != nil {
+			all = append(all, c.about("claim", claim, admin.Problem{
+				ID: "lent", Early: admin.Hidden, Patience: settleTime,
+				What: fmt.Sprintf("was deleted, and stays while other projects use %s: %s", folder.StatusOf(claim).Path, others),
+				Do:   "run `rookery compose down` for each of these, and then `up -d`: the folder gets a new volume with its files",
 			}))
 		}
 	}

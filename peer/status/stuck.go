@@ -10,6 +10,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -79,12 +80,12 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 func (c comparison) volumeAway(pod *corev1.Pod) *corev1.PersistentVolume {
 	for _, pv := range c.Volumes {
 		claim, home := pv.Spec.ClaimRef, volume.Home(pv)
-		if claim == nil || claim.Namespace != pod.Namespace || pv.Status.Phase == corev1.VolumeReleased || home == "" ||
+		if claim == nil || pv.Status.Phase == corev1.VolumeReleased || home == "" ||
 			c.Alive(home) && slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == home }) {
 			continue
 		}
 		if slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
-			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == claim.Name
+			return claimref.Key(claimref.Named(&v), pod.Namespace) == claim.Namespace+"/"+claim.Name
 		}) {
 			return pv
 		}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -97,9 +98,9 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		if path := pod.Spec.Volumes[i].HostPath; path != nil && writes(pod, pod.Spec.Volumes[i].Name) {
 			return "no other machine has what it writes to the hostPath " + path.Path
 		}
-		name := volume.ClaimName(pod, &pod.Spec.Volumes[i])
+		namespace, name := claimref.Of(pod, &pod.Spec.Volumes[i])
 		claim := find(c.Claims, func(claim *corev1.PersistentVolumeClaim) bool {
-			return claim.Namespace == pod.Namespace && claim.Name == name
+			return claim.Namespace == namespace && claim.Name == name
 		})
 		if claim == nil || pod.Spec.Volumes[i].Ephemeral != nil {
 			continue

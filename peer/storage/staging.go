@@ -19,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
@@ -49,7 +50,7 @@ type staging struct {
 
 // claimOf is the claim that an item's files are unpacked into.
 func (s staging) claimOf(item rewind.Item) (namespace, name string) {
-	if namespace, name = claims.Split(item.Claim, ""); item.Volume != "" {
+	if namespace, name = claimref.Split(item.Claim, ""); item.Volume != "" {
 		name = claims.StagingPrefix + operation.Digest(s.run.Operation.ID, name)
 	}
 	return namespace, name

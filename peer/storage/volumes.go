@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
@@ -63,7 +64,7 @@ func (s *Server) move(r *http.Request) (any, error) {
 		plan, err := spec.move(client, nil).Plan(r.Context())
 		for _, claim := range plan.Claims {
 			if claim != spec.Claim {
-				op.Claims = append(op.Claims, spec.Namespace+"/"+claim)
+				op.Claims = append(op.Claims, claimref.Key(claim, spec.Namespace))
 			}
 		}
 		return body.planned(op, plan, err)

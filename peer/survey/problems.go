@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -67,9 +68,10 @@ func (s Survey) missingClaims() (map[string]bool, error) {
 	missing := map[string]bool{}
 	pods, err := s.Pods.List(labels.Everything())
 	for _, pod := range slices.DeleteFunc(pods, func(pod *v1.Pod) bool { return pod.Spec.NodeName != "" }) {
-		for _, claim := range claims.OfPod(pod) {
-			if _, err := s.Claims.PersistentVolumeClaims(pod.Namespace).Get(claim); err != nil {
-				missing[pod.Namespace+"/"+claim] = true
+		for _, key := range claimref.All(pod, "") {
+			namespace, name := claimref.Split(key, "")
+			if _, err := s.Claims.PersistentVolumeClaims(namespace).Get(name); err != nil {
+				missing[key] = true
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 
 // Plan is what a move takes along. Both lists are empty if all is on the other peer already.
 type Plan struct {
-	Claims []string `json:"claims"` // whose volumes move
+	Claims []string `json:"claims"` // whose volumes move; NAMESPACE/NAME for those of other namespaces
 	Pods   []string `json:"pods"`   // that end, and are replaced there
 }
 

@@ -156,20 +156,22 @@ func (m *Move) remaining(ctx context.Context, volumes []claims.Claimed) (left []
 
 // checkSuccessors is an error if the scheduler has put a new pod of the volumes on another peer than the target.
 func (m *Move) checkSuccessors(ctx context.Context, volumes []claims.Claimed, evicted map[types.UID]bool) error {
-	pods, err := claims.UnfinishedPods(ctx, m.API, m.Namespace)
+	var moving []string
+	for _, v := range volumes {
+		moving = append(moving, v.Claim)
+	}
+	pods, err := claims.Pods(ctx, m.API, m.Namespace, moving...)
 	for _, pod := range pods {
-		node, used := pod.Spec.NodeName, claims.OfPod(&pod)
+		node := pod.Spec.NodeName
 		if node == "" || node == m.To || evicted[pod.UID] || pod.DeletionTimestamp != nil {
 			continue
 		}
-		if slices.ContainsFunc(volumes, func(v claims.Claimed) bool { return slices.Contains(used, v.Claim) }) {
-			m.stays = true
-			if err := m.checkTarget(ctx); err != nil {
-				return fmt.Errorf("pod %s is on %s instead: %w", pod.Name, node, err)
-			}
-			return fmt.Errorf("the scheduler has put pod %s on %s: see whether %s has room for it, and suits its "+
-				"nodeSelector, affinity and tolerations", pod.Name, node, m.To)
+		m.stays = true
+		if err := m.checkTarget(ctx); err != nil {
+			return fmt.Errorf("pod %s is on %s instead: %w", pod.Name, node, err)
 		}
+		return fmt.Errorf("the scheduler has put pod %s on %s: see whether %s has room for it, and suits its "+
+			"nodeSelector, affinity and tolerations", pod.Name, node, m.To)
 	}
 	return err
 }

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -119,7 +120,7 @@ func (p Promoter) Run(ctx context.Context, plan Plan) error {
 
 // replaceStranded deletes the pods of a claim that would stay on a peer which is away.
 func (p Promoter) replaceStranded(ctx context.Context, claim string, plan Plan) error {
-	namespace, name := claims.Split(claim, "")
+	namespace, name := claimref.Split(claim, "")
 	pods, err := claims.Pods(ctx, p.API, namespace, name)
 	for _, pod := range pods {
 		if err != nil || !plan.Away || pod.Spec.NodeName != plan.Peer || pod.DeletionTimestamp != nil {

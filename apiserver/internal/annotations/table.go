@@ -149,6 +149,7 @@ func managedKeys() []key {
 		annotation("rookery.io/folder", claim),
 		annotation("rookery.io/folder-request", claim),
 		label("rookery.io/folder-of", "VolumeSnapshot"),
+		annotation("rookery.io/lent-to", claim),
 		label("compose.rookery.io/project"),
 		label("compose.rookery.io/service"),
 		annotation("compose.rookery.io/images", "Pod"),

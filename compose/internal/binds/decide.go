@@ -39,6 +39,8 @@ type Decision struct {
 	Entries              []folder.Entry // of all projects on this machine
 	Pods                 []v1.Pod       // of this machine
 	Disk                 Disk
+	// Lendable are the claims of other projects' directories that this one's pods could use, by NAMESPACE/NAME.
+	Lendable map[string]bool
 	// IsOriginal tells the claims of bind mounts.
 	IsOriginal func(*v1.PersistentVolumeClaim) bool
 	// Agreed: all absolute paths may be taken over. Otherwise Agrees, unless it is nil, asks that of one.
@@ -104,7 +106,8 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 		return none, nil
 	}
 	before, stays := d.Site.Folders.Sources[s.Key], compose.Folder{Path: s.is.Path, File: s.is.File}
-	if before.Stays != "" && d.Site.Folders.Peer != d.Site.Local && s.is.Empty {
+	borrowed, can := d.borrow(s, before)
+	if !can && (before.Stays != "" || before.Borrowed != "") && d.Site.Folders.Peer != d.Site.Local && s.is.Empty {
 		return none, fmt.Errorf("it is not replicated, and only %s has its files: copy them here first", d.Site.Folders.Peer)
 	}
 	for _, f := range outer {
@@ -118,11 +121,33 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 			return stays, nil
 		}
 	}
+	if can {
+		return borrowed, nil
+	}
 	var err error
 	if stays.Stays, err = d.whyStays(s, before); stays.Stays != "" || err != nil {
 		return stays, err
 	}
 	return compose.Folder{Top: s.Key, Path: s.is.Path, File: s.is.File}, nil
+}
+
+// borrow finds another project's volume with a source's current data. A released one counts only if this project has had
+// it before: so the order of `up` does not matter, and a project that was given up keeps nothing.
+func (d Decision) borrow(s found, before compose.Folder) (f compose.Folder, can bool) {
+	if s.Stays != "" || s.is.Stays != "" {
+		return f, false
+	}
+	f, can = before, d.Lendable[before.Borrowed] // its folder may be on a machine that is lost
+	for _, e := range d.Entries {
+		in := compose.Folder{Borrowed: e.Namespace + "/" + e.Claim, Path: e.Path, Sub: below(e.Path, s.is.Path)}
+		has := d.Lendable[in.Borrowed] && folder.Contains(e.Path, s.is.Path)
+		if has && e.State == folder.Attached {
+			return in, true
+		} else if in.Borrowed == before.Borrowed {
+			f, can = in, has && d.neighbour(Facts{Path: e.Path}) == ""
+		}
+	}
+	return f, can
 }
 
 // checkUnmoved is an error for a source that leads elsewhere than to the directory on which its volume is mounted.
@@ -194,7 +219,7 @@ func (d Decision) entry(claim *v1.PersistentVolumeClaim) folder.Entry {
 
 // isElsewhere tells an absolute path that means another peer's.
 func (d Decision) isElsewhere(s found) bool {
-	if !path.IsAbs(s.Key) || d.Site.Folders.Sources[s.Key].Top != "" {
+	if before := d.Site.Folders.Sources[s.Key]; !path.IsAbs(s.Key) || before.Top != "" || before.Borrowed != "" {
 		return false
 	}
 	if homes := d.Site.Homes.Peers(s.Key, ""); len(homes) > 0 {
@@ -217,7 +242,7 @@ func (d Decision) whyStays(s found, before compose.Folder) (string, error) {
 	})
 	neighbour := d.neighbour(s.is)
 	switch {
-	case !absolute || known || d.Agreed || s.is.Empty && !s.is.OtherDisk && before.Stays == "":
+	case !absolute || known || d.Agreed || before.Borrowed != "" || s.is.Empty && !s.is.OtherDisk && before.Stays == "":
 	case before.Stays != "" && before.Stays != unasked:
 		return before.Stays, nil
 	case neighbour != "":
@@ -241,7 +266,7 @@ func (d Decision) neighbour(is Facts) string {
 			if e.Namespace == d.Namespace {
 				return e.Path + " is a volume of its own: `down` and `up` make one of both"
 			}
-			return fmt.Sprintf("project %s has %s too: only the services of one project can take it along", e.Namespace, e.Path)
+			return fmt.Sprintf("project %s has %s: `down` both, and run `up --folders=live` for this one first", e.Namespace, e.Path)
 		}
 	}
 	for i := range d.Pods {

@@ -44,6 +44,20 @@ func TestDecide(t *testing.T) {
 			d.Entries = []folder.Entry{{Namespace: "tv", Path: path, File: strings.Contains(path, "."), State: folder.Attached}}
 		}
 	}
+	// lends is another project's folder in a state, "" if it is on another machine. had: it was borrowed the last time.
+	lends := func(state folder.State, had bool, more ...folder.Entry) func(*Decision) {
+		return func(d *Decision) {
+			if d.Lendable, d.Entries = map[string]bool{"tv/c": true, "dl/c": true}, more; state != "" {
+				d.Entries = append(d.Entries, folder.Entry{Namespace: "tv", Claim: "c", Path: "/srv/m", State: state})
+			}
+			if had {
+				d.Site.Folders.Sources = map[string]compose.Folder{"../srv/m/a": {Borrowed: "tv/c", Path: "/srv/m", Sub: "a"}}
+			}
+		}
+	}
+	third := func(path string) folder.Entry {
+		return folder.Entry{Namespace: "dl", Claim: "c", Path: path, State: folder.Attached}
+	}
 	binds := func(path string) func(*Decision) {
 		return func(d *Decision) {
 			d.Pods = []v1.Pod{{Spec: v1.PodSpec{Volumes: []v1.Volume{{VolumeSource: v1.VolumeSource{HostPath: &v1.HostPathVolumeSource{Path: path}}}}}}}
@@ -61,7 +75,14 @@ func TestDecide(t *testing.T) {
 		{"absolute, agreed", "/srv/db", "/srv/db+", func(d *Decision) { d.Agrees = func(string) bool { return true } }},
 		{"another peer's", "/srv/new", "copy", func(d *Decision) { d.Site.Paths = map[string]compose.HostPath{"/srv/new": {"b": {}}} }},
 		{"at home elsewhere", "/srv/db", "copy", func(d *Decision) { d.Site.Homes = compose.Homes{{Path: "/srv/db", Peers: []string{"b"}}} }},
-		{"another project's", "../media/films data", "stays data+", other("/media")},
+		{"borrowed", "/srv/m /srv/m/a.conf ../srv/m/a", "tv/c+ tv/c+a.conf tv/c+a", lends(folder.Attached, false)},
+		{"above another project's", "../srv /srv/m", "stays stays", lends(folder.Attached, false)},
+		{"of a project that is down", "../srv/m/a", "../srv/m/a+", lends(folder.Released, false)},
+		{"borrowed again", "../srv/m/a", "tv/c+a", lends(folder.Released, true)},
+		{"borrowed, of a lost machine", "../srv/m/a", "tv/c+a", lends("", true)},
+		{"a third project has it now", "../srv/m/a", "dl/c+", lends(folder.Released, true, third("/srv/m/a"))},
+		{"a third project has another part", "../srv/m/a", "../srv/m/a+", lends(folder.Released, true, third("/srv/m/b"))},
+		{"another project's, which cannot be lent", "../media/films data", "stays data+", other("/media")},
 		{"a file of two projects", "a.conf", "a.conf+", other("/app/a.conf")},
 		{"in a pod's hostPath", "data a.conf", "stays a.conf+", binds("/app")},
 		{"a monitor has all", "data", "data+", binds("/")},
@@ -94,7 +115,7 @@ func TestDecide(t *testing.T) {
 				case f.Stays != "":
 					got = append(got, "stays")
 				default:
-					got = append(got, f.Top+"+"+f.Sub)
+					got = append(got, f.Top+f.Borrowed+"+"+f.Sub)
 				}
 			}
 			if err != nil || strings.Join(got, " ") != tt.want {

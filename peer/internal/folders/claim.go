@@ -13,7 +13,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -61,6 +61,14 @@ func (m *Manager) change(ctx context.Context, claim *v1.PersistentVolumeClaim, e
 // isForeign tells whether a claim's folder is another machine's.
 func (m *Manager) isForeign(claim *v1.PersistentVolumeClaim) bool {
 	return cmp.Or(folder.StatusOf(claim).Peer, m.cfg.Self) != m.cfg.Self
+}
+
+// isLent tells whether another project is up with a claim's folder. One whose namespace was deleted has not said otherwise.
+func (m *Manager) isLent(claim *v1.PersistentVolumeClaim) bool {
+	return slices.ContainsFunc(claimref.Borrowers(claim), func(namespace string) bool {
+		_, exists, _ := m.namespaces.GetStore().GetByKey(namespace) // a cache has no errors
+		return exists || !m.namespaces.HasSynced()
+	})
 }
 
 // setStatus has a claim say what a record does. answer may change the rest.
@@ -143,7 +151,7 @@ func (m *Manager) users(ctx context.Context, r *record) (ofClaim, ofPath string,
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		ended := pod.Status.Phase == v1.PodSucceeded || pod.Status.Phase == v1.PodFailed || podoptions.Lost(pod)
-		if !ended && pod.Namespace == r.Namespace && slices.Contains(claims.OfPod(pod), r.Claim) {
+		if !ended && claimref.Uses(pod, r.Namespace, r.Claim) {
 			ofClaim = pod.Namespace + "/" + pod.Name
 		}
 		if !r.File && pod.Spec.NodeName == m.cfg.Self && folder.Binds(pod, r.Path) {

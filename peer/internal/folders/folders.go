@@ -21,6 +21,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
@@ -47,10 +48,10 @@ type Config struct {
 
 // Manager looks after the folders of this machine. Without any, it has no timer and no process.
 type Manager struct {
-	cfg           Config
-	claims, nodes cache.SharedIndexInformer
-	keeper        *keeper
-	running       sync.WaitGroup
+	cfg                       Config
+	claims, nodes, namespaces cache.SharedIndexInformer
+	keeper                    *keeper
+	running                   sync.WaitGroup
 
 	registering sync.Mutex // is held while a claim gets or loses its folder
 
@@ -64,6 +65,7 @@ func New(cfg Config) *Manager {
 	m := &Manager{
 		cfg: cfg, workers: map[string]*worker{},
 		claims: cfg.Informers.PersistentVolumeClaims().Informer(), nodes: cfg.Informers.Nodes().Informer(),
+		namespaces: cfg.Informers.Namespaces().Informer(),
 	}
 	m.keeper = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll}
 	return m
@@ -95,8 +97,10 @@ func (m *Manager) Run(ctx context.Context) error {
 			signal(orphans)
 		}
 	}
+	wake := func(any) { m.wakeAll() }
 	stop, err := follow.Watch(ctx, m.cfg.Log, follow.Handlers{
-		m.nodes: cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { signal(orphans) }},
+		m.namespaces: cache.ResourceEventHandlerFuncs{AddFunc: wake, DeleteFunc: wake},
+		m.nodes:      cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { signal(orphans) }},
 		m.claims: cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(old, now any) {
 			if inputOf(old) != inputOf(now) {
 				changed(now)
@@ -121,9 +125,12 @@ func (m *Manager) Run(ctx context.Context) error {
 }
 
 // inputOf is what of a claim a worker acts on.
-func inputOf(obj any) [4]any {
+func inputOf(obj any) [5]any {
 	claim := obj.(*v1.PersistentVolumeClaim)
-	return [4]any{claim.UID, claim.DeletionTimestamp == nil, folder.RequestOf(claim), folder.StatusOf(claim).Peer}
+	return [5]any{
+		claim.UID, claim.DeletionTimestamp == nil, folder.RequestOf(claim), folder.StatusOf(claim).Peer,
+		claim.Annotations[claimref.LentAnnotation],
+	}
 }
 
 func signal(c chan<- struct{}) {

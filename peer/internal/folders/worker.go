@@ -107,13 +107,18 @@ func (w *worker) step(ctx context.Context) error {
 
 // aim is the phase that a claim asks for. final: the folder is forgotten then.
 func (w *worker) aim(claim *v1.PersistentVolumeClaim) (_ phase, final bool) {
-	if claim == nil || claim.DeletionTimestamp != nil || w.isForeign(claim) || claim.UID != w.record.UID && w.record.Phase == ordinary {
+	switch {
+	case claim == nil || w.isForeign(claim) || claim.UID != w.record.UID && w.record.Phase == ordinary:
+		return ordinary, true
+	case w.isLent(claim):
+		return covered, false
+	case claim.DeletionTimestamp != nil:
 		return ordinary, true
 	}
 	request, status := folder.RequestOf(claim), folder.StatusOf(claim)
 	// Another project's pod may be gone only for its restart, so that project's `down` asks again.
-	borrowed := status.Answers == request && status.HeldBy != "" && !strings.HasPrefix(status.HeldBy, claim.Namespace+"/")
-	if request == "" || borrowed {
+	held := status.Answers == request && status.HeldBy != "" && !strings.HasPrefix(status.HeldBy, claim.Namespace+"/")
+	if request == "" || held {
 		return w.record.Phase, false
 	} else if request.Wants() == folder.Attached {
 		return covered, false

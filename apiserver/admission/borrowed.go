@@ -1,0 +1,58 @@
+package admission
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/kubernetes/pkg/apis/core"
+
+	"github.com/rundigitalplatform/rookery/internal/claimref"
+)
+
+// borrowedClaimsName refuses a pod that names another namespace's claim which is not lent to it. No node would mount
+// that, but the pod would hold the volume on its machine.
+const borrowedClaimsName = "BorrowedClaims"
+
+type borrowedClaims struct {
+	*admission.Handler
+	client kubernetes.Interface
+}
+
+func registerBorrowedClaims(plugins *admission.Plugins, client kubernetes.Interface) {
+	plugins.Register(borrowedClaimsName, func(io.Reader) (admission.Interface, error) {
+		return borrowedClaims{admission.NewHandler(admission.Create), client}, nil
+	})
+}
+
+// Validate implements admission.ValidationInterface.
+func (p borrowedClaims) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	pod, is := a.GetObject().(*core.Pod)
+	if !is {
+		return nil
+	}
+	for _, v := range pod.Spec.Volumes {
+		if v.CSI == nil {
+			continue
+		}
+		source := &corev1.CSIVolumeSource{Driver: v.CSI.Driver, VolumeAttributes: v.CSI.VolumeAttributes}
+		key := claimref.Borrowed(&corev1.Volume{VolumeSource: corev1.VolumeSource{CSI: source}})
+		if key == "" {
+			continue
+		}
+		namespace, name := claimref.Split(key, "")
+		claim, err := p.client.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
+		if err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("read claim %s: %w", key, err)
+		}
+		if err := claimref.CheckLent(key, claim, a.GetNamespace()); err != nil {
+			return admission.NewForbidden(a, err)
+		}
+	}
+	return nil
+}

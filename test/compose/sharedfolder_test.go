@@ -1,0 +1,91 @@
+package compose
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+)
+
+// sharing brings up two projects, of which the second mounts a directory in the first one's library.
+func sharing(t *testing.T, name string) (owner, borrower *project, library string) {
+	const service = `{image: "localhost/busybox:1", command: [sleep, infinity], stop_grace_period: 0s, restart: always, volumes: [%q]}`
+	owner = newProject(t, name, map[string]string{
+		"library/films/old": "old\n", "compose.yaml": fmt.Sprintf("services: {app: "+service+"}", "./library:/library"),
+	})
+	library = filepath.Join(owner.dir, "library")
+	borrower = newProject(t, name+"-player", map[string]string{
+		"compose.yaml": fmt.Sprintf("volumes: {db: {}}\nservices: {app: "+service+", db: "+service+"}", library+"/films:/films", "db:/db"),
+	})
+	owner.must("up", "-d")
+	contains(t, borrower.must("up", "-d"), "is shared with project "+name, "survives")
+	return owner, borrower, library
+}
+
+func TestSharedFolder(t *testing.T) {
+	t.Parallel()
+	owner, borrower, library := sharing(t, "shared")
+	onHost := func() string {
+		return cluster.Must(t, "h1", "sh", "-c", `mountpoint -q "$0" && echo mounted || echo ordinary; cat "$0/new"`, library)
+	}
+	owner.sh("app", "echo one >/library/new; ln /library/new /library/films/new")
+	if a, b := onePeer(owner), onePeer(borrower); a != b {
+		t.Fatalf("the projects are on %s and %s", a, b)
+	}
+	contains(t, owner.must("down", "-v"), "goes on showing its volume")
+	borrower.sh("app", "echo two >>/films/new")
+	contains(t, onHost(), "mounted\none\ntwo")
+	borrower.must("down")
+	contains(t, onHost(), "ordinary\none\ntwo")
+
+	owner.write("library/new", "edited\n")
+	borrower.must("up", "-d", "app")
+	contains(t, borrower.sh("app", "cat /films/new; stat -c %h /films/new"), "edited\n2")
+}
+
+func TestSharedFolderMovesAndFailsOver(t *testing.T) {
+	labtest.Soak(t)
+	owner, borrower, library := sharing(t, "shared-faults")
+	bothHave := func(want string) {
+		t.Helper()
+		labtest.Eventually(t, labtest.Patience, func() error {
+			a, err1 := owner.run(t.Context(), "exec", "-T", "app", "cat", "/library/films/old")
+			b, err2 := borrower.run(t.Context(), "exec", "-T", "app", "cat", "/films/old")
+			c, err3 := cluster.Run(t.Context(), "h1", "cat", library+"/films/old")
+			if got := strings.Fields(a + " " + b + " " + c); !slices.Equal(got, []string{want, want, want}) {
+				return errors.Join(fmt.Errorf("got %v, want %s", got, want), err1, err2, err3)
+			}
+			return nil
+		})
+	}
+	claim := cluster.Must(t, "h1", "rookery", "-n", borrower.name, "get", "pvc", "-o", "jsonpath={.items[0].metadata.name}")
+	cluster.Must(t, "h1", "rookery", "volumes", "move", borrower.name+"/"+claim, "h3")
+	bothHave("old")
+	if at := onePeer(owner); at != "h3" {
+		t.Fatalf("the owner has stayed on %s", at)
+	}
+	borrower.sh("app", "echo new >/films/old")
+	since := time.Now()
+	labtest.Eventually(t, labtest.Patience, func() error {
+		volumes, err := cluster.Volumes(t.Context(), "h1", owner.name)
+		for _, v := range volumes {
+			err = errors.Join(err, v.Copied(since))
+		}
+		return err
+	})
+	if err := cluster.Crash(t.Context(), "h3"); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := cluster.Start(context.Background(), "h3", cluster.Flags...); err != nil {
+			t.Error(err)
+		}
+	})
+	bothHave("new")
+}
