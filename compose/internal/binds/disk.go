@@ -56,13 +56,11 @@ func (m *Machine) Look(path string) (f Facts, err error) {
 		return f, fmt.Errorf("it stands for a volume that is not mounted: see %s in it", folder.Notice)
 	}
 	f.OtherDisk = !folder.Contains(point, project) && !folder.Contains(point, data)
-	switch {
+	switch reserved := Reserved(f.Path, project, data); {
 	case f.File && !info.Mode().IsRegular(), f.Missing && strings.HasSuffix(path, ".sock"):
 		f.Stays = "it is a socket, a pipe or a device"
-	case folder.Contains(f.Path, project):
-		f.Stays = "it has the project's directory: mount the directories in it one by one"
-	case folder.Overlap(f.Path, data), !folder.Contains(project, f.Path) && ofSystem(f.Path):
-		f.Stays = "it belongs to the system"
+	case reserved != "":
+		f.Stays = reserved
 	case !f.File && unix.Access("/dev/fuse", unix.R_OK|unix.W_OK) != nil:
 		f.Stays = "this machine has no /dev/fuse"
 	default:
@@ -79,6 +77,17 @@ func isEmpty(path string) bool {
 		_, err = dir.Readdirnames(1)
 	}
 	return err == io.EOF
+}
+
+// Reserved says why a path stays whatever is there, given the directories of the project and the peer; "": it need not.
+func Reserved(path, project, data string) string {
+	switch {
+	case folder.Contains(path, project):
+		return "it has the project's directory: mount the directories in it one by one"
+	case folder.Overlap(path, data), !folder.Contains(project, path) && ofSystem(path):
+		return "it belongs to the system"
+	}
+	return ""
 }
 
 // ofSystem tells the paths that the machine needs without a cluster, as for a login.

@@ -31,6 +31,7 @@ import (
 	"k8s.io/kubernetes/pkg/apis/networking"
 	_ "k8s.io/kubernetes/pkg/apis/networking/install"
 	networkingvalidation "k8s.io/kubernetes/pkg/apis/networking/validation"
+	_ "k8s.io/kubernetes/pkg/apis/rbac/install"
 	"k8s.io/kubernetes/pkg/capabilities"
 
 	"github.com/rundigitalplatform/rookery/compose"
@@ -67,12 +68,17 @@ func siteFor(project *types.Project) compose.Site {
 // or if a plan that is not refused has an object that the API would not take.
 func checkedPlan(t *testing.T, project *types.Project) *compose.Plan {
 	t.Helper()
+	return checkedPlanAt(t, project, siteFor(project))
+}
+
+func checkedPlanAt(t *testing.T, project *types.Project, site compose.Site) *compose.Plan {
+	t.Helper()
 	before := asJSON(t, project)
-	plan := translate.Translate(project, siteFor(project))
+	plan := translate.Translate(project, site)
 	if asJSON(t, project) != before {
 		t.Error("the translation has changed the project")
 	}
-	if first, second := asJSON(t, plan), asJSON(t, translate.Translate(project, siteFor(project))); first != second {
+	if first, second := asJSON(t, plan), asJSON(t, translate.Translate(project, site)); first != second {
 		t.Errorf("two translations differ:\n%s\n%s", first, second)
 	}
 	if len(refusals(plan)) > 0 {
