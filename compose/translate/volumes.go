@@ -14,6 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
 // perMachineVolumes is the directory in which each peer has the named volumes of global services.
@@ -148,9 +149,7 @@ func isTemporary(dir string) bool { return below(dir, "/tmp", "/var/tmp", "/run"
 
 // below tells whether a clean path is one of the directories, or in one.
 func below(name string, dirs ...string) bool {
-	return slices.ContainsFunc(dirs, func(dir string) bool {
-		return name == dir || strings.HasPrefix(name, strings.TrimSuffix(dir, "/")+"/")
-	})
+	return slices.ContainsFunc(dirs, func(dir string) bool { return folder.Contains(dir, name) })
 }
 
 // imageVolumes returns the paths that a service's image declares with VOLUME. If the image is not known, they are those

@@ -1,9 +1,11 @@
 package compose
 
 import (
+	"context"
 	"os"
 	"time"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/compose"
@@ -30,17 +32,9 @@ ends as 'up -d' does. The originals are only read. After an interruption, run it
 		if err := incompatible(c.Flags(), "wait", "no-start"); err != nil {
 			return err
 		}
-		model, project, err := s.loadAndOpen(c.Context(), nil)
+		model, project, places, err := s.openBeside(c.Context(), from)
 		if err != nil {
 			return err
-		}
-		client, err := s.client()
-		if err != nil {
-			return err
-		}
-		places := []string{from}
-		if from == "" {
-			places = adopt.Sockets(os.Getenv, client.Podman)
 		}
 		original, err := adopt.Find(c.Context(), model, places)
 		if err != nil {
@@ -68,17 +62,9 @@ new volume, NAME-before-TIME. The claims stay in the cluster.`,
 	}
 	c.Flags().StringVar(&to, "to", "", "the `path` of the engine's socket (default: DOCKER_HOST, or Docker's, or Podman's)")
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		model, project, err := s.loadAndOpen(c.Context(), nil)
+		model, project, sockets, err := s.openBeside(c.Context(), to)
 		if err != nil {
 			return err
-		}
-		client, err := s.client()
-		if err != nil {
-			return err
-		}
-		sockets := []string{to}
-		if to == "" {
-			sockets = adopt.Sockets(os.Getenv, client.Podman)
 		}
 		target, err := adopt.FindTarget(c.Context(), model, sockets)
 		if err != nil {
@@ -92,4 +78,14 @@ new volume, NAME-before-TIME. The claims stay in the cluster.`,
 		return nil
 	}
 	return c
+}
+
+// openBeside opens the project, and says where to look for the other engine: at the place given, or at the usual ones.
+func (s *session) openBeside(ctx context.Context, place string) (*types.Project, *deploy.Project, []string, error) {
+	model, project, err := s.loadAndOpen(ctx, nil)
+	if err != nil || place != "" {
+		return model, project, []string{place}, err
+	}
+	client, err := s.client()
+	return model, project, adopt.Sockets(os.Getenv, client.Podman), err
 }
