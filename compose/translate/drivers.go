@@ -9,11 +9,12 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-// mountByOptions mounts a volume whose driver_opts are the arguments of mount(8). users are all that it has.
-func (m *mounting) mountByOptions(u user, key string, opts types.Options, users []user) {
+// mountByOptions mounts a volume whose driver_opts are the arguments of mount(8). users are those of all that have it.
+func (m *mounting) mountByOptions(u user, key string, opts types.Options, users, all []user) {
 	for _, name := range slices.Sorted(maps.Keys(opts)) {
 		if name != "type" && name != "o" && name != "device" {
 			m.refuse(key, "the option %s is not known: there are type, o and device. A size is x-rookery: {size: 10Gi}", name)
@@ -22,12 +23,10 @@ func (m *mounting) mountByOptions(u user, key string, opts types.Options, users 
 	}
 	options := mountOptions(opts)
 	u.mount.ReadOnly = u.mount.ReadOnly || slices.Contains(options, "ro")
-	switch kind, dir := opts["type"], boundDirectory(opts); {
+	switch kind, dir := opts["type"], binds.Bound(opts); {
 	case dir != "":
 		u.mount.key = key
-		if vm := m.mountHostPath(u, dir); vm != nil && !ofEveryMachine(dir) && m.directoryOnPeers(dir) {
-			u.fillFromImage(vm)
-		}
+		m.mountBound(u, dir, all)
 	case kind == "nfs" || kind == "nfs4":
 		m.mountNFS(u, key, opts)
 	case kind == "tmpfs" || kind == "ramfs":
@@ -38,17 +37,32 @@ func (m *mounting) mountByOptions(u user, key string, opts types.Options, users 
 	}
 }
 
-func mountOptions(opts types.Options) []string {
-	return strings.FieldsFunc(opts["o"], func(c rune) bool { return c == ',' || c == ' ' })
+// mountBound mounts a volume that binds a path. It differs from a bind mount in that it is filled from the image.
+func (m *mounting) mountBound(u user, dir string, all []user) {
+	f := m.folderOf(u)
+	if f.Path == "" || f.Stays != "" {
+		if f.Stays != "" {
+			u.pod.staying = append(u.pod.staying, dir)
+		}
+		if vm := m.mountHostPath(u, dir); vm != nil && !ofEveryMachine(dir) && m.directoryOnPeers(dir) {
+			u.fillFromImage(vm)
+		}
+		return
+	}
+	if f.Sub+f.Borrowed != "" && m.site.Paths[dir][m.site.Folders.Peer].Empty {
+		m.warn(u.mount.key, "%s is not filled from the image, because it is in the volume of %s: copy there what the "+
+			"service needs", dir, f.Path)
+	}
+	if f.Sub = path.Join(f.Sub, m.subPath(u)); f.Borrowed != "" {
+		m.mountBorrowed(u, f)
+		return
+	}
+	m.mountFolder(u, f, all)
+	u.fillFromImage(&u.container.VolumeMounts[len(u.container.VolumeMounts)-1])
 }
 
-// boundDirectory returns the path of the machine that driver_opts bind; "": they do something else.
-func boundDirectory(opts types.Options) string {
-	options := mountOptions(opts)
-	if (slices.Contains(options, "bind") || slices.Contains(options, "rbind")) && path.IsAbs(opts["device"]) {
-		return path.Clean(opts["device"])
-	}
-	return ""
+func mountOptions(opts types.Options) []string {
+	return strings.FieldsFunc(opts["o"], func(c rune) bool { return c == ',' || c == ' ' })
 }
 
 func (m *mounting) mountNFS(u user, key string, opts types.Options) {

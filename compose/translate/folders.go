@@ -22,7 +22,7 @@ func IsOfPath(claim *v1.PersistentVolumeClaim) bool {
 
 // folderOf is what was decided about a mount's source; zero: nothing.
 func (m *mounting) folderOf(u user) compose.Folder {
-	return m.site.Folders.Sources[binds.Key(u.mount.ServiceVolumeConfig)]
+	return m.site.Folders.Sources[binds.Key(m.project, u.mount.ServiceVolumeConfig)]
 }
 
 // mountFolder mounts a live folder's claim.
@@ -61,7 +61,7 @@ func (m *mounting) mountFolder(u user, f compose.Folder, all []user) {
 
 // mountStaying mounts a source that is not replicated.
 func (m *mounting) mountStaying(u user, f compose.Folder) {
-	u.pod.staying = append(u.pod.staying, binds.Key(u.mount.ServiceVolumeConfig))
+	u.pod.staying = append(u.pod.staying, binds.Key(m.project, u.mount.ServiceVolumeConfig))
 	if u.relative() == "" {
 		m.mountHostPath(u, u.mount.Source)
 		return

@@ -2,6 +2,7 @@ package translate
 
 import (
 	"fmt"
+	"io/fs"
 	"reflect"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 )
 
 func TestLiveFolders(t *testing.T) {
@@ -50,5 +52,32 @@ volumes: {db: {}, cache: {}}
 	}
 	if there := translatedAt(t, site, file); !reflect.DeepEqual(there.Objects, here.Objects) || len(there.Fills) > 0 {
 		t.Errorf("another machine makes another plan: %v", there.Findings)
+	}
+}
+
+func TestAVolumeThatBindsAPathIsAFolder(t *testing.T) {
+	site := threePeers()
+	site.Paths = map[string]compose.HostPath{"/nas": {"a": {Type: fs.ModeDir}}}
+	site.Folders = compose.Folders{Mode: compose.LiveFolders, Peer: "a", Here: true, Sources: map[string]compose.Folder{
+		"/srv/db": {Top: "/srv/db", Path: "/srv/db"}, "/nas": {Path: "/nas", Stays: "it is large"},
+		"/srv/tv": {Borrowed: "tv/media", Path: "/srv/tv"},
+	}}
+	o := translatedAt(t, site, `
+services:
+  db: {image: db, volumes: ["db:/db"]}
+  player: {image: player, volumes: ["films:/films"]}
+  guest: {image: guest, volumes: ["tv:/tv"]}
+volumes:
+  tv: {driver_opts: {type: none, o: bind, device: /srv/tv}}
+  db: {driver_opts: {type: none, o: bind, device: /srv/db/}}
+  films: {driver_opts: {type: none, o: bind, device: /nas}}`)
+	if len(o.Fills) != 1 || !slices.Equal(o.Ties, []string{"/nas (it is large)"}) {
+		t.Fatalf("fills: %v, ties: %v", o.Fills, o.Ties)
+	}
+	if o.options("db").Volumes["claim-"+o.Fills[0].Claim].FromImage["db"] != "/db" {
+		t.Error("it is not filled from the image")
+	}
+	if v := o.template("guest").Spec.Volumes; len(v) == 0 || claimref.Borrowed(&v[0]) != "tv/media" {
+		t.Errorf("another project's folder is mounted as %v", v)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 )
 
 const unknownPeers = "it is not known which peers have %s: the service may run on any, and sees that one's"
@@ -30,7 +31,7 @@ func absoluteSource(project *types.Project, mount types.ServiceVolumeConfig) str
 	if _, relative := relativeSource(mount); mount.Type == types.VolumeTypeBind && !relative {
 		return path.Clean(mount.Source)
 	} else if mount.Type == types.VolumeTypeVolume {
-		return boundDirectory(project.Volumes[mount.Source].DriverOpts)
+		return binds.Bound(project.Volumes[mount.Source].DriverOpts)
 	}
 	return ""
 }

@@ -114,7 +114,7 @@ func (t *translation) findTies() {
 			}
 		}
 		for _, pin := range p.pins {
-			switch ofMount := strings.HasSuffix(pin.path, ".volumes"); {
+			switch ofMount := strings.HasSuffix(pin.path, ".volumes") || strings.HasPrefix(pin.path, "volumes."); {
 			case len(p.peers) != 1 || len(pin.peers) == len(t.site.Peers):
 			case ofMount && len(p.staying) > 0:
 				for _, source := range p.staying {

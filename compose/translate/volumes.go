@@ -32,7 +32,9 @@ func (m *mounting) mountNamed(u user, all []user) {
 	perMachine := m.site.Claims[name] == nil &&
 		!slices.ContainsFunc(others, func(other user) bool { return other.pod.kind != kindDaemonSet })
 	claimed := !bool(config.External) && len(config.DriverOpts) == 0 && !perMachine
-	if !claimed && wishes != (claimExtension{}) {
+	if given := wishes != (claimExtension{}); given && m.folderOf(u).Path != "" {
+		m.warn(key+"."+extensionKey, "it has no effect on a volume that binds a path: set it on the service's mount")
+	} else if given && !claimed {
 		m.warn(key+"."+extensionKey, "it has no effect: no claim is made for this volume")
 	}
 	switch {
@@ -43,7 +45,7 @@ func (m *mounting) mountNamed(u user, all []user) {
 			"or name a StorageClass by x-rookery: {class: NAME}", config.Driver)
 		return
 	case len(config.DriverOpts) > 0:
-		m.mountByOptions(u, key+".driver_opts", config.DriverOpts, others)
+		m.mountByOptions(u, key+".driver_opts", config.DriverOpts, others, all)
 		return
 	case perMachine:
 		m.mountPerMachine(u, key, name)

@@ -31,9 +31,26 @@ type Source struct {
 	Stays string
 }
 
-// Key is that of a bind mount's source; "" for other mounts.
-func Key(mount types.ServiceVolumeConfig) string {
-	if mount.Type != types.VolumeTypeBind || mount.Extensions[compose.ThisMachine] == true {
+// Bound returns the path of the machine that a volume's driver_opts bind; "": they do something else.
+func Bound(opts types.Options) string {
+	options := strings.Fields(strings.ReplaceAll(opts["o"], ",", " "))
+	if (slices.Contains(options, "bind") || slices.Contains(options, "rbind")) && path.IsAbs(opts["device"]) {
+		return path.Clean(opts["device"])
+	}
+	return ""
+}
+
+// asBind makes a bind mount of that of a volume which binds a path. Docker does not create such a path.
+func asBind(project *types.Project, mount types.ServiceVolumeConfig) types.ServiceVolumeConfig {
+	if dir := Bound(project.Volumes[mount.Source].DriverOpts); dir != "" && mount.Type == types.VolumeTypeVolume {
+		mount.Type, mount.Source, mount.Bind = types.VolumeTypeBind, dir, &types.ServiceVolumeBind{}
+	}
+	return mount
+}
+
+// Key is that of the path which a mount binds; "": it binds none.
+func Key(project *types.Project, mount types.ServiceVolumeConfig) string {
+	if mount = asBind(project, mount); mount.Type != types.VolumeTypeBind || mount.Extensions[compose.ThisMachine] == true {
 		return ""
 	} else if relative, is := mount.Extensions[compose.RelativeSource].(string); is {
 		return relative
@@ -48,7 +65,8 @@ func Sources(project *types.Project, skip func(path string) bool) []Source {
 		deploy := ptr.Deref(service.Deploy, types.DeployConfig{})
 		global := deploy.Mode == "global"
 		for _, mount := range service.Volumes {
-			key := Key(mount)
+			mount = asBind(project, mount)
+			key := Key(project, mount)
 			if key == "" || !path.IsAbs(mount.Source) || skip(path.Clean(mount.Source)) {
 				continue
 			}
