@@ -2,6 +2,7 @@ package compose
 
 import (
 	"io/fs"
+	"net/netip"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -37,6 +38,9 @@ type Site struct {
 	Folders Folders
 	// Nodes are by name. They are known only if the user may list them.
 	Nodes map[string]*v1.Node
+	// API is where the living peers serve it. It is known only for a project with an internal network, and only if the
+	// user may read it.
+	API []netip.AddrPort
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.

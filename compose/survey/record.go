@@ -5,11 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
+	"net/netip"
 
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
@@ -65,6 +66,23 @@ func (s *Survey) readPodSecurity(ctx context.Context) error {
 		return fmt.Errorf("read the namespace %s: %w", s.options.Namespace, err)
 	}
 	s.Site.PodSecurity = namespace.Labels["pod-security.kubernetes.io/enforce"]
+	return nil
+}
+
+func (s *Survey) readAPI(ctx context.Context) error {
+	endpoints, err := s.api.Endpoints(metav1.NamespaceDefault).Get(ctx, "kubernetes", metav1.GetOptions{})
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) {
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("read the endpoints of the API: %w", err)
+	}
+	for _, subset := range endpoints.Subsets {
+		for _, at := range subset.Addresses {
+			if addr, err := netip.ParseAddr(at.IP); err == nil && len(subset.Ports) > 0 {
+				s.Site.API = append(s.Site.API, netip.AddrPortFrom(addr, uint16(subset.Ports[0].Port)))
+			}
+		}
+	}
 	return nil
 }
 

@@ -111,6 +111,9 @@ func take(ctx context.Context, project *types.Project, o Options, api corev1.Cor
 	all.Go(func() error { return s.readRecord(asking) })
 	all.Go(func() error { return s.readPodSecurity(asking) })
 	all.Go(func() error { return s.readNodes(asking) })
+	if slices.ContainsFunc(project.NetworkNames(), func(name string) bool { return project.Networks[name].Internal }) {
+		all.Go(func() error { return s.readAPI(asking) })
+	}
 	if err := all.Wait(); err != nil {
 		return nil, err
 	}

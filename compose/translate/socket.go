@@ -2,10 +2,15 @@ package translate
 
 import (
 	"encoding/json"
+	"maps"
+	"net/netip"
 	"slices"
 
 	v1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/carried"
@@ -28,11 +33,6 @@ func (p *pod) socketAccount() string { return "docker-socket." + p.name }
 
 // mountSocket mounts the sidecar's socket in place of a container engine's.
 func (m *mounting) mountSocket(u user) {
-	if allInternal(m.networksOf(u.pod.services[0].ServiceConfig)) {
-		m.refuse(u.mount.key, "%s is served from the cluster's API, which a service cannot reach on internal networks "+
-			"alone or with network_mode: none: add a network that is not internal", u.mount.Source)
-		return
-	}
 	u.attach(socketName, v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{Medium: v1.StorageMediumMemory}}, socketFile)
 	m.warn(u.mount.key, "%s is read-only, and shows this project's containers on all peers, without their variables. "+
 		"Requests that create, change or enter containers are refused. An administrator can show it all projects: "+
@@ -55,6 +55,7 @@ func (t *translation) sockets() {
 		if !p.hasSocket() {
 			continue
 		}
+		t.admitToAPI(p)
 		account, spec := p.socketAccount(), &p.template.Spec
 		spec.ServiceAccountName, spec.InitContainers = account, append(spec.InitContainers, socketSidecar())
 		p.addVolume(tokenVolume, socketCredentials())
@@ -65,6 +66,41 @@ func (t *translation) sockets() {
 			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Namespace: t.plan.Namespace, Name: account}},
 		})
 	}
+}
+
+// admitToAPI lets the sidecar of a pod on internal networks reach the API. It names the peers' subnets, so that it holds
+// for one that is away, joins later or gets another lease.
+func (t *translation) admitToAPI(p *pod) {
+	owner := p.services[0]
+	if key := owner.key("volumes"); !allInternal(t.networksOf(owner.ServiceConfig)) {
+		return
+	} else if owner.NetworkMode == noNetwork || len(t.site.API) == 0 {
+		t.refuse(key, "docker.sock is served from the cluster's API, which a service cannot reach with network_mode: none, "+
+			"and from internal networks only after an administrator's `up`: add a network that is not internal")
+		return
+	}
+	subnets := map[string]bool{}
+	for _, at := range t.site.API {
+		bits := 64
+		if at.Addr().Is4() {
+			bits = 24
+		}
+		subnets[netip.PrefixFrom(at.Addr(), bits).Masked().String()] = true
+	}
+	port, sorted := intstr.FromInt32(int32(t.site.API[0].Port())), slices.Sorted(maps.Keys(subnets))
+	rule := networkingv1.NetworkPolicyEgressRule{
+		Ports: []networkingv1.NetworkPolicyPort{{Protocol: new(v1.ProtocolTCP), Port: &port}},
+	}
+	for _, subnet := range sorted {
+		rule.To = append(rule.To, networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: subnet}})
+	}
+	t.add(&networkingv1.NetworkPolicy{ObjectMeta: t.metaFor(p, p.socketAccount()), Spec: networkingv1.NetworkPolicySpec{
+		PodSelector: metav1.LabelSelector{MatchLabels: p.selector()},
+		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
+		Egress:      []networkingv1.NetworkPolicyEgressRule{rule},
+	}})
+	t.warn(owner.key("networks"), "they are internal, but docker.sock needs the cluster's API: the service reaches port "+
+		"%s/tcp in %s. Run `up` again when a peer is in another subnet", &port, listed(sorted))
 }
 
 // socketSidecar meets the Pod Security level restricted.

@@ -1,6 +1,7 @@
 package translate
 
 import (
+	"net/netip"
 	"testing"
 
 	networkingv1 "k8s.io/api/networking/v1"
@@ -39,4 +40,16 @@ func TestTraefikWithASocketServesItsLabels(t *testing.T) {
 func TestTheSocketNeedsTheAPI(t *testing.T) {
 	o := translated(t, `services: {ui: {image: x, network_mode: none, volumes: ["/run/docker.sock:/run/docker.sock"]}}`)
 	o.wantFinding(compose.Refusal, "services.ui.volumes", "not internal")
+}
+
+func TestTheSocketOnAnInternalNetworkReachesOnlyTheAPI(t *testing.T) {
+	const file = `services: {ui: {image: x, networks: [n], volumes: ["/run/docker.sock:/run/docker.sock"]}}
+networks: {n: {internal: true}}`
+	site := threePeers()
+	translatedAt(t, site, file).wantFinding(compose.Refusal, "services.ui.volumes", "administrator")
+	site.API = []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:6443"), netip.MustParseAddrPort("192.0.2.2:6443")}
+	rule := objectOf[*networkingv1.NetworkPolicy](translatedAt(t, site, file), "docker-socket.ui").Spec.Egress[0]
+	if len(rule.To) != 1 || rule.To[0].IPBlock.CIDR != "192.0.2.0/24" || rule.Ports[0].Port.IntVal != 6443 {
+		t.Errorf("it reaches %v", rule)
+	}
 }

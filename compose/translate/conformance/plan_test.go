@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"os"
 	"strings"
 	"testing"
@@ -49,6 +50,7 @@ func siteFor(project *types.Project) compose.Site {
 	site := compose.Site{
 		Files: os.DirFS("/"), Peers: []string{"a", "b", "c"}, Local: "a",
 		Paths: map[string]compose.HostPath{}, Devices: map[string][]string{},
+		API: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.1:6443")},
 	}
 	needs := translate.Needs(project)
 	for _, path := range needs.Paths {
