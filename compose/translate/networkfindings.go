@@ -20,7 +20,7 @@ const (
 
 // reportNetworks tells what is not kept of the networks that enabled services are on.
 func (t *translation) reportNetworks() {
-	for _, where := range t.mentionsOf(dockerGateway) {
+	for where := range t.mentionsOf(dockerGateway) {
 		t.warn(where, "%s is the machine only under Docker: write host.docker.internal, with extra_hosts: "+
 			"[host.docker.internal:host-gateway]", dockerGateway)
 	}
@@ -84,13 +84,14 @@ func (t *translation) reportAttachments(s *service) {
 	if s.MacAddress != "" {
 		t.warn(s.key("mac_address"), noMACAddress)
 	}
-	for key, settings := range s.Networks {
+	for _, key := range slices.Sorted(maps.Keys(s.Networks)) {
+		settings := s.Networks[key]
 		if settings == nil {
 			continue
 		}
 		path := s.key("networks." + key + ".")
-		t.reportStaticAddress(s, path+"ipv4_address", settings.Ipv4Address)
-		t.reportStaticAddress(s, path+"ipv6_address", settings.Ipv6Address)
+		t.fixedAddress(s, key, path+"ipv4_address", settings.Ipv4Address)
+		t.fixedAddress(s, key, path+"ipv6_address", settings.Ipv6Address)
 		if settings.MacAddress != "" {
 			t.warn(path+"mac_address", noMACAddress)
 		}
@@ -104,50 +105,4 @@ func (t *translation) reportAttachments(s *service) {
 			}
 		}
 	}
-}
-
-// reportStaticAddress warns that a service does not get its address, or refuses it if the project relies on that.
-func (t *translation) reportStaticAddress(s *service, path, address string) {
-	if address == "" {
-		return
-	}
-	places := t.mentionsOf(address)
-	if len(places) == 0 {
-		t.warn(path, "a pod cannot have a fixed address: where a configuration file names %s, write the name %s",
-			address, s.Name)
-		return
-	}
-	t.refuse(path, "a pod cannot have a fixed address, and %s is named in %s: write the name %s there; or, where only "+
-		"an address will do, publish the port and write a peer's", address, strings.Join(places, ", "), s.Name)
-}
-
-// mentionsOf returns the paths of the keys whose values have the IP address in them, sorted.
-func (t *translation) mentionsOf(address string) []string {
-	before, after := `[^0-9.]`, `[^0-9]`
-	if strings.Contains(address, ":") {
-		before, after = `[^0-9a-f]`, `[^0-9a-f]`
-	}
-	whole := regexp.MustCompile(`(?i)(^|` + before + `)` + regexp.QuoteMeta(address) + `($|` + after + `)`)
-	texts := map[string][]string{}
-	for _, s := range t.services() {
-		texts[s.key("command")], texts[s.key("entrypoint")] = s.Command, s.Entrypoint
-		if t.serviceAt(s, address) == "" { // else that service is asked, by its name
-			texts[s.key("dns")] = s.DNS
-		}
-		texts[s.key("extra_hosts")] = s.ExtraHosts.AsList("=")
-		texts[s.key("labels")] = slices.Collect(maps.Values(s.Labels))
-		if s.HealthCheck != nil {
-			texts[s.key("healthcheck")] = s.HealthCheck.Test
-		}
-		for name, value := range s.Environment {
-			if value != nil {
-				texts[s.key("environment."+name)] = []string{*value}
-			}
-		}
-	}
-	for name, config := range t.project.Configs {
-		texts["configs."+name] = []string{config.Content}
-	}
-	maps.DeleteFunc(texts, func(_ string, values []string) bool { return !slices.ContainsFunc(values, whole.MatchString) })
-	return slices.Sorted(maps.Keys(texts))
 }

@@ -207,3 +207,20 @@ func TestServicesOnTheHostsNetworkPreferOnePeer(t *testing.T) {
 		}
 	}
 }
+
+func TestAFixedAddressThatOthersNameLeadsToItsService(t *testing.T) {
+	const file = `services:
+  unbound: {image: a, expose: [8953], networks: {n: {ipv4_address: 10.2.0.200}}}
+  pihole: {image: b, networks: [n], environment: ["UPSTREAM=10.2.0.200#5335"]}
+networks: {n: {external: %v}}`
+	const address = "services.unbound.networks.n.ipv4_address"
+	o := translated(t, fmt.Sprintf(file, false))
+	o.wantFinding(compose.Warning, address, "[53 80 443 5335 8953]")
+	if spec := objectOf[*v1.Service](o, "unbound-10-2-0-200").Spec; spec.ExternalIPs[0] != "10.2.0.200" || len(spec.Ports) != 10 {
+		t.Errorf("its Service is %v", spec)
+	}
+	translated(t, fmt.Sprintf(file, true)).wantFinding(compose.Refusal, address, "UPSTREAM") // it may be the LAN's
+	site := threePeers()
+	site.Nodes = map[string]*v1.Node{"a": {Spec: v1.NodeSpec{PodCIDR: "10.2.0.0/24"}}}
+	translatedAt(t, site, fmt.Sprintf(file, false)).wantFinding(compose.Refusal, address, "UPSTREAM")
+}
