@@ -11,6 +11,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
@@ -135,6 +136,10 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 	if of.Revision = history.DataRevision(of, checkpoint.Last(all, of.Kind, of.Name), pods); of.Revision == revision {
 		return nil, nil
 	}
+	// A Compose service keeps its images at a restart. Any other workload may pull a new version.
+	if w.GetLabels()[projectLabel] != "" && onlyRestarts(&history.Version(of.Revision).Template, w.Template) {
+		return nil, nil
+	}
 	for _, v := range history.Version(of.Revision).Template.Spec.Volumes { // the new version may have dropped one
 		if v.PersistentVolumeClaim != nil && !slices.Contains(claims, v.PersistentVolumeClaim.ClaimName) {
 			claims = append(claims, v.PersistentVolumeClaim.ClaimName)
@@ -149,6 +154,15 @@ func (a *checkpointAccess) draft(ctx context.Context, admin adminClients, w work
 		ObjectMeta: metav1.ObjectMeta{Namespace: of.Namespace, GenerateName: prefix},
 		Spec:       checkpoint.Spec{Workloads: []checkpoint.Workload{of}, Claims: claims, Armed: true, Required: !followed},
 	}, nil
+}
+
+// onlyRestarts tells whether two templates differ only in the time of a restart.
+func onlyRestarts(was, next *corev1.PodTemplateSpec) bool {
+	const restarted = "kubectl.kubernetes.io/restartedAt"
+	was, next = was.DeepCopy(), next.DeepCopy()
+	delete(was.Annotations, restarted)
+	delete(next.Annotations, restarted)
+	return equality.Semantic.DeepEqual(was, next)
 }
 
 // projectLabel is on the objects of a Compose project.

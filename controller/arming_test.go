@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
@@ -70,6 +71,19 @@ func TestSuperseded(t *testing.T) {
 		all := []*checkpoint.Checkpoint{first, second}
 		if got := [2]bool{superseded(first, all), superseded(second, all)}; got != want {
 			t.Errorf("%s: %v, want %v", first.Name, got, want)
+		}
+	}
+}
+
+func TestTheRestartOfAComposeServiceIsNoUpdate(t *testing.T) {
+	template := func(images, at string) *corev1.PodTemplateSpec {
+		return &corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{
+			"compose.rookery.io/images": images, "kubectl.kubernetes.io/restartedAt": at,
+		}}}
+	}
+	for images, want := range map[[2]string]bool{{"a=1", "a=1"}: true, {"a=1", "a=2"}: false} {
+		if onlyRestarts(template(images[0], "then"), template(images[1], "now")) != want {
+			t.Errorf("%q: want %v", images, want)
 		}
 	}
 }

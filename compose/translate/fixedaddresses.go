@@ -68,7 +68,7 @@ func (t *translation) portsAt(s *service, address string, mentions map[string][]
 }
 
 func (t *translation) addExternalIP(p *pod, address string, ports []int32) {
-	svc := &v1.Service{ObjectMeta: t.metaFor(p, t.serviceName(p, plainLabel(address))), Spec: v1.ServiceSpec{
+	svc := &v1.Service{ObjectMeta: t.metaFor(p, t.serviceName(p, "at-"+plainLabel(address))), Spec: v1.ServiceSpec{
 		Selector: p.selector(), ExternalIPs: []string{address}, IPFamilies: []v1.IPFamily{v1.IPv4Protocol},
 		PublishNotReadyAddresses: true, // a container of Docker is reached whatever its health
 	}}

@@ -216,7 +216,7 @@ networks: {n: {external: %v}}`
 	const address = "services.unbound.networks.n.ipv4_address"
 	o := translated(t, fmt.Sprintf(file, false))
 	o.wantFinding(compose.Warning, address, "[53 80 443 5335 8953]")
-	if spec := objectOf[*v1.Service](o, "unbound-10-2-0-200").Spec; spec.ExternalIPs[0] != "10.2.0.200" || len(spec.Ports) != 10 {
+	if spec := objectOf[*v1.Service](o, "unbound-at-10-2-0-200").Spec; spec.ExternalIPs[0] != "10.2.0.200" || len(spec.Ports) != 10 {
 		t.Errorf("its Service is %v", spec)
 	}
 	translated(t, fmt.Sprintf(file, true)).wantFinding(compose.Refusal, address, "UPSTREAM") // it may be the LAN's
