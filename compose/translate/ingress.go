@@ -33,7 +33,7 @@ type router struct {
 	backend  backend
 	// secure: it is for HTTPS only. plain: it is served without TLS too. toHTTPS: a middleware redirects to HTTPS.
 	secure, plain, toHTTPS bool
-	acme                   bool
+	acme, withheld         bool
 	middlewares            []*section // that have been applied
 	annotations            map[string]string
 	users                  string  // lines of htpasswd, if it asks for a password
@@ -61,7 +61,7 @@ func (t *translation) ingresses(mappings []mapping) {
 			routers = append(routers, r)
 		}
 	}
-	routers = t.arbitrate(routers)
+	routers = t.arbitrate(t.dropWithheld(routers))
 	t.addBackends(routers)
 	for _, r := range routers {
 		t.addIngress(r)

@@ -110,10 +110,7 @@ func TestWhatProtectsIsNeverDropped(t *testing.T) {
 		labels     []string
 		path, text string
 	}{
-		{[]string{"r.a.middlewares=authelia@file"}, "routers.a.middlewares", "no label of this project defines"},
 		{[]string{"r.a.middleware=x"}, "routers.a.middleware", "may protect"},
-		{[]string{"r.a.tls.options=mtls@file"}, "routers.a.tls.options", "may protect"},
-		{[]string{"r.a.entrypoints=internal"}, "routers.a.entrypoints", "only some clients"},
 		{[]string{"r.b.rule=Host('b.example') && ClientIP('10.0.0.0/8')"}, "routers.b.rule", "ipallowlist"},
 		{[]string{"r.b.rule=Host('b.example') && !PathPrefix('/admin')"}, "routers.b.rule", "for !"},
 		{[]string{"r.b.rule=Host('')"}, "routers.b.rule", "is a variable not set?"},
@@ -194,5 +191,27 @@ func TestARedirectThatOnlyAddsASlashIsNoReasonToRefuse(t *testing.T) {
 		o := translated(t, withLabels("r.a.rule=Host('a.example')", "r.a.middlewares=m",
 			"m.m.redirectregex.regex=(^.*/app$$)", "m.m.redirectregex.replacement="+replacement))
 		o.wantFinding(severity, "services.web.labels.traefik.http.middlewares.m.redirectregex", "remove")
+	}
+}
+
+func TestAHostThatNeedsTraefiksOwnConfigurationIsNotServed(t *testing.T) {
+	for option, value := range map[string]string{
+		"middlewares": "authelia@file", "tls.options": "mtls@file", "entrypoints": "internal", "service": "x@file",
+	} {
+		for rule, want := range map[string]string{"Host('a.example') && Path('/admin')": "b.example/:3000 plain", "Path('/admin')": ""} {
+			o := translated(t, withLabels("r.a.rule="+rule, "r.a."+option+"="+value,
+				"r.open.rule=Host('a.example') || Host('b.example')", "r.any.rule=PathPrefix('/')"))
+			o.wantFinding(compose.Warning, "services.web.labels.traefik.http.routers.a."+option, "does not serve this router")
+			o.wantFinding(compose.Warning, "services.web.labels.traefik.http.routers.open", "a.example/ either")
+			if got := routes(o); got != want {
+				t.Errorf("%s with %s: got %q, want %q", rule, option, got, want)
+			}
+		}
+	}
+}
+
+func TestARouterWithoutARule(t *testing.T) {
+	for label, severity := range map[string]compose.Severity{"r.a.tls=true": compose.Warning, "r.a.middlewares=m": compose.Refusal} {
+		translated(t, withLabels(label)).wantFinding(severity, "services.web.labels.traefik.http.routers.a", " rule")
 	}
 }

@@ -30,6 +30,23 @@ func (r *router) sameAs(o *router) bool {
 	return r.backend == o.backend && r.users == o.users && maps.Equal(r.annotations, o.annotations)
 }
 
+// dropWithheld takes from all routers what overlaps a withheld one: an open router for / would get a protected /admin.
+func (t *translation) dropWithheld(all []*router) []*router {
+	for _, r := range all {
+		r.matches = slices.DeleteFunc(r.matches, func(m match) bool {
+			overlaps := slices.ContainsFunc(t.withheld, func(w match) bool {
+				wildcard, is := strings.CutPrefix(m.host, "*")
+				return m.host == w.host || m.host == "" || w.host == "" || is && strings.HasSuffix(w.host, wildcard)
+			})
+			if overlaps && !r.withheld {
+				t.warn(r.key, "the Ingress does not serve %s%s either, until it serves all routers of that host", m.host, m.path)
+			}
+			return overlaps
+		})
+	}
+	return all
+}
+
 // arbitrate leaves each request to one router. Traefik has routers for HTTP and for HTTPS, and takes the one with the
 // highest priority; an Ingress has one rule for both, and the most specific one counts. Where the two differ, plain
 // HTTP is redirected and the router that Traefik would choose for HTTPS counts.

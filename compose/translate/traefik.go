@@ -54,6 +54,13 @@ func (t *translation) traefikRouters() (all []*router) {
 	return all
 }
 
+// withhold is for a router that depends on a Traefik's configuration outside the project. Such a Traefik may serve it,
+// so the project runs. The Ingress must not, nor let another router have its requests: see [translation.dropWithheld].
+func (t *traefik) withhold(r *router, key, format string, args ...any) {
+	t.withheld, r.withheld = append(t.withheld, r.matches...), true
+	t.warn(key, "the Ingress does not serve this router, because "+format, args...)
+}
+
 func isTraefik(s *service) bool {
 	name, _, _ := strings.Cut(s.Image, "@")
 	name, _, _ = strings.Cut(path.Base(name), ":")
@@ -158,6 +165,8 @@ func (t *traefik) router(given *section) *router {
 	redirects := r.toHTTPS && !r.secure
 	r.secure = r.secure || r.toHTTPS
 	switch {
+	case rule == "" && len(middlewares) == 0: // else its name may be a typing mistake for one that is to be protected
+		t.warn(r.key, "is not served, since Traefik's defaultRule is not known here: give it a rule")
 	case rule == "":
 		t.refuse(r.key, "has no rule: add one, such as traefik.http.routers.%s.rule=Host(`app.home.arpa`)", r.name)
 	case redirects && t.hasSecureRouter(matches): // its Ingress redirects
@@ -222,9 +231,12 @@ func (t *traefik) routerOptions(r *router, values map[string]string) {
 		case option == "entrypoints":
 			points := commaList(value)
 			if len(points) > 0 && !slices.ContainsFunc(points, knownEntryPoint) {
-				t.refuse(key, "the entry point %q may be one that only some clients reach, and the Ingress has ports "+
+				t.withhold(r, key, "the entry point %q may be one that only some clients reach, and the Ingress has ports "+
 					"for all: write web or websecure, with the middleware ipallowlist if need be", points[0])
 			}
+		case option == "tls.options":
+			t.withhold(r, key, "these options are in Traefik's own configuration, and may protect the service: remove the label if "+
+				"they do not")
 		default:
 			t.refuse(key, "is not served, and may protect the service: remove the label if it does not")
 		}
@@ -246,7 +258,7 @@ func (t *traefik) routerBackend(r *router, name string) bool {
 	case len(own) == 0 && !strings.HasSuffix(name, "@file"): // the one that Traefik makes for a container
 		to = &section{service: r.service, name: r.name, key: r.key}
 	default:
-		t.refuse(r.key+".service", "no label of this project defines the service %q: add "+
+		t.withhold(r, r.key+".service", "no label of this project defines the service %q: add "+
 			"traefik.http.services.NAME.loadbalancer.server.port, and name that one", name)
 		return false
 	}

@@ -28,14 +28,14 @@ type middleware struct {
 	options map[string]string // those that have not been taken yet
 }
 
-// applyMiddlewares keeps what the named middlewares do. What may protect and cannot be kept is refused. within are the
-// chains that have led here.
+// applyMiddlewares keeps what the named middlewares do. What may protect and cannot be kept is refused or withheld.
+// within are the chains that have led here.
 func (t *traefik) applyMiddlewares(r *router, names []string, within []*section) {
 	for _, name := range names {
 		given := named(t.middlewares, name, r.service)
 		switch {
 		case given == nil:
-			t.refuse(r.key+".middlewares", "no label of this project defines %q, which may protect the service: "+
+			t.withhold(r, r.key+".middlewares", "no label of this project defines %q, which may protect the service: "+
 				"define it here with traefik.http.middlewares.…, or take it out of the list", name)
 			continue
 		case slices.Contains(r.middlewares, given) && !slices.Contains(within, given):

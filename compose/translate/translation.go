@@ -21,6 +21,8 @@ type translation struct {
 	pods []*pod
 	// pathUses are pinned last, by findHomes.
 	pathUses []pathUse
+	// withheld are the requests that no Ingress may serve.
+	withheld []match
 	// namespace is the project's. Steps may add labels and annotations.
 	namespace *v1.Namespace
 }
