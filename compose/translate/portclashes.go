@@ -34,6 +34,10 @@ func (t *translation) checkAddress(m mapping) bool {
 	case len(peers) > 0 && len(peers) < len(t.site.Peers):
 		t.note(key, "ports at %s answer only on %s, which has that address; without the address they answer on "+
 			"every peer", addr, strings.Join(peers, ", "))
+		tie := fmt.Sprintf("the ports at %s (only %s has that address: publish them without it)", addr, peers[0])
+		if len(peers) == 1 && !slices.Contains(t.plan.Ties, tie) {
+			t.plan.Ties = append(t.plan.Ties, tie)
+		}
 	case len(peers) == 0 && len(t.site.Ports) < len(t.site.Peers):
 		t.warn(key, "no peer that answers has the address %s: its ports are closed until one has", addr)
 	case len(peers) == 0:

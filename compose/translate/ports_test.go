@@ -161,3 +161,12 @@ func TestAProgramWithASocketForEachFamilyIsToldOnce(t *testing.T) {
 		t.Errorf("findings: %v", got)
 	}
 }
+
+func TestPortsAtAnAddressOfOnePeerDoNotSurviveIt(t *testing.T) {
+	site := threePeers()
+	site.Ports = map[string]published.Machine{"a": {Addresses: []netip.Addr{netip.MustParseAddr("192.0.2.1")}}}
+	o := translatedAt(t, site, `services: {dns: {image: x, ports: ["192.0.2.1:53:53", "192.0.2.1:53:53/udp", "127.0.0.1:81:80"]}}`)
+	if len(o.Ties) != 1 {
+		t.Errorf("ties: %q", o.Ties)
+	}
+}
