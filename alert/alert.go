@@ -24,6 +24,8 @@ type Config struct {
 	Own  *notify.Settings // from this peer's configuration; may be nil
 	// Site names the site if the settings do not.
 	Site func() string
+	// Console is the address of this peer's console, for settings that name none. It may be nil.
+	Console func() string
 	// Problems are those of the whole site; known is false while this peer cannot say.
 	Problems func() (all []plan.Problem, known bool)
 	// Sources are what the site follows, for the heartbeat. It may be nil.

@@ -77,6 +77,11 @@ func (a *Alerter) unlessRejoining(ctx context.Context, d plan.Delivery) (context
 
 func (a *Alerter) message(kind string, d plan.Delivery) notify.Message {
 	m := notify.Message{ID: strings.ToLower(rand.Text()), Kind: kind, Sender: a.cfg.Self, Site: a.site(a.inForce()), Events: d.Events}
+	if s := a.inForce().current; s != nil && s.Console != "" {
+		m.Link = s.Console
+	} else if a.cfg.Console != nil {
+		m.Link = a.cfg.Console()
+	}
 	if len(d.Events) > 0 {
 		sum := sha256.New()
 		fmt.Fprintln(sum, d.Receiver)

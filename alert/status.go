@@ -26,7 +26,7 @@ type Status struct {
 // Outlet is a receiver or the heartbeat, and how deliveries to it go.
 type Outlet struct {
 	Name     string        `json:"name,omitempty"`
-	Kind     string        `json:"kind"` // webhook, ntfy, mail or heartbeat
+	Kind     string        `json:"kind"` // its key in the settings, such as ntfy or heartbeat
 	Host     string        `json:"host"`
 	Severity string        `json:"severity,omitempty"` // the least that it is told
 	Interval time.Duration `json:"interval,omitempty"` // of the heartbeat, in nanoseconds
@@ -87,10 +87,14 @@ func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 func (s Status) failing() (all []plan.Problem) {
 	const cure = "check the uplink and the settings, then try them: `rookery alerts test`"
 	for _, o := range s.Receivers {
+		what := fmt.Sprintf("alerts do not reach the receiver %s (%d waiting)", o.Name, o.Waiting)
+		if o.Refused > 0 {
+			what = fmt.Sprintf("the receiver %s refuses alerts (%d are retried for a day)", o.Name, o.Refused)
+		}
 		if o.Problem {
 			all = append(all, plan.Problem{
 				ID: plan.ReceiverPrefix + o.Name, Severity: plan.Warning, Since: o.Failing, Do: cure,
-				What: fmt.Sprintf("alerts do not reach the receiver %s (%d waiting): %s", o.Name, o.Waiting, o.Error),
+				What: what + ": " + o.Error,
 			})
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"k8s.io/component-base/metrics/legacyregistry"
 
 	"github.com/rundigitalplatform/rookery/alert/feed"
+	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/console"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/peer/admin"
@@ -35,7 +37,7 @@ func (p *Peer) composeStatus() error {
 	p.alerts = alerting.New(alerting.Config{
 		Self: name, File: filepath.Join(cfg.DataDir, "alerts.json"), Own: cfg.Alerts, Roster: p.roster,
 		Leader: p.store.Leader, Alive: p.live.Alive, Admin: p.remote.Admin, Log: p.log.With("component", "alerts"),
-		Sources: p.sources.Sources,
+		Sources: p.sources.Sources, Console: func() string { return ownConsole(p.roster.Consoles()) },
 		// The monitor is made below: the troubles of alerts are among its problems.
 		Problems: func() ([]admin.Problem, bool) { return p.monitor.Problems() },
 	})
@@ -65,6 +67,16 @@ func (p *Peer) composeStatus() error {
 	legacyregistry.Registerer().MustRegister(p.monitor)
 	p.alertFeed = feed.Feed{Alerter: p.alerts, Client: client, Peers: p.live.Subscribe(), Problems: p.monitor.Changed()}
 	return nil
+}
+
+// ownConsole is the address of this peer's console; "": it has none.
+func ownConsole(all []apiserver.ConsolePeer) string {
+	for _, c := range all {
+		if c.Self && len(c.Addresses) > 0 {
+			return "https://" + c.Addresses[0].String() + console.Path
+		}
+	}
+	return ""
 }
 
 // newSelfCheck lists the parts that can be unwell and live on.

@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"golang.org/x/net/http/httpguts"
 )
@@ -24,16 +26,22 @@ type endpoint struct {
 
 // request is what differs between the kinds of endpoints.
 type request struct {
-	method string
-	query  url.Values
-	header http.Header
-	body   []byte
+	method   string
+	query    url.Values
+	header   http.Header
+	body     []byte
+	json     any      // the body, if it is not nil
+	path     []string // segments that follow those of the URL
+	hasToken bool     // it is in the request already, and is not sent as a bearer token
+	check    string   // what the user should look at if the request is refused
 }
 
+type object = map[string]any
+
+// leastWait is the pause after an error, as Pushover asks for.
+const leastWait = 5 * time.Second
+
 func (e *endpoint) values() []*value {
-	if e == nil {
-		return nil
-	}
 	all := []*value{&e.URL, &e.Token, &e.CA}
 	for _, name := range slices.Sorted(maps.Keys(e.Headers)) {
 		all = append(all, e.Headers[name])
@@ -103,7 +111,7 @@ func (e *endpoint) call(ctx context.Context, secret Secret, r request) *Failure 
 	if resp.StatusCode/100 == 2 {
 		return nil
 	}
-	return &Failure{Text: refusal(resp.StatusCode), Answered: true}
+	return refusal(resp, cmp.Or(r.check, "the url"))
 }
 
 func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*http.Request, error) {
@@ -113,6 +121,14 @@ func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*h
 	}
 	if e.URL.refer {
 		lookup.hidden = append(lookup.hidden, u.Hostname())
+	}
+	for _, segment := range r.path {
+		u = u.JoinPath(url.PathEscape(segment))
+	}
+	if r.json != nil {
+		if r.body, err = json.Marshal(r.json); err != nil {
+			return nil, fmt.Errorf("encode the message: %w", err)
+		}
 	}
 	if len(u.RequestURI()) > 1 {
 		lookup.hidden = append(lookup.hidden, u.RequestURI())
@@ -127,8 +143,11 @@ func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*h
 	}
 	maps.Copy(req.Header, r.header)
 	req.Header.Set("User-Agent", "rookery")
-	if e.Token.set() {
-		req.Header.Set("Authorization", "Bearer "+lookup.get(&e.Token))
+	if r.json != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	if token := lookup.get(&e.Token); token != "" && !r.hasToken {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	for name, v := range e.Headers {
 		req.Header.Set(name, lookup.get(v))
@@ -137,17 +156,25 @@ func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*h
 	return req, nil
 }
 
-func refusal(code int) string {
-	text := fmt.Sprintf("it answers %d %s", code, http.StatusText(code))
+func refusal(resp *http.Response, check string) *Failure {
+	code := resp.StatusCode
+	f := &Failure{Text: fmt.Sprintf("it answers %d %s", code, http.StatusText(code)), Answered: true, Wait: leastWait}
 	switch {
 	case code/100 == 3:
-		return text + "; redirects are not followed, so set url to the final address"
-	case code == http.StatusUnauthorized || code == http.StatusForbidden:
-		return text + "; check the token"
+		f.Text += "; redirects are not followed, so set url to the final address"
+	case code == http.StatusUnauthorized:
+		f.Text += "; check the token"
+	case code == http.StatusForbidden: // also the answer of a firewall that dislikes the text
+		f.Text, f.Refused = f.Text+"; check the token, and "+check, true
 	case code == http.StatusNotFound || code == http.StatusGone:
-		return text + "; check the url"
-	case code == http.StatusBadRequest:
-		return text + "; see whether it takes the JSON of docs/guides/alerts.md, and that the url of ntfy ends with the topic"
+		f.Text += "; check the url and the token"
+	case code == http.StatusTooManyRequests:
+		f.Text, f.Wait = f.Text+"; its rate limit or quota is used up", time.Minute
+	case code <= http.StatusInternalServerError:
+		f.Text, f.Refused = f.Text+"; check "+check, true
 	}
-	return text
+	if wait, err := time.ParseDuration(resp.Header.Get("Retry-After") + "s"); err == nil {
+		f.Wait = min(max(wait, leastWait), time.Hour)
+	}
+	return f
 }

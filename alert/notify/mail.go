@@ -32,6 +32,9 @@ type mailbox struct {
 	CA       value    `json:"ca"`
 }
 
+func (b *mailbox) Host() string     { return b.Server }
+func (b *mailbox) values() []*value { return []*value{&b.Username, &b.Password, &b.CA} }
+
 func (b *mailbox) address() (host string, port int, err error) {
 	host, text, err := net.SplitHostPort(b.Server)
 	number, err2 := strconv.ParseUint(text, 10, 16)
@@ -80,7 +83,9 @@ func (b *mailbox) send(ctx context.Context, secret Secret, m Message) *Failure {
 	} else if !answered && b.TLS != noTLS && !errors.As(err, new(*net.OpError)) {
 		err = fmt.Errorf("%w; a server without encryption needs tls: none", err)
 	}
-	return lookup.failure(err, answered)
+	f := lookup.failure(err, answered)
+	f.Refused = errors.As(err, &refused) && refused.ErrorCode()/100 == 5
+	return f
 }
 
 func (b *mailbox) letter(m Message) (*mail.Msg, error) {
@@ -88,7 +93,7 @@ func (b *mailbox) letter(m Message) (*mail.Msg, error) {
 	letter.Subject(m.title())
 	letter.SetMessageIDWithValue(m.ID + "@alerts.rookery")
 	letter.SetGenHeader("Auto-Submitted", "auto-generated") // RFC 3834: no out-of-office replies
-	letter.SetBodyString(mail.TypeTextPlain, m.body(1<<20))
+	letter.SetBodyString(mail.TypeTextPlain, m.body("", 1<<20, verbatim))
 	return letter, errors.Join(letter.From(b.From), letter.To(b.To...))
 }
 

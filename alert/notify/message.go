@@ -25,6 +25,7 @@ type Message struct {
 	Critical int          `json:"critical"` // problems that the sender sees now
 	Warning  int          `json:"warning"`
 	Events   []plan.Event `json:"events"`
+	Link     string       `json:"link,omitempty"` // to the console
 	// Sources and Problems, which has no remarks, are only in a heartbeat.
 	Sources  []Source       `json:"sources,omitempty"`
 	Problems []plan.Problem `json:"problems,omitempty"`
@@ -57,7 +58,23 @@ func (m Message) title() string {
 	default:
 		what = m.summary()
 	}
-	return "[" + Line(m.Site, 80) + "] " + what
+	return m.tag() + what
+}
+
+func (m Message) tag() string { return "[" + Line(m.Site, 80) + "] " }
+
+// chat is the whole message as one text.
+func (m Message) chat(most int, escape func(string) string) string {
+	return m.body(m.tag(), most, escape)
+}
+
+// push is the message for a service that shows a title right above the text, and has a field for the link.
+func (m Message) push(most int) (title, text string) {
+	m.Link = ""
+	if text = m.body("", most, verbatim); len(m.Events) != 1 {
+		return m.title(), text
+	}
+	return m.tag() + label(m.Events[0]), strings.TrimPrefix(text, label(m.Events[0])+": ")
 }
 
 // summary counts events by their labels: "2 CRITICAL, 1 ENDED".
@@ -86,22 +103,25 @@ func label(e plan.Event) string {
 	return strings.ToUpper(e.Problem.Severity)
 }
 
-// body has a paragraph for each event, as far as about so many bytes go.
-func (m Message) body(most int) string {
+// body has a paragraph for each event that fits. It has at most so many bytes, with its escapes and the link.
+func (m Message) body(prefix string, most int, escape func(string) string) string {
+	link := strings.TrimSuffix("\n"+m.Link, "\n")
 	if m.Kind == KindTest {
-		return "Alerts reach you. `rookery alerts test` has sent this from " + m.Sender + "."
+		return escape(prefix+"Alerts reach you. `rookery alerts test` has sent this from "+m.Sender+".") + link
 	}
-	var b strings.Builder
+	more := func(n int) string { return escape(fmt.Sprintf("… and %d more; see `rookery status`.\n", n)) }
+	end := escape(fmt.Sprintf("Problems now: %d critical, %d warning. Sent by %s.", m.Critical, m.Warning, m.Sender)) + link
+	text, room := escape(prefix), most-len(end)-len(more(len(m.Events)))-len("…\n")
 	for i, e := range m.Events {
-		text := paragraph(e)
-		if i > 0 && b.Len()+len(text) > most {
-			fmt.Fprintf(&b, "… and %d more; see `rookery status`.\n", len(m.Events)-i)
-			break
+		next := escape(paragraph(e))
+		if i > 0 && len(text)+len(next) > room {
+			return text + more(len(m.Events)-i) + end
 		}
-		b.WriteString(text)
+		if text += next; len(text) > room {
+			text = printable.Cut(text, max(room, 0)) + "\n"
+		}
 	}
-	fmt.Fprintf(&b, "Problems of %s now: %d critical, %d warning. Sent by %s.", Line(m.Site, 80), m.Critical, m.Warning, m.Sender)
-	return b.String()
+	return text + end
 }
 
 func paragraph(e plan.Event) string {

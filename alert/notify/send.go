@@ -3,12 +3,8 @@ package notify
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
-	"mime"
 	"net/http"
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/alert/plan"
@@ -29,14 +25,9 @@ func (s *Settings) Send(ctx context.Context, receiver string, secret Secret, m M
 		return s.Heartbeat.beat(ctx, secret, m)
 	}
 	for _, r := range s.Receivers {
-		switch {
-		case r.Name != receiver:
-		case r.Webhook != nil:
-			return r.Webhook.post(ctx, secret, m, chatText(m.title()+"\n"+m.body(shortText)))
-		case r.Ntfy != nil:
-			return r.Ntfy.call(ctx, secret, ntfyRequest(m))
-		default:
-			return r.Mail.send(ctx, secret, m)
+		if r.Name == receiver {
+			_, c := r.channel()
+			return c.send(ctx, secret, m)
 		}
 	}
 	return &Failure{Text: fmt.Sprintf("this peer's settings have no %s", cmp.Or(receiver, "heartbeat"))}
@@ -46,32 +37,9 @@ func (e *endpoint) post(ctx context.Context, secret Secret, m Message, text stri
 	if m.Events == nil {
 		m.Events = []plan.Event{}
 	}
-	body, err := json.Marshal(struct {
+	body := struct {
 		Message
 		Text string `json:"text"`
-	}{m, text})
-	if err != nil {
-		return &Failure{Text: "encode the message: " + err.Error()}
-	}
-	return e.call(ctx, secret, request{method: http.MethodPost, header: http.Header{"Content-Type": {"application/json"}}, body: body})
-}
-
-// chatText keeps Slack and Mattermost from reading links and mentions in what a pod has said.
-func chatText(text string) string {
-	text = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", "](", "] (").Replace(text)
-	return regexp.MustCompile(`\B@(\w)`).ReplaceAllString(text, "@\u200b$1")
-}
-
-func ntfyRequest(m Message) request {
-	priority, tag := "default", "white_check_mark"
-	switch m.worst() {
-	case plan.Critical:
-		priority, tag = "urgent", "rotating_light"
-	case plan.Warning:
-		priority, tag = "high", "warning"
-	}
-	return request{method: http.MethodPost, body: []byte(m.body(shortText)), header: http.Header{
-		"Content-Type": {"text/plain; charset=utf-8"}, "Title": {mime.BEncoding.Encode("utf-8", m.title())},
-		"Priority": {priority}, "Tags": {tag},
-	}}
+	}{m, text}
+	return e.call(ctx, secret, request{method: http.MethodPost, json: body, check: "that it takes the JSON of docs/guides/alerts.md"})
 }

@@ -1,15 +1,16 @@
-// Package notify reads the settings of alerts, words their messages, and sends them to a webhook, ntfy or a mail
-// server. Package alert decides when. No error of this package has a credential or a URL's path in it.
+// Package notify reads the settings of alerts, words their messages, and sends them to a webhook, a chat, a phone or a
+// mail server. Package alert decides when. No error of this package has a credential or a URL's path in it.
 package notify
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"reflect"
 	"regexp"
-	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/alert/plan"
@@ -19,19 +20,50 @@ import (
 // Settings are what the user has written; docs/guides/alerts.md explains each key. Make them with [Parse].
 type Settings struct {
 	Site          string     `json:"site"`
+	Console       string     `json:"console"` // the link in every message
 	Receivers     []Receiver `json:"receivers"`
 	Heartbeat     *Heartbeat `json:"heartbeat"`
 	BatchInterval duration   `json:"batchInterval"`
 	Damping       duration   `json:"damping"`
 }
 
-// Receiver has one of Webhook, Ntfy and Mail.
+// Receiver has exactly one of the fields after Severity.
 type Receiver struct {
 	Name     string    `json:"name"`
 	Severity string    `json:"severity"` // the least that it is told
 	Webhook  *endpoint `json:"webhook"`
 	Ntfy     *endpoint `json:"ntfy"`
 	Mail     *mailbox  `json:"mail"`
+	Discord  *discord  `json:"discord"`
+	Telegram *telegram `json:"telegram"`
+	Gotify   *gotify   `json:"gotify"`
+	Pushover *pushover `json:"pushover"`
+	Matrix   *matrix   `json:"matrix"`
+}
+
+// channel is the settings of one kind of receiver.
+type channel interface {
+	Host() string
+	values() []*value
+	validate() error
+	send(context.Context, Secret, Message) *Failure
+}
+
+// channel is nil unless the receiver has exactly one.
+func (r Receiver) channel() (kind string, found channel) {
+	for name, c := range map[string]channel{
+		"webhook": webhook{r.Webhook}, "ntfy": ntfy{r.Ntfy}, "mail": r.Mail, "discord": r.Discord,
+		"telegram": r.Telegram, "gotify": r.Gotify, "pushover": r.Pushover, "matrix": r.Matrix,
+	} {
+		if reflect.ValueOf(c).IsZero() {
+			continue
+		}
+		if found != nil {
+			return "", nil
+		}
+		kind, found = name, c
+	}
+	return kind, found
 }
 
 // Heartbeat is an address that is called while the site has a quorum.
@@ -80,6 +112,10 @@ func (s *Settings) validate() error {
 	if len(s.Receivers) == 0 && s.Heartbeat == nil {
 		return errors.New("there are neither receivers nor a heartbeat")
 	}
+	if u, err := parseURL(s.Console); s.Console != "" && (err != nil || u.User != nil || len(s.Console) > maxLink) {
+		return fmt.Errorf("console has to be an address such as https://example.com:6443/console/, "+
+			"without a user and of at most %d bytes", maxLink)
+	}
 	names, valid := map[string]bool{}, regexp.MustCompile(`^[a-z0-9][a-z0-9-]{0,62}$`)
 	for i, r := range s.Receivers {
 		switch {
@@ -108,29 +144,16 @@ func (r Receiver) validate() error {
 	if r.Severity != "" && r.Severity != plan.Warning && r.Severity != plan.Critical {
 		return fmt.Errorf("severity %q: there are warning and critical", r.Severity)
 	}
-	switch {
-	case r.Webhook != nil && r.Ntfy == nil && r.Mail == nil:
-		return r.Webhook.validate()
-	case r.Webhook == nil && r.Ntfy != nil && r.Mail == nil:
-		if u, err := parseURL(r.Ntfy.URL.text); err == nil && strings.Trim(u.Path, "/") == "" {
-			return errors.New("the url of ntfy has to end with the topic, as https://ntfy.sh/TOPIC")
-		}
-		return r.Ntfy.validate()
-	case r.Webhook == nil && r.Ntfy == nil && r.Mail != nil:
-		return r.Mail.validate()
+	if _, c := r.channel(); c != nil {
+		return c.validate()
 	}
-	return errors.New("it needs exactly one of webhook, ntfy and mail")
+	return errors.New("it needs exactly one of webhook, ntfy, mail, discord, telegram, gotify, pushover and matrix")
 }
 
 // Describe returns the kind of a receiver and its host, if that is no secret.
 func (r Receiver) Describe() (kind, host string) {
-	switch {
-	case r.Webhook != nil:
-		return "webhook", r.Webhook.Host()
-	case r.Ntfy != nil:
-		return "ntfy", r.Ntfy.Host()
-	}
-	return "mail", r.Mail.Server
+	kind, c := r.channel()
+	return kind, c.Host()
 }
 
 // Rules are the settings that decisions depend on, with their defaults.
@@ -156,9 +179,8 @@ func (s *Settings) Check(secret Secret) error {
 
 func (s *Settings) values() (all []*value) {
 	for _, r := range s.Receivers {
-		all = append(append(all, r.Webhook.values()...), r.Ntfy.values()...)
-		if r.Mail != nil {
-			all = append(all, &r.Mail.Username, &r.Mail.Password, &r.Mail.CA)
+		if _, c := r.channel(); c != nil {
+			all = append(all, c.values()...)
 		}
 	}
 	if s.Heartbeat != nil {

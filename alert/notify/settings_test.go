@@ -27,7 +27,7 @@ func TestMistakesAreNamedWithoutValues(t *testing.T) {
 		"site:":                                 "site has no value",
 		"hunter2":                               "has to be keys with values",
 		"receivers: {name: a}":                  "receivers has to be a list",
-		"receivers: [{name: a}]":                "exactly one of webhook, ntfy and mail",
+		"receivers: [{name: a}]":                "exactly one of webhook, ntfy, mail",
 		"receivers: [{name: A b}]":              "needs a name",
 		"receivers: [{name: a, severity: low}]": "there are warning and critical",
 		"receivers: [{name: a, ntfy: {" + url + "}}, {name: a}]": "two receivers are named a",
@@ -47,6 +47,12 @@ func TestMistakesAreNamedWithoutValues(t *testing.T) {
 		mail("server: 'example.com:25', username: me"):                    "go together",
 		mail("server: 'example.com:25', username: me, password: hunter2"): "password is a credential",
 		mail("server: 'example.com:25', tls: none, username: me, password: {secretKey: p}"): "not sent without encryption",
+
+		"receivers: [{name: a, discord: {" + url + "}}]":                      "url is a credential",
+		"receivers: [{name: a, discord: {}, gotify: {}}]":                     "exactly one of",
+		"receivers: [{name: a, telegram: {chat: a}}]":                         "url has to be that of the Bot API",
+		"receivers: [{name: a, matrix: {token: {secretKey: t}, room: '#a'}}]": "the room's ID",
+		hook(url) + "\nconsole: https://me:hunter2@example.com":               "without a user",
 	} {
 		if _, err := Parse([]byte(text), nil); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s\n got %v\nwant %s", text, err, want)

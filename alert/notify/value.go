@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -44,6 +45,14 @@ func (v *value) UnmarshalJSON(data []byte) error {
 
 func (v *value) set() bool     { return v.refer || v.text != "" }
 func (v *value) inPlace() bool { return !v.refer && v.text != "" }
+
+// in is its text; "" if the Secret lacks that, which [resolver.get] reports.
+func (v *value) in(secret Secret) string {
+	if v.SecretKey != "" {
+		return cleaned(secret[v.SecretKey])
+	}
+	return v.text
+}
 
 func (v *value) load(readFile func(string) ([]byte, error)) error {
 	switch {
@@ -89,9 +98,8 @@ type resolver struct {
 }
 
 func (r *resolver) get(v *value) string {
-	text := v.text
+	text := v.in(r.secret)
 	if v.SecretKey != "" {
-		text = cleaned(r.secret[v.SecretKey])
 		if r.secret == nil {
 			r.err = cmp.Or(r.err, fmt.Errorf("there is no Secret %s/%s, which should have the key %q", Namespace, Name, v.SecretKey))
 		} else if text == "" {
@@ -120,7 +128,14 @@ type Failure struct {
 	Text string `json:"text"`
 	// Answered: the receiver has refused the message, so another peer would fare no better.
 	Answered bool `json:"answered,omitempty"`
+	// Refused: this message may be to blame, so another one may be taken.
+	Refused bool `json:"refused,omitempty"`
+	// Wait is how long the receiver is to be sent nothing, in nanoseconds.
+	Wait time.Duration `json:"wait,omitempty"`
 }
+
+// Advice is for [plan.Machine.Delivered].
+func (f *Failure) Advice() (refused bool, wait time.Duration) { return f.Refused, f.Wait }
 
 func (f *Failure) Error() string { return f.Text }
 

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,6 +58,7 @@ type outlet struct {
 	failing  time.Time // since
 	retry    time.Time
 	err      string
+	refused  refusals
 }
 
 func (m *Machine) followRules() {
@@ -69,7 +71,7 @@ func (m *Machine) followRules() {
 // Retry ends every backoff, because the settings have changed.
 func (m *Machine) Retry() {
 	for _, o := range m.outlets {
-		o.retry = time.Time{}
+		o.retry, o.refused.retry, o.refused.size = time.Time{}, time.Time{}, maxEvents
 	}
 }
 
@@ -118,8 +120,9 @@ func (m *Machine) deliveries() (all []Delivery) {
 		if len(events) == 0 && !o.busy {
 			*o = outlet{sent: o.sent}
 		}
+		o.refused.keep(events)
 		events = slices.DeleteFunc(events, func(e Event) bool { return !m.trusted(e.Problem.ID) })
-		if len(events) > 0 && !o.busy && m.due(o, events) {
+		if events = o.refused.next(events, m.reached); len(events) > 0 && !o.busy && m.due(o, events) {
 			d := Delivery{Receiver: r.Name, Events: events[:min(len(events), maxEvents)]}
 			o.busy, all = true, append(all, d)
 			m.countUnsure(d, +1)
@@ -168,19 +171,33 @@ func (m *Machine) due(o *outlet, events []Event) bool {
 // Delivered ends a delivery of [Actions]. The text of err is shown to the user.
 func (m *Machine) Delivered(now time.Time, d Delivery, err error) {
 	o := m.outlet(d.Receiver)
-	if err != nil {
-		if o.failures++; o.failures == 1 {
-			o.failing = now
-		}
-		m.countUnsure(d, -1)
-		o.busy, o.err, o.retry = false, err.Error(), now.Add(backoff.Delay(o.failures-1, 2*time.Second, tolerated))
+	if err == nil {
+		o.refused.taken(d.Events)
+		sent := append(o.sent, now)
+		*o = outlet{sent: sent[max(0, len(sent)-stormMessages):], refused: o.refused}
+		m.dequeue(d.Receiver, d.Events)
 		return
 	}
-	sent := append(o.sent, now)
-	*o = outlet{sent: sent[max(0, len(sent)-stormMessages):]}
-	for _, e := range d.Events {
-		if in, has := m.ledger.Incidents[e.Incident]; has && in.Told[d.Receiver] < e.stage {
-			in.Told[d.Receiver] = e.stage
+	m.countUnsure(d, -1)
+	refused, wait := false, time.Duration(0)
+	if answer := advising(nil); errors.As(err, &answer) {
+		refused, wait = answer.Advice()
+	}
+	if refused && len(d.Events) > 0 {
+		m.dequeue(d.Receiver, o.refused.add(now, d.Events, err))
+		*o = outlet{sent: o.sent, refused: o.refused, retry: now.Add(wait)}
+		return
+	}
+	if o.failures++; o.failures == 1 {
+		o.failing = now
+	}
+	o.busy, o.err, o.retry = false, err.Error(), now.Add(max(wait, backoff.Delay(o.failures-1, 2*time.Second, tolerated)))
+}
+
+func (m *Machine) dequeue(receiver string, events []Event) {
+	for _, e := range events {
+		if in, has := m.ledger.Incidents[e.Incident]; has && in.Told[receiver] < e.stage {
+			in.Told[receiver] = e.stage
 			m.write(e.Incident, in)
 		}
 	}
@@ -189,6 +206,7 @@ func (m *Machine) Delivered(now time.Time, d Delivery, err error) {
 // Progress is how deliveries to a receiver go. All but Waiting is known to the sender only.
 type Progress struct {
 	Waiting  int       `json:"waiting"`           // events
+	Refused  int       `json:"refused,omitempty"` // those of them that the receiver has refused
 	LastSent time.Time `json:"lastSent,omitzero"` // by this sender
 	Failing  time.Time `json:"failingSince,omitzero"`
 	Error    string    `json:"error,omitempty"`   // of the last attempt
@@ -208,7 +226,9 @@ func (m *Machine) Progress(now time.Time, receiver, problem string) (p Progress)
 	o := cmp.Or(m.outlets[receiver], &outlet{})
 	p.LastSent, p.Failing, p.Error = o.last(), o.failing, o.err
 	p.Problem = o.failures > 0 && (open || now.Sub(o.failing) >= tolerated)
-	if open && m.role.Sending && o.failures == 0 && len(o.sent) == 0 && (p.Waiting > 0 || receiver == "") {
+	if p.Refused = min(len(o.refused.events), p.Waiting); p.Refused > 0 {
+		p.Problem, p.Error = true, cmp.Or(o.err, o.refused.err)
+	} else if open && m.role.Sending && o.failures == 0 && len(o.sent) == 0 && (p.Waiting > 0 || receiver == "") {
 		p.Problem, p.Error = true, "the new sender has had no answer yet"
 	}
 	return p

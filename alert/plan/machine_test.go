@@ -84,6 +84,9 @@ func TestWhatIsTold(t *testing.T) {
 		"cut off, without a way out":  {script: "warning x, 1m, unplug S, 1m, mend x, 5m, heal S", a: once},
 		"cut off with a queue":        {script: "down a, warning x, 1m, unplug S, up a, 5m, heal S", a: "began x"},
 		"a leader that does not work": {script: "critical cluster/quorum, 2m, mend cluster/quorum", a: quorum},
+		"a refused message":           {script: "warning bad, 5m, warning x, 20s, mend x", a: once},
+		"refused with another event":  {script: "warning bad, warning x, 2m, mend x", a: once},
+		"a rate limit":                {script: "down quota, warning x, 1m, up quota, 10m"},
 		"flapping":                    {script: strings.Repeat(flap, 9) + "5m", a: strings.Repeat(once+", ", 3) + once},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -149,6 +152,7 @@ func TestAFailingReceiverIsAProblemAfterAMinute(t *testing.T) {
 		{"1m", 1, true},
 		{"warning alerts/receiver/a, 20s, kill S, 30s", 1, true}, // the next sender goes on with it
 		{"up a, 1m", 0, false},
+		{"warning bad, 20s, warning y, 1m", 1, true},
 	} {
 		s.play(c.script)
 		p := s.peer(s.sender())
@@ -177,4 +181,13 @@ func TestASenderOutOfReachIsReplaced(t *testing.T) {
 		}
 	}
 	t.Error("nothing was sent")
+}
+
+func TestARefusedEventIsGivenUpAfterADay(t *testing.T) {
+	var r refusals
+	for i, hours := range []int64{0, 23, 24} {
+		if expired := r.add(time.Unix(hours*3600, 0), []Event{{ID: "x"}}, answer{}); (len(expired) > 0) != (i == 2) {
+			t.Errorf("after %d hours: %v", hours, expired)
+		}
+	}
 }

@@ -213,6 +213,10 @@ func (s *site) deliver(p *simPeer, d Delivery) {
 		switch {
 		case s.down[d.Receiver] || s.world.side[p.name] < 0:
 			err = errors.New("no way")
+		case slices.ContainsFunc(d.Events, func(e Event) bool { return e.Problem.ID == "bad" }):
+			err = answer{refused: true}
+		case s.down["quota"]:
+			err = answer{wait: time.Hour}
 		case d.Receiver == "":
 			s.beats++
 		default:
@@ -224,3 +228,11 @@ func (s *site) deliver(p *simPeer, d Delivery) {
 		s.after(p, func(now time.Time) { p.machine.Delivered(now, d, err) })
 	})
 }
+
+type answer struct {
+	refused bool
+	wait    time.Duration
+}
+
+func (answer) Error() string                   { return "no" }
+func (a answer) Advice() (bool, time.Duration) { return a.refused, a.wait }

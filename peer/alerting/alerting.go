@@ -33,12 +33,13 @@ type Roster interface {
 	Oldest() string
 }
 
-// Config is what [Alerts] need; all but Own and Sources is required. Nothing of it is called before they run or are asked.
+// Config is what [Alerts] need; all but Own, Console and Sources is required. Nothing of it is called before they run or are asked.
 type Config struct {
-	Self   string
-	File   string           // remembers what was told
-	Own    *notify.Settings // nil: only those of the cluster
-	Roster Roster
+	Self    string
+	File    string           // remembers what was told
+	Own     *notify.Settings // nil: only those of the cluster
+	Roster  Roster
+	Console func() string // the address of this peer's
 	// Problems are those of the site; known is false until it was looked at.
 	Problems func() (all []admin.Problem, known bool)
 	// Sources are what the site follows, for the heartbeat.
@@ -62,7 +63,7 @@ func New(cfg Config) *Alerts {
 	a.Alerter = alert.New(alert.Config{
 		Self: cfg.Self, File: cfg.File, Own: cfg.Own, Log: cfg.Log, Peers: cfg.Roster.Living,
 		Site:     cfg.Roster.Oldest, // names a site that the user has not named
-		Problems: a.redacted, Sources: a.sources, QuorumElsewhere: a.quorumElsewhere,
+		Problems: a.redacted, Sources: a.sources, QuorumElsewhere: a.quorumElsewhere, Console: cfg.Console,
 		Leader: func() bool { leader := cfg.Leader(); return leader != "" && cfg.Alive(leader) },
 		Remote: func(name string) (alert.Remote, error) {
 			client, err := cfg.Admin(name)

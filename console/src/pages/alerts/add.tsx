@@ -6,11 +6,19 @@ import { toast } from "../../ui/toast";
 import type { Draft } from "./settings";
 import { addReceiver } from "./store";
 
-const kinds = [["ntfy", "ntfy"], ["webhook", "Webhook"], ["mail", "Email"], ["heartbeat", "Heartbeat"]] as const;
+const kinds = [
+  ["ntfy", "ntfy"], ["discord", "Discord"], ["telegram", "Telegram"], ["gotify", "Gotify"], ["pushover", "Pushover"],
+  ["matrix", "Matrix"], ["webhook", "Webhook"], ["mail", "Email"], ["heartbeat", "Heartbeat"],
+] as const;
 const severities = [["warning", "warnings and critical problems"], ["critical", "critical problems only"]] as const;
 
 const addresses = {
   ntfy: { placeholder: "https://ntfy.sh/TOPIC", hint: "With the topic at its end.", pattern: "https?://[^\\/]+/.+" },
+  discord: { placeholder: "https://discord.com/api/webhooks/…", hint: "In the channel's settings: Integrations, Webhooks." },
+  telegram: { hint: "That of the Bot API: https://api.telegram.org, unless you run your own." },
+  gotify: { placeholder: "https://gotify.example.com", hint: "That of your Gotify server." },
+  pushover: { hint: "That of the API: https://api.pushover.net" },
+  matrix: { placeholder: "https://matrix.example.com", hint: "That of the homeserver." },
   webhook: {
     placeholder: "https://hooks.slack.com/…", hint: "It gets JSON with a text that Slack and Mattermost show.",
     pattern: "https?://.+",
@@ -21,8 +29,14 @@ const addresses = {
   },
 };
 
+/** What the services that need a token call it. */
+const tokens: Partial<Record<Draft["kind"], string>> = {
+  telegram: "Bot token", gotify: "Application token", pushover: "Application token", matrix: "Access token",
+};
+
 const blank: Draft = {
   kind: "ntfy", name: "", severity: "warning", url: "", token: "", server: "", from: "", to: "", username: "", password: "",
+  chat: "", user: "", room: "",
 };
 
 /** `replacesFile`: the settings in force are those of the peers' alerts-file. */
@@ -56,7 +70,17 @@ export function AddDialog({ replacesFile, onClose }: { replacesFile: boolean; on
       ) : (
         <>
           <TextField label="URL" type="url" required {...addresses[kind]} {...field("url")} />
-          <TextField label="Bearer token (optional)" type="password" {...field("token")} />
+          {kind !== "discord" && (
+            <TextField label={tokens[kind] ?? "Bearer token (optional)"} required={kind in tokens} type="password"
+              {...field("token")} />
+          )}
+          {kind === "telegram" &&
+            <TextField label="Chat ID" required hint="Write to the bot first, or add it to the group." {...field("chat")} />}
+          {kind === "pushover" && <TextField label="User key" required type="password" {...field("user")} />}
+          {kind === "matrix" && (
+            <TextField label="Room ID" required pattern="!.+" placeholder="!abc:example.com"
+              hint="The token's user has to be a member. Messages are not end-to-end encrypted." {...field("room")} />
+          )}
         </>
       )}
       {kind !== "heartbeat" && <SelectField label="It is told of" options={severities} {...field("severity")} />}

@@ -87,7 +87,7 @@ function Administered() {
           {({ receivers, heartbeat, source }) => (source
             ? <Outlets outlets={receivers.concat(heartbeat ?? [])} editable={!!settings} /> : (
             <Empty icon={BellOff} title="Nobody is told of problems" action={add}>
-              Rookery can send a message by ntfy, webhook or email when a problem begins, gets worse
+              Rookery can send a message to a phone, a chat, a webhook or a mailbox when a problem begins, gets worse
               and ends, also without quorum.
             </Empty>
           ))}

@@ -4,6 +4,7 @@ import { secretKeys, withoutReceiver, withReceiver, type Draft } from "./setting
 
 const draft: Draft = {
   kind: "webhook", name: "chat", severity: "warning", url: "https://chat.example/hook", token: "",
+  chat: "-100", user: "key", room: "!a:example.org",
   server: "smtp.example:587", from: "r@example.org", to: "a@example.org, b@example.org", username: "", password: "",
 };
 const before = "# by hand\nsite: bakery\nreceivers:\n- name: phone\n  ntfy: {url: {secretKey: chat-url}}\n";
@@ -27,6 +28,15 @@ test("mail has only its own fields, and a name stays text", () => {
   expect(parse(text, { version: "1.1" }))
     .toMatchObject({ receivers: [{ name: "no", mail: { to: ["a@example.org", "b@example.org"] } }] });
   expect(secrets).toEqual({});
+});
+
+test("a service has its own field, as text or in the Secret", () => {
+  for (const [kind, own] of [
+    ["telegram", { chat: "-100" }], ["pushover", { user: { secretKey: "chat-user" } }], ["matrix", { room: draft.room }],
+  ] as const) {
+    expect(parse(withReceiver("", { ...draft, kind }, []).text))
+      .toEqual({ receivers: [{ name: "chat", severity: "warning", [kind]: { url: { secretKey: "chat-url" }, ...own } }] });
+  }
 });
 
 test("removing", () => {

@@ -2,7 +2,7 @@
 
 import { isMap, isSeq, parseDocument, visit, YAMLMap, type Document } from "yaml";
 
-export type Kind = "ntfy" | "webhook" | "mail" | "heartbeat";
+export type Kind = "ntfy" | "discord" | "telegram" | "gotify" | "pushover" | "matrix" | "webhook" | "mail" | "heartbeat";
 
 /** What the form has. Only the fields of its kind count. */
 export interface Draft {
@@ -11,6 +11,9 @@ export interface Draft {
   severity: "warning" | "critical";
   url: string;
   token: string;
+  chat: string;
+  user: string;
+  room: string;
   server: string;
   from: string;
   to: string;
@@ -30,7 +33,7 @@ function parsed(text: string): Document {
 export function withReceiver(text: string, draft: Draft, taken: string[]): { text: string; secrets: Record<string, string> } {
   const document = parsed(text), secrets: Record<string, string> = {};
   const { kind, name, severity } = draft, used = [...taken, ...secretKeys(text)];
-  const hidden = (field: "url" | "token" | "password") => {
+  const hidden = (field: "url" | "token" | "user" | "password") => {
     if (!draft[field]) return undefined;
     const stem = `${kind === "heartbeat" ? kind : name}-${field}`;
     let secretKey = stem;
@@ -38,7 +41,12 @@ export function withReceiver(text: string, draft: Draft, taken: string[]): { tex
     secrets[secretKey] = field === "password" ? draft[field] : draft[field].trim();
     return { secretKey };
   };
-  const way = kind !== "mail" ? { url: hidden("url"), token: hidden("token") } : {
+  const way = kind !== "mail" ? {
+    url: hidden("url"), token: kind === "discord" ? undefined : hidden("token"),
+    ...kind === "telegram" && { chat: draft.chat.trim() },
+    ...kind === "pushover" && { user: hidden("user") },
+    ...kind === "matrix" && { room: draft.room.trim() },
+  } : {
     server: draft.server.trim(), from: draft.from.trim(), to: draft.to.split(",").map((to) => to.trim()).filter(Boolean),
     username: draft.username.trim() || undefined, password: hidden("password"),
   };
