@@ -173,7 +173,7 @@ func (p *Peer) composeHistory(self cluster.Peer) error {
 	p.history = sampler.New(sampler.Config{
 		Self: self.Name, DataDir: p.cfg.DataDir, Client: client, Agent: &p.agent, Diagnosis: p.cfg.Diagnosis,
 		Volumes: p.api.Informers().Core().V1().PersistentVolumes().Lister(), Store: p.volumes.Opened,
-		Log: p.log.With("component", "history"),
+		Peers: p.roster.Info, Admin: p.remote.Admin, Log: p.log.With("component", "history"),
 	})
 	return nil
 }

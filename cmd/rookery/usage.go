@@ -59,7 +59,7 @@ memory: a daemon that restarts begins anew.`,
 
 func printSilent(out io.Writer, all []admin.Silent) {
 	for _, s := range all {
-		fmt.Fprintln(out, cli.Printable("The part of "+s.Peer+" is missing: "+s.Why))
+		fmt.Fprintln(out, cli.Printable("The part of "+s.Peer+" may be missing: "+s.Why))
 	}
 }
 

@@ -103,10 +103,12 @@ func (s *Server) ownUsage(r *http.Request) (any, error) {
 		return nil, requestError("back has to be a duration such as 45s")
 	}
 	v.Del("back")
+	v.Del("sampled")
 	q, err := ParseUsageQuery(v)
 	if err != nil {
 		return nil, err
 	}
+	q.Sampled = r.URL.Query().Has("sampled")
 	return s.History.Usage(r.Context(), q, back), nil
 }
 

@@ -26,6 +26,8 @@ type UsageQuery struct {
 	Name      string        // of a node, workload or claim
 	Since     time.Duration // how far back; 0 or more than is kept: [UsageKept]
 	Step      time.Duration // of one value, rounded up to minutes; 0: such that there are 288 values at most
+	// Sampled asks one peer for its own samples alone: it measures nothing, and leaves out its copies of others.
+	Sampled bool
 }
 
 // Usage is what the site has used.
@@ -35,7 +37,7 @@ type Usage struct {
 	Nodes       []Series  `json:"nodes"`
 	Workloads   []Series  `json:"workloads"`
 	Volumes     []Series  `json:"volumes"`
-	Missing     []Silent  `json:"missing,omitempty"` // what ran on these is not counted
+	Missing     []Silent  `json:"missing,omitempty"` // what ran on these counts only as far as it was copied
 }
 
 // Series is the usage of a node, a workload or a claim.
@@ -102,6 +104,13 @@ func onlyParameters(v url.Values, known ...string) error {
 func (c *Client) Usage(ctx context.Context, q UsageQuery) (u Usage, err error) {
 	err = c.Get(ctx, "usage?"+q.Values().Encode(), &u)
 	return u, err
+}
+
+// Samples asks a peer for those that it has taken in a span of time that ends back ago.
+func (c *Client) Samples(ctx context.Context, since, back time.Duration) (all []Track, err error) {
+	query := url.Values{"since": {since.String()}, "back": {back.String()}, "sampled": {""}}
+	err = c.Get(ctx, "usage/self?"+query.Encode(), &all)
+	return all, err
 }
 
 // Get reads the JSON at a path below [Prefix].

@@ -35,7 +35,7 @@ type Container struct {
 	Adopted  bool // it is older than the recorder, so its first counter says nothing of the last minute
 }
 
-// Config is what a [Recorder] needs; all fields are required.
+// Config is what a [Recorder] needs; all but Neighbour and Fetch is required.
 type Config struct {
 	Peer string
 	// Read is called once a minute and when somebody asks, one call at a time. It has to be cheap. With an error, what
@@ -43,6 +43,9 @@ type Config struct {
 	Read    func(context.Context) (Reading, error)
 	Volumes func() []Volume // whose files are on this peer
 	Log     *slog.Logger
+	// Neighbour names the peer whose samples this one copies; "": none. Fetch is [admin.Client.Samples].
+	Neighbour func() string
+	Fetch     func(ctx context.Context, peer string, since, back time.Duration) ([]admin.Track, error)
 }
 
 // Recorder samples one peer. Its methods may be called concurrently.
@@ -55,7 +58,8 @@ type Recorder struct {
 
 	mu      sync.Mutex
 	store   store
-	began   time.Time // when minute 0 was sampled; zero: none was
+	copied  copied
+	began   time.Time // when minute 0 was; zero: none was sampled
 	minute  int       // of the last sample
 	sampled time.Time // when that was
 	failure error
@@ -79,7 +83,9 @@ func (r *Recorder) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-time.After(pause):
-			r.sample(ctx)
+			if r.sample(ctx); r.cfg.Neighbour != nil {
+				r.copyNeighbour(ctx)
+			}
 		}
 	}
 }
@@ -97,7 +103,7 @@ func (r *Recorder) sample(ctx context.Context) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.began.IsZero() {
-		r.began = now
+		r.began, r.minute = now.Add(-admin.UsageKept), keptMinutes // the day before is for the neighbour's past
 	} else {
 		r.minute = nextMinute(r.minute, now.Sub(r.began))
 	}
@@ -148,7 +154,10 @@ func (r *Recorder) note(err error) {
 // Tracks implements the Usage of [admin.History].
 func (r *Recorder) Tracks(ctx context.Context, q admin.UsageQuery, back time.Duration) []admin.Track {
 	asked := time.Now()
-	now, capacities := r.measure(ctx, q.Of == "" || q.Of == admin.UsageOfVolumes, false)
+	var now, capacities map[key]float32
+	if !q.Sampled {
+		now, capacities = r.measure(ctx, q.Of == "" || q.Of == admin.UsageOfVolumes, false)
+	}
 	minutes, _ := span(q)
 	out := []admin.Track{}
 	add := func(k key, values []float32) {
@@ -165,6 +174,11 @@ func (r *Recorder) Tracks(ctx context.Context, q admin.UsageQuery, back time.Dur
 	last := r.minute - wholeMinutes(back-asked.Sub(r.sampled))
 	for k, t := range r.store.tracks {
 		if k.matches(q) {
+			add(k, t.read(last, minutes))
+		}
+	}
+	for k, t := range r.copied.tracks {
+		if original, _ := k.origin(); !q.Sampled && original.matches(q) {
 			add(k, t.read(last, minutes))
 		}
 	}

@@ -28,7 +28,7 @@ type machine struct {
 	volumes []Volume
 }
 
-func startMachine(t *testing.T, name string) *machine {
+func startMachine(t *testing.T, name string, neighbour ...*machine) *machine {
 	m, booted := &machine{started: map[string]time.Time{}}, time.Now()
 	m.Recorder = New(Config{Peer: name, Log: slog.New(slog.DiscardHandler),
 		Volumes: func() []Volume { m.mu.Lock(); defer m.mu.Unlock(); return m.volumes },
@@ -43,6 +43,12 @@ func startMachine(t *testing.T, name string) *machine {
 			return out, nil
 		}})
 	m.wall = func() time.Time { m.mu.Lock(); defer m.mu.Unlock(); return time.Now().Add(m.skew) }
+	for _, n := range neighbour {
+		m.cfg.Neighbour = func() string { return n.cfg.Peer }
+		m.cfg.Fetch = func(ctx context.Context, _ string, since, back time.Duration) ([]admin.Track, error) {
+			return n.Tracks(ctx, admin.UsageQuery{Since: since, Sampled: true}, back), nil
+		}
+	}
 	go m.Run(t.Context())
 	synctest.Wait()
 	return m
@@ -234,4 +240,21 @@ func TestWorkloadsOfPods(t *testing.T) {
 	if asked != 4 {
 		t.Errorf("%d Jobs were read, want each once and the missing one twice", asked)
 	}
+}
+
+func TestUsageOutlivesItsPeer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := startMachine(t, "a")
+		a.change(func() { a.started["web/1"] = time.Now() })
+		time.Sleep(130 * time.Second)
+		b := startMachine(t, "b", a)
+		time.Sleep(150 * time.Second)
+		q := admin.UsageQuery{Of: admin.UsageOfWorkloads, Namespace: "shop", Since: 5 * time.Minute}
+		expect(t, "both", site(t, q, b, a).Workloads[0].Memory, "- 100 100 100 100 100 (100, 100)")
+		expect(t, "a is dead", site(t, q, b).Workloads[0].Memory, "- 100 100 100 100 - (100, 100)")
+		expect(t, "a is back", site(t, q, startMachine(t, "a"), b).Workloads[0].Memory, "- 100 100 100 100 - (100, 100)")
+		if q.Namespace = "other"; len(site(t, q, b).Workloads) > 0 {
+			t.Error("a copy shows in another namespace")
+		}
+	})
 }

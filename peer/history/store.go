@@ -50,20 +50,23 @@ func isNone(v float32) bool { return v != v }
 
 // put notes the values of a minute.
 func (s *store) put(minute int, values map[key]float32) {
+	for k, v := range values {
+		s.track(k).put(minute, v)
+	}
+	s.trim(minute)
+}
+
+// track returns that of a key, which is new if there was none.
+func (s *store) track(k key) *track {
 	if s.tracks == nil {
 		s.tracks = map[key]*track{}
 	}
-	for k, v := range values {
-		t := s.tracks[k]
-		if t == nil {
-			t = &track{}
-			// A name may be a part of a larger string, which it would keep alive.
-			k.kind, k.namespace, k.name = strings.Clone(k.kind), strings.Clone(k.namespace), strings.Clone(k.name)
-			s.tracks[k] = t
-		}
-		t.put(minute, v)
+	if s.tracks[k] == nil {
+		// A name may be a part of a larger string, which it would keep alive.
+		k.kind, k.namespace, k.name = strings.Clone(k.kind), strings.Clone(k.namespace), strings.Clone(k.name)
+		s.tracks[k] = &track{}
 	}
-	s.trim(minute)
+	return s.tracks[k]
 }
 
 func (t *track) put(minute int, v float32) {

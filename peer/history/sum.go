@@ -3,7 +3,9 @@ package history
 import (
 	"cmp"
 	"encoding/binary"
+	"maps"
 	"math"
+	"math/big"
 	"slices"
 	"time"
 
@@ -42,7 +44,7 @@ type Sum struct {
 }
 
 type total struct {
-	peers         []string
+	counted       map[string]*big.Int // by peer, a bit for each minute: a sample and its copy count once
 	now, capacity float32
 	minutes       []float32 // the newest first
 }
@@ -57,18 +59,23 @@ func NewSum(q admin.UsageQuery) *Sum {
 // Add counts a peer's tracks. Workloads are added up; a claim that two peers had in one minute is the same data.
 func (s *Sum) Add(peer string, tracks []admin.Track) {
 	for _, in := range tracks {
-		k := key{in.Of, in.Kind, in.Namespace, in.Name, in.Metric}
+		k, origin := key{in.Of, in.Kind, in.Namespace, in.Name, in.Metric}.origin()
+		origin = cmp.Or(origin, peer)
 		t := s.totals[k]
 		if t == nil {
-			t = &total{now: none(), minutes: slices.Repeat([]float32{none()}, s.minutes)}
+			t = &total{counted: map[string]*big.Int{}, now: none(), minutes: slices.Repeat([]float32{none()}, s.minutes)}
 			s.totals[k] = t
 		}
-		t.peers, t.capacity = append(t.peers, peer), max(t.capacity, in.Capacity)
+		counted := cmp.Or(t.counted[origin], new(big.Int))
+		t.counted[origin], t.capacity = counted, max(t.capacity, in.Capacity)
 		if in.Now != nil {
 			t.now = k.join(t.now, *in.Now)
 		}
 		for i, rest := max(in.Skip, 0), in.Minutes; i < s.minutes && len(rest) >= 4; i, rest = i+1, rest[4:] {
-			t.minutes[i] = k.join(t.minutes[i], math.Float32frombits(binary.LittleEndian.Uint32(rest)))
+			if v := math.Float32frombits(binary.LittleEndian.Uint32(rest)); !isNone(v) && counted.Bit(i) == 0 {
+				t.minutes[i] = k.join(t.minutes[i], v)
+				counted.SetBit(counted, i, 1)
+			}
 		}
 	}
 }
@@ -93,7 +100,7 @@ func (s *Sum) Usage() admin.Usage {
 		k.metric = ""
 		one := all[k]
 		one.Kind, one.Namespace, one.Name = k.kind, k.namespace, k.name
-		one.Peers = slices.Compact(slices.Sorted(slices.Values(append(one.Peers, t.peers...))))
+		one.Peers = slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(one.Peers, maps.Keys(t.counted)))))
 		if into := (map[string]**admin.Metric{cpu: &one.CPU, memory: &one.Memory, disk: &one.Disk})[metric]; into != nil {
 			*into = t.metric(s.step)
 		}

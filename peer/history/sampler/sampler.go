@@ -3,11 +3,14 @@
 package sampler
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"path/filepath"
 	goruntime "runtime"
+	"slices"
+	"time"
 
 	"golang.org/x/sys/unix"
 	corev1 "k8s.io/api/core/v1"
@@ -32,7 +35,7 @@ type Agent interface {
 	EngineInfo() runtime.Info
 }
 
-// Config is what a [Sampler] needs; all of it is required.
+// Config is what a [Sampler] needs; all but Peers and Admin is required.
 type Config struct {
 	Self    string
 	DataDir string
@@ -44,6 +47,9 @@ type Config struct {
 	// Diagnosis is the daemon's settings, versions and log.
 	Diagnosis func(context.Context) admin.Diagnosis
 	Log       *slog.Logger
+	// Peers and Admin are for the copy of another peer's usage.
+	Peers func() []admin.PeerInfo
+	Admin func(peer string) (*admin.Client, error)
 }
 
 // Sampler feeds Usage and Crashes, which the caller runs.
@@ -61,7 +67,9 @@ func New(cfg Config) *Sampler {
 	s.owners = &history.Owners{Job: func(ctx context.Context, namespace, name string) (metav1.Object, error) {
 		return cfg.Client.BatchV1().Jobs(namespace).Get(ctx, name, metav1.GetOptions{ResourceVersion: "0"})
 	}}
-	s.Usage = history.New(history.Config{Peer: cfg.Self, Read: s.read, Volumes: s.volumes, Log: cfg.Log})
+	s.Usage = history.New(history.Config{
+		Peer: cfg.Self, Read: s.read, Volumes: s.volumes, Neighbour: s.neighbour, Fetch: s.fetch, Log: cfg.Log,
+	})
 	s.Crashes = crashes.Open(filepath.Join(cfg.DataDir, "crashes"), cfg.Log)
 	return s
 }
@@ -77,6 +85,29 @@ func (s *Sampler) Admin() admin.History {
 			return d
 		},
 	}
+}
+
+// neighbour is the next peer that runs pods, in a ring. A dead one keeps its place, so that its copy is not pushed out.
+func (s *Sampler) neighbour() string {
+	if s.cfg.Peers == nil {
+		return ""
+	}
+	ring := slices.DeleteFunc(s.cfg.Peers(), func(p admin.PeerInfo) bool { return p.Witness })
+	slices.SortFunc(ring, func(a, b admin.PeerInfo) int { return cmp.Compare(a.Name, b.Name) })
+	for i, p := range ring {
+		if next := ring[(i+1)%len(ring)]; p.Self && !next.Self && next.State == admin.Alive {
+			return next.Name
+		}
+	}
+	return ""
+}
+
+func (s *Sampler) fetch(ctx context.Context, peer string, since, back time.Duration) ([]admin.Track, error) {
+	client, err := s.cfg.Admin(peer)
+	if err != nil {
+		return nil, err
+	}
+	return client.Samples(ctx, since, back)
 }
 
 // read implements history.Config.

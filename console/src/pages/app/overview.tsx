@@ -110,7 +110,7 @@ function Use({ app }: { app: Application }) {
                 <Chart title="CPU" usage={usage} metric={series?.cpu} format={cores} limit={limitOf(app, "cpu")} />
                 <Chart title="Memory" usage={usage} metric={series?.memory} format={bytes} limit={limitOf(app, "memory")} />
               </div>
-              {silent && <p class="soft small">No answer from {silent}: what ran there is left out.</p>}
+              {silent && <p class="soft small">No answer from {silent}: what ran there may be left out.</p>}
             </>
           );
         }}
