@@ -39,7 +39,7 @@ func (p *Peer) composeStatus() error {
 		Leader: p.store.Leader, Alive: p.live.Alive, Admin: p.remote.Admin, Log: p.log.With("component", "alerts"),
 		Sources: p.sources.Sources, Console: func() string { return ownConsole(p.roster.Consoles()) },
 		// The monitor is made below: the troubles of alerts are among its problems.
-		Problems: func() ([]admin.Problem, bool) { return p.monitor.Problems() },
+		Problems: func() ([]admin.Problem, bool) { return p.monitor.WithEndings() },
 	})
 	p.collector = collect.New(collect.Config{
 		Daemon: collect.Daemon{

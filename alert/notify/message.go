@@ -1,7 +1,9 @@
 package notify
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -54,7 +56,7 @@ func (m Message) title() string {
 	case m.Kind == KindHeartbeat:
 		what = fmt.Sprintf("Alive. Problems: %d critical, %d warning", m.Critical, m.Warning)
 	case len(m.Events) == 1:
-		what = label(m.Events[0]) + ": " + Line(m.Events[0].Problem.What, 120)
+		what = label(m.Events[0]) + ": " + Line(wording(m.Events[0]), 120)
 	default:
 		what = m.summary()
 	}
@@ -112,8 +114,8 @@ func (m Message) body(prefix string, most int, escape func(string) string) strin
 	more := func(n int) string { return escape(fmt.Sprintf("… and %d more; see `rookery status`.\n", n)) }
 	end := escape(fmt.Sprintf("Problems now: %d critical, %d warning. Sent by %s.", m.Critical, m.Warning, m.Sender)) + link
 	text, room := escape(prefix), most-len(end)-len(more(len(m.Events)))-len("…\n")
-	for i, e := range m.Events {
-		next := escape(paragraph(e))
+	for i, next := range m.paragraphs() {
+		next = escape(next)
 		if i > 0 && len(text)+len(next) > room {
 			return text + more(len(m.Events)-i) + end
 		}
@@ -124,10 +126,44 @@ func (m Message) body(prefix string, most int, escape func(string) string) strin
 	return text + end
 }
 
+// paragraphs has one for each event. Consequences are indented under their cause, or under its story as it is now.
+func (m Message) paragraphs() (all []string) {
+	for rest := slices.Clone(m.Events); len(rest) > 0; {
+		cause, heading := cmp.Or(rest[0].Problem.Cause, rest[0].Problem.ID), ""
+		i := slices.IndexFunc(rest, func(e plan.Event) bool { return e.Problem.ID == cause })
+		if i < 0 && rest[0].CauseStory != "" {
+			heading = Line(rest[0].CauseStory, 1000) + "\n"
+		} else {
+			i = max(i, 0)
+			cause, all = rest[i].Problem.ID, append(all, paragraph(rest[i]))
+			rest = slices.Delete(rest, i, i+1)
+		}
+		follows := func(e plan.Event) bool { return e.Problem.Cause == cause }
+		for _, e := range rest {
+			if follows(e) {
+				all, heading = append(all, heading+"  ↳ "+strings.ReplaceAll(paragraph(e), "\n  ", "\n    ")), ""
+			}
+		}
+		rest = slices.DeleteFunc(rest, follows)
+	}
+	return all
+}
+
+// wording is what an event says. A story is in the present tense, and so not for a problem that has ended.
+func wording(e plan.Event) string {
+	if lasts(e) {
+		return cmp.Or(e.Problem.Story, e.Problem.What)
+	}
+	return cmp.Or(e.Ending, e.Problem.What)
+}
+
 func paragraph(e plan.Event) string {
-	text := label(e) + ": " + Line(e.Problem.What, 1000)
+	text := label(e) + ": " + Line(wording(e), 1000)
 	if e.Problem.ID == plan.QuorumID {
 		text += " (as seen from " + e.Peer + ")"
+	}
+	if e.State == plan.Ended && e.Ending != "" {
+		return text + "\n"
 	}
 	if !lasts(e) {
 		return fmt.Sprintf("%s (from %s to %s)\n", text, moment(e.Problem.Since), moment(e.Ended))

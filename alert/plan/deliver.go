@@ -39,6 +39,9 @@ type Event struct {
 	Ended    time.Time `json:"ended,omitzero"`
 	Peer     string    `json:"peer"` // that saw it begin
 	Flapping bool      `json:"flapping,omitempty"`
+	Ending   string    `json:"ending,omitempty"` // such as "h1 is back after 4 min."
+	// CauseStory is the story of the problem's cause as it is now, if that lasts.
+	CauseStory string `json:"causeStory,omitempty"`
 
 	stage stage
 }
@@ -96,7 +99,7 @@ func (m *Machine) queue(receiver string) (events []Event) {
 		}
 		e := Event{
 			ID: fmt.Sprintf("%s-%d", key, in.Stage), Incident: key, State: Began,
-			Problem: in.Problem, Ended: in.Ended, Peer: in.Peer, Flapping: in.Flapping, stage: in.Stage,
+			Problem: in.Problem, Ended: in.Ended, Ending: in.Ending, Peer: in.Peer, Flapping: in.Flapping, stage: in.Stage,
 		}
 		switch knows := in.Told[receiver] != untold; {
 		case in.Stage == ended && knows:
@@ -108,7 +111,9 @@ func (m *Machine) queue(receiver string) (events []Event) {
 		}
 		if p, lasts := seen[in.Problem.ID]; lasts && in.Stage != ended {
 			e.Problem.What, e.Problem.Do = p.What, p.Do // it may have waited for long
+			e.Problem.Story, e.Problem.Cause = p.Story, p.Cause
 		}
+		e.CauseStory = seen[e.Problem.Cause].Story
 		events = append(events, e)
 	}
 	return events

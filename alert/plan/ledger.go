@@ -30,6 +30,9 @@ type Problem struct {
 	What     string    `json:"what"`
 	Do       string    `json:"do"`
 	Since    time.Time `json:"since,omitzero"`
+	Story    string    `json:"story,omitempty"` // is told in place of What
+	Cause    string    `json:"cause,omitempty"` // the ID of the problem from which it follows
+	Ends     string    `json:"ends,omitempty"`  // of a remark: the ID of the problem whose end it words
 }
 
 // stage is how far an incident has come, or how far a receiver knows of it. It only rises.
@@ -68,6 +71,7 @@ type incident struct {
 	Peer     string           `json:"peer"`    // that saw it begin
 	Stage    stage            `json:"stage"`
 	Ended    time.Time        `json:"ended,omitzero"`
+	Ending   string           `json:"ending,omitempty"`
 	Order    uint64           `json:"order"`              // in the queue: the count at which Stage was reached
 	Written  dot              `json:"written"`            // last
 	Told     map[string]stage `json:"told"`               // by receiver; has only those that it is meant for

@@ -39,6 +39,9 @@ func (m *Machine) record() {
 			m.update(key, in, p)
 		} else if m.over(key, in) {
 			in.Stage, in.Ended = ended, cmp.Or(m.gone[key], m.view.Now)
+			if i := slices.IndexFunc(m.view.Problems, func(p Problem) bool { return p.Ends == in.Problem.ID }); i >= 0 {
+				in.Ending = m.view.Problems[i].What
+			}
 			delete(m.gone, key)
 			m.noteEnd(in.Problem.ID, m.view.Now)
 			m.write(key, in)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ func printStatus(out io.Writer, s admin.Status) error {
 		}
 	}
 	if len(s.Problems) > 0 { // causes come first
-		fmt.Fprintf(out, "Problem      %s\n", cli.Printable(s.Problems[0].What))
+		fmt.Fprintf(out, "Problem      %s\n", cli.Printable(cmp.Or(s.Problems[0].Story, s.Problems[0].What)))
 	}
 	fmt.Fprintf(out, "Answered by  %s (rookery %s, %s)\n", s.Peer, s.Version, cli.Printable(s.Engine))
 	fmt.Fprintf(out, "Quorum       %s\n", quorum)
@@ -90,15 +91,30 @@ func printProblems(out io.Writer, heading string, problems []admin.Problem) {
 	if len(problems) > 0 {
 		fmt.Fprintln(out, "\n"+heading)
 	}
-	for _, p := range problems {
-		mark, when := "!", ""
-		if p.Severity == admin.Remark {
-			mark = "-"
-		} else if !p.Since.IsZero() {
-			when = fmt.Sprintf(" [%s, since %s]", cli.Printable(p.Severity), p.Since.Local().Format(time.DateTime))
+	for i, p := range problems {
+		if p.Cause != "" && slices.ContainsFunc(problems, func(cause admin.Problem) bool { return cause.ID == p.Cause }) {
+			continue
 		}
-		fmt.Fprintf(out, "  %s %s%s\n    %s\n", mark, cli.Printable(p.What), when, cli.Printable(p.Do))
+		if i > 0 { // the first story is the first line
+			p.What = cmp.Or(p.Story, p.What)
+		}
+		printProblem(out, "  ", p)
+		for _, follows := range problems {
+			if follows.Cause != "" && follows.Cause == p.ID {
+				printProblem(out, "      ", follows)
+			}
+		}
 	}
+}
+
+func printProblem(out io.Writer, indent string, p admin.Problem) {
+	mark, when := "!", ""
+	if p.Severity == admin.Remark {
+		mark = "-"
+	} else if !p.Since.IsZero() {
+		when = fmt.Sprintf(" [%s, since %s]", cli.Printable(p.Severity), p.Since.Local().Format(time.DateTime))
+	}
+	fmt.Fprintf(out, "%s%s %s%s\n%s  %s\n", indent, mark, cli.Printable(p.What), when, indent, cli.Printable(p.Do))
 }
 
 func askStatus(ctx context.Context) (admin.Status, error) {

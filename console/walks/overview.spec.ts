@@ -101,7 +101,7 @@ test("the overview shows a lost machine, and remembers it", { tag: ["@fault", "@
   await lab("crash", "h3");
   await expect(admin.getByRole("article", { name: "h3" })).toContainText("Dead");
   await expect(summary).toContainText("2 of 3 online");
-  await expect(summary).not.toContainText("Everything would survive");
+  await expect(summary).toContainText("h3 is down.");
   await accessible(admin);
   await admin.goto("#/problems");
   const ofMachine = { name: "Machine h3" };

@@ -17,6 +17,12 @@ type Problem struct {
 	// Object is what it is about; zero: the cluster, or no single thing. Cure is zero unless one request may end it.
 	Object Object `json:"object,omitzero"`
 	Cure   Cure   `json:"cure,omitzero"`
+	// Story is shown in place of What if a peer has failed: what runs, what has moved, and what is at risk.
+	Story string `json:"story,omitempty"`
+	// Cause is the ID of the problem with a Story from which this one follows.
+	Cause string `json:"cause,omitempty"`
+	// Ends is the ID of the problem whose end this remark tells.
+	Ends string `json:"ends,omitempty"`
 	// LostWith is a peer whose loss the object would not survive, if the problem is that.
 	LostWith string `json:"lostWith,omitempty"`
 	// Since and Ended are by the clock of the peer that judged the site then. Ended is zero while it lasts.

@@ -80,8 +80,10 @@ func New(cfg Config) *Alerts {
 func (a *Alerts) redacted() (all []plan.Problem, known bool) {
 	seen, known := a.cfg.Problems()
 	for _, s := range seen {
-		what := a.redactor().Text(s.What)
-		all = append(all, plan.Problem{ID: s.ID, Severity: s.Severity, What: what, Do: s.Do, Since: s.Since})
+		all = append(all, plan.Problem{
+			ID: s.ID, Severity: s.Severity, What: a.redactor().Text(s.What), Do: s.Do, Since: s.Since,
+			Story: a.redactor().Text(s.Story), Cause: s.Cause, Ends: s.Ends,
+		})
 	}
 	return all, known
 }

@@ -65,7 +65,7 @@ func (m *Monitor) look(ctx context.Context, site Site, q question) (s sight, new
 	defer cancel()
 	replies := sync.OnceValue(func() map[string]reply { return m.ask(ctx, site, q) })
 	go replies()
-	s = sight{judge: m.cfg.Self, peers: map[string]time.Duration{}}
+	s = sight{judge: m.cfg.Self, roster: site.Peers, peers: map[string]time.Duration{}}
 	shared, quorum := m.cfg.Shared(ctx, func() Heard { return m.heard(replies()) })
 	for _, p := range site.Peers {
 		r, asked := replies()[p.Name]

@@ -88,10 +88,11 @@ func (v verdict) after(other verdict) bool {
 	return v.Term > other.Term || v.Term == other.Term && v.Serial > other.Serial
 }
 
-// differs tells whether two verdicts differ in more than their words.
+// differs tells whether two verdicts differ in more than their words, or in a story.
 func (v verdict) differs(other verdict) bool {
 	return v.Judge != other.Judge || v.Quorum != other.Quorum || !slices.EqualFunc(v.Problems, other.Problems, func(a, b admin.Problem) bool {
-		return a.ID == b.ID && a.Severity == b.Severity && a.Pending == b.Pending && a.Ended.IsZero() == b.Ended.IsZero()
+		return a.ID == b.ID && a.Severity == b.Severity && a.Pending == b.Pending && a.Ended.IsZero() == b.Ended.IsZero() &&
+			a.Story == b.Story
 	})
 }
 
@@ -212,9 +213,15 @@ func (m *Monitor) lookNow(ctx context.Context) verdict {
 // Problems are those that are raised, from memory; they are without pending ones and remarks. known is false until
 // there was a verdict.
 func (m *Monitor) Problems() (problems []admin.Problem, known bool) {
+	problems, known = m.WithEndings()
+	return slices.DeleteFunc(problems, func(p admin.Problem) bool { return p.Ends != "" }), known
+}
+
+// WithEndings is [Monitor.Problems], and the remarks that tell how some have ended.
+func (m *Monitor) WithEndings() (problems []admin.Problem, known bool) {
 	current, _ := m.verdicts()
 	for _, p := range current.Problems {
-		if raised(p) {
+		if raised(p) || p.Ends != "" {
 			p.Ended = time.Time{}
 			problems = append(problems, p)
 		}

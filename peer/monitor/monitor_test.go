@@ -335,3 +335,31 @@ func TestHistoryIsBounded(t *testing.T) {
 		t.Errorf("kept %v", got)
 	}
 }
+
+func TestAPeerIsBack(t *testing.T) {
+	inWorld(t, func(w *world) {
+		endings := func(want int) {
+			w.t.Helper()
+			if all, _ := w.machines["c"].WithEndings(); len(all) != want || want > 0 && all[0].What != "b is back after 4 min." {
+				w.t.Errorf("%+v", all)
+			}
+		}
+		w.crash("b") // the leader
+		w.pass(4 * time.Minute)
+		w.start("b")
+		w.pass(time.Minute)
+		endings(1)
+		w.pass(time.Hour)
+		endings(0)
+	})
+}
+
+func TestARestartMakesAWarningCriticalOnlyIfItLasts(t *testing.T) {
+	starts, tr := admin.Problem{ID: "x", Severity: admin.Critical, Early: admin.Hidden, Patience: 2 * time.Minute}, tracker{}
+	for i, p := range []admin.Problem{{ID: "x"}, {ID: "x"}, starts, starts} {
+		got := tr.see(sight{now: time.Duration(i) * time.Minute, found: []admin.Problem{p}, quorum: true})
+		if (got[0].Severity == admin.Critical) != (i == 3) {
+			t.Errorf("minute %d: %+v", i, got)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	bootTime = 2 * time.Minute
 	// noticeTime is how long a daemon that has just started may take to find again what was wrong before.
 	noticeTime = 30 * time.Second
+	// endingTime is how long a remark says that a peer is back.
+	endingTime = time.Hour
 	// maxText bounds what a problem says, in bytes: pods and users write most of it.
 	maxText = 1000
 )
@@ -32,6 +35,7 @@ type sight struct {
 	found  []admin.Problem
 	quorum bool
 	judge  string
+	roster []admin.PeerInfo
 	// peers are all that have a record. It has 0 for one that has not reported, else how long ago its daemon came back.
 	peers map[string]time.Duration
 }
@@ -42,6 +46,7 @@ type tracker map[string]*tracked
 type tracked struct {
 	admin.Problem
 	first, last time.Duration // when it was found
+	mild        time.Duration // when it was last found not to be critical
 	raised      bool          // it has lasted for its patience, and alerts know of it
 }
 
@@ -49,7 +54,7 @@ type tracked struct {
 func trackerOf(v verdict, now time.Duration) tracker {
 	t := tracker{}
 	for _, p := range v.Problems {
-		t[p.ID] = &tracked{Problem: p, first: now - max(v.At.Sub(p.Since), 0), last: now, raised: raised(p)}
+		t[p.ID] = &tracked{Problem: p, first: now - max(v.At.Sub(p.Since), 0), last: now, mild: now, raised: raised(p)}
 	}
 	return t
 }
@@ -70,8 +75,12 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 	for id, e := range t {
 		switch {
 		case found[id]:
+		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[admin.PeerID(e.Object.Name, admin.Away)]:
 		case e.raised && (e.Ended.IsZero() || s.blind(id)):
 			e.Ended, e.last = s.wall, s.now
+			if end := status.Ending(e.Problem, s.roster); end.ID != "" && t[end.ID] == nil {
+				t.note(complete(end), s)
+			}
 		case !e.raised || s.now-e.last >= linger:
 			delete(t, id)
 		}
@@ -82,13 +91,20 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 			all = append(all, p)
 		}
 	}
+	for i, p := range all { // what an unfit peer reports of itself is not among the facts of its story
+		unfit := t[admin.PeerID(p.Object.Name, admin.Unfit)]
+		if part, own := strings.CutPrefix(p.ID, admin.PeerID(p.Object.Name, "")); own && unfit != nil && unfit.Story != "" &&
+			(part == "fenced" || part == "report") {
+			all[i].Cause = unfit.ID
+		}
+	}
 	slices.SortFunc(all, graver)
 	return all
 }
 
 // complete fills in the defaults of a problem, and bounds it.
 func complete(p admin.Problem) admin.Problem {
-	p.What = printable.Cut(p.What, maxText)
+	p.What, p.Story = printable.Cut(p.What, maxText), printable.Cut(p.Story, maxText)
 	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
 	return p.WithObject()
 }
@@ -98,6 +114,11 @@ func (t tracker) note(p admin.Problem, s sight) {
 	if e == nil {
 		e = &tracked{Problem: admin.Problem{Since: s.wall}, first: s.now}
 		t[p.ID] = e
+	}
+	if p.Severity != admin.Critical {
+		e.mild = s.now
+	} else if e.raised && e.Severity == admin.Warning && p.Early != "" && s.now-e.mild < p.Patience {
+		p.Severity = admin.Warning // what is usual while pods start, as after an undo, needs its patience here too
 	}
 	p.Since = e.Since
 	e.Problem, e.last = p, s.now

@@ -71,6 +71,14 @@ func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
 	return admin.Problem{}
 }
 
+// restoring tells whether an undo has stopped a workload on purpose. If that lasts, it is the Checkpoint's problem.
+func (c comparison) restoring(w workload) bool {
+	return slices.ContainsFunc(c.Checkpoints, func(cp *checkpoint.Checkpoint) bool {
+		_, has := cp.Workload(w.Kind, w.GetName())
+		return has && cp.Namespace == w.GetNamespace() && (cp.Status.Phase == checkpoint.Restoring || cp.Status.Phase == checkpoint.Held)
+	})
+}
+
 // superseded tells whether later Checkpoints were taken of all volumes of one that was skipped.
 func (c comparison) superseded(skipped *checkpoint.Checkpoint) bool {
 	return !slices.ContainsFunc(skipped.Status.Volumes, func(v checkpoint.Volume) bool {

@@ -123,7 +123,7 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	default:
 		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "they take long to start or to end")), Early: admin.Hidden, Patience: longTime}
 	}
-	if ready == 0 && w.Wanted > 0 {
+	if ready == 0 && w.Wanted > 0 && !c.restoring(w) {
 		p.Severity = admin.Critical
 	}
 	return p, true

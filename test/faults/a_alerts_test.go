@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -49,6 +50,9 @@ func TestAlerts(t *testing.T) {
 		r.await(t, "peer/"+leader+"/away", "began")
 		startHosts(t, leader)
 		r.await(t, "peer/"+leader+"/away", "began", "ended")
+		if len(r.mail.Lines("WARNING: "+leader+" is down."))+len(r.mail.Lines("ENDED: "+leader+" is back after")) != 2 {
+			t.Errorf("the story is not told: %+v", r.mail.Mails())
+		}
 	})
 	t.Run("the quorum is lost", func(t *testing.T) {
 		crashHosts(t, "h1", "h2")
@@ -107,7 +111,8 @@ func (r receivers) await(t *testing.T, problem string, states ...string) {
 				label = "ENDED"
 			}
 			// The words may count seconds; their beginning stays.
-			if line := label + ": " + e.Problem.What[:min(len(e.Problem.What), 12)]; e.Problem.ID == problem && len(r.mail.Lines(line)) != 1 {
+			says := cmp.Or(e.Ending, e.Problem.Story, e.Problem.What)
+			if line := label + ": " + says[:min(len(says), 11)]; e.Problem.ID == problem && len(r.mail.Lines(line)) != 1 {
 				return fmt.Errorf("%d mails say %q: %+v", len(r.mail.Lines(line)), line, r.mail.Mails())
 			}
 		}

@@ -114,9 +114,13 @@ func (s *site) told(t *testing.T, within time.Duration, id string, want ...strin
 func (s *site) mailed(t *testing.T, f fault) {
 	t.Helper()
 	labtest.Eventually(t, time.Minute, func() error {
-		if !slices.ContainsFunc(s.mail.Mails(), func(m receiver.Mail) bool { return strings.Contains(m.Body, f.says) }) {
+		says := f.says
+		if strings.HasSuffix(f.id, "/away") {
+			says = f.away[0] + " is down."
+		}
+		if !slices.ContainsFunc(s.mail.Mails(), func(m receiver.Mail) bool { return strings.Contains(m.Body, says) }) {
 			told := slices.DeleteFunc(s.hook.Events(), func(e receiver.Event) bool { return e.Problem.ID != f.id })
-			return fmt.Errorf("no mail says %q of %+v", f.says, told)
+			return fmt.Errorf("no mail says %q of %+v", says, told)
 		}
 		return nil
 	})

@@ -36,10 +36,11 @@ type Event struct {
 	ID, Incident, Peer string
 	State              string // began, worsened, ended or passed
 	Ended              time.Time
+	Ending             string
 	Flapping           bool
 	Problem            struct {
-		ID, Severity, What, Do string
-		Since                  time.Time
+		ID, Severity, What, Do, Story string
+		Since                         time.Time
 	}
 }
 

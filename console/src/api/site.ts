@@ -26,6 +26,12 @@ export interface Problem {
   since?: string;
   ended?: string;
   pending?: boolean;
+  /** Of a failed machine: what runs, what has moved, and what is at risk. */
+  story?: string;
+  /** The ID of the problem from which it follows. */
+  cause?: string;
+  /** Of a remark: the ID of the problem whose end it tells. */
+  ends?: string;
   object?: Reference;
   cure?: { action: string; label: string; object?: Reference };
 }

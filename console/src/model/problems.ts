@@ -12,6 +12,15 @@ const ranks: Record<Severity, number> = { critical: 0, warning: 1, remark: 2 };
 export const gravestFirst = (problems: readonly Problem[]) =>
   [...problems].sort((a, b) => ranks[severityOf(a)] - ranks[severityOf(b)]);
 
+/** The gravest first, but each cause right before its consequences. */
+export function byCause(problems: readonly Problem[]): Problem[] {
+  const sorted = gravestFirst(problems);
+  const causes = new Set(sorted.map((problem) => causeOf(problem, sorted) ?? problem));
+  return [...causes].flatMap((cause) => [cause, ...sorted.filter((problem) => causeOf(problem, [cause]))]);
+}
+
+export const causeOf = ({ cause }: Problem, among: readonly Problem[]) => (cause ? among.find(({ id }) => id === cause) : undefined);
+
 /** Those of a namespace and those of no namespace, which concern every one; all if it is empty. */
 export const within = (namespace: string, problems: readonly Problem[] = []) =>
   problems.filter(({ object }) => !namespace || !object?.namespace || object.namespace === namespace);

@@ -8,6 +8,7 @@ import (
 	"crypto/x509"
 	"log/slog"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -112,6 +113,9 @@ type Config struct {
 type Collector struct {
 	cfg      Config
 	digested atomic.Pointer[monitor.Digest] // the last one
+
+	mu      sync.Mutex
+	working status.LastWorking
 }
 
 // New returns the collector of this peer.

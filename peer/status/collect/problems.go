@@ -1,6 +1,7 @@
 package collect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,6 +36,8 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 			Refusals: status.Refusals(c.cfg.Parts.Refusals()),
 		},
 	}
+	pods, err := c.remember(f.Status.Peers)
+	f.State = err
 	var asking sync.WaitGroup
 	asking.Go(func() { _, f.Engine = c.engineStatus(ctx) })
 	asking.Go(func() { f.Found = c.cfg.Parts.SelfChecks(ctx, thorough) })
@@ -49,8 +52,6 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 	r.New = slices.ContainsFunc(f.Status.Peers, func(peer admin.PeerInfo) bool {
 		return peer.Self && c.cfg.Daemon.Started.Sub(peer.Joined).Abs() < joinTime
 	})
-	var pods []*corev1.Pod
-	pods, f.State = c.cfg.Informers.Core().V1().Pods().Lister().List(labels.Everything())
 	for _, pod := range status.Exposed(pods) {
 		if pod.Spec.NodeName == c.cfg.Daemon.Name {
 			continue
@@ -61,6 +62,17 @@ func (c *Collector) Own(ctx context.Context, thorough bool) monitor.Report {
 	}
 	r.Problems, r.Digest = f.Own(), c.digest(c.cfg.Store.Revision())
 	return r
+}
+
+// remember notes where pods and volumes are, and returns the pods. Every peer does, because the judge may be what fails.
+func (c *Collector) remember(peers []admin.PeerInfo) ([]*corev1.Pod, error) {
+	core := c.cfg.Informers.Core().V1()
+	pods, err := core.Pods().Lister().List(labels.Everything())
+	volumes, err2 := core.PersistentVolumes().Lister().List(labels.Everything())
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.working = c.working.With(peers, status.Snapshot{Pods: pods, Volumes: volumes})
+	return pods, cmp.Or(err, err2)
 }
 
 // joinTime is how far apart a peer's record and the start of its daemon are if it has joined with that start.
@@ -111,7 +123,12 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		})
 	}
 	asking.Wait()
-	return append(found, volumes...), quorum
+	if found = append(found, volumes...); quorum && err == nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		found = status.Incidents(found, f.Status.Peers, objects, c.working)
+	}
+	return found, quorum
 }
 
 // routeFaults are what Ingresses and Gateways ask for and do not get.

@@ -41,7 +41,7 @@ func Faults() []Fault {
 		{"disk", lab.ReadOnly, `read-only`},
 		{"disk", lab.Stalled, `disk.*does not answer|does not answer.*disk`},
 		{"disk", lab.Full, `full`},
-		{"disk", lab.Missing, `does not answer`}, // the daemon refuses to start
+		{"disk", lab.Missing, `is down|does not answer`}, // the daemon refuses to start
 		{"disk", rotten, `damaged`},
 		{"link", lab.Severed, link},
 		{"link", lab.OneWay, link},

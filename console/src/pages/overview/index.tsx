@@ -6,7 +6,7 @@ import { user } from "../../api/session";
 import { namespace } from "../../frame/place";
 import { needsAttention, type Application } from "../../model/applications";
 import { count } from "../../model/format";
-import { gravestFirst, within } from "../../model/problems";
+import { byCause, within } from "../../model/problems";
 import { Await, Note } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { ApplicationTable, DeployButton, NoApplications } from "../applications";
@@ -52,7 +52,7 @@ function Problems({ problems }: { problems: Problem[] }) {
   const more = problems.length - mostProblems;
   return (
     <Card title="Problems" flush actions={more > 0 && <a href="#/problems">{count(more, "more problem")}</a>}>
-      <ProblemList problems={gravestFirst(problems).slice(0, mostProblems)} />
+      <ProblemList problems={byCause(problems).slice(0, mostProblems)} />
     </Card>
   );
 }

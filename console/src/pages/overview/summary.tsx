@@ -23,9 +23,11 @@ export function Summary({ status, problems, applications }: Props) {
   const healthy = active?.filter((app) => app.state.tone === "good");
   const alive = status?.peers.filter((peer) => peer.state === "alive");
   const tone = problems?.some((p) => p.severity === "critical") ? "bad" : problems?.length ? "warn" : "good";
+  const stories = status?.problems?.flatMap(({ story }) => story ?? []) ?? [];
   return (
     <section class="card summary" aria-label="Summary">
-      {status?.survival ? <Verdict survival={status.survival} quorum={status.quorum} /> : <Health problems={problems} tone={tone} />}
+      {stories.length > 0 ? <Stories stories={stories} tone={tone} />
+        : status?.survival ? <Verdict status={status} survival={status.survival} /> : <Health problems={problems} tone={tone} />}
       <div class="summary-numbers">
         {status && <Share href="#/machines" label="Machines" some={alive} all={status.peers} are="online" short="bad" />}
         <Share href="#/apps" label="Applications" some={healthy} all={active} are="healthy" short="warn" />
@@ -37,10 +39,19 @@ export function Summary({ status, problems, applications }: Props) {
   );
 }
 
+function Stories({ stories, tone }: { stories: string[]; tone: Tone }) {
+  return (
+    <div class={`verdict ${tone === "bad" ? tone : "warn"}`}>
+      <span class="verdict-icon"><TriangleAlert size={24} aria-hidden /></span>
+      <div>{stories.map((story) => <h2 key={story}>{story}</h2>)}</div>
+    </div>
+  );
+}
+
 /** So many risks are listed before the rest is folded. */
 const mostRisks = 3;
 
-function Verdict({ survival, quorum }: { survival: Survival; quorum: boolean }) {
+function Verdict({ survival, status: { quorum, remarks } }: { survival: Survival; status: Status }) {
   const { survives, summary } = survival, risks = survival.risks?.filter((risk) => risk.what !== summary) ?? [];
   const Icon = survives ? ShieldCheck : ShieldAlert;
   const list = (some: typeof risks) => (
@@ -50,6 +61,7 @@ function Verdict({ survival, quorum }: { survival: Survival; quorum: boolean }) 
     <div class={`verdict ${survives ? "good" : quorum ? "warn" : "bad"}`}>
       <span class="verdict-icon"><Icon size={24} aria-hidden /></span>
       <div>
+        {remarks?.map(({ ends, what }) => ends && <p key={ends}>{what}</p>)}
         <h2>{summary}</h2>
         {risks.length > 0 && list(risks.slice(0, mostRisks))}
         {risks.length > mostRisks && <details><summary>{risks.length - mostRisks} more</summary>{list(risks.slice(mostRisks))}</details>}

@@ -2,7 +2,7 @@ import { CircleAlert, Info, TriangleAlert } from "lucide-preact";
 import { user } from "../../api/session";
 import type { Problem, Reference } from "../../api/site";
 import { linkTo } from "../../model/links";
-import { gravestFirst, severityOf, tones } from "../../model/problems";
+import { byCause, causeOf, severityOf, tones } from "../../model/problems";
 import { Ago, Badge } from "../../ui/marks";
 import { Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
@@ -14,22 +14,28 @@ const icons = { critical: CircleAlert, warning: TriangleAlert, remark: Info };
 
 /** Problems with their objects and cures, the gravest first. For a flush Card. */
 export function ProblemList({ problems }: { problems: readonly Problem[] }) {
-  return <ul class="plain">{gravestFirst(problems).map((problem) => <Item key={problem.id ?? problem.what} problem={problem} />)}</ul>;
+  return (
+    <ul class="plain">
+      {byCause(problems).map((problem) =>
+        <Item key={problem.id ?? problem.what} problem={problem} follows={!!causeOf(problem, problems)} />)}
+    </ul>
+  );
 }
 
 /** For the page of what they are about. Without problems there is no card. */
 export const ProblemCard = ({ problems }: { problems: readonly Problem[] }) =>
   problems.length > 0 && <Card title="Problems" flush><ProblemList problems={problems} /></Card>;
 
-function Item({ problem }: { problem: Problem }) {
+function Item({ problem, follows }: { problem: Problem; follows: boolean }) {
   const severity = severityOf(problem), Icon = icons[severity];
   return (
-    <li class={`problem ${tones[severity]}`}>
+    <li class={`problem ${tones[severity]}${follows ? " problem-follows" : ""}`}>
       <span class="problem-icon"><Icon size={16} aria-hidden /></span>
       <div class="problem-text">
         <div class="row small">
           <Badge tone={tones[severity]}>{severity}</Badge>
           <ObjectLink object={problem.object} />
+          {follows && <span class="soft">as a result</span>}
           {problem.since && <span class="soft">for <Ago time={problem.since} bare /></span>}
         </div>
         <p class="problem-what"><Prose text={problem.what} /></p>

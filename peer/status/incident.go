@@ -1,0 +1,234 @@
+package status
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// Snapshot is the site's pods and volumes at one moment.
+type Snapshot struct {
+	Pods    []*corev1.Pod
+	Volumes []*corev1.PersistentVolume
+}
+
+// LastWorking has, by peer, the site as it was when that peer was last seen working. The pods of a lost peer are
+// deleted, so nothing else says what ran there.
+type LastWorking map[string]Snapshot
+
+// With returns a copy that has the site as it is now for the peers that work.
+func (l LastWorking) With(peers []admin.PeerInfo, now Snapshot) LastWorking {
+	next := LastWorking{}
+	for _, peer := range peers {
+		if next[peer.Name] = l[peer.Name]; works(peer) {
+			next[peer.Name] = now
+		}
+	}
+	return next
+}
+
+// Incidents returns the problems with a Story for each peer that is down or unfit, and with a Cause for what follows
+// from that. The objects have to be complete and current, which takes a quorum. Of a peer that before lacks, it is not
+// said what has moved.
+func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before LastWorking) []admin.Problem {
+	found = slices.Clone(found)
+	for _, peer := range peers {
+		id, opening := openingOf(peer)
+		at := slices.IndexFunc(found, func(p admin.Problem) bool { return p.ID == id })
+		if id == "" || at < 0 {
+			continue
+		}
+		in := incident{peer: peer, peers: peers, now: o, before: before[peer.Name]}
+		apps := in.applications()
+		found[at].Story = opening + outcome(apps) + in.outlook()
+		for _, app := range apps { // the alert waits for the outcome of a failover
+			if app.displaced && app.state == starting {
+				found[at].Patience = max(found[at].Patience, busyTime)
+			} else if app.displaced && app.state != running {
+				found[at].Patience = max(found[at].Patience, settleTime)
+			}
+		}
+		follows := in.consequences(apps)
+		for i, p := range found {
+			if i != at && follows[p.ID] {
+				found[i].Cause = id
+			}
+		}
+	}
+	return found
+}
+
+// openingOf is the ID of the problem that tells a peer's story, and the first sentence; empty: it has none.
+func openingOf(peer admin.PeerInfo) (id, text string) {
+	switch down := peer.State == admin.Dead || peer.State == admin.Left; {
+	case down && peer.Fault.Ability != "":
+		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, peer.Fault.Cause)
+	case down:
+		return admin.PeerID(peer.Name, admin.Away), peer.Name + " is down."
+	case peer.Fitness == fitness.Unfit:
+		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, peer.Fault.Cause)
+	}
+	return "", ""
+}
+
+// Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and unless
+// the peer is there: its problems also end when it is removed.
+func Ending(p admin.Problem, peers []admin.PeerInfo) admin.Problem {
+	remark := func(id, what string) admin.Problem {
+		return admin.Problem{
+			ID: id, Severity: admin.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
+			Do: "nothing; `rookery problems` lists what happened",
+		}
+	}
+	if p.ID == admin.QuorumID {
+		return remark("cluster/back", "The quorum is back")
+	}
+	for _, peer := range peers {
+		switch {
+		case p.ID == admin.PeerID(peer.Name, admin.Away) && peer.State == admin.Alive:
+			return remark(admin.PeerID(peer.Name, "back"), peer.Name+" is back")
+		case p.ID == admin.PeerID(peer.Name, admin.Unfit) && works(peer):
+			return remark(admin.PeerID(peer.Name, "fit"), peer.Name+" works again")
+		}
+	}
+	return admin.Problem{}
+}
+
+func roughly(d time.Duration) string {
+	switch {
+	case d <= 2*time.Minute:
+		return fmt.Sprintf("%.0f s", max(math.Ceil(d.Seconds()), 1))
+	case d <= 2*time.Hour:
+		return fmt.Sprintf("%.0f min", d.Minutes())
+	}
+	return fmt.Sprintf("%.0f h", d.Hours())
+}
+
+// incident is the failure of one peer.
+type incident struct {
+	peer   admin.PeerInfo
+	peers  []admin.PeerInfo
+	now    Objects
+	before Snapshot
+}
+
+// outcome is the sentence about the applications.
+func outcome(apps []application) string {
+	with := func(is func(application) bool) []application {
+		return slices.DeleteFunc(slices.Clone(apps), func(a application) bool { return !is(a) })
+	}
+	var clauses []string
+	switch run := len(with(func(a application) bool { return a.state == running })); {
+	case len(apps) == 0:
+		return ""
+	case run == 0:
+		clauses = []string{"No application is known to run"}
+	case len(apps) == 1:
+		clauses = []string{"The one application runs"}
+	case run == len(apps):
+		clauses = []string{fmt.Sprintf("All %d applications run", run)}
+	default:
+		clauses = []string{fmt.Sprintf("%d of %d applications %s", run, len(apps), plural(run, "runs", "run"))}
+	}
+	for _, state := range []string{stopped, stranded, starting} {
+		if some := with(func(a application) bool { return a.state == state }); len(some) > 0 {
+			clauses = append(clauses, names(some)+plural(len(some), " is ", " are ")+state)
+		}
+	}
+	for _, data := range []bool{true, false} {
+		if some := with(func(a application) bool { return len(a.movedTo) > 0 && a.copied.IsZero() != data }); len(some) > 0 {
+			clauses = append(clauses, moved(some))
+		}
+	}
+	return " " + strings.Join(clauses, "; ") + "."
+}
+
+// moved is the clause about applications of which all, or none, went on from copies of their volumes.
+func moved(apps []application) string {
+	var to []string
+	var lost time.Duration
+	oldest, ordered := apps[0].copied, true
+	for _, a := range apps {
+		to, lost, ordered = append(to, a.movedTo...), max(lost, a.ready.Sub(a.copied)), ordered && a.ready.After(a.copied)
+		if a.copied.Before(oldest) {
+			oldest = a.copied
+		}
+	}
+	slices.Sort(to)
+	text := names(apps) + " moved to " + few(slices.Compact(to))
+	switch {
+	case oldest.IsZero():
+		return text
+	case ordered && lost <= 2*time.Minute:
+		return text + " and lost at most " + roughly(lost) + " of writes"
+	}
+	// A volume that does not change is not copied, so the age of its copy would overstate the loss.
+	return text + " with the data as last copied, " + plural(len(apps), "", "the oldest ") +
+		oldest.UTC().Format("at 2006-01-02 15:04 UTC")
+}
+
+func names(apps []application) string {
+	var all []string
+	for _, a := range apps {
+		all = append(all, a.title)
+	}
+	return few(all)
+}
+
+func few(words []string) string {
+	if len(words) > 4 {
+		words = append(words[:3:3], fmt.Sprintf("%d more", len(words)-3))
+	}
+	return joined(words, "and")
+}
+
+func plural(n int, one, many string) string {
+	if n == 1 {
+		return one
+	}
+	return many
+}
+
+// outlook is the sentence about the next failure, if that would cost the quorum.
+func (in incident) outlook() string {
+	voters, failed := slices.Clone(in.peers), 0
+	for i, peer := range voters {
+		if !works(peer) {
+			failed++
+		}
+		if peer.Fault.Ability != fitness.Disk { // it may still vote
+			voters[i].Fault = fitness.Fault{}
+		}
+	}
+	if len(quorumRisks(voters)) == 0 || len(in.peers) < 3 { // two peers never have one to spare
+		return ""
+	}
+	until := "back"
+	if in.peer.State == admin.Alive {
+		until = "repaired"
+	}
+	return fmt.Sprintf(" Until %s is %s, %s failure would stop the site.", in.peer.Name, until, plural(failed, "a second", "another"))
+}
+
+// consequences are the IDs of the problems that follow from the failure, if they are found.
+func (in incident) consequences(apps []application) map[string]bool {
+	name := in.peer.Name
+	ids := map[string]bool{admin.PeerID(name, admin.Away): true, "volumes/" + name + "/silent": true}
+	for _, a := range apps {
+		ids[strings.ToLower(a.kind)+"/"+a.namespace+"/"+a.name] = a.displaced
+	}
+	for _, pv := range slices.Concat(in.before.Volumes, in.now.Volumes) {
+		if claim := pv.Spec.ClaimRef; claim != nil && (volume.Home(pv) == name || slices.Contains(volume.Copies(pv), name)) {
+			ids["volume/"+claim.Namespace+"/"+claim.Name] = true
+		}
+	}
+	return ids
+}

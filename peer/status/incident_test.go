@@ -1,0 +1,131 @@
+package status
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/checkpoint"
+	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// placed reads "APP@PEER" for each pod. "?" after it: it is not ready. ":AGE": it has a volume, which has come from
+// h1 with a copy of that age if it is elsewhere.
+func placed(t *testing.T, text string) (o Objects) {
+	for word := range strings.FieldsSeq(text) {
+		word, age, stores := strings.Cut(word, ":")
+		word, unready := strings.CutSuffix(word, "?")
+		app, peer, _ := strings.Cut(word, "@")
+		o.StatefulSets = append(o.StatefulSets, parse[appsv1.StatefulSet](`{metadata: {namespace: shop, name: %s}}`, app))
+		o.Pods = append(o.Pods, parse[corev1.Pod](`
+metadata: {namespace: shop, uid: %q, ownerReferences: [{kind: StatefulSet, name: %s, controller: true}]}
+spec: {nodeName: %q, volumes: [{persistentVolumeClaim: {claimName: %[2]s}}]}
+status: {conditions: [{type: Ready, status: %[4]q, lastTransitionTime: %q}]}`,
+			word, app, peer, map[bool]string{false: "True", true: "False"}[unready], noon.Format(time.RFC3339)))
+		if !stores {
+			continue
+		}
+		r := lifecycle.Record{Made: true, State: lifecycle.State{History: []lifecycle.Epoch{{Number: 1, Primary: "h1"}}}}
+		if d, err := time.ParseDuration(age); err == nil {
+			from := lifecycle.Position{Epoch: 1, Snapshot: volume.NewSnapshot(noon.Add(-d), volume.Snapshot{}).ID}
+			r.History = append(r.History, lifecycle.Epoch{Number: 2, Primary: peer, From: from})
+		}
+		pv := parse[corev1.PersistentVolume](`{metadata: {name: %s}, spec: {claimRef: {namespace: shop, name: %[1]s}}}`, app)
+		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
+			Driver: volume.Driver, VolumeHandle: app, VolumeAttributes: map[string]string{"kind": volume.KindReplicated},
+		}
+		if err := volume.WriteRecord(pv, r); err != nil {
+			t.Fatal(err)
+		}
+		o.Volumes = append(o.Volumes, pv)
+	}
+	return o
+}
+
+func TestIncidents(t *testing.T) {
+	const (
+		dead, alive = "h1:voter:away h2:leader h3:voter", "h1:voter h2:leader h3:voter"
+		risk        = " Until h1 is back, a second failure would stop the site."
+		blog, data  = "statefulset/shop/blog", "volume/shop/blog"
+	)
+	for name, c := range map[string]struct {
+		peers, before, now, story, follows string
+		fault                              fitness.Ability
+		patience                           time.Duration
+	}{
+		"all is well": {peers: alive, before: "blog@h1", now: "blog@h1"},
+		"all is saved": {before: "blog@h1: notes@h1: web@h1 db@h3", now: "blog@h2:7s notes@h2:3s web@h3 db@h3",
+			story: "h1 is down. All 4 applications run; blog and notes moved to h2 and lost at most 7 s of writes; " +
+				"web moved to h3." + risk, follows: blog + " " + data},
+		"an idle volume": {before: "blog@h1:", now: "blog@h2:3h", follows: blog + " " + data,
+			story: "h1 is down. The one application runs; blog moved to h2 with the data as last copied, at " +
+				noon.Add(-3*time.Hour).UTC().Format("2006-01-02 15:04 UTC.") + risk},
+		"it had moved before": {before: "blog@h2:7s", now: "blog@h2:7s", story: "h1 is down. The one application runs." + risk},
+		"the past is unknown": {now: "blog@h2:7s", story: "h1 is down. The one application runs." + risk},
+		"a replica is left": {before: "blog@h1 blog@h2", now: "blog@? blog@h2", follows: blog,
+			story: "h1 is down. The one application runs." + risk},
+		"on its way": {before: "blog@h1 db@h3", now: "blog@h2? db@h3", follows: blog, patience: busyTime,
+			story: "h1 is down. 1 of 2 applications runs; blog is not ready." + risk},
+		"it was broken before": {before: "blog@h1? db@h3", now: "blog@h2? db@h3",
+			story: "h1 is down. 1 of 2 applications runs; blog is not ready." + risk},
+		"nowhere to go": {before: "blog@h1: db@h1", now: "blog@h1: db@?", follows: blog + " " + data, patience: settleTime,
+			story: "h1 is down. No application is known to run; db is not running; blog is still on a failed machine." + risk},
+		"voters to spare": {peers: dead + " h4:voter h5:voter", before: "a@h1 b@h1 c@h1 d@h1 e@h1", now: "a@h2 b@h2 c@h2 d@h2 e@h4",
+			story: "h1 is down. All 5 applications run; a, b, c and 2 more moved to h2 and h4."},
+		"unfit, and votes": {peers: alive, fault: fitness.Containers, before: "blog@h1", now: "blog@h2", follows: blog,
+			story: "h1 cannot do its work: it is ill. The one application runs; blog moved to h2."},
+		"a dying disk": {peers: alive, fault: fitness.Disk,
+			story: "h1 cannot do its work: it is ill. Until h1 is repaired, a second failure would stop the site."},
+		"unfit, then dead": {fault: fitness.Disk, story: "h1 is down; before that, it is ill." + risk, follows: "peer/h1/away"},
+	} {
+		peers, was, now := peersOf(cmp.Or(c.peers, dead)), placed(t, c.before), placed(t, c.now)
+		if c.fault != "" {
+			peers[0].Fault, peers[0].Fitness = fitness.Fault{Ability: c.fault, Cause: "it is ill"}, fitness.Unfit
+		}
+		last := LastWorking{}.With(peersOf(alive), Snapshot{was.Pods, was.Volumes}).With(peers, Snapshot{now.Pods, now.Volumes})
+		found := append(Facts{Status: admin.Status{Peers: peers}}.peers(), admin.Problem{ID: blog}, admin.Problem{ID: data})
+		var cause admin.Problem
+		var follows []string
+		for _, p := range Incidents(found, peers, now, last) {
+			if p.Story != "" {
+				cause = p
+			} else if p.Cause != "" {
+				follows = append(follows, p.ID)
+			}
+		}
+		if cause.Story != c.story || strings.Join(follows, " ") != c.follows || c.fault == "" && cause.Patience != c.patience {
+			t.Errorf("%s: after %s, with %q:\n got %s\nwant %s", name, cause.Patience, follows, cause.Story, c.story)
+		}
+	}
+}
+
+func TestEnding(t *testing.T) {
+	for id, want := range map[string]string{
+		"peer/h1/away": "h1 is back after 4 min.", "peer/h1/unfit": "h1 works again after 4 min.",
+		admin.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/removed/away": "", "peer/h1/dns": "",
+	} {
+		p := admin.Problem{ID: id, Since: noon, Ended: noon.Add(250 * time.Second)}
+		if got := Ending(p, peersOf("h1:leader h2:voter:away")).What; got != want {
+			t.Errorf("%s: %q, want %q", id, got, want)
+		}
+	}
+}
+
+func TestAnUndoIsNoOutage(t *testing.T) {
+	for phase, want := range map[checkpoint.Phase]bool{checkpoint.Taken: true, checkpoint.Restoring: false, checkpoint.Held: false} {
+		o := site()
+		unready(o, time.Hour)
+		o.Checkpoints = append(o.Checkpoints, parse[checkpoint.Checkpoint](
+			`{metadata: {namespace: shop}, spec: {workloads: [{kind: Deployment, name: web}]}, status: {phase: %s}}`, phase))
+		if p := o.Problems()[0]; p.ID != "deployment/shop/web" || (p.Severity == admin.Critical) != want {
+			t.Errorf("%s: %+v", phase, p)
+		}
+	}
+}
