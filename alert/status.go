@@ -89,7 +89,7 @@ func (s Status) failing() (all []plan.Problem) {
 	for _, o := range s.Receivers {
 		what := fmt.Sprintf("alerts do not reach the receiver %s (%d waiting)", o.Name, o.Waiting)
 		if o.Refused > 0 {
-			what = fmt.Sprintf("the receiver %s refuses alerts (%d are retried for a day)", o.Name, o.Refused)
+			what = fmt.Sprintf("the receiver %s refuses alerts (%d waiting, retried for a day)", o.Name, o.Refused)
 		}
 		if o.Problem {
 			all = append(all, plan.Problem{

@@ -21,10 +21,9 @@ const addresses = {
   matrix: { placeholder: "https://matrix.example.com", hint: "That of the homeserver." },
   webhook: {
     placeholder: "https://hooks.slack.com/…", hint: "It gets JSON with a text that Slack and Mattermost show.",
-    pattern: "https?://.+",
   },
   heartbeat: {
-    placeholder: "https://hc-ping.com/…", pattern: "https?://.+",
+    placeholder: "https://hc-ping.com/…",
     hint: "It is called every five minutes, so that a service such as Healthchecks notices when the whole site is gone.",
   },
 };
@@ -69,7 +68,7 @@ export function AddDialog({ replacesFile, onClose }: { replacesFile: boolean; on
         </>
       ) : (
         <>
-          <TextField label="URL" type="url" required {...addresses[kind]} {...field("url")} />
+          <TextField label="URL" type="url" required pattern="https?://.+" {...addresses[kind]} {...field("url")} />
           {kind !== "discord" && (
             <TextField label={tokens[kind] ?? "Bearer token (optional)"} required={kind in tokens} type="password"
               {...field("token")} />
