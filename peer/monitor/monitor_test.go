@@ -363,3 +363,13 @@ func TestARestartMakesAWarningCriticalOnlyIfItLasts(t *testing.T) {
 		}
 	}
 }
+
+func TestAConsequenceWaitsForItsCause(t *testing.T) {
+	found, tr := []admin.Problem{{ID: "peer/a/unfit", Story: "a is ill.", Patience: 2 * time.Minute}, {ID: "peer/a/fenced"}}, tracker{}
+	for i := range 3 {
+		s := sight{now: time.Duration(i) * time.Minute, found: found, quorum: true, peers: map[string]time.Duration{"a": forever}}
+		if got := tr.see(s); raised(got[0]) != (i == 2) || raised(got[1]) != (i == 2) {
+			t.Errorf("minute %d: %+v", i, got)
+		}
+	}
+}

@@ -85,17 +85,11 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 			delete(t, id)
 		}
 	}
+	t.blame(s)
 	t.raise(s)
 	for _, e := range t {
 		if p, shown := e.shown(s.now); shown {
 			all = append(all, p)
-		}
-	}
-	for i, p := range all { // what an unfit peer reports of itself is not among the facts of its story
-		unfit := t[admin.PeerID(p.Object.Name, admin.Unfit)]
-		if part, own := strings.CutPrefix(p.ID, admin.PeerID(p.Object.Name, "")); own && unfit != nil && unfit.Story != "" &&
-			(part == "fenced" || part == "report") {
-			all[i].Cause = unfit.ID
 		}
 	}
 	slices.SortFunc(all, graver)
@@ -125,6 +119,20 @@ func (t tracker) note(p admin.Problem, s sight) {
 	e.raised = e.raised && p.Severity != admin.Remark
 }
 
+// blame puts under the story of an unfit peer what that reports of itself, which [status.Incidents] does not see.
+func (t tracker) blame(s sight) {
+	for peer := range s.peers {
+		if unfit := t[admin.PeerID(peer, admin.Unfit)]; unfit != nil && unfit.Story != "" {
+			of := admin.PeerID(peer, "")
+			for _, id := range []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer} {
+				if t[id] != nil {
+					t[id].Cause = unfit.ID
+				}
+			}
+		}
+	}
+}
+
 // raise raises the problems whose patience is over. While a machine is away for what may be a reboot, or has just come
 // back, much else is amiss that follows from it, and that waits.
 func (t tracker) raise(s sight) {
@@ -139,6 +147,9 @@ func (t tracker) raise(s sight) {
 		waits := unsettled
 		if absence(id) {
 			waits = s.peers[s.judge] < bootTime // the whole site may be booting
+		}
+		if cause := t[e.Cause]; cause != nil && !cause.raised { // a consequence is not told before its cause
+			waits = waits || s.now-cause.first < cause.Patience
 		}
 		over := s.now - e.first - e.Patience
 		e.raised = e.raised || e.Severity != admin.Remark && over >= 0 && (!waits || over >= longestWait)

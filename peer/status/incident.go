@@ -133,6 +133,8 @@ func outcome(apps []application) string {
 		clauses = []string{"No application is known to run"}
 	case len(apps) == 1:
 		clauses = []string{"The one application runs"}
+	case run == 2 && len(apps) == 2:
+		clauses = []string{"Both applications run"}
 	case run == len(apps):
 		clauses = []string{fmt.Sprintf("All %d applications run", run)}
 	default:
