@@ -1,7 +1,9 @@
 package notify
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +27,7 @@ type Message struct {
 	Critical int          `json:"critical"` // problems that the sender sees now
 	Warning  int          `json:"warning"`
 	Events   []plan.Event `json:"events"`
+	Link     string       `json:"link,omitempty"` // to the console
 	// Sources and Problems, which has no remarks, are only in a heartbeat.
 	Sources  []Source       `json:"sources,omitempty"`
 	Problems []plan.Problem `json:"problems,omitempty"`
@@ -53,11 +56,27 @@ func (m Message) title() string {
 	case m.Kind == KindHeartbeat:
 		what = fmt.Sprintf("Alive. Problems: %d critical, %d warning", m.Critical, m.Warning)
 	case len(m.Events) == 1:
-		what = label(m.Events[0]) + ": " + Line(m.Events[0].Problem.What, 120)
+		what = label(m.Events[0]) + ": " + Line(wording(m.Events[0]), 120)
 	default:
 		what = m.summary()
 	}
-	return "[" + Line(m.Site, 80) + "] " + what
+	return m.tag() + what
+}
+
+func (m Message) tag() string { return "[" + Line(m.Site, 80) + "] " }
+
+// chat is the whole message as one text.
+func (m Message) chat(most int, escape func(string) string) string {
+	return m.body(m.tag(), most, escape)
+}
+
+// push is the message for a service that shows a title right above the text, and has a field for the link.
+func (m Message) push(most int) (title, text string) {
+	m.Link = ""
+	if text = m.body("", most, verbatim); len(m.Events) != 1 {
+		return m.title(), text
+	}
+	return m.tag() + label(m.Events[0]), strings.TrimPrefix(text, label(m.Events[0])+": ")
 }
 
 // summary counts events by their labels: "2 CRITICAL, 1 ENDED".
@@ -86,28 +105,65 @@ func label(e plan.Event) string {
 	return strings.ToUpper(e.Problem.Severity)
 }
 
-// body has a paragraph for each event, as far as about so many bytes go.
-func (m Message) body(most int) string {
+// body has a paragraph for each event that fits. It has at most so many bytes, with its escapes and the link.
+func (m Message) body(prefix string, most int, escape func(string) string) string {
+	link := strings.TrimSuffix("\n"+m.Link, "\n")
 	if m.Kind == KindTest {
-		return "Alerts reach you. `rookery alerts test` has sent this from " + m.Sender + "."
+		return escape(prefix+"Alerts reach you. `rookery alerts test` has sent this from "+m.Sender+".") + link
 	}
-	var b strings.Builder
-	for i, e := range m.Events {
-		text := paragraph(e)
-		if i > 0 && b.Len()+len(text) > most {
-			fmt.Fprintf(&b, "… and %d more; see `rookery status`.\n", len(m.Events)-i)
-			break
+	more := func(n int) string { return escape(fmt.Sprintf("… and %d more; see `rookery status`.\n", n)) }
+	end := escape(fmt.Sprintf("Problems now: %d critical, %d warning. Sent by %s.", m.Critical, m.Warning, m.Sender)) + link
+	text, room := escape(prefix), most-len(end)-len(more(len(m.Events)))-len("…\n")
+	for i, next := range m.paragraphs() {
+		next = escape(next)
+		if i > 0 && len(text)+len(next) > room {
+			return text + more(len(m.Events)-i) + end
 		}
-		b.WriteString(text)
+		if text += next; len(text) > room {
+			text = printable.Cut(text, max(room, 0)) + "\n"
+		}
 	}
-	fmt.Fprintf(&b, "Problems of %s now: %d critical, %d warning. Sent by %s.", Line(m.Site, 80), m.Critical, m.Warning, m.Sender)
-	return b.String()
+	return text + end
+}
+
+// paragraphs has one for each event. Consequences are indented under their cause, or under its story as it is now.
+func (m Message) paragraphs() (all []string) {
+	for rest := slices.Clone(m.Events); len(rest) > 0; {
+		cause, heading := cmp.Or(rest[0].Problem.Cause, rest[0].Problem.ID), ""
+		i := slices.IndexFunc(rest, func(e plan.Event) bool { return e.Problem.ID == cause })
+		if i < 0 && rest[0].CauseStory != "" {
+			heading = Line(rest[0].CauseStory, 1000) + "\n"
+		} else {
+			i = max(i, 0)
+			cause, all = rest[i].Problem.ID, append(all, paragraph(rest[i]))
+			rest = slices.Delete(rest, i, i+1)
+		}
+		follows := func(e plan.Event) bool { return e.Problem.Cause == cause }
+		for _, e := range rest {
+			if follows(e) {
+				all, heading = append(all, heading+"  ↳ "+strings.ReplaceAll(paragraph(e), "\n  ", "\n    ")), ""
+			}
+		}
+		rest = slices.DeleteFunc(rest, follows)
+	}
+	return all
+}
+
+// wording is what an event says. A story is in the present tense, and so not for a problem that has ended.
+func wording(e plan.Event) string {
+	if lasts(e) {
+		return cmp.Or(e.Problem.Story, e.Problem.What)
+	}
+	return cmp.Or(e.Ending, e.Problem.What)
 }
 
 func paragraph(e plan.Event) string {
-	text := label(e) + ": " + Line(e.Problem.What, 1000)
+	text := label(e) + ": " + Line(wording(e), 1000)
 	if e.Problem.ID == plan.QuorumID {
 		text += " (as seen from " + e.Peer + ")"
+	}
+	if e.State == plan.Ended && e.Ending != "" {
+		return text + "\n"
 	}
 	if !lasts(e) {
 		return fmt.Sprintf("%s (from %s to %s)\n", text, moment(e.Problem.Since), moment(e.Ended))

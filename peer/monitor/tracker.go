@@ -8,6 +8,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 const (
@@ -21,6 +22,8 @@ const (
 	bootTime = 2 * time.Minute
 	// noticeTime is how long a daemon that has just started may take to find again what was wrong before.
 	noticeTime = 30 * time.Second
+	// endingTime is how long a remark says that a peer is back.
+	endingTime = time.Hour
 	// maxText bounds what a problem says, in bytes: pods and users write most of it.
 	maxText = 1000
 )
@@ -32,6 +35,7 @@ type sight struct {
 	found  []admin.Problem
 	quorum bool
 	judge  string
+	roster []admin.PeerInfo
 	// peers are all that have a record. It has 0 for one that has not reported, else how long ago its daemon came back.
 	peers map[string]time.Duration
 }
@@ -42,6 +46,7 @@ type tracker map[string]*tracked
 type tracked struct {
 	admin.Problem
 	first, last time.Duration // when it was found
+	mild        time.Duration // when it was last found not to be critical
 	raised      bool          // it has lasted for its patience, and alerts know of it
 }
 
@@ -49,7 +54,7 @@ type tracked struct {
 func trackerOf(v verdict, now time.Duration) tracker {
 	t := tracker{}
 	for _, p := range v.Problems {
-		t[p.ID] = &tracked{Problem: p, first: now - max(v.At.Sub(p.Since), 0), last: now, raised: raised(p)}
+		t[p.ID] = &tracked{Problem: p, first: now - max(v.At.Sub(p.Since), 0), last: now, mild: now, raised: raised(p)}
 	}
 	return t
 }
@@ -70,12 +75,17 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 	for id, e := range t {
 		switch {
 		case found[id]:
+		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[admin.PeerID(e.Object.Name, admin.Away)]:
 		case e.raised && (e.Ended.IsZero() || s.blind(id)):
 			e.Ended, e.last = s.wall, s.now
+			if end := status.Ending(e.Problem, s.roster); end.ID != "" && t[end.ID] == nil {
+				t.note(complete(end), s)
+			}
 		case !e.raised || s.now-e.last >= linger:
 			delete(t, id)
 		}
 	}
+	t.blame(s)
 	t.raise(s)
 	for _, e := range t {
 		if p, shown := e.shown(s.now); shown {
@@ -88,7 +98,7 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 
 // complete fills in the defaults of a problem, and bounds it.
 func complete(p admin.Problem) admin.Problem {
-	p.What = printable.Cut(p.What, maxText)
+	p.What, p.Story = printable.Cut(p.What, maxText), printable.Cut(p.Story, maxText)
 	p.ID, p.Severity, p.Patience = cmp.Or(p.ID, p.What), cmp.Or(p.Severity, admin.Warning), cmp.Or(p.Patience, defaultPatience)
 	return p.WithObject()
 }
@@ -99,9 +109,28 @@ func (t tracker) note(p admin.Problem, s sight) {
 		e = &tracked{Problem: admin.Problem{Since: s.wall}, first: s.now}
 		t[p.ID] = e
 	}
+	if p.Severity != admin.Critical {
+		e.mild = s.now
+	} else if e.raised && e.Severity == admin.Warning && p.Early != "" && s.now-e.mild < p.Patience {
+		p.Severity = admin.Warning // what is usual while pods start, as after an undo, needs its patience here too
+	}
 	p.Since = e.Since
 	e.Problem, e.last = p, s.now
 	e.raised = e.raised && p.Severity != admin.Remark
+}
+
+// blame puts under the story of an unfit peer what that reports of itself, which [status.Incidents] does not see.
+func (t tracker) blame(s sight) {
+	for peer := range s.peers {
+		if unfit := t[admin.PeerID(peer, admin.Unfit)]; unfit != nil && unfit.Story != "" {
+			of := admin.PeerID(peer, "")
+			for _, id := range []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer} {
+				if t[id] != nil {
+					t[id].Cause = unfit.ID
+				}
+			}
+		}
+	}
 }
 
 // raise raises the problems whose patience is over. While a machine is away for what may be a reboot, or has just come
@@ -118,6 +147,9 @@ func (t tracker) raise(s sight) {
 		waits := unsettled
 		if absence(id) {
 			waits = s.peers[s.judge] < bootTime // the whole site may be booting
+		}
+		if cause := t[e.Cause]; cause != nil && !cause.raised { // a consequence is not told before its cause
+			waits = waits || s.now-cause.first < cause.Patience
 		}
 		over := s.now - e.first - e.Patience
 		e.raised = e.raised || e.Severity != admin.Remark && over >= 0 && (!waits || over >= longestWait)
