@@ -53,6 +53,20 @@ func newAuthorizer(factory informers.SharedInformerFactory, graph *node.Graph) (
 	return all, byRole, nil
 }
 
+// IsAdmin tells whether a user is an administrator: one who has both rules of the role cluster-admin in the whole
+// cluster, by whichever role or group. Only a wildcard in a rule matches the wildcards that are asked for here, so a
+// role that reads everything, or has every non-resource URL, is not enough.
+func (s *Server) IsAdmin(ctx context.Context, u user.Info) bool {
+	resources := authorizer.AttributesRecord{User: u, Verb: "*", APIGroup: "*", Resource: "*", ResourceRequest: true}
+	return s.allows(ctx, resources) && s.allows(ctx, authorizer.AttributesRecord{User: u, Verb: "*", Path: "*"})
+}
+
+// allows asks this peer's own state. RBAC's error, a binding to a role that does not exist, means no.
+func (s *Server) allows(ctx context.Context, a authorizer.Attributes) bool {
+	decision, _, _ := s.authz.Authorize(ctx, a)
+	return decision == authorizer.DecisionAllow
+}
+
 // mostWait is how long a request waits for the roles at a start. They are there after a second or two.
 const mostWait = 10 * time.Second
 

@@ -32,7 +32,7 @@ type ConsolePeer struct {
 type SessionInfo struct {
 	User   string   `json:"user"`
 	Groups []string `json:"groups"`
-	// Admin says that the user is in system:masters, which the administrators' routes under /rookery/v1 require.
+	// Admin is [Server.IsAdmin], which the administrators' routes under /rookery/v1 require.
 	Admin bool `json:"admin"`
 	// Kind is what was shown: "session", "link", or "other" for a certificate or another token, which DELETE cannot end.
 	Kind string `json:"kind"`
@@ -60,7 +60,7 @@ type SessionPeer struct {
 // describeSession reads this peer's own state, so it answers without quorum too.
 func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, error) {
 	info := SessionInfo{
-		User: u.GetName(), Groups: u.GetGroups(), Admin: slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup),
+		User: u.GetName(), Groups: u.GetGroups(), Admin: s.IsAdmin(r.Context(), u),
 		Kind: "other", Expires: latest(u, r.TLS), Everywhere: s.mayList(r.Context(), u, "pods"), Peers: []SessionPeer{},
 		NoLeader: s.cfg.Leader != nil && s.cfg.Leader() == "",
 	}
@@ -100,13 +100,11 @@ func addressFor(client string, addresses []netip.AddrPort) netip.AddrPort {
 	return addresses[0]
 }
 
-// mayList tells whether a user may list a resource of the core group in the whole cluster. RBAC's error, a binding to
-// a role that does not exist, means no.
+// mayList tells whether a user may list a resource of the core group in the whole cluster.
 func (s *Server) mayList(ctx context.Context, u user.Info, resource string) bool {
-	decision, _, _ := s.authz.Authorize(ctx, authorizer.AttributesRecord{
+	return s.allows(ctx, authorizer.AttributesRecord{
 		User: u, Verb: "list", APIVersion: "v1", Resource: resource, ResourceRequest: true,
 	})
-	return decision == authorizer.DecisionAllow
 }
 
 func (s *Server) namespacesOf(ctx context.Context, u user.Info) ([]string, error) {

@@ -3,6 +3,7 @@
 package access
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -18,6 +19,8 @@ type Config struct {
 	Peer func(*http.Request) (string, error)
 	// User is who else has sent it, or why nobody is known to have.
 	User func(*http.Request) (user.Info, error)
+	// Admin tells whether RBAC makes a user an administrator. nil: only the group system:masters is.
+	Admin func(context.Context, user.Info) bool
 	// Audit has h answer a request, and records it. caller nil: nobody is known.
 	Audit func(w http.ResponseWriter, r *http.Request, caller user.Info, h http.Handler)
 }
@@ -44,12 +47,23 @@ func Guard(cfg Config, next http.Handler) http.Handler {
 		if caller != nil { // authentication has taken the token out of the request, so handlers cannot ask again
 			r = r.WithContext(request.WithUser(r.Context(), caller))
 		}
+		r = r.WithContext(context.WithValue(r.Context(), adminKey{}, is&admins != 0))
 		if rt.audited {
 			cfg.Audit(w, r, caller, h)
 			return
 		}
 		h.ServeHTTP(w, r)
 	})
+}
+
+// adminKey is where a request's context says whether an administrator has sent it.
+type adminKey struct{}
+
+// IsAdmin tells whether an administrator has sent a request: by [Guard]'s finding, or by the group system:masters.
+func IsAdmin(r *http.Request) bool {
+	found, _ := r.Context().Value(adminKey{}).(bool)
+	u, known := request.UserFrom(r.Context())
+	return found || known && slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup)
 }
 
 // identify tells who has sent a request, nil if that is not known, and why a route for others is not for them.
@@ -63,10 +77,11 @@ func (cfg Config) identify(r *http.Request) (caller user.Info, is callers, why e
 	switch {
 	case err != nil:
 		return nil, 0, fmt.Errorf("%w (as a peer: %w)", err, notPeer)
-	case slices.Contains(caller.GetGroups(), user.SystemPrivilegedGroup):
+	case slices.Contains(caller.GetGroups(), user.SystemPrivilegedGroup),
+		cfg.Admin != nil && cfg.Admin(r.Context(), caller):
 		return caller, admins | users, notPeer
 	}
-	return caller, users, fmt.Errorf("%s is not in %s", caller.GetName(), user.SystemPrivilegedGroup)
+	return caller, users, fmt.Errorf("%s does not have the role cluster-admin in the whole cluster", caller.GetName())
 }
 
 // forUser refuses what would be done with other rights than its sender means: a request that asks for impersonation,

@@ -6,7 +6,7 @@ import "slices"
 type callers uint8
 
 const (
-	admins callers = 1 << iota // the group system:masters
+	admins callers = 1 << iota // who have the rights of cluster-admin in the whole cluster
 	peers                      // by their certificates; no witness
 	anyone                     // the handler asks for a token
 	users                      // whom the API knows, administrators too; the handler acts with their rights

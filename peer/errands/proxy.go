@@ -5,16 +5,15 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httputil"
-	"slices"
 	"time"
 
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/apimachinery/pkg/util/wait"
-	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
@@ -28,7 +27,7 @@ func (rt *Routes) proxy(r *http.Request, progress func()) (http.Handler, error) 
 		return nil, err
 	}
 	mux.Handle("/", api)
-	if !slices.Contains(who.GetGroups(), user.SystemPrivilegedGroup) {
+	if !access.IsAdmin(r) {
 		mux.HandleFunc("/rookery/", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) })
 		return mux, nil
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 	"k8s.io/client-go/rest"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
@@ -63,8 +63,6 @@ func (s *Server) submit(r *http.Request, plan func() (op operation.Operation, an
 
 func (s *Server) site() *runner.Store { return cmp.Or(s.cfg.Operations, s.local) }
 
-func isAdmin(u user.Info) bool { return slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup) }
-
 // listed is an operation with its store.
 type listed struct {
 	operation.Status
@@ -83,7 +81,7 @@ func (s *Server) visible(r *http.Request) ([]listed, error) {
 			if op.Ended == nil && store != s.local && s.cfg.Leader != nil && s.cfg.Leader() == "" {
 				op.Waiting, op.Reading = "this peer reaches no leader", nil
 			}
-			if op.User == u.GetName() || isAdmin(u) {
+			if op.User == u.GetName() || access.IsAdmin(r) {
 				all = append(all, listed{op.Status, store})
 			}
 		}

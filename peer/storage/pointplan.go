@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -130,7 +131,7 @@ func (s *Server) planPoints(r *http.Request, choice restorepoint.Choice, as stri
 	for _, claim := range choice.Claims() {
 		point := choice.Points[claim]
 		data := point.Data[claim]
-		if point.Kind == restorepoint.Kept && data.Reason != lifecycle.Replaced && !isAdmin(caller.User(r)) {
+		if point.Kind == restorepoint.Kept && data.Reason != lifecycle.Replaced && !access.IsAdmin(r) {
 			return op, shown, caller.Errorf(http.StatusForbidden, "only an administrator may restore %s (%s)", point.Name, point.Reason)
 		}
 		item, err := restorer.Add(r.Context(), &plan, data, as)

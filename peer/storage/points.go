@@ -20,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -48,7 +49,7 @@ func (s *Server) listPoints(r *http.Request) (any, error) {
 
 // points lists those that the sender may see in the request's namespace, or in all if it names none.
 func (s *Server) points(r *http.Request, backups bool) (list restorepoint.List, saved restorepoint.Saved, err error) {
-	ctx, namespace, privileged := r.Context(), r.PathValue("namespace"), isAdmin(caller.User(r))
+	ctx, namespace, privileged := r.Context(), r.PathValue("namespace"), access.IsAdmin(r)
 	if saved, err = readSnapshots(ctx, s.ownConfig(r), namespace); err != nil {
 		return list, saved, err
 	}
