@@ -294,6 +294,9 @@ func (p *Port) serve(ctx context.Context, conn net.Conn, from netip.Addr) {
 	tc := tls.Server(conn, p.tls)
 	err := conn.SetDeadline(time.Now().Add(handshakeTimeout))
 	if err == nil {
+		err = redirectPlainHTTP(conn)
+	}
+	if err == nil {
 		err = tc.HandshakeContext(ctx)
 	}
 	if err == nil {

@@ -256,3 +256,20 @@ func TestPortInUse(t *testing.T) {
 		t.Errorf("Listen on a taken port: %v", err)
 	}
 }
+
+func TestPlainHTTPIsRedirected(t *testing.T) {
+	p := startPort(t, identitytest.New(t, "one"), PortConfig{})
+	r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+p.Addr().String()+"/console/?a=b", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Host = "pi.example:6443"
+	answer, err := new(http.Transport).RoundTrip(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer answer.Body.Close()
+	if to := answer.Header.Get("Location"); answer.StatusCode != http.StatusFound || to != "https://pi.example:6443/console/?a=b" {
+		t.Errorf("%s to %q", answer.Status, to)
+	}
+}

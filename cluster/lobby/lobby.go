@@ -5,6 +5,7 @@ package lobby
 
 import (
 	"crypto/tls"
+	"io"
 	"maps"
 	"net"
 	"net/netip"
@@ -35,10 +36,11 @@ func New(room int) *Lobby { return &Lobby{room: room, barred: map[netip.Addr]tim
 
 type guest struct {
 	net.Conn
-	lobby *Lobby
-	from  netip.Addr
-	left  atomic.Bool
-	taken int // guarded by lobby.mu
+	lobby  *Lobby
+	from   netip.Addr
+	left   atomic.Bool
+	taken  int    // guarded by lobby.mu
+	peeked []byte // for the next Read
 }
 
 // enter returns the connection to use in the place of conn; nil: conn is refused, and closed.
@@ -107,7 +109,23 @@ func Unwrap(conn net.Conn) net.Conn {
 	return conn
 }
 
+// Peek waits for the first byte of a connection, and leaves it to be read. It is 0 for one that has entered no lobby.
+func Peek(conn net.Conn) (byte, error) {
+	g, ok := conn.(*guest)
+	if !ok {
+		return 0, nil
+	}
+	first := make([]byte, 1)
+	n, err := io.ReadFull(g, first)
+	g.peeked = first[:n]
+	return first[0], err
+}
+
 func (g *guest) Read(p []byte) (int, error) {
+	if n := copy(p, g.peeked); n > 0 {
+		g.peeked = nil
+		return n, nil
+	}
 	n, err := g.Conn.Read(p)
 	if !g.left.Load() {
 		g.take(n)
