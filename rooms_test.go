@@ -80,6 +80,7 @@ var annexes = map[string][]string{
 
 // shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.
 var shared = map[string][]string{
+	"internal/accounts":           {"raftstore"},
 	"internal/claims":             {"volume"},
 	"internal/filetools":          {"volume"},
 	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"},

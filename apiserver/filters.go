@@ -34,6 +34,7 @@ func (s *Server) filter(h http.Handler, authn authenticator.Request, authz autho
 	h = s.withAudit(h)
 	h = s.withSessionLifetime(h)
 	h = filters.WithAuthentication(h, authn, s.unauthorized(), authenticator.Audiences{authentication.Issuer}, nil)
+	h = s.withLinkCodes(h)
 	h = filters.WithRequestDeadline(h, nil, nil, longRunning, s.codecs, s.cfg.RequestTimeout)
 	h = s.withLifetime(h)
 	h = s.withBodyLimit(h)

@@ -10,6 +10,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 )
 
 const (
@@ -51,6 +53,7 @@ func (r *refusals) note(count *uint64, name, from string) {
 // connection: a script that has run away and the person who stops it have the same kubeconfig.
 func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 	reads, writes, admins := newTurns(s.cfg.MaxReads), newTurns(s.cfg.MaxWrites), newTurns(s.cfg.MaxWrites)
+	strangers, marked := newTurns(signInsAtOnce), newTurns(signInsAtOnce)
 	events := rate.NewLimiter(eventsPerSecond, eventBurst)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())
@@ -69,6 +72,11 @@ func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 		}
 		slots, flow := writes, u.GetName()
 		switch {
+		case r.URL.Path == passwordPath:
+			slots, flow = strangers, throttle.Sender(addressOf(r)).String()
+			if name, ok := s.users.Marked(markOf(r)); ok {
+				slots, flow = marked, name
+			}
 		case slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup):
 			slots, flow = admins, r.RemoteAddr
 		case info.Verb == "get", info.Verb == "list":

@@ -27,8 +27,10 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/customresources"
+	"github.com/rundigitalplatform/rookery/apiserver/internal/links"
 	"github.com/rundigitalplatform/rookery/apiserver/signin"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
+	"github.com/rundigitalplatform/rookery/internal/accounts"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -49,6 +51,8 @@ type Server struct {
 	issuer    *signin.Issuer           // where people can sign in; nil: nowhere
 	idTokens  *authentication.IDTokens // of that issuer
 	ended     *signout.Records         // sessions that their users have ended
+	links     *links.Links
+	users     *accounts.Users
 
 	extensions *aggregation.Aggregator // APIs of extension servers
 	custom     *customresources.API    // kinds that users define
@@ -78,7 +82,9 @@ func New(cfg Config) (*Server, error) {
 		nodePorts: allocation.NewNodePorts(cfg.Store, registryPrefix, cfg.NodePorts),
 		types:     newTypes(),
 		graph:     node.NewGraph(),
-		ended:     signout.New(cfg.Store, endedFor(), cfg.Logger),
+		ended:     signout.New(cfg.Store, endedFor, cfg.Logger),
+		links:     links.New(cfg.Store, linkLasts),
+		users:     accounts.New(cfg.Store),
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	client, err := kubernetes.NewForConfig(s.ClientConfig("system:apiserver", user.SystemPrivilegedGroup))
@@ -101,8 +107,8 @@ func (s *Server) build() error {
 	}
 	authn, err := authentication.New(authentication.Config{
 		Components: authenticator.RequestFunc(inProcessIdentity), ClientCAs: s.cfg.ClientCAs, Revoked: s.cfg.Revoked,
-		TokenKeys: s.cfg.TokenKeys, Bound: bound, Secrets: s.client.CoreV1(), IDTokens: s.idTokens, OpenPaths: append(openPaths(), SignInPath, signInAnswerPath),
-		SessionEnded: s.sessionEnded,
+		TokenKeys: s.cfg.TokenKeys, Bound: bound, Secrets: s.client.CoreV1(), IDTokens: s.idTokens,
+		OpenPaths: append(openPaths(), SignInPath, signInAnswerPath, passwordPath), SessionEnded: s.sessionEnded,
 	})
 	if err != nil {
 		return err

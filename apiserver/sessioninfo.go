@@ -48,6 +48,8 @@ type SessionInfo struct {
 	Peers []SessionPeer `json:"peers"`
 	// NoLeader says that this peer knows none: for the moment of an election, or because it has no quorum.
 	NoLeader bool `json:"noLeader,omitempty"`
+	// NoUsers tells an administrator that there is neither a local user nor an OIDC issuer.
+	NoUsers bool `json:"noUsers,omitempty"`
 }
 
 // SessionPeer is another peer at which a browser can go on.
@@ -75,6 +77,10 @@ func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, err
 			at := url.URL{Scheme: "https", Host: addressFor(r.RemoteAddr, p.Addresses).String(), Path: s.cfg.ConsolePath}
 			info.Peers = append(info.Peers, SessionPeer{Name: p.Name, URL: at.String(), Alive: p.Alive})
 		}
+	}
+	if info.Admin && s.issuer == nil {
+		all, err := s.users.List()
+		info.NoUsers = err == nil && len(all) == 0 // the page of users shows the error
 	}
 	var err error
 	info.Namespaces, err = s.namespacesOf(r.Context(), u)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
+	"github.com/rundigitalplatform/rookery/internal/accounts"
 )
 
 // withSessionLifetime ends a browser's watches, logs and shells with its session. Work that the daemon does in the
@@ -37,13 +38,16 @@ func (s *Server) whileSignedIn(caller user.Info, h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		signedIn, end := context.WithDeadline(context.Background(), shown.Expires)
 		defer end()
-		go func() {
-			defer end()
-			err := s.ended.Await(signedIn, signout.Session{User: caller.GetName(), ID: shown.ID})
+		endAfter := func(err error) {
 			if err != nil && signedIn.Err() == nil {
 				s.cfg.Logger.Debug("a stream is closed, because its session cannot be followed", "err", err)
 			}
-		}()
+			end()
+		}
+		go func() { endAfter(s.ended.Await(signedIn, signout.Session{User: caller.GetName(), ID: shown.ID})) }()
+		if accounts.ByPassword(shown.ID) {
+			go func() { endAfter(s.users.AwaitOutdated(signedIn, caller.GetName(), shown.ID)) }()
+		}
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		context.AfterFunc(signedIn, cancel)

@@ -1,6 +1,7 @@
 package apiserver
 
 import (
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apiserver/pkg/audit"
 	"k8s.io/apiserver/pkg/authentication/user"
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
@@ -30,7 +30,7 @@ const (
 	signedInAnnotation = "rookery.io/signed-in"
 )
 
-// signIn answers to anybody at SignInPath and below.
+// signIn answers to anybody at SignInPath and below, and at passwordPath.
 func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 	var answer any
 	err := http.NewCrossOriginProtection().Check(r)
@@ -41,6 +41,8 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		answer = s.signInOffer()
 	case r.Method != http.MethodPost:
 		err = apierrors.NewBadRequest("sign in with POST")
+	case r.URL.Path == passwordPath:
+		answer, err = s.signInByPassword(w, r)
 	case s.issuer == nil:
 		err = apierrors.NewBadRequest("this peer has no OpenID Connect issuer: oidc-issuer-url is not set")
 	case r.URL.Path == SignInPath:
@@ -78,7 +80,7 @@ func (s *Server) beginSignIn(w http.ResponseWriter, r *http.Request) (SignInBegu
 	if err != nil {
 		return SignInBegun{}, err
 	}
-	keepSignIn(w, keep, int(signin.Patience.Seconds()))
+	setCookie(w, signInCookie, keep, int(signin.Patience.Seconds()))
 	return SignInBegun{to}, nil
 }
 
@@ -91,15 +93,14 @@ func (s *Server) finishSignIn(w http.ResponseWriter, r *http.Request) (SessionTo
 	if c, err := r.Cookie(signInCookie); err == nil { // else the sign-in is none of this browser's, which Finish says
 		kept = c.Value
 	}
-	keepSignIn(w, "", -1) // an answer is good once
+	setCookie(w, signInCookie, "", -1) // an answer is good once
 	u, err := s.issuer.Finish(r.Context(), kept, answer)
 	if err != nil {
 		return SessionToken{}, err
 	}
-	audit.AddAuditAnnotation(r.Context(), signedInAnnotation, u.GetName())
-	until := time.Now().Add(lasts[authentication.Session])
-	token, err := authentication.NewSessions(s.cfg.TokenKeys).Issue(u, authentication.Session, until, time.Time{})
-	return SessionToken{Token: token, Expires: until, Warning: s.withoutGroups(u)}, err
+	begun, err := s.beginSession(r, u, rand.Text(), time.Now().Add(sessionLasts))
+	begun.Warning = s.withoutGroups(u)
+	return begun, err
 }
 
 // withoutGroups warns who may wonder why they see nothing.
@@ -110,10 +111,10 @@ func (s *Server) withoutGroups(u user.Info) string {
 	return fmt.Sprintf("The issuer names no groups of yours, so you may only do what %s may. If that is too little, an administrator can check oidc-groups-claim (%s) and oidc-scopes.", u.GetName(), s.cfg.OIDC.GroupsClaim)
 }
 
-// keepSignIn has the browser keep a sign-in for so many seconds; -1: forget it. Only the page's own requests carry it, not
+// setCookie has the browser keep a value for so many seconds; -1: forget it. Only the page's own requests carry it, not
 // the way back from the issuer.
-func keepSignIn(w http.ResponseWriter, value string, seconds int) {
-	http.SetCookie(w, &http.Cookie{Name: signInCookie, Value: value, Path: "/", MaxAge: seconds, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+func setCookie(w http.ResponseWriter, name, value string, seconds int) {
+	http.SetCookie(w, &http.Cookie{Name: name, Value: value, Path: "/", MaxAge: seconds, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
 }
 
 // withClaimErrors answers in place of unauthorized where an ID token is refused because of a setting, here or at the

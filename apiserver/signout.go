@@ -14,11 +14,8 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
 )
 
-// endedFor is how long the end of a session is remembered: its link may have begun another session on a peer that had
-// not heard yet, and an hour is for clocks that differ.
-func endedFor() time.Duration {
-	return lasts[authentication.Link] + lasts[authentication.Session] + time.Hour
-}
+// endedFor is how long the end of a session is remembered. The hour is for clocks that differ.
+const endedFor = rememberedLasts + time.Hour
 
 // SessionEnded answers DELETE of [SessionPath].
 type SessionEnded struct {
@@ -29,7 +26,7 @@ type SessionEnded struct {
 }
 
 func (s *Server) sessionEnded(user, id string) bool {
-	return s.ended.Ended(signout.Session{User: user, ID: id})
+	return s.ended.Ended(signout.Session{User: user, ID: id}) || s.users.Outdated(user, id)
 }
 
 // endSession ends the session whose token or link the user has shown.
@@ -39,8 +36,13 @@ func (s *Server) endSession(ctx context.Context, u user.Info) (SessionEnded, err
 		return SessionEnded{}, apierrors.NewBadRequest("only a session of the console can be ended here; " +
 			"a certificate or another token stays valid until it expires, or its ServiceAccount is deleted")
 	}
-	until := shown.Expires.UTC().Format("2006-01-02 15:04 MST")
-	switch err := s.ended.End(ctx, signout.Session{User: u.GetName(), ID: shown.ID}); {
+	return s.revoke(ctx, signout.Session{User: u.GetName(), ID: shown.ID}, shown.Expires)
+}
+
+// revoke ends a session before it expires.
+func (s *Server) revoke(ctx context.Context, session signout.Session, expires time.Time) (SessionEnded, error) {
+	until := expires.UTC().Format("2006-01-02 15:04 MST")
+	switch err := s.ended.End(ctx, session); {
 	case errors.Is(err, signout.ErrTooMany):
 		return SessionEnded{}, apierrors.NewTooManyRequests(
 			fmt.Sprintf("the session is not ended: %v. It expires at %s", err, until), 0)

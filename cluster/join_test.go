@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
@@ -245,36 +246,18 @@ func TestJoinWithoutQuorum(t *testing.T) {
 
 func TestJoinGuessingIsSlowedDown(t *testing.T) {
 	s := newSite(t)
-	for i := range failureBurst + 1 {
+	for i := range throttle.Burst + 1 {
 		wrong, err := newToken(s.id.Pin())
 		if err != nil {
 			t.Fatal(err)
 		}
 		want := ErrTokenUnknown
-		if i == failureBurst {
+		if i == throttle.Burst {
 			want = ErrTooMany
 		}
 		if _, err := Join(t.Context(), s.host, wrong.String(), JoinOptions{Dir: t.TempDir(), Name: "two"}); !errors.Is(err, want) {
 			t.Fatalf("guess %d: %v, want %v", i, err, want)
 		}
-	}
-}
-
-func TestFailureLimit(t *testing.T) {
-	var l failureLimit
-	t0 := time.Unix(1e9, 0)
-	from := netip.MustParseAddr("192.0.2.1")
-	for range failureBurst {
-		l.failed(from, t0)
-	}
-	if l.allow(from, t0) || !l.allow(from, t0.Add(failureRefill)) || !l.allow(netip.MustParseAddr("192.0.2.2"), t0) {
-		t.Error("the limit does not hold, does not end, or holds for all")
-	}
-	for i := range 3 * failureTracked {
-		l.failed(netip.AddrFrom4([4]byte{10, 0, byte(i >> 8), byte(i)}), t0)
-	}
-	if len(l.fails) > failureTracked || l.allow(from, t0) {
-		t.Errorf("%d addresses are tracked; the worst is allowed: %v", len(l.fails), l.allow(from, t0))
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"golang.zx2c4.com/wireguard/wgctrl/wgtypes"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 )
 
 // joinTimeout bounds one join on the server: two writes that need a quorum.
@@ -32,7 +33,8 @@ type JoinHandler struct {
 	Keys func() ([]byte, error)
 	Log  *slog.Logger
 
-	limit failureLimit
+	// Guessing 160 bits is hopeless at any rate; limit keeps the log and the leader from being flooded.
+	limit throttle.Limit
 }
 
 func (h *JoinHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -47,7 +49,8 @@ func (h *JoinHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	from := remote.Addr().Unmap()
-	if !h.limit.allow(from, time.Now()) {
+	sender := throttle.Sender(from).String()
+	if !h.limit.Allow(sender, time.Now()) {
 		h.refuse(w, r, "", ErrTooMany)
 		return
 	}
@@ -56,14 +59,14 @@ func (h *JoinHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var req joinRequest
 	dec := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxJoinBytes))
 	if err := dec.Decode(&req); err != nil {
-		h.limit.failed(from, time.Now())
+		h.limit.Failed(sender, time.Now())
 		h.refuse(w, r, "", fmt.Errorf("%w: %w", ErrJoinRequest, err))
 		return
 	}
 	res, err := h.join(ctx, req, from)
 	if err != nil {
 		if c := classify(err); c.status == http.StatusUnauthorized {
-			h.limit.failed(from, time.Now())
+			h.limit.Failed(sender, time.Now())
 		}
 		h.refuse(w, r, req.Name, err)
 		return

@@ -6,6 +6,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/peer/internal/users"
 	"github.com/rundigitalplatform/rookery/peer/maintenance"
 	"github.com/rundigitalplatform/rookery/peer/namespaced"
 	"github.com/rundigitalplatform/rookery/peer/sourceverbs"
@@ -34,6 +35,8 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 	// Machines, Sources and alerts.
 	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
 	sourceverbs.Register(mux, as)
+
+	users.Register(mux, as, p.api.Users())
 
 	return mux
 }

@@ -12,6 +12,8 @@ import (
 	"gopkg.in/go-jose/go-jose.v2/jwt"
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/apiserver/pkg/authentication/user"
+
+	"github.com/rundigitalplatform/rookery/internal/accounts"
 )
 
 // SessionExtra is in what is known of a user who has shown a token of [Sessions]: [Link] or [Session].
@@ -34,6 +36,10 @@ const (
 
 // sessionIssuer is never asked for anything: only this cluster reads these tokens.
 const sessionIssuer = "https://rookery.io/session"
+
+// passwordIssuer is that of sessions that began with a password. Older versions refuse them by it, as they must: they
+// would not notice a changed password, and would forget a sign-out before the token expires.
+const passwordIssuer = sessionIssuer + "/password"
 
 // Sessions gives users who have shown who they are tokens that say so, for browsers, which cannot choose a client
 // certificate. Every peer knows them, because every peer has the keys.
@@ -74,7 +80,15 @@ func SessionOf(u user.Info) (Shown, bool) {
 // If the user has shown a link, the token has that link's ID.
 func (s Sessions) Issue(u user.Info, use string, until, latest time.Time) (string, error) {
 	shown, _ := SessionOf(u)
-	claims := sessionClaims{Groups: u.GetGroups(), Use: use, ID: cmp.Or(shown.ID, rand.Text())}
+	return s.Sign(u, Shown{Use: use, ID: cmp.Or(shown.ID, rand.Text()), Expires: until}, latest)
+}
+
+// Sign is [Sessions.Issue] for a token with a given ID.
+func (s Sessions) Sign(u user.Info, what Shown, latest time.Time) (string, error) {
+	issuer, claims := sessionIssuer, sessionClaims{Groups: u.GetGroups(), Use: what.Use, ID: what.ID}
+	if accounts.ByPassword(what.ID) {
+		issuer = passwordIssuer
+	}
 	if !latest.IsZero() {
 		claims.Latest = latest.Format(time.RFC3339)
 	}
@@ -83,7 +97,7 @@ func (s Sessions) Issue(u user.Info, use string, until, latest time.Time) (strin
 		return "", fmt.Errorf("sign a session: %w", err)
 	}
 	token, err := jwt.Signed(signer).
-		Claims(jwt.Claims{Issuer: sessionIssuer, Subject: u.GetName(), Expiry: jwt.NewNumericDate(until)}).
+		Claims(jwt.Claims{Issuer: issuer, Subject: u.GetName(), Expiry: jwt.NewNumericDate(what.Expires)}).
 		Claims(claims).CompactSerialize()
 	if err != nil {
 		return "", fmt.Errorf("sign a session: %w", err)
@@ -99,13 +113,13 @@ func (s Sessions) AuthenticateToken(_ context.Context, token string) (*authentic
 	}
 	var who jwt.Claims
 	var what sessionClaims
-	if parsed.UnsafeClaimsWithoutVerification(&who) != nil || who.Issuer != sessionIssuer {
+	if parsed.UnsafeClaimsWithoutVerification(&who) != nil || who.Issuer != sessionIssuer && who.Issuer != passwordIssuer {
 		return nil, false, nil // somebody else's
 	}
 	if err := s.keys.claims(parsed, &who, &what); err != nil {
 		return nil, false, fmt.Errorf("session: %w", err)
 	}
-	if err := who.ValidateWithLeeway(jwt.Expected{Issuer: sessionIssuer, Time: time.Now()}, 0); err != nil {
+	if err := who.ValidateWithLeeway(jwt.Expected{Time: time.Now()}, 0); err != nil {
 		return nil, false, fmt.Errorf("session: %w", err)
 	}
 	expires := who.Expiry.Time().UTC().Format(time.RFC3339)

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/throttle"
 )
 
 // seat is what a connection counts as before it has sent anything, in bytes: a goroutine or two, and their buffers.
@@ -64,12 +66,7 @@ func (l *Lobby) enter(conn net.Conn) net.Conn {
 }
 
 // Sender is what counts as one machine: an address of IPv4, or a /64 of IPv6.
-func Sender(a netip.Addr) netip.Addr {
-	if a = a.Unmap(); a.Is4() {
-		return a
-	}
-	return netip.PrefixFrom(a, 64).Masked().Addr()
-}
+func Sender(a netip.Addr) netip.Addr { return throttle.Sender(a) }
 
 // Listener has all connections of inner enter. Each may be closed at any time until [Admit].
 func (l *Lobby) Listener(inner net.Listener) net.Listener { return listener{inner, l} }

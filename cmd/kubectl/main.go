@@ -30,6 +30,10 @@ func main() {
 	if len(os.Args) > 1 && os.Args[1] == handover.Compose {
 		os.Exit(compose.Main(os.Args[2:], streams))
 	}
+	if len(os.Args) == 2 && os.Args[1] == handover.QR {
+		util.CheckErr(drawQR(os.Stderr, os.Getenv(handover.QRText)))
+		return
+	}
 	// Verbosity has to be known before the command tree, with its plugins, is built.
 	if _, err := logs.GlogSetter(cmd.GetLogVerbosity(os.Args)); err != nil {
 		util.CheckErr(err)

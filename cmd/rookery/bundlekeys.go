@@ -76,11 +76,28 @@ func readBundleKey(c *cobra.Command, path, passphraseFile string) (*bundle.Priva
 		if !cli.IsTerminal(os.Stdin) {
 			return "", errors.New("the key is encrypted: give --passphrase-file")
 		}
-		fmt.Fprintf(c.ErrOrStderr(), "Passphrase of %s: ", path)
-		defer fmt.Fprintln(c.ErrOrStderr())
-		typed, err := term.ReadPassword(int(os.Stdin.Fd()))
-		return string(typed), err
+		return askHidden(c, "Passphrase of "+path)
 	})
+}
+
+// askHidden reads a line from the terminal without showing it. Ctrl-C ends it.
+func askHidden(c *cobra.Command, prompt string) (string, error) {
+	fd := int(os.Stdin.Fd())
+	before, err := term.GetState(fd)
+	if err != nil {
+		return "", fmt.Errorf("read the terminal's settings: %w", err)
+	}
+	fmt.Fprintf(c.ErrOrStderr(), "%s: ", prompt)
+	defer fmt.Fprintln(c.ErrOrStderr())
+	var typed []byte
+	done := make(chan struct{})
+	go func() { typed, err = term.ReadPassword(fd); close(done) }()
+	select {
+	case <-done:
+		return string(typed), err
+	case <-c.Context().Done():
+		return "", errors.Join(c.Context().Err(), term.Restore(fd, before))
+	}
 }
 
 // readPassphrase reads the first line of a file, or of standard input for "-".

@@ -2,9 +2,9 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"net/url"
 
@@ -12,41 +12,44 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/console"
 )
 
 func consoleCommand() *cobra.Command {
 	var address string
+	var qr bool
 	c := &cobra.Command{
 		Use: "console", Short: "Print an address to look at the cluster with a browser", Args: cobra.NoArgs,
-		Long: `Prints an address that signs you in, with the rights that you have here. Open it
-within ten minutes; the session lasts twelve hours at most.`,
+		Long: `Prints an address that signs you in, with the rights that you have here. It works once,
+within ten minutes; the session lasts twelve hours at most. Add a user there, to sign in with a password from then on.`,
 		Example: "  rookery console\n  rookery console --address 192.168.1.10:6443",
 		RunE: func(c *cobra.Command, _ []string) error {
 			host, err := consoleHost(c.Context(), address)
 			if err != nil {
 				return err
 			}
-			api, err := dialAPI()
-			if err != nil {
-				return err
-			}
-			answer, err := api.Discovery().RESTClient().Post().AbsPath(apiserver.SessionPath).Do(c.Context()).Raw()
-			if err != nil {
-				return fmt.Errorf("ask for a session: %w", err)
-			}
 			var link apiserver.SessionToken
-			if err := json.Unmarshal(answer, &link); err != nil {
+			if err := callSessions(c.Context(), http.MethodPost, apiserver.SessionPath, &link); err != nil {
 				return fmt.Errorf("ask for a session: %w", err)
 			}
 			at := url.URL{Scheme: "https", Host: host, Path: console.Path, Fragment: "link=" + link.Token}
 			fmt.Fprintln(c.OutOrStdout(), at.String())
-			fmt.Fprintln(c.ErrOrStderr(), "Open it within ten minutes. The browser warns unless it has imported what `rookery lan-ca` prints.")
+			fmt.Fprintln(c.ErrOrStderr(), "It works once, within ten minutes. The browser warns unless it has imported what `rookery lan-ca` prints.")
+			if link.Warning != "" {
+				fmt.Fprintln(c.ErrOrStderr(), link.Warning)
+			}
+			if qr || !c.Flags().Changed("qr") && cli.IsTerminal(c.OutOrStdout()) {
+				return kubectl.Exec([]string{handover.QR}, []string{handover.QRText + "=" + at.String()})
+			}
 			return nil
 		},
 	}
 	c.Flags().StringVar(&address, "address", "",
 		"HOST, HOST:PORT or URL at which the browser reaches a peer (default: as other machines do)")
+	c.Flags().BoolVar(&qr, "qr", false, "also draw the address as a QR code, for a phone (default: on a terminal)")
 	return c
 }
 

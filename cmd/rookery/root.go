@@ -66,7 +66,8 @@ func rootCommand() *cobra.Command {
 		crashesCommand(), netCommand(), reportCommand())
 	group("Applications", composeCommand(), syncCommand(), helmCommand())
 	group("Data and images", volumesCommand(), operationsCommand(), backupCommand(), recoverCommand(), imageCommand())
-	group("Access and keys", kubeconfigCommand(), consoleCommand(), lanCACommand(), rotateCommand())
+	group("Access and keys", kubeconfigCommand(), consoleCommand(), usersCommand(), sessionsCommand(),
+		lanCACommand(), rotateCommand())
 	group("Other verbs", kubectlCommand(), versionCommand(), completionCommand(), manCommand(), help)
 
 	cli.Finish(root)

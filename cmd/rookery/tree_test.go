@@ -53,6 +53,7 @@ func parse(t *testing.T, args ...string) (out string, c *cobra.Command, err erro
 // A new command has the flag or a place here.
 func acts() []string {
 	return strings.Split("up,init,join,down,reset,recover,upgrade,bundle,report,kubeconfig,console,lan-ca,completion,man,"+
+		"users add,users password,users grant,users revoke,users remove,sessions revoke,"+
 		"help,kubectl,token revoke,peers add,peers remove,net use,rotate secrets,rotate ca,rotate lan-ca,rotate gossip,"+
 		"volumes move,volumes export,volumes import,volumes mount,volumes promote,volumes restore,volumes discard,"+
 		"operations wait,operations cancel,bundle apply,bundle keygen,bundle trust,bundle distrust,"+

@@ -46,6 +46,12 @@ func commandRoutes() []route {
 		{"DELETE " + v1 + "tokens/{id}", admins, audited},
 		{"GET " + v1 + "rotations/{key}", admins, quiet},
 		{"POST " + v1 + "rotations/{key}", admins, audited},
+		{"GET " + v1 + "users", admins, quiet}, // without their hashes
+		{"POST " + v1 + "users", admins, audited},
+		{"DELETE " + v1 + "users/{name}", admins, audited},
+		{"PUT " + v1 + "users/{name}/password", admins, audited},
+		{"POST " + v1 + "users/{name}/grant", admins, audited},
+		{"POST " + v1 + "users/{name}/revoke", admins, audited},
 		{v1 + "keys", peers, audited},
 		{v1 + "authorities", peers, audited},
 

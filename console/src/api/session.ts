@@ -9,7 +9,7 @@ import { holder, token } from "./token";
 export interface User {
   name: string;
   groups: string[];
-  /** In system:masters, and so allowed all of /rookery/v1. */
+  /** Has the rights of cluster-admin, and so allowed all of /rookery/v1. */
   admin: boolean;
   /** Only a session can be ended; "other" is a token that was made elsewhere. */
   kind: "session" | "link" | "other";
@@ -24,6 +24,8 @@ export interface User {
   peers: { name: string; url: string; alive: boolean }[];
   /** This peer knows no leader. If that lasts, there is no quorum. */
   noLeader?: boolean;
+  /** For an administrator: there is neither a local user nor an OIDC issuer. */
+  noUsers?: boolean;
 }
 
 /** Whoever has signed in; null until the peer has said so. heartbeat.ts keeps it current. */
@@ -53,8 +55,8 @@ interface Stored {
 
 const key = "rookery-session";
 
-/** A token that lasts longer than a session is not kept for longer. */
-const longest = 12 * 3600 * 1000;
+/** How long the browser keeps a token at most, in hours. A session expires by itself before that. */
+const longest = { session: 31 * 24, other: 12 };
 
 function stored(): Stored | null {
   try {
@@ -91,13 +93,24 @@ export async function signIn(shown: string): Promise<void> {
   const before = stored(), name = JSON.stringify([who.name, who.groups]);
   const kept = before?.holder === name ? before.sessions.filter((earlier) => earlier !== shown) : [];
   const sessions = [...(who.kind === "session" ? [shown] : []), ...kept.filter((t) => !isPast(expiryOf(t)))];
-  localStorage.setItem(key, JSON.stringify({ token: shown, holder: name, sessions, until: Date.now() + longest }));
+  const until = Date.now() + longest[who.kind] * 3600 * 1000;
+  localStorage.setItem(key, JSON.stringify({ token: shown, holder: name, sessions, until }));
   batch(() => {
     takeUp();
     user.value = who;
   });
   if (before && before.holder !== name) void end(before.sessions);
 }
+
+/** Signs a local user in. `newPassword` replaces the password, which signs all other devices out. */
+export async function signInByPassword(body: { name: string; password: string; remember: boolean; newPassword?: string }) {
+  const begun = await read<{ token: string; warning?: string }>("/session/password", { method: "POST", token: null, body });
+  await signIn(begun.token);
+  if (begun.warning) notice.value = { tone: "warn", title: "This device is not remembered", text: begun.warning };
+}
+
+/** The name of whoever has signed in, if that is a local user. */
+export const localName = () => /^local:(.+)/.exec(user.value?.name ?? "")?.[1];
 
 const isPast = (time: string | undefined) => time !== undefined && Date.parse(time) <= peerTime();
 
@@ -127,7 +140,7 @@ export function endOfSession(): number | undefined {
 const expired: Notice = { tone: "busy", title: "Your session has expired", text: "Sign in again to go on where you were." };
 
 const ended: Notice = {
-  tone: "busy", title: "Your session has ended", text: "It was signed out elsewhere, or its token was revoked.",
+  tone: "busy", title: "Your session has ended", text: "It was signed out elsewhere, or its password or token is no longer valid.",
 };
 
 /** Signs out if the browser has kept the token for as long as it may. */

@@ -1,6 +1,6 @@
 // What is around every page: the navigation, the bar at the top, and what went wrong with the page itself.
 
-import { Menu as MenuIcon } from "lucide-preact";
+import { KeyRound, Menu as MenuIcon } from "lucide-preact";
 import { useEffect, useErrorBoundary, useRef, useState } from "preact/hooks";
 import { failureOf } from "../api/client";
 import { user } from "../api/session";
@@ -40,6 +40,7 @@ export function Frame() {
         </header>
         <main ref={main} tabIndex={-1}>
           <Connection />
+          {first === "" && user.value?.noUsers && <NoUsers />}
           {chosen ? <Page key={key} first={first} parts={parts} /> : user.value?.namespaces.length === 0 && <NoNamespace />}
         </main>
       </div>
@@ -58,6 +59,13 @@ function Page({ first, parts }: { first: string; parts: string[] }) {
   }
   if (!route) return <Empty title="There is no such page" action={<ButtonLink href="#/">Overview</ButtonLink>} />;
   return <route.page parts={parts} />;
+}
+
+function NoUsers() {
+  const add = async () => { (await import("../pages/users/dialogs")).addUser(true); };
+  return (
+    <Note tone="busy" icon={KeyRound} title="Next time, sign in with a password" action={<Button onClick={add}>Add your user</Button>} />
+  );
 }
 
 function NoNamespace() {

@@ -1,11 +1,12 @@
 // The pages, by the first part of their address, and the navigation that leads to them.
 
 import {
-  Bell, Boxes, Database, FileCog, GitBranch, LayoutDashboard, Rocket, Server, Shapes, TriangleAlert, type LucideIcon,
+  Bell, Boxes, Database, FileCog, GitBranch, KeyRound, LayoutDashboard, Rocket, Server, Shapes, TriangleAlert, type LucideIcon,
 } from "lucide-preact";
 import { h, type ComponentChildren } from "preact";
 import * as kinds from "../api/kinds";
 import type { Rights } from "../api/rights";
+import { user } from "../api/session";
 import { Applications } from "../pages/applications";
 import { Overview } from "../pages/overview";
 import { lazy } from "../ui/lazy";
@@ -45,6 +46,7 @@ export const routes = new Map<string, Route>(Object.entries({
   sources: { page: lazy(async () => (await import("../pages/sources")).Sources) },
   source: { page: lazy(async () => (await import("../pages/sources")).Source), under: "sources", depth: 2 },
   alerts: { page: lazy(async () => (await import("../pages/alerts")).Alerts) },
+  users: { page: lazy(async () => (await import("../pages/users")).Users) },
   // Addresses of earlier versions.
   peers: { page: machines, under: "machines" },
   apply: { page: () => h(deploy, { parts: ["manifest"] }), under: "deploy" },
@@ -86,6 +88,8 @@ export const navigation: { title?: string; entries: Entry[] }[] = [
     entries: [
       { route: "machines", label: "Machines", icon: Server, offered: (_, cluster) => cluster.may("list", kinds.nodes) },
       { route: "alerts", label: "Alerts", icon: Bell, offered: (here) => here.admin },
+      { route: "users", label: "Users", icon: KeyRound, offered: (here) => here.admin },
+      { route: "users", label: "Your account", icon: KeyRound, offered: (here) => !here.admin && user.value?.kind === "session" },
     ],
   },
 ];

@@ -51,7 +51,7 @@ function Account() {
   return (
     <div class="account">
       <div>
-        <strong title={name}>{name.replace(/^system:serviceaccount:[^:]+:/, "")}</strong>
+        <strong title={name}>{name.replace(/^(local|system:serviceaccount:[^:]+):/, "")}</strong>
         <span class="soft">on {user.value?.peer}</span>
       </div>
       <Button look="quiet" icon={LogOut} label="Sign out" onClick={signOut} />

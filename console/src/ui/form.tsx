@@ -68,6 +68,7 @@ interface Valued<T> {
 type Input = Pick<
   InputHTMLAttributes,
   "type" | "placeholder" | "required" | "disabled" | "min" | "max" | "pattern" | "list" | "inputMode" | "onPaste" | "onFocus" | "onBlur"
+  | "autocomplete"
 >;
 
 export function TextField(props: Labelled & Valued<string> & Input & { mono?: boolean }) {
@@ -75,7 +76,7 @@ export function TextField(props: Labelled & Valued<string> & Input & { mono?: bo
   return (
     <Field {...{ label, bare, hint, error }}>
       {(control) => (
-        <input {...control} {...input} class={mono ? "mono" : undefined} value={value} autocomplete="off" autocapitalize="off"
+        <input autocomplete="off" {...control} {...input} class={mono ? "mono" : undefined} value={value} autocapitalize="off"
           spellcheck={false} onInput={(event) => { onValue(event.currentTarget.value); }} />
       )}
     </Field>

@@ -38,7 +38,7 @@ export async function signInByToken(page: Page, bearer: string, host = "h1") {
   await page.goto(consoleOf(host));
   const field = page.getByLabel(/token/i).and(page.locator("input, textarea"));
   await field.fill(bearer);
-  await page.getByRole("button", { name: /^sign in( with (a |the |this )?token)?$/i }).click();
+  await page.getByRole("button", { name: "Sign in with the token" }).click();
   await signedIn(page);
 }
 

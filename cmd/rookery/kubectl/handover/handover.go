@@ -5,7 +5,11 @@ package handover
 // Compose is the first argument of such a call. It is not "compose", which may be a plugin of kubectl's.
 const Compose = "__rookery"
 
-// The variables of its environment.
+// QR is the only argument of a call that draws a QR code, so that the daemon links no encoder. The text is in the
+// variable QRText, where other users of the machine do not see it.
+const QR, QRText = "__qr", "ROOKERYQR_TEXT"
+
+// The variables of Compose's environment.
 const (
 	// Peer has the name of the peer on this machine, if there is one, and Podman the socket of this machine's Podman.
 	Peer   = "ROOKERYCOMPOSE_PEER"

@@ -67,7 +67,7 @@ function onPastedLink(event: HashChangeEvent) {
 }
 
 const byLink = (link: string) => attempt("This link is not accepted", () => signIn(link),
-  "A link is good for ten minutes, and until its session is signed out.");
+  "A link works once, within ten minutes. Run rookery console for another.");
 
 /** Says why a sign-in has failed. A session that was there before goes on. */
 async function attempt(title: string, begin: () => Promise<void>, unauthorized?: string) {

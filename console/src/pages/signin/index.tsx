@@ -3,10 +3,10 @@
 import { LogIn } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { failureOf, pause, read } from "../../api/client";
-import { notice, signIn } from "../../api/session";
+import { notice, signIn, signInByPassword } from "../../api/session";
 import { SessionNotice } from "../../frame/connection";
 import { Button } from "../../ui/button";
-import { Form, TextField } from "../../ui/form";
+import { CheckField, Form, TextField } from "../../ui/form";
 import { Logo } from "../../ui/logo";
 import { Command } from "../../ui/marks";
 import { leaveForIssuer, renewing } from "./arrival";
@@ -32,18 +32,32 @@ export function SignIn() {
             <p class="signin-or">or</p>
           </>
         )}
+        <PasswordForm primary={!issuer} />
+        <p class="signin-or">or</p>
         <div class="stack tight">
-          <p>Run this on a machine of the site, or wherever you use its kubeconfig, and open the link that it prints.</p>
+          <p>No user yet, or a forgotten password? Run this on a machine of the site, and open its link or QR code.</p>
           <Command text="rookery console" />
         </div>
         <p class="signin-or">or</p>
-        <TokenForm primary={!issuer} />
+        <TokenForm />
       </div>
     </main>
   );
 }
 
-function TokenForm({ primary }: { primary: boolean }) {
+function PasswordForm({ primary }: { primary: boolean }) {
+  const [name, setName] = useState(""), [password, setPassword] = useState(""), [remember, setRemember] = useState(true);
+  return (
+    <Form onSubmit={() => signInByPassword({ name, password, remember })}
+      buttons={<Button look={primary ? "primary" : undefined} submit>Sign in</Button>}>
+      <TextField label="Name" autocomplete="username" value={name} onValue={setName} required />
+      <TextField label="Password" type="password" autocomplete="current-password" value={password} onValue={setPassword} required />
+      <CheckField label="Remember this device for 30 days" value={remember} onValue={setRemember} />
+    </Form>
+  );
+}
+
+function TokenForm() {
   const [typed, setTyped] = useState("");
   const enter = async () => {
     if (!notice.value?.retry) notice.value = null;
@@ -56,7 +70,7 @@ function TokenForm({ primary }: { primary: boolean }) {
     }
   };
   return (
-    <Form onSubmit={enter} buttons={<Button look={primary ? "primary" : undefined} submit>Sign in</Button>}>
+    <Form onSubmit={enter} buttons={<Button submit>Sign in with the token</Button>}>
       <TextField label="Token" type="password" value={typed} onValue={setTyped} required
         hint={<>Such as that of <code>rookery create token NAME</code></>} />
     </Form>

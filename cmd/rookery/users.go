@@ -1,0 +1,165 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+)
+
+func usersCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "users", Short: "List and manage the people who sign in to the console with a password",
+		Long:    "In role bindings and in the audit log, the user NAME is called local:NAME.",
+		Example: "  rookery users\n  rookery users add ann --role cluster-admin",
+	}
+	output := cli.OutputFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		var all []accounts.User
+		if err := callUsers(c, http.MethodGet, "", nil, &all); err != nil {
+			return fmt.Errorf("list users: %w", err)
+		}
+		return output.Print(c.OutOrStdout(), all, func() error { return printUsers(c.OutOrStdout(), all) })
+	}
+	cli.AddList(c)
+	c.AddCommand(usersAddCommand(), usersPasswordCommand(),
+		usersRoleCommand("grant", "Give a user a role", "has"),
+		usersRoleCommand("revoke", "Take a role from a user", "no longer has"), usersRemoveCommand())
+	return c
+}
+
+func printUsers(out io.Writer, all []accounts.User) error {
+	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
+	fmt.Fprintln(w, "NAME\tAGE\tROLES")
+	for _, u := range all {
+		var roles []string
+		for _, role := range u.Roles {
+			roles = append(roles, cli.Printable(role.String()))
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\n", u.Name, ago(time.Since(u.Created)), cmp.Or(strings.Join(roles, ", "), "none"))
+	}
+	return w.Flush()
+}
+
+func usersAddCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "add NAME", Short: "Add a user with a password and a role", Args: cobra.ExactArgs(1), SuggestFor: []string{"create"},
+		Example: "  rookery users add ann --role cluster-admin\n  rookery users add bob --role edit -n shop",
+	}
+	role, password := roleFlags(c), passwordFlag(c)
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		u := accounts.NewUser{Name: args[0], Role: *role}
+		if err := accounts.CheckName(u.Name); err != nil {
+			return err
+		}
+		if u.Password, err = password(); err != nil {
+			return err
+		}
+		return changeUser(c, http.MethodPost, "", u, fmt.Sprintf("user %s is added, with the role %s", u.Name, role))
+	}
+	return c
+}
+
+func usersPasswordCommand() *cobra.Command {
+	c := &cobra.Command{
+		Use: "password NAME", Short: "Set a user's password, and sign all their devices out", Args: cobra.ExactArgs(1),
+		SuggestFor: []string{"passwd", "reset"}, Example: "  rookery users password ann",
+	}
+	password := passwordFlag(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		typed, err := password()
+		if err != nil {
+			return err
+		}
+		return changeUser(c, http.MethodPut, "/"+url.PathEscape(args[0])+"/password", accounts.NewPassword{Password: typed},
+			"user "+args[0]+" has a new password, and is signed out")
+	}
+	return c
+}
+
+func usersRoleCommand(verb, short, has string) *cobra.Command {
+	c := &cobra.Command{
+		Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
+		Example: "  rookery users " + verb + " bob --role view -n blog",
+	}
+	role := roleFlags(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return changeUser(c, http.MethodPost, "/"+url.PathEscape(args[0])+"/"+verb, role,
+			fmt.Sprintf("user %s %s the role %s", args[0], has, role))
+	}
+	return c
+}
+
+func usersRemoveCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "remove NAME", Short: "Remove a user with their roles, and sign all their devices out", Args: cobra.ExactArgs(1),
+		Aliases: []string{"rm", "delete"}, Example: "  rookery users remove bob",
+		RunE: func(c *cobra.Command, args []string) error {
+			return changeUser(c, http.MethodDelete, "/"+url.PathEscape(args[0]), nil, "user "+args[0]+" is removed")
+		},
+	}
+}
+
+func callUsers(c *cobra.Command, method, path string, body, into any) error {
+	client, err := dial()
+	if err != nil {
+		return err
+	}
+	return peerhttp.At(client.Base, client.HTTP).Call(c.Context(), method, accounts.UsersPath+path, body, into)
+}
+
+// changeUser sends a request, and prints done if it succeeds.
+func changeUser(c *cobra.Command, method, path string, body any, done string) error {
+	if err := callUsers(c, method, path, body, nil); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(c.OutOrStdout(), done)
+	return err
+}
+
+func roleFlags(c *cobra.Command) *accounts.Role {
+	var role accounts.Role
+	c.Flags().StringVar(&role.Name, "role", "", "view, edit, admin, cluster-admin or another ClusterRole (required)")
+	c.Flags().StringVarP(&role.Namespace, "namespace", "n", "", "where the role applies (default: the whole cluster)")
+	c.PreRunE = func(*cobra.Command, []string) error {
+		if role.Name == "" {
+			return errors.New("name a role: --role cluster-admin for an administrator, or such as --role edit -n NAMESPACE")
+		}
+		return nil
+	}
+	return &role
+}
+
+// passwordFlag returns what reads a new password: from the flag's file, or twice from the terminal.
+func passwordFlag(c *cobra.Command) func() (string, error) {
+	file := c.Flags().String("password-file", "", "file with the password in its first line, or - for standard input (default: ask)")
+	return func() (string, error) {
+		if *file != "" {
+			return readPassphrase(c, *file)
+		}
+		if !cli.IsTerminal(os.Stdin) {
+			return "", errors.New("there is no terminal to ask for the password: give --password-file")
+		}
+		first, err := askHidden(c, "New password")
+		if err != nil {
+			return "", err
+		}
+		again, err := askHidden(c, "The same again")
+		if err == nil && again != first {
+			err = errors.New("the two passwords differ, so nothing was changed")
+		}
+		return first, err
+	}
+}

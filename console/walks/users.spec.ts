@@ -1,0 +1,62 @@
+import type { Page } from "@playwright/test";
+import { accessible, api, consoleOf, expect, link, test } from "./fixtures";
+
+test.use({ viewport: { width: 390, height: 844 } });
+
+// No other walk has local users.
+test.afterEach(async () => {
+  for (const { name } of await api<{ name: string }[]>("GET", "/rookery/v1/users")) await api("DELETE", `/rookery/v1/users/${name}`);
+});
+
+const password = "three unrelated words";
+const twice = (typed: string) => ({ "New password": typed, "The same again": typed });
+const press = (page: Page, name: string) => page.getByRole("button", { name, exact: true }).click();
+
+async function submit(page: Page, button: string, fields: Record<string, string>) {
+  for (const [label, value] of Object.entries(fields)) await page.getByLabel(label, { exact: true }).fill(value);
+  await press(page, button);
+}
+
+test("from the first link to users, roles and devices, on a phone", { tag: "@soak" }, async ({ page, newPage, namespace }) => {
+  const address = await link(), bob = await newPage();
+  await page.goto(address.replace("https:", "http:"));
+  await press(page, "Add your user");
+  await submit(page, "Add", { Name: "Ann", ...twice(password) });
+  await expect(page.getByTitle("local:ann")).toBeAttached();
+  await press(page, "Menu");
+  await page.getByRole("link", { name: "Users", exact: true }).click();
+  await press(page, "Add a user");
+  await page.getByRole("dialog").getByLabel("Namespace").selectOption(namespace);
+  await submit(page, "Add", { Name: "bob", ...twice(password) });
+  await expect(page.getByRole("table", { name: "Users" })).toContainText(`view in ${namespace}`);
+
+  await bob.goto(address.replace(consoleOf("h1"), consoleOf("h2")));
+  await expect(bob.getByText("This link is not accepted")).toBeVisible();
+  await submit(bob, "Sign in", { Name: "bob", Password: "mistyped" });
+  await expect(bob.getByText("The name or the password is wrong.")).toBeVisible();
+  await submit(bob, "Sign in", { Password: password });
+  await press(bob, "Menu");
+  await bob.getByRole("link", { name: "Your account" }).click();
+  await press(bob, "Change your password");
+  const changed = bob.waitForResponse("**/session/password");
+  await submit(bob, "Change", { "Current password": password, ...twice("some other words") });
+  expect((await changed).status()).toBe(200);
+  await expect(bob.getByRole("dialog")).toBeHidden();
+  await expect(bob.getByText("This device", { exact: true })).toBeVisible();
+
+  await page.clock.setFixedTime(Date.now() + 29 * 24 * 3600_000);
+  await page.reload();
+  await expect(page.getByText("local:bob")).toBeVisible();
+  await accessible(page);
+  await page.getByRole("row", { name: /local:bob/ }).getByRole("button", { name: "Sign out" }).click();
+  await expect(bob.getByText("Your session has ended")).toBeVisible();
+  await submit(bob, "Sign in", { Name: "bob", Password: "some other words" });
+  await expect(bob.getByRole("heading", { name: "Your account" })).toBeVisible();
+
+  for (const [item, button] of [["Grant a role", "Grant"], ["Revoke view in default", "Revoke"], ["Remove", "Remove"]] as const) {
+    await press(page, "Actions for bob");
+    await page.getByRole("menuitem", { name: item }).click();
+    await press(page, button);
+  }
+  await expect(bob.getByText("Your session has ended")).toBeVisible();
+});

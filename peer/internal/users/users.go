@@ -1,0 +1,118 @@
+// Package users answers the routes that manage local users, which package access keeps to administrators. A user's
+// roles are ordinary RBAC bindings, written with the rights of whoever asks.
+package users
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+)
+
+// asked is one request about a user.
+type asked struct {
+	*http.Request
+	name  string // from the path
+	users *accounts.Users
+	roles roles
+}
+
+// Register adds the routes to mux.
+func Register(mux *http.ServeMux, as *caller.Caller, users *accounts.Users) {
+	for pattern, answer := range map[string]func(asked) (any, error){
+		"GET /rookery/v1/users":                 asked.list,
+		"POST /rookery/v1/users":                change(asked.add),
+		"DELETE /rookery/v1/users/{name}":       change(asked.remove),
+		"PUT /rookery/v1/users/{name}/password": change(asked.setPassword),
+		"POST /rookery/v1/users/{name}/grant":   change(asked.grant),
+		"POST /rookery/v1/users/{name}/revoke":  change(asked.revoke),
+	} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			var v any
+			name := strings.TrimPrefix(r.PathValue("name"), accounts.Prefix)
+			client, err := rbacclient.NewForConfig(as.Config(r))
+			if err == nil && r.PathValue("name") != "" {
+				err = users.Exists(name)
+			}
+			if err == nil {
+				v, err = answer(asked{r, name, users, roles{client}})
+			}
+			caller.Reply(w, v, err)
+		})
+	}
+}
+
+// change makes a route of a function that takes the request's body.
+func change[Body any](do func(asked, Body) error) func(asked) (any, error) {
+	return func(a asked) (any, error) {
+		var body Body
+		if err := caller.Read(a.Request, &body); err != nil {
+			return nil, err
+		}
+		return struct{}{}, do(a, body)
+	}
+}
+
+func (a asked) list() (any, error) {
+	bindings, err := a.roles.bindings(a.Context())
+	if err != nil {
+		return nil, err
+	}
+	all, err := a.users.List()
+	for i, u := range all {
+		for _, b := range bindings {
+			if binds(b, u.Name) && !slices.Contains(all[i].Roles, roleOf(b)) {
+				all[i].Roles = append(all[i].Roles, roleOf(b))
+			}
+		}
+	}
+	return all, err
+}
+
+func (a asked) add(u accounts.NewUser) error {
+	if err := accounts.CheckName(u.Name); err != nil {
+		return err
+	}
+	if err := a.roles.grant(a.Context(), u.Name, u.Role, metav1.DryRunAll); err != nil {
+		return err
+	}
+	if err := a.users.Add(a.Context(), u.Name, u.Password); err != nil {
+		return err
+	}
+	if err := a.roles.grant(a.Context(), u.Name, u.Role); err != nil {
+		return fmt.Errorf("the user %s is added, but still has to be granted a role: %w", u.Name, err)
+	}
+	return nil
+}
+
+// remove takes the roles first, so that a later user of that name finds none.
+func (a asked) remove(struct{}) error {
+	if caller.User(a.Request).GetName() == accounts.Prefix+a.name {
+		return caller.Errorf(http.StatusConflict,
+			"you cannot remove yourself: ask another administrator, or run `rookery users remove %s` on a peer", a.name)
+	}
+	if _, err := a.roles.revoke(a.Context(), a.name, nil); err != nil {
+		return err
+	}
+	return a.users.Remove(a.Context(), a.name)
+}
+
+func (a asked) setPassword(to accounts.NewPassword) error {
+	return a.users.SetPassword(a.Context(), a.name, to.Password)
+}
+
+func (a asked) grant(role accounts.Role) error { return a.roles.grant(a.Context(), a.name, role) }
+
+func (a asked) revoke(role accounts.Role) error {
+	had, err := a.roles.revoke(a.Context(), a.name, &role)
+	if err == nil && !had {
+		return caller.Errorf(http.StatusNotFound, "%s does not have the role %s: `rookery users` lists the roles", a.name, role)
+	}
+	return err
+}
