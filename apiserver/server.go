@@ -84,7 +84,7 @@ func New(cfg Config) (*Server, error) {
 		graph:     node.NewGraph(),
 		ended:     signout.New(cfg.Store, endedFor, cfg.Logger),
 		links:     links.New(cfg.Store, linkLasts),
-		users:     accounts.New(cfg.Store),
+		users:     accounts.New(cfg.Store, cfg.Passkey),
 	}
 	s.life, s.end = context.WithCancel(context.Background())
 	client, err := kubernetes.NewForConfig(s.ClientConfig("system:apiserver", user.SystemPrivilegedGroup))

@@ -47,6 +47,7 @@ func (s *Server) withSessions(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch at := r.URL.Path; {
 		case at == SessionPath, at == accounts.DevicesPath, path.Dir(at) == accounts.DevicesPath:
+		case at == passkeysPath, path.Dir(at) == passkeysPath:
 		case at == SignInPath, at == signInAnswerPath, at == passwordPath:
 			s.signIn(w, r)
 			return
@@ -68,6 +69,8 @@ func (s *Server) answerSession(r *http.Request) (any, error) {
 	switch {
 	case u == nil || u.GetName() == user.Anonymous:
 		return nil, noSession(errors.New("sign in first"))
+	case strings.HasPrefix(r.URL.Path, passkeysPath):
+		return s.answerPasskeys(r, u)
 	case r.URL.Path != SessionPath:
 		return s.answerDevices(r, u)
 	case r.Method == http.MethodGet:

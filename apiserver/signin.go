@@ -39,6 +39,8 @@ func (s *Server) signIn(w http.ResponseWriter, r *http.Request) {
 		err = apierrors.NewBadRequest(fmt.Sprintf("sign in on this peer's own page: %v", err))
 	case r.URL.Path == SignInPath && r.Method == http.MethodGet:
 		answer = s.signInOffer()
+	case r.URL.Path == passwordPath && r.Method == http.MethodGet:
+		answer = map[string]string{"challenge": s.users.Challenge()}
 	case r.Method != http.MethodPost:
 		err = apierrors.NewBadRequest("sign in with POST")
 	case r.URL.Path == passwordPath:

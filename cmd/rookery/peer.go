@@ -13,6 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/dockersocket"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/filetools"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/passkey"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/trial"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
 	"github.com/rundigitalplatform/rookery/peer"
@@ -27,6 +28,7 @@ func (c *config) peer(id *identity.Identity, kept *storage, addr netip.Addr, log
 		Watchdog:  c.Watchdog,
 		Delivery:  delivery.Path,
 		Mount:     mount.Path,
+		Passkey:   passkey.Path,
 		WireGuard: companion(wireguard.Verb, wireguard.Carried(), log),
 		Guard:     companion(guard.Verb, guard.Carried(), log), Log: log,
 		Pods: peer.Pods{LogsDir: c.PodLogsDir, Labels: c.Labels, UnsafeSysctls: c.UnsafeSysctls, Max: c.Resources.MaxPods, Images: c.Images.Policy},

@@ -74,7 +74,7 @@ func usersAddCommand() *cobra.Command {
 
 func usersPasswordCommand() *cobra.Command {
 	c := &cobra.Command{
-		Use: "password NAME", Short: "Set a user's password, and sign all their devices out", Args: cobra.ExactArgs(1),
+		Use: "password NAME", Short: "Set a user's password, sign their devices out and remove their passkeys", Args: cobra.ExactArgs(1),
 		SuggestFor: []string{"passwd", "reset"}, Example: "  rookery users password ann",
 	}
 	password := passwordFlag(c)

@@ -12,7 +12,7 @@ mkdir -p "$out"
 export GOARCH=$arch GOARM=7
 # These are in the program, and those of this machine's architecture must stay where they are.
 replace=
-for carrier in kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount; do
+for carrier in kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount internal/passkey; do
   program=${carrier#internal/}
   flags='-s -w'
   case $program in kubectl | delivery) flags=$stamp ;; esac

@@ -1,9 +1,10 @@
 import type { Page } from "@playwright/test";
-import { accessible, api, consoleOf, expect, link, test } from "./fixtures";
+import { accessible, addressOf, api, consoleOf, expect, link, test } from "./fixtures";
 
 test.use({ viewport: { width: 390, height: 844 } });
 
-// No other walk has local users.
+// No other file has local users, and these walks run one after the other.
+test.describe.configure({ mode: "default" });
 test.afterEach(async () => {
   for (const { name } of await api<{ name: string }[]>("GET", "/rookery/v1/users")) await api("DELETE", `/rookery/v1/users/${name}`);
 });
@@ -59,4 +60,28 @@ test("from the first link to users, roles and devices, on a phone", { tag: "@soa
     await press(page, button);
   }
   await expect(bob.getByText("Your session has ended")).toBeVisible();
+});
+
+test("a passkey signs in where the console has a name", { tag: "@soak" }, async ({ playwright, launchOptions }) => {
+  await api("POST", "/rookery/v1/users", { name: "ann", password, role: { name: "view" } });
+  const named = [`--host-resolver-rules=MAP console.site.test ${addressOf("h1")}`, "--ignore-certificate-errors"];
+  const browser = await playwright.chromium.launch({ ...launchOptions, args: [...launchOptions.args ?? [], ...named] });
+  const page = await browser.newPage(), devtools = await page.context().newCDPSession(page);
+  await devtools.send("WebAuthn.enable");
+  await devtools.send("WebAuthn.addVirtualAuthenticator", {
+    options: { protocol: "ctap2", transport: "internal", hasResidentKey: true, hasUserVerification: true, isUserVerified: true },
+  });
+  await page.goto("https://console.site.test:6443/console/#/users");
+  await submit(page, "Sign in", { Name: "ann", Password: password });
+  await press(page, "Add a passkey");
+  await submit(page, "Add", { Password: "mistyped" });
+  await expect(page.getByText("The password is wrong.")).toBeVisible();
+  await submit(page, "Add", { Password: password });
+  const again = ["Menu", "Sign out", "Sign in with a passkey"];
+  for (const button of [...again, "Remove the passkey"]) await press(page, button);
+  await expect(page.getByText("your device's screen lock signs you in")).toBeVisible();
+  await expect(page.getByRole("table", { name: "Devices" }).getByRole("button")).toHaveCount(0);
+  for (const button of again) await press(page, button);
+  await expect(page.getByText("This passkey was removed")).toBeVisible();
+  await browser.close();
 });

@@ -31,8 +31,9 @@ const (
 
 // record is a user in the store.
 type record struct {
-	Created  time.Time `json:"created"`
-	Password digest    `json:"password"`
+	Created  time.Time       `json:"created"`
+	Password digest          `json:"password"`
+	Passkeys []storedPasskey `json:"passkeys,omitempty"`
 
 	revision int64
 }
@@ -41,15 +42,19 @@ type record struct {
 // state, and need no quorum.
 type Users struct {
 	store     raftstore.Store
-	hashing   *semaphore.Weighted // held for each hash, which bounds the memory
+	hashing   *semaphore.Weighted // held for each hash and each run of program, which bounds the memory
 	strangers *rate.Limiter
 	failures  throttle.Limit
+
+	program    func() (path string, err error)
+	challenges *challenges
 }
 
-// New returns the users in store.
-func New(store raftstore.Store) *Users {
+// New returns the users in store. program finds cmd/passkey; nil: passkeys are refused.
+func New(store raftstore.Store, program func() (path string, err error)) *Users {
 	return &Users{
 		store: store, hashing: semaphore.NewWeighted(1), strangers: rate.NewLimiter(strangersPerSecond, throttle.Burst),
+		program: program, challenges: newChallenges(),
 	}
 }
 
@@ -115,7 +120,7 @@ func (u *Users) Add(ctx context.Context, name, password string) error {
 	return u.put(ctx, name, &record{Created: time.Now().UTC().Truncate(time.Second)}, password)
 }
 
-// SetPassword also ends all sessions of the user.
+// SetPassword also ends all sessions of the user, and removes the passkeys.
 func (u *Users) SetPassword(ctx context.Context, name, password string) error {
 	rec, err := u.get(name)
 	if err != nil {
@@ -124,11 +129,17 @@ func (u *Users) SetPassword(ctx context.Context, name, password string) error {
 	return u.put(ctx, name, &rec, password)
 }
 
-// put gives a record a password and stores it, unless the user has changed since it was read.
+// put gives a record a password and stores it. The passkeys go: whoever knew the old password could add one.
 func (u *Users) put(ctx context.Context, name string, rec *record, password string) (err error) {
 	if rec.Password, err = u.digestOf(ctx, password); err != nil {
 		return err
 	}
+	rec.Passkeys = nil
+	return u.write(ctx, name, *rec)
+}
+
+// write stores a record, unless the user has changed since it was read.
+func (u *Users) write(ctx context.Context, name string, rec record) error {
 	value, err := json.Marshal(rec)
 	if err != nil {
 		return fmt.Errorf("encode user: %w", err)

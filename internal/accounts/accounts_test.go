@@ -19,7 +19,7 @@ import (
 const right = "caf\u00e9 au lait, please"
 
 func withUsers(t *testing.T, names ...string) *Users {
-	u := New(raftstore.NewMemory())
+	u := New(raftstore.NewMemory(), nil)
 	for _, name := range names {
 		if err := u.Add(t.Context(), name, right); err != nil {
 			t.Fatal(err)
@@ -111,6 +111,19 @@ func TestGuessingDoesNotLockTheOwnerOut(t *testing.T) {
 		}
 		if guesses.Wait(); checked.Load() != throttle.Burst {
 			t.Errorf("%d guesses that came at once with a mark were checked", checked.Load())
+		}
+	})
+}
+
+func TestAChallengeExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChallenges()
+		challenge := c.issue()
+		if !c.open(challenge) || c.open("") || c.open(challenge+"\n") {
+			t.Error("only the challenge itself is open")
+		}
+		if time.Sleep(challengeLasts); c.open(challenge) {
+			t.Error("it stays open")
 		}
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/subtle"
 	"encoding/hex"
 	"fmt"
 	"net/http"
@@ -12,6 +13,7 @@ import (
 
 	"golang.org/x/crypto/argon2"
 	"golang.org/x/text/unicode/norm"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 )
 
 // The length of a password, in characters.
@@ -32,6 +34,13 @@ func newDigest() digest { return digest{Passes: 2, KiB: 19 << 10, Salt: rand.Tex
 func (d digest) hash(password string) []byte {
 	defer debug.FreeOSMemory() // or the next hash would take its memory beside this one's
 	return argon2.IDKey(norm.NFKC.Bytes([]byte(password)), []byte(d.Salt), d.Passes, d.KiB, 1, 32)
+}
+
+func (d digest) verify(password string) error {
+	if subtle.ConstantTimeCompare(d.hash(password), d.Hash) != 1 {
+		return apierrors.NewUnauthorized("The name or the password is wrong.")
+	}
+	return nil
 }
 
 // tag is a secret for one purpose that changes with each new password, and tells nothing of it.

@@ -24,6 +24,8 @@ type Attempt struct {
 	Password string `json:"password"`
 	// NewPassword replaces the password, unless it is empty.
 	NewPassword string `json:"newPassword"`
+	// Passkey is shown in place of the password.
+	Passkey *Proof `json:"passkey"`
 	// From is the sender's address, and Mark that of its last [Admission], if any.
 	From netip.Addr `json:"-"`
 	Mark string     `json:"-"`
@@ -37,7 +39,7 @@ type Admission struct {
 	Mark string
 }
 
-// SignIn checks a password. An unknown name takes as long as a wrong password, and has the same error.
+// SignIn checks a password or a passkey. An unknown name takes as long as a wrong password, and has the same error.
 func (u *Users) SignIn(ctx context.Context, a Attempt) (Admission, error) {
 	a.Name = strings.TrimPrefix(strings.ToLower(strings.TrimSpace(a.Name)), Prefix)
 	rec, err := u.get(a.Name)
@@ -46,7 +48,11 @@ func (u *Users) SignIn(ctx context.Context, a Attempt) (Admission, error) {
 	} else if err != nil {
 		return Admission{}, err
 	}
-	if err := u.check(ctx, a, rec.Password); err != nil {
+	verify := func() error { return rec.Password.verify(a.Password) }
+	if a.Passkey != nil {
+		verify = func() error { return u.verifyPasskey(ctx, a.Name, rec, *a.Passkey) }
+	}
+	if err := u.check(ctx, a, verify); err != nil {
 		return Admission{}, err
 	}
 	if a.NewPassword != "" {
@@ -59,8 +65,9 @@ func (u *Users) SignIn(ctx context.Context, a Attempt) (Admission, error) {
 	}, nil
 }
 
-// check counts a failure against the sender's address, or against the user's own browsers if it is one of those.
-func (u *Users) check(ctx context.Context, a Attempt, d digest) error {
+// check runs verify within the limits.
+// A failure counts against the sender's address, or against the user's own browsers if it is one of those.
+func (u *Users) check(ctx context.Context, a Attempt, verify func() error) error {
 	sender := throttle.Sender(a.From).String()
 	if name, ok := u.Marked(a.Mark); ok && name == a.Name {
 		sender = Prefix + name
@@ -74,11 +81,11 @@ func (u *Users) check(ctx context.Context, a Attempt, d digest) error {
 	if !u.failures.Allow(sender, time.Now()) { // only now are the guesses counted that were sent together with this one
 		return tooMany()
 	}
-	if subtle.ConstantTimeCompare(d.hash(a.Password), d.Hash) != 1 {
+	err := verify()
+	if err != nil {
 		u.failures.Failed(sender, time.Now())
-		return apierrors.NewUnauthorized("The name or the password is wrong.")
 	}
-	return nil
+	return err
 }
 
 func tooMany() error {
@@ -99,7 +106,7 @@ const byPassword = "password-"
 
 func (r record) sessionPrefix() string { return byPassword + r.Password.tag("session") + "-" }
 
-// ByPassword tells whether the session with that ID began with a password.
+// ByPassword tells whether the session with that ID began with a password, or a passkey in its place.
 func ByPassword(session string) bool { return strings.HasPrefix(session, byPassword) }
 
 // Outdated tells whether a session began with a password that was changed since, or whose user is gone or unreadable.

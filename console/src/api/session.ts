@@ -103,7 +103,9 @@ export async function signIn(shown: string): Promise<void> {
 }
 
 /** Signs a local user in. `newPassword` replaces the password, which signs all other devices out. */
-export async function signInByPassword(body: { name: string; password: string; remember: boolean; newPassword?: string }) {
+export async function signInByPassword(
+  body: { name: string; remember: boolean } & ({ password: string; newPassword?: string } | { passkey: unknown }),
+) {
   const begun = await read<{ token: string; warning?: string }>("/session/password", { method: "POST", token: null, body });
   await signIn(begun.token);
   if (begun.warning) notice.value = { tone: "warn", title: "This device is not remembered", text: begun.warning };

@@ -1,8 +1,9 @@
 // The sign-in page.
 
-import { LogIn } from "lucide-preact";
+import { KeyRound, LogIn } from "lucide-preact";
 import { useEffect, useState } from "preact/hooks";
 import { failureOf, pause, read } from "../../api/client";
+import { passkeysPossible, showPasskey } from "../../api/passkeys";
 import { notice, signIn, signInByPassword } from "../../api/session";
 import { SessionNotice } from "../../frame/connection";
 import { Button } from "../../ui/button";
@@ -47,7 +48,7 @@ export function SignIn() {
 
 function PasswordForm({ primary }: { primary: boolean }) {
   const [name, setName] = useState(""), [password, setPassword] = useState(""), [remember, setRemember] = useState(true);
-  return (
+  const byPassword = (
     <Form onSubmit={() => signInByPassword({ name, password, remember })}
       buttons={<Button look={primary ? "primary" : undefined} submit>Sign in</Button>}>
       <TextField label="Name" autocomplete="username" value={name} onValue={setName} required />
@@ -55,6 +56,11 @@ function PasswordForm({ primary }: { primary: boolean }) {
       <CheckField label="Remember this device for 30 days" value={remember} onValue={setRemember} />
     </Form>
   );
+  const byPasskey = passkeysPossible() && (
+    <Form onSubmit={async () => signInByPassword({ ...await showPasskey(), remember })}
+      buttons={<Button icon={KeyRound} submit>Sign in with a passkey</Button>} />
+  );
+  return <>{byPassword}{byPasskey}</>;
 }
 
 function TokenForm() {

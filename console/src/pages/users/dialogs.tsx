@@ -57,7 +57,7 @@ function ChangePassword({ name, close }: { name: string; close: () => void }) {
   };
   return (
     <Dialog title={own ? "Change your password" : `Change the password of ${name}`} onClose={close} action={{ label: "Change", run }}>
-      <p>This signs {own ? "your other devices" : `all devices of ${name}`} out.</p>
+      <p>This signs {own ? "your other devices" : `all devices of ${name}`} out, and removes {own ? "your" : "their"} passkeys.</p>
       {own && (
         <TextField label="Current password" type="password" autocomplete="current-password" value={current} onValue={setCurrent} required />
       )}

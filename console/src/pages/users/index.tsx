@@ -13,6 +13,7 @@ import { Card, PageHeader } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
 import { toast } from "../../ui/toast";
 import { addUser, changePassword, grant, removeUser, revoke, roleText, type Role } from "./dialogs";
+import { Passkeys } from "./passkeys";
 
 interface LocalUser {
   name: string;
@@ -42,6 +43,7 @@ export function Users() {
     <>
       <PageHeader title={admin ? "Users" : "Your account"} actions={actions} />
       {admin && <LocalUsers />}
+      {own && <Passkeys name={own} />}
       <Devices ofAll={admin} />
     </>
   );
