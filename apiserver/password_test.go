@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -56,9 +56,9 @@ func (p *peer) link(t *testing.T) (link apiserver.SessionToken) {
 	return link
 }
 
-func (b tab) devices(token string) (all []accounts.Device) {
+func (b tab) devices(token string) (all []accountwire.Device) {
 	b.t.Helper()
-	if err := json.NewDecoder(b.open(http.MethodGet, accounts.DevicesPath, token).Body).Decode(&all); err != nil {
+	if err := json.NewDecoder(b.open(http.MethodGet, accountwire.DevicesPath, token).Body).Decode(&all); err != nil {
 		b.t.Fatal(err)
 	}
 	return all
@@ -80,12 +80,12 @@ func TestDevices(t *testing.T) {
 	if len(own) != 1 || !own[0].Current || own[0].User != "local:bob" || own[0].Browser != "Chrome on Android" {
 		t.Fatalf("bob's devices: %+v", own)
 	}
-	there.open(http.MethodDelete, accounts.DevicesPath+"/"+own[0].ID, ann)
+	there.open(http.MethodDelete, accountwire.DevicesPath+"/"+own[0].ID, ann)
 	here.session(http.MethodGet, bob, http.StatusUnauthorized, nil)
 
 	left := there.devices(ann)
 	bob = p.signIn(t, "bob", 30*24)
-	if got := there.open(http.MethodDelete, accounts.DevicesPath+"/"+left[0].ID, bob); len(left) != 1 || got.StatusCode != 404 {
+	if got := there.open(http.MethodDelete, accountwire.DevicesPath+"/"+left[0].ID, bob); len(left) != 1 || got.StatusCode != 404 {
 		t.Errorf("bob revokes of %+v: %s", left, got.Status)
 	}
 

@@ -21,7 +21,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/links"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 )
 
 // SessionPath is where a user gets a token for a browser, by POST: first one for a link, with that the session's.
@@ -46,7 +46,7 @@ type SessionToken struct {
 func (s *Server) withSessions(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch at := r.URL.Path; {
-		case at == SessionPath, at == accounts.DevicesPath, path.Dir(at) == accounts.DevicesPath:
+		case at == SessionPath, at == accountwire.DevicesPath, path.Dir(at) == accountwire.DevicesPath:
 		case at == passkeysPath, path.Dir(at) == passkeysPath:
 		case at == SignInPath, at == signInAnswerPath, at == passwordPath:
 			s.signIn(w, r)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 )
 
 func sessionsCommand() *cobra.Command {
@@ -24,8 +24,8 @@ func sessionsCommand() *cobra.Command {
 	}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var all []accounts.Device
-		if err := callSessions(c.Context(), http.MethodGet, accounts.DevicesPath, &all); err != nil {
+		var all []accountwire.Device
+		if err := callSessions(c.Context(), http.MethodGet, accountwire.DevicesPath, &all); err != nil {
 			return fmt.Errorf("list sessions: %w", err)
 		}
 		return output.Print(c.OutOrStdout(), all, func() error {
@@ -44,7 +44,7 @@ func sessionsCommand() *cobra.Command {
 		Aliases: []string{"rm", "remove", "delete"}, Example: "  rookery sessions revoke k3x7abq2mf",
 		RunE: func(c *cobra.Command, args []string) error {
 			var ended apiserver.SessionEnded
-			if err := callSessions(c.Context(), http.MethodDelete, accounts.DevicesPath+"/"+url.PathEscape(args[0]), &ended); err != nil {
+			if err := callSessions(c.Context(), http.MethodDelete, accountwire.DevicesPath+"/"+url.PathEscape(args[0]), &ended); err != nil {
 				return fmt.Errorf("revoke session: %w", err)
 			}
 			fmt.Fprintf(c.OutOrStdout(), "device %s is signed out\n", args[0])

@@ -15,7 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 )
 
@@ -27,7 +27,7 @@ func usersCommand() *cobra.Command {
 	}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		var all []accounts.User
+		var all []accountwire.User
 		if err := callUsers(c, http.MethodGet, "", nil, &all); err != nil {
 			return fmt.Errorf("list users: %w", err)
 		}
@@ -40,7 +40,7 @@ func usersCommand() *cobra.Command {
 	return c
 }
 
-func printUsers(out io.Writer, all []accounts.User) error {
+func printUsers(out io.Writer, all []accountwire.User) error {
 	w := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0)
 	fmt.Fprintln(w, "NAME\tAGE\tROLES")
 	for _, u := range all {
@@ -60,10 +60,7 @@ func usersAddCommand() *cobra.Command {
 	}
 	role, password := roleFlags(c), passwordFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		u := accounts.NewUser{Name: args[0], Role: *role}
-		if err := accounts.CheckName(u.Name); err != nil {
-			return err
-		}
+		u := accountwire.NewUser{Name: args[0], Role: *role}
 		if u.Password, err = password(); err != nil {
 			return err
 		}
@@ -83,7 +80,7 @@ func usersPasswordCommand() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return changeUser(c, http.MethodPut, "/"+url.PathEscape(args[0])+"/password", accounts.NewPassword{Password: typed},
+		return changeUser(c, http.MethodPut, "/"+url.PathEscape(args[0])+"/password", accountwire.NewPassword{Password: typed},
 			"user "+args[0]+" has a new password, and is signed out")
 	}
 	return c
@@ -117,7 +114,7 @@ func callUsers(c *cobra.Command, method, path string, body, into any) error {
 	if err != nil {
 		return err
 	}
-	return peerhttp.At(client.Base, client.HTTP).Call(c.Context(), method, accounts.UsersPath+path, body, into)
+	return peerhttp.At(client.Base, client.HTTP).Call(c.Context(), method, accountwire.UsersPath+path, body, into)
 }
 
 // changeUser sends a request, and prints done if it succeeds.
@@ -129,8 +126,8 @@ func changeUser(c *cobra.Command, method, path string, body any, done string) er
 	return err
 }
 
-func roleFlags(c *cobra.Command) *accounts.Role {
-	var role accounts.Role
+func roleFlags(c *cobra.Command) *accountwire.Role {
+	var role accountwire.Role
 	c.Flags().StringVar(&role.Name, "role", "", "view, edit, admin, cluster-admin or another ClusterRole (required)")
 	c.Flags().StringVarP(&role.Namespace, "namespace", "n", "", "where the role applies (default: the whole cluster)")
 	c.PreRunE = func(*cobra.Command, []string) error {

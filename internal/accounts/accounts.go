@@ -18,6 +18,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/internal/throttle"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -87,18 +88,20 @@ func (u *Users) Exists(name string) error {
 }
 
 // List returns all, sorted by name and without their roles.
-func (u *Users) List() ([]User, error) {
+func (u *Users) List() ([]accountwire.User, error) {
 	list, err := u.store.List(keyPrefix, "", 0, 0)
 	if err != nil {
 		return nil, fmt.Errorf("list users: %w", err)
 	}
-	all := []User{}
+	all := []accountwire.User{}
 	for _, kv := range list.KVs {
 		rec, err := decode(kv)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, User{Name: strings.TrimPrefix(kv.Key, keyPrefix), Created: rec.Created, Roles: []Role{}})
+		all = append(all, accountwire.User{
+			Name: strings.TrimPrefix(kv.Key, keyPrefix), Created: rec.Created, Roles: []accountwire.Role{},
+		})
 	}
 	return all, nil
 }

@@ -11,6 +11,7 @@ import (
 	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
@@ -23,8 +24,8 @@ func is(name string) func(rbacv1.Subject) bool {
 
 func binds(b rbacv1.RoleBinding, name string) bool { return slices.ContainsFunc(b.Subjects, is(name)) }
 
-func roleOf(b rbacv1.RoleBinding) accounts.Role {
-	return accounts.Role{Name: b.RoleRef.Name, Namespace: b.Namespace}
+func roleOf(b rbacv1.RoleBinding) accountwire.Role {
+	return accountwire.Role{Name: b.RoleRef.Name, Namespace: b.Namespace}
 }
 
 func (r roles) bindings(ctx context.Context) (all []rbacv1.RoleBinding, _ error) {
@@ -43,7 +44,7 @@ func (r roles) bindings(ctx context.Context) (all []rbacv1.RoleBinding, _ error)
 }
 
 // grant binds a ClusterRole to a user who does not have it there yet.
-func (r roles) grant(ctx context.Context, name string, role accounts.Role, dryRun ...string) error {
+func (r roles) grant(ctx context.Context, name string, role accountwire.Role, dryRun ...string) error {
 	if _, err := r.ClusterRoles().Get(ctx, role.Name, metav1.GetOptions{}); role.Name == "" || apierrors.IsNotFound(err) {
 		return caller.BadRequest("there is no ClusterRole %q: the usual ones are view, edit, admin and cluster-admin", role.Name)
 	} else if err != nil {
@@ -69,7 +70,7 @@ func (r roles) grant(ctx context.Context, name string, role accounts.Role, dryRu
 }
 
 // revoke takes a user out of the bindings of one role, or for nil of all, and tells whether there were any.
-func (r roles) revoke(ctx context.Context, name string, only *accounts.Role) (had bool, _ error) {
+func (r roles) revoke(ctx context.Context, name string, only *accountwire.Role) (had bool, _ error) {
 	all, err := r.bindings(ctx)
 	for _, b := range all {
 		if binds(b, name) && (only == nil || *only == roleOf(b)) {

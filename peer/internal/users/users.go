@@ -12,6 +12,7 @@ import (
 	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
@@ -75,7 +76,7 @@ func (a asked) list() (any, error) {
 	return all, err
 }
 
-func (a asked) add(u accounts.NewUser) error {
+func (a asked) add(u accountwire.NewUser) error {
 	if err := accounts.CheckName(u.Name); err != nil {
 		return err
 	}
@@ -103,13 +104,13 @@ func (a asked) remove(struct{}) error {
 	return a.users.Remove(a.Context(), a.name)
 }
 
-func (a asked) setPassword(to accounts.NewPassword) error {
+func (a asked) setPassword(to accountwire.NewPassword) error {
 	return a.users.SetPassword(a.Context(), a.name, to.Password)
 }
 
-func (a asked) grant(role accounts.Role) error { return a.roles.grant(a.Context(), a.name, role) }
+func (a asked) grant(role accountwire.Role) error { return a.roles.grant(a.Context(), a.name, role) }
 
-func (a asked) revoke(role accounts.Role) error {
+func (a asked) revoke(role accountwire.Role) error {
 	had, err := a.roles.revoke(a.Context(), a.name, &role)
 	if err == nil && !had {
 		return caller.Errorf(http.StatusNotFound, "%s does not have the role %s: `rookery users` lists the roles", a.name, role)

@@ -12,7 +12,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/internal/apitest"
 )
@@ -55,7 +55,7 @@ func TestUsersAndTheirRoles(t *testing.T) {
 		{"DELETE", "/ann", "", 409, "yourself"},
 	} {
 		w := httptest.NewRecorder()
-		mux.ServeHTTP(w, httptest.NewRequestWithContext(ann, step.method, accounts.UsersPath+step.path, strings.NewReader(step.body)))
+		mux.ServeHTTP(w, httptest.NewRequestWithContext(ann, step.method, accountwire.UsersPath+step.path, strings.NewReader(step.body)))
 		if w.Code != step.code || !strings.Contains(w.Body.String(), step.says) {
 			t.Fatalf("%+v: %d %s", step, w.Code, w.Body)
 		}

@@ -1,4 +1,5 @@
-package accounts
+// Package accountwire has the bodies of the routes for users and devices, for the daemon and for the commands.
+package accountwire
 
 import (
 	"cmp"
@@ -13,7 +14,7 @@ const (
 
 // User is a local user, as administrators see one.
 type User struct {
-	Name    string    `json:"name"` // without [Prefix]
+	Name    string    `json:"name"` // without "local:"
 	Created time.Time `json:"created"`
 	Roles   []Role    `json:"roles"`
 }
