@@ -32,7 +32,7 @@ type ConsolePeer struct {
 type SessionInfo struct {
 	User   string   `json:"user"`
 	Groups []string `json:"groups"`
-	// Admin says that the user is in system:masters, which the administrators' routes under /rookery/v1 require.
+	// Admin is [Server.IsAdmin], which the administrators' routes under /rookery/v1 require.
 	Admin bool `json:"admin"`
 	// Kind is what was shown: "session", "link", or "other" for a certificate or another token, which DELETE cannot end.
 	Kind string `json:"kind"`
@@ -48,6 +48,8 @@ type SessionInfo struct {
 	Peers []SessionPeer `json:"peers"`
 	// NoLeader says that this peer knows none: for the moment of an election, or because it has no quorum.
 	NoLeader bool `json:"noLeader,omitempty"`
+	// NoUsers tells an administrator that there is neither a local user nor an OIDC issuer.
+	NoUsers bool `json:"noUsers,omitempty"`
 }
 
 // SessionPeer is another peer at which a browser can go on.
@@ -60,7 +62,7 @@ type SessionPeer struct {
 // describeSession reads this peer's own state, so it answers without quorum too.
 func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, error) {
 	info := SessionInfo{
-		User: u.GetName(), Groups: u.GetGroups(), Admin: slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup),
+		User: u.GetName(), Groups: u.GetGroups(), Admin: s.IsAdmin(r.Context(), u),
 		Kind: "other", Expires: latest(u, r.TLS), Everywhere: s.mayList(r.Context(), u, "pods"), Peers: []SessionPeer{},
 		NoLeader: s.cfg.Leader != nil && s.cfg.Leader() == "",
 	}
@@ -75,6 +77,10 @@ func (s *Server) describeSession(r *http.Request, u user.Info) (SessionInfo, err
 			at := url.URL{Scheme: "https", Host: addressFor(r.RemoteAddr, p.Addresses).String(), Path: s.cfg.ConsolePath}
 			info.Peers = append(info.Peers, SessionPeer{Name: p.Name, URL: at.String(), Alive: p.Alive})
 		}
+	}
+	if info.Admin && s.issuer == nil {
+		all, err := s.users.List()
+		info.NoUsers = err == nil && len(all) == 0 // the page of users shows the error
 	}
 	var err error
 	info.Namespaces, err = s.namespacesOf(r.Context(), u)
@@ -100,13 +106,11 @@ func addressFor(client string, addresses []netip.AddrPort) netip.AddrPort {
 	return addresses[0]
 }
 
-// mayList tells whether a user may list a resource of the core group in the whole cluster. RBAC's error, a binding to
-// a role that does not exist, means no.
+// mayList tells whether a user may list a resource of the core group in the whole cluster.
 func (s *Server) mayList(ctx context.Context, u user.Info, resource string) bool {
-	decision, _, _ := s.authz.Authorize(ctx, authorizer.AttributesRecord{
+	return s.allows(ctx, authorizer.AttributesRecord{
 		User: u, Verb: "list", APIVersion: "v1", Resource: resource, ResourceRequest: true,
 	})
-	return decision == authorizer.DecisionAllow
 }
 
 func (s *Server) namespacesOf(ctx context.Context, u user.Info) ([]string, error) {
