@@ -131,7 +131,8 @@ type Status struct {
 	TakenAt metav1.Time `json:"takenAt,omitzero"`
 	Capture string      `json:"capture,omitempty"`
 	Volumes []Volume    `json:"volumes,omitempty"`
-	// Uncovered are the claims of the workloads whose volumes are not replicated. A restore leaves them as they are.
+	// Uncovered are the claims of the workloads whose volumes are not replicated, and borrowed ones as NAMESPACE/NAME.
+	// A restore leaves them as they are.
 	Uncovered []string `json:"uncovered,omitempty"`
 	// Deleted are the claims that went between the arming and the snapshots, as those of a StatefulSet may when it is
 	// scaled down. They get their kept data when the old version creates them.

@@ -31,6 +31,7 @@ func ours() []controller {
 		{name: "reloader", user: "deployment-controller", run: runReloader, rare: rare(deploymentsOf, statefulSetsOf, daemonSetsOf), counts: reloads},
 		{name: "rebalance", user: "replicaset-controller", run: runRebalance},
 		{name: "drain", user: "node-controller", run: runDrains, rare: rare(drainedNodesOf), counts: hasDrain},
+		{name: "colocation", user: "replicaset-controller", run: runColocation, rare: rare(claimsOf), counts: isLent},
 		{name: "api-endpoints", user: "endpointslice-controller", run: runAPIEndpoints},
 		{name: "load-balancer", user: "service-controller", run: runLoadBalancer},
 		{name: "published-ports", user: "service-controller", run: runPublished},

@@ -12,7 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/rewind"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -189,7 +188,7 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 			return rewind.Gone("claim %s was restored by hand after the update began, so it goes back only on request", t.Record.Claim)
 		}
 		if t.Unattended {
-			if err := s.unlent(ctx, t.Record.Claim); err != nil {
+			if err := s.unshared(ctx, cp, t.Record.Claim); err != nil {
 				return err
 			}
 		}
@@ -212,19 +211,6 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		return err
 	}
 	return foreign(pods)
-}
-
-// unlent is a [rewind.Obstacle] if other namespaces use a claim. No Checkpoint observes their pods, which may have served.
-func (s *set) unlent(ctx context.Context, key string) error {
-	namespace, name := claimref.Split(key, "")
-	claim, err := s.API.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
-	if err != nil {
-		return fmt.Errorf("read claim %s: %w", key, err)
-	}
-	if others := claimref.Borrowers(claim); len(others) > 0 {
-		return rewind.Gone("project %s uses claim %s too, so it goes back only on request", others[0], key)
-	}
-	return nil
 }
 
 func shareVolume(a, b []checkpoint.Volume) bool {

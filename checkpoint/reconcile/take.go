@@ -126,6 +126,7 @@ func (s *set) capture(ctx context.Context, pending []*checkpoint.Checkpoint) (er
 	id, now := rand.Text(), metav1.Now()
 	for i, cp := range pending {
 		c := covered[i]
+		c.uncovered = append(c.uncovered, borrowedBy(cp, pods[i])...)
 		for j := range c.volumes {
 			v := &c.volumes[j]
 			v.ID, v.Snapshot = ids[volume.Name(c.pvs[j])], snapshotName(cp, v.Claim, id)
@@ -184,7 +185,7 @@ func (s *set) settle(ctx context.Context, pending []*checkpoint.Checkpoint) erro
 		}
 		message := "These claims are snapshotted: " + claimsOf(cp.Status.Volumes)
 		if len(cp.Status.Uncovered) > 0 {
-			message += ". Not covered, since they are not replicated: " + strings.Join(cp.Status.Uncovered, ", ")
+			message += ". Not covered, since they are not replicated or are another project's: " + strings.Join(cp.Status.Uncovered, ", ")
 		}
 		s.tell(cp, corev1.EventTypeNormal, "CheckpointTaken", message)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/rollout/reload"
 )
@@ -32,6 +33,13 @@ func (c Client) Preview(ctx context.Context, cp *checkpoint.Checkpoint) (Plan, e
 	plan.Served = outcome.Served || outcome.OldServes || len(cp.Status.Outcome.Stayed) > 0 // a linked one too
 	for _, claim := range cp.Select(checkpoint.Request{}).Claims {
 		plan.Claims = append(plan.Claims, Claim{claim, Restored})
+		// The restore itself tells of a claim that cannot be read.
+		if live, unread := c.API.CoreV1().PersistentVolumeClaims(cp.Namespace).Get(ctx, claim, metav1.GetOptions{}); unread == nil {
+			for _, other := range claimref.Borrowers(live) {
+				plan.Notes = append(plan.Notes, fmt.Sprintf("Project %s shares claim %s: it restarts, and what it has written "+
+					"there goes back too.", other, claim))
+			}
+		}
 	}
 	for _, claim := range cp.Status.Uncovered {
 		plan.Claims = append(plan.Claims, Claim{claim, Stays})

@@ -70,6 +70,6 @@ type Fate string
 // The fates.
 const (
 	Restored Fate = "restored" // it loses all that was written since the Checkpoint
-	Stays    Fate = "stays"    // it is not replicated
+	Stays    Fate = "stays"    // it is not replicated, or is another project's
 	Deleted  Fate = "deleted"  // by the update, and it gets its kept data when it is created again
 )

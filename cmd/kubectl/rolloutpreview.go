@@ -24,7 +24,7 @@ func (d *dataUndo) preview(ctx context.Context, cp *checkpoint.Checkpoint) error
 	}
 	fates := map[undo.Fate]string{
 		undo.Restored: "loses all that was written since",
-		undo.Stays:    "is not replicated, and stays as it is",
+		undo.Stays:    "is not in the checkpoint, and stays as it is",
 		undo.Deleted:  "was deleted by the update, and gets its last data when it is created again, if `rookery volumes kept` has that",
 	}
 	for _, claim := range plan.Claims {

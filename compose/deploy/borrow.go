@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	appsv1 "k8s.io/api/apps/v1"
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,11 +19,10 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// othersFolders returns the claims of other projects' directories that are live folders, or were. It is empty for a user
-// who may not list them.
+// othersFolders returns the claims of other projects that have a live folder, or had one; none for a user who may not
+// list them.
 func (p *Project) othersFolders(ctx context.Context) ([]v1.PersistentVolumeClaim, error) {
-	all, err := p.api.CoreV1().PersistentVolumeClaims("").
-		List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel + "=" + compose.DirectoryClaim})
+	all, err := p.api.CoreV1().PersistentVolumeClaims("").List(ctx, metav1.ListOptions{LabelSelector: compose.ClaimLabel})
 	if apierrors.IsForbidden(err) {
 		return nil, nil
 	} else if err != nil {
@@ -35,35 +33,17 @@ func (p *Project) othersFolders(ctx context.Context) ([]v1.PersistentVolumeClaim
 	}), nil
 }
 
-// lendable is [binds.Decision.Lendable]. It leaves out the claim of a service that cannot run everywhere: after a failover
-// the borrower would keep the volume from it.
+// lendable is [binds.Decision.Lendable].
 func (u *upgrade) lendable(ctx context.Context) (map[string]bool, error) {
 	all, err := u.othersFolders(ctx)
-	if err != nil || len(all) == 0 || !u.survey.CanBorrow() || !u.mayMountPaths() {
-		return nil, err
-	}
-	deployments, err := u.api.AppsV1().Deployments("").List(ctx, metav1.ListOptions{})
-	if err != nil {
-		return nil, fmt.Errorf("list the services of other projects: %w", err)
-	}
 	lendable := map[string]bool{}
 	for _, claim := range all {
-		pins := func(d appsv1.Deployment) bool {
-			return d.Namespace == claim.Namespace && mounts(d.Spec.Template.Spec, claim.Name) && isPinned(d.Spec.Template.Spec)
-		}
-		lendable[claim.Namespace+"/"+claim.Name] = u.borrows(&claim) || claim.DeletionTimestamp == nil &&
-			ptr.Deref(claim.Spec.StorageClassName, "") == volume.KindReplicated && !slices.ContainsFunc(deployments.Items, pins)
+		lasts := claim.DeletionTimestamp == nil || len(claimref.Borrowers(&claim)) > 0
+		lendable[claim.Namespace+"/"+claim.Name] = lasts && u.mayMountPaths() &&
+			ptr.Deref(claim.Spec.StorageClassName, "") == volume.KindReplicated &&
+			(u.borrows(&claim) || len(u.survey.WithoutBorrowing()) == 0)
 	}
-	return lendable, nil
-}
-
-// isPinned tells whether more than the architecture of its images keeps a pod to some peers.
-func isPinned(spec v1.PodSpec) bool {
-	nodes := ptr.Deref(ptr.Deref(spec.Affinity, v1.Affinity{}).NodeAffinity, v1.NodeAffinity{})
-	required := ptr.Deref(nodes.RequiredDuringSchedulingIgnoredDuringExecution, v1.NodeSelector{})
-	return slices.ContainsFunc(required.NodeSelectorTerms, func(term v1.NodeSelectorTerm) bool {
-		return slices.ContainsFunc(term.MatchExpressions, func(r v1.NodeSelectorRequirement) bool { return r.Key != v1.LabelArchStable })
-	})
+	return lendable, err
 }
 
 func (p *Project) borrows(claim *v1.PersistentVolumeClaim) bool {
@@ -87,31 +67,72 @@ func (u *upgrade) borrowFolders(ctx context.Context) error {
 		return fmt.Errorf("the project shares a folder with another, which the Pod Security level %s of its namespace "+
 			"forbids: remove that level or the mount", u.survey.Site.PodSecurity)
 	}
-	return each(slices.Sorted(maps.Keys(paths)), func(_ int, ref string) error {
-		claim, changed, err := u.lend(ctx, ref, true)
-		if err != nil {
-			return fmt.Errorf("share %s with another project: %w. Run `up` as root on %s", paths[ref], err, u.survey.Site.Folders.Peer)
+	return each(slices.Sorted(maps.Keys(paths)), func(_ int, ref string) error { return u.borrowFolder(ctx, ref, paths[ref]) })
+}
+
+func (u *upgrade) borrowFolder(ctx context.Context, ref, path string) error {
+	folders := u.survey.Site.Folders
+	claim, changed, err := u.lend(ctx, ref, true)
+	if apierrors.IsForbidden(err) { // this user's `down` has not returned it either; otherwise admission refuses the pods
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("share %s with another project: %w. Run `up` as root on %s", path, err, folders.Peer)
+	}
+	if changed {
+		u.note("volumes", "%s is shared with project %s: its volume, restore points and backups are there", path, claim.Namespace)
+	}
+	s := folder.StatusOf(claim)
+	if folders.Here && s.Peer != folders.Peer {
+		u.warn("volumes", "the services have the data of %s, and this machine does not show it: run `up --folders=live` here "+
+			"for project %s", path, claim.Namespace)
+	}
+	if s.Peer != "" && s.State != folder.Attached {
+		if err := u.lender(claim).askFolder(ctx, claim, folder.NewRequest(folder.RequestOf(claim).Wants()), folder.Attached); err != nil {
+			return err
 		}
-		if changed {
-			u.note("volumes", "%s is shared with project %s: its volume, restore points and backups are there", paths[ref], claim.Namespace)
-		}
-		if s := folder.StatusOf(claim); s.Peer == "" || s.State == folder.Attached {
-			return nil
-		}
-		return u.lender(claim).askFolder(ctx, claim, folder.NewRequest(folder.RequestOf(claim).Wants()), folder.Attached)
+	}
+	return u.deleteSuperseded(ctx, s)
+}
+
+// deleteSuperseded deletes the project's released claims for parts of a borrowed folder. That has their files, and they
+// would be a second copy that grows stale.
+func (u *upgrade) deleteSuperseded(ctx context.Context, by folder.Status) error {
+	old := filter(u.before.objects.of(kindClaim), func(o *object) bool {
+		s := folder.StatusOf(o)
+		return u.survey.Site.Folders.Here && u.has(o) && !u.planned[keyOf(o)] && s.Peer == by.Peer && s.State == folder.Released &&
+			s.Answers == folder.RequestOf(o) && folder.Contains(by.Path, s.Path)
 	})
+	for _, o := range old {
+		u.note("volumes", "the project's own claim for %s is deleted. `rookery volumes kept` has its data for a day", folder.StatusOf(o).Path)
+	}
+	return u.deleteAll(ctx, old)
 }
 
-// heldFolders are those of other projects that this one has borrowed, or has kept from being released.
-func (p *Project) heldFolders(ctx context.Context) ([]v1.PersistentVolumeClaim, error) {
+// checkReturned is an error if a claim was deleted and waits for other projects.
+func checkReturned(live inventory) error {
+	for _, claim := range live.of(kindClaim) {
+		if others := claimref.Borrowers(claim); len(others) > 0 && claim.GetDeletionTimestamp() != nil {
+			return fmt.Errorf("the claim of %s was deleted, and goes only when these projects are down: %s. Then bring this one "+
+				"up first", folder.StatusOf(claim).Path, strings.Join(others, ", "))
+		}
+	}
+	return nil
+}
+
+// returnFolders gives back the folders of other projects that this one has borrowed or has kept from being released, unless
+// a workload still has them. It releases those whose own project is down.
+func (p *Project) returnFolders(ctx context.Context) error {
 	all, err := p.othersFolders(ctx)
-	return filter(all, func(claim v1.PersistentVolumeClaim) bool {
+	held := filter(all, func(claim v1.PersistentVolumeClaim) bool {
 		return p.borrows(&claim) || strings.HasPrefix(folder.StatusOf(&claim).HeldBy, p.Namespace+"/")
-	}), err
-}
-
-// returnFolders gives back those that no workload is using, and releases the ones whose own project is down.
-func (p *Project) returnFolders(ctx context.Context, held []v1.PersistentVolumeClaim, using []*workload) error {
+	})
+	if len(held) == 0 {
+		return err
+	}
+	using, err := p.folderUsers(ctx)
+	if err != nil {
+		return err
+	}
 	return each(held, func(_ int, listed v1.PersistentVolumeClaim) error {
 		ref, status := listed.Namespace+"/"+listed.Name, folder.StatusOf(&listed)
 		if slices.ContainsFunc(using, func(w *workload) bool { return w.hasFolder(ref, status.Path) }) {

@@ -108,7 +108,8 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 		return nil, err
 	}
 	return binds.Decision{
-		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items, Lendable: lendable,
+		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
+		Lendable: lendable, Outdated: u.survey.WithoutBorrowing(),
 		IsOriginal: translate.IsOfPath, Agreed: u.options.Folders == compose.LiveFolders, Agrees: u.options.Agrees,
 		Disk: &binds.Machine{
 			DataDir: u.client.DataDir, Directory: u.model.WorkingDir,

@@ -41,17 +41,24 @@ func (p *Project) releaseFolders(ctx context.Context, live inventory) error {
 	if p.client.DryRun {
 		return nil
 	}
-	held, err := p.heldFolders(ctx)
-	if err != nil || len(held) == 0 && !hasFolders(live) {
-		return err
+	returned := p.returnFolders(ctx)
+	if !hasFolders(live) {
+		return returned
 	}
+	using, err := p.folderUsers(ctx)
+	if err == nil {
+		err = p.setFolders(ctx, folder.Released, func(claim string) bool { return p.userOf(claim, nil, using) == "" })
+	}
+	return errors.Join(returned, err)
+}
+
+// folderUsers are the workloads that keep their folders attached: all but the one-offs that have ended.
+func (p *Project) folderUsers(ctx context.Context) ([]*workload, error) {
 	s, err := p.snapshot(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	using := slices.Concat(s.workloads, filter(s.oneOffs, (*workload).isActive))
-	return errors.Join(p.returnFolders(ctx, held, using),
-		p.setFolders(ctx, folder.Released, func(claim string) bool { return p.userOf(claim, nil, using) == "" }))
+	return slices.Concat(s.workloads, filter(s.oneOffs, (*workload).isActive)), nil
 }
 
 func hasFolders(live inventory) bool {

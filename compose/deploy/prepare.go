@@ -166,6 +166,9 @@ func (u *upgrade) look(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := checkReturned(live); err != nil {
+		return err
+	}
 	terminating := func(o *object) bool { return u.has(o) && o.GetDeletionTimestamp() != nil }
 	if u.exists, err = u.checkNamespace(ctx, live); err != nil {
 		return err

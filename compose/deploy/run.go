@@ -248,5 +248,8 @@ func (p *Project) endRun(ctx context.Context, k key, remove bool) error {
 	if pod := live[k]; pod != nil && (remove || field(pod, "status", "phase") == string(v1.PodPending)) {
 		gone = append(gone, pod)
 	}
-	return p.deleteAll(ctx, gone)
+	if err := p.deleteAll(ctx, gone); err != nil {
+		return err
+	}
+	return p.returnFolders(ctx)
 }

@@ -170,9 +170,14 @@ func (s *Survey) WithoutFolders() (names []string) {
 	return names
 }
 
-// CanBorrow tells whether the version of all of them lets one project use the folder's volume of another.
-func (s *Survey) CanBorrow() bool {
-	return !slices.ContainsFunc(s.catalog.Answers, func(peer facts.Peer) bool { return peer.Answered() && !peer.Borrows })
+// WithoutBorrowing names those of them whose version cannot give one project the volume of another.
+func (s *Survey) WithoutBorrowing() (names []string) {
+	for _, peer := range s.catalog.Answers {
+		if peer.Answered() && !peer.Borrows {
+			names = append(names, peer.Name)
+		}
+	}
+	return names
 }
 
 // Room asks a peer for [facts.Peer.Room]. It is nil if the peer does not say; a failure there is among the Findings.

@@ -63,6 +63,9 @@ func (m *mounting) mountFolder(u user, f compose.Folder, all []user) {
 func (m *mounting) mountStaying(u user, f compose.Folder) {
 	u.pod.staying = append(u.pod.staying, binds.Key(m.project, u.mount.ServiceVolumeConfig))
 	if u.relative() == "" {
+		if f.Overlaps && u.mount.ReadOnly { // a writer has a home
+			u.pod.restrict([]string{m.site.Folders.Peer}, u.mount.key)
+		}
 		m.mountHostPath(u, u.mount.Source)
 		return
 	}

@@ -40,7 +40,6 @@ func (t *translation) placement() {
 	}
 	t.findHomes()
 	if t.site.Folders.Mode == compose.LiveFolders {
-		t.unborrowPinned()
 		t.joinProject()
 		t.joinLenders()
 	}

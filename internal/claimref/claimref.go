@@ -35,6 +35,11 @@ func Key(ref, from string) string {
 	return namespace + "/" + name
 }
 
+// Relative is the shortest reference to an object, such as a pod of a claim.
+func Relative(object metav1.Object, from string) string {
+	return strings.TrimPrefix(object.GetNamespace()+"/"+object.GetName(), from+"/")
+}
+
 // Source is a pod's volume for a reference. One with a namespace is borrowed.
 func Source(ref string) v1.VolumeSource {
 	if strings.Contains(ref, "/") {

@@ -223,7 +223,15 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 	if costs.Unfenced {
 		p.Note("%s", inventory.NoLease(costs.Peer))
 	}
+	for _, v := range group.Volumes {
+		if strings.Contains(v.Claim, "/") {
+			p.Note("Claim %s of another project is used together with these, and is not restored with them.", v.Claim)
+		}
+	}
 	for _, pod := range group.Pods {
+		if pod.Namespace != namespace && claimref.Uses(&pod, namespace, name) {
+			p.Note("Project %s shares claim %s: what it has written there goes back too.", pod.Namespace, name)
+		}
 		if err := replaceable(&pod); err != nil {
 			return err
 		}
@@ -231,7 +239,7 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 			p.Note("Pod %s ends for that. Job %s counts it as failed, and runs again only if its backoffLimit allows.",
 				pod.Name, owner.Name)
 		} else {
-			p.Note("Pod %s is replaced for that.", pod.Name)
+			p.Note("Pod %s is replaced for that.", claimref.Relative(&pod, namespace))
 		}
 	}
 	return nil

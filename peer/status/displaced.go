@@ -8,7 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -101,8 +101,7 @@ func (in incident) stateOf(pod *corev1.Pod) string {
 func (in incident) noteCopies(a *application, pod *corev1.Pod) {
 	for _, old := range in.before.Volumes {
 		claim := old.Spec.ClaimRef
-		if volume.Home(old) != in.peer.Name || claim == nil || claim.Namespace != pod.Namespace ||
-			!slices.Contains(claims.OfPod(pod), claim.Name) {
+		if volume.Home(old) != in.peer.Name || claim == nil || !claimref.Uses(pod, claim.Namespace, claim.Name) {
 			continue
 		}
 		pv := find(in.now.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == old.Name })

@@ -28,7 +28,8 @@ func (c comparison) unfinishedProjects() (all []admin.Problem) {
 // orphanedFolders are the claims that have lost their live folder. Whoever edits that changes nothing for the service.
 func (c comparison) orphanedFolders() (all []admin.Problem) {
 	for _, claim := range c.Claims {
-		if s := folder.StatusOf(claim); s.State == folder.Orphaned && s.Path != "" && claim.DeletionTimestamp == nil {
+		if s := folder.StatusOf(claim); s.State == folder.Orphaned && s.Path != "" && claim.DeletionTimestamp == nil &&
+			(c.mounted(claim) || len(claimref.Borrowers(claim)) > 0) {
 			all = append(all, c.about("claim", claim, admin.Problem{
 				ID: "folder", Early: admin.Hidden, Patience: settleTime,
 				What: fmt.Sprintf("is no longer what %s shows: it was restored, or that machine has left the cluster", s.Path),
@@ -44,9 +45,9 @@ func (c comparison) lentClaims() (all []admin.Problem) {
 	for _, claim := range c.Claims {
 		if others := strings.Join(claimref.Borrowers(claim), ", "); others != "" && claim.DeletionTimestamp != nil {
 			all = append(all, c.about("claim", claim, admin.Problem{
-				ID: "lent", Early: admin.Hidden, Patience: settleTime,
+				ID:   "lent",
 				What: fmt.Sprintf("was deleted, and stays while other projects use %s: %s", folder.StatusOf(claim).Path, others),
-				Do:   "run `rookery compose down` for each of these, and then `up -d`: the folder gets a new volume with its files",
+				Do:   "run `rookery compose down` for each of these, and then `up -d`, first for the project with the outermost directory",
 			}))
 		}
 	}

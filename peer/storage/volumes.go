@@ -15,7 +15,6 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
@@ -57,17 +56,10 @@ func (s *Server) move(r *http.Request) (any, error) {
 	if body.Peer == "" {
 		return nil, caller.BadRequest("name the peer that the volume is to move to")
 	}
-	spec := moveSpec{r.PathValue("namespace"), r.PathValue("claim"), body.Peer}
+	spec := operation.MoveSpec{Namespace: r.PathValue("namespace"), Claim: r.PathValue("claim"), To: body.Peer}
 	return s.submit(r, func() (operation.Operation, any, error) {
-		name := spec.Namespace + "/" + spec.Claim
-		op := operation.New(operation.Move, fmt.Sprintf("Move %s to %s", name, spec.To), spec, name)
-		plan, err := spec.move(client, nil).Plan(r.Context())
-		for _, claim := range plan.Claims {
-			if claim != spec.Claim {
-				op.Claims = append(op.Claims, claimref.Key(claim, spec.Namespace))
-			}
-		}
-		return body.planned(op, plan, err)
+		plan, err := moveOf(spec, client, nil).Plan(r.Context())
+		return body.planned(spec.Operation(plan.Claims), plan, err)
 	})
 }
 
@@ -81,17 +73,11 @@ func (body placeRequest) planned(op operation.Operation, plan any, err error) (o
 	return op, nil, nil
 }
 
-type moveSpec struct {
-	Namespace string `json:"namespace"`
-	Claim     string `json:"claim"`
-	To        string `json:"to"`
-}
-
-func (spec moveSpec) move(client kubernetes.Interface, out io.Writer) *move.Move {
+func moveOf(spec operation.MoveSpec, client kubernetes.Interface, out io.Writer) *move.Move {
 	return &move.Move{API: client, Out: out, Namespace: spec.Namespace, Claim: spec.Claim, To: spec.To}
 }
 
-func (s *Server) runMove(ctx context.Context, run *runner.Run, spec moveSpec) error {
+func (s *Server) runMove(ctx context.Context, run *runner.Run, spec operation.MoveSpec) error {
 	client, err := kubernetes.NewForConfig(s.configOf(run))
 	if err != nil {
 		return err
@@ -106,7 +92,7 @@ func (s *Server) runMove(ctx context.Context, run *runner.Run, spec moveSpec) er
 			}
 		}
 	})
-	m := spec.move(client, run)
+	m := moveOf(spec, client, run)
 	m.Scrub = s.cfg.Scrub
 	err = m.Run(ctx)
 	return withdrawn(ctx, client, err, volume.TargetAnnotation, run.Operation.Claims, func(int) string { return spec.To })

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -82,10 +83,20 @@ func TestSharedFolderMovesAndFailsOver(t *testing.T) {
 	if err := cluster.Crash(t.Context(), "h3"); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	start := sync.OnceFunc(func() {
 		if err := cluster.Start(context.Background(), "h3", cluster.Flags...); err != nil {
 			t.Error(err)
 		}
 	})
+	defer start()
 	bothHave("new")
+
+	start()
+	cluster.AllReady(t, labtest.Patience)
+	owner.write("compose.override.yaml", "services: {app: {deploy: {placement: {constraints: [node.hostname == h3]}}}}")
+	owner.must("up", "-d")
+	bothHave("new")
+	if at := onePeer(borrower); at != "h3" {
+		t.Errorf("the borrower has stayed on %s", at)
+	}
 }

@@ -1,6 +1,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,9 @@ import (
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -32,7 +35,7 @@ func (m *Move) Plan(ctx context.Context) (Plan, error) {
 		plan.Claims = append(plan.Claims, v.Claim)
 	}
 	for _, pod := range g.PodsOff(m.To) {
-		plan.Pods = append(plan.Pods, pod.Name)
+		plan.Pods = append(plan.Pods, claimref.Relative(&pod, m.Namespace))
 	}
 	return plan, nil
 }
@@ -48,7 +51,22 @@ func (m *Move) check(ctx context.Context) (claims.Group, error) {
 		return g, nil
 	}
 	return g, errors.Join(g.Busy(m.To), m.checkTarget(ctx), m.checkSources(ctx, volumes), g.CanMove(m.To),
-		claims.EvictableTogether(ctx, m.API, pods))
+		m.checkAffinity(ctx, pods), claims.EvictableTogether(ctx, m.API, pods))
+}
+
+// checkAffinity refuses a target that a pod excludes. Those of another project would go there, and leave it waiting.
+func (m *Move) checkAffinity(ctx context.Context, pods []v1.Pod) error {
+	node, err := claims.ReadyNode(ctx, m.API, m.To)
+	if err != nil {
+		return nil // checkTarget says it
+	}
+	for _, pod := range pods {
+		if suits, err := nodeaffinity.GetRequiredNodeAffinity(&pod).Match(node); err != nil || !suits {
+			return cmp.Or(err, fmt.Errorf("pod %s/%s uses the volume, and its nodeSelector or affinity excludes %s (in Compose: "+
+				"a device, path or constraint): change that, or stop it first", pod.Namespace, pod.Name, m.To))
+		}
+	}
+	return nil
 }
 
 // group returns that of the claim, whose volume must be one that can be moved.

@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -68,7 +69,7 @@ func (m *Move) announce(g claims.Group) {
 		fmt.Fprintf(m.Out, "  claim %s\n", v.Claim)
 	}
 	for _, pod := range g.Pods {
-		fmt.Fprintf(m.Out, "  pod %s\n", pod.Name)
+		fmt.Fprintf(m.Out, "  pod %s\n", claimref.Relative(&pod, m.Namespace))
 	}
 }
 
@@ -91,7 +92,7 @@ func (m *Move) move(ctx context.Context, volumes []claims.Claimed) error {
 		if err := claims.Evict(ctx, m.API, m.Out, &pod); err != nil {
 			return err
 		}
-		fmt.Fprintf(m.Out, "Pod %s ends on %s.\n", pod.Name, pod.Spec.NodeName)
+		fmt.Fprintf(m.Out, "Pod %s ends on %s.\n", claimref.Relative(&pod, m.Namespace), pod.Spec.NodeName)
 		evicted[pod.UID], m.evicted = true, true
 	}
 	return m.wait(ctx, volumes, evicted)

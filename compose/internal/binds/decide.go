@@ -39,8 +39,10 @@ type Decision struct {
 	Entries              []folder.Entry // of all projects on this machine
 	Pods                 []v1.Pod       // of this machine
 	Disk                 Disk
-	// Lendable are the claims of other projects' directories that this one's pods could use, by NAMESPACE/NAME.
+	// Lendable are the claims of other projects' folders that this one's pods could use, by NAMESPACE/NAME.
 	Lendable map[string]bool
+	// Outdated are the peers whose version keeps claims from being lent anew.
+	Outdated []string
 	// IsOriginal tells the claims of bind mounts.
 	IsOriginal func(*v1.PersistentVolumeClaim) bool
 	// Agreed: all absolute paths may be taken over. Otherwise Agrees, unless it is nil, asks that of one.
@@ -99,14 +101,18 @@ func (d Decision) look(s Source) (Facts, error) {
 
 // decide is zero for a source that is treated as in [compose.CopiedFolders].
 func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, _ error) {
-	if f, has := d.inClaim(s); has {
+	before, stays := d.Site.Folders.Sources[s.Key], compose.Folder{Path: s.is.Path, File: s.is.File}
+	stays.Overlaps = s.is.Path != "/" && slices.ContainsFunc(d.Entries, func(e folder.Entry) bool { return folder.Overlap(e.Path, s.is.Path) })
+	borrowed, can := d.borrow(s, before)
+	if f, has := d.inClaim(s); has && before.Borrowed == "" { // else that claim is from before
+		if why := d.neighbour(s.is); f.Path == "" && before.Top != "" && why != "" {
+			return none, fmt.Errorf("its volume cannot be mounted on it, because %s", why)
+		}
 		return f, d.checkUnmoved(f)
 	}
-	if s.Placed || s.Spread && !s.Written || s.Required && s.is.Missing || d.isElsewhere(s) {
+	if s.Placed && !can || s.Spread && !s.Written || s.Required && s.is.Missing || d.isElsewhere(s) {
 		return none, nil
 	}
-	before, stays := d.Site.Folders.Sources[s.Key], compose.Folder{Path: s.is.Path, File: s.is.File}
-	borrowed, can := d.borrow(s, before)
 	if !can && (before.Stays != "" || before.Borrowed != "") && d.Site.Folders.Peer != d.Site.Local && s.is.Empty {
 		return none, fmt.Errorf("it is not replicated, and only %s has its files: copy them here first", d.Site.Folders.Peer)
 	}
@@ -134,17 +140,18 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 // borrow finds another project's volume with a source's current data. A released one counts only if this project has had
 // it before: so the order of `up` does not matter, and a project that was given up keeps nothing.
 func (d Decision) borrow(s found, before compose.Folder) (f compose.Folder, can bool) {
-	if s.Stays != "" || s.is.Stays != "" {
+	if s.Stays != "" || s.is.Stays != "" || s.Placed && s.Spread {
 		return f, false
 	}
 	f, can = before, d.Lendable[before.Borrowed] // its folder may be on a machine that is lost
 	for _, e := range d.Entries {
-		in := compose.Folder{Borrowed: e.Namespace + "/" + e.Claim, Path: e.Path, Sub: below(e.Path, s.is.Path)}
-		has := d.Lendable[in.Borrowed] && folder.Contains(e.Path, s.is.Path)
+		in := compose.Folder{Borrowed: e.Namespace + "/" + e.Claim, Path: e.Path, File: e.File, Sub: below(e.Path, s.is.Path)}
+		// A single file that is only read gets a volume of its own: one certificate must not put all projects on one peer.
+		has := d.Lendable[in.Borrowed] && folder.Contains(e.Path, s.is.Path) && (!e.File || s.Written)
 		if has && e.State == folder.Attached {
 			return in, true
 		} else if in.Borrowed == before.Borrowed {
-			f, can = in, has && d.neighbour(Facts{Path: e.Path}) == ""
+			f, can = in, has && d.neighbour(Facts{Path: e.Path, File: e.File}) == ""
 		}
 	}
 	return f, can
@@ -261,22 +268,32 @@ func (d Decision) whyStays(s found, before compose.Folder) (string, error) {
 
 // neighbour says who else has the files, and would not see the same ones.
 func (d Decision) neighbour(is Facts) string {
+	var others []string
+	links := ""
 	for _, e := range d.Entries {
-		if e.State == folder.Attached && folder.Overlap(e.Path, is.Path) && !(e.File && is.File) {
-			if e.Namespace == d.Namespace {
-				return e.Path + " is a volume of its own: `down` and `up` make one of both"
+		switch {
+		case e.State != folder.Attached || !folder.Overlap(e.Path, is.Path) || e.File && is.File:
+		case e.Namespace == d.Namespace:
+			return e.Path + " is a volume of its own: `down` and `up` make one of both"
+		case folder.Contains(e.Path, is.Path) && len(d.Outdated) > 0:
+			return fmt.Sprintf("to share it with project %s, upgrade %s", e.Namespace, strings.Join(d.Outdated, ", "))
+		default:
+			if others = append(others, e.Namespace); !folder.Contains(e.Path, is.Path) {
+				links = ", and hard links into their parts fail"
 			}
-			return fmt.Sprintf("project %s has %s: `down` both, and run `up --folders=live` for this one first", e.Namespace, e.Path)
 		}
 	}
 	for i := range d.Pods {
-		switch pod := &d.Pods[i]; {
-		case is.File || !folder.Binds(pod, is.Path):
-		case pod.Namespace == d.Namespace:
-			return unasked
-		default:
-			return fmt.Sprintf("the pod %s/%s mounts it too", pod.Namespace, pod.Name)
+		if pod := &d.Pods[i]; !is.File && folder.Binds(pod, is.Path) {
+			others = append(others, pod.Namespace)
 		}
 	}
-	return ""
+	if len(others) == 0 {
+		return ""
+	} else if others = slices.DeleteFunc(others, func(name string) bool { return name == d.Namespace }); len(others) == 0 {
+		return unasked
+	}
+	slices.Sort(others)
+	return fmt.Sprintf("other projects were up with it first%s: `down` this one and %s, and run `up --folders=live` here before them",
+		links, strings.Join(slices.Compact(others), ", "))
 }

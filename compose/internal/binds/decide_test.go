@@ -80,6 +80,10 @@ func TestDecide(t *testing.T) {
 		{"of a project that is down", "../srv/m/a", "../srv/m/a+", lends(folder.Released, false)},
 		{"borrowed again", "../srv/m/a", "tv/c+a", lends(folder.Released, true)},
 		{"borrowed, of a lost machine", "../srv/m/a", "tv/c+a", lends("", true)},
+		{"an own claim from before it was borrowed", "../srv/m/a", "tv/c+a", func(d *Decision) {
+			lends("", true)(d)
+			withClaim("../srv/m/a", "")(d)
+		}},
 		{"a third project has it now", "../srv/m/a", "dl/c+", lends(folder.Released, true, third("/srv/m/a"))},
 		{"a third project has another part", "../srv/m/a", "../srv/m/a+", lends(folder.Released, true, third("/srv/m/b"))},
 		{"another project's, which cannot be lent", "../media/films data", "stays data+", other("/media")},

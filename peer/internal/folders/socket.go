@@ -9,9 +9,12 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
@@ -61,7 +64,10 @@ func (m *Manager) list() []folder.Entry {
 func (m *Manager) flush(ctx context.Context, namespace string) error {
 	var group errgroup.Group
 	for _, w := range m.all() {
-		if e := w.seen.Load().Entry; e.Namespace == namespace && e.File && e.State == folder.Attached {
+		e := w.seen.Load().Entry
+		claim, exists, _ := m.claims.GetStore().GetByKey(e.Namespace + "/" + e.Claim) // a cache has no errors
+		lent := exists && slices.Contains(claimref.Borrowers(claim.(metav1.Object)), namespace)
+		if (e.Namespace == namespace || lent) && e.File && e.State == folder.Attached {
 			group.Go(func() error { return w.step(ctx) })
 		}
 	}

@@ -30,7 +30,7 @@ interface Plan {
 
 const fates = {
   restored: "loses all that was written since the update began",
-  stays: "is not replicated, and stays as it is",
+  stays: "is not in the checkpoint, and stays as it is",
   deleted: "was deleted by the update, and gets its last data when it is created again, if that is still kept",
 };
 

@@ -1,0 +1,110 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apiserver/pkg/authentication/user"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/volume/move"
+)
+
+// colocatePause is the time between two moves for one pod: each may restart the others.
+const colocatePause = 5 * time.Minute
+
+func isLent(obj any) bool {
+	claim, ok := obj.(*corev1.PersistentVolumeClaim)
+	return ok && len(claimref.Borrowers(claim)) > 0
+}
+
+// colocation moves the group of a lent claim when one of its pods cannot join the others. Within a project all pods of a
+// group have the same constraints. Those of several have not: most fail over, and one with a device waits for its machine.
+type colocation struct {
+	*env
+	admin kubernetes.Interface
+	begun map[types.UID]time.Time // by the pod that waited
+}
+
+func runColocation(ctx context.Context, e *env) error {
+	admin, err := e.adminClient()
+	if err != nil {
+		return err
+	}
+	if err := e.synced(ctx, e.Core().V1().Nodes().Informer(), podsOf(e), claimsOf(e)); err != nil {
+		return err
+	}
+	e.loop(ctx, nil, nil, tick, colocation{e, admin, map[types.UID]time.Time{}}.reconcile)
+	return nil
+}
+
+func (c colocation) reconcile(ctx context.Context) (failures error) {
+	maps.DeleteFunc(c.begun, func(_ types.UID, at time.Time) bool { return time.Since(at) > colocatePause })
+	for _, pod := range cached[corev1.Pod](podsOf(c)) {
+		refused := slices.ContainsFunc(pod.Status.Conditions, func(is corev1.PodCondition) bool {
+			return is.Type == corev1.PodScheduled && is.Reason == corev1.PodReasonUnschedulable
+		})
+		if !refused || pod.Spec.NodeName != "" || !c.begun[pod.UID].IsZero() || c.cfg.Operations == nil {
+			continue
+		}
+		for _, key := range claimref.All(pod, "") {
+			if claim, _, _ := claimsOf(c).GetStore().GetByKey(key); isLent(claim) { // a cache has no errors
+				failures = errors.Join(failures, c.moveFor(ctx, pod, key))
+				break
+			}
+		}
+	}
+	return failures
+}
+
+// moveFor begins the move of a claim's group, if that would let a pod run.
+func (c colocation) moveFor(ctx context.Context, pod *corev1.Pod, key string) error {
+	namespace, name := claimref.Split(key, "")
+	group, err := claims.GroupOf(ctx, c.admin, namespace, name)
+	if err != nil {
+		return err
+	}
+	to := commonNode(group, pod, cached[corev1.Node](c.Core().V1().Nodes().Informer()), cached[corev1.Pod](podsOf(c)))
+	if to == "" || len(group.PodsOff(to)) == 0 {
+		return nil
+	}
+	plan, err := (&move.Move{API: c.admin, Namespace: namespace, Claim: name, To: to}).Plan(ctx)
+	if err != nil { // the pod's condition names the command that says the same
+		c.logger.Debug("a group cannot move to its waiting pod yet", "claim", key, "to", to, "err", err)
+		return nil
+	}
+	op := operation.MoveSpec{Namespace: namespace, Claim: name, To: to}.Operation(plan.Claims)
+	op.ID, op.Title = operation.Digest(string(op.Spec)), fmt.Sprintf("%s, where pod %s/%s can run", op.Title, pod.Namespace, pod.Name)
+	op.As = user.DefaultInfo{Name: "system:rookery:colocation", Groups: []string{user.SystemPrivilegedGroup}}
+	if err = c.cfg.Operations.Begin(ctx, op); err == nil {
+		c.begun[pod.UID] = time.Now()
+	} else if errors.As(err, new(*operation.Busy)) {
+		return nil
+	}
+	return err
+}
+
+// commonNode is where a waiting pod can run with the bound ones of its group, of which the fewest have to move; "": nowhere.
+func commonNode(group claims.Group, waiting *corev1.Pod, nodes []*corev1.Node, pods []*corev1.Pod) (best string) {
+	for _, node := range placement.NewSite(nodes, nil).Nodes() {
+		site, moving := placement.NewSite(nodes, pods), group.PodsOff(node)
+		unfit := slices.ContainsFunc(append(moving, *waiting), func(pod corev1.Pod) bool {
+			defer site.Move(&pod, node)
+			return site.Fits(&pod, node) != nil
+		})
+		if !unfit && group.CanMove(node) == nil && (best == "" || len(moving) < len(group.PodsOff(best))) {
+			best = node
+		}
+	}
+	return best
+}

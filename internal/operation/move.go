@@ -1,0 +1,26 @@
+package operation
+
+import (
+	"fmt"
+
+	"github.com/rundigitalplatform/rookery/internal/claimref"
+)
+
+// MoveSpec is the spec of a [Move].
+type MoveSpec struct {
+	Namespace string `json:"namespace"`
+	Claim     string `json:"claim"`
+	To        string `json:"to"`
+}
+
+// Operation also locks the claims that move along, which are references from the spec's namespace.
+func (s MoveSpec) Operation(along []string) Operation {
+	name := s.Namespace + "/" + s.Claim
+	op := New(Move, fmt.Sprintf("Move %s to %s", name, s.To), s, name)
+	for _, claim := range along {
+		if claim != s.Claim {
+			op.Claims = append(op.Claims, claimref.Key(claim, s.Namespace))
+		}
+	}
+	return op
+}
