@@ -2,12 +2,17 @@ package mounts
 
 import (
 	"io"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -25,4 +30,30 @@ func TestAStalledDownloadHoldsUpNoHandover(t *testing.T) {
 			t.Errorf("the download ends with %v", err)
 		}
 	})
+}
+
+func TestUsersDoNotWriteBehindAReleasedFolder(t *testing.T) {
+	for _, c := range []struct {
+		state           folder.State
+		method          string
+		ofUser, refused bool
+	}{
+		{folder.Released, "PUT", true, true},
+		{folder.Released, "DELETE", true, true},
+		{folder.Importing, "POST", true, true},
+		{folder.Released, "GET", true, false},
+		{folder.Released, "PUT", false, false},
+		{folder.Attached, "PUT", true, false},
+		{folder.Orphaned, "PUT", true, false},
+	} {
+		claim := &v1.PersistentVolumeClaim{}
+		claim.Name = "cfg"
+		folder.Status{Peer: "h1", Path: "/srv/cfg", State: c.state}.Set(claim)
+		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, "/?path=a", nil)
+		r.SetPathValue("name", claim.Name)
+		New(Config{Client: fake.NewClientset(claim)}).serveFile(w, r, c.ofUser)
+		if strings.Contains(w.Body.String(), "h1:/srv/cfg") != c.refused {
+			t.Errorf("%+v: %s", c, w.Body)
+		}
+	}
 }

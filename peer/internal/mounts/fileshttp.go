@@ -16,8 +16,10 @@ import (
 	"golang.org/x/sys/unix"
 	authorizationv1 "k8s.io/api/authorization/v1"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -77,8 +79,28 @@ func parse(r *http.Request, ofUser bool) (fileops.Request, error) {
 	return req, nil
 }
 
+// checkWritable refuses a user's change while the claim's folder has the current data: the next attach would find both
+// sides changed, and move the folder's files aside.
+func (s *Server) checkWritable(ctx context.Context, r fileops.Request) error {
+	if r.Snapshot || methodOf(r.Op) == http.MethodGet {
+		return nil
+	}
+	claim, err := s.cfg.Client.CoreV1().PersistentVolumeClaims(r.Namespace).Get(ctx, r.Name, metav1.GetOptions{})
+	if err != nil {
+		return err
+	}
+	if f := folder.StatusOf(claim); f.State == folder.Released || f.State == folder.Importing {
+		return caller.Errorf(http.StatusConflict, "%s:%s has the current data, and this volume is only a copy: "+
+			"make the change there, or run `rookery compose up -d` first", f.Peer, f.Path)
+	}
+	return nil
+}
+
 func (s *Server) serveFile(w http.ResponseWriter, r *http.Request, ofUser bool) {
 	req, err := parse(r, ofUser)
+	if err == nil && ofUser {
+		err = s.checkWritable(r.Context(), req)
+	}
 	if err != nil {
 		caller.Reply(w, nil, err)
 		return
