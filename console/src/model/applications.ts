@@ -6,6 +6,7 @@ import type { Problem } from "../api/site";
 import { addressBook, type Address, type Ways } from "./addresses";
 import { byText, groupBy } from "./format";
 import { condition, isFinished, isReady, isUnknown, podState, type State } from "./pods";
+import { claimOf } from "./volumes";
 
 export type Workload = api.Deployment | api.StatefulSet | api.DaemonSet | api.ReplicaSet | api.CronJob | api.Job | api.Pod;
 
@@ -25,7 +26,7 @@ export interface Application {
   images: string[];
   services: api.Service[];
   addresses: Address[];
-  /** The names of its claims. */
+  /** The names of its claims; NAMESPACE/NAME for a borrowed one. */
   claims: string[];
 }
 
@@ -49,7 +50,7 @@ export function applications({ workloads, ...ways }: Ways & { workloads: Workloa
       kind: object.kind ?? "Pod", namespace, name, object, template, children, pods, ready, wanted,
       state: stateOf(object, pods, children),
       images: [...new Set(templatesInUse(object, children).flatMap((t) => t.spec?.containers.flatMap((c) => c.image ?? []) ?? []))],
-      claims: [...new Set(volumes.flatMap((v) => v.persistentVolumeClaim?.claimName ?? []))],
+      claims: [...new Set(volumes.flatMap((v) => claimOf(v) ?? []))],
       ...lookUp(namespace, template.metadata?.labels ?? {}),
     };
   });

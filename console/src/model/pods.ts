@@ -2,6 +2,7 @@
 
 import type { ContainerStateTerminated } from "kubernetes-types/core/v1";
 import type { Pod } from "../api/kinds";
+import { claimOf } from "./volumes";
 
 /** The colour of a state: it works, it is on its way, it needs a look, it is broken, or it rests. */
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
@@ -47,7 +48,7 @@ export function doubted(pod: Pod, away: readonly string[], noQuorum = false): Po
 }
 
 const mayBeFenced = ({ metadata, spec }: Pod) => !!metadata.ownerReferences?.some(({ kind }) => kind === "StatefulSet") ||
-  !!spec?.volumes?.some((volume) => volume.persistentVolumeClaim ?? volume.ephemeral);
+  !!spec?.volumes?.some((volume) => claimOf(volume) ?? volume.ephemeral);
 
 const unknown = "Unknown";
 

@@ -2,6 +2,7 @@
 
 import type { Autoscaler, Claim, HTTPRoute, Ingress, Stored } from "../../api/kinds";
 import type { Application, Workload } from "../../model/applications";
+import { borrowersOf } from "../../model/volumes";
 import { backendsOf, ordinalOf, ownedBy, usesClaim } from "./family";
 
 export const isCount = (text: string) => /^\d{1,6}$/.test(text.trim());
@@ -49,7 +50,7 @@ export function companionsOf(app: Application, { applications, ways, claims, aut
   const taken = deletingDeletes(app.object);
   const ofClaim = (claim: Claim): Companion => (taken && ordinalOf(app, claim.metadata.name) !== undefined
     ? { object: claim, fate: "goes", why: "The StatefulSet's claim retention policy deletes it." }
-    : decide(claim, others.find((other) => usesClaim(other, claim.metadata.name))?.name));
+    : decide(claim, others.find((other) => usesClaim(other, claim.metadata.name))?.name ?? borrowersOf(claim)[0]));
   const scaling = ({ spec }: Autoscaler) => spec?.scaleTargetRef.kind === app.kind && spec.scaleTargetRef.name === app.name;
   return [
     ...leading.map(({ way, user }) => decide(way, user)),

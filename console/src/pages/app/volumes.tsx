@@ -5,6 +5,7 @@ import { useVolumes, type Copy, type Volume } from "../../api/site";
 import type { Application } from "../../model/applications";
 import { bytes, byText } from "../../model/format";
 import { linkTo } from "../../model/links";
+import { claimOf } from "../../model/volumes";
 import { Ago, Badge, Meter, StateMark } from "../../ui/marks";
 import { Card } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
@@ -21,18 +22,19 @@ interface Row {
 /** Where the containers mount a claim. */
 function pathsOf(app: Application, claim: string): string {
   const paths = [app.template, ...app.pods].flatMap(({ spec }) => {
-    const names = spec?.volumes?.filter((v) => v.persistentVolumeClaim?.claimName === claim).map((v) => v.name) ?? [];
+    const names = spec?.volumes?.filter((v) => claimOf(v) === claim).map((v) => v.name) ?? [];
     return spec?.containers.flatMap((c) => c.volumeMounts ?? []).filter((m) => names.includes(m.name)) ?? [];
   });
   const idle = ordinalOf(app, claim) !== undefined && !app.claims.includes(claim);
   return idle ? "Kept for a pod that does not run" : [...new Set(paths.map((m) => m.mountPath))].join(", ");
 }
 
+/** Whether it has claims in its own namespace. */
 export const hasClaims = ({ claims, object }: Application) =>
-  claims.length > 0 || (object.kind === "StatefulSet" && !!object.spec?.volumeClaimTemplates?.length);
+  claims.some((name) => !name.includes("/")) || (object.kind === "StatefulSet" && !!object.spec?.volumeClaimTemplates?.length);
 
 export function Volumes({ app }: { app: Application }) {
-  return hasClaims(app) ? <VolumeTable app={app} /> : null;
+  return app.claims.length > 0 || hasClaims(app) ? <VolumeTable app={app} /> : null;
 }
 
 function VolumeTable({ app }: { app: Application }) {
@@ -44,7 +46,10 @@ function VolumeTable({ app }: { app: Application }) {
     const claim = claims.find(({ metadata }) => metadata.name === name);
     return { name, claim, volume: volumes?.find((volume) => volume.name === claim?.spec?.volumeName) };
   });
-  const link = ({ name, claim }: Row) => claim && linkTo({ kind: kinds.claims.kind, namespace, name });
+  const link = ({ name, claim }: Row) => {
+    const { kind } = kinds.claims, [owner, borrowed] = name.split("/");
+    return borrowed ? linkTo({ kind, namespace: owner, name: borrowed }) : claim && linkTo({ kind, namespace, name });
+  };
   return rows.length > 0 && (
     <Card title="Volumes" flush>
       <Table label="Volumes" rows={rows} rowKey={({ name }) => name} empty={null} columns={[
@@ -58,6 +63,7 @@ function VolumeTable({ app }: { app: Application }) {
 }
 
 function Use({ name, claim, volume }: Row) {
+  if (name.includes("/")) return <>Shared by project {name.split("/")[0]}</>;
   if (!claim) return <StateMark state={{ text: "No such claim", tone: "bad" }} />;
   const { phase = "Pending", capacity } = claim.status ?? {};
   if (phase !== "Bound") return <StateMark state={{ text: phase, tone: "warn" }} />;

@@ -8,13 +8,14 @@ import { useUsage } from "../../api/site";
 import { useObject } from "../../api/watch";
 import { go, place } from "../../frame/place";
 import { bytes, quantity } from "../../model/format";
+import { borrowersOf, folderOf } from "../../model/volumes";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
 import { TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import { persistentVolumes } from "./api";
-import { asQuantity, fate, makerOf, requestOf, sizeFault, type Holding } from "./model";
+import { asQuantity, fate, isInUse, makerOf, requestOf, sizeFault, type Holding } from "./model";
 import { UsedBy } from "./parts";
 import type { ClaimDialog } from "./dialogs";
 
@@ -40,12 +41,12 @@ export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, volu
 };
 
 export const DeleteClaim: ClaimDialog = (props) => {
-  const { holding, close } = props;
-  if (holding.pods.every((pod) => pod.finished)) return <DeleteUnused {...props} />;
+  const { holding, close } = props, cure = borrowersOf(holding.claim).length > 0 ? "Take down" : "Stop or delete";
+  if (!isInUse(holding)) return <DeleteUnused {...props} />;
   // The API would take the deletion, which cannot be called off, and carry it out when the pod next restarts.
   return (
     <Dialog title={`${holding.name} is in use`} onClose={close}>
-      <p>Stop or delete <UsedBy holding={holding} /> first. Then the volume can be deleted.</p>
+      <p>{cure} <UsedBy holding={holding} /> first. Then the volume can be deleted.</p>
     </Dialog>
   );
 };
@@ -81,9 +82,10 @@ function FateByPolicy({ holding, volume }: { holding: Holding; volume: string })
 }
 
 function Consequences({ holding }: { holding: Holding }) {
-  const { claim, applications, pods } = holding, manager = makerOf(claim);
+  const { claim, applications, pods } = holding, manager = makerOf(claim), folder = folderOf(claim);
   return (
     <>
+      {folder && <p>{folder.where} stays, with the current data.</p>}
       {applications.length > 0 && (
         <p><UsedBy holding={holding} /> names this claim. Its next pod will not start, or will get an empty volume.</p>
       )}

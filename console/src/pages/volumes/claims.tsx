@@ -8,6 +8,7 @@ import { useVolumes } from "../../api/site";
 import { useList } from "../../api/watch";
 import { bytes, count } from "../../model/format";
 import { linkTo } from "../../model/links";
+import { borrowersOf, folderOf } from "../../model/volumes";
 import { StateMark } from "../../ui/marks";
 import { Menu } from "../../ui/menu";
 import { Await, Empty } from "../../ui/notes";
@@ -22,7 +23,7 @@ import { CopyMark, Offer, Use, UsedBy } from "./parts";
 export function ClaimList({ namespace }: { namespace: string }) {
   const [filter, setFilter] = useState("");
   const wanted = (h: Holding) => matches(filter, h.namespace, h.name, h.volume?.peer, claimState(h).text,
-    ...h.applications.map((a) => a.name));
+    folderOf(h.claim)?.where, ...borrowersOf(h.claim), ...h.applications.map((a) => a.name));
   return (
     <Await live={useHoldings(namespace)}>
       {(all) => (
@@ -58,7 +59,10 @@ function summary(all: Holding[]): string {
 const columns = (namespace: string): Column<Holding>[] => [
   {
     title: "Claim", sort: (h) => h.name,
-    cell: (h) => <Name href={url`#/volume/${h.namespace}/${h.name}`} sub={!namespace && h.namespace}>{h.name}</Name>,
+    cell: (h) => {
+      const sub = [!namespace && h.namespace, folderOf(h.claim)?.where].filter(Boolean).join(", ");
+      return <Name href={url`#/volume/${h.namespace}/${h.name}`} sub={sub}>{h.name}</Name>;
+    },
   },
   { title: "State", sort: (h) => claimState(h).text, cell: (h) => <StateMark state={claimState(h)} /> },
   { title: "Use", sort: (h) => h.used ?? 0, cell: (h) => <Use holding={h} /> },

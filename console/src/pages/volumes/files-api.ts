@@ -10,7 +10,12 @@ export interface FilePath {
   claim: string;
   snapshot: string;
   path: string;
+  readOnly?: boolean;
+  /** In the claim of a single mounted file: the real name of `claimedFile`. */
+  single?: string;
 }
+
+export const claimedFile = "file";
 
 export interface Entry {
   name: string;
@@ -31,7 +36,8 @@ export interface Listing {
 
 export const below = (at: FilePath, name: string): FilePath => ({ ...at, path: at.path ? `${at.path}/${name}` : name });
 
-export const nameOf = ({ path }: FilePath) => path.slice(path.lastIndexOf("/") + 1);
+export const nameOf = ({ path, single }: FilePath) =>
+  (single && path === claimedFile ? single : path.slice(path.lastIndexOf("/") + 1));
 
 export const routeOf = ({ namespace, claim, snapshot, path }: FilePath) =>
   url`/rookery/v1/namespaces/${namespace}/files/${snapshot || claim}?path=${path}` + (snapshot && "&snapshot");
@@ -56,13 +62,14 @@ export interface Version {
   etag: string;
   /** Undefined unless it is text in UTF-8, of 1 MiB at most. */
   text?: string;
+  large?: boolean;
 }
 
 export async function readText(at: FilePath): Promise<Version> {
   const answer = await ask(routeOf(at)), etag = answer.headers.get("ETag") ?? "";
   if (Number(answer.headers.get("Content-Length")) > 1 << 20) {
     await answer.body?.cancel();
-    return { etag };
+    return { etag, large: true };
   }
   const bytes = new Uint8Array(await answer.arrayBuffer().catch(brokenOff));
   return { etag, text: bytes.includes(0) ? undefined : decoded(bytes) };

@@ -3,10 +3,12 @@
 import { ChevronRight, Download, Plus, RefreshCw, Trash2, Upload } from "lucide-preact";
 import { Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
-import { ask, post } from "../../api/client";
+import { ask, failureOf, post } from "../../api/client";
+import type { Claim } from "../../api/kinds";
 import { refresh, usePoll } from "../../api/poll";
 import { hold, place } from "../../frame/place";
 import { bytes, byText, count } from "../../model/format";
+import { folderOf, singleFileOf } from "../../model/volumes";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen, openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
@@ -17,17 +19,28 @@ import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { Filter, matches, Name, Table } from "../../ui/table";
 import { OneFile } from "./file";
-import { below, downloadFile, pageOf, put, routeOf, type Entry, type FilePath, type Listing } from "./files-api";
+import {
+  below, claimedFile, downloadFile, nameOf, pageOf, put, routeOf, type Entry, type FilePath, type Listing,
+} from "./files-api";
 
-export function Files({ namespace, claim }: { namespace: string; claim: string }) {
-  const { query } = place.value, file = query.get("file");
-  const at = { namespace, claim, snapshot: query.get("snapshot") ?? "", path: file ?? query.get("folder") ?? "" };
+export function Files({ namespace, claim, object }: { namespace: string; claim: string; object?: Claim }) {
+  const { query } = place.value, file = query.get("file"), snapshot = query.get("snapshot") ?? "";
+  const folder = object && folderOf(object);
+  const at = {
+    namespace, claim, snapshot, path: file ?? query.get("folder") ?? "",
+    readOnly: !!snapshot || folder?.released, single: object && singleFileOf(object),
+  };
   const names = at.path.split("/").filter(Boolean), View = file ? OneFile : Folder;
   return (
     <>
       {at.snapshot && (
         <Note tone="idle" title={`These are the files of the snapshot ${at.snapshot}, which are read-only`}
           action={<ButtonLink href={pageOf({ ...at, snapshot: "", path: "" })}>Current files</ButtonLink>} />
+      )}
+      {!snapshot && folder?.released && (
+        <Note tone="warn" title={`This is a read-only copy: ${folder.where} has the current data`}>
+          Make changes there, or bring the project up first.
+        </Note>
       )}
       {names.length > 0 && (
         <nav class="crumbs volume-path" aria-label="Path">
@@ -36,7 +49,7 @@ export function Files({ namespace, claim }: { namespace: string; claim: string }
               <a href={pageOf({ ...at, path: names.slice(0, i).join("/") })}>{name}</a><ChevronRight size={13} aria-hidden />
             </Fragment>
           ))}
-          <strong>{names.at(-1)}</strong>
+          <strong>{nameOf(at)}</strong>
         </nav>
       )}
       <View key={routeOf(at)} at={at} />
@@ -53,7 +66,7 @@ function Folder({ at }: { at: FilePath }) {
         <>
           <div class="row">
             <Filter label="Filter files" value={filter} onValue={setFilter} />
-            {!at.snapshot && <Add at={at} items={items} />}
+            {!at.readOnly && <Add at={at} items={items} />}
             <Button icon={RefreshCw} label="Refresh" onClick={refresh} />
           </div>
           {truncated && (
@@ -62,7 +75,7 @@ function Folder({ at }: { at: FilePath }) {
             </Note>
           )}
           <Card flush>
-            <Entries at={at} rows={items.filter((e) => matches(filter, e.name))}
+            <Entries at={at} rows={items.filter((e) => matches(filter, nameOf(below(at, e.name))))}
               none={items.length > 0 ? "No file matches" : "This folder is empty"} />
           </Card>
         </>
@@ -73,19 +86,23 @@ function Folder({ at }: { at: FilePath }) {
 
 function Entries({ at, rows, none }: { at: FilePath; rows: Entry[]; none: string }) {
   const isFolder = (e: Entry) => e.kind === "directory";
+  const garbled = (e: Entry) => e.name.includes("\ufffd"); // JSON has lost its bytes, so no request can name it
+  const shown = (e: Entry) => nameOf(below(at, e.name));
   const name = (e: Entry) => {
     const path = below(at, e.name);
+    if (garbled(e)) return <Name sub="its name is not UTF-8: mount the volume to reach it">{e.name}</Name>;
     if (isFolder(e)) return <Name href={pageOf(path)}>{e.name}/</Name>;
-    if (e.kind === "file") return <Name href={pageOf(path, "file")} sub={e.torn && "partly written"}>{e.name}</Name>;
+    if (e.kind === "file") return <Name href={pageOf(path, "file")} sub={e.torn && "partly written"}>{shown(e)}</Name>;
     return <Name sub={e.kind === "symlink" ? "symlink" : "special file"}>{e.name}</Name>;
   };
-  const actions = (e: Entry) => (
+  const actions = (e: Entry) => !garbled(e) && (
     <>
       {e.kind === "file" && (
-        <Button small look="quiet" icon={Download} label={`Download ${e.name}`} onClick={() => downloadFile(below(at, e.name))} />
+        <Button small look="quiet" icon={Download} label={`Download ${shown(e)}`}
+          onClick={() => downloadFile(below(at, e.name))} />
       )}
-      <Menu small label={`Actions for ${e.name}`}
-        items={[!at.snapshot && { label: "Delete", icon: Trash2, danger: true, run: () => { deleteEntry(at, e); } }]} />
+      <Menu small label={`Actions for ${shown(e)}`}
+        items={[!at.readOnly && { label: "Delete", icon: Trash2, danger: true, run: () => { deleteEntry(at, e); } }]} />
     </>
   );
   return (
@@ -103,48 +120,65 @@ function Entries({ at, rows, none }: { at: FilePath; rows: Entry[]; none: string
 
 function deleteEntry(at: FilePath, { name, kind, etag }: Entry) {
   confirmThen({
-    title: `Delete ${name}?`, action: "Delete", danger: true,
+    title: `Delete ${nameOf(below(at, name))}?`, action: "Delete", danger: true,
     body: kind === "directory" ? "A folder is deleted only if it is empty." : "Only a restore point can bring it back.",
     run: () => ask(routeOf(below(at, name)), { method: "DELETE", headers: { "If-Match": etag } }),
   });
 }
 
 function upload(at: FilePath, items: Entry[], files: File[]) {
-  const old = (file: File) => items.find((e) => e.name === file.name), replaced = files.filter(old).map((f) => f.name);
-  const left = new Set(files); // a second try goes on with these
+  const target = (file: File) => (at.single ? claimedFile : file.name);
+  const old = (file: File) => items.find((e) => e.name === target(file));
+  const names = (some: File[]) => some.map((file) => at.single ?? file.name).join(", ");
+  const blocked = files.filter((file) => (old(file)?.kind ?? "file") !== "file"), replaced = files.filter(old);
+  if (blocked.length > 0) {
+    openDialog((close) => (
+      <Dialog title="Nothing was uploaded" onClose={close}>
+        <p>An upload cannot replace a folder, a symlink or a special file. Delete or leave out {names(blocked)}.</p>
+      </Dialog>
+    ));
+    return;
+  }
+  let sent = 0; // a second try goes on from here
   const send = async () => {
-    for (const file of left) {
-      await put(below(at, file.name), file, old(file)?.etag);
-      left.delete(file);
+    for (const file of files.slice(sent)) {
+      await put(below(at, target(file)), file, old(file)?.etag).catch((thrown: unknown) => {
+        if (sent === 0) throw thrown;
+        const done = names(files.slice(0, sent)), left = names(files.slice(sent));
+        throw new Error(`Uploaded: ${done}. Not uploaded: ${left}. ${failureOf(thrown).message}`);
+      });
+      sent++;
     }
   };
   confirmThen({
     title: `Upload ${count(files.length, "file")} (${bytes(files.reduce((sum, f) => sum + f.size, 0))})?`,
-    body: `This replaces ${replaced.join(", ") || "no file"}.`, action: "Upload", danger: replaced.length > 0,
+    body: `This replaces ${names(replaced) || "no file"}.`, action: "Upload", danger: replaced.length > 0,
     run: () => send().finally(hold()),
   });
 }
 
 function Add({ at, items }: { at: FilePath; items: Entry[] }) {
   const input = useRef<HTMLInputElement>(null);
+  const create = () => { openDialog((close) => <Create at={at} items={items} close={close} />); };
   return (
     <>
       <Button icon={Upload} onClick={() => input.current?.click()}>Upload</Button>
-      <input ref={input} type="file" multiple hidden onChange={({ currentTarget }) => {
+      <input ref={input} type="file" multiple={!at.single} hidden onChange={({ currentTarget }) => {
         if (currentTarget.files?.length) upload(at, items, [...currentTarget.files]);
         currentTarget.value = ""; // so that the same file can be chosen again
       }} />
-      <Button icon={Plus} onClick={() => { openDialog((close) => <Create at={at} close={close} />); }}>New</Button>
+      {!at.single && <Button icon={Plus} onClick={create}>New</Button>}
     </>
   );
 }
 
-function Create({ at, close }: { at: FilePath; close: () => void }) {
+function Create({ at, items, close }: { at: FilePath; items: Entry[]; close: () => void }) {
   const [name, setName] = useState(""), [kind, setKind] = useState("file");
+  const fault = items.some((e) => e.name === name) ? `${name} exists already.` : undefined;
   const run = () => (kind === "file" ? put(below(at, name), "") : post(routeOf(below(at, name))));
   return (
-    <Dialog title={`New ${kind}`} onClose={close} action={{ label: "Create", run, disabled: !name }}>
-      <TextField label="Name" value={name} onValue={setName} mono />
+    <Dialog title={`New ${kind}`} onClose={close} action={{ label: "Create", run, disabled: !name || !!fault }}>
+      <TextField label="Name" value={name} onValue={setName} error={fault} mono />
       <Segments label="Kind" value={kind} onValue={setKind} options={[["file", "File"], ["folder", "Folder"]]} />
     </Dialog>
   );

@@ -1,7 +1,7 @@
 import { expect, test } from "@playwright/test";
 import type { Claim } from "../../api/kinds";
 import type { Application } from "../../model/applications";
-import { withMachines } from "../../model/volumes";
+import { folderOf, withMachines } from "../../model/volumes";
 import { claimState, fate, holding, nameFault, sizeFault, takenAt, type Holding } from "./model";
 import type { Volume } from "./types";
 
@@ -37,6 +37,7 @@ test("the state of a claim is the gravest thing about it", () => {
   const pending = claim({}, { status: { phase: "Pending" } }), web = [application()];
   const cases: [string, Holding][] = [
     ["In use", holding(claim(), volume(), web)],
+    ["In use", holding(claim({ annotations: { "rookery.io/lent-to": "player" } }), volume(), [])],
     ["Not in use", holding(claim(), volume(), [application({ pods: [pod("Succeeded")] })])],
     ["Waits for a pod", holding(pending, undefined, [])],
     ["Pending", holding(pending, undefined, web)],
@@ -88,4 +89,10 @@ test("what is on a machine that is away does not count", () => {
   expect(["h1", "h2", "h3"].map((away) => state(without(away)))).toEqual(["Machine away", "Copy away", "Not in use"]);
   expect(without("h2").copies?.[0]?.at).toBeUndefined();
   expect(state(without("", { ...copied, kind: "local", peer: "h9", copies: [] }))).toBe("Lost");
+});
+
+test("the folder of a claim", () => {
+  const of = (status: string) => folderOf(claim({ annotations: { "rookery.io/folder": status } }));
+  expect(of('{"peer":"h1","path":"/srv","state":"released"}')).toEqual({ where: "h1:/srv", released: true });
+  expect(['{"peer":"","path":"/srv","state":"orphaned"}', "null", "{"].map(of)).toEqual([undefined, undefined, undefined]);
 });

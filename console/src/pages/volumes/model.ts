@@ -6,6 +6,7 @@ import { managerOf } from "../../editor/manager";
 import type { Application } from "../../model/applications";
 import { bytes, quantity } from "../../model/format";
 import type { State } from "../../model/pods";
+import { borrowersOf } from "../../model/volumes";
 import type { Snapshot, Volume } from "./types";
 
 export const scheduleKey = "rookery.io/snapshots";
@@ -48,9 +49,11 @@ export const lacksFiles = (volume?: Volume) => !!volume?.importing || !!volume?.
 /** Whether its only files were on a machine that was removed. */
 export const isLost = (volume?: Volume) => volume?.kind === "local" && !!volume.removed && !lacksFiles(volume);
 
+export const isInUse = ({ claim, pods }: Holding) => pods.some((pod) => !pod.finished) || borrowersOf(claim).length > 0;
+
 /** The gravest thing that there is to say. */
-export function claimState({ claim, volume, size, used = 0, pods }: Holding): State {
-  const inUse = pods.some((pod) => !pod.finished);
+export function claimState(held: Holding): State {
+  const { claim, volume, size, used = 0 } = held, inUse = isInUse(held);
   if (claim.metadata.deletionTimestamp) return { text: "Being deleted", tone: "warn" };
   if (claim.status?.phase === "Lost") return { text: "Lost", tone: "bad" };
   if (claim.status?.phase !== "Bound") {

@@ -4,17 +4,19 @@ import { Fragment } from "preact";
 import type { Copy } from "../../api/site";
 import { bytes } from "../../model/format";
 import { linkTo } from "../../model/links";
+import { borrowersOf } from "../../model/volumes";
 import { Button } from "../../ui/button";
 import { Ago, Meter } from "../../ui/marks";
 import type { Item } from "../../ui/menu";
 import { copyState, type Holding } from "./model";
 import "./volumes.css";
 
-export function UsedBy({ holding: { applications } }: { holding: Holding }) {
-  return (
-    <>{applications.map((a, i) =>
-      <Fragment key={a.kind + a.name}>{i > 0 && ", "}<a href={linkTo(a)}>{a.name}</a></Fragment>)}</>
-  );
+export function UsedBy({ holding: { applications, claim } }: { holding: Holding }) {
+  const users = [
+    ...applications.map((a) => <a key={a.kind + a.name} href={linkTo(a)}>{a.name}</a>),
+    ...borrowersOf(claim).map((name) => `project ${name}`),
+  ];
+  return <>{users.map((user, i) => <Fragment key={i}>{i > 0 && ", "}{user}</Fragment>)}</>;
 }
 
 export function Use({ holding: { name, size, used } }: { holding: Holding }) {

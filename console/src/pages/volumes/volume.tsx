@@ -9,6 +9,7 @@ import { useProblemsOf, useUsage } from "../../api/site";
 import type { PageProps } from "../../frame/routes";
 import { bytes } from "../../model/format";
 import { linkTo } from "../../model/links";
+import { borrowersOf, folderOf } from "../../model/volumes";
 import { ButtonLink } from "../../ui/button";
 import { Chart } from "../../ui/chart";
 import { Events } from "../../ui/events";
@@ -53,7 +54,7 @@ export function Volume({ parts: [namespace = "", name = "", tab] }: PageProps) {
       ]} />
       <Tasks about={({ claims, ended }) => !!claims?.includes(`${namespace}/${name}`) && !(ended && Date.parse(ended) < created)} />
       {points ? <PointList namespace={namespace} of={name} />
-        : files ? <Files namespace={namespace} claim={name} />
+        : files ? <Files namespace={namespace} claim={name} object={holding?.claim} />
         : <Await live={live}>{(found) => (found ? <Details holding={found} /> : missing)}</Await>}
       {!points && holding === null && <KeptOf namespace={namespace} name={name} />}
     </>
@@ -104,7 +105,9 @@ function Trouble({ holding }: { holding: Holding }) {
   const backups = user.value?.admin && <ButtonLink href="#/volumes/backups">Show backups</ButtonLink>;
   if (claim.metadata.deletionTimestamp) {
     const names = pods.map((pod) => pod.name).join(", ");
-    return <Note tone="warn" title="It is being deleted">It goes with its last pod{names && `: ${names}`}.</Note>;
+    const borrowers = borrowersOf(claim).join(", ");
+    const when = borrowers ? `when these projects are down: ${borrowers}` : `with its last pod${names && `: ${names}`}`;
+    return <Note tone="warn" title="It is being deleted">It goes {when}.</Note>;
   }
   if (lacksFiles(volume)) {
     return (
@@ -159,7 +162,8 @@ function About({ holding }: { holding: Holding }) {
     <Card title="Details" actions={<ButtonLink small look="quiet" href={yaml}>YAML</ButtonLink>}>
       <Facts facts={[
         ["Use", <Use holding={holding} />],
-        ["Used by", applications.length > 0 ? <UsedBy holding={holding} /> : "nothing"],
+        ["Path", folderOf(claim)?.where],
+        ["Used by", applications.length + borrowersOf(claim).length > 0 ? <UsedBy holding={holding} /> : "nothing"],
         ["Class", storageClassName],
         ["Made from", dataSource && `${dataSource.kind} ${dataSource.name}`],
         ["Comes from", makerOf(claim)],
