@@ -18,9 +18,12 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
@@ -61,6 +64,13 @@ File locks do not reach the pods: do not open a database that one of them has op
 			job.Route += "?readonly"
 		} else if err := client.transfer().Provision(c.Context(), namespace, name); err != nil {
 			return err
+		}
+		// The mount itself tells of a claim that cannot be read.
+		if claim, err := client.transfer().API.CoreV1().PersistentVolumeClaims(namespace).Get(c.Context(), name, metav1.GetOptions{}); err == nil {
+			if f := folder.StatusOf(claim); f.State == folder.Released && !snapshot {
+				fmt.Fprintf(c.ErrOrStderr(), "Warning: its project is down, and %s has the current data. Make changes there.\n",
+					cli.Printable(f.Peer+":"+f.Path))
+			}
 		}
 		return runMount(c.Context(), job, c.OutOrStdout())
 	}

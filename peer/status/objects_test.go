@@ -17,6 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
@@ -240,6 +241,7 @@ func TestObjects(t *testing.T) {
 		"a claim has lost its folder": {func(o *Objects) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data,
  annotations: {rookery.io/folder: '{"path":"/srv/db","state":"orphaned"}'}}, status: {phase: Bound}}`))
+			o.Pods[0].Spec.Volumes = []corev1.Volume{{VolumeSource: claimref.Source("data")}}
 		}, "claim/shop/data/folder warning hidden: is no longer what /srv/db shows"},
 		"a claim does not grow": {func(o *Objects) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](
