@@ -49,7 +49,7 @@ KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test console-test system-test soak kills check bench fuzz packages npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test console-test system-test soak kills month check bench fuzz packages npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -231,6 +231,14 @@ bin/systems/debian13 bin/systems/podman6: bin/systems/%:
 	test/systems/root.sh $* $@
 	echo 'module systems' >$(@D)/go.mod # so that ./... does not walk through them
 
+# The hosts of `make month`, with the clients that its script uses, and the files of its image.
+bin/systems/docker:
+	test/systems/root.sh debian13 $@ docker.io docker-cli docker-compose git jq mosquitto-clients
+	echo 'module systems' >$(@D)/go.mod
+
+bin/month.tar: test/compose/testdata/month/image.sh | bin/systems/docker
+	$< $@
+
 # The program of an earlier commit, for test/release. Go's cache serves as far as that commit has today's GOFLAGS.
 bin/rookery-%: | deps-go
 	@git cat-file -e '$*^{commit}' || { echo 'this clone lacks commit $*: run `git fetch --unshallow`' >&2; exit 1; }
@@ -266,7 +274,7 @@ bin/guest: bin/.inputs/runtime/runtimetest/guestcmd
 # Every test in full: each network with each IP family, long walks, hundreds of kills; then fuzzing. It takes hours.
 soak: deps-soak build
 	$(MAKE) unit-race
-	$(MAKE) in-process lab-test console-test system-test kills vm-test fuzz SHORT=
+	$(MAKE) in-process lab-test console-test system-test kills month vm-test fuzz SHORT=
 
 # Debian 13 on its own kernel in QEMU, one machine after the other (docs/lab.md). RUN=TestSELinux runs that one alone.
 .PHONY: vm-test
@@ -280,6 +288,10 @@ bin/vm/disk: test/vm/disk.sh test/systems/root.sh $(shell find test/vm/guest -ty
 # The daemon killed at random moments while it starts a pod, as often as is promised.
 kills: build bin/gotestsum
 	ROOKERY_KILLS=$(KILLS) test/run.sh kills ./test/restarts -- -count=1 -timeout 0 -run '^TestKilledWhileStarting$$'
+
+# A month of habits with real applications, under Docker and under Rookery. RUN=docker, here, elsewhere or faults runs one.
+month: build bin/gotestsum bin/systems/docker bin/month.tar
+	ROOKERY_LAB_SYSTEM=docker test/run.sh month ./test/compose -- -count=1 -timeout 0 -run '^TestMonth$$$(RUN:%=/^%$$)'
 
 # The console's types and linter, and that the vendored libraries are those of the lock file.
 .PHONY: check-console

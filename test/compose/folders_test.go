@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -21,9 +22,11 @@ services:
   db: {<<: *sleeper, volumes: ["DIR/../db:/db"]}
 `
 
-// habits are what users do in a project's directory, with what that prints under Docker. c is Compose, and app and db
-// run a line in a service.
-var habits = []struct{ do, want string }{
+// A habit is what users do in a project's directory, with the words that this prints under Docker. c is Compose.
+type habit struct{ do, want string }
+
+// In these, app and db run a line in a service.
+var habits = []habit{
 	{`c up -d --folders=live; app 'cat /data/first /etc/app.conf'; db 'cat /db/rows'`, "first open 1"},
 	{`app 'echo photo >/data/upload'; db 'echo 2 >>/db/rows'; cat data/upload ../db/rows`, "photo 1 2"},
 	{`echo scan >data/inbox/a; ln data/inbox/a data/b; app 'cat /inbox/a; stat -c %h /data/b'`, "scan 2"},
@@ -34,74 +37,135 @@ var habits = []struct{ do, want string }{
 	{`db 'echo 3 >>/db/rows'; c down -v; cat ../db/rows; ls -A . ..`, "1 2 3 .: app.conf backup.tar compose.yaml data ..: db NAME"},
 }
 
-// practise runs the habits, and calls between after each but the last.
-func practise(t *testing.T, name string, between func(p *project)) {
+// A routine is the habits of one project. Each runs in a new Bash on h1.
+type routine struct {
+	*project
+	compose string // the command
+	prelude string // functions; ready succeeds if the services and their folders answer
+	habits  []habit
+}
+
+// sleepers is the routine of habitsFile.
+func sleepers(t *testing.T, name string) routine {
 	p := newProject(t, name, map[string]string{
 		"data/first": "first\n", "app.conf": "open\n", "../db/rows": "1\n",
 	})
 	p.write("compose.yaml", strings.Replace(habitsFile, "DIR", p.dir, 1))
-	const prelude = `set -e; cd "$0"; c() { out=$(rookery compose "$@" 2>&1) || { echo "$out"; false; }; }
-app() { rookery compose exec -T app sh -ec "$1"; }; db() { rookery compose exec -T db sh -ec "$1"; }; `
-	for i, habit := range habits {
-		got := strings.Join(strings.Fields(cluster.Must(t, p.host, "sh", "-c", prelude+habit.do, p.dir)), " ")
-		if want := strings.ReplaceAll(habit.want, "NAME", name); got != want {
-			t.Fatalf("%s\ngot  %s\nwant %s", habit.do, got, want)
+	const prelude = `app() { $COMPOSE exec -T app sh -ec "$1"; }; db() { $COMPOSE exec -T db sh -ec "$1"; }
+ready() { cat data/first ../db/rows; for s in app db; do test -z "$($s true 2>&1)"; done; }`
+	return routine{p, "rookery compose", prelude, habits}
+}
+
+// do returns what a script has printed on both streams.
+func (r routine) do(script string) (string, error) {
+	const common = `set -eo pipefail; umask 022; cd "$0"; COMPOSE=$1
+quietly() { out=$("$@" 2>&1) || { echo "$out"; false; }; }; c() { quietly $COMPOSE "$@"; }
+`
+	cmd, err := cluster.Command(r.t.Context(), r.host,
+		"timeout", "10m", "bash", "-c", common+r.prelude+"\n"+script, r.dir, r.compose)
+	if err != nil {
+		return "", err
+	}
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return "", fmt.Errorf("%s\n%w: %s", script, err, out)
+	}
+	return string(out), nil
+}
+
+func (r routine) isUp() bool { return r.must("ps", "-q") != "" }
+
+// practise runs the habits, and calls between after each but the last.
+func (r routine) practise(between func(routine)) {
+	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
+	for i, habit := range r.habits {
+		r.t.Log(time.Now().Format(time.TimeOnly), strings.Split(habit.do, "\n")[0])
+		out, err := r.do(habit.do)
+		if err != nil {
+			r.t.Fatal(err)
 		}
-		if i < len(habits)-1 {
-			between(p)
+		if got, want := words(out), words(strings.ReplaceAll(habit.want, "NAME", r.name)); got != want {
+			r.t.Fatalf("%s\ngot  %s\nwant %s", habit.do, got, want)
+		}
+		if i < len(r.habits)-1 {
+			between(r)
 		}
 	}
 }
 
-func TestFolderHabits(t *testing.T) {
-	t.Parallel()
-	practise(t, "habits", func(p *project) {
-		if p.must("ps", "-q") != "" {
-			onePeer(p)
+// settle waits until all that was written is replicated, and a project that is up answers.
+func (r routine) settle(up bool) {
+	since := time.Now()
+	labtest.Eventually(r.t, labtest.Patience, func() error {
+		volumes, err := cluster.Volumes(r.t.Context(), "h1", r.name)
+		for _, v := range volumes {
+			err = errors.Join(err, v.Copied(since))
 		}
+		if err == nil && up {
+			_, err = r.do("ready")
+		}
+		return err
 	})
 }
 
-// ROOKERY_SEED repeats a run.
-func TestFolderHabitsWithFaults(t *testing.T) {
-	labtest.Soak(t)
+// keepOn moves the services to a peer whenever they are on another.
+func keepOn(peer string) func(routine) {
+	return func(r routine) {
+		if !r.isUp() || onePeer(r.project) == peer {
+			return
+		}
+		claim := cluster.Must(r.t, r.host, "rookery", "-n", r.name, "get", "pvc", "-o", "jsonpath={.items[0].metadata.name}")
+		cluster.Must(r.t, r.host, "rookery", "volumes", "move", r.name+"/"+claim, peer)
+		r.settle(true)
+		if on := onePeer(r.project); on != peer {
+			r.t.Fatalf("the services are on %s after a move to %s", on, peer)
+		}
+	}
+}
+
+// faults strikes the folders' machine or that of the services, for a moment or for longer than a failover takes. It
+// waits for replication first, so nothing may be lost. ROOKERY_SEED repeats a run.
+func faults(t *testing.T) func(routine) {
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("ROOKERY_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
 	random := rand.New(rand.NewPCG(seed, 0))
-	practise(t, "habits-faults", func(p *project) {
-		up := p.must("ps", "-q") != ""
-		settle := func() {
-			since := time.Now()
-			labtest.Eventually(t, labtest.Patience, func() error {
-				volumes, err := cluster.Volumes(t.Context(), "h1", p.name)
-				for _, v := range volumes {
-					err = errors.Join(err, v.Copied(since))
-				}
-				if err == nil && up {
-					_, err = cluster.Run(t.Context(), "h1", "sh", "-ec",
-						`cd "$0"; cat data/first ../db/rows; for s in app db; do test -z "$(rookery compose exec -T $s true 2>&1)"; done`, p.dir)
-				}
-				return err
-			})
+	kinds := []struct {
+		name   string
+		strike func(context.Context, string) error
+	}{{"a power loss", cluster.Crash}, {"a reboot", cluster.Poweroff}, {"a killed daemon", cluster.Kill}}
+	return func(r routine) {
+		if random.IntN(3) == 0 { // or else no fault would strike both after the first failover
+			keepOn("h1")(r)
 		}
-		settle()
-		host, crash, away := "h1", random.IntN(3) > 0, time.Duration(random.IntN(2))*25*time.Second
+		up := r.isUp()
+		r.settle(up)
+		host, kind, away := "h1", kinds[random.IntN(len(kinds))], time.Duration(random.IntN(2))*25*time.Second
 		if up && random.IntN(2) == 0 {
-			host = onePeer(p)
+			host = onePeer(r.project)
 		}
-		t.Logf("seed %d: %s is away for %v, crashed: %v", seed, host, away, crash)
-		if crash {
-			err = cluster.Crash(t.Context(), host)
-		} else {
-			err = cluster.Kill(t.Context(), host)
-		}
+		t.Logf("seed %d: %s is away for %v after %s", seed, host, away, kind.name)
+		err := kind.strike(t.Context(), host)
 		time.Sleep(away)
 		if err := errors.Join(err, cluster.Start(t.Context(), host, cluster.Flags...)); err != nil {
 			t.Fatal(err)
 		}
 		cluster.AllReady(t, labtest.Patience)
-		settle()
+		r.settle(up)
+	}
+}
+
+func TestFolderHabits(t *testing.T) {
+	t.Parallel()
+	sleepers(t, "habits").practise(func(r routine) {
+		if r.isUp() {
+			onePeer(r.project)
+		}
 	})
+}
+
+func TestFolderHabitsWithFaults(t *testing.T) {
+	labtest.Soak(t)
+	sleepers(t, "habits-faults").practise(faults(t))
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// Each directory in testdata is a project. Its steps.sh runs it and prints what its containers see, and seen.txt is what
+// Each directory in testdata is a project. A steps.sh runs it and prints what its containers see, and seen.txt is what
 // that prints with Docker Compose.
 
 // TestSameAsDockerCompose wants each project to print its seen.txt with Rookery.
