@@ -11,16 +11,21 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab"
 )
 
-// serveFiles gives this peer a volume with files, and an SSH server on the address $2 that has it at $0/files.
-const serveFiles = `cd $0; mkdir m
-rookery apply -f - <<END
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata: {name: files}
-spec: {storageClassName: local, accessModes: [ReadWriteOnce], resources: {requests: {storage: 2G}}}
+// liveFolder makes $0/site/files a live folder of this peer, whose service and volume are on h2.
+const liveFolder = `mkdir -p $0/site/files/{1GB,20000-files}; cd $0/site
+cat >compose.yaml <<END
+services:
+  app:
+    image: localhost/busybox:1
+    command: sleep infinity
+    volumes: [./files:/files]
+    deploy: {placement: {constraints: [node.hostname == h2]}}
 END
-rookery volumes mount files m; mkdir m/1GB m/20000-files; umount m
-ln -s $(dirname $(find $0/rookery/volumes/local -name 1GB)) files
+rookery compose up -d; mountpoint files`
+
+// serveFiles fills that volume on its peer, and starts an SSH server on the address $2 that has it at $0/files.
+const serveFiles = `cd $0; mkdir m
+ln -s $(dirname $0/rookery/volumes/replicated/*/*/files/1GB) files
 head -c 1000000000 /dev/urandom >files/1GB/f
 for d in files/20000-files/{1..100}; do mkdir $d; head -c 800000 /dev/urandom | split -b 4000 - $d/; done
 ssh-keygen -q -t ed25519 -N '' -f key; echo "* $(cat key.pub)" >known
@@ -30,7 +35,8 @@ LD_LIBRARY_PATH=$(dirname $1/usr/lib/*/libwrap.so.0) $1/usr/sbin/sshd -f /dev/nu
   -o AuthorizedKeysFile=$0/key.pub -o StrictModes=no -o PasswordAuthentication=no -o PidFile=none \
   -o 'Subsystem sftp internal-sftp'`
 
-// measureMount has h1 read the same files of h2 through a mount and through sshfs, in turns and newly mounted.
+// measureMount has h1 read the same files of h2 through a live folder and through sshfs, in turns. Neither has
+// them cached: sshfs is mounted anew, and a folder drops a file's pages when it is opened.
 func measureMount(ctx context.Context, b *bench) (all []figure, err error) {
 	if _, err := exec.LookPath("sshfs"); err != nil {
 		return nil, fmt.Errorf("%w: install the package sshfs, and run `make deps-test` for the SSH server", err)
@@ -41,11 +47,17 @@ func measureMount(ctx context.Context, b *bench) (all []figure, err error) {
 				l.HostDir("h2"), filepath.Join(l.Bin, "sshd"), l.Peers()[1].IP)
 			return err
 		}
+		if err := run("h1", liveFolder); err != nil {
+			return err
+		}
 		if err := run("h2", serveFiles); err != nil {
 			return err
 		}
+		if _, err := (composeProject{bench: b, in: l}).awaitCopies(ctx); err != nil {
+			return err
+		}
 		mounts := []string{
-			"rookery volumes mount files $0/m",
+			"mount --bind $0/site/files $0/m",
 			"sshfs -p 2222 -o IdentityFile=$0/key,UserKnownHostsFile=$0/known $2:$0/files/ $0/m 2>$0/log || ! cat $0/log",
 		}
 		for _, files := range []string{"1GB", "20000-files"} {
