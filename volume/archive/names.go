@@ -2,11 +2,14 @@ package archive
 
 import (
 	"archive/tar"
+	"context"
+	"crypto/rand"
 	"errors"
 	"io/fs"
 	"path"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // parentMode is that of a directory for which the archive has no entry.
@@ -42,11 +45,24 @@ func (in *reader) makeParents(name string) error {
 	return in.root.Chmod(dir, parentMode) // whatever the umask is
 }
 
-// makeRoom removes the file of an earlier entry with the same name: of those that `tar -r` appends, the last counts.
-func (in *reader) makeRoom(name string) error {
-	if in.isDir(name) {
+// replace puts an entry in the place of a file, which stays until the new one is whole.
+func (in *reader) replace(ctx context.Context, h *tar.Header, e *entries) error {
+	if in.isDir(h.Name) {
 		return errors.New("the archive has a directory of that name, too")
 	}
-	clear(in.blocks.anchors) // they know data by the name of its file
-	return in.root.Remove(name)
+	defer clear(in.blocks.anchors) // they know data by the name of its file
+	staged := *h
+	staged.Name = path.Join(path.Dir(h.Name), ".rookery-new-"+rand.Text())
+	err := in.create(ctx, &staged, e)
+	if err == nil {
+		err = in.root.Rename(staged.Name, h.Name)
+	}
+	if errors.Is(err, syscall.EBUSY) {
+		err = errors.New("it is a mounted file, which cannot be replaced: copy onto the source of the mount instead")
+	}
+	// Also after a rename, which does nothing between two links to one file.
+	if left := in.root.Remove(staged.Name); !errors.Is(left, fs.ErrNotExist) {
+		return errors.Join(err, left)
+	}
+	return err
 }

@@ -72,9 +72,7 @@ func (in *reader) make(ctx context.Context, h *tar.Header, e *entries) error {
 		return err
 	}
 	if _, err := in.root.Lstat(h.Name); err == nil && h.Typeflag != tar.TypeDir {
-		if err := in.makeRoom(h.Name); err != nil {
-			return err
-		}
+		return in.replace(ctx, h, e)
 	}
 	return in.create(ctx, h, e)
 }
@@ -157,7 +155,10 @@ func (in *reader) file(ctx context.Context, name string, size int64, e *entries)
 	if err == nil {
 		err = extend(f, size)
 	}
-	return errors.Join(err, f.Close())
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, in.root.Remove(name))
+	}
+	return nil
 }
 
 // extend gives a file the hole with which it ends, if it has one.

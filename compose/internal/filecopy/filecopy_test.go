@@ -137,3 +137,16 @@ func TestAnotherOwnerGetsNoSetuidProgram(t *testing.T) {
 		t.Errorf("its mode is %s", got)
 	}
 }
+
+func TestACopyThatIsCutOffLeavesWhatWasThere(t *testing.T) {
+	t.Chdir(t.TempDir())
+	cut := sh(t, "mkdir full empty; echo old >full/f; seq 9999 >f; tar -cf - f")[:5000]
+	for _, dir := range []string{"full", "empty"} {
+		if StreamIn(t.Context(), scratch{}, strings.NewReader(cut), dir) == nil {
+			t.Error("there is no error")
+		}
+	}
+	if got := sh(t, "find full empty -type f; cat full/f"); got != "full/f\nold\n" {
+		t.Errorf("it leaves %.80q", got)
+	}
+}
