@@ -66,7 +66,8 @@ func (t Transfer) provisioned(ctx context.Context, namespace, name, peer string)
 	all := t.API.CoreV1().PersistentVolumeClaims(namespace)
 	claim, err := all.Get(ctx, name, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
-		return "", fmt.Errorf("namespace %s has no claim %s: create it first", namespace, name)
+		return "", fmt.Errorf("namespace %s has no claim %s: `rookery volumes` lists them all, and a new one has to be "+
+			"created first", namespace, name)
 	}
 	if err != nil {
 		return "", err
