@@ -41,6 +41,11 @@ type Site struct {
 	// API is where the living peers serve it. It is known only for a project with an internal network, and only if the
 	// user may read it.
 	API []netip.AddrPort
+	// Granted are the ServiceAccounts, as NAMESPACE:NAME, whose docker.sock shows all projects. Neighbours are the pod
+	// templates of other projects, each with its namespace; they are read only for a project with Traefik's labels.
+	// Both are known only if the user may list them.
+	Granted    []string
+	Neighbours []v1.PodTemplateSpec
 	// Ports says by the name of a peer who has some of Needs.Ports there. A peer that was not asked is left out.
 	Ports map[string]published.Machine
 	// Images are by the name of a service. One that is missing is not known, and runs by the name in the file.

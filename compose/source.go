@@ -18,6 +18,9 @@ const (
 	// too long or have other characters, or another service of the pod gives them another value.
 	LabelsAnnotation = "compose.rookery.io/labels"
 	// ExposedAnnotation of a workload has the TCP ports that its services and their images name, as JSON by container.
-	// Only a project that mounts docker.sock has it.
+	// It is not in the template, so it starts no new pods.
 	ExposedAnnotation = "compose.rookery.io/exposed"
 )
+
+// SocketAccountPrefix begins the name of the ServiceAccount of a pod that mounts docker.sock.
+const SocketAccountPrefix = "docker-socket."

@@ -14,6 +14,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"golang.org/x/sync/errgroup"
+	"k8s.io/client-go/kubernetes"
 	corev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 
@@ -67,7 +68,7 @@ func Take(ctx context.Context, project *types.Project, o Options) (*Survey, erro
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
-	api, err := corev1.NewForConfigAndClient(o.Config, client)
+	api, err := kubernetes.NewForConfigAndClient(o.Config, client)
 	if err != nil {
 		return nil, fmt.Errorf("read kubeconfig: %w", err)
 	}
@@ -85,7 +86,7 @@ func Take(ctx context.Context, project *types.Project, o Options) (*Survey, erro
 }
 
 // take is [Take] with its clients, each of which may be nil.
-func take(ctx context.Context, project *types.Project, o Options, api corev1.CoreV1Interface, peers images.Peers) (
+func take(ctx context.Context, project *types.Project, o Options, api kubernetes.Interface, peers images.Peers) (
 	*Survey, error) {
 	if o.Progress == nil {
 		o.Progress = io.Discard
@@ -96,7 +97,7 @@ func take(ctx context.Context, project *types.Project, o Options, api corev1.Cor
 	if o.Login == nil {
 		o.Login = images.MachineLogin
 	}
-	s := &Survey{Site: compose.Site{Files: o.Files}, options: o, api: api, catalog: &images.Catalog{
+	s := &Survey{Site: compose.Site{Files: o.Files}, options: o, catalog: &images.Catalog{
 		Project: project, Namespace: o.Namespace, Peers: peers, Login: o.Login, Progress: o.Progress,
 		Builder: images.Builder{Peer: o.Local, Socket: o.Podman}, Choices: map[string]images.Choice{},
 	}}
@@ -106,11 +107,16 @@ func take(ctx context.Context, project *types.Project, o Options, api corev1.Cor
 		s.tellUnasked()
 		return s, nil
 	}
+	s.api = api.CoreV1()
 	all, asking := errgroup.WithContext(ctx)
 	all.Go(func() error { return s.ask(asking) })
 	all.Go(func() error { return s.readRecord(asking) })
 	all.Go(func() error { return s.readPodSecurity(asking) })
 	all.Go(func() error { return s.readNodes(asking) })
+	all.Go(func() error { return s.readGrants(asking, api) })
+	if hasTraefikLabels(project) {
+		all.Go(func() error { return s.readNeighbours(asking, api) })
+	}
 	if slices.ContainsFunc(project.NetworkNames(), func(name string) bool { return project.Networks[name].Internal }) {
 		all.Go(func() error { return s.readAPI(asking) })
 	}

@@ -82,7 +82,7 @@ func (s *site) take() *Survey {
 	web := types.ServiceConfig{Name: "web"}
 	web.Image = webImage
 	o := Options{Namespace: "app", Local: "h1", Needs: compose.Needs{Paths: []string{"/media"}, Devices: []string{gpu}}}
-	found, err := take(s.t.Context(), &types.Project{Name: "app", Services: types.Services{"web": web}}, o, s.api.CoreV1(), s)
+	found, err := take(s.t.Context(), &types.Project{Name: "app", Services: types.Services{"web": web}}, o, s.api, s)
 	if err != nil {
 		s.t.Fatal(err)
 	}

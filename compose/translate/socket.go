@@ -2,9 +2,11 @@ package translate
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	v1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
@@ -29,29 +31,40 @@ func (p *pod) hasSocket() bool {
 }
 
 // socketAccount is the ServiceAccount whose rights the pod's socket has.
-func (p *pod) socketAccount() string { return "docker-socket." + p.name }
+func (p *pod) socketAccount() string { return compose.SocketAccountPrefix + p.name }
 
 // mountSocket mounts the sidecar's socket in place of a container engine's.
 func (m *mounting) mountSocket(u user) {
 	u.attach(socketName, v1.VolumeSource{EmptyDir: &v1.EmptyDirVolumeSource{Medium: v1.StorageMediumMemory}}, socketFile)
-	m.warn(u.mount.key, "%s is read-only, and shows this project's containers on all peers, without their variables. "+
-		"Requests that create, change or enter containers are refused. An administrator can show it all projects: "+
-		"`rookery create clusterrolebinding %[2]s.%[3]s --clusterrole %[4]s --serviceaccount %[2]s:%[3]s`",
-		u.mount.Source, m.plan.Namespace, u.pod.socketAccount(), carried.SocketRole)
+	const text = "%s is read-only, and shows %s containers on all peers, without their variables. " +
+		"Requests that create, change or enter containers are refused"
+	if account := m.plan.Namespace + ":" + u.pod.socketAccount(); slices.Contains(m.site.Granted, account) {
+		m.note(u.mount.key, text, u.mount.Source, "all projects'")
+	} else {
+		m.warn(u.mount.key, text+". %s", u.mount.Source, "this project's", grantAdvice(account))
+	}
 }
 
-// sockets gives each pod that mounts the socket its sidecar, with the right to read the namespace.
+// grantAdvice takes a ServiceAccount as NAMESPACE:NAME.
+func grantAdvice(account string) string {
+	return fmt.Sprintf("An administrator can show it all projects: `rookery create clusterrolebinding %s --clusterrole %s "+
+		"--serviceaccount %s`", strings.Replace(account, ":", ".", 1), carried.SocketRole, account)
+}
+
+// sockets gives each pod that mounts the socket its sidecar, with the right to read the namespace. All workloads name
+// their exposed ports, since another project's socket may show them.
 func (t *translation) sockets() {
-	if !slices.ContainsFunc(t.pods, (*pod).hasSocket) {
-		return
-	}
 	for _, p := range t.pods {
 		exposed := map[string][]int32{}
 		for _, s := range p.services {
-			exposed[s.container.Name] = t.exposedPorts(s)
+			if ports := t.exposedPorts(s); len(ports) > 0 {
+				exposed[s.container.Name] = ports
+			}
 		}
-		text, _ := json.Marshal(exposed) // numbers cannot fail
-		p.annotations[compose.ExposedAnnotation] = string(text)
+		if len(exposed) > 0 {
+			text, _ := json.Marshal(exposed) // numbers cannot fail
+			p.annotations[compose.ExposedAnnotation] = string(text)
+		}
 		if !p.hasSocket() {
 			continue
 		}

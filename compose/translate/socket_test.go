@@ -1,9 +1,12 @@
 package translate
 
 import (
+	"fmt"
 	"net/netip"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
+	v1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 
@@ -51,5 +54,26 @@ networks: {n: {internal: true}}`
 	rule := objectOf[*networkingv1.NetworkPolicy](translatedAt(t, site, file), "docker-socket.ui").Spec.Egress[0]
 	if len(rule.To) != 1 || rule.To[0].IPBlock.CIDR != "192.0.2.0/24" || rule.Ports[0].Port.IntVal != 6443 {
 		t.Errorf("it reaches %v", rule)
+	}
+}
+
+func TestAGrantedTraefikServesTheProjectsOnItsNetworks(t *testing.T) {
+	const file = `services: {web: {image: x, expose: [80], networks: [n], labels: {traefik.http.routers.a.rule: 'Host("a.example")'}}}
+networks: {n: {external: true, name: %s}}`
+	site, proxy := threePeers(), v1.PodTemplateSpec{}
+	proxy.Namespace, proxy.Labels = "px", map[string]string{network{name: "proxy"}.label(): ""}
+	proxy.Spec = v1.PodSpec{ServiceAccountName: "docker-socket.t", Containers: []v1.Container{{Image: "traefik:3"}}}
+	site.Neighbours = []v1.PodTemplateSpec{proxy}
+	translatedAt(t, site, fmt.Sprintf(file, "proxy")).wantFinding(compose.Warning, "services.web.labels", "px:docker-socket.t`")
+	site.Granted = []string{"px:docker-socket.t"}
+	for on, want := range map[string]int{"proxy": 0, "other": 1} {
+		o := translatedAt(t, site, fmt.Sprintf(file, on))
+		if got := len(objectsOf[*networkingv1.Ingress](o)); got != want {
+			t.Errorf("on the network %s there are %d Ingresses", on, got)
+		}
+		web := objectOf[*appsv1.Deployment](o, "web")
+		if web.Annotations[compose.ExposedAnnotation] != `{"web":[80]}` || web.Spec.Template.Annotations[compose.ExposedAnnotation] != "" {
+			t.Errorf("want the exposed port outside the template: %v", web)
+		}
 	}
 }

@@ -27,13 +27,16 @@ type traefik struct {
 	unrouted []*service
 }
 
-// traefikRouters reads the traefik.* labels of all services, unless the project's own Traefik does that, from
+// traefikRouters reads the traefik.* labels of all services, unless the user's own Traefik does that, from
 // docker.sock or a proxy of it.
 func (t *translation) traefikRouters() (all []*router) {
 	if i := slices.IndexFunc(t.services(), isTraefik); i >= 0 && slices.ContainsFunc(t.pods, (*pod).hasSocket) {
 		s := t.services()[i]
-		t.note(s.key("image"), "it serves this project's traefik.* labels, so they give no Ingresses. Those of other "+
-			"projects do. To have Rookery's Ingress serve all, on every peer, remove the service %s", s.Name)
+		t.note(s.key("image"), "it serves this project's traefik.* labels, so they give no Ingresses. "+
+			"To have Rookery's Ingress serve all, on every peer, remove the service %s", s.Name)
+		return nil
+	}
+	if t.leftToNeighbour() {
 		return nil
 	}
 	labels := &traefik{translation: t}
@@ -61,8 +64,10 @@ func (t *traefik) withhold(r *router, key, format string, args ...any) {
 	t.warn(key, "the Ingress does not serve this router, because "+format, args...)
 }
 
-func isTraefik(s *service) bool {
-	name, _, _ := strings.Cut(s.Image, "@")
+func isTraefik(s *service) bool { return isTraefikImage(s.Image) }
+
+func isTraefikImage(image string) bool {
+	name, _, _ := strings.Cut(image, "@")
 	name, _, _ = strings.Cut(path.Base(name), ":")
 	return name == "traefik"
 }

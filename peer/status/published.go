@@ -36,7 +36,8 @@ func (c comparison) publishedPorts() (all []admin.Problem) {
 			all = append(all, c.about("Service", s, admin.Problem{
 				ID: "ingress", Patience: settleTime,
 				What: fmt.Sprintf("publishes %s, so no Ingress or Gateway is served there", port),
-				Do:   "give it an Ingress or another port; or change ingress-http and ingress-https",
+				Do: "give it an Ingress or another port; or change ingress-http and ingress-https. If it is your own Traefik, " +
+					"`rookery compose up` in the projects behind it says how it serves them",
 			}))
 		}
 	}
