@@ -61,7 +61,7 @@ func inspectContainer(w http.ResponseWriter, _ *http.Request, c *instance) error
 		ID: c.ID, Name: "/" + c.name, Created: stamp(c.pod.CreationTimestamp), Image: c.ImageID, Platform: "linux",
 		Args: []string{}, State: c.inspectState(), RestartCount: int(c.status.RestartCount), Mounts: c.Mounts,
 		Config: &container.Config{
-			Hostname: cmp.Or(c.pod.Spec.Hostname, c.pod.Name), Image: c.Image, Labels: c.Labels, Env: []string{},
+			Hostname: c.hostname(), Image: c.Image, Labels: c.Labels, Env: []string{},
 			Tty: c.spec.TTY, ExposedPorts: exposed,
 		},
 		HostConfig: &container.HostConfig{
@@ -110,8 +110,9 @@ func (s *server) restart(w http.ResponseWriter, r *http.Request, c *instance) er
 	path = "/apis/apps/v1/namespaces/" + c.pod.Namespace + path
 	err := s.cluster.call(r.Context(), http.MethodPatch, path, json.RawMessage(patch), &struct{}{})
 	if codeOf(err) == http.StatusForbidden {
-		return fmt.Errorf("the restart of %s is refused: %w. An administrator can bind the ClusterRole %s to this account",
-			c.name, err, carried.SocketRestartRole)
+		return fmt.Errorf("the restart of %s is refused. An administrator can allow it: `rookery -n %s create rolebinding "+
+			"%[3]s.%[4]s.restart --clusterrole %[5]s --serviceaccount %[3]s:%[4]s` (%[6]w)",
+			c.name, c.pod.Namespace, s.cluster.self.Namespace, s.last.Load().account(), carried.SocketRestartRole, err)
 	} else if err == nil {
 		w.WriteHeader(http.StatusNoContent)
 	}

@@ -157,7 +157,8 @@ func (s *server) look(ctx context.Context) (*view, error) {
 		return nil, err
 	}
 	v := &view{
-		at: time.Now(), scope: scope, version: o.pods.ResourceVersion, own: s.cluster.self.Namespace, all: o.instances(s.log),
+		at: time.Now(), scope: scope, version: o.pods.ResourceVersion, all: o.instances(s.log),
+		own: s.cluster.self.Namespace, self: s.cluster.self.Name,
 	}
 	s.last.Store(v)
 	return v, nil

@@ -20,9 +20,11 @@ import (
 
 const webPod = `{"items": [{
 "metadata": {"name": "web-x", "namespace": "shop", "uid": "1",
+  "ownerReferences": [{"kind": "DaemonSet", "name": "web", "controller": true}],
   "labels": {"compose.rookery.io/project": "shop", "compose.rookery.io/service": "web"},
   "annotations": {"tier": "front", "rookery.io/options": "hunter2"}},
-"spec": {"containers": [{"name": "web", "image": "docker.io/library/web:latest", "args": ["hunter2"],
+"spec": {"hostname": "www", "serviceAccountName": "sa",
+  "containers": [{"name": "web", "image": "docker.io/library/web:latest", "args": ["hunter2"],
   "env": [{"name": "A", "value": "hunter2"}]}]},
 "status": {"podIPs": [{"ip": "10.42.0.5"}], "containerStatuses": [{"name": "web", "state": {"running": {}}}]}}]}`
 
@@ -32,6 +34,8 @@ func TestRequests(t *testing.T) {
 		path := strings.TrimPrefix(r.URL.Path, "/api/v1/namespaces/shop/")
 		if path == "events" {
 			recorded.Add(1)
+		} else if r.Method == http.MethodPatch {
+			w.WriteHeader(http.StatusForbidden)
 		}
 		fmt.Fprint(w, cmp.Or(map[string]string{
 			"pods": webPod, "pods/web-x/log": "1970-01-01T00:00:01.2Z one\n1970-01-01T00:00:01.7Z two",
@@ -40,7 +44,7 @@ func TestRequests(t *testing.T) {
 	defer api.Close()
 	h, err := New(api.URL, fstest.MapFS{
 		"ca.crt":    {Data: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: api.Certificate().Raw})},
-		"namespace": {Data: []byte("shop")}, "name": {}, "uid": {}, "token": {},
+		"namespace": {Data: []byte("shop")}, "name": {Data: []byte("web-x")}, "uid": {}, "token": {},
 	}, slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -53,6 +57,8 @@ func TestRequests(t *testing.T) {
 		`GET /containers/json?filters={"colour":["red"]}`:        "400 .*colour",
 		"GET /containers/json?filters=[":                         "400",
 		"GET /containers/shop-web-1/json":                        `200 .*"10.42.0.5"`,
+		"GET /containers/www/json":                               "200 .*shop-web-1",
+		"POST /containers/www/restart":                           "403 .*-n shop create rolebinding .* shop:sa`",
 		"GET /containers/other/json":                             "404",
 		"GET /containers/shop-web-1/logs?stdout=1&since=1.5":     "200 \x01\x00{6}\x03two$",
 		"GET /containers/shop-web-1/logs?stderr=1&until=1.5":     "200 \x02\x00{6}\x04one\n$",
@@ -72,8 +78,8 @@ func TestRequests(t *testing.T) {
 			t.Errorf("%s gives %q, want %q and no variable", request, got, want)
 		}
 	}
-	if n := recorded.Load(); n != 2 {
-		t.Errorf("two different refusals gave %d Events", n)
+	if n := recorded.Load(); n != 3 {
+		t.Errorf("three different refusals gave %d Events", n)
 	}
 }
 

@@ -30,7 +30,7 @@ import (
 type view struct {
 	at             time.Time
 	scope, version string // where a watch of its pods begins
-	own            string // the sidecar's namespace
+	own, self      string // the sidecar's namespace and pod
 	all            []*instance
 }
 
@@ -45,12 +45,17 @@ type instance struct {
 	state  podoptions.State
 }
 
-// find takes a name, first of the own project, or the start of an ID.
+// find takes a name, first of the own project, or the start of an ID. Programs find themselves by their host name,
+// which in Docker is such a start.
 func (v *view) find(name string) (*instance, error) {
 	name = strings.TrimPrefix(name, "/")
 	for _, matches := range []func(*instance) bool{
 		func(c *instance) bool { return c.ID == name },
 		func(c *instance) bool { return c.name == name && c.pod.Namespace == v.own },
+		func(c *instance) bool {
+			return c.pod.Namespace == v.own && c.pod.Name == v.self && c.hostname() == name &&
+				c.spec.Name == c.pod.Spec.Containers[0].Name
+		},
 		func(c *instance) bool { return c.name == name },
 		func(c *instance) bool { return strings.HasPrefix(c.ID, name) },
 	} {
@@ -61,6 +66,16 @@ func (v *view) find(name string) (*instance, error) {
 		}
 	}
 	return nil, fail(http.StatusNotFound, "No such container: %s", name)
+}
+
+// account is the sidecar's ServiceAccount.
+func (v *view) account() string {
+	for _, c := range v.all {
+		if c.pod.Namespace == v.own && c.pod.Name == v.self {
+			return c.pod.Spec.ServiceAccountName
+		}
+	}
+	return compose.SocketAccountPrefix + "SERVICE"
 }
 
 func idOf(parts ...string) string {
@@ -164,6 +179,8 @@ func newInstance(pod *v1.Pod, spec v1.Container) *instance {
 	c.HostConfig.NetworkMode = slices.Min(c.networks())
 	return c
 }
+
+func (c *instance) hostname() string { return cmp.Or(c.pod.Spec.Hostname, c.pod.Name) }
 
 func (c *instance) running() bool { return c.State == container.StateRunning }
 
