@@ -38,7 +38,7 @@ go on using them. The mount stays in the background until umount, and hides what
 has until then. It follows the volume through moves and failovers. While the volume cannot be
 reached, programs get the error "Host is down".
 
-File locks do not reach the pods: do not open a database that one of them has open.`,
+File locks hold between the mount and the pods. SQLite in WAL mode does not work through it.`,
 		Example: `  rookery volumes mount shop/data /mnt/data
   rookery volumes mount --snapshot shop/before-upgrade /mnt/old`}
 	c.RunE = func(c *cobra.Command, args []string) error {

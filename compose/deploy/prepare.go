@@ -150,7 +150,7 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	if err := u.filler().Prepare(ctx, u.plan, u.survey.Site.Claims); err != nil {
 		return nil, err
 	}
-	if err := u.refuseOtherWriters(); err != nil {
+	if err := errors.Join(u.refuseOtherWriters(), u.refuseApart(ctx)); err != nil {
 		return nil, err
 	}
 	u.refuseCopiesInUse()

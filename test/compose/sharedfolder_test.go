@@ -99,4 +99,6 @@ func TestSharedFolderMovesAndFailsOver(t *testing.T) {
 	if at := onePeer(borrower); at != "h3" {
 		t.Errorf("the borrower has stayed on %s", at)
 	}
+	borrower.write("compose.override.yaml", "services: {app: {deploy: {placement: {constraints: [node.hostname == h2]}}}}")
+	borrower.refused([]string{"up", "-d"}, "no peer suits them all", owner.name+"/app-")
 }
