@@ -79,7 +79,7 @@ func (c colocation) moveFor(ctx context.Context, pod *corev1.Pod, key string) er
 		return nil
 	}
 	plan, err := (&move.Move{API: c.admin, Namespace: namespace, Claim: name, To: to}).Plan(ctx)
-	if err != nil { // the pod's condition names the command that says the same
+	if err != nil { // as while a peer is away, or the volume is busy
 		c.logger.Debug("a group cannot move to its waiting pod yet", "claim", key, "to", to, "err", err)
 		return nil
 	}

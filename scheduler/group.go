@@ -81,7 +81,7 @@ func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
 				"is called off (annotation %s of the PersistentVolume)", use, at.target, volume.TargetAnnotation)
 			return p
 		case p.only == "":
-			p.only, p.why = node, use+advice(pod, user, claim)
+			p.only, p.why = node, use+advice(pod, user)
 		case p.only != node:
 			p.wait = fmt.Sprintf("%s, but %s: bring them together with `rookery volumes move %s %s`",
 				p.why, use, claimref.Key(claim, pod.Namespace), p.only)
@@ -92,11 +92,11 @@ func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
 }
 
 // advice says why a pod must be on the node of user, and what to do if it is a rolling update that finds no room there.
-func advice(pod, user *corev1.Pod, claim string) string {
+func advice(pod, user *corev1.Pod) string {
 	const rule, revision = "a replicated volume is on one machine at a time", appsv1.DefaultDeploymentUniqueLabelKey
 	if pod.Namespace != user.Namespace {
-		return fmt.Sprintf(" (projects that share a folder run on one peer, and move by themselves to one that suits them all; "+
-			"`rookery volumes move %s PEER` says what prevents that)", claimref.Key(claim, pod.Namespace))
+		return " (projects that share a folder run on one peer, and move by themselves to one that suits them all: " +
+			"bring such a peer back, make room on it, or end their `compose run` containers)"
 	}
 	if next, last := pod.Labels[revision], user.Labels[revision]; next != "" && last != "" && next != last {
 		return fmt.Sprintf(" (%s; if %s cannot take both pods, make room there, or update with the strategy Recreate)",

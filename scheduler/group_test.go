@@ -62,7 +62,7 @@ func TestPlace(t *testing.T) {
 		{"shared before it is bound", "new unbound", "old@h2 unbound", "- 100 -", "claim unbound"},
 		{"shared, not replicated", "new nfs", "old@h1 nfs", "0 0 0", ""},
 		{"borrowed", "new tv/a", "new@h2 a in=tv", "- 100 -", "claim tv/a is used by pod tv/new on h2"},
-		{"lent", "new a", "old@h3 shop/a in=tv", "- - 100", "`rookery volumes move shop/a PEER`"},
+		{"lent", "new a", "old@h3 shop/a in=tv", "- - 100", "move by themselves"},
 		{"a namesake in another namespace", "new a", "old@h3 a in=tv", "50 25 0", ""},
 		{"a terminating pod", "new a", "old@h3 a terminating", "50 25 0", ""},
 		{"a finished pod", "new a", "old@h3 a finished", "50 25 0", ""},

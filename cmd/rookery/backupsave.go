@@ -108,6 +108,7 @@ func (o *saveOptions) request(c *cobra.Command, target string) (r save.Request, 
 	if err != nil || len(claims) == 0 {
 		return r, err
 	}
+	warnOfBorrowed(c, o.namespaces.Only())
 	r.Named = claims
 	r.Volumes = func(all []admin.Volume) ([]backup.Volume, error) {
 		all = slices.DeleteFunc(all, func(v admin.Volume) bool { return !hasClaim(o.namespaces, v.Claim) })

@@ -3,12 +3,17 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os/signal"
+	"slices"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume/transfer"
@@ -71,4 +76,28 @@ func untilHangup(ctx context.Context) (context.Context, context.CancelFunc) {
 		return context.WithCancel(ctx)
 	}
 	return signal.NotifyContext(ctx, syscall.SIGHUP)
+}
+
+// warnOfBorrowed names the claims of other namespaces that the pods of one use, for a verb that leaves these out. The verb
+// does not depend on it, and has its own error if the peer cannot be asked.
+func warnOfBorrowed(c *cobra.Command, namespace string) {
+	api, err := dialAPI()
+	if err != nil || namespace == "" {
+		return
+	}
+	pods, err := api.CoreV1().Pods(namespace).List(c.Context(), metav1.ListOptions{ResourceVersion: "0"})
+	if err != nil {
+		return
+	}
+	var refs []string
+	for _, pod := range pods.Items {
+		refs = append(refs, claimref.All(&pod, namespace)...)
+	}
+	slices.Sort(refs)
+	for _, ref := range slices.Compact(refs) {
+		if owner, name := claimref.Split(ref, namespace); owner != namespace {
+			fmt.Fprintf(c.ErrOrStderr(), "Warning: this leaves out the shared folder in claim %s: use -n %s for that.\n",
+				cli.Printable(name), cli.Printable(owner))
+		}
+	}
 }

@@ -55,6 +55,7 @@ Backups are those in the peer's backup-to, and only administrators see them.
 		if err != nil {
 			return err
 		}
+		warnOfBorrowed(c, namespace)
 		for _, warning := range list.Warnings {
 			fmt.Fprintln(c.ErrOrStderr(), printable.Line(warning))
 		}

@@ -76,7 +76,8 @@ func (u *upgrade) borrowFolder(ctx context.Context, ref, path string) error {
 	if apierrors.IsForbidden(err) { // this user's `down` has not returned it either; otherwise admission refuses the pods
 		return nil
 	} else if err != nil {
-		return fmt.Errorf("share %s with another project: %w. Run `up` as root on %s", path, err, folders.Peer)
+		return fmt.Errorf("share %s through the claim %s: %w. If that is lost, restore its namespace, or run `up` as root on %s",
+			path, ref, err, folders.Peer)
 	}
 	if changed {
 		u.note("volumes", "%s is shared with project %s: its volume, restore points and backups are there", path, claim.Namespace)
@@ -86,26 +87,21 @@ func (u *upgrade) borrowFolder(ctx context.Context, ref, path string) error {
 		u.warn("volumes", "the services have the data of %s, and this machine does not show it: run `up --folders=live` here "+
 			"for project %s", path, claim.Namespace)
 	}
-	if s.Peer != "" && s.State != folder.Attached {
-		if err := u.lender(claim).askFolder(ctx, claim, folder.NewRequest(folder.RequestOf(claim).Wants()), folder.Attached); err != nil {
-			return err
-		}
+	if u.warnOfSuperseded(path); s.Peer == "" || s.State == folder.Attached {
+		return nil
 	}
-	return u.deleteSuperseded(ctx, s)
+	return u.lender(claim).askFolder(ctx, claim, folder.NewRequest(folder.RequestOf(claim).Wants()), folder.Attached)
 }
 
-// deleteSuperseded deletes the project's released claims for parts of a borrowed folder. That has their files, and they
-// would be a second copy that grows stale.
-func (u *upgrade) deleteSuperseded(ctx context.Context, by folder.Status) error {
-	old := filter(u.before.objects.of(kindClaim), func(o *object) bool {
-		s := folder.StatusOf(o)
-		return u.survey.Site.Folders.Here && u.has(o) && !u.planned[keyOf(o)] && s.Peer == by.Peer && s.State == folder.Released &&
-			s.Answers == folder.RequestOf(o) && folder.Contains(by.Path, s.Path)
-	})
-	for _, o := range old {
-		u.note("volumes", "the project's own claim for %s is deleted. `rookery volumes kept` has its data for a day", folder.StatusOf(o).Path)
+// warnOfSuperseded names the project's own claims for parts of a borrowed folder. They are not deleted: one may have been
+// restored since its release.
+func (u *upgrade) warnOfSuperseded(borrowed string) {
+	for _, o := range u.before.objects.of(kindClaim) {
+		if path := folder.StatusOf(o).Path; path != "" && folder.Contains(borrowed, path) && !u.planned[keyOf(o)] {
+			u.warn("volumes", "the project's own claim for %s is no longer used, and neither are its settings or what was restored "+
+				"into it. To free its space: `rookery -n %s delete pvc %s`", path, u.Namespace, o.GetName())
+		}
 	}
-	return u.deleteAll(ctx, old)
 }
 
 // checkReturned is an error if a claim was deleted and waits for other projects.

@@ -17,7 +17,7 @@ import (
 )
 
 // refuseApart refuses a service that no peer can run together with those of other projects that it shares volumes with.
-// Its old pod would be stopped, and the new one would wait for ever.
+// Its old pod would be stopped, and the new one would wait for ever. It warns if those have to move.
 func (u *upgrade) refuseApart(ctx context.Context) error {
 	site := u.survey.Site
 	for _, o := range u.plan.Objects {
@@ -41,6 +41,13 @@ func (u *upgrade) refuseApart(ctx context.Context) error {
 			u.plan.Findings = append(u.plan.Findings, refusal(servicePath(d.Name), "shared folders put it on one peer with pod "+
 				"%s/%s, and no peer suits them all: change their devices or constraints, or give the shared mount "+
 				"`x-rookery: {local: true}` in the project that does not own it", other.Namespace, other.Name))
+			continue
+		}
+		for _, other := range others {
+			if node := site.Nodes[other.Spec.NodeName]; node != nil && !suits(pod, node) {
+				u.warn("volumes", "project %s restarts on another peer: it shares a folder with a service that cannot run on %s",
+					other.Namespace, node.Name)
+			}
 		}
 	}
 	return nil
@@ -49,10 +56,7 @@ func (u *upgrade) refuseApart(ctx context.Context) error {
 // excluding returns the first of the others with which a pod has no node left; nil if it has one, or has none by itself.
 func excluding(pod v1.Pod, others []v1.Pod, nodes []*v1.Node) *v1.Pod {
 	for i, p := range append([]v1.Pod{pod}, others...) {
-		nodes = filter(nodes, func(node *v1.Node) bool {
-			suits, _ := nodeaffinity.GetRequiredNodeAffinity(&p).Match(node) // the API refuses an invalid one
-			return suits
-		})
+		nodes = filter(nodes, func(node *v1.Node) bool { return suits(p, node) })
 		if len(nodes) == 0 && i == 0 {
 			return nil
 		} else if len(nodes) == 0 {
@@ -60,4 +64,9 @@ func excluding(pod v1.Pod, others []v1.Pod, nodes []*v1.Node) *v1.Pod {
 		}
 	}
 	return nil
+}
+
+func suits(pod v1.Pod, node *v1.Node) bool {
+	is, _ := nodeaffinity.GetRequiredNodeAffinity(&pod).Match(node) // the API refuses an invalid one
+	return is
 }

@@ -39,6 +39,7 @@ func TestSharedFolder(t *testing.T) {
 	if a, b := onePeer(owner), onePeer(borrower); a != b {
 		t.Fatalf("the projects are on %s and %s", a, b)
 	}
+	contains(t, cluster.Must(t, "h1", "rookery", "volumes", "points", "-n", borrower.name), "use -n shared for that")
 	contains(t, owner.must("down", "-v"), "goes on showing its volume")
 	borrower.sh("app", "echo two >>/films/new")
 	contains(t, onHost(), "mounted\none\ntwo")
@@ -94,7 +95,7 @@ func TestSharedFolderMovesAndFailsOver(t *testing.T) {
 	start()
 	cluster.AllReady(t, labtest.Patience)
 	owner.write("compose.override.yaml", "services: {app: {deploy: {placement: {constraints: [node.hostname == h3]}}}}")
-	owner.must("up", "-d")
+	contains(t, owner.must("up", "-d"), "project "+borrower.name+" restarts on another peer")
 	bothHave("new")
 	if at := onePeer(borrower); at != "h3" {
 		t.Errorf("the borrower has stayed on %s", at)

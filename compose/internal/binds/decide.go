@@ -105,7 +105,7 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 	stays.Overlaps = s.is.Path != "/" && slices.ContainsFunc(d.Entries, func(e folder.Entry) bool { return folder.Overlap(e.Path, s.is.Path) })
 	borrowed, can := d.borrow(s, before)
 	if f, has := d.inClaim(s); has && before.Borrowed == "" { // else that claim is from before
-		if why := d.neighbour(s.is); f.Path == "" && before.Top != "" && why != "" {
+		if why := d.neighbour(s.is); f.Path == "" && (before.Top != "" || d.Agreed) && why != "" {
 			return none, fmt.Errorf("its volume cannot be mounted on it, because %s", why)
 		}
 		return f, d.checkUnmoved(f)
