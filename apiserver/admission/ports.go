@@ -137,7 +137,7 @@ func (p *holders) proxyClaims(ctx context.Context) (all []portClaim, err error) 
 		all = append(all, portClaim{p.cfg.Site.Ingress, ing.Namespace,
 			"needed by the Ingress " + ing.Namespace + "/" + ing.Name,
 			"; or give this application a host name on the Ingress too (in a Compose file: x-rookery: {hosts: [NAME]})" +
-				move})
+				move + ". If this is your own Traefik, take that project down, and bring it up after this one"})
 	}
 	if len(all) > 0 {
 		return all, nil

@@ -45,7 +45,8 @@ func (s *Survey) merge(answers []facts.Peer) {
 // mounted, and the service must not begin anew elsewhere. It needs the record as it was.
 func (s *Survey) keepHolders(now map[string]machine, path string) {
 	filled := func(m machine) bool { return m.Paths[path] != nil && !m.Paths[path].Empty }
-	if slices.ContainsFunc(slices.Collect(maps.Values(now)), filled) {
+	live := s.record.Folders.Sources[path] // its files are in a volume
+	if live.Path != "" && live.Stays == "" || slices.ContainsFunc(slices.Collect(maps.Values(now)), filled) {
 		return
 	}
 	for _, peer := range slices.Sorted(maps.Keys(now)) {

@@ -22,6 +22,7 @@ export const place = signal(read());
 let unsaved = 0;
 
 addEventListener("hashchange", ({ oldURL }) => {
+  if (location.hash.startsWith("#link=")) return; // signin/arrival.ts takes it out again, and may be called only after this
   if (unsaved > 0 && !confirm("Leave this page? What you have changed here is not applied.")) history.replaceState(null, "", oldURL);
   else place.value = read();
 });
