@@ -39,7 +39,8 @@ func (u *upgrade) refuseApart(ctx context.Context) error {
 		}
 		if other := excluding(pod, others, slices.Collect(maps.Values(site.Nodes))); other != nil {
 			u.plan.Findings = append(u.plan.Findings, refusal(servicePath(d.Name), "shared folders put it on one peer with pod "+
-				"%s/%s, and no peer suits them all: change their devices or constraints, or remove a shared mount", other.Namespace, other.Name))
+				"%s/%s, and no peer suits them all: change their devices or constraints, or remove a shared mount",
+				other.Namespace, other.Name))
 			continue
 		}
 		for _, other := range others {

@@ -110,7 +110,8 @@ func (d Decision) decide(s found, outer []compose.Folder) (none compose.Folder, 
 		}
 		return f, d.checkUnmoved(f)
 	}
-	if s.Placed && !can || s.Spread && !s.Written || s.Required && s.is.Missing || d.isElsewhere(s) {
+	sent := s.Spread && !s.Written && !(can && before.Borrowed != "") // scaling must not cut a service off its folder
+	if s.Placed && !can || sent || s.Required && s.is.Missing || d.isElsewhere(s) {
 		return none, nil
 	}
 	if !can && (before.Stays != "" || before.Borrowed != "") && d.Site.Folders.Peer != d.Site.Local && s.is.Empty {
