@@ -124,8 +124,8 @@ cmd/rookery/internal/mount/mount.zst: bin/.inputs/cmd/mount
 	zstd -q -12 -f bin/.mount -o $@ && rm bin/.mount
 
 # And what verifies passkeys.
-cmd/rookery/internal/passkey/passkey.zst: bin/.inputs/cmd/passkey
-	$(GO) build -ldflags '-s -w' -o bin/.passkey ./cmd/passkey
+cmd/rookery/internal/passkey/passkey.zst: bin/.inputs/cmd/internal/passkey
+	$(GO) build -ldflags '-s -w' -o bin/.passkey ./cmd/internal/passkey
 	zstd -q -12 -f bin/.passkey -o $@ && rm bin/.passkey
 
 bin/lab: bin/.inputs/cmd/lab
@@ -316,7 +316,7 @@ check: deps-go check-console
 	cd test/operators/cnpg && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket ./cmd/filetools ./cmd/mount ./cmd/passkey # numbers of 32 bits
+	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket ./cmd/filetools ./cmd/mount ./cmd/internal/passkey # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \

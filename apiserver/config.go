@@ -47,7 +47,7 @@ type Config struct {
 	// OIDC is an issuer whose users the API takes too. nil: none. It is asked when the
 	// first of its tokens comes, not before.
 	OIDC *authentication.OIDC
-	// Passkey is where cmd/passkey is. nil: passkeys are refused.
+	// Passkey is where cmd/internal/passkey is. nil: passkeys are refused.
 	Passkey func() (path string, err error)
 	// ConsolePath is the page on which people sign in at that issuer, and to which it sends them back. Default /console/.
 	ConsolePath string

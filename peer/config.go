@@ -66,7 +66,7 @@ type Config struct {
 	Guard []string
 	// Mount returns the path of the program that serves the files of a mounted volume.
 	Mount func() (string, error)
-	// Passkey is where cmd/passkey is. nil: passkeys are refused.
+	// Passkey is where cmd/internal/passkey is. nil: passkeys are refused.
 	Passkey func() (path string, err error)
 	// Watchdog is the device that resets this machine if the guard fails too. "": there is none.
 	Watchdog string

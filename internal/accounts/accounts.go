@@ -51,7 +51,7 @@ type Users struct {
 	challenges *challenges
 }
 
-// New returns the users in store. program finds cmd/passkey; nil: passkeys are refused.
+// New returns the users in store. program finds cmd/internal/passkey; nil: passkeys are refused.
 func New(store raftstore.Store, program func() (path string, err error)) *Users {
 	return &Users{
 		store: store, hashing: semaphore.NewWeighted(1), strangers: rate.NewLimiter(strangersPerSecond, throttle.Burst),

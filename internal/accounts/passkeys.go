@@ -103,7 +103,7 @@ func (u *Users) verifyPasskey(ctx context.Context, name string, rec record, proo
 		"Sign in with the password, and add a passkey again.")
 }
 
-// ask has cmd/passkey verify a proof, and then spends its challenge. It is called with Users.hashing held.
+// ask has cmd/internal/passkey verify a proof, and then spends its challenge. It is called with Users.hashing held.
 func (u *Users) ask(ctx context.Context, name string, p storedPasskey, proof Proof) (v passkeywire.Verdict, _ error) {
 	switch {
 	case u.program == nil:

@@ -1,4 +1,4 @@
-// Package passkeywire is what the daemon asks of cmd/passkey, as JSON on standard input and output.
+// Package passkeywire is what the daemon asks of cmd/internal/passkey, as JSON on standard input and output.
 package passkeywire
 
 import (
