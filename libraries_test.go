@@ -33,7 +33,7 @@ func TestSmallProgramsStaySmall(t *testing.T) {
 	for program, without := range map[string][]string{
 		"guard": {"k8s.io/", "net/http"}, "wireguard": {"k8s.io/", "net/http"}, "trial": {"k8s.io/"}, "witness": {"k8s.io/"},
 		"dockersocket": {"k8s.io/client-go/kubernetes"}, "filetools": {"k8s.io/", "net/http"},
-		"mount": {"k8s.io/"}, "passkey": {"k8s.io/"},
+		"mount": {"k8s.io/"}, "internal/passkey": {"k8s.io/"},
 		"rookery": {"github.com/go-webauthn/", "github.com/boombuler/"},
 	} {
 		for _, path := range goList(t, "-deps", "./cmd/"+program) {

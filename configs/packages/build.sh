@@ -14,9 +14,9 @@ export GOARCH=$arch GOARM=7
 replace=
 for carrier in kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount internal/passkey; do
   program=${carrier#internal/}
-  flags='-s -w'
-  case $program in kubectl | delivery) flags=$stamp ;; esac
-  go build -ldflags "$flags" -o "$stage/$program" ./cmd/$program
+  flags='-s -w' source=./cmd/$program
+  case $program in kubectl | delivery) flags=$stamp ;; passkey) source=./cmd/$carrier ;; esac
+  go build -ldflags "$flags" -o "$stage/$program" "$source"
   zstd -q -12 "$stage/$program"
   replace+="${replace:+, }\"$PWD/cmd/rookery/$carrier/$program.zst\": \"$stage/$program.zst\""
 done
