@@ -39,7 +39,7 @@ The page is generated with ´UPDATE=1 go test -run TestReference ./cmd/kubectl/c
 | Jobs | A service that has completed runs again at ´up´ only if it failed, or if it or a service that waits for it has changed. ´start NAME´ and ´restart NAME´ run it again. |
 | Shared pods | Services that share a network namespace start and stop together. ´run´ works only for the one that owns the network. |
 | Giving up | ´up´ fails when an error of a container has lasted 10 s, or a pod has had no peer for 90 s; or when a rolling update has paused for 10 s at a container that fails. The cluster goes on trying. Replicas that no peer suits are only warned of, if another one runs. |
-| Edited files | A mounted file or ´:ro´ directory follows the next ´up´. ´restart´, ´start´ and ´kill -s HUP´ do not send it, and warn if it was edited. |
+| Edited files | Without [live folders](../guides/folders.md), a mounted file or ´:ro´ directory follows the next ´up´. ´restart´, ´start´ and ´kill -s HUP´ do not send it, and warn if it was edited. |
 | Project names | They are the whole cluster's. Files of another directory or machine with the same name are the same project, and ´up´ warns of that. |
 | Updates in steps | For a canary or blue/green update, ´up´ returns when the first new pod has started. |
 | Names | Containers are numbered by the age of their pods, and those that are being replaced come last. ´ps´ also shows the peer, and shows a command only if the file has one. |
