@@ -47,6 +47,16 @@ func (k *Key) CanEncrypt() error {
 // Public tells whether the key can only encrypt.
 func (k *Key) Public() bool { return k != nil && k.refused == nil && !k.secret }
 
+// Or returns a key that encrypts as k does, and also opens what former opens. former may be nil.
+func (k *Key) Or(former *Key) *Key {
+	if former == nil {
+		return k
+	}
+	both := *k
+	both.openers = slices.Concat(k.openers, former.openers)
+	return &both
+}
+
 // ForReadBack returns a key that encrypts to all whom k does, and can open what it has encrypted. For a public key that
 // takes one more recipient, whose secret key is made here and never leaves the memory.
 func (k *Key) ForReadBack() (*Key, error) {

@@ -42,6 +42,11 @@ func ReadKey(path string) (*Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the key for backups: %w", err)
 	}
+	return ParseKey(data, path)
+}
+
+// ParseKey is [ReadKey] for the content of a file. Errors call it by path.
+func ParseKey(data []byte, path string) (*Key, error) {
 	lines, first := keyLines(decodeText(data)), firstLine(string(data))
 	k := &Key{}
 	if len(lines) == 0 {

@@ -62,6 +62,8 @@ func Size(file io.Reader) int64 {
 		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
 			return info.Size()
 		}
+	case sized:
+		return file.size
 	case *minio.Object:
 		if info, err := file.Stat(); err == nil {
 			return info.Size

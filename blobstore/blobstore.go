@@ -51,6 +51,14 @@ func Open(address string) (Store, error) {
 	return Directory(address), nil
 }
 
+// OrOpen returns store, or if that is nil the one at an address.
+func OrOpen(store Store, address string) (Store, error) {
+	if store != nil {
+		return store, nil
+	}
+	return Open(address)
+}
+
 // Split takes the name of a file off an address.
 func Split(address string) (store, name string) {
 	query := ""

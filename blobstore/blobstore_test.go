@@ -6,6 +6,8 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 )
 
@@ -27,6 +29,18 @@ func suite(t *testing.T, address string) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	conform(t, s)
+}
+
+func TestRemote(t *testing.T) {
+	dir := Directory(t.TempDir())
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { Serve(dir, w, r) }))
+	defer server.Close()
+	conform(t, Remote{Peer: server.Listener.Addr().String(), Path: "/",
+		Do: func(_ string, r *http.Request) (*http.Response, error) { return server.Client().Do(r) }})
+}
+
+func conform(t *testing.T, s Store) {
 	ctx := t.Context()
 	names := func() (names string) {
 		all, err := s.List(ctx)

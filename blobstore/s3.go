@@ -37,7 +37,45 @@ const stallTime = 10 * time.Minute
 // OpenS3 returns the store at s3://BUCKET/PREFIX?endpoint=https://HOST:PORT&region=REGION. As with Amazon's own
 // tools, AWS_ENDPOINT_URL and AWS_REGION stand in for what the address lacks, and the keys are in
 // AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY or in ~/.aws/credentials. Nothing is asked yet.
-func OpenS3(address string) (*S3, error) {
+func OpenS3(address string) (*S3, error) { return Keys{}.OpenS3(address) }
+
+// Keys sign the requests to a bucket. The zero value stands for those of this process.
+type Keys struct {
+	ID     string `json:"id"`
+	Secret string `json:"secret"`
+}
+
+func (k Keys) credentials() *credentials.Credentials {
+	if k != (Keys{}) {
+		return credentials.NewStaticV4(k.ID, k.Secret, "")
+	}
+	// Not from the machine's cloud: it is asked at an address that anybody may have on a LAN.
+	return credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}})
+}
+
+// OwnKeys are those that [OpenS3] uses; zero: it finds none.
+func OwnKeys() (Keys, error) {
+	found, err := Keys{}.credentials().GetWithContext(nil)
+	return Keys{found.AccessKeyID, found.SecretAccessKey}, err
+}
+
+// Qualify writes into a bucket's address what [OpenS3] takes from the environment, so that it means the same to another
+// process. Other addresses stay as they are.
+func Qualify(address string) string {
+	u, err := url.Parse(address)
+	if err != nil || !strings.HasPrefix(address, scheme) {
+		return address
+	}
+	for _, pair := range [][2]string{{"endpoint", endpointVariable}, {"region", regionVariable}} {
+		if value := os.Getenv(pair[1]); value != "" && !u.Query().Has(pair[0]) {
+			u.RawQuery = strings.TrimPrefix(u.RawQuery+"&"+pair[0]+"="+value, "&")
+		}
+	}
+	return u.String()
+}
+
+// OpenS3 is [OpenS3] with these keys.
+func (k Keys) OpenS3(address string) (*S3, error) {
 	u, err := url.Parse(address)
 	if err != nil {
 		return nil, err
@@ -62,9 +100,8 @@ func OpenS3(address string) (*S3, error) {
 	}
 	client, err := minio.New(endpoint.Host, &minio.Options{
 		Transport: stall.Transport{Next: transport, Patience: stallTime},
-		// Not from the machine's cloud: it is asked at an address that anybody may have on a LAN.
-		Creds:  credentials.NewChainCredentials([]credentials.Provider{&credentials.EnvAWS{}, &credentials.FileAWSCredentials{}}),
-		Secure: endpoint.Scheme == "https", Region: cmp.Or(query.Get("region"), os.Getenv(regionVariable)),
+		Creds:     k.credentials(),
+		Secure:    endpoint.Scheme == "https", Region: cmp.Or(query.Get("region"), os.Getenv(regionVariable)),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", address, err)
@@ -129,7 +166,8 @@ func (s *S3) explain(do string, err error) error {
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%s: there is no bucket %s: create it first", do, s.bucket)
 	case minio.AccessDenied, "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		return fmt.Errorf("%s in bucket %s: %w (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to keys that may",
+		return fmt.Errorf("%s in bucket %s: %w (%s): check the access key and the secret key "+
+			"(AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY), and their rights",
 			do, s.bucket, fs.ErrPermission, answer.Message)
 	}
 	return fmt.Errorf("%s in bucket %s: %w", do, s.bucket, err)

@@ -136,16 +136,12 @@ func (l *Leader) newKey(ctx context.Context, rec Record, peers []Peer) error {
 
 // spare is a key that nothing was written with: one that an earlier leader gave to the peers, or a new one.
 func (r *Ring) spare(rec Record) (string, error) {
-	used := map[string]bool{rec.Key: true}
-	list, err := r.store.List(SecretsPrefix, "", 0, 0)
+	used, err := r.Used()
 	if err != nil {
-		return "", fmt.Errorf("list Secrets: %w", err)
-	}
-	for _, kv := range list.KVs {
-		used[keyOf(kv.Value)] = true
+		return "", err
 	}
 	for _, k := range r.Keys() {
-		if !used[k.Name] && !slices.Contains(rec.Retired, k.Name) {
+		if k.Name != rec.Key && !slices.Contains(used, k.Name) && !slices.Contains(rec.Retired, k.Name) {
 			return k.Name, nil
 		}
 	}

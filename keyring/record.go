@@ -14,6 +14,8 @@ const (
 	RecordKey = "/rookery/secrets-key"
 	// SecretsPrefix begins the store's keys of Secrets.
 	SecretsPrefix = "/registry/secrets/"
+	// PrivatePrefix begins those of Rookery's own secrets, which are encrypted alike, and which the API does not show.
+	PrivatePrefix = "/rookery/private/"
 )
 
 // Record is what the cluster wants of its keys. It has names only; the keys never get into the store.
@@ -104,13 +106,15 @@ func update(ctx context.Context, store Store, f func(*Record) error, more ...raf
 
 // staleSecrets are those that are not encrypted with the key of that name.
 func staleSecrets(store Store, key string) (stale []*raftstore.KV, err error) {
-	list, err := store.List(SecretsPrefix, "", 0, 0)
-	if err != nil {
-		return nil, fmt.Errorf("list Secrets: %w", err)
-	}
-	for _, kv := range list.KVs {
-		if keyOf(kv.Value) != key {
-			stale = append(stale, kv)
+	for _, prefix := range []string{SecretsPrefix, PrivatePrefix} {
+		list, err := store.List(prefix, "", 0, 0)
+		if err != nil {
+			return nil, fmt.Errorf("list Secrets: %w", err)
+		}
+		for _, kv := range list.KVs {
+			if keyOf(kv.Value) != key {
+				stale = append(stale, kv)
+			}
 		}
 	}
 	return stale, nil

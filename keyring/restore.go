@@ -30,7 +30,7 @@ func Restored(kv *raftstore.KV, keys []Key) *raftstore.KV {
 	switch {
 	case kv.Key == RecordKey:
 		needs = decodeRecord(kv).Key
-	case strings.HasPrefix(kv.Key, SecretsPrefix):
+	case strings.HasPrefix(kv.Key, SecretsPrefix), strings.HasPrefix(kv.Key, PrivatePrefix):
 		needs = keyOf(kv.Value)
 	}
 	if needs != "" && !has(keys, needs) {

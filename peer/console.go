@@ -30,6 +30,7 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 
 	// Volumes and backups.
 	p.operations.routes.Register(mux)
+	p.backupSite.Register(mux)
 	p.volumes.Mounts.Register(mux, as)
 
 	// Machines, Sources and alerts.

@@ -31,6 +31,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/departure"
 	"github.com/rundigitalplatform/rookery/peer/history/sampler"
 	"github.com/rundigitalplatform/rookery/peer/images"
+	"github.com/rundigitalplatform/rookery/peer/internal/backups"
 	"github.com/rundigitalplatform/rookery/peer/internal/folders"
 	"github.com/rundigitalplatform/rookery/peer/internal/mounts"
 	"github.com/rundigitalplatform/rookery/peer/shutdown"
@@ -49,11 +50,12 @@ type machine struct {
 	prober   *network.Prober
 	rollouts *traffic.Splitter
 
-	volumes *volumes.Volumes
-	folders *folders.Manager
-	holder  *lease.Holder
-	taker   *take.Taker
-	backups *schedule.Scheduler
+	volumes    *volumes.Volumes
+	folders    *folders.Manager
+	holder     *lease.Holder
+	taker      *take.Taker
+	backups    *schedule.Scheduler
+	backupSite *backups.Site
 
 	history  *sampler.Sampler
 	images   *exchange.Exchange
@@ -120,9 +122,13 @@ func (p *Peer) composeRollouts(cluster.Peer) error {
 func (p *Peer) composeData(self cluster.Peer) (err error) {
 	cfg, core := p.cfg, p.api.Informers().Core().V1()
 	nodes := core.Nodes().Lister()
+	resticDir := filepath.Join(cfg.DataDir, "restic")
+	p.backupSite = backups.New(backups.Config{
+		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do, ResticDir: resticDir,
+	})
 	p.volumes, err = volumes.New(volumes.Config{
 		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),
-		Restic: cfg.Backups.Restic, ResticDir: filepath.Join(cfg.DataDir, "restic"),
+		SiteRestic: p.backupSite.Restic, ResticDir: resticDir,
 		CopyLimit: cfg.CopyLimit, Eviction: cfg.Pods.Resources.Eviction, Freezer: cfg.Engine.Freezer,
 		Checkpoints: checkpointsIn(p.store),
 		API:         p.api, Agent: &p.agent, Remote: p.remote, Liveness: p.live, Sync: p.store.Sync, Log: p.log,
@@ -149,7 +155,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Version: cfg.Version, Identity: p.id, Store: p.store, Keys: p.keys, Records: p.registry.Peers, Volumes: p.volumes,
 	})
 	p.backups = schedule.New(schedule.Config{
-		Self: p.id.Name(), Settings: cfg.Backups, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
+		Self: p.id.Name(), Site: p.backupSite, Taker: p.taker, Store: p.store, ReadBack: readBack, Log: p.log,
 		Restoring: p.volumes.Restoring, Restic: p.volumes, Updating: p.volumes.Unsettled,
 	})
 	return nil

@@ -28,7 +28,7 @@ func newOperations(ctx context.Context, p *Peer) operations {
 		oldLeader: leaderWithout(p, operation.Feature),
 	}
 	o.routes = storage.New(ctx, storage.Config{
-		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Backups: p.cfg.Backups,
+		Self: self, Caller: caller.New(p.api), Volumes: p.volumes.Admin(), Files: p.volumes, Site: p.backupSite,
 		Take: p.taker.Take, ClusterID: p.taker.ClusterID, SecretsKeys: p.keys.Keys, Log: o.Log,
 		Operations: o.Store, API: api, Stores: p.volumes.Copier, Alive: o.alive, Leader: p.store.Leader,
 		Scrub: p.volumes.Copier.Scrub,

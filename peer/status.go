@@ -4,7 +4,9 @@ import (
 	"context"
 	"net/netip"
 	"path/filepath"
+	"time"
 
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-base/metrics/legacyregistry"
 
 	"github.com/rundigitalplatform/rookery/alert/feed"
@@ -15,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/alerting"
 	"github.com/rundigitalplatform/rookery/peer/declared"
+	"github.com/rundigitalplatform/rookery/peer/internal/backups"
 	"github.com/rundigitalplatform/rookery/peer/monitor"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/peer/status/collect"
@@ -69,6 +72,19 @@ func (p *Peer) composeStatus() error {
 	return nil
 }
 
+// unsavedData is told by the leader, whose settings count.
+func unsavedData(p *Peer) func() []admin.Problem {
+	lister := p.api.Informers().Core().V1().PersistentVolumes().Lister()
+	return func() []admin.Problem {
+		to, unread := p.backupSite.Settings() // which is a problem of its own
+		volumes, err := lister.List(labels.Everything())
+		if p.store.Leader() != p.id.Name() || unread != nil || err != nil {
+			return nil
+		}
+		return backups.Unsaved(to, volumes, time.Now())
+	}
+}
+
 // ownConsole is the address of this peer's console; "": it has none.
 func ownConsole(all []apiserver.ConsolePeer) string {
 	for _, c := range all {
@@ -103,6 +119,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		},
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
+			unsavedData(p),
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

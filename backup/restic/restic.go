@@ -37,6 +37,8 @@ type Settings struct {
 	PasswordFile string
 	// AppendOnly: nothing is forgotten or pruned, because the server refuses that or another machine does it.
 	AppendOnly bool
+	// Given takes the place of PasswordFile; nil: that is read.
+	Given *Access
 }
 
 // Access is what opens a repository. It is secret.
@@ -47,10 +49,16 @@ type Access struct {
 	Credentials []string `json:"credentials,omitempty"`
 }
 
+// String is the address without its password.
+func (s Settings) String() string { return redact(s.Address) }
+
 // Access checks the settings, and reads the password.
 func (s Settings) Access() (Access, error) {
 	if err := checkAddress(s.Address); err != nil {
 		return Access{}, err
+	}
+	if s.Given != nil {
+		return *s.Given, nil
 	}
 	password, err := os.ReadFile(s.PasswordFile)
 	if err != nil {

@@ -21,17 +21,24 @@ type File struct {
 	Progress func(label string, size int64, file io.ReadCloser) io.ReadCloser
 	// Restic reads all files of a volume in a restic repository, for [File.Verify]; nil: they are not read.
 	Restic func(ctx context.Context, in backup.Repository, v backup.Volume) error
+	// Store has the file; nil: the one that Address names.
+	Store blobstore.Store
 }
 
 func (f File) open(ctx context.Context) (io.ReadCloser, error) {
 	if blobstore.NamesDirectory(f.Address) {
 		return nil, fmt.Errorf("%s is a directory: name one backup in it; `rookery backup list '%[1]s'` lists them", f.Address)
 	}
-	file, size, err := blobstore.OpenFile(ctx, f.Address)
+	at, name := blobstore.Split(f.Address)
+	store, err := blobstore.OrOpen(f.Store, at)
+	if err != nil {
+		return nil, err
+	}
+	file, err := store.Get(ctx, name)
 	if err != nil || f.Progress == nil {
 		return file, err
 	}
-	return f.Progress("Reading the backup", size, file), nil
+	return f.Progress("Reading the backup", blobstore.Size(file), file), nil
 }
 
 // Scan reads the backup to its end, and keeps neither its state nor its files.

@@ -55,6 +55,8 @@ type Request struct {
 	Named []string
 	// Restic gets the files of the volumes; nil: they are in the file.
 	Restic restic.Cluster
+	// Store is the one at To; nil: it is opened.
+	Store blobstore.Store
 }
 
 // Saved is a backup that has been stored.
@@ -91,7 +93,7 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := blobstore.Open(r.To)
+	store, err := blobstore.OrOpen(r.Store, r.To)
 	if err != nil {
 		return nil, err
 	}
@@ -203,6 +205,11 @@ func ListMarked(ctx context.Context, address string) (files []blobstore.File, ma
 	if err != nil {
 		return nil, nil, err
 	}
+	return ListIn(ctx, store)
+}
+
+// ListIn is [ListMarked] of a store that is open.
+func ListIn(ctx context.Context, store blobstore.Store) (files []blobstore.File, marked map[string]bool, err error) {
 	all, err := store.List(ctx)
 	marked = map[string]bool{}
 	for _, f := range all {

@@ -9,6 +9,10 @@ import (
 // backupTime is how long a backup may take at least before it is overdue.
 const backupTime = time.Hour
 
+// retryCure is for a backup that has failed.
+const retryCure = "`rookery backup schedule --now` tries again at once, and `rookery backup schedule DESTINATION` " +
+	"chooses another destination; the leader retries every ten minutes"
+
 // Problem is what a person has to do something about, in the words of `rookery status`.
 type Problem struct {
 	ID, What, Do string
@@ -19,7 +23,19 @@ type Problem struct {
 
 // Problems are what is wrong with the settings and the newest backups, from this peer's copy of the store.
 func (s *Scheduler) Problems() (all []Problem) {
+	now, err := s.current()
+	if err != nil {
+		return []Problem{{ID: "backup/schedule", What: fmt.Sprintf("%s cannot make backups: %v", s.cfg.Self, err),
+			Do: "if no peer can, run `rookery backup schedule --reset`, and set the schedule up again", Hidden: true}}
+	}
+	return now.problems()
+}
+
+func (s *Scheduler) problems() (all []Problem) {
 	to := s.cfg.Settings
+	if to.Off {
+		return nil
+	}
 	if all = s.resticProblems(); to.To == "" {
 		return all
 	}
@@ -50,7 +66,10 @@ func (s *Scheduler) trouble() *Problem {
 	}
 	r, err := readRecord(s.cfg.Store)
 	if err != nil {
-		return &Problem{What: err.Error(), Do: "the next backup writes it again"}
+		return &Problem{What: err.Error(), Do: "`rookery backup schedule --now` writes it again"}
+	}
+	if r.pending(to) { // the record is about earlier settings
+		r = record{}
 	}
 	return r.problem(to.To, to.Every, time.Now())
 }
@@ -66,24 +85,27 @@ func (r record) problem(to string, every time.Duration, now time.Time) *Problem 
 	case r.Failed != "" && r.Last.IsZero():
 		return &Problem{
 			What: fmt.Sprintf("there is no backup in %s: %s", to, r.Failed),
-			Do:   "mend that, or change backup-to; it is tried again every ten minutes",
+			Do:   retryCure,
 		}
+	case r.Failed != "" && r.Tried != r.Served && r.Tried != "":
+		return &Problem{What: fmt.Sprintf("the backup to %s has failed: %s", to, r.Failed), Do: retryCure}
 	case r.Failed != "" && now.Sub(r.Last) > every:
 		return &Problem{
-			What: fmt.Sprintf("the newest backup in %s is of %s: %s", to, r.Last.Local().Format(time.DateTime), r.Failed),
-			Do:   "mend that, or change backup-to; it is tried again every ten minutes",
+			What: fmt.Sprintf("the newest backup in %s is from %s, and the next has failed: %s",
+				to, r.Last.Local().Format(time.DateTime), r.Failed),
+			Do: retryCure,
 		}
 	case r.Lacks != "":
 		return &Problem{
-			What: fmt.Sprintf("the newest backup in %s is not whole: %s", to, strings.ReplaceAll(r.Lacks, "\n", "; ")),
-			Do: "once the cause is gone, the next scheduled backup ends this warning. `rookery backup save DIR --volumes` " +
-				"makes one now, with --key-file and --restic if you use these",
+			What: fmt.Sprintf("the newest backup in %s is incomplete: %s", to, strings.ReplaceAll(r.Lacks, "\n", "; ")),
+			Do:   "when the cause is gone, `rookery backup schedule --now` makes a complete one",
 		}
 	case r.Failed == "" && (r.Last.IsZero() || now.Sub(r.Last) > every):
 		return &Problem{
 			Hidden: true, Patience: max(backupTime, every/4),
-			What: fmt.Sprintf("a backup to %s is overdue, and none has failed", to),
-			Do:   "the leader makes them: give every peer the same backup-to; if they have it, see the leader's log",
+			What: fmt.Sprintf("a backup to %s is overdue", to),
+			Do: "`rookery backup schedule --now` starts it again. Check that the destination does not hang, " +
+				"and that all peers have this version and, if you use it, the same backup-to",
 		}
 	}
 	return nil

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,9 @@ type record struct {
 	Lacks string `json:"lacks,omitempty"`
 	// Failed says why none was made at the last try; "": one was.
 	Failed string `json:"failed,omitempty"`
+	// Served is the [Settings.Request] of the newest backup, and Tried that of the last try that has ended.
+	Served string `json:"served,omitempty"`
+	Tried  string `json:"tried,omitempty"`
 	// Restic says why the repository could not be pruned or checked after the newest backup; "": it could.
 	Restic string `json:"restic,omitempty"`
 	// Mounts are, by peer, the mount points that backup-to and backup-restic were last found on, if they are directories.
@@ -62,6 +66,35 @@ func (r *record) reconcile(names []string, of backup.Info) {
 	}
 }
 
+// requested tells whether a backup was asked for, and not made yet.
+func (s *Scheduler) requested() bool {
+	r, err := readRecord(s.cfg.Store)
+	return s.cfg.Settings.Request != "" && (err != nil || r.Served != s.cfg.Settings.Request)
+}
+
+// Outcome is how the scheduled backups have gone.
+type Outcome struct {
+	Last time.Time // when the newest was made; zero: none was
+	// Pending: the backup that was requested is neither made nor has failed.
+	Pending bool
+	// Flaw is why the last try has failed, or what the newest backup lacks.
+	Flaw string
+}
+
+// OutcomeOf reads the outcome under these settings from a peer's copy of the store.
+func OutcomeOf(store raftstore.Store, to Settings) (Outcome, error) {
+	r, err := readRecord(store)
+	if to.Off || to.To == "" {
+		return Outcome{Last: r.Last}, err
+	}
+	if r.pending(to) {
+		return Outcome{Last: r.Last, Pending: true}, err
+	}
+	return Outcome{Last: r.Last, Flaw: cmp.Or(r.Failed, r.Lacks)}, err
+}
+
+func (r record) pending(to Settings) bool { return to.Request != "" && r.Tried != to.Request }
+
 // series is the value of [backup.SeriesKey].
 func (s *Scheduler) series() string {
 	if kv, _ := s.cfg.Store.Get(backup.SeriesKey); kv != nil {
@@ -76,7 +109,7 @@ func readRecord(store raftstore.Store) (r record, err error) {
 		return r, nil
 	}
 	if err := json.Unmarshal(kv.Value, &r); err != nil {
-		return r, fmt.Errorf("read how the backups go: %w", err)
+		return r, fmt.Errorf("read the record of backups: %w", err)
 	}
 	return r, nil
 }
@@ -88,11 +121,11 @@ func (r record) write(ctx context.Context, store raftstore.Store) error {
 	}
 	value, err := json.Marshal(r)
 	if err != nil {
-		return fmt.Errorf("encode how the backups go: %w", err)
+		return fmt.Errorf("encode the record of backups: %w", err)
 	}
 	if _, err := store.Txn(ctx,
 		raftstore.Txn{{Key: recordKey, If: raftstore.Any, Kind: raftstore.Put, Value: value}}); err != nil {
-		return fmt.Errorf("write down how the backups go: %w", err)
+		return fmt.Errorf("write the record of backups: %w", err)
 	}
 	return nil
 }

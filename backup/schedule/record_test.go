@@ -23,10 +23,10 @@ func TestBackupProblems(t *testing.T) {
 		"there never was one": {record{Failed: "connection refused"}, "there is no backup in /mnt: connection refused"},
 		"one try failed":      {record{Last: now.Add(-day / 2), Failed: "connection refused"}, ""},
 		"none since the day before": {
-			record{Last: now.Add(-2 * day), Failed: "connection refused"}, "the newest backup in /mnt is of ",
+			record{Last: now.Add(-2 * day), Failed: "connection refused"}, "the newest backup in /mnt is from ",
 		},
 		"it lacks a volume": {
-			record{Last: now.Add(-day / 2), Lacks: "shop/data"}, "the newest backup in /mnt is not whole: shop/data",
+			record{Last: now.Add(-day / 2), Lacks: "shop/data"}, "the newest backup in /mnt is incomplete: shop/data",
 		},
 	} {
 		got := tt.r.problem("/mnt", day, now)

@@ -74,14 +74,14 @@ func (s *Scheduler) resticProblems() []Problem {
 		return nil
 	}
 	if err := restic.Installed(); err != nil {
-		return []Problem{{ID: "backup/restic", What: "backup-restic is set, and a peer cannot back up its volumes",
+		return []Problem{{ID: "backup/restic", What: s.cfg.Self + " cannot back up its volumes",
 			Do: err.Error() + ", on every peer"}}
 	}
 	// A record that cannot be read is backup/schedule's to tell.
 	if r, err := readRecord(s.cfg.Store); err == nil && r.Restic != "" {
 		return []Problem{{ID: "backup/restic", What: "the restic repository could not be pruned or checked: " + r.Restic,
-			Do: "mend that: `restic check` says more, and a server that refuses deletions needs backup-restic-append-only; " +
-				"the next backup tries again"}}
+			Do: "run `restic check` on it for details. If its server refuses deletions, run `rookery backup schedule " +
+				"--restic-append-only`, or set backup-restic-append-only. `rookery backup schedule --now` tries again"}}
 	}
 	return nil
 }

@@ -65,8 +65,8 @@ func TestSnapshotsGoWithTheirBackups(t *testing.T) {
 	}{
 		{func() {}, "0 1", ""},
 		{func() {}, "0 2", ""},
-		{func() { r.open = broken }, "0 2", "is not whole"},
-		{func() { r.save = broken }, "0 2", "is not whole"},
+		{func() { r.open = broken }, "0 2", "is incomplete"},
+		{func() { r.save = broken }, "0 2", "is incomplete"},
 		{func() { f.damaged = broken }, "0 2 5", ""},
 		{func() { r.prune = broken }, "0 2 5 6", "could not be pruned"},
 		{func() {}, "0 7", ""},

@@ -32,7 +32,7 @@ type Taker interface {
 type ReadBack func(ctx context.Context, store blobstore.Store, name string, key *backup.Key) (
 	volumes []backup.Volume, verified bool, err error)
 
-// Config is what a [Scheduler] needs; all but Settings, Restoring, Updating and Restic is required.
+// Config is what a [Scheduler] needs; Taker, Store, ReadBack and Log are required.
 type Config struct {
 	Self     string // this peer
 	Settings Settings
@@ -45,6 +45,8 @@ type Config struct {
 	// Updating tells whether a volume is in an update or a restore: a backup of volumes waits for that.
 	Updating func() (bool, error)
 	Log      *slog.Logger // without a component
+	// Site takes the place of Settings.
+	Site Site
 }
 
 // Scheduler makes the backups of the schedule. [Scheduler.Problems] may be called on any peer, at any time.
@@ -57,12 +59,11 @@ type Scheduler struct {
 // New returns a scheduler that does not run yet.
 func New(cfg Config) *Scheduler { return &Scheduler{cfg: cfg} }
 
-// Lead makes a backup whenever the newest one is old enough, for as long as this peer leads.
-func (s *Scheduler) Lead(ctx context.Context) error {
+// run makes a backup whenever one is due by these settings, until ctx ends.
+func (s *Scheduler) run(ctx context.Context) {
 	to := s.cfg.Settings
-	if to.To == "" {
-		<-ctx.Done()
-		return nil
+	if to.To == "" || to.Off {
+		return
 	}
 	log := s.cfg.Log.With("component", "backup", "to", to.To)
 	for {
@@ -73,13 +74,13 @@ func (s *Scheduler) Lead(ctx context.Context) error {
 			}
 			log.Error("no backup was made, trying again", "err", err, "in", next)
 			why := err.Error()
-			if _, err := s.note(ctx, func(r *record) { r.Failed = why }); err != nil {
+			if _, err := s.note(ctx, func(r *record) { r.Failed, r.Tried = why, to.Request }); err != nil {
 				log.Warn("backups", "err", err)
 			}
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return
 		case <-time.After(next):
 		}
 	}
@@ -94,7 +95,7 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if err := s.checkMounts(ctx); err != nil {
 		return 0, err
 	}
-	store, err := blobstore.Open(to.To)
+	store, err := blobstore.OrOpen(to.Store, to.To)
 	if err != nil {
 		return 0, err
 	}
@@ -108,7 +109,7 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 		return 0, err
 	}
 	// A longer wait would be for a backup of the future: the clock was wrong.
-	if left := to.Every - time.Since(newest); left > 0 && left <= to.Every {
+	if left := to.Every - time.Since(newest); left > 0 && left <= to.Every && !s.requested() {
 		_, err := s.note(ctx, func(r *record) {
 			r.reconcile(names, own)
 			if r.Whole == "" && (r.Failed != "" || r.Last.IsZero()) { // else Last is when the newest was made
@@ -140,7 +141,7 @@ const updatePatience, updatePoll = 15 * time.Minute, 10 * time.Second
 // postpone tells whether a backup of volumes has to wait. It would have the files that a failing version has ruined.
 func (s *Scheduler) postpone() bool {
 	to := s.cfg.Settings
-	if s.cfg.Updating == nil || !to.Volumes && to.Restic.Address == "" {
+	if s.cfg.Updating == nil || !to.SavesVolumes() {
 		return false
 	}
 	updating, err := s.cfg.Updating()
@@ -167,7 +168,7 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 	if b.Island {
 		return nil, errors.New("there is no quorum")
 	}
-	if to.Volumes || to.Restic.Address != "" {
+	if to.SavesVolumes() {
 		reading, stop := context.WithCancel(ctx)
 		defer stop()
 		if err := s.cfg.Taker.AddVolumes(reading, b); err != nil {
@@ -195,9 +196,13 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 // prune records that b was stored, and then deletes those of the earlier ones that can go.
 func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []string, b *backup.Backup) (
 	deleted []string, err error) {
+	if ctx.Err() != nil { // the settings may be others by now
+		return nil, context.Cause(ctx)
+	}
 	name := b.Name(s.cfg.Settings.Key)
 	r, err := s.note(ctx, func(r *record) {
 		r.reconcile(earlier, b.Info)
+		r.Served, r.Tried = s.cfg.Settings.Request, s.cfg.Settings.Request
 		flaws := b.Doubts()
 		if lacks := b.Lacking(); lacks != nil {
 			flaws = append(flaws, lacks.Error())
@@ -217,6 +222,9 @@ func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []
 		}
 	}
 	for _, old := range r.outdated(backup.Old(slices.Compact(append(earlier, name)), b.Cluster, s.cfg.Settings.Keep)) {
+		if s.cfg.Settings.spares(old, b.Info) {
+			continue
+		}
 		if err := store.Remove(ctx, old); err != nil {
 			return nil, err
 		}

@@ -1,10 +1,12 @@
 package schedule
 
 import (
+	"context"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restic"
+	"github.com/rundigitalplatform/rookery/blobstore"
 )
 
 // Settings say where backups go, how often, and what is in them. The zero value makes none.
@@ -19,7 +21,24 @@ type Settings struct {
 	Volumes bool
 	// Restic gets the files of all volumes instead, if it has an address.
 	Restic restic.Settings
+	// Store is the one at To; nil: it is opened.
+	Store blobstore.Store
+	// Off: the user wants no scheduled backups. Those at To can still be restored.
+	Off bool
+	// Request makes a backup due when it changes to another value than "".
+	Request string
 }
+
+// Site has settings that change while the daemon runs.
+type Site interface {
+	// Settings are equal, by ==, for as long as they are unchanged. With an error they are zero.
+	Settings() (Settings, error)
+	// Watch runs f with a channel that gets a value whenever they may have changed.
+	Watch(ctx context.Context, f func(context.Context, <-chan struct{}) error) error
+}
+
+// SavesVolumes tells whether the files of volumes are saved, in either way.
+func (to Settings) SavesVolumes() bool { return to.Volumes || to.Restic.Address != "" }
 
 // SecretsKeys is where the keys of Secrets are in relation to backups.
 type SecretsKeys string
@@ -39,4 +58,11 @@ func (to Settings) keyKind() string {
 		return "none"
 	}
 	return to.Key.String()
+}
+
+// spares tells whether a backup is within the time that Keep intervals cover. Requested backups come between the
+// regular ones, and must not push out last week's.
+func (to Settings) spares(name string, newest backup.Info) bool {
+	newest.Made = time.Unix(newest.Made.Unix()-int64(to.Keep-1)*int64(to.Every.Seconds()), 0)
+	return to.Request != "" && name > newest.Name(nil)
 }

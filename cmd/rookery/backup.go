@@ -102,10 +102,11 @@ tokens. It has the files of volumes if you ask for them, and no images.
 
 Where to keep it: a directory, or an S3 bucket.
 ` + buckets,
-		Example: `  rookery backup save /mnt/usb --volumes --key-file /root/backup.key
+		Example: `  rookery backup schedule /mnt/nas/rookery
+  rookery backup save /mnt/usb --volumes --key-file /root/backup.key
   rookery backup list /mnt/usb
   rookery backup restore /mnt/usb/rookery-5f3a9c01-20261220-030000.tar.zst --namespace shop`}
-	root.AddCommand(backupSaveCommand(), backupListCommand(), backupInspectCommand(), backupVerifyCommand(),
-		backupRestoreCommand(), cli.Local(backupKeysCommand()))
+	root.AddCommand(backupScheduleCommand(), backupSaveCommand(), backupListCommand(), backupInspectCommand(),
+		backupVerifyCommand(), backupRestoreCommand(), cli.Local(backupKeysCommand()))
 	return root
 }

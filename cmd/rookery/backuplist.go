@@ -1,8 +1,12 @@
 package main
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
+	"net/http"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,6 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/save"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 // listedBackup is a row of `backup list`.
@@ -25,24 +31,47 @@ type listedBackup struct {
 }
 
 func backupListCommand() *cobra.Command {
-	c := &cobra.Command{Use: "list DIRECTORY|s3://BUCKET/PREFIX", Aliases: []string{"ls"}, Short: "List backups",
-		Args: cobra.ExactArgs(1),
-		Long: "Lists the backups in a directory or an S3 bucket. It needs no cluster.\n" + buckets,
+	c := &cobra.Command{Use: "list [DIRECTORY|s3://BUCKET/PREFIX]", Aliases: []string{"ls"}, Short: "List backups",
+		Args: cobra.MaximumNArgs(1),
+		Long: "Lists the backups at the destination of the site's schedule.\n" +
+			"With a directory or an S3 bucket, it lists those there, and needs no cluster.\n" + buckets,
 		Example: `  rookery backup list /mnt/usb
   rookery backup list 's3://backups/site?endpoint=https://nas:9000' -o json`}
 	output := cli.OutputFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) error {
-		files, incomplete, err := save.ListMarked(c.Context(), args[0])
+		store, all, err := listBackups(c.Context(), args)
 		if err != nil {
 			return err
 		}
-		var all []listedBackup
+		return output.Print(c.OutOrStdout(), all, func() error { return printBackups(c.OutOrStdout(), store, all) })
+	}
+	return c
+}
+
+// listBackups returns those at the address in args, or else the site's, the oldest first.
+func listBackups(ctx context.Context, args []string) (store string, all []listedBackup, err error) {
+	if len(args) > 0 {
+		files, incomplete, err := save.ListMarked(ctx, args[0])
 		for _, f := range files {
 			all = append(all, listedBackup{Name: f.Name, Bytes: f.Bytes, Stored: f.At, Incomplete: incomplete[f.Name]})
 		}
-		return output.Print(c.OutOrStdout(), all, func() error { return printBackups(c.OutOrStdout(), args[0], all) })
+		return args[0], all, err
 	}
-	return cli.Local(c)
+	var site struct {
+		To, Error string
+		Items     []listedBackup
+	}
+	client, err := dial()
+	if err == nil {
+		err = peerhttp.At(client.Base, client.HTTP).Call(ctx, http.MethodGet, admin.Prefix+"backups", nil, &site)
+	}
+	switch slices.Reverse(site.Items); {
+	case site.Error != "":
+		err = fmt.Errorf("list %s: %s", site.To, site.Error)
+	case err == nil && site.To == "":
+		err = errors.New("backups are not set up: name a directory or a bucket, or run `rookery backup schedule DESTINATION`")
+	}
+	return site.To, site.Items, err
 }
 
 func printBackups(out io.Writer, store string, all []listedBackup) error {

@@ -47,7 +47,7 @@ by file, so scale a database on that to 0 first. The file is read back afterward
 		"save the files of volumes, too: all, or those of some claims (=[NAMESPACE/]NAME,…)")
 	f.Lookup("volumes").NoOptDefVal = peer.AllVolumes
 	f.BoolVar(&o.restic, "restic", false,
-		"with --volumes: send what changed to the peers' backup-restic, instead of putting the files into the backup")
+		"with --volumes: send what changed to the site's restic repository, instead of putting the files into the backup")
 	f.Lookup("namespace").Usage = "with --volumes: only those of this namespace; objects are saved of all"
 	return c
 }

@@ -28,7 +28,7 @@ func volumesPointsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "points [WHAT]", Short: "List restore points: snapshots, checkpoints, kept data and backups",
 		Args: cobra.MaximumNArgs(1),
 		Long: `Lists all earlier data that "rookery volumes restore" can bring back, the newest first.
-Backups are those in the peer's backup-to, and only administrators see them.
+Backups are those at the destination of the schedule, and only administrators see them.
 ` + pointSubjects,
 		Example: `  rookery volumes points
   rookery volumes points shop/data

@@ -106,7 +106,7 @@ func find(all []Point, name string) (Point, error) {
 	case len(found) > 1:
 		return Point{}, fmt.Errorf("%q may be %s or %s: write the whole name", name, found[0].Name, found[1].Name)
 	case strings.HasPrefix(name, Backup+"/"):
-		return Point{}, fmt.Errorf("%q is not in the peer's backup-to, has no volumes of this namespace, or needs an "+
+		return Point{}, fmt.Errorf("%q is not among the site's backups, has no volumes of this namespace, or needs an "+
 			"administrator: see `rookery volumes points`", name)
 	case near != "":
 		return Point{}, fmt.Errorf("there is no restore point %q; did you mean %s?", name, near)

@@ -63,7 +63,7 @@ func (e *Exchange) Run(ctx context.Context) error {
 
 // Lead gives the cluster its keys, for a term.
 func (e *Exchange) Lead(ctx context.Context) error {
-	prefixes := []string{keyring.RecordKey, keyring.SecretsPrefix, cluster.PeersPrefix}
+	prefixes := []string{keyring.RecordKey, keyring.SecretsPrefix, keyring.PrivatePrefix, cluster.PeersPrefix}
 	return wake.On(ctx, e.cfg.Store, prefixes, func(ctx context.Context, changed <-chan struct{}) error {
 		l := keyring.Leader{
 			Ring: e.cfg.Ring, Peers: e.holders, Changed: changed, Give: e.swap, Log: e.cfg.Log.With("component", "keyring"),

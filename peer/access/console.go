@@ -35,6 +35,10 @@ func consoleRoutes() []route {
 		{"GET " + v1 + "backups/{name}", admins, audited},
 		{"GET " + v1 + "backups/{name}/file", admins, audited},
 		{"POST " + v1 + "backups/{name}/restore", admins, audited},
+		{"GET " + v1 + "backup-schedule", admins, quiet},
+		{"POST " + v1 + "backup-schedule", admins, audited},
+		{"DELETE " + v1 + "backup-schedule", admins, audited},
+		{"GET " + v1 + "backup-schedule/key", admins, audited},
 		{"GET " + v1 + "storage/tasks", users, quiet},
 		{"DELETE " + v1 + "storage/tasks/{id}", users, audited},
 

@@ -106,6 +106,8 @@ func viewRoutes() []route {
 func peerRoutes() []route {
 	return []route{
 		{v1 + "lease", peers, quiet},
+		{"POST " + v1 + "backup-schedule/probe", peers, quiet},
+		{v1 + "backup-files/{to}", peers, quiet}, // a user's request is in the log where it came in
 		{"POST " + v1 + "alerts/exchange", both, quiet},
 		{"POST " + v1 + "alerts/relay", both, quiet},
 		{"POST " + v1 + "problems/report", both, quiet},

@@ -71,6 +71,14 @@ func Reply(w http.ResponseWriter, v any, err error) {
 	_, _ = w.Write(append(body, '\n')) // fails only if the client has gone, and then there is nobody to tell
 }
 
+// Answer returns a handler that replies with what h returns.
+func Answer(h func(*http.Request) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		v, err := h(r)
+		Reply(w, v, err)
+	}
+}
+
 func statusOf(err error) int {
 	var own statusError
 	var api apierrors.APIStatus

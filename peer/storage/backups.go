@@ -3,16 +3,15 @@ package storage
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/backup/save"
+	"github.com/rundigitalplatform/rookery/backup/schedule"
 	"github.com/rundigitalplatform/rookery/backup/take"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/operation"
@@ -22,7 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
-// backupList is this peer's settings, and the files that it finds in backup-to.
+// backupList is the settings in force, and the files that this peer finds at their destination.
 type backupList struct {
 	Peer      string        `json:"peer"`
 	To        string        `json:"to,omitempty"` // "": no backups are made
@@ -37,30 +36,37 @@ type backupList struct {
 }
 
 type backupFile struct {
-	Name      string    `json:"name"`
-	Bytes     int64     `json:"bytes"`
-	Made      time.Time `json:"made"`
-	Scheduled bool      `json:"scheduled"`
-	Encrypted bool      `json:"encrypted"`
-	Foreign   bool      `json:"foreign"` // of another cluster
+	Name       string    `json:"name"`
+	Bytes      int64     `json:"bytes"`
+	Made       time.Time `json:"made"`
+	Scheduled  bool      `json:"scheduled"`
+	Encrypted  bool      `json:"encrypted"`
+	Foreign    bool      `json:"foreign"` // of another cluster
+	Incomplete bool      `json:"incomplete,omitempty"`
+	Stored     time.Time `json:"stored"`
 }
 
-func (s *Server) listBackups(r *http.Request) (any, error) { return s.backups(r.Context()) }
+func (s *Server) listBackups(r *http.Request) (any, error) {
+	to, err := s.settings()
+	if err != nil {
+		return nil, err
+	}
+	return s.backups(r.Context(), to)
+}
 
-func (s *Server) backups(ctx context.Context) (backupList, error) {
-	to := s.cfg.Backups
+func (s *Server) backups(ctx context.Context, to schedule.Settings) (backupList, error) {
 	list := backupList{
 		Peer: s.cfg.Self, To: to.To, Every: to.Every, Keep: to.Keep, Restic: to.Restic.Address != "",
 		Encrypted: to.Key != nil, WriteOnly: to.Key.Public(), Items: []backupFile{},
 	}
-	if list.Volumes = to.Volumes || list.Restic; to.To == "" {
+	if list.Volumes = to.SavesVolumes(); to.To == "" {
 		return list, nil
 	}
 	cluster, err := s.cfg.ClusterID()
 	if err != nil {
 		return list, err
 	}
-	files, err := save.List(ctx, to.To)
+	files, incomplete, err := save.ListIn(ctx, to.Store)
 	if err != nil {
 		list.Error = err.Error()
 	}
@@ -68,6 +74,7 @@ func (s *Server) backups(ctx context.Context) (backupList, error) {
 		list.Items = append(list.Items, backupFile{
 			Name: f.Name, Bytes: f.Bytes, Made: madeAt(f), Scheduled: backup.IsScheduled(cluster, f.Name),
 			Encrypted: strings.HasSuffix(f.Name, backup.Encrypted), Foreign: !backup.IsOf(cluster, f.Name),
+			Incomplete: incomplete[f.Name], Stored: f.At.UTC(),
 		})
 	}
 	slices.SortStableFunc(list.Items, func(a, b backupFile) int { return b.Made.Compare(a.Made) })
@@ -85,20 +92,34 @@ func madeAt(f blobstore.File) time.Time {
 	return made
 }
 
-func (s *Server) configured() error {
-	if s.cfg.Backups.To == "" {
-		return caller.Errorf(http.StatusConflict, "%s has no place for backups: set backup-to on every peer", s.cfg.Self)
+// settings are those in force. With a destination they have a Store.
+func (s *Server) settings() (to schedule.Settings, err error) {
+	if to = s.cfg.Backups; s.cfg.Site != nil {
+		to, err = s.cfg.Site.Settings()
 	}
-	return nil
+	if to.To != "" {
+		to.Store, err = blobstore.OrOpen(to.Store, to.To)
+	}
+	return to, err
+}
+
+// configured is [Server.settings] for what needs a destination.
+func (s *Server) configured() (schedule.Settings, error) {
+	to, err := s.settings()
+	if err == nil && to.To == "" {
+		err = caller.Errorf(http.StatusConflict, "backups are not set up: run `rookery backup schedule DESTINATION`")
+	}
+	return to, err
 }
 
 // stored is the backup that a request names. Only a file that is listed can be named.
 func (s *Server) stored(r *http.Request) (restore.File, error) {
-	if err := s.configured(); err != nil {
+	to, err := s.configured()
+	if err != nil {
 		return restore.File{}, err
 	}
-	to, name := s.cfg.Backups, r.PathValue("name")
-	files, err := save.List(r.Context(), to.To)
+	name := r.PathValue("name")
+	files, _, err := save.ListIn(r.Context(), to.Store)
 	if err != nil {
 		return restore.File{}, err
 	}
@@ -106,11 +127,11 @@ func (s *Server) stored(r *http.Request) (restore.File, error) {
 		return restore.File{}, caller.Errorf(http.StatusNotFound, "there is no backup %q in %s: it may have expired",
 			name, to.To)
 	}
-	return s.file(name), nil
+	return fileIn(to, name), nil
 }
 
-func (s *Server) file(name string) restore.File {
-	return restore.File{Address: blobstore.Join(s.cfg.Backups.To, name), Key: s.cfg.Backups.Key}
+func fileIn(to schedule.Settings, name string) restore.File {
+	return restore.File{Address: blobstore.Join(to.To, name), Key: to.Key, Store: to.Store}
 }
 
 func (s *Server) indexBackup(r *http.Request) (any, error) {
@@ -128,37 +149,24 @@ func (s *Server) indexBackup(r *http.Request) (any, error) {
 // downloadBackup answers with the file as it is stored.
 func (s *Server) downloadBackup(w http.ResponseWriter, r *http.Request) {
 	stored, err := s.stored(r)
+	if err == nil {
+		err = blobstore.Send(r.Context(), stored.Store, r.PathValue("name"), w)
+	}
 	if err != nil {
 		caller.Reply(w, nil, err)
-		return
-	}
-	file, size, err := blobstore.OpenFile(r.Context(), stored.Address)
-	if err != nil {
-		caller.Reply(w, nil, err)
-		return
-	}
-	defer file.Close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Cache-Control", "no-store")
-	if size > 0 {
-		w.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	}
-	if _, err := io.Copy(w, file); err != nil {
-		s.cfg.Log.Warn("a backup was not downloaded whole", "err", err)
-		panic(http.ErrAbortHandler) // who asked must not take a part for the whole
 	}
 }
 
 // saveBackup makes one as the schedule would, but as a manual one: it neither expires nor pushes out another.
 func (s *Server) saveBackup(r *http.Request) (any, error) {
-	to := s.cfg.Backups
-	body := struct {
-		Volumes bool `json:"volumes"`
-	}{Volumes: to.Volumes || to.Restic.Address != ""}
-	if err := caller.Read(r, &body); err != nil {
+	to, err := s.configured()
+	if err != nil {
 		return nil, err
 	}
-	if err := s.configured(); err != nil {
+	body := struct {
+		Volumes bool `json:"volumes"`
+	}{Volumes: to.SavesVolumes()}
+	if err := caller.Read(r, &body); err != nil {
 		return nil, err
 	}
 	op := operation.New(operation.Backup, "Back up the cluster", body.Volumes)
@@ -167,8 +175,11 @@ func (s *Server) saveBackup(r *http.Request) (any, error) {
 }
 
 func (s *Server) runBackup(ctx context.Context, run *runner.Run, withVolumes bool) error {
-	to := s.cfg.Backups
-	request := save.Request{To: to.To, Key: to.Key, SecretsKeys: to.SecretsKeys.In(to.Key != nil)}
+	to, err := s.configured()
+	if err != nil {
+		return err
+	}
+	request := save.Request{To: to.To, Store: to.Store, Key: to.Key, SecretsKeys: to.SecretsKeys.In(to.Key != nil)}
 	if withVolumes {
 		request.Volumes = func(all []inventory.Volume) ([]backup.Volume, error) {
 			return take.VolumesOf([]string{take.AllVolumes}, volumes.ForBackup(all))

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
 
 	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/backup/schedule"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/internal/restorepoint"
 )
@@ -23,32 +25,36 @@ const (
 
 // catalog remembers which claims the backups have: finding that out decrypts the beginning of each file.
 type catalog struct {
-	reading singleflight.Group
-	indexes map[backupFile]restore.Index // belongs to the one reading that is under way
+	reading singleflight.Group // by destination, so that one that hangs does not hold up the next
+	indexes atomic.Value       // a map[backupFile]restore.Index, which is replaced and never changed
 }
 
-// backupFiles returns this cluster's backups in backup-to, and says which cannot be read.
+// backupFiles returns this cluster's backups at their destination, and says which cannot be read.
 func (s *Server) backupFiles(ctx context.Context) ([]restorepoint.BackupFile, []string) {
-	result := s.catalog.reading.DoChan("", func() (any, error) {
+	to, err := s.settings()
+	if err != nil {
+		return nil, []string{fmt.Sprintf("No backups are listed: %v.", err)}
+	}
+	result := s.catalog.reading.DoChan(to.To, func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readingTime)
 		defer cancel()
-		return s.readCatalog(ctx)
+		return s.readCatalog(ctx, to)
 	})
 	var files []restorepoint.BackupFile
-	err := errors.New("they are still being read; try again in a moment")
+	err = errors.New("they are still being read; try again in a moment")
 	select {
 	case read := <-result:
 		files, err = read.Val.([]restorepoint.BackupFile), read.Err
 	case <-time.After(catalogTime):
 	}
 	if err != nil {
-		return files, []string{fmt.Sprintf("Not all backups in %s are listed: %s.", s.cfg.Backups.To, printable.Short(err.Error(), 500))}
+		return files, []string{fmt.Sprintf("Not all backups in %s are listed: %s.", to.To, printable.Short(err.Error(), 500))}
 	}
 	return files, nil
 }
 
-func (s *Server) readCatalog(ctx context.Context) (all []restorepoint.BackupFile, unread error) {
-	list, err := s.backups(ctx)
+func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []restorepoint.BackupFile, unread error) {
+	list, err := s.backups(ctx, to)
 	switch {
 	case err != nil:
 		return nil, err
@@ -57,11 +63,12 @@ func (s *Server) readCatalog(ctx context.Context) (all []restorepoint.BackupFile
 	case list.WriteOnly:
 		return nil, errors.New("the peers have only their public key; `rookery backup restore --key-file` reads them")
 	}
+	earlier, _ := s.catalog.indexes.Load().(map[backupFile]restore.Index)
 	known := map[backupFile]restore.Index{}
 	for _, f := range slices.DeleteFunc(list.Items, func(f backupFile) bool { return f.Foreign }) {
-		saved, cached := s.catalog.indexes[f]
+		saved, cached := earlier[f]
 		if !cached {
-			if saved, err = s.file(f.Name).Index(ctx); err != nil {
+			if saved, err = fileIn(to, f.Name).Index(ctx); err != nil {
 				unread = errors.Join(unread, fmt.Errorf("%s: %w", f.Name, err))
 				continue
 			}
@@ -71,6 +78,6 @@ func (s *Server) readCatalog(ctx context.Context) (all []restorepoint.BackupFile
 			Name: f.Name, Place: list.To, Made: f.Made, Scheduled: f.Scheduled, Claims: saved.Claims, Unsettled: saved.Unsettled,
 		})
 	}
-	s.catalog.indexes = known
+	s.catalog.indexes.Store(known)
 	return all, unread
 }

@@ -108,13 +108,13 @@ func (s *Server) runRestoreObjects(ctx context.Context, run *runner.Run, spec ob
 }
 
 func (s *Server) restoration(config *rest.Config, file string, body backupRequest) (*restoration, error) {
-	if err := s.configured(); err != nil {
+	to, err := s.configured()
+	if err != nil {
 		return nil, err
 	}
 	client, err1 := kubernetes.NewForConfig(config)
 	objects, err2 := dynamic.NewForConfig(config)
-	err := cmp.Or(err1, err2)
-	if err != nil {
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, fmt.Errorf("make a client: %w", err)
 	}
 	cluster := restore.Cluster{
@@ -124,7 +124,7 @@ func (s *Server) restoration(config *rest.Config, file string, body backupReques
 			return ingress.TakenHosts(ctx, client, ing)
 		},
 	}
-	return &restoration{s, cluster, s.file(file), restore.Request{Namespace: body.Namespace, Claim: body.Claim, As: body.As,
+	return &restoration{s, cluster, fileIn(to, file), restore.Request{Namespace: body.Namespace, Claim: body.Claim, As: body.As,
 		EmptyVolumes: body.EmptyVolumes, WithoutSecrets: body.WithoutSecrets}}, nil
 }
 

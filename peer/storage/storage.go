@@ -60,6 +60,8 @@ type Config struct {
 	API    *rest.Config
 	Stores rewind.Peers
 	Alive  func(peer string) bool
+	// Site takes the place of Backups.
+	Site schedule.Site
 	// Leader is "" while there is none.
 	Leader func() string
 	// Scrub is that of a move. It may be nil.
@@ -95,27 +97,20 @@ func New(ctx context.Context, cfg Config) *Server {
 // Register adds the routes, each of which has a row in peer/access. Those outside of a namespace check no right
 // themselves, but for the operations, whose path is storage/tasks: they are for administrators.
 func (s *Server) Register(mux *http.ServeMux) {
-	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/move", answer(s.move))
-	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/promote", answer(s.promote))
-	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/kept", answer(s.keptIn))
-	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/restore-points", answer(s.listPoints))
-	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/restore", answer(s.restorePoint))
-	mux.HandleFunc("GET /rookery/v1/restore-points", answer(s.listPoints))
-	mux.HandleFunc("POST /rookery/v1/kept/{id}/restore", answer(s.restoreKept))
-	mux.HandleFunc("GET /rookery/v1/backups", answer(s.listBackups))
-	mux.HandleFunc("POST /rookery/v1/backups", answer(s.saveBackup))
-	mux.HandleFunc("GET /rookery/v1/backups/{name}", answer(s.indexBackup))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/move", caller.Answer(s.move))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/volumes/{claim}/promote", caller.Answer(s.promote))
+	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/kept", caller.Answer(s.keptIn))
+	mux.HandleFunc("GET /rookery/v1/namespaces/{namespace}/restore-points", caller.Answer(s.listPoints))
+	mux.HandleFunc("POST /rookery/v1/namespaces/{namespace}/restore", caller.Answer(s.restorePoint))
+	mux.HandleFunc("GET /rookery/v1/restore-points", caller.Answer(s.listPoints))
+	mux.HandleFunc("POST /rookery/v1/kept/{id}/restore", caller.Answer(s.restoreKept))
+	mux.HandleFunc("GET /rookery/v1/backups", caller.Answer(s.listBackups))
+	mux.HandleFunc("POST /rookery/v1/backups", caller.Answer(s.saveBackup))
+	mux.HandleFunc("GET /rookery/v1/backups/{name}", caller.Answer(s.indexBackup))
 	mux.HandleFunc("GET /rookery/v1/backups/{name}/file", s.downloadBackup)
-	mux.HandleFunc("POST /rookery/v1/backups/{name}/restore", answer(s.restoreBackup))
-	mux.HandleFunc("GET /rookery/v1/storage/tasks", answer(s.listOperations))
-	mux.HandleFunc("DELETE /rookery/v1/storage/tasks/{id}", answer(s.endOperation))
-}
-
-func answer(h func(*http.Request) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := h(r)
-		caller.Reply(w, v, err)
-	}
+	mux.HandleFunc("POST /rookery/v1/backups/{name}/restore", caller.Answer(s.restoreBackup))
+	mux.HandleFunc("GET /rookery/v1/storage/tasks", caller.Answer(s.listOperations))
+	mux.HandleFunc("DELETE /rookery/v1/storage/tasks/{id}", caller.Answer(s.endOperation))
 }
 
 // client is the sender of r.

@@ -127,7 +127,7 @@ func TestDataIsReplacedOnlyWhereThatWasAgreedTo(t *testing.T) {
 func TestBackupsAreThoseInThePeersDirectory(t *testing.T) {
 	s := newSite(t)
 	s.expect(`GET backups`, 200, `"items":[]`)
-	s.expect(`POST backups`, 409, "set backup-to")
+	s.expect(`POST backups`, 409, "rookery backup schedule")
 
 	b := backuptest.New(t, "db")
 	b.State = backuptest.State(1, func(int) (string, []byte) { return "/registry/namespaces/shop", []byte("{}") })

@@ -1,6 +1,7 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,19 +11,16 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
-var errNoRestic = errors.New("backup-restic is not set: give it to every peer, with backup-restic-password-file")
+var errNoRestic = errors.New("no restic repository is set: run `rookery backup schedule --restic REPOSITORY`")
 
 // withRestic calls do with the repository that access opens; nil: with that of this peer's settings. An error names
 // this peer.
 func (v *Volumes) withRestic(access *restic.Access, do func(restic.Repository) error) (err error) {
 	r := restic.Repository{Dir: v.cfg.ResticDir}
-	switch {
-	case access != nil:
+	if access != nil {
 		r.Access = *access
-	case v.cfg.Restic.Address == "":
-		err = errNoRestic
-	default:
-		r.Access, err = v.cfg.Restic.Access()
+	} else {
+		r.Access, err = v.resticAccess()
 	}
 	if err == nil {
 		err = do(r)
@@ -31,6 +29,17 @@ func (v *Volumes) withRestic(access *restic.Access, do func(restic.Repository) e
 		return fmt.Errorf("on %s: %w", v.cfg.Self, err)
 	}
 	return nil
+}
+
+func (v *Volumes) resticAccess() (_ restic.Access, err error) {
+	settings := v.cfg.Restic
+	if v.cfg.SiteRestic != nil {
+		settings, err = v.cfg.SiteRestic()
+	}
+	if err != nil || settings.Address == "" {
+		return restic.Access{}, cmp.Or(err, errNoRestic)
+	}
+	return settings.Access()
 }
 
 // homeOf is a client of the peer that has a volume; nil: this one has it.

@@ -85,11 +85,13 @@ type Config struct {
 	Eviction  eviction.Settings // of pods: volumes leave more than that free
 	Restic    restic.Settings   // of backups; may be zero
 	ResticDir string            // for restic's cache
-	API       API
-	Agent     Agent
-	Remote    Remote
-	Liveness  Liveness
-	Freezer   func(*runtime.Sandbox) (podman.Freezer, error)
+	// SiteRestic takes the place of Restic, unless it is nil.
+	SiteRestic func() (restic.Settings, error)
+	API        API
+	Agent      Agent
+	Remote     Remote
+	Liveness   Liveness
+	Freezer    func(*runtime.Sandbox) (podman.Freezer, error)
 	// Checkpoints is that of [survey.Survey].
 	Checkpoints func() ([]*checkpoint.Checkpoint, error)
 	// Sync, Peers and Unleased are Current, Peers and Unleased of [copies.Config].

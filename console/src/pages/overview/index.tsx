@@ -7,6 +7,7 @@ import { namespace } from "../../frame/place";
 import { needsAttention, type Application } from "../../model/applications";
 import { count } from "../../model/format";
 import { byCause, within } from "../../model/problems";
+import { ButtonLink } from "../../ui/button";
 import { Await, Note } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { ApplicationTable, DeployButton, NoApplications } from "../applications";
@@ -29,6 +30,10 @@ export function Overview() {
       {found.failure && found.failure.code !== 0 && <Note tone="warn" title="Problems cannot be read">{found.failure.message}</Note>}
       <Summary status={status.value} problems={problems} applications={applications.value} />
       {!!problems?.length && <Problems problems={problems} />}
+      {status.value?.remarks?.some(({ id }) => id === "backup/none") && (
+        <Note tone="idle" title="Your data has no scheduled backup"
+          action={<ButtonLink href="#/volumes/backups">Set up backups</ButtonLink>} />
+      )}
       {user.value?.admin && status.value && <MachineCards status={status.value} />}
       <Card title="Applications" flush actions={!!applications.value?.length && <a href="#/apps">All {applications.value.length}</a>}>
         <div aria-busy={applications.partial}>

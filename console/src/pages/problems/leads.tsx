@@ -20,7 +20,7 @@ export function Leads({ problem: { object, what, do: advice, ended } }: { proble
 
 const pages = [
   { command: /rookery volumes (kept|discard)/, href: "#/volumes/deleted", text: "Show kept data", admin: false },
-  { command: /rookery backup (restore|save)/, href: "#/volumes/backups", text: "Show backups", admin: true },
+  { command: /rookery backup (restore|save|schedule)/, href: "#/volumes/backups", text: "Show backups", admin: true },
   { command: /rookery alerts test/, href: "#/alerts", text: "Show alerts", admin: true },
 ];
 

@@ -1,21 +1,25 @@
-// The backups in this peer's backup-to.
+// The site's backups, and their schedule.
 
 import { Archive, Download, Lock, RotateCcw } from "lucide-preact";
-import { usePoll } from "../../api/poll";
+import { post, read } from "../../api/client";
+import { usePoll, useRepeated } from "../../api/poll";
 import { user } from "../../api/session";
 import { useStatus } from "../../api/site";
-import { bytes, count, moment } from "../../model/format";
+import { bytes, moment } from "../../model/format";
 import { Button } from "../../ui/button";
-import { Ago, Badge, Command } from "../../ui/marks";
+import { confirmThen } from "../../ui/confirm";
+import { Ago, Badge } from "../../ui/marks";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card, Facts } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
 import { backUpNow, downloadBackup } from "./backup-dialogs";
 import { restoreBackup } from "./backup-restore";
-import type { Backup, Backups } from "./types";
+import { interval, scheduleRoute } from "./schedule";
+import { editSchedule, showPassphrase } from "./schedule-dialogs";
+import type { Backup, Backups, Schedule } from "./types";
 
 export function BackupList() {
-  const admin = user.value?.admin ?? false, live = usePoll<Backups>(admin ? "/rookery/v1/backups" : null, 15);
+  const admin = user.value?.admin ?? false, live = usePoll<Schedule>(admin ? scheduleRoute : null, 3);
   if (!admin) {
     return (
       <Card flush>
@@ -27,34 +31,46 @@ export function BackupList() {
   }
   return (
     <Await live={live}>
-      {(backups) => (!backups.to ? <Unset peer={backups.peer} /> : (
+      {(schedule) => (!schedule.to ? <Unset schedule={schedule} /> : (
         <>
-          <Troubles />
-          <div class="split"><Files backups={backups} /><Schedule backups={backups} /></div>
+          <Troubles schedule={schedule} />
+          <div class="split"><Stored schedule={schedule} /><Settings schedule={schedule} /></div>
         </>
       ))}
     </Await>
   );
 }
 
-function Unset({ peer }: { peer: string }) {
+function Unset({ schedule }: { schedule: Schedule }) {
   return (
     <Card title="No backups are made">
-      <p>Copies protect against the loss of one machine. A backup is for the loss of all of them, and for mistakes.
-        {" "}{peer} has no place for backups: add this to the configuration of every peer, and restart them.</p>
-      <Command text={"backup-to: /mnt/nas/rookery\nbackup-key-file: /etc/rookery/backup.key\nbackup-volumes: true"} />
-      <p class="soft">The key file has a passphrase. Keep a copy of it outside the cluster.</p>
+      <p>Copies protect against the loss of one machine. A backup is for the loss of all of them, and for mistakes.</p>
+      <div class="row">
+        <Button look="primary" icon={Archive} onClick={() => { editSchedule(schedule); }}>Set up backups</Button>
+        {!schedule.off && <Button onClick={turnOff}>I back up in another way</Button>}
+      </div>
     </Card>
   );
 }
 
+function turnOff() {
+  confirmThen({
+    title: "Turn scheduled backups off?", action: "Turn off", danger: true, run: () => post(scheduleRoute, { off: true }),
+    body: "None is made, and you are not warned of that. Existing backups stay.",
+  });
+}
+
 const sentence = (text: string) => text.replace(/^./, (first) => first.toUpperCase());
 
-/** What `rookery status` says of backups. */
-function Troubles() {
-  const problems = useStatus().value?.problems?.filter((p) => p.id?.startsWith("backup/")) ?? [];
+/** What `rookery status` says of backups. The schedule knows of a failure sooner. */
+function Troubles({ schedule: { flaw, pending } }: { schedule: Schedule }) {
+  const shown = (id = "") => id.startsWith("backup/") && !(id === "backup/schedule" && (flaw ?? pending));
+  const problems = useStatus().value?.problems?.filter(({ id }) => shown(id)) ?? [];
+  const retry = <Button onClick={() => post(scheduleRoute, { now: true })}>Try again</Button>;
   return (
     <>
+      {pending && <Note tone="idle" title="A backup is being made" />}
+      {flaw && <Note tone="warn" title="The last backup has failed, or is incomplete" action={retry}><Prose text={flaw} /></Note>}
       {problems.map((p) => (
         <Note key={p.id} tone="warn" title={<Prose text={sentence(p.what)} />}><Prose text={sentence(p.do)} /></Note>
       ))}
@@ -62,11 +78,17 @@ function Troubles() {
   );
 }
 
+/** It is asked for apart from the schedule, which can then be changed while its destination hangs. */
+function Stored({ schedule: { to, last } }: { schedule: Schedule }) {
+  const live = useRepeated(`backups ${to ?? ""} ${last ?? ""}`, 15, (signal) => read<Backups>("/rookery/v1/backups", { signal }));
+  return <div><Await live={live}>{(backups) => <Files backups={backups} />}</Await></div>;
+}
+
 function Files({ backups }: { backups: Backups }) {
   const { items, error, peer } = backups;
   const now = <Button small look="primary" icon={Archive} onClick={() => { backUpNow(backups); }}>Back up now</Button>;
-  const kind = (b: Backup) => <Badge tone={b.foreign ? "warn" : b.scheduled ? "idle" : "accent"}>
-    {b.foreign ? "Another cluster" : b.scheduled ? "Scheduled" : "Manual"}</Badge>;
+  const kind = (b: Backup) => <Badge tone={b.foreign || b.incomplete ? "warn" : b.scheduled ? "idle" : "accent"}>
+    {b.foreign ? "Another cluster" : b.incomplete ? "Incomplete" : b.scheduled ? "Scheduled" : "Manual"}</Badge>;
   const empty = error
     ? <Note tone="bad" title={`${peer} cannot list the backups`}>{error}</Note>
     : <Empty icon={Archive} title="No backups yet">{peer} finds none in {backups.to}.</Empty>;
@@ -92,22 +114,24 @@ function Files({ backups }: { backups: Backups }) {
   );
 }
 
-function Schedule({ backups: { to, every, keep, volumes, restic, encrypted, writeOnly } }: { backups: Backups }) {
-  const minutes = Math.round(every / 60e9);
-  const [n, unit] = minutes % 1440 === 0 ? [minutes / 1440, "day"]
-    : minutes % 60 === 0 ? [minutes / 60, "hour"] : [minutes, "minute"];
+function Settings({ schedule }: { schedule: Schedule }) {
+  const { to, site, off, every, keep, volumes, restic, key } = schedule;
   const lacking = (text: string) => <span class="warn toned">{text}</span>;
   return (
     <Card title="Schedule">
       <Facts facts={[
         ["To", <code>{to}</code>],
-        ["Every", n === 1 ? unit : count(n, unit)],
+        ["Every", off ? lacking("turned off") : interval(every)],
         ["Keeps", `the newest ${keep}, and all manual ones`],
-        ["Volumes", restic ? "in a restic repository"
-          : volumes ? "their files are saved" : lacking("their files are not saved")],
-        ["Encrypted", writeOnly ? "to a public key" : encrypted ? "yes" : lacking("no")],
+        ["Volumes", restic ? <code>{restic}</code> : volumes ? "their files are saved" : lacking("their files are not saved")],
+        ["Encrypted", key ? `with ${key}` : lacking("no")],
       ]} />
-      <p class="soft small">These are the settings <code>backup-…</code> in the configuration of each peer.</p>
+      {!site && <p class="soft small">These are the settings <code>backup-…</code> in the configuration of this machine.</p>}
+      <div class="row">
+        <Button small onClick={() => { editSchedule(schedule); }}>{site ? "Change" : "Set up backups"}</Button>
+        {site && <Button small onClick={showPassphrase}>Show the passphrase</Button>}
+        <Button small onClick={off ? () => post(scheduleRoute, { off: false }) : turnOff}>{off ? "Turn on" : "Turn off"}</Button>
+      </div>
     </Card>
   );
 }

@@ -93,16 +93,30 @@ export interface Backup {
   scheduled: boolean;
   encrypted: boolean;
   foreign: boolean;
+  incomplete?: boolean;
+}
+
+/** As peer/admin.BackupSchedule. */
+export interface Schedule {
+  to?: string;
+  site: boolean;
+  off?: boolean;
+  every: number;
+  keep: number;
+  volumes: boolean;
+  restic?: string;
+  key?: string;
+  last?: string;
+  pending?: boolean;
+  flaw?: string;
+  warnings?: string[];
 }
 
 export interface Backups {
   peer: string;
   to?: string;
-  every: number;
-  keep: number;
   volumes: boolean;
   restic: boolean;
-  encrypted: boolean;
   writeOnly: boolean;
   items: Backup[];
   error?: string;

@@ -1,0 +1,50 @@
+package backups
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/backup/schedule"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// grace is how old data has to be for its lack of a backup to be a warning. Until then somebody may only be trying things.
+const grace = 24 * time.Hour
+
+// Unsaved is the problem that the site has volumes in use, and no schedule that saves them.
+func Unsaved(to schedule.Settings, volumes []*v1.PersistentVolume, now time.Time) []admin.Problem {
+	if to.Off || to.To != "" && to.SavesVolumes() {
+		return nil
+	}
+	p := admin.Problem{ID: "backup/none", Severity: admin.Remark}
+	var claims []string
+	for _, pv := range volumes {
+		if claim := pv.Spec.ClaimRef; claim != nil && pv.Status.Phase == v1.VolumeBound && volume.Kind(pv) != "" {
+			claims = append(claims, claim.Namespace+"/"+claim.Name)
+			if to.To == "" && now.Sub(pv.CreationTimestamp.Time) > grace { // a schedule without volumes was chosen so
+				p.Severity = admin.Warning
+			}
+		}
+	}
+	if slices.Sort(claims); len(claims) == 0 {
+		return nil
+	}
+	if len(claims) > 3 {
+		claims = append(claims[:2], fmt.Sprintf("and %d more volumes", len(claims)-2))
+	}
+	p.What = "no scheduled backup saves the data of " + strings.Join(claims, ", ")
+	switch {
+	case to.To == "":
+		p.Do = "run `rookery backup schedule DESTINATION`; or `rookery backup schedule --off` if you back up in another way"
+	case to.Store != nil:
+		p.Do = "run `rookery backup schedule --volumes`"
+	default:
+		p.Do = "set `backup-volumes: true` on every peer, or run `rookery backup schedule DESTINATION`"
+	}
+	return []admin.Problem{p}
+}
