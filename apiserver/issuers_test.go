@@ -33,8 +33,8 @@ func TestDefaultsOfIssuers(t *testing.T) {
 	}{
 		"Authelia":                  {"email", false, minimal, jane("name", "J"), "oidc:j@example.com [oidc:devs", "claims_policy"},
 		"Authelia, by name":         {"preferred_username", false, minimal, jane("name", "J"), "oidc:j [oidc:devs", "preferred_username and groups"},
-		"UserInfo of another":       {"email", false, minimal, jane("sub", "bob"), "another user", "claims_policy"},
-		"UserInfo fails":            {"email", false, minimal, nil, "UserInfo endpoint gives no good answer", "claims_policy"},
+		"UserInfo of another":       {"email", false, minimal, jane("sub", "bob"), "a different user", "claims_policy"},
+		"UserInfo fails":            {"email", false, minimal, nil, "UserInfo endpoint failed", "claims_policy"},
 		"unverified at UserInfo":    {"email", false, minimal, unverified, "oidc-allow-unverified-email", "claims_policy"},
 		"authentik":                 {"email", false, unverified, unverified, "oidc-allow-unverified-email", "oidc-allow-unverified-email"},
 		"authentik, allowed":        {"email", true, unverified, nil, "oidc:j@example.com [oidc:devs", "oidc:j@example.com [oidc:devs"},

@@ -40,7 +40,8 @@ func (b *builder) flowControl() group {
 
 func warnOfNoEffect(store *registry.Store) {
 	warn := func(ctx context.Context) (registry.FinishFunc, error) {
-		warning.AddWarning(ctx, "", "this is kept and has no effect here: requests of system:masters are served at once, all others share a peer by user")
+		warning.AddWarning(ctx, "", "this object is stored but has no effect here: "+
+			"requests of system:masters are served at once, and all others are queued fairly by user")
 		return func(context.Context, bool) {}, nil
 	}
 	store.BeginCreate = func(ctx context.Context, obj runtime.Object, _ *metav1.CreateOptions) (registry.FinishFunc, error) {

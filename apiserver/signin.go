@@ -110,7 +110,8 @@ func (s *Server) withoutGroups(u user.Info) string {
 	if s.cfg.OIDC.GroupsClaim == "" || len(u.GetGroups()) > 0 {
 		return ""
 	}
-	return fmt.Sprintf("The issuer names no groups of yours, so you may only do what %s may. If that is too little, an administrator can check oidc-groups-claim (%s) and oidc-scopes.", u.GetName(), s.cfg.OIDC.GroupsClaim)
+	return fmt.Sprintf("The issuer sent no groups for you, so you may only do what %s may. If that is too little, "+
+		"an administrator can check oidc-groups-claim (%s) and oidc-scopes.", u.GetName(), s.cfg.OIDC.GroupsClaim)
 }
 
 // setCookie has the browser keep a value for so many seconds; -1: forget it. Only the page's own requests carry it, not

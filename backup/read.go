@@ -83,7 +83,7 @@ func scan(r io.Reader, key *Key, visit Visitor, salvage bool) (*Backup, error) {
 		in, b.OpenedWith = bufio.NewReader(opened), with
 	}
 	if head, err := in.Peek(4); err != nil || !bytes.Equal(head, []byte("\x28\xb5\x2f\xfd")) {
-		return nil, errors.Join(errors.New("this is no backup of a cluster"), noEOF(err))
+		return nil, errors.Join(errors.New("this is not a backup of a cluster"), noEOF(err))
 	}
 	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(maxWindow),
 		zstd.IgnoreChecksum(salvage))
@@ -98,7 +98,8 @@ func scan(r io.Reader, key *Key, visit Visitor, salvage bool) (*Backup, error) {
 			break
 		}
 		if err != nil || h.Name != part {
-			return nil, errors.Join(fmt.Errorf("this is no backup of a cluster, or a part of one: %s is missing", part), noEOF(err))
+			return nil, errors.Join(fmt.Errorf("this is not a backup of a cluster, or a part of one: %s is missing",
+				part), noEOF(err))
 		}
 		if part == identityPart {
 			head.Reset() // the info has the sum, and is not in it
@@ -141,9 +142,9 @@ func (b *Backup) readPart(t io.Reader, h *tar.Header, visit Visitor) (err error)
 		}
 		return err
 	case h.Name == keysPart && h.Size > maxKeys:
-		return fmt.Errorf("it has %d KiB, and none has more than %d", h.Size>>10, maxKeys>>10)
+		return fmt.Errorf("it has %d KiB, and the limit is %d", h.Size>>10, maxKeys>>10)
 	case h.Size > maxPart:
-		return fmt.Errorf("it has %d MiB, and none has more than %d", h.Size>>20, maxPart>>20)
+		return fmt.Errorf("it has %d MiB, and the limit is %d", h.Size>>20, maxPart>>20)
 	}
 	data, err := io.ReadAll(t)
 	switch {

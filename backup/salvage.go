@@ -8,7 +8,7 @@ import (
 	"io"
 )
 
-var errChecksum = errors.New("the checksum is another one")
+var errChecksum = errors.New("the checksum does not match")
 
 // Salvage is [Scan] for a damaged file. A volume that cannot be read whole says so in its Lacks, and reading goes on
 // with the next one if the file allows. It fails if the identity or the state is damaged, as far as that can be told:

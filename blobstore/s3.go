@@ -129,7 +129,8 @@ func (s *S3) explain(do string, err error) error {
 	case minio.NoSuchBucket:
 		return fmt.Errorf("%s: there is no bucket %s: create it first", do, s.bucket)
 	case minio.AccessDenied, "InvalidAccessKeyId", "SignatureDoesNotMatch":
-		return fmt.Errorf("%s in bucket %s: %w (%s): set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to keys that may",
+		return fmt.Errorf("%s in bucket %s: %w (%s): "+
+			"set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY to keys with that permission",
 			do, s.bucket, fs.ErrPermission, answer.Message)
 	}
 	return fmt.Errorf("%s in bucket %s: %w", do, s.bucket, err)

@@ -59,9 +59,9 @@ func (g VolumeGroup) Stays(policy Policy) string {
 	case g.Other != "":
 		return "the pod " + g.Other + " has used it too"
 	case g.OldServes && (policy != IfFailed || !g.Started && !g.Pending):
-		return cmp.Or(g.Serving, "the old version") + " has gone on serving"
+		return cmp.Or(g.Serving, "the old version") + " kept serving"
 	case g.Unknown:
-		return "it is not known whether anything has served with it"
+		return "it is not known whether a pod has served requests with it"
 	}
 	return ""
 }

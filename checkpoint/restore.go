@@ -105,7 +105,7 @@ func (c *Client) request(ctx context.Context, refs []Ref) (Request, error) {
 		case err != nil:
 			return fresh, fmt.Errorf("read Checkpoint %s: %w", ref, err)
 		case ref.Name != refs[0].Name:
-			return fresh, fmt.Errorf("the Checkpoints %s and %s are of different updates", refs[0], ref)
+			return fresh, fmt.Errorf("the Checkpoints %s and %s belong to different updates", refs[0], ref)
 		case cp.dataOnly() && (cp.Asks() || cp.Holding()):
 			return fresh, inUse(ref)
 		case cp.Restored() && !cp.Restorable():
@@ -130,7 +130,7 @@ func (c *Client) request(ctx context.Context, refs []Ref) (Request, error) {
 }
 
 func (c *Client) awaitHeld(ctx context.Context, ref Ref, id string) (kept []string, err error) {
-	for waits := "the leader has not begun"; ; {
+	for waits := "the leader has not started the restore"; ; {
 		cp, err := c.Get(ctx, ref)
 		if err != nil {
 			return nil, fmt.Errorf("follow the restore of Checkpoint %s (%s): %w", ref, waits, err)

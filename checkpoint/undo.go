@@ -164,6 +164,6 @@ func (c *Client) UndoWithData(ctx context.Context, ref Ref) (*Checkpoint, error)
 		default:
 			return nil, fmt.Errorf("the data of Checkpoint %s was not restored: try again", ref)
 		}
-		return nil, fmt.Errorf("follow the undo of Checkpoint %s, which goes on without this command: %w", ref, err)
+		return nil, fmt.Errorf("follow the undo of Checkpoint %s, which continues without this command: %w", ref, err)
 	}
 }

@@ -168,7 +168,7 @@ func (h *JoinHandler) refuse(w http.ResponseWriter, r *http.Request, name string
 	h.Log.Warn("join refused", "from", r.RemoteAddr, "peer", fmt.Sprintf("%.63s", name), "code", c.code, "err", err)
 	f := joinFailure{Code: c.code, Message: err.Error()}
 	if c.code == "internal" {
-		f.Message = "something is wrong on this side; see its log"
+		f.Message = "the peer that was asked had an internal error; see its log"
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(c.status)

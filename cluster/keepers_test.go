@@ -259,7 +259,7 @@ func TestQuestionsAreRefused(t *testing.T) {
 	if p.dialable(netip.Addr{}, netip.MustParseAddr("192.168.1.3")) {
 		t.Error("no address can be dialled")
 	}
-	for want, err := range map[string]error{"refused": &net.OpError{Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}, "no answer": context.DeadlineExceeded, "somebody else answers there": io.EOF, "not an address of a peer": errNotAsked} {
+	for want, err := range map[string]error{"refused": &net.OpError{Err: os.NewSyscallError("connect", syscall.ECONNREFUSED)}, "no answer": context.DeadlineExceeded, "a different peer answers there": io.EOF, "not an address of a peer": errNotAsked} {
 		if got := reason(err); got != want {
 			t.Errorf("%v is told as %q", err, got)
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // errNoLink says that a peer keeps no connection to here.
-var errNoLink = errors.New("the peer keeps no connection open to here")
+var errNoLink = errors.New("the peer has no reverse tunnel to this one")
 
 // Linked tells whether the peer keeps a connection open to here, over which [Port.Dial] and
 // gossip reach it: it cannot be dialled from here, or does not know yet.

@@ -134,7 +134,7 @@ func reason(err error) string {
 	case errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH):
 		return "no route"
 	default:
-		return "somebody else answers there"
+		return "a different peer answers there"
 	}
 }
 

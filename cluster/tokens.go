@@ -53,7 +53,8 @@ func NewTokens(store Store, pin func() [identity.PinSize]byte) *Tokens {
 // Create makes a token that may be used any number of times until ttl is over (0: [DefaultTokenTTL]).
 func (t *Tokens) Create(ctx context.Context, ttl time.Duration) (Token, error) {
 	if ttl < 0 {
-		return Token{}, fmt.Errorf("a token cannot live for %v; give a positive time, for example --expires 1h", ttl)
+		return Token{}, fmt.Errorf("%v is not a valid lifetime for a token; give a positive time, "+
+			"for example --expires 1h", ttl)
 	}
 	if ttl == 0 {
 		ttl = DefaultTokenTTL

@@ -60,7 +60,8 @@ func (f Files) Validate() error {
 	has := map[string]bool{}
 	for _, file := range f.Files {
 		if !fs.ValidPath(file.Name) || file.Name == "." {
-			return fmt.Errorf("%q is no path below the project's directory: write it as nginx.conf or conf/site.conf", file.Name)
+			return fmt.Errorf("%q is not a path below the project's directory: "+
+				"write it as nginx.conf or conf/site.conf", file.Name)
 		}
 		if has[file.Name] {
 			return fmt.Errorf("two files are called %s: rename one", file.Name)

@@ -102,7 +102,8 @@ func (a *checkpointAccess) armFor(ctx context.Context, w workload, revision stri
 	switch {
 	case err == nil:
 	case apierrors.IsNotFound(err), apierrors.IsForbidden(err), apierrors.IsInvalid(err), apierrors.IsBadRequest(err):
-		w.tell(ctx, admin.api, a.logger, corev1.EventTypeWarning, "NoCheckpoint", "It is updated without a checkpoint: %v", err)
+		w.tell(ctx, admin.api, a.logger, corev1.EventTypeWarning, "NoCheckpoint", "The workload is updated without a checkpoint: %v",
+			err)
 	default:
 		return fmt.Errorf("arm a Checkpoint for %s: %w", w, err)
 	}

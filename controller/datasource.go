@@ -43,7 +43,7 @@ func (p *provisioner) origin(ctx context.Context, claim *corev1.PersistentVolume
 	case claimKind:
 		other, err := p.claims.PersistentVolumeClaims(claim.Namespace).Get(name)
 		if apierrors.IsNotFound(err) {
-			return nil, "", refuse("there is no PersistentVolumeClaim %s, with whose files the volume is to begin", name)
+			return nil, "", refuse("the claim's data source, PersistentVolumeClaim %s, does not exist: create it", name)
 		}
 		if err != nil {
 			return nil, "", err
@@ -56,7 +56,7 @@ func (p *provisioner) origin(ctx context.Context, claim *corev1.PersistentVolume
 	case snapshotKind:
 		return p.originSnapshot(ctx, claim.Namespace, name, node)
 	default:
-		return nil, "", refuse("a volume cannot begin with a %s: use a VolumeSnapshot or a PersistentVolumeClaim", kind)
+		return nil, "", refuse("a %s is not supported as a data source: use a VolumeSnapshot or a PersistentVolumeClaim", kind)
 	}
 }
 
@@ -64,11 +64,11 @@ func (p *provisioner) originSnapshot(ctx context.Context, namespace, name, node 
 	v, err := p.snapshots.SnapshotV1().VolumeSnapshots(namespace).Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		return nil, "", refuse("there is no VolumeSnapshot %s, with which the volume is to begin", name)
+		return nil, "", refuse("the claim's data source, VolumeSnapshot %s, does not exist: create it", name)
 	case err != nil:
 		return nil, "", err
 	case v.Status == nil || v.Status.ReadyToUse == nil || !*v.Status.ReadyToUse || v.Status.BoundVolumeSnapshotContentName == nil:
-		return nil, "", refuse("VolumeSnapshot %s, with which the volume is to begin, is not ready", name)
+		return nil, "", refuse("the claim's data source, VolumeSnapshot %s, is not ready", name)
 	}
 	content, err := p.snapshots.SnapshotV1().VolumeSnapshotContents().Get(ctx, *v.Status.BoundVolumeSnapshotContentName, metav1.GetOptions{})
 	if err != nil {
@@ -76,12 +76,13 @@ func (p *provisioner) originSnapshot(ctx context.Context, namespace, name, node 
 	}
 	pv := volume.OfContent(content)
 	if pv == nil {
-		return nil, "", refuse("VolumeSnapshot %s is of another driver, %s: use a class of its provisioner", name, content.Spec.Driver)
+		return nil, "", refuse("VolumeSnapshot %s belongs to another driver, %s: use a class of its provisioner",
+			name, content.Spec.Driver)
 	}
 	id := pv.Annotations[volume.FromAnnotation]
 	holder := p.holder(ctx, pv, id, node)
 	if holder == "" {
-		return nil, "", refuse("no living peer has VolumeSnapshot %s: bring %s back", name, volume.Home(pv))
+		return nil, "", refuse("no reachable peer has VolumeSnapshot %s: bring %s back", name, volume.Home(pv))
 	}
 	return &volume.Origin{What: "VolumeSnapshot " + name, Volume: pv, Snapshot: id}, holder, nil
 }

@@ -15,7 +15,7 @@ import (
 // upstream's, which people and tools look for.
 const (
 	reasonUnknown  = "NodeStatusUnknown"
-	messageUnknown = "gossip lost this peer: no other peer reaches it"
+	messageUnknown = "this peer is unreachable: no other peer reaches it"
 )
 
 // agentConditions are those that only the node's agent can know.

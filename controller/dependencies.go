@@ -115,7 +115,7 @@ func (s dependencies) standingOf(d podoptions.Dependency, of *corev1.Pod) (stand
 	case d.Kind == "Job" && job != nil:
 		return s.ofJob(d, job)
 	case !d.Optional && s.now.Sub(s.declared(of)).Abs() < appliedTogether:
-		return pending, fmt.Sprintf("it does not exist, and is waited for %v at most", appliedTogether)
+		return pending, fmt.Sprintf("it does not exist; waiting up to %v for it", appliedTogether)
 	}
 	return dismissed, "it does not exist"
 }

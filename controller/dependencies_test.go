@@ -100,7 +100,7 @@ func TestDependencies(t *testing.T) {
 			func(s *dependencies) { s.pods[0].DeletionTimestamp = new(metav1.Now()) }, "waits for Deployment db to start"},
 		{"stopped", "Deployment", healthy, "",
 			func(s *dependencies) { s.deployments[0].Spec.Replicas = new(int32(0)) }, "without Deployment db: it is stopped"},
-		{"not applied yet", "DaemonSet", started, "", nil, "waits for DaemonSet db to start: it does not exist, and is waited for 30s at most"},
+		{"not applied yet", "DaemonSet", started, "", nil, "waits for DaemonSet db to start: it does not exist; waiting up to 30s for it"},
 		{"removed", "DaemonSet", started, "",
 			func(s *dependencies) { s.now = s.now.Add(time.Minute) }, "without DaemonSet db: it does not exist"},
 		{"Job runs", "Job", completed, dbHealthy, job("", corev1.PodRunning), "waits for Job db to complete"},

@@ -89,8 +89,9 @@ func (p *provisioner) giveBack(ctx context.Context, claim *corev1.PersistentVolu
 		return k.Name == was.Volume && k.Claim == claim.Namespace+"/"+claim.Name && k.Kind == volume.Kind(empty)
 	})
 	if i < 0 {
-		p.events.Event(claim, corev1.EventTypeWarning, "DataNotReturned", "An update had deleted the claim. It begins empty, "+
-			"since its data is no longer kept, or is of another kind of volume: see `rookery volumes points`")
+		p.events.Event(claim, corev1.EventTypeWarning, "DataNotReturned", "An update had deleted the claim. "+
+			"It starts empty, since its data is no longer kept, or belongs to another kind of volume: "+
+			"see `rookery volumes points`")
 		return false, nil
 	}
 	data, bound := kept.Items[i], claim.DeepCopy()
@@ -103,7 +104,7 @@ func (p *provisioner) giveBack(ctx context.Context, claim *corev1.PersistentVolu
 	}
 	if _, err = p.client.CoreV1().PersistentVolumes().Create(ctx, pv, metav1.CreateOptions{}); err == nil {
 		p.events.Eventf(claim, corev1.EventTypeNormal, "DataReturned",
-			"An update had deleted the claim. It has its data again, which %s has kept as %s", data.Peers[0], data.ID)
+			"An update had deleted the claim. Its data was restored from what %s had kept as %s", data.Peers[0], data.ID)
 	}
 	return true, err
 }

@@ -66,7 +66,7 @@ func (h *health) giveUp(ctx context.Context, pod *corev1.Pod) error {
 	pod = pod.DeepCopy()
 	podutil.UpdatePodCondition(&pod.Status, &corev1.PodCondition{
 		Type: podoptions.LostCondition, Status: corev1.ConditionTrue, Reason: reasonUnknown,
-		Message: "Its peer is unreachable, and cannot confirm that it has ended.",
+		Message: "Its peer is unreachable, and cannot confirm that the pod has stopped.",
 	})
 	_, err := h.client.CoreV1().Pods(pod.Namespace).UpdateStatus(ctx, pod, metav1.UpdateOptions{})
 	if err != nil && !stale(err) {

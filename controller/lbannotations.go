@@ -77,7 +77,7 @@ func keepServed(services []*corev1.Service, assign func([]*corev1.Service) map[*
 			if key := addressAnnotation(s); key != "" && grants[s].refusal != "" && len(s.Status.LoadBalancer.Ingress) > 0 {
 				asked[i] = s.DeepCopy()
 				maps.DeleteFunc(asked[i].Annotations, func(key, _ string) bool { return slices.Contains(addressAnnotations(), key) })
-				refusals[services[i]] = fmt.Sprintf("the annotation %s is not followed: %s", key, grants[s].refusal)
+				refusals[services[i]] = fmt.Sprintf("the annotation %s is ignored: %s", key, grants[s].refusal)
 			}
 		}
 		if len(refusals) > before {

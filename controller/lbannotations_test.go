@@ -44,7 +44,7 @@ func TestAddressesByAnnotation(t *testing.T) {
 		{"two of a family", []*corev1.Service{annotated("", metal+"192.0.2.1,192.0.2.2")}, []string{"[]loadBalancerIP"}},
 		{"it moves to what it asks for", []*corev1.Service{annotated("192.0.2.1 fd00::1", metal+"192.0.2.5")}, []string{"[192.0.2.5 fd00::1]"}},
 		{"it keeps its own for one outside the pool", []*corev1.Service{annotated(""), annotated("192.0.2.1 fd00::1", metal+"198.51.100.1")},
-			[]string{"[192.0.2.2 fd00::2]", "[192.0.2.1 fd00::1]the annotation metallb.io/loadBalancerIPs is not followed"}},
+			[]string{"[192.0.2.2 fd00::2]", "[192.0.2.1 fd00::1]the annotation metallb.io/loadBalancerIPs is ignored"}},
 		{"and for another's, down a chain", []*corev1.Service{annotated("192.0.2.1"), annotated("192.0.2.2", metal+"192.0.2.1"), annotated("192.0.2.3", metal+"192.0.2.2")},
 			[]string{"[192.0.2.1 ", "[192.0.2.2 ", "[192.0.2.3 "}},
 	} {

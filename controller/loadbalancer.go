@@ -53,7 +53,7 @@ func ParseAddressRange(text string) (AddressRange, error) {
 	case r.First.Is4() != r.Last.Is4() || r.First.Zone()+r.Last.Zone() != "" || r.First.Is4In6() || r.Last.Is4In6():
 		return AddressRange{}, fmt.Errorf("%q: both ends must be IPv4 or both IPv6, without a zone", text)
 	case r.First.IsLinkLocalUnicast() || r.First.IsMulticast():
-		return AddressRange{}, fmt.Errorf("%q is not for machines beyond one link: take unique local or global addresses", text)
+		return AddressRange{}, fmt.Errorf("%q is not routable: use unique local or global addresses", text)
 	case r.Last.Less(r.First):
 		return AddressRange{}, fmt.Errorf("%q ends before it begins", text)
 	}

@@ -100,7 +100,9 @@ func (m *migrator) migrate(ctx context.Context, wanted *migrationv1.StorageVersi
 			rewritten++
 		}
 		if page.Continue = list.Continue; page.Continue == "" {
-			return m.end(ctx, wanted, migrationv1.MigrationSucceeded, "StorageVersionMigrationSucceeded", fmt.Sprintf("%d objects were looked at", rewritten))
+			return m.end(ctx, wanted, migrationv1.MigrationSucceeded, "StorageVersionMigrationSucceeded",
+				fmt.Sprintf("%d objects were processed",
+					rewritten))
 		}
 	}
 }

@@ -207,7 +207,7 @@ func (r *reloader) restartIfDue(ctx context.Context, w workload, delay time.Dura
 		return false, err
 	}
 	delete(r.noticed, w.GetUID())
-	w.tell(ctx, r.writer, r.logger, corev1.EventTypeNormal, "Reloaded", "It is restarted for a change of %.500s",
+	w.tell(ctx, r.writer, r.logger, corev1.EventTypeNormal, "Reloaded", "Restarting the pods after a change of %.500s",
 		strings.Join(changed, ", "))
 	return true, nil
 }

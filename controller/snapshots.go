@@ -203,7 +203,7 @@ func (s *snapshotter) contentOf(ctx context.Context, v *snapshotv1.VolumeSnapsho
 	}
 	switch {
 	case apierrors.IsNotFound(err) && made:
-		return nil, refuse("VolumeSnapshotContent %s, which has the data, is not there", name)
+		return nil, refuse("VolumeSnapshotContent %s, which has the data, does not exist", name)
 	case apierrors.IsNotFound(err):
 		return nil, nil
 	case err != nil:
@@ -216,7 +216,8 @@ func (s *snapshotter) contentOf(ctx context.Context, v *snapshotv1.VolumeSnapsho
 		return nil, refuse("VolumeSnapshotContent %s is for VolumeSnapshot %s/%s: change its volumeSnapshotRef", name, ref.Namespace, ref.Name)
 	}
 	if volume.OfContent(content) == nil {
-		return nil, refuse("the snapshotHandle of VolumeSnapshotContent %s is no snapshot: those begin with %q", name, volume.ContentPrefix)
+		return nil, refuse("the snapshotHandle of VolumeSnapshotContent %s is not a snapshot: those begin with %q",
+			name, volume.ContentPrefix)
 	}
 	if ref.UID == v.UID {
 		return content, nil
@@ -343,9 +344,10 @@ func snapshotted(claim *corev1.PersistentVolumeClaim, volumes corelisters.Persis
 	case err != nil:
 		return nil, err
 	case volume.Kind(pv) != volume.KindReplicated:
-		return nil, refuse("PersistentVolumeClaim %s has no replicated volume: copy its data by a pod into a claim with the class replicated, of which there can be snapshots and clones", claim.Name)
+		return nil, refuse("PersistentVolumeClaim %s has no replicated volume: "+
+			"snapshots and clones need the class replicated, so copy its data into a claim of that class", claim.Name)
 	case pv.Annotations[volume.MadeAnnotation] == "":
-		return nil, refuse("the volume of PersistentVolumeClaim %s is being made", claim.Name)
+		return nil, refuse("the volume of PersistentVolumeClaim %s is being provisioned", claim.Name)
 	}
 	return pv, nil
 }

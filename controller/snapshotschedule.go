@@ -35,11 +35,12 @@ func parseRules(text string) (rules []rule, err error) {
 		}
 		every, err := parsePeriod(words[0])
 		if err != nil || every < shortest || every > longest {
-			return nil, fmt.Errorf("%q in %q is no period from 5m to 366d: write minutes, hours, days or weeks, such as 30m, 1h, 1d or 1w", words[0], text)
+			return nil, fmt.Errorf("%q in %q is not a period from 5m to 366d: write minutes, hours, days or weeks, "+
+				"such as 30m, 1h, 1d or 1w", words[0], text)
 		}
 		keep, err := strconv.Atoi(words[2])
 		if err != nil || keep < 1 || keep > most {
-			return nil, fmt.Errorf("%q in %q is no number of snapshots from 1 to %d", words[2], text, most)
+			return nil, fmt.Errorf("%q in %q is not a number of snapshots from 1 to %d", words[2], text, most)
 		}
 		rules = append(rules, rule{every, keep})
 	}

@@ -83,7 +83,7 @@ func (s statefulUndoer) look(ctx context.Context, set *appsv1.StatefulSet) error
 	if err := revert(ctx, s.api, w, to, why); err != nil {
 		return err
 	}
-	w.tell(ctx, s.api, s.logger, corev1.EventTypeWarning, "UpdateUndone", "It is back at revision %d: %s", to.Number, why)
+	w.tell(ctx, s.api, s.logger, corev1.EventTypeWarning, "UpdateUndone", "Rolled back to revision %d: %s", to.Number, why)
 	return nil
 }
 

@@ -124,7 +124,7 @@ func TestUpdates(t *testing.T) {
 		c.becomes("it is tried", func(v map[string]version) bool { return v["4b"].weight == 50 })
 		c.answers.Store(&rollout.Answers{New: rollout.Count{Requests: 200, Failed: 40}, Old: rollout.Count{Requests: 2800}})
 		c.becomes("it is taken back", func(v map[string]version) bool { return v["3"] == version{4, 4, -1} && v["4b"].pods == 0 })
-		c.says("web", corev1.ConditionFalse, "20.0% of its 200 answers failed")
+		c.says("web", corev1.ConditionFalse, "20.0% of its 200 responses failed")
 		c.answers.Store(nil)
 	})
 	t.Run("blue-green", func(t *testing.T) {

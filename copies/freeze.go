@@ -21,7 +21,7 @@ const (
 	pinnedFor = 3 * time.Minute
 )
 
-var errThawed = fmt.Errorf("its snapshots have taken more than the %s for which pods are frozen at most", frozenAtMost)
+var errThawed = fmt.Errorf("its snapshots took longer than %s, the limit for freezing pods", frozenAtMost)
 
 // pin is a captured snapshot.
 type pin struct{ volume, snapshot string }

@@ -57,7 +57,7 @@ func (m mender) run(ctx context.Context) (found inventory.Damage, err error) {
 		scan, err = m.scan(ctx)
 	}
 	if err == nil && len(scan.Flaws) == 0 {
-		tell("Mended", "were damaged, and are mended from another peer")
+		tell("Mended", "were damaged, and were repaired from another peer")
 	} else {
 		found.Unmended = printable.Line(cmp.Or(unmended, err, errors.New("more damage was found afterwards")).Error())
 	}
@@ -163,7 +163,7 @@ func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
 	if flaw.Length == 0 {
 		return errors.New("it is a directory, or a file that pods use on a peer without btrfs")
 	}
-	err := errors.New("no peer that has the same snapshot can be asked")
+	err := errors.New("no peer that has the same snapshot is reachable")
 	for _, donor := range m.donors() {
 		var got donation
 		if err = m.c.call(ctx, donor.Peer, "blocks", blocks{m.name, donor.Snapshot, []byte(flaw.Path), flaw}, &got); err == nil {
@@ -172,7 +172,7 @@ func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
 		if err == nil {
 			return nil
 		}
-		err = fmt.Errorf("%q is not to be had from %s: %w", flaw.Path, donor.Peer, err)
+		err = fmt.Errorf("%q cannot be fetched from %s: %w", flaw.Path, donor.Peer, err)
 	}
 	return err
 }

@@ -184,7 +184,7 @@ func (c *Copier) seen(ctx context.Context, obj metav1.Object) error {
 			return nil
 		}
 		if ctx.Err() != nil || time.Now().After(until) {
-			return fmt.Errorf("this peer has not heard yet how %s is now", obj.GetName())
+			return fmt.Errorf("this peer has not received the current state of %s yet", obj.GetName())
 		}
 	}
 }

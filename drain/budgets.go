@@ -30,8 +30,8 @@ func (s Scope) BlockingBudgets(state State, budgets []policyv1.PodDisruptionBudg
 				return pod.Namespace != budget.Namespace || !selector.Matches(labels.Set(pod.Labels))
 			})
 			if len(covered) > max(allowed, 1) {
-				all = append(all, fmt.Sprintf("%d pods share claim %s/%s and can only leave together, but "+
-					"PodDisruptionBudget %s lets only %d be down: loosen it, or drain with --disable-eviction",
+				all = append(all, fmt.Sprintf("%d pods share claim %s/%s and can only leave together, "+
+					"but PodDisruptionBudget %s lets only %d be down: relax it, or drain with --disable-eviction",
 					len(covered), pv.Spec.ClaimRef.Namespace, pv.Spec.ClaimRef.Name, budget.Name, allowed))
 			}
 		}

@@ -178,7 +178,7 @@ func foresee(pod *v1.Pod, site *placement.Site, pvs []v1.PersistentVolume, budge
 		return held, false
 	}
 	if pv := LocalVolumeOf(pod, pointers(pvs)); pv != nil {
-		return strings.TrimSuffix(fmt.Sprintf("claim %s is local, so its successor waits until %s is uncordoned; %s",
+		return strings.TrimSuffix(fmt.Sprintf("claim %s is local, so its replacement waits until %s is uncordoned; %s",
 			pv.Spec.ClaimRef.Name, volume.Home(pv), held), "; "), true
 	}
 	var refusals []string
@@ -194,7 +194,7 @@ func foresee(pod *v1.Pod, site *placement.Site, pvs []v1.PersistentVolume, budge
 		refusals = append(refusals, name+" "+err.Error())
 	}
 	why = cmp.Or(strings.Join(refusals, "; "), "there is no other machine")
-	return cmp.Or(held, "its successor will wait, with nowhere to run: "+why), held == ""
+	return cmp.Or(held, "its replacement will wait, with nowhere to run: "+why), held == ""
 }
 
 // hindrance says what keeps a pod of the request on the node; "": nothing is known to.
@@ -203,7 +203,7 @@ func hindrance(pod *v1.Pod, node *v1.Node, request *Request) string {
 	case pod.DeletionTimestamp == nil:
 		return request.Refused[pod.UID]
 	case !isReady(*node):
-		return node.Name + " is not Ready, so it cannot say that the pod has ended"
+		return node.Name + " is not Ready, so it cannot confirm that the pod has stopped"
 	}
 	return ""
 }

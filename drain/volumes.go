@@ -91,8 +91,8 @@ func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 	case user != nil && !s.Pods.Matches(labels.Set(user.Labels)):
 		return Stays, fmt.Sprintf("pod %s uses it, which --pod-selector leaves there", user.Name)
 	case at < 0 || !isReady(state.Nodes[at]):
-		return Stuck, fmt.Sprintf("%s is not Ready, so it cannot send its last changes: bring it back, or go on from "+
-			"a copy with `rookery peers remove %s` if it is gone for good", home, home)
+		return Stuck, fmt.Sprintf("%s is not Ready, so it cannot send its last changes: bring it back, "+
+			"or fail over to a copy with `rookery peers remove %s` if it is gone for good", home, home)
 	case !s.DryRun && !state.Nodes[at].Spec.Unschedulable:
 		return Stuck, fmt.Sprintf("%s is not cordoned any more: drain it again", home)
 	case user != nil:

@@ -119,7 +119,7 @@ type finder struct {
 // has no endpoints.
 func (f *finder) find(namespace string, ref networkingv1.IngressBackend, p protocol) (*backend, error) {
 	if ref.Service == nil {
-		return &backend{service: "none"}, errors.New("backends that are no Services are not supported")
+		return &backend{service: "none"}, errors.New("backends other than Services are not supported")
 	}
 	port := ref.Service.Port.Name
 	if port == "" {

@@ -94,7 +94,7 @@ func (b *builder) options(ing *networkingv1.Ingress) (options, []error) {
 	}
 	if s := opts.guard.auth; s != nil {
 		if s.err = b.findAuth(s); s.err != nil {
-			errs = append(errs, fmt.Errorf("annotation auth-url: %w; nobody is let in", s.err))
+			errs = append(errs, fmt.Errorf("annotation auth-url: %w; all requests are refused", s.err))
 		}
 	}
 	return opts, append(errs, annotations.Unserved(ing.Namespace, ing.Annotations)...)

@@ -27,9 +27,10 @@ func (g *guard) answer(w http.ResponseWriter, r *http.Request, client string, kn
 	asks := g.login != (login{})
 	switch {
 	case g.refused:
-		http.Error(w, "this Ingress is protected by something that is not served here; its events say what", http.StatusServiceUnavailable)
+		http.Error(w, "this Ingress has an access restriction that is not supported here; see its events",
+			http.StatusServiceUnavailable)
 	case !g.admits(client, g.either && (asks || g.auth != nil)):
-		http.Error(w, "this address may not come here", http.StatusForbidden)
+		http.Error(w, "access from this address is not allowed", http.StatusForbidden)
 	case !asks, g.either && (g.auth != nil || g.listed(client)):
 		return false
 	case known[g.login] == nil || known[g.login].err != nil:

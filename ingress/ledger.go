@@ -48,7 +48,7 @@ func (l *hostLedger) follow(ctx context.Context, cfg Config, changed func()) err
 	}
 	for until := time.Now().Add(5 * time.Second); !l.informer.HasSynced(); time.Sleep(5 * time.Millisecond) {
 		if ctx.Err() != nil || time.Now().After(until) {
-			return errors.New("the ledger of hosts cannot be read yet")
+			return errors.New("the record of which namespace owns which host cannot be read yet")
 		}
 	}
 	return nil

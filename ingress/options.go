@@ -128,7 +128,7 @@ func parseOptions(ing *networkingv1.Ingress, o options) (options, []error) {
 			o.protocol = p
 			return nil
 		}
-		return fmt.Errorf("%q: there are http, https and h2c", s)
+		return fmt.Errorf("%q: use http, https or h2c", s)
 	})
 	return o, errs
 }

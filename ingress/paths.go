@@ -27,7 +27,7 @@ func (b *builder) addPath(ing *networkingv1.Ingress, host string, p networkingv1
 	case err != nil: // without the rule, an open one would get what it protects
 		literal := p.Path[:max(0, strings.IndexAny(p.Path, `\.+*?()|[]{}^$`))]
 		r.pattern, r.options.guard.refused = regexp.MustCompile("(?i)^"+quote(literal)), true
-		b.problem(ing, "path "+p.Path+": "+err.Error()+"; nobody is let in to paths that begin with "+literal)
+		b.problem(ing, "path "+p.Path+": "+err.Error()+"; all requests are refused for paths that begin with "+literal)
 	case r.pattern == nil && r.widens() && kind == networkingv1.PathTypeImplementationSpecific && r.path == p.Path:
 		r.pattern, r.letters = regexp.MustCompile("^"+quote(r.path)), true // nginx's location: /admin has /admin.php too
 	}

@@ -36,7 +36,7 @@ func (h *handler) signIn(w http.ResponseWriter, v variables, x *exchange, t *tab
 		return nil, false
 	case err != nil:
 		h.auth.note(server, err)
-		http.Error(w, "the server for signing in cannot be reached; `rookery status` says why", http.StatusServiceUnavailable)
+		http.Error(w, "the authentication server cannot be reached; `rookery status` says why", http.StatusServiceUnavailable)
 		return nil, false
 	}
 	status := resp.StatusCode
@@ -47,7 +47,7 @@ func (h *handler) signIn(w http.ResponseWriter, v variables, x *exchange, t *tab
 	}
 	if status/100 != 2 && status != http.StatusUnauthorized && status != http.StatusForbidden {
 		h.auth.note(server, answerError(status))
-		http.Error(w, "the server for signing in has answered neither yes nor no", http.StatusInternalServerError)
+		http.Error(w, "the authentication server answered with an unexpected status", http.StatusInternalServerError)
 		return nil, false
 	}
 	h.auth.note(server, nil)

@@ -99,7 +99,7 @@ func update(ctx context.Context, store Store, f func(*Record) error, more ...raf
 			return err
 		}
 	}
-	return errors.New("change the key of Secrets: others change it, too; try again")
+	return errors.New("change the key of Secrets: another change is in progress; try again")
 }
 
 // staleSecrets are those that are not encrypted with the key of that name.

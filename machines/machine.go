@@ -98,7 +98,7 @@ func (m Machine) Is(peer string) error {
 	case m.Name != "" && m.Name != peer:
 		return fmt.Errorf("that machine is the peer %q", m.Name)
 	case !m.Peer && m.Program == "":
-		return errors.New("that machine is no peer: it has no rookery")
+		return errors.New("that machine is not a peer: it has no rookery")
 	}
 	return nil
 }

@@ -202,7 +202,8 @@ func (w *worker) admit() {
 		return
 	}
 	if other := w.a.predecessor(w.pod); other != "" {
-		w.tellOnce("predecessor", v1.EventTypeNormal, "WaitingForVolume", "The evicted pod %s has to end first: it has the same claim", other)
+		w.tellOnce("predecessor", v1.EventTypeNormal, "WaitingForVolume", "The evicted pod %s has to stop first: "+
+			"it uses the same claim", other)
 		w.admission.booked, w.admission.waits = false, true
 		return
 	}

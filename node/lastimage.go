@@ -110,7 +110,7 @@ func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (r
 	if !here {
 		var err error
 		if image, err = w.a.images.TakeLast(ctx, r.Use, r.logins); err != nil {
-			return runtime.Image{}, fmt.Errorf("%w; %w. `rookery image load FILE` brings one", cause, err)
+			return runtime.Image{}, fmt.Errorf("%w; %w. `rookery image load FILE` loads one", cause, err)
 		}
 	}
 	if w.loaded(r) && image.ID == r.present.ID {

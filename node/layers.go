@@ -13,7 +13,7 @@ import (
 )
 
 // errTorn is why a container does not get its writable layer: see [plan.Memory.Torn].
-var errTorn = errors.New("the container keeps ending since its machine stopped abruptly, which may have damaged them")
+var errTorn = errors.New("the container keeps exiting since its machine stopped abruptly, which may have damaged them")
 
 // inheritLayer gives a container that was just created the writable layer of its last run, if it keeps that.
 func (w *worker) inheritLayer(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, name, id string) error {
@@ -32,7 +32,7 @@ func (w *worker) inheritLayer(ctx context.Context, pod *v1.Pod, sandbox *runtime
 // tellLayer reports a failure to keep a writable layer. That holds up neither a start nor a removal.
 func (w *worker) tellLayer(err error) {
 	if err != nil && !errors.Is(err, context.Canceled) {
-		w.event(v1.EventTypeWarning, "LayerNotKept", "Files outside the volumes begin from the image again: %v", err)
+		w.event(v1.EventTypeWarning, "LayerNotKept", "Files outside the volumes are reset to the image's: %v", err)
 		w.a.log.Warn("keep writable layer", "pod", w.name(), "err", err)
 	}
 }

@@ -72,7 +72,7 @@ func (w *worker) noteInterruption() {
 		if end := plan.Ended(w.view.sandbox, c.Name, w.memory[c.Name]); end != nil && end.ExitCode == killed {
 			w.ending.disruption = &v1.PodCondition{
 				Type: v1.DisruptionTarget, Status: v1.ConditionTrue, Reason: v1.PodReasonTerminationByKubelet,
-				Message: "The pod has ended with its machine or sandbox.",
+				Message: "The pod terminated when its machine or sandbox stopped.",
 			}
 		}
 	}

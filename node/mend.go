@@ -58,7 +58,8 @@ func (a *Agent) mend(ctx context.Context) error {
 	}
 	if err != nil {
 		a.log.Error("mend the engine's storage", "err", err)
-		a.events.Eventf(a.nodeRef(), v1.EventTypeWarning, "StorageNotMended", "The container engine's storage could not be mended: %v; the next start of rookery looks again", err)
+		a.events.Eventf(a.nodeRef(), v1.EventTypeWarning, "StorageNotMended", "The container engine's storage could not "+
+			"be repaired: %v; the next start of rookery tries again", err)
 	}
 	a.repair.done = true
 	a.spawn(func() {

@@ -73,7 +73,7 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 		setNodeCondition(s, now, v1.NodeReady, false, "", "KubeletNotReady", "", unfit)
 	case engine != nil:
 		setNodeCondition(s, now, v1.NodeReady, false, "", "ContainerEngineUnavailable", "",
-			fmt.Sprintf("Podman does not answer: %v. Containers that run go on", engine)) // the error has the cure
+			fmt.Sprintf("Podman does not answer: %v. Running containers are not affected", engine)) // the error has the cure
 	case !asked:
 		setNodeCondition(s, now, v1.NodeReady, false, "", "KubeletNotReady", "", "the container engine was not asked yet")
 	case why != "":

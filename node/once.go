@@ -74,7 +74,8 @@ func (w *worker) fenced() bool {
 		}
 	case w.admission.turn != turn:
 		if w.busy[""] == nil {
-			w.launchWhole(task{Task: plan.Task{Kind: confirm}}, "FailedSync", "Look whether the pod is still this peer's: %v",
+			w.launchWhole(task{Task: plan.Task{Kind: confirm}}, "FailedSync", "Failed to confirm that the pod is still "+
+				"assigned to this peer: %v",
 				func(ctx context.Context) error { return w.confirm(ctx, turn) })
 		}
 		return true

@@ -208,11 +208,12 @@ func (p *pressure) evict(ctx context.Context, t eviction.Threshold, starved []ev
 func relief(short v1.ResourceName) string {
 	switch short {
 	case v1.ResourceMemory:
-		return "see with `ps aux --sort=-rss | head` what beside pods uses it, end that, or add memory"
+		return "find what else uses memory with `ps aux --sort=-rss | head` and stop it, or add memory"
 	case v1.ResourceEphemeralStorage:
-		return "see with `df -h`, `df -i` and `du -xh --max-depth=2 /` what beside pods fills the disk, and remove it"
+		return "see with `df -h`, `df -i` and `du -xh --max-depth=2 /` what other than pods fills the disk, and remove it"
 	}
-	return "see with `ps -eLf` what beside pods has so many processes and threads, and end it, or raise the sysctl kernel.pid_max"
+	return "see with `ps -eLf` what other than pods has so many processes and threads, and end it, " +
+		"or raise the sysctl kernel.pid_max"
 }
 
 func (p *pressure) observe() eviction.Observations {

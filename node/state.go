@@ -66,7 +66,7 @@ func readState(path string) (state, []byte, error) {
 		return state{}, nil, fmt.Errorf("%s is not whole: %w", path, err)
 	}
 	if s.Containers == nil {
-		return state{}, nil, fmt.Errorf("%s is not whole: it names no containers", path)
+		return state{}, nil, fmt.Errorf("%s is incomplete: it names no containers", path)
 	}
 	return s, data, nil
 }

@@ -14,7 +14,8 @@ func (w *worker) tellUnenforced() {
 	}
 	for _, name := range spec.UnenforcedLimits(w.pod, w.a.cfg.Host.Unenforced) {
 		w.tellOnce("unenforced "+string(name), v1.EventTypeWarning, "LimitNotEnforced",
-			"The %s limit is not enforced: the kernel of %s runs without that cgroup controller. `rookery check` there tells how to turn it on",
+			"The %s limit is not enforced: the kernel of %s runs without that cgroup controller. "+
+				"`rookery check` there shows how to turn it on",
 			name, w.a.cfg.Name)
 	}
 }

@@ -98,7 +98,7 @@ func (s *Site) requestsOf(pod *corev1.Pod) corev1.ResourceList {
 func (s *Site) room(pod *corev1.Pod, node *corev1.Node) error {
 	others := s.others(pod, node.Name)
 	if int64(len(others)) >= node.Status.Allocatable.Pods().Value() {
-		return errors.New("has as many pods as it takes")
+		return errors.New("has reached its pod limit")
 	}
 	wanted := s.requestsOf(pod)
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {

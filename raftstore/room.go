@@ -45,7 +45,8 @@ func full(peer, dir string, free uint64) error {
 	if free >= reserve {
 		return nil
 	}
-	return &fullError{fmt.Sprintf("%v: peer %s leads and has %s free under %s, of which the cluster's state keeps %s for itself; free some space there",
+	return &fullError{fmt.Sprintf("%v: peer %s is the leader and has %s free under %s, "+
+		"of which the cluster's state reserves %s; free some space there",
 		ErrDiskFull, peer, units.BytesSize(float64(free>>20<<20)), dir, units.BytesSize(float64(reserve)))} // never rounded up
 }
 

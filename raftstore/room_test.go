@@ -124,7 +124,7 @@ func TestFull(t *testing.T) {
 		t.Error(err)
 	}
 	err := full("h1", "/data", reserve-1)
-	want := "no space left on device: peer h1 leads and has 15MiB free under /data, of which the cluster's state keeps 16MiB for itself; free some space there"
+	want := "no space left on device: peer h1 is the leader and has 15MiB free under /data, of which the cluster's state reserves 16MiB; free some space there"
 	if !errors.Is(err, ErrDiskFull) || err.Error() != want {
 		t.Errorf("error is %v", err)
 	}

@@ -78,16 +78,16 @@ func (l *Leader) surge(c *cluster, s State, w *workload, old *corev1.Pod) Step {
 	case w.set == nil:
 		return l.end(c, s, Skipped, a.Workload+" was changed")
 	case next == nil && a.Created, next != nil && next.DeletionTimestamp != nil:
-		return l.end(c, s, Failed, "its successor was deleted")
+		return l.end(c, s, Failed, "its replacement was deleted")
 	case next == nil && late:
-		return l.end(c, s, Failed, fmt.Sprintf("its successor could not be created: %v", l.refusal))
+		return l.end(c, s, Failed, fmt.Sprintf("its replacement could not be created: %v", l.refusal))
 	case next == nil:
 		return Step{Create: newSuccessor(w.set, a)}
 	case !a.Created:
 		a.Created, l.refusal = true, nil
 		return Step{State: &s}
 	case !active(next):
-		step := l.end(c, s, Failed, "its successor has ended: "+cmp.Or(next.Status.Message, next.Status.Reason))
+		step := l.end(c, s, Failed, "its replacement has exited: "+cmp.Or(next.Status.Message, next.Status.Reason))
 		step.Delete = next
 		return step
 	case !ready(next):
@@ -165,7 +165,7 @@ func (l *Leader) arrive(c *cluster, s State, w *workload, old *corev1.Pod) Step 
 	case w.on(a.To) > a.Had:
 		return l.end(c, s, Moved, "")
 	case w.whole() || late:
-		return l.end(c, s, Failed, "the pod in its place was not put there")
+		return l.end(c, s, Failed, "its replacement was not scheduled there")
 	}
 	return Step{}
 }
@@ -265,7 +265,9 @@ func (r Result) event(w *workload) Event {
 	case Moved:
 		return Event{w.subject(), corev1.EventTypeNormal, "Rebalanced", fmt.Sprintf("Pod %s on %s is replaced by one on %s", r.Pod, r.From, r.To)}
 	case Skipped:
-		return Event{w.subject(), corev1.EventTypeNormal, "RebalanceCalledOff", fmt.Sprintf("The move of pod %s to %s is called off: %s", r.Pod, r.To, r.Why)}
+		return Event{w.subject(), corev1.EventTypeNormal, "RebalanceCalledOff",
+			fmt.Sprintf("The move of pod %s to %s was cancelled: %s",
+				r.Pod, r.To, r.Why)}
 	}
 	return Event{w.subject(), corev1.EventTypeWarning, "RebalanceFailed",
 		fmt.Sprintf("The move of pod %s to %s has failed, and for an hour only `rookery rebalance` tries it again: %s", r.Pod, r.To, r.Why)}

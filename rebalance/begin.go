@@ -45,11 +45,11 @@ func (l *Leader) refuses(m Move, pod *corev1.Pod, s State) error {
 	case m.Manual != "":
 		return errors.New(m.Manual)
 	case l.nodes[m.To].served:
-		return errors.New("the node has its share")
+		return errors.New("the node already has its share of pods")
 	case slices.ContainsFunc(s.Failures, func(r Result) bool { return r.Owner == m.Owner && r.To == m.To }):
 		return passing("it has failed")
 	case restarts(pod) > 0 && !l.lasted(fmt.Sprint("restarts ", m.UID, restarts(pod)), calm):
-		return passing("it has been restarted lately")
+		return passing("it was restarted recently")
 	}
 	return nil
 }
@@ -92,7 +92,7 @@ func (l *Leader) beginAsked(c *cluster, s State) Step {
 		return Step{}
 	}
 	if err == nil && (m.Stops != "" && agreed.Stops == "" || m.Manual != "" && m.Manual != agreed.Manual) {
-		err = errors.New("it would cost more than the plan said")
+		err = errors.New("it would be more disruptive than planned")
 	}
 	if r.Moves = r.Moves[1:]; err == nil {
 		return l.begin(c, s, m, true)

@@ -71,7 +71,7 @@ func TestAPodThatIsNotReadyIsTakenBack(t *testing.T) {
 		web("", strategy)(w)
 		w.broken = "a"
 		w.pass(steady + 2*time.Minute)
-		w.expect("0,2,1+0", "RebalanceFailed", "cannot be had: no route")
+		w.expect("0,2,1+0", "RebalanceFailed", "cannot be pulled: no route")
 		if strategy == "" && (w.named("web-0") == nil || w.named("web-1") == nil) {
 			t.Error("the old pod has not stayed")
 		}
@@ -93,7 +93,7 @@ func TestInTheMiddleOfAMove(t *testing.T) {
 		"updated":           {func(w *world) { w.Deployments[0].Generation++ }, "0,2,1+0", "was changed"},
 		"cordoned":          {nodeA(`spec: {unschedulable: true}`), "0,2,1+0", "cordoned"},
 		"old pod deleted":   {func(w *world) { end(w.named("web-0")) }, "1,1,1+0", "Rebalanced"},
-		"successor deleted": {func(w *world) { end(w.Pods[3]) }, "0,2,1+0", "successor was deleted"},
+		"successor deleted": {func(w *world) { end(w.Pods[3]) }, "0,2,1+0", "replacement was deleted"},
 		"successor failed":  {func(w *world) { patch(w, &w.Pods[3].Status, `{phase: Failed, reason: OutOfmemory}`) }, "0,2,1+0", "OutOfmemory"},
 		"refused":           {func(w *world) { w.leader.Refused(forbidden) }, "0,2,1+0", "exceeded quota"},
 		"new leader":        {func(w *world) { w.leader = NewLeader(steady) }, "1,1,1+0", "Rebalanced"},

@@ -99,7 +99,7 @@ func ofStatefulSet(s *appsv1.StatefulSet) *workload {
 	w := health.WorkloadOf(s)
 	return &workload{
 		Workload: w, available: s.Status.AvailableReplicas, updating: !w.Observed || s.Status.UpdatedReplicas != w.Wanted,
-		noSurge: "it is of a StatefulSet", mayDip: w.Wanted > 1,
+		noSurge: "it belongs to a StatefulSet", mayDip: w.Wanted > 1,
 		minReady: time.Duration(s.Spec.MinReadySeconds) * time.Second, deadline: readyTimeout,
 	}
 }

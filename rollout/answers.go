@@ -47,5 +47,6 @@ func (a Answers) worse() string {
 	if a.New.rate()-a.Old.rate() <= clearly*deviation {
 		return ""
 	}
-	return fmt.Sprintf("%.1f%% of its %d answers failed, and %.1f%% of the old version's", 100*a.New.rate(), a.New.Requests, 100*a.Old.rate())
+	return fmt.Sprintf("%.1f%% of its %d responses failed, against %.1f%% of the old version's",
+		100*a.New.rate(), a.New.Requests, 100*a.Old.rate())
 }

@@ -130,8 +130,8 @@ func TestWhatIsMissingHasUntilTheDeadline(t *testing.T) {
 	}{
 		{waitingPod("CreateContainerConfigError", `secret "db" not found`), false, `secret "db" not found`},
 		{waitingPod("CreateContainerConfigError", `configmap "web" not found`), true, `configmap "web" not found`},
-		{waitingPod("ImagePullBackOff", ""), false, "the image web:2 cannot be had"},
-		{waitingPod("ErrImageNeverPull", ""), false, "the image web:2 cannot be had"},
+		{waitingPod("ImagePullBackOff", ""), false, "the image web:2 cannot be pulled"},
+		{waitingPod("ErrImageNeverPull", ""), false, "the image web:2 cannot be pulled"},
 		{waitingPod("ContainerCreating", ""), false, "not ready within 15m0s"},
 		{unplaced, false, "no claim"},
 		{nil, false, "no service account"},

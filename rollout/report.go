@@ -121,7 +121,7 @@ func Describe(m *Mark, w Way) string {
 	case m.Served:
 		return "going back to a version that has served before"
 	case m.Passed || m.Step >= len(w.Steps):
-		return "all steps are passed, the old version goes"
+		return "all steps have passed, and the old version is being scaled down"
 	}
 	step, at := w.Steps[m.Step], fmt.Sprintf(stepPrefix+"%d of %d", m.Step+1, len(w.Steps))
 	switch {

@@ -66,7 +66,7 @@ func ParseWay(annotations map[string]string) (Way, error) {
 	case UndoAuto:
 		w.Undo = true
 	default:
-		return Way{}, fmt.Errorf("annotation %s is %q: there is only %q", UndoAnnotation, undo, UndoAuto)
+		return Way{}, fmt.Errorf("annotation %s is %q: the only value is %q", UndoAnnotation, undo, UndoAuto)
 	}
 	return w, nil
 }
@@ -121,7 +121,8 @@ func parseUpdate(s string) (Way, error) {
 	case blueGreen:
 		step := Step{Percent: 100, Pods: 100, For: keepOld}
 		if len(rest) > 1 {
-			return Way{}, rest[1].wrong("%q is too much: after %s comes only how long the old version is kept, such as 10m", rest[1].text, blueGreen)
+			return Way{}, rest[1].wrong("%q is unexpected: "+
+				"%s takes only the time for which the old version is kept, such as 10m", rest[1].text, blueGreen)
 		}
 		if len(rest) == 1 {
 			var err error
@@ -131,7 +132,8 @@ func parseUpdate(s string) (Way, error) {
 		}
 		return Way{Steps: []Step{step}, Undo: true}, nil
 	default:
-		return Way{}, kind.wrong("%q is no way to update: there is %q, as in \"canary 5%% 10m, 50%% 10m\", and %q", kind.text, canary, blueGreen)
+		return Way{}, kind.wrong("%q is not an update strategy: use %q, as in \"canary 5%% 10m, 50%% 10m\", or %q",
+			kind.text, canary, blueGreen)
 	}
 }
 
@@ -143,7 +145,7 @@ func parseSteps(all []word, end int) (steps []Step, err error) {
 		number, ok := strings.CutSuffix(all[0].text, "%")
 		percent, err := strconv.Atoi(number)
 		if !ok || err != nil || percent < 1 || percent > 100 {
-			return nil, all[0].wrong("%q is no share: write 1%% to 100%%", all[0].text)
+			return nil, all[0].wrong("%q is not a percentage: write 1%% to 100%%", all[0].text)
 		}
 		if n := len(steps); n > 0 && percent <= steps[n-1].Percent {
 			return nil, all[0].wrong("%d%% is not more than the step before", percent)
@@ -169,7 +171,7 @@ func parseSteps(all []word, end int) (steps []Step, err error) {
 func parseTime(w word) (time.Duration, error) {
 	d, err := duration.Parse(w.text)
 	if err != nil || d <= 0 {
-		return 0, w.wrong("%q is no time: write it as 30s, 10m or 2h", w.text)
+		return 0, w.wrong("%q is not a duration: write it as 30s, 10m or 2h", w.text)
 	}
 	return d, nil
 }

@@ -23,14 +23,14 @@ func TestParseWay(t *testing.T) {
 		}
 	}
 	for value, want := range map[string]string{
-		"canery 5%":            `column 1: "canery" is no way to update`,
+		"canery 5%":            `column 1: "canery" is not an update strategy`,
 		"canary":               "column 7: a step is missing",
 		"canary 5% 10m,":       "column 15: a step is missing",
-		"canary 5 10m":         `column 8: "5" is no share`,
-		"canary 0%":            `column 8: "0%" is no share`,
-		"canary 101%":          "no share",
-		"canary 5% 10":         `column 11: "10" is no time`,
-		"canary 5% -1m":        "no time",
+		"canary 5 10m":         `column 8: "5" is not a percentage`,
+		"canary 0%":            `column 8: "0%" is not a percentage`,
+		"canary 101%":          "not a percentage",
+		"canary 5% 10":         `column 11: "10" is not a duration`,
+		"canary 5% -1m":        "not a duration",
 		"canary 5% 10m 25%":    `column 15: "25%": a comma is missing`,
 		"canary 25% 1m, 5% 1m": "column 16: 5% is not more than the step before",
 		"blue-green 5%":        "column 12",

@@ -78,7 +78,7 @@ func place(pod *corev1.Pod, others []*corev1.Pod, find locate) placement {
 		switch {
 		case at.target != "" && at.target != node:
 			p.wait = fmt.Sprintf("%s, and its volume is to move to %s: this pod waits until that one ends or the move "+
-				"is called off (annotation %s of the PersistentVolume)", use, at.target, volume.TargetAnnotation)
+				"is cancelled (annotation %s of the PersistentVolume)", use, at.target, volume.TargetAnnotation)
 			return p
 		case p.only == "":
 			p.only, p.why = node, use+advice(pod, user)

@@ -78,11 +78,11 @@ func CheckAnnotation(key, value string) (err error) {
 	case key == KeepDeletedAnnotation:
 		_, err = atLeast(value, 0)
 	case key == FailoverAnnotation && value != "" && value != FailoverWait:
-		err = fmt.Errorf("say %s, or leave it out", FailoverWait)
+		err = fmt.Errorf("write %s, or leave it out", FailoverWait)
 	case key == SizeLimitAnnotation && value != NoSizeLimit:
-		err = fmt.Errorf("say %s, or leave it out: the limit is the claim's request", NoSizeLimit)
+		err = fmt.Errorf("write %s, or leave it out: the limit is the claim's request", NoSizeLimit)
 	case key == ImportAnnotation && value != ImportFirst:
-		err = fmt.Errorf("say %s, or leave it out", ImportFirst)
+		err = fmt.Errorf("write %s, or leave it out", ImportFirst)
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func CheckAnnotation(key, value string) (err error) {
 func atLeast(text string, least time.Duration) (time.Duration, error) {
 	d, err := duration.Parse(text)
 	if err != nil || d < least {
-		return 0, fmt.Errorf("say a time such as 90s, 12h or 7d, %s at least", least)
+		return 0, fmt.Errorf("write a duration such as 90s, 12h or 7d, %s at least", least)
 	}
 	return d, nil
 }
@@ -149,7 +149,7 @@ func Tell(events record.EventRecorder, pv *v1.PersistentVolume, e lifecycle.Even
 		kind = v1.EventTypeWarning
 	}
 	if copied, err := ParseSnapshot(e.Snapshot); err == nil {
-		e.Message += ". The last change in the copy is of " + copied.Taken.Format(time.RFC3339)
+		e.Message += ". The last change in the copy is from " + copied.Taken.Format(time.RFC3339)
 	}
 	events.Event(pv, kind, e.Reason, e.Message)
 	if ref := pv.Spec.ClaimRef; ref != nil {

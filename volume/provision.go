@@ -99,26 +99,29 @@ func CheckClass(class *storagev1.StorageClass) error {
 func possible(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) error {
 	kind := cmp.Or(class.Parameters[kindParameter], KindLocal)
 	if kind != KindLocal && kind != KindReplicated {
-		return fmt.Errorf("StorageClass %s has the kind %q: there is %q and %q", class.Name, kind, KindLocal, KindReplicated)
+		return fmt.Errorf("StorageClass %s has the kind %q: use %q or %q", class.Name, kind, KindLocal, KindReplicated)
 	}
 	for _, key := range slices.Sorted(maps.Keys(class.Parameters)) {
 		switch value := class.Parameters[key]; {
 		case key == kindParameter:
 		case kind != KindReplicated || key != copiesParameter && key != everyParameter:
-			return fmt.Errorf("StorageClass %s has the parameter %q, which volumes of the kind %s do not know", class.Name, key, kind)
+			return fmt.Errorf("StorageClass %s has the parameter %q, which volumes of the kind %s do not support",
+				class.Name, key, kind)
 		case key == copiesParameter && value != "1" && value != "2":
-			return fmt.Errorf("StorageClass %s wants %q copies: there can be 1 or 2", class.Name, value)
+			return fmt.Errorf("StorageClass %s wants %q copies: use 1 or 2", class.Name, value)
 		case key == everyParameter:
 			if often, err := duration.Parse(value); err != nil || often < EveryMin {
-				return fmt.Errorf("StorageClass %s wants volumes copied every %q: say a time such as 5m, %s at least", class.Name, value, EveryMin)
+				return fmt.Errorf("StorageClass %s wants volumes copied every %q: "+
+					"write a duration such as 5m, %s at least", class.Name, value, EveryMin)
 			}
 		}
 	}
 	switch spec := claim.Spec; {
 	case len(class.MountOptions) > 0:
-		return fmt.Errorf("StorageClass %s has mountOptions (%s), and its volumes are not mounted by themselves: leave them out", class.Name, strings.Join(class.MountOptions, ","))
+		return fmt.Errorf("StorageClass %s has mountOptions (%s), which its volumes do not support: leave them out",
+			class.Name, strings.Join(class.MountOptions, ","))
 	case spec.VolumeMode != nil && *spec.VolumeMode == v1.PersistentVolumeBlock:
-		return errors.New("volumeMode Block cannot be had: use Filesystem")
+		return errors.New("volumeMode Block is not supported: use Filesystem")
 	case spec.Selector != nil:
 		return errors.New("a claim with a selector gets no new volume: it waits for a PersistentVolume with those labels")
 	}
@@ -133,9 +136,11 @@ func (o *Origin) fits(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	wanted, has := claim.Spec.Resources.Requests[v1.ResourceStorage], o.Volume.Spec.Capacity[v1.ResourceStorage]
 	switch {
 	case class.Parameters[kindParameter] != KindReplicated:
-		return fmt.Errorf("StorageClass %s has volumes of the kind local, which begin empty: use the class replicated for a volume that begins with %s", class.Name, o.What)
+		return fmt.Errorf("StorageClass %s has volumes of the kind local, which begin empty: "+
+			"use the class replicated for a volume that is created from %s", class.Name, o.What)
 	case wanted.Cmp(has) < 0 && !Unlimited(claim):
-		return fmt.Errorf("%s is of a volume of %s, and the claim asks for %s: ask for as much or more", o.What, has.String(), wanted.String())
+		return fmt.Errorf("%s needs a volume of %s, and the claim requests only %s: raise the request",
+			o.What, has.String(), wanted.String())
 	}
 	return nil
 }

@@ -23,14 +23,14 @@ func TestProvision(t *testing.T) {
 	}{
 		{"as it comes", func(*v1.PersistentVolumeClaim, *storagev1.StorageClass) {}, ""},
 		{"a class without parameters", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.Parameters = nil }, ""},
-		{"an unknown parameter", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.Parameters["speed"] = "1" }, `the parameter "speed", which volumes of the kind local do not know`},
+		{"an unknown parameter", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.Parameters["speed"] = "1" }, `the parameter "speed", which volumes of the kind local do not support`},
 		{"a time too short", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) {
 			s.Parameters = map[string]string{"kind": "replicated", "every": "1s"}
-		}, `copied every "1s": say a time such as 5m, 10s at least`},
+		}, `copied every "1s": write a duration such as 5m, 10s at least`},
 		{"a time", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) {
 			s.Parameters = map[string]string{"kind": "replicated", "every": "1m", "copies": "2"}
 		}, ""},
-		{"a time for local volumes", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.Parameters["every"] = "1m" }, `the parameter "every", which volumes of the kind local do not know`},
+		{"a time for local volumes", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.Parameters["every"] = "1m" }, `the parameter "every", which volumes of the kind local do not support`},
 		{"an unknown kind", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.Parameters["kind"] = "cloud" }, `the kind "cloud"`},
 		{"mount options", func(_ *v1.PersistentVolumeClaim, s *storagev1.StorageClass) { s.MountOptions = []string{"noatime"} }, "has mountOptions (noatime)"},
 		{"a block device", func(c *v1.PersistentVolumeClaim, _ *storagev1.StorageClass) { c.Spec.VolumeMode = &block }, "use Filesystem"},
@@ -73,7 +73,7 @@ func TestProvisionFrom(t *testing.T) {
 	}{
 		{"a snapshot", "replicated", "3Gi", &volume.Origin{What: "VolumeSnapshot monday", Volume: kept, Snapshot: "ID"}, volume.ContentPrefix + "u-2/ID", ""},
 		{"a volume", "replicated", "4Gi", &volume.Origin{What: "PersistentVolumeClaim data", Volume: kept}, volume.ContentPrefix + "u-2", ""},
-		{"too small", "replicated", "2Gi", &volume.Origin{What: "VolumeSnapshot monday", Volume: kept}, "", "VolumeSnapshot monday is of a volume of 3Gi, and the claim asks for 2Gi"},
+		{"too small", "replicated", "2Gi", &volume.Origin{What: "VolumeSnapshot monday", Volume: kept}, "", "VolumeSnapshot monday needs a volume of 3Gi, and the claim requests only 2Gi"},
 		{"another kind", "local", "3Gi", &volume.Origin{What: "VolumeSnapshot monday", Volume: kept}, "", "use the class replicated"},
 	} {
 		claim, classes := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{UID: "u-3"}}, volume.Classes()

@@ -91,5 +91,5 @@ func ParseSnapshot(id string) (Snapshot, error) {
 			return Snapshot{ID: id, Taken: taken}, nil
 		}
 	}
-	return Snapshot{}, fmt.Errorf("%q is no ID of a snapshot", id)
+	return Snapshot{}, fmt.Errorf("%q is not a snapshot ID", id)
 }

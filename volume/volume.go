@@ -37,7 +37,7 @@ var ErrMissing = errors.New("its files are not on this machine")
 // PersistentVolumes chooses it.
 func ValidName(name string) error {
 	if wrong := validation.IsDNS1123Label(name); len(wrong) > 0 {
-		return fmt.Errorf("%q is no name of a volume: %s", name, strings.Join(wrong, "; "))
+		return fmt.Errorf("%q is not a valid volume name: %s", name, strings.Join(wrong, "; "))
 	}
 	return nil
 }

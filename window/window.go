@@ -61,7 +61,7 @@ func parsePeriod(words []string) (p period, err error) {
 		return p, err
 	}
 	if p.zone, err = time.LoadLocation(zone); err != nil || zone == "Local" {
-		return p, fmt.Errorf("%q is no time zone that this machine knows (they are in the package tzdata)", zone)
+		return p, fmt.Errorf("%q is not a time zone that this machine knows (they are in the package tzdata)", zone)
 	}
 	return p, nil
 }
@@ -74,7 +74,7 @@ func parseDays(text string) (days [7]bool, _ error) {
 		}
 		from, to := weekday(first), weekday(last)
 		if from < 0 || to < 0 {
-			return days, fmt.Errorf("%q is no day or range of days", span)
+			return days, fmt.Errorf("%q is not a day or range of days", span)
 		}
 		for days[from] = true; from != to; days[from] = true {
 			from = (from + 1) % 7

@@ -38,15 +38,15 @@ func TestMistakes(t *testing.T) {
 	for text, want := range map[string]string{
 		"Sat":                      "no times",
 		"02:00-05:00;":             "no times",
-		"Sa 02:00-05:00":           "no day",
+		"Sa 02:00-05:00":           "not a day",
 		"Sat Sun 02:00-05:00":      "more than",
 		"02:00":                    "not two times",
 		"02:00-25:00":              "not two times",
 		"24:00-02:00":              "not two times",
 		"02:00-02:00":              "ends when it begins",
-		"02:00-05:00 Europe/Bonn":  "no time zone",
-		"02:00-05:00 Local":        "no time zone",
-		"02:00-05:00 ../../passwd": "no time zone",
+		"02:00-05:00 Europe/Bonn":  "not a time zone",
+		"02:00-05:00 Local":        "not a time zone",
+		"02:00-05:00 ../../passwd": "not a time zone",
 	} {
 		if _, err := Parse(text); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: %v, want %q", text, err, want)

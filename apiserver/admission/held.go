@@ -100,7 +100,7 @@ func (h held) refuseFrontends(added []frontend, old *corev1.Service) error {
 	}
 	for _, own := range h.peers {
 		if wanted[frontend{own, corev1.ProtocolTCP}] || wanted[frontend{own, corev1.ProtocolUDP}] {
-			return fmt.Errorf("%s is where the peers reach each other: use another port", own)
+			return fmt.Errorf("%s is reserved for traffic between peers: use another port", own)
 		}
 	}
 	for i := range h.services {

@@ -117,7 +117,7 @@ func (p *holders) warnOfHosts(ctx context.Context, obj *networking.Ingress) {
 		taken, err = p.cfg.Site.TakenHosts(ctx, p.cfg.Client, &ing)
 	}
 	if err != nil {
-		taken = []string{"it is not known whether another namespace has its hosts: " + err.Error()}
+		taken = []string{"cannot check whether another namespace has its hosts: " + err.Error()}
 	}
 	for _, text := range taken {
 		warning.AddWarning(ctx, "", text)

@@ -53,7 +53,8 @@ func (p *ingressWarnings) Validate(ctx context.Context, a admission.Attributes, 
 	}
 	if name := ptr.Deref(ing.Spec.IngressClassName, ing.Annotations[networkingv1beta1.AnnotationIngressClass]); name != "" {
 		if _, err := p.classes.Get(name); apierrors.IsNotFound(err) {
-			warning.AddWarning(ctx, "", fmt.Sprintf("there is no IngressClass %q: until there is, nobody serves this Ingress; `kubectl get ingressclass` lists those that there are", name))
+			warning.AddWarning(ctx, "", fmt.Sprintf("there is no IngressClass %q: "+
+				"this Ingress is not served until it exists; `kubectl get ingressclass` lists the classes", name))
 		}
 	}
 	if p.problems != nil {

@@ -26,7 +26,7 @@ func TestIngressWarnings(t *testing.T) {
 	}
 	p := &ingressWarnings{Handler: admission.NewHandler(admission.Create), problems: func(_ string, annotations map[string]string) []string {
 		if _, ok := annotations["asks"]; ok {
-			return []string{"nobody is let in"}
+			return []string{"all requests are refused"}
 		}
 		return nil
 	}}
@@ -39,7 +39,7 @@ func TestIngressWarnings(t *testing.T) {
 		{"rookery", "", ""},
 		{"nginx", "", `there is no IngressClass "nginx"`},
 		{"", "kubernetes.io/ingress.class", `there is no IngressClass "x"`},
-		{"rookery", "asks", "nobody is let in"},
+		{"rookery", "asks", "all requests are refused"},
 	} {
 		ing := &networking.Ingress{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{tt.annotation: "x"}}}
 		if tt.class != "" {

@@ -78,8 +78,8 @@ func refuseNodePorts(nodePorts []published.Port, services []corev1.Service) erro
 		ports, _ := published.Of(&services[i]) // with an error it has none
 		for _, port := range nodePorts {
 			if _, clash := port.OverlapAny(ports); clash {
-				return fmt.Errorf("the node port %s is published by the Service %s/%s: name another nodePort; or, if "+
-					"it was chosen by chance, try again", port, services[i].Namespace, services[i].Name)
+				return fmt.Errorf("the node port %s is published by the Service %s/%s: name another nodePort; or, "+
+					"if it was assigned automatically, try again", port, services[i].Namespace, services[i].Name)
 			}
 		}
 	}

@@ -44,7 +44,7 @@ func (p sizeLimit) Validate(ctx context.Context, a admission.Attributes, _ admis
 	if err != nil || bound == "" {
 		return err
 	}
-	return admission.NewForbidden(a, fmt.Errorf("%s bounds the storage of this namespace, so the claim needs a size: "+
+	return admission.NewForbidden(a, fmt.Errorf("%s limits the storage of this namespace, so the claim needs a size: "+
 		"remove its annotation %s. In a Compose file, give the volume or the mount x-rookery: {size: 10Gi}",
 		bound, sizeLimitKey))
 }

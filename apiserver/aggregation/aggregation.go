@@ -104,7 +104,7 @@ type Aggregator struct {
 func New(cfg Config) *Aggregator {
 	if cfg.FrontProxy == nil {
 		cfg.FrontProxy = func() (FrontProxy, error) {
-			return FrontProxy{}, errors.New("this peer has no certificate to show to it")
+			return FrontProxy{}, errors.New("this peer has no front proxy client certificate")
 		}
 	}
 	a := &Aggregator{cfg: cfg, decode: decoder(cfg.Scheme), first: make(chan struct{})}

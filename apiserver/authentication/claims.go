@@ -40,7 +40,7 @@ func (o OIDC) lacking(c Claims) []string {
 // complete adds to the claims of an ID token those of the UserInfo endpoint that it lacks.
 func (o OIDC) complete(token, info Claims) (Claims, error) {
 	if sub := token.text("sub"); sub == "" || sub != info.text("sub") { // OpenID Connect Core 1.0, section 5.3.2
-		return nil, ClaimError("the issuer's UserInfo endpoint speaks of another user than its token: sign in again")
+		return nil, ClaimError("the issuer's UserInfo endpoint names a different user than its token: sign in again")
 	}
 	all := maps.Clone(token)
 	for _, name := range o.lacking(token) {
@@ -60,7 +60,7 @@ func (o OIDC) user(c Claims, groups []string) (user.Info, error) {
 	}
 	for _, claim := range slices.Sorted(maps.Keys(o.RequiredClaims)) {
 		if want := o.RequiredClaims[claim]; !c.has(claim) || c.text(claim) != want {
-			return nil, claimErrorf("the issuer does not say %s=%s of you, which oidc-required-claim demands", claim, want)
+			return nil, claimErrorf("your token lacks the claim %s=%s, which oidc-required-claim requires", claim, want)
 		}
 	}
 	if groups == nil {
@@ -71,7 +71,7 @@ func (o OIDC) user(c Claims, groups []string) (user.Info, error) {
 	// An issuer makes neither administrators of all, nor peers, nor service accounts.
 	for _, name := range append([]string{name}, groups...) {
 		if strings.HasPrefix(name, "system:") {
-			return nil, claimErrorf("the issuer's token is of %q: names that begin with system: are the cluster's own; "+
+			return nil, claimErrorf("the issuer's token names %q: names that begin with system: are reserved; "+
 				"set oidc-username-prefix or oidc-groups-prefix", name)
 		}
 	}
@@ -87,7 +87,7 @@ func (o OIDC) username(c Claims) (string, error) {
 			"or set oidc-username-claim to one of %s",
 			o.UsernameClaim, strings.Join(o.lacking(c), " and "), strings.Join(c.names(), ", "))
 	case name == "":
-		return "", claimErrorf("the issuer's token names nobody: its claim %q is empty or no text; "+
+		return "", claimErrorf("the issuer's token has no user name: its claim %q is empty or not a string; "+
 			"fill it in at the issuer, or change oidc-username-claim", o.UsernameClaim)
 	case o.UsernameClaim == "email" && !o.AllowUnverifiedEmail && c["email_verified"] != nil && string(c["email_verified"]) != "true":
 		return "", claimErrorf("the issuer has not verified the address %q (authentik verifies none by default). "+
@@ -109,7 +109,7 @@ func (o OIDC) groups(c Claims) (groups []string, _ error) {
 	if one := c.text(o.GroupsClaim); one != "" {
 		groups = []string{one}
 	} else if json.Unmarshal(c[o.GroupsClaim], &groups) != nil {
-		return nil, claimErrorf("the issuer's claim %q is no list of names: change oidc-groups-claim", o.GroupsClaim)
+		return nil, claimErrorf("the issuer's claim %q is not a list of names: change oidc-groups-claim", o.GroupsClaim)
 	}
 	for i := range groups {
 		groups[i] = o.GroupsPrefix + groups[i]

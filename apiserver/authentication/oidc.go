@@ -70,7 +70,8 @@ func (o OIDC) Validate() error {
 	case o.IssuerURL == "":
 		return errors.New("oidc-issuer-url is missing: it is the https URL that tokens have as their `iss`")
 	case err != nil || u.Scheme != "https" || u.Host == "":
-		return fmt.Errorf("oidc-issuer-url %q is not an https URL such as https://id.example.com: who could change what an issuer says on the way could be anybody", o.IssuerURL)
+		return fmt.Errorf("oidc-issuer-url %q is not an https URL such as https://id.example.com: without TLS, "+
+			"the issuer's keys could be forged", o.IssuerURL)
 	case o.IssuerURL == Issuer:
 		return fmt.Errorf("oidc-issuer-url %q is this cluster's own", o.IssuerURL)
 	case o.ClientID == "":
@@ -81,7 +82,7 @@ func (o OIDC) Validate() error {
 	}
 	for _, alg := range o.SigningAlgs {
 		if all := oidc.AllValidSigningAlgorithms(); !slices.Contains(all, alg) {
-			return fmt.Errorf("oidc-signing-algs has %q: there are %s", alg, strings.Join(all, ", "))
+			return fmt.Errorf("oidc-signing-algs has %q: choose from %s", alg, strings.Join(all, ", "))
 		}
 	}
 	_, wrong := validation.CompileAndValidateJWTAuthenticator(noExpressions{}, o.authenticator(), []string{Issuer})

@@ -28,14 +28,14 @@ func (i *Issuer) authenticate(ctx context.Context, about metadata, access *oauth
 	}
 	return tokens.AuthenticateWith(ctx, raw, func() (claims authentication.Claims, err error) {
 		if !strings.HasPrefix(about.UserInfo, "https://") {
-			return nil, errors.New("the issuer's UserInfo endpoint was not asked, because it is no https URL")
+			return nil, errors.New("the issuer's UserInfo endpoint was not asked, because it is not an https URL")
 		}
 		info, err := about.provider.UserInfo(oidc.ClientContext(ctx, i.client), oauth2.StaticTokenSource(access))
 		if err == nil {
 			err = info.Claims(&claims)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("the issuer's UserInfo endpoint gives no good answer: %.300v", err)
+			return nil, fmt.Errorf("the issuer's UserInfo endpoint failed: %.300v", err)
 		}
 		return claims, nil
 	})

@@ -94,12 +94,12 @@ func (r Repository) explain(ctx context.Context, verb string, err error, said la
 	case has("already locked"):
 		f.kind, cure = errLocked, "if that program has ended, `restic unlock --remove-all` removes its lock"
 	case has("no space left", "quota exceeded", "insufficient storage", "storage full"):
-		f.kind, cure = errFull, "make room there, or lower backup-keep"
+		f.kind, cure = errFull, "free disk space there, or lower backup-keep"
 		if verb == "restore" {
 			cure = "raise the claim's size, or restore it on another --peer"
 		}
 	case has("host key verification failed", "permission denied (publickey"):
-		cure = "root on each peer has to get in with `ssh`, without being asked anything"
+		cure = "root on each peer must be able to log in with `ssh` without a prompt"
 	case has("is there a repository at"):
 		f.kind = errNoRepository
 	case has("unknown flag"):

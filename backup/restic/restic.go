@@ -70,7 +70,7 @@ func checkAddress(address string) error {
 	case filepath.IsAbs(address), kind == "s3", kind == "sftp", kind == "rest":
 		return nil
 	}
-	return fmt.Errorf("%q is no restic repository: write an absolute path, s3:https://HOST/BUCKET, "+
+	return fmt.Errorf("%q is not a restic repository: write an absolute path, s3:https://HOST/BUCKET, "+
 		"sftp:USER@HOST:/PATH or rest:https://HOST/PATH", redact(address))
 }
 

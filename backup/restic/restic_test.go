@@ -171,7 +171,7 @@ func TestMistakesAreExplained(t *testing.T) {
 
 	s.job.Claim = "../data"
 	_, err = s.Save(t.Context(), s.job, s.source)
-	wantError(t, err, "is no claim")
+	wantError(t, err, "is not a claim")
 }
 
 func TestAFullTargetIsExplained(t *testing.T) {
@@ -187,7 +187,7 @@ func TestAFullTargetIsExplained(t *testing.T) {
 	s := newSite(t, small)
 	s.write(t, "file", 2<<20)
 	_, err := s.Save(t.Context(), s.job, s.source)
-	wantError(t, err, "make room there")
+	wantError(t, err, "free disk space there")
 }
 
 func TestTheLockOfAKilledResticIsRemoved(t *testing.T) {

@@ -22,7 +22,7 @@ type mount struct {
 
 func (r Repository) mount(dir, claim string, writable bool) (*mount, error) {
 	if !filepath.IsLocal(claim) || filepath.Clean(claim) != claim || strings.Count(claim, "/") != 1 {
-		return nil, fmt.Errorf("%q is no claim: write NAMESPACE/NAME", claim)
+		return nil, fmt.Errorf("%q is not a claim: write NAMESPACE/NAME", claim)
 	}
 	return &mount{dir: dir, top: filepath.Join(r.Dir, "claims"), claim: claim, writable: writable}, nil
 }

@@ -133,7 +133,7 @@ func (p *planner) newVolume(s *Step, old *v1.PersistentVolume, saved *backup.Vol
 		return errors.New("no peer takes pods, so none can get a volume: `rookery status` says why")
 	}
 	if old.Spec.CSI == nil {
-		return &obstacle{fmt.Errorf("the backup is damaged: volume %s has files, and is not one of the cluster's own",
+		return &obstacle{fmt.Errorf("the backup is damaged: volume %s has files, and is not managed by Rookery",
 			old.Name)}
 	}
 	claim := &v1.PersistentVolumeClaim{}

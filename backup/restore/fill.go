@@ -54,8 +54,8 @@ func (f Filler) Awaiting(ctx context.Context, api kubernetes.Interface, claims [
 		return err == nil, err
 	}
 	if err := f.Targets(ctx, waiting); err != nil {
-		return false, errors.Join(err, errors.New("what has not been filled still waits, and has no part of its files: "+
-			"the same command tries it again"))
+		return false, errors.Join(err, errors.New("the remaining volumes are still empty and waiting: "+
+			"run the same command again"))
 	}
 	return false, nil
 }

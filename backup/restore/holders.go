@@ -38,7 +38,7 @@ func (p *planner) warnOfHolders(ctx context.Context) {
 			}
 		}
 		if err != nil {
-			taken = append(taken, fmt.Sprintf("it is not known whether another namespace has its hosts or addresses: %v", err))
+			taken = append(taken, fmt.Sprintf("cannot check whether another namespace has its hosts or addresses: %v", err))
 		}
 		for _, text := range taken {
 			p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("%s %s: %s", s.Kind, s.Name, text))

@@ -68,7 +68,7 @@ func TestPlanWarnsOfHostsThatOthersHold(t *testing.T) {
 		want  string
 	}{
 		{"", nil, "Ingress web: shop.example.com is taken"},
-		{"", errors.New("forbidden"), "Ingress web: it is not known whether another namespace has its hosts or addresses: forbidden"},
+		{"", errors.New("forbidden"), "Ingress web: cannot check whether another namespace has its hosts or addresses: forbidden"},
 		{"data", nil, ""},
 	} {
 		s := newSite(t)

@@ -197,7 +197,7 @@ func (p *planner) step(ctx context.Context, old *unstructured.Unstructured) (Ste
 	case err != nil:
 		return s, fmt.Errorf("look for %s %s: %w", s.Kind, s.Name, err)
 	case live.GetDeletionTimestamp() != nil && kindOf(old) == kindClaim:
-		return s, &obstacle{fmt.Errorf("claim %s is being deleted: wait until it is gone, which it is with its last pod, "+
+		return s, &obstacle{fmt.Errorf("claim %s is being deleted: wait until its last pod has stopped and it is gone, "+
 			"or restore it under another name with --claim %s/%s --as NAME", s.Name, old.GetNamespace(), old.GetName())}
 	case live.GetDeletionTimestamp() != nil:
 		return s, fmt.Errorf("%s %s is being deleted: wait until it is gone, then run this again", s.Kind, s.Name)

@@ -41,6 +41,6 @@ func (a *applier) remind(ctx context.Context, s Step) error {
 		return fmt.Errorf("write its status: %w", err)
 	}
 	a.notes = append(a.notes, fmt.Sprintf("Source %s is on hold. `rookery sync diff -n %s %[1]s` shows what it would "+
-		"change, and `rookery sync resume -n %[2]s %[1]s` lets it go on.", s.Name, a.plan.namespace))
+		"change, and `rookery sync resume -n %[2]s %[1]s` resumes it.", s.Name, a.plan.namespace))
 	return nil
 }

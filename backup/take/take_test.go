@@ -63,8 +63,8 @@ func TestVolumesOf(t *testing.T) {
 		{"all", "a b"},
 		{"shop/photos", "b"},
 		{"shop/photos all shop/photos", "b a"},
-		{"shop/nix", "error: claim shop/nix has no volume of this cluster's own: `rookery volumes` lists them"},
-		{"data", `error: "data" is no claim: write NAMESPACE/NAME, such as default/data`},
+		{"shop/nix", "error: claim shop/nix has no volume that Rookery manages: `rookery volumes` lists them"},
+		{"data", `error: "data" is not a claim: write NAMESPACE/NAME, such as default/data`},
 	} {
 		volumes, err := VolumesOf(strings.Fields(tt.claims), all)
 		var names []string

@@ -56,9 +56,9 @@ func VolumesOf(claims []string, all []backup.Volume) (out []backup.Volume, err e
 		}
 		switch {
 		case !found && !strings.Contains(claim, "/"):
-			return nil, fmt.Errorf("%q is no claim: write NAMESPACE/NAME, such as default/%s", claim, claim)
+			return nil, fmt.Errorf("%q is not a claim: write NAMESPACE/NAME, such as default/%s", claim, claim)
 		case !found:
-			return nil, fmt.Errorf("claim %s has no volume of this cluster's own: `rookery volumes` lists them", claim)
+			return nil, fmt.Errorf("claim %s has no volume that Rookery manages: `rookery volumes` lists them", claim)
 		}
 	}
 	return out, nil

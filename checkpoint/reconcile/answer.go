@@ -68,7 +68,8 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 // probationTime is how long a request waits for running pods to crash, or to count as having served. Then their data stays.
 const probationTime = 30 * time.Second
 
-var errUndecided = errors.New("pods of the new version may be serving, or a lock may be about to end")
+var errUndecided = errors.New("pods of the new version may be serving, " +
+	"or another operation may be about to release the volumes")
 
 // selection is what a member's request restores by the pods as they are now. They may have begun to serve since it was made.
 func (s *set) selection(ctx context.Context, cp *checkpoint.Checkpoint) (checkpoint.Selection, error) {
@@ -111,9 +112,9 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 	case claims > 0:
 		return own, nil
 	case of.Spec.Restore.Unattended != "":
-		return own, rewind.Gone("a pod may have served with the volumes, so they go back only on request")
+		return own, rewind.Gone("a pod may have served requests with the volumes, so they are restored only on request")
 	}
-	return own, rewind.Gone("Checkpoint %s has no such claim, or that was restored before", of.Ref())
+	return own, rewind.Gone("Checkpoint %s has no such claim, or the claim was already restored", of.Ref())
 }
 
 // begin makes a status that of a restore which was accepted.
@@ -147,7 +148,7 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 		case cp.DeletionTimestamp != nil:
 			return false, rewind.Gone("Checkpoint %s is being deleted", cp.Ref())
 		case cp.Status.Capture != together[0].Status.Capture:
-			return false, rewind.Gone("the Checkpoints %s and %s are of different moments", together[0].Ref(), cp.Ref())
+			return false, rewind.Gone("the Checkpoints %s and %s were taken at different times", together[0].Ref(), cp.Ref())
 		}
 		complete = complete && has
 	}
@@ -185,7 +186,8 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 			return rewind.NotNow("%v", busy)
 		}
 		if t.Unattended && t.Record.RestoredSince(t.Epoch) {
-			return rewind.Gone("claim %s was restored by hand after the update began, so it goes back only on request", t.Record.Claim)
+			return rewind.Gone("claim %s was restored by hand after the update began, "+
+				"so it is rolled back only on request", t.Record.Claim)
 		}
 		if t.Unattended {
 			if err := s.unshared(ctx, cp, t.Record.Claim); err != nil {

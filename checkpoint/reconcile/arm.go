@@ -146,7 +146,7 @@ func byPrimary(all ...coverage) map[string][]string {
 func (s *set) capturable(ctx context.Context, volumes map[string][]string) error {
 	for _, peer := range slices.Sorted(maps.Keys(volumes)) {
 		if !slices.Contains(s.Alive(), peer) {
-			return fmt.Errorf("peer %s, which has volume %s, is away: bring it back, or see `rookery status`",
+			return fmt.Errorf("peer %s, which has volume %s, is unreachable: bring it back, or see `rookery status`",
 				peer, volumes[peer][0])
 		}
 		ctx, cancel := context.WithTimeout(ctx, answerTime)

@@ -89,7 +89,7 @@ func (s *set) makeRoom(ctx context.Context, spare []moment) error {
 		}
 		for _, cp := range spare[i] {
 			s.tell(cp, corev1.EventTypeWarning, "CheckpointDeleted",
-				"The Checkpoint is deleted before its time: the disk of "+peer+" is nearly full")
+				"The Checkpoint was deleted early: the disk of "+peer+" is nearly full")
 		}
 		break
 	}

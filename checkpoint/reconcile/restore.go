@@ -66,9 +66,9 @@ func (s *set) goBack(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		status.Phase, status.Message, status.Restore = checkpoint.Held, "", &answer
 	})
 	if err == nil {
-		message := "These claims have the data from before the update again: " + claimsOf(cp.Affected())
+		message := "These claims were restored to their state before the update: " + claimsOf(cp.Affected())
 		if len(kept) > 0 {
-			message += ". What they had is kept as " + strings.Join(kept, ", ") + ": `rookery volumes kept`"
+			message += ". The replaced data is kept as " + strings.Join(kept, ", ") + ": `rookery volumes kept`"
 		}
 		s.tell(cp, corev1.EventTypeNormal, "Restored", message)
 	}
@@ -103,9 +103,10 @@ func foreign(pods []corev1.Pod) error {
 		switch owner := metav1.GetControllerOfNoCopy(&pod); {
 		case gateable(&pod) || pod.DeletionTimestamp != nil:
 		case owner == nil:
-			return rewind.NotNow("pod %s/%s uses a volume, and nothing would create it again: delete it", pod.Namespace, pod.Name)
+			return rewind.NotNow("pod %s/%s uses a volume, and has no controller to recreate it: delete it",
+				pod.Namespace, pod.Name)
 		default:
-			return rewind.NotNow("pod %s/%s uses a volume, and the %s %s would start it again at once: have that stop it",
+			return rewind.NotNow("pod %s/%s uses a volume, and the %s %s would start it again at once: scale that down first",
 				pod.Namespace, pod.Name, owner.Kind, owner.Name)
 		}
 	}
@@ -168,6 +169,6 @@ func (s *set) abandon(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		}
 	}
 	s.tell(cp, corev1.EventTypeWarning, "RestoreAbandoned", "The Checkpoint was deleted during its restore ("+cp.Status.Message+
-		"). Some claims may be back and others not: `rookery volumes kept` lists what was replaced")
+		"). Some claims may be restored and others not: `rookery volumes kept` lists what was replaced")
 	return s.unprotect(ctx, cp)
 }

@@ -81,8 +81,8 @@ func (s *set) lock(ctx context.Context, cp *checkpoint.Checkpoint, claims []stri
 		op.Claims = append(op.Claims, cp.Namespace+"/"+claim)
 	}
 	op.Urgent = unattended(cp)
-	op.Irrevocable = "versions and data go back together, and would not fit each other. Wait for it, and then restore " +
-		"what it has replaced; if it is stuck, deleting the Checkpoint abandons it"
+	op.Irrevocable = "stopping halfway would leave versions and data mismatched. Wait for it, " +
+		"and then restore the data that it replaced; if it is stuck, deleting the Checkpoint abandons it"
 	err := s.Operations.Begin(ctx, op)
 	if !errors.As(err, new(*operation.Busy)) {
 		return err

@@ -59,7 +59,8 @@ func choose(own []*checkpoint.Checkpoint, w checkpoint.Workload, h checkpoint.Hi
 			"If it has no good revision, `rookery sync remove` it, and try this again half a minute later",
 			cp.Spec.By)
 	case cp.Restored() && !cp.Restorable():
-		return nil, fmt.Errorf("has gone back to Checkpoint %s already: --to-revision chooses an earlier one of %s", cp.Name, list)
+		return nil, fmt.Errorf("was already rolled back to Checkpoint %s: "+
+			"--to-revision chooses an earlier one of %s", cp.Name, list)
 	case cp.Pending():
 		return nil, errors.New("has an update of which no pod has started, so its data is unchanged: leave out --with-data")
 	case !cp.Restorable() || cp.DeletionTimestamp != nil:

@@ -30,7 +30,7 @@ func (c Client) PreviewData(ctx context.Context, ref checkpoint.Ref, claim strin
 	case !slices.Contains(claims, claim):
 		err = refuse("Checkpoint %s has no claim %q, only %s", ref, claim, strings.Join(claims, ", "))
 	case len(part.Claims) == 0:
-		err = refuse("claim %s has gone back to Checkpoint %s before. A new claim can begin with its VolumeSnapshot %s",
+		err = refuse("claim %s was already restored from Checkpoint %s. A new claim can be created from its VolumeSnapshot %s",
 			claim, ref, cp.Status.Volumes[slices.Index(claims, claim)].Snapshot)
 	case len(cp.Status.Outcome.Usage) == 0 && len(claims) > 1:
 		err = refuse("Checkpoint %s does not record which of its claims belong together: "+

@@ -58,7 +58,7 @@ func (k *Keeper) fetch(ctx context.Context, take func([]byte) error) error {
 		}
 		all = append(all, fmt.Errorf("ask %s: %w", m.Name, err))
 	}
-	return errors.Join(append(all, errors.New("no living peer has the key of the cluster's new CA"))...)
+	return errors.Join(append(all, errors.New("no reachable peer has the key of the cluster's new CA"))...)
 }
 
 func (k *Keeper) keysOf(ctx context.Context, name string) ([]byte, error) {

@@ -101,7 +101,7 @@ func (r *Rotator) Rotate(ctx context.Context) error {
 	rand.Read(key) // it never fails
 	done, err := write(ctx, r.store, kv, begin(have, key))
 	if err == nil && !done {
-		err = errors.New("somebody else rotates the gossip key, too; try again")
+		err = errors.New("another rotation of the gossip key is in progress; try again")
 	}
 	return err
 }

@@ -21,7 +21,7 @@ const (
 )
 
 // ErrRetired says that the keeper takes no more streams: it can be dialled now.
-var ErrRetired = errors.New("the peer keeps this connection no more")
+var ErrRetired = errors.New("the peer has closed the reverse tunnel")
 
 // Caller is the end of a kept connection at the peer that cannot dial the other one. Its
 // methods may be called concurrently.

@@ -84,7 +84,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 				continue
 			}
 			if _, err := k.session.Ping(); err != nil && ctx.Err() == nil {
-				return fmt.Errorf("a kept connection is silent: %w", err)
+				return fmt.Errorf("the reverse tunnel does not answer: %w", err)
 			}
 		case err := <-lost:
 			if ctx.Err() != nil || retired == nil {
@@ -123,7 +123,7 @@ func (k *Keeper) accept() error {
 	for {
 		s, err := k.session.AcceptStream()
 		if err != nil {
-			return fmt.Errorf("a kept connection is lost: %w", err)
+			return fmt.Errorf("the reverse tunnel was lost: %w", err)
 		}
 		if k.session.NumStreams() > maxStreams {
 			s.Close()

@@ -113,7 +113,7 @@ func (r *Rotator) Rotate(ctx context.Context, until time.Time) error {
 	}
 	done, err := write(ctx, r.Store, kv, next)
 	if err == nil && !done {
-		err = errors.New("rotate the CA: somebody else does that, too; try again")
+		err = errors.New("rotate the CA: another rotation is in progress; try again")
 	}
 	return err
 }

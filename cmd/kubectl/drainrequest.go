@@ -136,7 +136,7 @@ func (h *handOver) await(ctx context.Context, name string, request drain.Request
 		case err == nil:
 			answered = time.Now()
 		case time.Since(answered) > apiPatience:
-			return fmt.Errorf("%w; the drain goes on without this command: see `rookery operations`", err)
+			return fmt.Errorf("%w; the drain continues without this command: see `rookery operations`", err)
 		}
 		if !backoff.Sleep(ctx, claims.Poll) {
 			cause = "interrupted"
@@ -147,7 +147,7 @@ func (h *handOver) await(ctx context.Context, name string, request drain.Request
 	defer cancel()
 	request.Cancelled = true
 	if err := drain.Submit(ctx, h.client, name, request); err != nil {
-		return fmt.Errorf("%s, but the drain goes on (%w): `rookery uncordon %s` ends it", cause, err, name)
+		return fmt.Errorf("%s, but the drain continues (%w): `rookery uncordon %s` ends it", cause, err, name)
 	}
 	return fmt.Errorf("%s; no further pod is evicted, and %s stays cordoned until `rookery uncordon %[2]s`", cause, name)
 }

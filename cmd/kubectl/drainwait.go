@@ -124,7 +124,7 @@ func (d *volumeDrain) report(all []drain.Volume, state drain.State) (waits bool)
 		}
 	}
 	if waits && time.Since(d.lastWord) >= drainReminder {
-		d.say("still waiting for %s (`rookery volumes` shows the copies, `rookery status` what hinders them)", d.names())
+		d.say("still waiting for %s (`rookery volumes` shows the copies, `rookery status` what blocks them)", d.names())
 	}
 	return waits
 }
@@ -157,7 +157,7 @@ func (d *volumeDrain) finish(all []drain.Volume) error {
 }
 
 func (d *volumeDrain) giveUp(why string) error {
-	return fmt.Errorf("%s, and data is still there: %s. Volumes go on leaving a cordoned node: "+
+	return fmt.Errorf("%s, and data is still there: %s. Volumes keep moving off a cordoned node: "+
 		"drain again to wait for that", why, d.names())
 }
 

@@ -178,9 +178,10 @@ func (m *manifests) judge(name string, text []byte) error {
 	const piped = "or give it to -f - on standard input, where that is corrected"
 	switch {
 	case bytes.IndexByte(text, 0) >= 0:
-		return fmt.Errorf("%s has zero bytes, so it is no text, or UTF-16 without a byte order mark: save it as UTF-8", name)
+		return fmt.Errorf("%s has zero bytes, so it is not text, or UTF-16 without a byte order mark: save it as UTF-8", name)
 	case bytes.Contains(text, []byte("\n\ufeff---")):
-		return fmt.Errorf("%s has a byte order mark before a `---`, as files have that were joined: remove it, %s", name, piped)
+		return fmt.Errorf("%s has a byte order mark before a `---`, "+
+			"probably from concatenating files: remove it, %s", name, piped)
 	case separatorAtCR.Match(text) && !readWhole(text):
 		return fmt.Errorf("%s has CR line ends, with which not all of its objects are read: save it with LF line ends, %s",
 			name, piped)

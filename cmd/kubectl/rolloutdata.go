@@ -76,7 +76,7 @@ func (d *dataUndo) run(c *cobra.Command, f util.Factory, args []string) error {
 	} else if d.say("An undo to Checkpoint %s is under way.", cp.Name); dryRun != util.DryRunNone {
 		return nil
 	}
-	d.say("Stopping the pods and restoring the volumes. This goes on if the command is interrupted.")
+	d.say("Stopping the pods and restoring the volumes. This continues if the command is interrupted.")
 	if cp, err = d.client.Checkpoints.UndoWithData(ctx, cp.Ref()); err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func (d *dataUndo) report(cp *checkpoint.Checkpoint) error {
 	}
 	d.say("The volumes are as they were at %s, and the pods start.", moment(cp.Status.TakenAt.Time))
 	if kept := cp.Status.Restore.Kept; len(kept) > 0 {
-		d.say("What they had until now is kept as %s: see `rookery volumes kept`.", strings.Join(kept, ", "))
+		d.say("The replaced data is kept as %s: see `rookery volumes kept`.", strings.Join(kept, ", "))
 	}
 	if len(undone.Left) > 0 {
 		return fmt.Errorf("not all workloads went back: %s", printers.EscapeTerminal(strings.Join(undone.Left, "; ")))

@@ -20,7 +20,7 @@ func apiURL(text, port string) (*url.URL, error) {
 	}
 	u, err := url.Parse(full)
 	if err != nil || u.Scheme != "https" || u.Hostname() == "" || strings.Count(u.Host, ":") > 1 && u.Host[0] != '[' {
-		return nil, fmt.Errorf("%q is no address of a peer: write HOST, HOST:PORT or https://HOST:PORT", text)
+		return nil, fmt.Errorf("%q is not a peer's address: write HOST, HOST:PORT or https://HOST:PORT", text)
 	}
 	if !isURL && u.Port() == "" && port != "" {
 		u.Host = net.JoinHostPort(u.Hostname(), port)

@@ -57,12 +57,12 @@ func (c *auditConfig) flags(f *pflag.FlagSet) {
 func (c *auditConfig) rules() (*auditinternal.Policy, error) {
 	if c.Log == "" {
 		if c.Policy != "" {
-			return nil, errors.New("audit-policy says what to write down, but not where: set audit-log too")
+			return nil, errors.New("audit-policy has no effect without a log file: set audit-log too")
 		}
 		return nil, nil
 	}
 	if c.MaxSize < 1 || c.MaxFiles < 1 {
-		return nil, errors.New("audit-max-size and audit-max-files are 1 or more")
+		return nil, errors.New("audit-max-size and audit-max-files must be at least 1")
 	}
 	var rules *auditinternal.Policy
 	var err error

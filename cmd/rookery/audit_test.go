@@ -68,7 +68,7 @@ func TestAuditRefusals(t *testing.T) {
 	}
 	for want, c := range map[string]auditConfig{
 		"set audit-log too": {Policy: bad},
-		"1 or more":         {Log: filepath.Join(dir, "a")},
+		"at least 1":        {Log: filepath.Join(dir, "a")},
 		"policy.yaml":       {Log: filepath.Join(dir, "a"), Policy: bad, MaxSize: 1, MaxFiles: 1},
 		"no such file":      {Log: filepath.Join(dir, "none", "a"), MaxSize: 1, MaxFiles: 1},
 	} {

@@ -146,7 +146,7 @@ func TestMistakesWithArchives(t *testing.T) {
 	}{
 		{volumesMoveCommand, "shop/data h2 -n other", "not in namespace other"},
 		{volumesExportCommand, "shop/data DIR -n other", "not in namespace other"},
-		{volumesImportCommand, "DIR shop/", "is no claim"},
+		{volumesImportCommand, "DIR shop/", "is not a claim"},
 		{volumesImportCommand, "DIR shop/data -n shop", "is a directory"},
 		{backupCommand, "save DIR --volumes shop/data", "equals sign"},
 		{backupCommand, "verify DIR", "rookery backup list"},

@@ -91,7 +91,7 @@ func (o applyOptions) run(c *cobra.Command, path string) error {
 		return err
 	}
 	if err := site.Run(ctx, plan, files.offer); err != nil {
-		return fmt.Errorf("%w\nThe bundle is not applied to its end: cure that, and run the same command again", err)
+		return fmt.Errorf("%w\nThe bundle is only partly applied: fix the error above, and run the same command again", err)
 	}
 	if !o.wait || !b.Has(bundle.Files) {
 		fmt.Fprintln(out, "the site has the bundle")

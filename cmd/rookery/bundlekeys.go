@@ -184,7 +184,7 @@ func bundleDistrustCommand() *cobra.Command {
 				return strings.EqualFold(k.ID(), args[0]) || unread == nil && k.Equal(named)
 			})
 			if at < 0 {
-				return fmt.Errorf("%q is no trusted key: `rookery bundle keys` lists them", args[0])
+				return fmt.Errorf("%q is not a trusted key: `rookery bundle keys` lists them", args[0])
 			}
 			err = cli.Confirm(c, yes || len(keys) > 1, "It is the last key. A site without one takes any bundle. Distrust it?")
 			if err == nil {

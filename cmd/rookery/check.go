@@ -59,7 +59,7 @@ func (c *config) verdict(all []check.Finding) error {
 	if check.FirstFatal(all) == nil {
 		return nil
 	}
-	const cure = "cure what is marked fatal and run this again"
+	const cure = "fix the checks marked fatal and run this again"
 	switch isPeer, err := identity.Exists(c.DataDir); {
 	case err != nil: // without root
 		return errors.New("this machine has not passed the check; " + cure)
@@ -128,7 +128,7 @@ func checkMachine(ctx context.Context, cfg config, pod bool) ([]check.Finding, e
 		all = append(all, checkStorage(at))
 	}
 	if pod && check.FirstFatal(all) != nil {
-		all = append(all, check.Finding{What: "pod", Level: check.Warn, Found: "not run", Cure: "first cure what is fatal"})
+		all = append(all, check.Finding{What: "pod", Level: check.Warn, Found: "not run", Cure: "first fix the checks marked fatal"})
 	} else if pod {
 		all = append(all, checkPod(ctx, cfg, engine)...)
 	}

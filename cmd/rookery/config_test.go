@@ -83,7 +83,7 @@ func TestValidateSaysWhatCannotWork(t *testing.T) {
 		"--load-balancer-addresses=10.0.0.0-10.255.255.255": "of the LAN",
 		"--network=flannel":                                 "use wireguard, vxlan or direct",
 		"--node-ports=32767-30000":                          "is not a range",
-		"--log-level=loud":                                  "debug, info, warn and error",
+		"--log-level=loud":                                  "debug, info, warn or error",
 		"--data-dir=var":                                    "not an absolute path",
 		"--name=":                                           "--name",
 

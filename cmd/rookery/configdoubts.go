@@ -78,7 +78,8 @@ func (c *config) doubtfulPaths() (all []check.Finding) {
 				"write an absolute path, such as "+o.example))
 		case o.setting == "backup-to" && c.checking: // a start does not wait for a file server that is away
 			if info, err := os.Stat(o.path); err != nil || !info.IsDir() {
-				all = append(all, doubt(fmt.Sprintf("backup-to %s is no directory here, so backups fail while this peer leads", o.path),
+				all = append(all, doubt(fmt.Sprintf("backup-to %s is not a directory here, "+
+					"so backups fail while this peer leads", o.path),
 					"mount the disk or the share there, or make the directory"))
 			}
 		}

@@ -17,7 +17,7 @@ func TestDoubts(t *testing.T) {
 		"backup-volumes: false":                           "",
 		"backup-volumes: true\nbackup-every: 6h":          "no backups are made in spite of backup-every, backup-volumes",
 		"backup-to: backups":                              "depends on the directory",
-		"backup-to: /no/such/dir":                         "is no directory here",
+		"backup-to: /no/such/dir":                         "is not a directory here",
 		"backup-to: s3://bucket":                          "",
 		"ingress-acme-email: me@example.com":              "ingress-acme is not set",
 		"pod-cidr: 10.42.0.0/16":                          "",

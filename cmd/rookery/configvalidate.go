@@ -94,7 +94,7 @@ func (c *config) nodePorts() (first, count int, err error) {
 func (c *config) level() (slog.Level, error) {
 	var l slog.Level
 	if err := l.UnmarshalText(bytes.ToUpper([]byte(c.LogLevel))); err != nil {
-		return 0, fmt.Errorf("--log-level %q: there are debug, info, warn and error", c.LogLevel)
+		return 0, fmt.Errorf("--log-level %q: use debug, info, warn or error", c.LogLevel)
 	}
 	return l, nil
 }

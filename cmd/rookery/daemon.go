@@ -133,5 +133,5 @@ func lastWords(log string, began int64) string {
 	if last := strings.TrimPrefix(lines[len(lines)-1], "rookery: "); last != "" {
 		return last
 	}
-	return "it ended without a word"
+	return "it exited without a message"
 }

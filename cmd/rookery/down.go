@@ -100,7 +100,7 @@ func terminate(dir string, more time.Duration) error {
 			return err
 		}
 	}
-	return fmt.Errorf("process %d does not stop; see its log, or end it with `kill -9 %d`: its pods live on", pid, pid)
+	return fmt.Errorf("process %d does not stop; see its log, or end it with `kill -9 %d`: its pods keep running", pid, pid)
 }
 
 // stopRequest is a data directory, in which `down` leaves a file for the daemon before it sends the signal. That has the

@@ -64,7 +64,7 @@ func imageLoadCommand() *cobra.Command {
 		}
 		err := output.Print(c.OutOrStdout(), results, func() error { return nil })
 		if err == nil && slices.ContainsFunc(results, func(r admin.ImageResult) bool { return r.Error != "" }) {
-			err = errors.New("the image is not on every peer; cure what is said above and run this again")
+			err = errors.New("the image is not on every peer; fix the errors above and run this again")
 		}
 		return err
 	}

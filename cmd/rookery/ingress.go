@@ -53,7 +53,7 @@ func (c *ingressConfig) load() (ingress.Config, error) {
 		return out, fmt.Errorf("--ingress-acme %q is not an https URL such as https://acme-v02.api.letsencrypt.org/directory", c.ACME)
 	}
 	if c.ACME != "" && c.HTTP != 80 && c.ACMEDNS.Provider == "" {
-		return out, fmt.Errorf("--ingress-acme needs --ingress-http 80, where issuers ask, or --ingress-acme-dns")
+		return out, fmt.Errorf("--ingress-acme needs --ingress-http 80, for the http-01 challenge, or --ingress-acme-dns")
 	}
 	solver, err := c.ACMEDNS.load(c.ACME)
 	if err != nil {

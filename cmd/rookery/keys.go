@@ -31,7 +31,7 @@ func (c *keysConfig) validate() error {
 		return fmt.Errorf("--secrets-keys-file %q is not an absolute path", c.File)
 	}
 	if _, known := c.sealing(); !known {
-		return fmt.Errorf("--secrets-keys-seal %q: there are auto, always and never", c.Seal)
+		return fmt.Errorf("--secrets-keys-seal %q: use auto, always or never", c.Seal)
 	}
 	return nil
 }

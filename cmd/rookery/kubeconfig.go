@@ -76,7 +76,7 @@ type subject struct {
 func (s *subject) complete() error {
 	switch {
 	case s.user == "" && len(s.groups) > 0:
-		return errors.New("--group needs --user: whose groups are these?")
+		return errors.New("--group needs --user: name the user who is in these groups")
 	case s.user == "":
 		s.user, s.groups = "admin", []string{admin.Group}
 		return nil

@@ -25,7 +25,7 @@ func namespacedArgument(c *cobra.Command, kind, arg string) (namespace, name str
 	}
 	switch {
 	case namespace == "" || name == "" || strings.Contains(name, "/"):
-		return "", "", fmt.Errorf("%q is no %s: write NAMESPACE/NAME, or NAME with -n NAMESPACE", arg, kind)
+		return "", "", fmt.Errorf("%q is not a %s: write NAMESPACE/NAME, or NAME with -n NAMESPACE", arg, kind)
 	case flag != "" && namespace != flag:
 		return "", "", fmt.Errorf("%s %s is not in namespace %s: write its name alone, or leave out -n", kind, arg, flag)
 	}

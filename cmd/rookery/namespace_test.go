@@ -23,7 +23,7 @@ func TestNamespacedArgument(t *testing.T) {
 		{"", "mail/data", "mail/data"},
 		{"mail", "mail/data", "mail/data"},
 		{"shop", "mail/data", "is not in namespace shop"},
-		{"", "/data", "is no claim"},
+		{"", "/data", "is not a claim"},
 	} {
 		c := &cobra.Command{}
 		c.Flags().String("namespace", tt.flag, "")

@@ -68,7 +68,7 @@ func netCheckCommand() *cobra.Command {
 		}
 		err = output.Print(c.OutOrStdout(), probes, func() error { return printProbes(c.OutOrStdout(), probes) })
 		if slices.ContainsFunc(probes, func(p admin.Probe) bool { return p.Failed != "" }) {
-			return errors.Join(err, errors.New("the network is not whole"))
+			return errors.Join(err, errors.New("some network checks failed"))
 		}
 		return err
 	}

@@ -172,7 +172,7 @@ func (f *follower) follow(ctx context.Context) (none operation.Status, _ error) 
 }
 
 func (f *follower) goesOn(cause error) error {
-	return fmt.Errorf("%w\nThe operation may go on: `rookery operations wait %s` follows it, on any peer", cause, f.id)
+	return fmt.Errorf("%w\nThe operation may still be running: `rookery operations wait %s` follows it, on any peer", cause, f.id)
 }
 
 func (f *follower) show(op operation.Status) {

@@ -32,7 +32,7 @@ A machine of another architecture, or one without internet, needs packages:
   rookery peers add root@nas:2222 --name nas --packages ./packages`,
 		RunE: func(c *cobra.Command, targets []string) error {
 			if name != "" && len(targets) > 1 {
-				return errors.New("--name is for one machine; the others are called as their hosts")
+				return errors.New("--name is for one machine; the others are named after their host names")
 			}
 			op, err := operator(c, packages)
 			if err != nil {

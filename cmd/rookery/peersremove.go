@@ -89,14 +89,14 @@ func fateText(v removal.Volume, now time.Time) string {
 	const files = "its files stay on that machine's disk"
 	switch v.Fate {
 	case removal.Local:
-		return "is local and goes with the peer; " + files
+		return "is local and is lost with the peer; " + files
 	case removal.FailsOver:
-		return fmt.Sprintf("goes on from its copy on %s (%s old)", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)))
+		return fmt.Sprintf("fails over to its copy on %s (%s old)", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)))
 	case removal.Outdated:
-		return fmt.Sprintf("has only an outdated copy (on %s, %s old) and waits: `rookery volumes promote %s` goes on "+
-			"from it, without what was written later", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)), cmp.Or(v.Claim, v.Name))
+		return fmt.Sprintf("has only an outdated copy (on %s, %s old) and waits: `rookery volumes promote %s` fails "+
+			"over to it, without the later writes", v.Copy.Peer, ago(max(now.Sub(*v.Copy.At), 0)), cmp.Or(v.Claim, v.Name))
 	case removal.Unknown:
-		return fmt.Sprintf("waits for %s, of whose copy nothing is known (%s); %s", v.Copy.Peer, v.Copy.Unknown, files)
+		return fmt.Sprintf("waits for %s, whose copy is in an unknown state (%s); %s", v.Copy.Peer, v.Copy.Unknown, files)
 	}
-	return "has no copy and goes with the peer; " + files
+	return "has no copy and is lost with the peer; " + files
 }

@@ -26,12 +26,12 @@ func TestPeerRemovalNamesVolumes(t *testing.T) {
 		answer, says  string         // no answer: no terminal
 		asks, removes bool
 	}{
-		{with(outdated, inSync), "no", "shop/data goes on from its copy on h1", false, true},
+		{with(outdated, inSync), "no", "shop/data fails over to its copy on h1", false, true},
 		{with(outdated), "yes", "(on h2, 5m old) and waits: `rookery volumes promote shop/data`", true, true},
-		{with(admin.VolumeCopy{Peer: "h2"}), "y", "has no copy and goes with the peer", true, true},
+		{with(admin.VolumeCopy{Peer: "h2"}), "y", "has no copy and is lost with the peer", true, true},
 		{with(admin.VolumeCopy{Peer: "h2", Unknown: "timeout"}), "no", "waits for h2", true, false},
 		{[]admin.Volume{{Kind: "replicated", Peer: "h3", Copies: []admin.VolumeCopy{inSync}, Unfenced: true}}, "no", "hold no lease", true, false},
-		{local, "no", "pvc-1 is local and goes with the peer", true, false},
+		{local, "no", "pvc-1 is local and is lost with the peer", true, false},
 		{local, "", "its files stay on that machine's disk", false, true},
 		{nil, "no", "It is not known which volumes are on h3", false, true},
 	} {

@@ -142,7 +142,8 @@ func printRebalancePlan(out io.Writer, state rebalance.State, moves []rebalance.
 		fmt.Fprintf(w, "%s/%s\t%s\t%s\n", s.Namespace, s.Pod, s.Node, cli.Printable(s.Why))
 	}
 	for _, f := range state.Failures {
-		fmt.Fprintf(w, "\n%s\n", cli.Printable(fmt.Sprintf("A move of %s in %s to %s has failed lately: %s", f.Workload, f.Namespace, f.To, f.Why)))
+		fmt.Fprintf(w, "\n%s\n", cli.Printable(fmt.Sprintf("A move of %s in %s to %s failed recently: %s",
+			f.Workload, f.Namespace, f.To, f.Why)))
 	}
 	return w.Flush()
 }

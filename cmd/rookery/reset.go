@@ -49,7 +49,7 @@ takes the machine out of the cluster.`,
 				return err
 			}
 			if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) && cfg.footprint() == nil {
-				fmt.Fprintf(out, "This machine is no peer: there is no %s.\n", dir)
+				fmt.Fprintf(out, "This machine is not a peer: there is no %s.\n", dir)
 				return nil
 			}
 			settings, unlock, err := cfg.stopped(grace, c.ErrOrStderr())
@@ -65,7 +65,7 @@ takes the machine out of the cluster.`,
 			if err := cli.Confirm(c, yes, "Do you want that?"); err != nil {
 				return err
 			}
-			next := "If its cluster goes on, run `rookery peers remove` with its name on another peer."
+			next := "If its cluster still runs, run `rookery peers remove` with its name on another peer."
 			if cluster.IsClone(dir) {
 				next = "Its original keeps the name: join with another --name."
 			}
@@ -75,7 +75,7 @@ takes the machine out of the cluster.`,
 			if err := cfg.removeFootprint(); err != nil {
 				return fmt.Errorf("%w; then run this again", err)
 			}
-			fmt.Fprintln(out, "This machine is no peer any more.", next)
+			fmt.Fprintln(out, "This machine is not a peer any more.", next)
 			return nil
 		}}
 	cfg.flags(c.Flags())

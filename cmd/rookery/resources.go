@@ -69,7 +69,7 @@ func (c *resourcesConfig) load() (node.Resources, error) {
 		Devices:  map[v1.ResourceName][]string{}, Extended: map[v1.ResourceName]int64{},
 	}
 	if c.MaxPods < 1 {
-		return out, fmt.Errorf("--max-pods %d: a peer that shall run no pods is drained", c.MaxPods)
+		return out, fmt.Errorf("--max-pods %d: it must be at least 1; to run no pods on a peer, use `rookery drain`", c.MaxPods)
 	}
 	if c.Pids < 0 {
 		return out, fmt.Errorf("--container-pids-limit %d is negative; 0 is no limit", c.Pids)
@@ -84,7 +84,7 @@ func (c *resourcesConfig) load() (node.Resources, error) {
 		switch v1.ResourceName(name) {
 		case v1.ResourceCPU, v1.ResourceMemory, v1.ResourceEphemeralStorage:
 		default:
-			return out, fmt.Errorf("--system-reserved %s: there are cpu, memory and ephemeral-storage", name)
+			return out, fmt.Errorf("--system-reserved %s: use cpu, memory or ephemeral-storage", name)
 		}
 		q, err := resource.ParseQuantity(c.Reserved[name])
 		if err != nil || q.Sign() < 0 {

@@ -62,9 +62,8 @@ func rotateSecrets(ctx context.Context, client *admin.Client, out io.Writer) err
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("the key of Secrets is not rotated yet, and that goes on: " +
-				"a living peer lacks the old or the new one, or there is no leader; " +
-				"see `rookery status` and the leader's log")
+			return fmt.Errorf("the key of Secrets is not rotated yet, and the rotation continues: " +
+				"a running peer lacks the old or the new one, or there is no leader; see `rookery status` and the leader's log")
 		case <-time.After(200 * time.Millisecond):
 		}
 	}

@@ -44,7 +44,7 @@ If a machine was stolen, take it out first: rookery peers remove NAME.`,
 			var until time.Time
 			switch {
 			case finish && !running:
-				return errors.New("there is no old CA that is kept: `rookery rotate ca` makes a new one")
+				return errors.New("no old CA is still trusted: `rookery rotate ca` makes a new one")
 			case finish:
 				until = time.Unix(0, 0)
 			case keep > 0:
@@ -112,16 +112,16 @@ func followCA(ctx context.Context, before rotation.Progress, out io.Writer) erro
 		_, err = io.WriteString(out, caDone(last))
 		return err
 	case ctx.Err() != nil && len(last.Waits) > 0:
-		return fmt.Errorf("the CA is not rotated yet, and that goes on by itself: it waits for %s; "+
+		return fmt.Errorf("the CA is not rotated yet, and the rotation continues in the background: it waits for %s; "+
 			"see `rookery status` and the log there", strings.Join(last.Waits, ", "))
 	case ctx.Err() != nil:
-		return errors.New("the CA is not rotated yet, and that goes on by itself while there is a leader; " +
-			"see `rookery status`")
+		return errors.New("the CA is not rotated yet, " +
+			"and the rotation continues in the background while there is a leader; see `rookery status`")
 	case last.Step == rotation.Exchange && !errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w\nThe rotation goes on by itself. A kubeconfig of before ends with the old CA: "+
+		return fmt.Errorf("%w\nThe rotation continues in the background. Older kubeconfigs expire with the old CA: "+
 			"if you use one, run `rookery kubeconfig` on a peer", err)
 	}
-	return fmt.Errorf("see how far the rotation of the CA is: %w\nIt goes on by itself", err)
+	return fmt.Errorf("see how far the rotation of the CA is: %w\nIt continues in the background", err)
 }
 
 // caDone is what to say at the end.

@@ -43,7 +43,7 @@ func followGossipKey(ctx context.Context, client *admin.Client, out io.Writer) e
 		now, err := client.GossipKey(ctx)
 		switch {
 		case err != nil && ctx.Err() == nil:
-			return fmt.Errorf("the rotation of the gossip key goes on by itself, but cannot be followed: %w", err)
+			return fmt.Errorf("the rotation of the gossip key continues in the background, but cannot be followed: %w", err)
 		case err != nil:
 		case now.Step == gossipkey.Done && len(now.Waits) == 0:
 			text := "Gossip has a new key, and the old one has ended.\n"
@@ -61,8 +61,10 @@ func followGossipKey(ctx context.Context, client *admin.Client, out io.Writer) e
 		}
 	}
 	if len(last.Waits) > 0 {
-		return fmt.Errorf("the gossip key is not rotated yet, and that goes on by itself: it waits for %s; see `rookery status`",
+		return fmt.Errorf("the gossip key is not rotated yet, and the rotation continues in the background: "+
+			"it waits for %s; see `rookery status`",
 			strings.Join(last.Waits, ", "))
 	}
-	return errors.New("the gossip key is not rotated yet, and that goes on by itself as soon as there is a leader; see `rookery status`")
+	return errors.New("the gossip key is not rotated yet, " +
+		"and the rotation continues in the background as soon as there is a leader; see `rookery status`")
 }

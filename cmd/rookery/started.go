@@ -88,7 +88,7 @@ func (c *config) warn(out io.Writer) {
 	witness, unknown := c.witnesses()
 	settings, err := c.clusterSettings()
 	if err := errors.Join(unknown, err); err != nil {
-		fmt.Fprintf(out, "Warning: the configuration was not judged: %v\n", err)
+		fmt.Fprintf(out, "Warning: the configuration was not checked: %v\n", err)
 		return
 	}
 	found := c.mistakes(check.Warn, witness)

@@ -88,7 +88,7 @@ func TestLastWords(t *testing.T) {
 	if err := os.WriteFile(log, []byte("before\nrookery: the name is taken\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for began, want := range map[int64]string{7: "the name is taken", 34: "it ended without a word", 1000: "it ended without a word"} {
+	for began, want := range map[int64]string{7: "the name is taken", 34: "it exited without a message", 1000: "it exited without a message"} {
 		if got := lastWords(log, began); got != want {
 			t.Errorf("from %d: %q, want %q", began, got, want)
 		}

@@ -34,7 +34,7 @@ func TestParseMoment(t *testing.T) {
 		"8h": "12-27 01:30:00 +01", "1d ago": "12-26 09:30:00", "now": "12-27 09:30:00", "3:00": "12-27 03:00:00",
 		"23:00": "12-26 23:00:00", "yesterday": "12-26 23:59:59", "yesterday 8:00:05": "12-26 08:00:05",
 		"2026-12-20T10:00:00Z": "12-20 10:00:00 +00", "2026-12-20T10:00": "12-20 10:00:00 +01",
-		"today 23:00": "in the future", "2027-01-01": "in the future", "-1h": "is no time", "27.12.": "is no time",
+		"today 23:00": "in the future", "2027-01-01": "in the future", "-1h": "is not a time", "27.12.": "is not a time",
 	} {
 		if got := fmt.Sprint(parseMoment(text, now)); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", text, got, want)

@@ -55,7 +55,7 @@ func listKept(c *cobra.Command, client *admin.Client) ([]admin.Kept, error) {
 		return nil, fmt.Errorf("list kept data: %w", err)
 	}
 	for _, peer := range slices.Sorted(maps.Keys(data.Unasked)) {
-		fmt.Fprintf(c.ErrOrStderr(), "What %s keeps is not known, and may be newer: %s.\n", peer, data.Unasked[peer])
+		fmt.Fprintf(c.ErrOrStderr(), "The kept data on %s cannot be listed, and may be newer: %s.\n", peer, data.Unasked[peer])
 	}
 	return data.Items, nil
 }

@@ -132,6 +132,6 @@ func parseMoment(text string, now time.Time) (time.Time, error) {
 	if future {
 		return time.Time{}, fmt.Errorf("--at %q is in the future: it is %s here", text, now.Format(time.DateTime+" MST"))
 	}
-	return time.Time{}, fmt.Errorf("--at %q is no time: write '%s 23:00', 'yesterday 23:00', 03:00, or 8h for so long ago",
+	return time.Time{}, fmt.Errorf("--at %q is not a time: write '%s 23:00', 'yesterday 23:00', 03:00, or 8h for so long ago",
 		text, yesterday)
 }

@@ -37,7 +37,7 @@ if the peer comes back: see "rookery volumes kept".`,
 			return err
 		}
 		describePromotion(c.OutOrStdout(), plan, time.Now())
-		if err := cli.Confirm(c, yes, "Go on without that?"); err != nil {
+		if err := cli.Confirm(c, yes, "Promote without those writes?"); err != nil {
 			return err
 		}
 		if request["dryRun"] = false; onOnePeer(plan.Chosen) { // no other copy is taken if that peer dies meanwhile
@@ -59,14 +59,14 @@ func describePromotion(out io.Writer, plan promote.Plan, now time.Time) {
 			when = fmt.Sprintf("with the changes up to %s (%s ago)", at.Local().Format(time.DateTime),
 				ago(max(now.Sub(*at), 0)))
 		}
-		fmt.Fprintf(out, "%s would go on at %s, %s.\n", v.Claim, plan.Chosen[i].Peer, when)
+		fmt.Fprintf(out, "%s would fail over to %s, %s.\n", v.Claim, plan.Chosen[i].Peer, when)
 	}
 	if !onOnePeer(plan.Chosen) {
-		fmt.Fprintln(out, "No peer has copies of all of them, so they are not of one moment.")
+		fmt.Fprintln(out, "No peer has copies of all of them, so they are from different points in time.")
 	}
-	fmt.Fprintln(out, "What was written later, if anything, is missing.")
+	fmt.Fprintln(out, "Any later writes are missing.")
 	if plan.Away && !plan.Removed {
-		fmt.Fprintf(out, "If %s comes back with it, it is kept there.\n", plan.Peer)
+		fmt.Fprintf(out, "If %s returns with them, they are saved there as kept data.\n", plan.Peer)
 	}
 	if plan.Unfenced {
 		warnOfNoLease(out, plan.Peer)

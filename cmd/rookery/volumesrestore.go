@@ -69,7 +69,7 @@ func (f *restoreFlags) restore(what string) (err error) {
 	case keptID.MatchString(id) && (namespace == "" || !isKept && f.as+f.claim != ""):
 		return f.restoreKept(id)
 	case !restorepoint.IsName(what) && !keptID.MatchString(strings.Split(id, ",")[0]):
-		return fmt.Errorf("%q is no restore point and no ID of kept data: add --from POINT or --at TIME; "+
+		return fmt.Errorf("%q is neither a restore point nor an ID of kept data: add --from POINT or --at TIME; "+
 			"`rookery volumes points` lists what there is", what)
 	case f.claim != "":
 		namespace, request.Of, err = claimArgument(c, f.claim)
@@ -100,7 +100,7 @@ func (f *restoreFlags) restorePoint(namespace string, request restorepoint.Reque
 	for _, step := range plan.Steps {
 		format := "Claim %s/%s is created with the data of %s (%s ago), from %s."
 		if step.Replaces {
-			replaces, format = true, "Claim %s/%s goes back to %s (%s ago), from %s. What it has now is kept."
+			replaces, format = true, "Claim %s/%s goes back to %s (%s ago), from %s. Its current data is kept."
 		}
 		lines = append(lines, fmt.Sprintf(format, namespace, step.To, step.At.Local().Format(time.DateTime),
 			ago(max(time.Since(step.At), 0)), step.Point))

@@ -40,7 +40,7 @@ func volumesScrubCommand() *cobra.Command {
 func describeScrubs(all []inventory.Scrub) (text string, left error) {
 	for _, s := range all {
 		if s.Failed != "" {
-			left = errors.Join(left, fmt.Errorf("%s has not read all: %s", s.Peer, s.Failed))
+			left = errors.Join(left, fmt.Errorf("%s did not finish the scrub: %s", s.Peer, s.Failed))
 		} else {
 			text += fmt.Sprintf("%s: %d read, %d damaged\n", s.Peer, s.Volumes, len(s.Damage))
 		}

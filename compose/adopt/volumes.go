@@ -62,8 +62,9 @@ func (a *Adoption) Amend(_ context.Context, plan *compose.Plan) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.volumes)) {
 		if !taken[name] && hasFiles(a.volumes[name]) {
-			find(plan, compose.Warning, "volumes", "the volume %s is not copied, because no claim stands for it: its service is "+
-				"in another profile, runs once, or has several replicas. Its files stay in %s", name, a.volumes[name])
+			find(plan, compose.Warning, "volumes", "the volume %s is not copied, because it has no claim: "+
+				"its service is in another profile, runs once, or has several replicas. Its files stay in %s",
+				name, a.volumes[name])
 		}
 	}
 	return nil

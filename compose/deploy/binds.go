@@ -29,8 +29,8 @@ func (p *Project) bindHere(model *types.Project, o *RunOptions) (pins bool, _ er
 		case p.client.LocalPeer != "":
 			service.Volumes[i].Extensions, pins = types.Extensions{compose.ThisMachine: true}, true
 		case relative && !mount.ReadOnly:
-			return false, fmt.Errorf("what the container writes would not reach %s, because this machine is no peer: run "+
-				"this on a peer, add :ro, or "+byPipe, mount.Source, service.Name)
+			return false, fmt.Errorf("what the container writes would not reach %s, because this machine is not a peer: "+
+				"run this on a peer, add :ro, or "+byPipe, mount.Source, service.Name)
 		}
 	}
 	if pins {

@@ -21,7 +21,7 @@ func TestRunWritesToTheDirectoryOfThisMachine(t *testing.T) {
 		u.client.LocalPeer = peer
 		return u.do(func(ctx context.Context, p *Project) error { _, err := p.Run(ctx, u.model(file), o); return err })
 	}
-	u.fails(runOn(""), "this machine is no peer")
+	u.fails(runOn(""), "this machine is not a peer")
 	u.fails(runOn("b"), "the volume data is in use on a")
 	u.must(runOn("a"))
 	pod := u.look().oneOffs[0]

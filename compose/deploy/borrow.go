@@ -108,8 +108,8 @@ func (u *upgrade) warnOfSuperseded(borrowed string) {
 func checkReturned(live inventory) error {
 	for _, claim := range live.of(kindClaim) {
 		if others := claimref.Borrowers(claim); len(others) > 0 && claim.GetDeletionTimestamp() != nil {
-			return fmt.Errorf("the claim of %s was deleted, and goes only when these projects are down: %s. Then bring this one "+
-				"up first", folder.StatusOf(claim).Path, strings.Join(others, ", "))
+			return fmt.Errorf("the claim of %s was deleted, and is removed only when these projects are down: %s. "+
+				"Then bring this one up first", folder.StatusOf(claim).Path, strings.Join(others, ", "))
 		}
 	}
 	return nil
@@ -138,7 +138,7 @@ func (p *Project) returnFolders(ctx context.Context) error {
 		switch {
 		case err != nil || status.Peer == "":
 		case claim.DeletionTimestamp == nil && folder.RequestOf(claim).Wants() == folder.Attached:
-			p.note("volumes", "%s goes on showing its volume, until project %s is down too", status.Path, claim.Namespace)
+			p.note("volumes", "%s stays mounted from its volume until project %s is down too", status.Path, claim.Namespace)
 		default:
 			err = p.lender(claim).askFolder(ctx, claim, folder.NewRequest(folder.Released), folder.Released)
 		}

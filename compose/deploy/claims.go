@@ -67,7 +67,7 @@ func (p *Project) userOf(claim string, live inventory, staying []*workload) stri
 }
 
 // errHeld is why a deleted claim stays: a peer that is only cut off may still write to it.
-var errHeld = errors.New("goes only when its peer is back or removed")
+var errHeld = errors.New("disappears only when its peer is back or removed")
 
 // awaitClaims waits until the project has no such claim. It fails with [errHeld] if fencing does not free one.
 func (p *Project) awaitClaims(ctx context.Context, such func(*object) bool) error {
@@ -81,8 +81,8 @@ func (p *Project) awaitClaims(ctx context.Context, such func(*object) bool) erro
 				return false, fmt.Errorf("the volume %s was deleted, and %w: %s is unreachable", claim.GetName(), errHeld,
 					holder.Spec.NodeName)
 			case holder == nil && waited > 3*tellAfter:
-				p.warn(keyOf(claim).String(), "is being deleted, and goes when no pod uses it: `rookery -n %s describe pvc %s` "+
-					"lists them", p.Namespace, claim.GetName())
+				p.warn(keyOf(claim).String(), "is being deleted, and is removed when no pod uses it: "+
+					"`rookery -n %s describe pvc %s` lists them", p.Namespace, claim.GetName())
 			}
 		}
 		return len(left) == 0, nil

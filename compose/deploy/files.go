@@ -114,7 +114,7 @@ func (u *upgrade) closeFiles(ctx context.Context, failure error) {
 	}
 	_, err := u.api.CoreV1().Secrets(u.Namespace).Update(ctx, u.opened, metav1.UpdateOptions{FieldManager: applier})
 	if err != nil && failure == nil && !apierrors.IsConflict(err) { // else a later `up` has the word
-		u.warn("", "`status` and the console take this `up` for unfinished until the next one: %v", err)
+		u.warn("", "`status` and the console show this `up` as unfinished until the next one: %v", err)
 	}
 }
 

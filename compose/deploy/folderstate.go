@@ -125,7 +125,7 @@ func (p *Project) awaitFolder(ctx context.Context, name string, request folder.R
 		}) {
 			return s, nil
 		}
-		p.note("volumes", "waiting for %s to compare %s with its volume; it goes on if you interrupt this", s.Peer, s.Path)
+		p.note("volumes", "waiting for %s to compare %s with its volume; it continues if you interrupt this", s.Peer, s.Path)
 	}
 	return s, ctx.Err()
 }
@@ -138,31 +138,33 @@ func (p *Project) tellFolder(claim *v1.PersistentVolumeClaim, want folder.State,
 			"take what you need, and delete that", now.Path, kept)
 	}
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {
-		p.note("volumes", "the volume has got the changes of %s. What it had before is snapshot/%s for a day", now.Path, now.Snapshot)
+		p.note("volumes", "the volume now has the changes of %s. Its previous data is kept as snapshot/%s for a day",
+			now.Path, now.Snapshot)
 	}
 	switch attach := want == folder.Attached; {
 	case now.Peer == "":
 	case away && attach && now.State == folder.Importing:
-		return fmt.Errorf("%s is away, and has copied only a part of %s into its volume: wait for it, or go back with "+
-			"`rookery volumes restore %s/%s --from snapshot/%s` and run `up --folders=live` on another peer",
+		return fmt.Errorf("%s is unreachable, and has copied only a part of %s into its volume: wait for it, "+
+			"or go back with `rookery volumes restore %s/%s --from snapshot/%s` and run `up --folders=live` on another peer",
 			now.Peer, now.Path, p.Namespace, claim.Name, now.Snapshot)
 	case away && attach && now.Answers == "":
-		return fmt.Errorf("%s is away, and has not finished the first copy of %s: run `up` there when it is back", now.Peer, now.Path)
+		return fmt.Errorf("%s is unreachable, and has not finished the first copy of %s: "+
+			"run `up` there when it is back", now.Peer, now.Path)
 	case away && attach:
-		p.warn("volumes", "%s is away, so the services go on with their volumes as they were at `down`. "+
-			"What was changed there since is kept when it is back", now.Peer)
+		p.warn("volumes", "%s is unreachable, so the services use their volumes as they were at `down`. "+
+			"Later changes on that peer are saved when it returns", now.Peer)
 	case away:
-		p.warn("volumes", "%s is away: its folders get the current data when it is back", now.Peer)
+		p.warn("volumes", "%s is unreachable: its folders get the current data when it is back", now.Peer)
 	case now.Error != "":
-		return fmt.Errorf("%s on %s is not %s: %s. It is tried again by itself", now.Path, now.Peer, want, now.Error)
+		return fmt.Errorf("%s on %s is not %s: %s. Rookery keeps retrying", now.Path, now.Peer, want, now.Error)
 	case strings.HasPrefix(now.HeldBy, p.Namespace+"/"):
 		p.note("volumes", "%s becomes an ordinary one when the pod %s has ended", now.Path, now.HeldBy)
 	case now.HeldBy != "":
-		p.warn("volumes", "%s goes on showing its volume, until the project of the pod %s is down too", now.Path, now.HeldBy)
+		p.warn("volumes", "%s stays mounted from its volume until the project of the pod %s is down too", now.Path, now.HeldBy)
 	case attach:
 		p.progress("Folder", now.Path, "Attached")
 	case now.State == folder.Attached:
-		p.note("volumes", "%s goes on showing its volume, until these projects are down too: %s", now.Path,
+		p.note("volumes", "%s stays mounted from its volume until these projects are down too: %s", now.Path,
 			strings.Join(claimref.Borrowers(claim), ", "))
 	default:
 		p.progress("Folder", now.Path, "Released")

@@ -61,7 +61,7 @@ func (p *Project) Logs(ctx context.Context, o LogOptions) error {
 		case c.pod != nil && startError(c.pod, c.Container) != "":
 			p.note(servicePath(c.Service), "has no log, since it could not start: %s", startError(c.pod, c.Container))
 		case c.State == Exited:
-			p.note(servicePath(c.Service), "has no log any more: that goes when a pod is stopped or moved")
+			p.note(servicePath(c.Service), "has no log any more: logs are deleted when a pod is stopped or moved")
 		}
 	}
 	return errors.Join(errs...)

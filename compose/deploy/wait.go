@@ -243,7 +243,7 @@ func (t *starter) endure(name string, o obstacle) error {
 	} else if since, blocked := t.blocked[name]; !blocked {
 		t.blocked[name] = time.Now()
 	} else if time.Since(since) > o.patience {
-		return fmt.Errorf("container %s does not start: %s (the cluster goes on trying)", name, o.text)
+		return fmt.Errorf("container %s does not start: %s (the cluster keeps retrying)", name, o.text)
 	}
 	if o.text != "" && time.Since(t.began) > tellAfter {
 		status := "Waiting: " + o.text

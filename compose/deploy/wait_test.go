@@ -109,7 +109,7 @@ func TestNoVerbWaitsForADeadPeer(t *testing.T) {
 	u.must(u.down(DownOptions{}))
 	if u.wantStates(""); !testing.Short() { // it outwaits fencing
 		u.must(u.down(DownOptions{Volumes: true}))
-		u.wantSaid("goes only when its peer is back")
+		u.wantSaid("disappears only when its peer is back")
 	}
 }
 

@@ -150,8 +150,8 @@ func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) comp
 	emptied := now.entries == 0 && was != "" && !strings.HasPrefix(was, empty)
 	switch {
 	case emptied && f.Down:
-		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s is empty or gone, and the service "+
-			"goes on with its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
+		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s is empty or gone, "+
+			"and the service keeps using its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
 	case emptied, now.fingerprint == was, now.fingerprint == empty, now.entries == 0 && was == "":
 		return compose.Finding{}
 	case f.Unpacked:

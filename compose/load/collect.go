@@ -74,7 +74,7 @@ func (c *collector) addText(name, path string) (err error) {
 	if info, err := os.Stat(path); err != nil {
 		return err
 	} else if !info.Mode().IsRegular() { // a pipe gives its text once
-		return fmt.Errorf("%s is no regular file", path)
+		return fmt.Errorf("%s is not a regular file", path)
 	}
 	content, err := os.ReadFile(path)
 	if err == nil {

@@ -51,7 +51,7 @@ func (s *Survey) readRecord(ctx context.Context) error {
 	}
 	s.record.stored = stored
 	if err := json.Unmarshal([]byte(stored.Data[recordKey]), &s.record); err != nil {
-		return fmt.Errorf("read the ConfigMap %s/%s: %w; delete it, and the project's images and pins are chosen anew",
+		return fmt.Errorf("read the ConfigMap %s/%s: %w; delete it, and the project's images and pins are chosen again",
 			s.options.Namespace, RecordName, err)
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 )
 
-const unknownPeers = "it is not known which peers have %s: the service may run on any, and sees that one's"
+const unknownPeers = "it is not known which peers have %s: the service may run on any, and sees that peer's files"
 
 // hostPaths returns the paths of the machines that a service mounts, and that may pin it.
 func hostPaths(project *types.Project, s types.ServiceConfig) (paths []string) {

@@ -59,7 +59,7 @@ func (t *translation) reportNetwork(path string, config types.NetworkConfig) {
 		t.warn(path+"driver", "the driver %q is not used: this is an ordinary network of the cluster", config.Driver)
 	}
 	if len(config.DriverOpts) > 0 {
-		t.warn(path+"driver_opts", "these options are not applied: the network is no bridge, but part of the pod network")
+		t.warn(path+"driver_opts", "these options are not applied: the network is not a bridge, but part of the pod network")
 	}
 	if len(config.Ipam.Config)+len(config.Ipam.Options) > 0 || config.Ipam.Driver != "" && config.Ipam.Driver != "default" {
 		t.warn(path+"ipam", "pods get their addresses from the cluster's pod network (pod-cidr, by default 10.42.0.0/16): "+

@@ -93,8 +93,8 @@ func (t *translation) setSecurityOption(s *service, option string) {
 		s.options.UnmaskPaths = true
 	case name == "writable-cgroups" && notBoolean == nil && !on:
 	default:
-		t.refuse(key, "%q is not supported: there are no-new-privileges, seccomp=, apparmor=, label= and "+
-			"systempaths=unconfined", option)
+		t.refuse(key, "%q is not supported: use no-new-privileges, seccomp=, apparmor=, "+
+			"label= or systempaths=unconfined", option)
 	}
 }
 

@@ -27,7 +27,7 @@ func (t *translation) setTmpfs(s *service) {
 		options := slices.DeleteFunc(strings.Split(text, ","), func(option string) bool {
 			harmless := strings.HasSuffix(option, "atime") || slices.Contains([]string{"async", "sync", "dirsync"}, option)
 			if harmless {
-				t.warn(s.key("tmpfs"), "the option %q is left out: it changes nothing of what a tmpfs holds", option)
+				t.warn(s.key("tmpfs"), "the option %q is left out: it does not affect what a tmpfs holds", option)
 			}
 			return harmless
 		})

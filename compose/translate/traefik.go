@@ -103,8 +103,8 @@ func (t *traefik) read(s *service) {
 			}
 			(*list)[i].values[parts[3]] = values[label]
 		case parts[0] == "http":
-			t.refuse(places[label]+".traefik."+label, "Traefik has no such label, and it may be meant to protect: "+
-				"write traefik.http.routers.NAME.…, .services.NAME.… or .middlewares.NAME.…")
+			t.refuse(places[label]+".traefik."+label, "Traefik has no such label, and it may be meant to restrict "+
+				"access: write traefik.http.routers.NAME.…, .services.NAME.… or .middlewares.NAME.…")
 		default:
 			t.warn(places[label]+".traefik."+label, "has no effect: the labels traefik.http.* of Traefik 2 and 3 are "+
 				"served; or use x-rookery: {hosts: [NAME]}")

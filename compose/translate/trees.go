@@ -219,7 +219,7 @@ func (m *mounting) innerTrees(outer *tree) (inner []*tree) {
 
 func (m *mounting) mountRelative(u user) {
 	if m.site.Folders.Mode == compose.LiveFolders {
-		m.note(u.mount.key, "%s is no live folder here: the service gets a copy", shown(u.relative()))
+		m.note(u.mount.key, "%s is not a live folder here: the service gets a copy", shown(u.relative()))
 	}
 	tr := m.treeWith(u)
 	if tr == nil {

@@ -109,12 +109,12 @@ test("the OIDC issuer sends the user back to where they were", async ({ page }) 
   }));
   await page.route("**/session/oidc/answer", (route) => {
     expect(route.request().postDataJSON()).toEqual({ state: "s", code: "c" });
-    return route.fulfill({ json: { token: session, warning: "The issuer names no groups of yours." } });
+    return route.fulfill({ json: { token: session, warning: "The issuer sent no groups for you." } });
   });
   await page.goto("#/apps");
   await page.getByRole("button", { name: "Sign in with id.example" }).click();
   await expect(signOut(page)).toBeVisible();
-  await expect(page.getByText("The issuer names no groups of yours.")).toBeVisible();
+  await expect(page.getByText("The issuer sent no groups for you.")).toBeVisible();
   await expect(page).toHaveURL(`${consoleOf("h1")}#/apps`);
 });
 

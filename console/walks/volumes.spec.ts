@@ -294,6 +294,6 @@ test("promotes the copy of a volume that waits", { tag: ["@fault", "@soak"] }, a
   await button(admin, "Promote a copy").click();
   await expect(dialog(admin)).toContainText(/What was written later.*Turn h3 off first/);
   await confirmBy(admin, "data", "Promote");
-  await expect(tasks(admin)).toContainText("goes on from the copy", patient);
+  await expect(tasks(admin)).toContainText("failed over to the copy", patient);
   await expectNote(namespace, "monday");
 });

@@ -63,7 +63,7 @@ func TestPreviewNamesAllThatIsWrong(t *testing.T) {
 	s.equal(Temporary(err), false)
 	_, err = s.Preview(t.Context(), s.manifests(configMap("name: c", ""), configMap("name: c, namespace: wrong", ""),
 		configMap("generateName: c", ""), `{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {pin: 1234}}`))
-	s.says(err, "ConfigMap wrong/c is declared", "has no metadata.name", "stringData.pin is no string")
+	s.says(err, "ConfigMap wrong/c is declared", "has no metadata.name", "stringData.pin is not a string")
 	s.equal(s.writes, "[]")
 	s.budget = 0
 	_, err = s.Preview(t.Context(), s.manifests(configMap("name: c", "")))
@@ -100,7 +100,7 @@ func TestErrorsNameTheFileAndTheField(t *testing.T) {
 		"b.yaml": workload("Deployment", "new", "web:1", "replikas: 1,") + "\n---\n" + claim("name: new", "1Gb"),
 	}))
 	s.says(err, "a.yaml: line 1: Deployment typos/web: .spec.replikas: field not declared",
-		`a.yaml: line 4: PersistentVolumeClaim typos/data: spec.resources.requests.storage is "100MB", which is no quantity`,
+		`a.yaml: line 4: PersistentVolumeClaim typos/data: spec.resources.requests.storage is "100MB", which is not a quantity`,
 		`b.yaml: line 1: Deployment typos/new: unknown field "spec.replikas"`, `typos/new: spec.resources.requests.storage is "1Gb"`)
 	_, err = s.Preview(t.Context(), s.rendered(map[string]string{
 		"s.yaml": "{apiVersion: v1, kind: Secret, metadata: {name: s}, data: {pin: a-b}}",

@@ -61,7 +61,7 @@ func (p *pass) about(item delivery.Item, err error) error {
 		text += ": add the Namespace to the files"
 	case o != nil && quantityWords.MatchString(text): // the API names no field
 		if bad := badQuantity(o.Object, ""); bad != "" {
-			text = quantityWords.ReplaceAllLiteralString(text, bad+", which is no quantity: write it like 100Mi, 2G or 500m")
+			text = quantityWords.ReplaceAllLiteralString(text, bad+", which is not a quantity: write it like 100Mi, 2G or 500m")
 		}
 	}
 	return &rewordedError{err, text}

@@ -46,7 +46,7 @@ func (p *pass) history(ctx context.Context, item delivery.Item) (h history, _ er
 			secret: secret.Name, status: common.Status(secret.Labels["status"]), owner: secret.Labels[delivery.SourceLabel],
 		}
 		if r.version, err = strconv.Atoi(secret.Labels["version"]); err != nil {
-			return nil, fmt.Errorf("the label version of the Secret %s is no number: delete that Secret", secret.Name)
+			return nil, fmt.Errorf("the label version of the Secret %s is not a number: delete that Secret", secret.Name)
 		}
 		if digest, own := strings.CutSuffix(secret.Labels[delivery.DigestLabel], digestLabel("", r.version)); own {
 			r.digest = digest

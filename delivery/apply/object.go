@@ -136,7 +136,7 @@ func normalize(o *object, inRelease bool) error {
 	for _, name := range []string{"labels", "annotations"} {
 		if value := field(o, "metadata", name); value != nil {
 			if _, isMap := value.(map[string]any); !isMap {
-				return fmt.Errorf("metadata.%s is no map of names and values", name)
+				return fmt.Errorf("metadata.%s is not a map of names and values", name)
 			}
 		}
 	}
@@ -175,12 +175,12 @@ func checkData(secret *object) error {
 func encodeStringData(secret *object) error {
 	values, isMap := secret.Object["stringData"].(map[string]any)
 	if !isMap && secret.Object["stringData"] != nil {
-		return errors.New("stringData is no map of names and values")
+		return errors.New("stringData is not a map of names and values")
 	}
 	for key, value := range values {
 		plain, isText := value.(string)
 		if !isText && value != nil {
-			return fmt.Errorf("stringData.%s is no string: put its value in quotes", key)
+			return fmt.Errorf("stringData.%s is not a string: put its value in quotes", key)
 		}
 		set(secret, base64.StdEncoding.EncodeToString([]byte(plain)), "data", key)
 	}

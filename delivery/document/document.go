@@ -85,7 +85,7 @@ func likelyCause(text []byte) string {
 	for _, cause := range []struct{ pattern, advice string }{
 		{`(?m)^<{7} `, "begins a merge conflict: resolve it"},
 		{`(?m)(: |- )[\[{](.*[ \[])?\$\{`, "has a variable between brackets or braces: put quotes around it"},
-		{"(?m)^```", "is a fence of Markdown: remove it"},
+		{"(?m)^```", "is a Markdown code fence: remove it"},
 		{`(?m)^\s*//`, "is a comment, which JSON cannot have and YAML begins with #"},
 		{`(?m)^ *[\t\x{A0}]+ *[^\s#"}\]]|[:-]\x{A0}`, "has a tab or a no-break space: replace it with spaces"},
 		{`(?m)(^ *|: )\{\{`, "is a template, which only a chart can have"},

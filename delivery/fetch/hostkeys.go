@@ -135,8 +135,9 @@ func (h hostKeys) check(address string, remote net.Addr, key ssh.PublicKey) erro
 			if has(h.keys, key) && !has(h.revoked, key) {
 				return nil
 			}
-			return fmt.Errorf("the server shows the host key %s, which is not trusted: somebody may be in between. "+
-				"If the server has a new key, put it into %s of the Secret", describeSSH(key), delivery.SecretKnownHosts)
+			return fmt.Errorf("the server shows the host key %s, which is not trusted: "+
+				"the connection may be intercepted. If the server has a new key, put it into %s of the Secret",
+				describeSSH(key), delivery.SecretKnownHosts)
 		},
 	}
 	return checker.CheckHostKey(address, remote, key)

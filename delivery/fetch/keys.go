@@ -70,7 +70,7 @@ func parseKey(text string) (keys keyring, err error) {
 		keys, err = parseSSH(text)
 	}
 	if err != nil || len(keys) == 0 {
-		return nil, errors.Join(errors.New("this is no public key of SSH, OpenPGP (armored) or cosign"), err)
+		return nil, errors.Join(errors.New("this is not a public key of SSH, OpenPGP (armored) or cosign"), err)
 	}
 	return keys, nil
 }

@@ -98,7 +98,7 @@ func explainNetwork(err error) error {
 	case errors.Is(err, errDownloadLimit):
 		return errDownloadLimit
 	case errors.As(err, &authority):
-		return fmt.Errorf("the server's certificate is of an unknown CA: "+
+		return fmt.Errorf("the server's certificate is signed by an unknown CA: "+
 			"put that CA into the Secret as %s (`rookery sync set --ca-file`)", delivery.SecretCA)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return errors.New("the server's certificate has expired or is not valid yet: check it, and this machine's clock")

@@ -66,7 +66,7 @@ func (r *run) prepare(ctx context.Context) error {
 		r.log.Warn("update goes on without a checkpoint", "revision", update.Name, "error", err)
 	default:
 		plan.Postpone(r.status, failure(delivery.StepCheckpoint, update.Name,
-			fmt.Errorf("%w; with the undo policy Version, the update goes on without a snapshot", err)))
+			fmt.Errorf("%w; with the undo policy Version, the update proceeds without a snapshot", err)))
 		r.memo.Done[plan.Begin] = true
 		return nil
 	}

@@ -98,7 +98,7 @@ func TestGiveUp(t *testing.T) {
 		{"", Outcome{}, delivery.Reverting, ""},
 		{"", Outcome{Taken: true}, delivery.Reverting, ""},
 		{"", served, delivery.Reverting, "the new version was ready"},
-		{"", beside, delivery.Reverting, "has gone on serving"},
+		{"", beside, delivery.Reverting, "kept serving"},
 		{delivery.UndoData, beside, delivery.Restoring, ""},
 		{delivery.UndoData, served, delivery.Reverting, "--with-data"},
 		{delivery.UndoVersion, neverReady, delivery.Reverting, "the policy"},

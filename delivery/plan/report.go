@@ -84,7 +84,7 @@ func updateProgress(update *delivery.Update) string {
 	case update.Waiting != "":
 		return fmt.Sprintf("%s waits for %s", update.Name, update.Waiting)
 	}
-	return update.Name + " is applied, and is watched"
+	return update.Name + " is applied, and its health is being checked"
 }
 
 func undoProgress(status delivery.Status) string {

@@ -50,7 +50,7 @@ func WouldUndo(status delivery.Status, request delivery.Request) (u Undoable, er
 		u = Undoable{From: *status.Current, To: *status.Previous}
 	}
 	if request.From != "" && request.From != u.From.Digest {
-		return u, fmt.Errorf("the site has gone on to %s meanwhile: look at it, and ask again", u.From.Name)
+		return u, fmt.Errorf("the site was updated to %s meanwhile: review that revision, and try again", u.From.Name)
 	}
 	if request.WithData {
 		u.Restore, err = checkpointsIn(u.From, request.DataIn)

@@ -124,8 +124,8 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 	}
 	for _, o := range outcomes {
 		for _, claim := range o.Deleted {
-			notes = append(notes, fmt.Sprintf("The update has deleted the claim %s/%s, which gets its last data again; "+
-				"if it is empty, see `rookery volumes points`.", o.Checkpoint.Namespace, claim))
+			notes = append(notes, fmt.Sprintf("The update has deleted the claim %s/%s, which is restored with its last "+
+				"data; if it is empty, see `rookery volumes points`.", o.Checkpoint.Namespace, claim))
 		}
 	}
 	reject(status, taken(back), now)
@@ -194,7 +194,7 @@ func RestoredInPart(status *delivery.Status, outcomes []Outcome, kept []string, 
 	var back []Outcome
 	for _, o := range outcomes {
 		if o.Earlier {
-			note += ". " + subject(o) + " had gone back before, and keeps what was written after that"
+			note += ". " + subject(o) + " was restored earlier, and keeps the writes made since"
 		} else if o.Restored {
 			back = append(back, o)
 		}

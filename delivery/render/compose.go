@@ -94,7 +94,7 @@ func (p *project) tell(warnings []string) error {
 			for _, match := range bareVariable.FindAllStringSubmatch(line, -1) {
 				name := strconv.Quote(match[1] + match[3])
 				if slices.ContainsFunc(warnings, func(warning string) bool { return strings.Contains(warning, name) }) {
-					return fmt.Errorf("%s: %s has a $ before a name that is no variable: put single quotes around the value",
+					return fmt.Errorf("%s: %s has a $ before a name that is not a variable: put single quotes around the value",
 						in.name, cmp.Or(strings.TrimSuffix(assignment.FindString(line), "="), "a line"))
 				}
 			}

@@ -179,7 +179,7 @@ func (p *project) mountedDirectory(dir string) error {
 			return nil
 		case below(dir, p.dir):
 			if p.claims[name] = true; slices.Contains(cli.DefaultFileNames, entry.Name()) {
-				p.warn("%s is no project of its own, since %s mounts it", name, p.file)
+				p.warn("%s is not a project of its own, since %s mounts it", name, p.file)
 			}
 		}
 		if p.isEncrypted(name) {

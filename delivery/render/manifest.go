@@ -155,7 +155,7 @@ func (u *unit) addItems(list object, items any) error {
 }
 
 func check(o *unstructured.Unstructured) error {
-	const cure = ": add it, or list the file in " + ignoreFile + " if it is no manifest"
+	const cure = ": add it, or list the file in " + ignoreFile + " if it is not a manifest"
 	version, err := schema.ParseGroupVersion(o.GetAPIVersion())
 	switch {
 	case o.GetAPIVersion() == "":

@@ -24,7 +24,8 @@ func warningsOf(units []*unit) []string {
 	slices.Sort(warnings)
 	warnings = abridged(slices.Compact(warnings), "warnings")
 	if len(foreign) > 0 {
-		warnings = append(warnings, fmt.Sprintf("what is no manifest is left out (list it in %s if that is right): %s",
+		warnings = append(warnings, fmt.Sprintf("files that are not manifests are left out (list them in %s "+
+			"if that is right): %s",
 			ignoreFile, strings.Join(abridged(foreign, "files"), ", ")))
 	}
 	return warnings

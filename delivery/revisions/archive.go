@@ -206,7 +206,7 @@ func (a *Archive) Unpack(into string) (root string, recipe Recipe, _ error) {
 		return "", recipe, err
 	}
 	if fmt.Sprintf("%x", sum.Sum(nil)) != a.Digest {
-		return "", recipe, errors.New("its files do not have their digest")
+		return "", recipe, errors.New("its files do not match their digest")
 	}
 	text, err := os.ReadFile(filepath.Join(into, recipeName))
 	if err == nil {

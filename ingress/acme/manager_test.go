@@ -47,7 +47,7 @@ func TestCorrectedHostAndDeletedSecret(t *testing.T) {
 		s.obtain("web.test")
 		s.delete(secretName)
 	}
-	if r := s.settle("web.test"); !strings.Contains(r.Problems[secretName], "the next order waits") {
+	if r := s.settle("web.test"); !strings.Contains(r.Problems[secretName], "the next order is delayed") {
 		t.Errorf("a Secret that is deleted again and again: %+v", r)
 	}
 }

@@ -132,8 +132,9 @@ func plan(now time.Time, s stored, m memory) step {
 		// A day at most: Let's Encrypt allows another one for the same hosts about that often.
 		pause := backoff.Delay(m.repeats-freeRepeats, time.Hour, 24*time.Hour)
 		if left := min(pause-now.Sub(m.obtained), m.fresh.Sub(now)); left > 0 {
-			return step{after: left, problem: "its last certificates were all replaced while they were new, so the next order waits: " +
-				"see that nothing else deletes or writes the Secret, and that the leader's clock is right"}
+			return step{after: left, problem: "its last certificates were each replaced soon after issue, " +
+				"so the next order is delayed: check that nothing else deletes or writes the Secret, " +
+				"and that the leader's clock is right"}
 		}
 	}
 	return step{action: order, problem: m.failed.why}
@@ -185,7 +186,7 @@ func lack(s stored, hosts []string) string {
 	if host := missing(s.leaf, hosts); host != "" {
 		return "the Secret has no certificate for " + host
 	}
-	return "the Secret's certificate ends on " + s.leaf.NotAfter.UTC().Format(time.DateOnly)
+	return "the Secret's certificate expires on " + s.leaf.NotAfter.UTC().Format(time.DateOnly)
 }
 
 // missing is a host or wildcard that a certificate is not for; "" if it is for all.

@@ -62,11 +62,11 @@ func TestPlan(t *testing.T) {
 		"a corrected host":             {stored{}, failed(stored{}, 5, true, 2*day).forHosts([]string{"b.test"}), step{action: order}},
 		"deleted in a pause":           {stored{}, failed(old, 5, true, 0), step{action: order, problem: "no"}},
 		"deleted before Retry-After":   {stored{}, failed(old, 5, true, day), step{after: day, problem: "no"}},
-		"deleted again and again":      {stored{}, memory{hosts: a, obtained: epoch, fresh: epoch.Add(day), repeats: 2}, step{after: time.Hour, problem: "replaced while"}},
+		"deleted again and again":      {stored{}, memory{hosts: a, obtained: epoch, fresh: epoch.Add(day), repeats: 2}, step{after: time.Hour, problem: "replaced soon after"}},
 		"cert-manager may still renew": {aged(certManager, 61*day, 88*day, "a.test"), memory{hosts: a}, step{after: 5 * day}},
 		"cert-manager has left":        {aged(certManager, 68*day, 90*day, "a.test"), memory{hosts: a}, step{action: order}},
 		"cert-manager's lacks a host":  {aged(certManager, 0, 90*day, "b.test"), memory{hosts: a}, step{action: order}},
-		"a user's ends":                {aged(user, 80*day, 90*day, "a.test"), memory{hosts: a}, step{problem: "ends on 2027-01-11, and is left alone"}},
+		"a user's ends":                {aged(user, 80*day, 90*day, "a.test"), memory{hosts: a}, step{problem: "expires on 2027-01-11, and is left alone"}},
 		"a user's is for another host": {aged(user, 0, 90*day, "b.test"), memory{hosts: a}, step{problem: "no certificate for a.test"}},
 		"a user's is empty":            {stored{origin: user}, memory{hosts: a}, step{problem: "holds no certificate"}},
 	} {

@@ -42,7 +42,7 @@ func (r *reader) affinity(_, name, value string) error {
 		r.sticky, c.Path = true, cmp.Or(c.Path, "/")
 		return c.set("name", value)
 	case value != "cookie" && value != "true": // the latter is Traefik 1's
-		return unserved("the affinity %q is not served, cookie is", value)
+		return unserved("the affinity %q is not supported: use cookie", value)
 	default:
 		c.Name, c.HTTPOnly, c.SecureByTLS = cmp.Or(c.Name, "INGRESSCOOKIE"), true, true
 	}

@@ -94,11 +94,11 @@ func classify(domain, name, value string) error {
 		return fmt.Errorf("there is no such annotation; did you mean %s?", misspelt(name))
 	case protective.MatchString(name) && !lenient.MatchString(name), name == "scheme" && value == "internal",
 		strings.HasSuffix(domain, "pomerium.io"), strings.HasSuffix(domain, "bunkerweb.io"): // these exist to protect
-		return errors.New("this protects the Ingress at another controller, or may, and is not served here")
+		return errors.New("this may restrict access with another ingress controller, and is not supported here")
 	case domain == ownDomain:
 		return unserved("rookery has no such annotation")
 	}
-	return unserved("it is another controller's, and is not served here")
+	return unserved("it belongs to another ingress controller, and is not supported here")
 }
 
 // misspelt is the name of a guard from which one differs by one letter, or by two that are swapped; "": there is none.

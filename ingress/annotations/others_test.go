@@ -106,7 +106,7 @@ func TestEmptyGuardIsToldOf(t *testing.T) {
 			if _, refusals := Read("shop", given); len(refusals) > 0 {
 				t.Errorf("%s=%q: %v", name, value, refusals)
 			}
-			if said := fmt.Sprint(Unserved("shop", given)); !strings.Contains(said, "keeps nobody out") {
+			if said := fmt.Sprint(Unserved("shop", given)); !strings.Contains(said, "blocks no client") {
 				t.Errorf("%s=%q: told %s", name, value, said)
 			}
 		}

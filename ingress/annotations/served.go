@@ -19,7 +19,7 @@ func (r *reader) access(domain, name, value string) (err error) {
 			return nil
 		}
 		if r.asks = true; value != "basic" && value != "basic-auth" {
-			err = fmt.Errorf("%q is not served, basic is", value)
+			err = fmt.Errorf("%q is not supported: use basic", value)
 		}
 	case "auth-secret":
 		namespace, secret, ok := strings.Cut(value, "/")
@@ -77,7 +77,7 @@ func (r *reader) route(domain, name, value string) error {
 		if strings.HasPrefix(value, "PathPrefixStrip") {
 			w.Rewrite = Rewrite{To: "/", Prefix: true}
 		} else if value != "PathPrefix" {
-			return unserved("PathPrefix and PathPrefixStrip are served")
+			return unserved("only PathPrefix and PathPrefixStrip are supported")
 		}
 	case "ssl-redirect":
 		w.Plain = value == "false"
@@ -120,7 +120,7 @@ func (r *reader) backend(_, name, value string) error {
 			"https": "https", "grpcs": "https", "h1-ssl": "https", "h2-ssl": "https", "wss": "https",
 		}[strings.ToLower(value)]
 		if protocol == "" {
-			return unserved("pods are spoken to by HTTP, HTTPS and gRPC, not by %q", value)
+			return unserved("the backend protocol %q is not supported: use HTTP, HTTPS or GRPC", value)
 		}
 		w.Protocol = protocol
 	case "server-ssl", "secure-backends", "upstream-protocol.tls", "upstream-protocol.h2":

@@ -73,15 +73,15 @@ func (r *reader) snippet(_, name, value string) error {
 		case cosmetic.MatchString(d.name), d.name == "return" && !d.nested && strings.HasPrefix(first, "3"):
 			without = append(without, d.name)
 		default:
-			err = fmt.Errorf("nginx's %q protects the Ingress at another controller, or may, and is not served here "+
-				"(if it does not, list the annotation in %s)", d.name, Ignore)
+			err = fmt.Errorf("nginx's %q may restrict access with another ingress controller, "+
+				"and is not supported here (if it does not, list the annotation in %s)", d.name, Ignore)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	if slices.Sort(without); len(without) > 0 {
-		return unserved("these directives are not served: %q", slices.Compact(without))
+		return unserved("these directives are not supported: %q", slices.Compact(without))
 	}
 	return nil
 }
@@ -96,14 +96,14 @@ func (r *reader) authSnippet(value string) (err error) {
 	for _, d := range directives(value) {
 		switch first := append(d.args, "")[0]; {
 		case d.nested, d.name == "if", d.name == "location", d.name == "set":
-			err = errors.New("conditions and variables are not served")
+			err = errors.New("conditions and variables are not supported")
 		case d.name == "proxy_set_header" && framing(first), d.name == "proxy_pass_request_body" && first == "off", cosmetic.MatchString(d.name):
 		case d.name == "proxy_set_header":
 			r.signIn.Headers, err = r.setHeader(r.signIn.Headers, d)
 		case d.name == "auth_request_set":
 			err = r.alias(d)
 		default:
-			err = fmt.Errorf("nginx's %q is not served here, proxy_set_header is", d.name)
+			err = fmt.Errorf("nginx's %q is not supported here: only proxy_set_header is", d.name)
 		}
 		if err != nil {
 			return err

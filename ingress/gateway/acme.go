@@ -80,13 +80,13 @@ func orderOf(m Merged, l member, asked bool, byDNS func(string) bool) (out Order
 	case out.Secret.Name == "" || out.Host == "":
 		out.Why = fmt.Sprintf("the listener %s needs a hostname and certificateRefs", l.Name)
 	case string(ptr.Deref(l.TLS.CertificateRefs[0].Namespace, gw.Namespace(owner.GetNamespace()))) != owner.GetNamespace():
-		out.Why = fmt.Sprintf("the Secret of the listener %s is of another namespace", l.Name)
+		out.Why = fmt.Sprintf("the Secret of the listener %s is in another namespace", l.Name)
 	case byDNS != nil && byDNS(out.Host):
 		out.byDNS = true
 	case strings.HasPrefix(out.Host, "*"):
 		out.Why = NoWildcards
 	case !asked:
-		out.Why = "the issuer asks at port 80: the Gateway needs a listener for HTTP there"
+		out.Why = "the challenge http-01 uses port 80: the Gateway needs a listener for HTTP there"
 	}
 	return out, true
 }

@@ -34,7 +34,8 @@ func (o Objects) clients(l *listener) {
 		return
 	}
 	if l.gateway.front == nil {
-		l.accepted = wrong{gw.ListenerReasonUnsupportedValue, "spec.tls.frontend: certificates of clients are checked where a Gateway has an address of its own: see load-balancer-addresses in the peers' configuration"}
+		l.accepted = wrong{gw.ListenerReasonUnsupportedValue, "spec.tls.frontend: client certificates are verified only " +
+			"if the Gateway has an address of its own: set load-balancer-addresses in the peers' configuration"}
 		return
 	}
 	l.asks = &Clients{Insecure: v.Mode == gw.AllowInsecureFallback}
@@ -43,7 +44,8 @@ func (o Objects) clients(l *listener) {
 		reason, err := gw.ListenerReasonInvalidCACertificateRef, error(nil)
 		switch {
 		case ref.Group != corev1.GroupName || ref.Kind != "ConfigMap":
-			reason, err = gw.ListenerReasonInvalidCACertificateKind, fmt.Errorf("CA certificates are in a ConfigMap, not in a %s", ref.Kind)
+			reason, err = gw.ListenerReasonInvalidCACertificateKind, fmt.Errorf("CA certificates must be in a ConfigMap, not in a %s",
+				ref.Kind)
 		case !o.granted(kindGateway, l.gateway.Namespace, "ConfigMap", at):
 			reason, err = gw.ListenerReasonRefNotPermitted, fmt.Errorf("no ReferenceGrant in namespace %s lets this Gateway use the ConfigMap %s", at.Namespace, at.Name)
 		default:
@@ -55,7 +57,7 @@ func (o Objects) clients(l *listener) {
 		l.asks.Authorities += pem
 	}
 	if l.asks.Authorities == "" {
-		l.accepted = wrong{gw.ListenerReasonNoValidCACertificate, "none of the CA certificates for clients can be had"}
+		l.accepted = wrong{gw.ListenerReasonNoValidCACertificate, "none of the CA certificates for clients can be loaded"}
 	}
 }
 

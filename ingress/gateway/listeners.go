@@ -65,7 +65,8 @@ func (o Objects) gateway(g Merged) *gateway {
 		if why := protocolProblem(m.Listener); why != "" {
 			l.accepted = wrong{gw.ListenerReasonUnsupportedProtocol, why}
 		} else if l.secure() && g.Spec.TLS != nil && g.Spec.TLS.Backend != nil {
-			l.accepted = wrong{gw.ListenerReasonUnsupportedValue, "spec.tls.backend: backends are shown no certificate"}
+			l.accepted = wrong{gw.ListenerReasonUnsupportedValue, "spec.tls.backend: " +
+				"client certificates for backends are not supported"}
 		} else if out.front != nil {
 			l.door = out.front.Ports[l.Port]
 		} else {
@@ -90,11 +91,13 @@ type refusal struct {
 func refusalOf(g *gw.Gateway) refusal {
 	for _, a := range g.Spec.Addresses {
 		if kind := ptr.Deref(a.Type, gw.IPAddressType); kind != gw.IPAddressType {
-			return refusal{gw.GatewayReasonUnsupportedAddress, fmt.Sprintf("spec.addresses: there is the type %s, not %s", gw.IPAddressType, kind)}
+			return refusal{gw.GatewayReasonUnsupportedAddress, fmt.Sprintf("spec.addresses: only the type %s is supported, not %s",
+				gw.IPAddressType, kind)}
 		}
 	}
 	if i := g.Spec.Infrastructure; i != nil && i.ParametersRef != nil {
-		return refusal{gw.GatewayReasonInvalidParameters, "spec.infrastructure.parametersRef: there are no parameters"}
+		return refusal{gw.GatewayReasonInvalidParameters, "spec.infrastructure.parametersRef: " +
+			"parameters are not supported; remove it"}
 	}
 	return refusal{}
 }
@@ -105,7 +108,7 @@ func protocolProblem(l gw.Listener) string {
 	case gw.HTTPProtocolType, gw.HTTPSProtocolType, gw.TLSProtocolType:
 		return ""
 	}
-	return fmt.Sprintf("there is HTTP, HTTPS and TLS, not %s: use a Service of type LoadBalancer", l.Protocol)
+	return fmt.Sprintf("only HTTP, HTTPS and TLS are supported, not %s: use a Service of type LoadBalancer", l.Protocol)
 }
 
 // secure tells whether clients speak TLS.
@@ -168,7 +171,8 @@ func (o Objects) certificate(l *listener) {
 		secret := Secret{string(ptr.Deref(ref.Namespace, gw.Namespace(owner.GetNamespace()))), string(ref.Name)}
 		switch {
 		case ptr.Deref(ref.Group, "") != "" || ptr.Deref(ref.Kind, "Secret") != "Secret":
-			l.resolved = wrong{gw.ListenerReasonInvalidCertificateRef, fmt.Sprintf("a certificate is in a Secret, not in a %s", ptr.Deref(ref.Kind, ""))}
+			l.resolved = wrong{gw.ListenerReasonInvalidCertificateRef, fmt.Sprintf("a certificate must be in a Secret, not in a %s",
+				ptr.Deref(ref.Kind, ""))}
 		case !o.granted(kind, owner.GetNamespace(), "Secret", secret):
 			l.resolved = wrong{gw.ListenerReasonRefNotPermitted, fmt.Sprintf("no ReferenceGrant in namespace %s lets this %s use the Secret %s", secret.Namespace, kind, secret.Name)}
 		default:
@@ -257,7 +261,9 @@ func (g *gateway) status(o Objects) gw.GatewayStatus {
 		condition(gw.GatewayConditionProgrammed, programmed == gw.GatewayReasonProgrammed, programmed, what, g.Generation),
 	}
 	if g.insecure() {
-		now = append(now, condition(gw.GatewayConditionInsecureFrontendValidationMode, true, gw.GatewayReasonConfigurationChanged, "clients are let in whatever certificate they show", g.Generation))
+		now = append(now, condition(gw.GatewayConditionInsecureFrontendValidationMode, true, gw.GatewayReasonConfigurationChanged,
+			"clients are accepted even without a valid certificate",
+			g.Generation))
 	}
 	out.Conditions = Conditions(g.Status.Conditions, now)
 	return out
@@ -270,15 +276,18 @@ func (g *gateway) programmed(o Objects) (reason gw.GatewayConditionReason, messa
 		return gw.GatewayReasonInvalid, "no listener can be served"
 	}
 	if g.front != nil && g.front.Foreign {
-		return gw.GatewayReasonAddressNotAssigned, fmt.Sprintf("the Service %s, through which the Gateway would get an address, is somebody else's: delete it or rename the Gateway", g.front.Service)
+		return gw.GatewayReasonAddressNotAssigned, fmt.Sprintf("the Service %s, through which the Gateway would get an "+
+			"address, does not belong to this Gateway: delete it or rename the Gateway", g.front.Service)
 	}
 	for _, a := range wantedAddresses(g.Gateway) {
 		switch {
 		case slices.Contains(addresses, a):
 		case g.front == nil:
-			return gw.GatewayReasonAddressNotUsable, fmt.Sprintf("the address %s is none of those at which peers serve", a)
+			return gw.GatewayReasonAddressNotUsable, fmt.Sprintf("the address %s is not served by any peer", a)
 		default:
-			return gw.GatewayReasonAddressNotUsable, fmt.Sprintf("the Gateway does not have the address %s: the events of the Service %s say why. One of spec.addresses is possible, and it has to be of the peers' load-balancer-addresses", a, g.front.Service)
+			return gw.GatewayReasonAddressNotUsable, fmt.Sprintf("the Gateway does not have the address %s: "+
+				"the events of the Service %s say why. Only one entry of spec.addresses is supported, "+
+				"and it must be in the peers' load-balancer-addresses", a, g.front.Service)
 		}
 	}
 	switch {

@@ -200,7 +200,8 @@ const reasonParentNotProgrammed gw.ListenerSetConditionReason = "ParentNotProgra
 
 func (g *gateway) setStatus(s *gw.ListenerSet, o Objects) gw.ListenerSetStatus {
 	if !slices.Contains(g.Sets, s) {
-		return setStatus(s, gw.ListenerSetReasonNotAllowed, gw.ListenerSetReasonNotAllowed, "spec.allowedListeners of the Gateway does not let it in")
+		return setStatus(s, gw.ListenerSetReasonNotAllowed, gw.ListenerSetReasonNotAllowed, "spec.allowedListeners of "+
+			"the Gateway does not allow this ListenerSet")
 	}
 	if g.refused != (refusal{}) {
 		return setStatus(s, gw.ListenerSetReasonParentNotAccepted, reasonParentNotProgrammed, "the Gateway is not accepted: its status says why")

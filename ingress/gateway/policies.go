@@ -44,7 +44,9 @@ func (o Objects) readPolicies() (all []*policy) {
 		o.readPolicy(p)
 		if i := slices.IndexFunc(all, func(older *policy) bool { return !older.conflicted && older.overlaps(p) }); i >= 0 {
 			p.conflicted = true
-			p.accepted = condition(gw.PolicyConditionAccepted, false, gw.PolicyReasonConflicted, fmt.Sprintf("the BackendTLSPolicy %s is for the same and older", all[i].Name), p.Generation)
+			p.accepted = condition(gw.PolicyConditionAccepted, false, gw.PolicyReasonConflicted,
+				fmt.Sprintf("the older BackendTLSPolicy %s has the same target, and takes precedence",
+					all[i].Name), p.Generation)
 		}
 		all = append(all, p)
 	}
@@ -73,12 +75,15 @@ func (o Objects) readPolicy(p *policy) {
 	p.resolved = condition(gw.BackendTLSPolicyConditionResolvedRefs, true, gw.BackendTLSPolicyReasonResolvedRefs, "", p.Generation)
 	if known := ptr.Deref(v.WellKnownCACertificates, ""); known != "" && known != gw.WellKnownCACertificatesSystem {
 		p.tls.Refused = true
-		p.accepted = condition(gw.PolicyConditionAccepted, false, gw.PolicyReasonInvalid, fmt.Sprintf("wellKnownCACertificates: there is %s, not %s", gw.WellKnownCACertificatesSystem, known), p.Generation)
+		p.accepted = condition(gw.PolicyConditionAccepted, false, gw.PolicyReasonInvalid,
+			fmt.Sprintf("wellKnownCACertificates: only %s is supported, not %s",
+				gw.WellKnownCACertificatesSystem, known), p.Generation)
 	}
 	for _, ref := range v.CACertificateRefs {
 		reason, err := gw.BackendTLSPolicyReasonInvalidCACertificateRef, error(nil)
 		if ref.Group != corev1.GroupName || ref.Kind != "ConfigMap" {
-			reason, err = gw.BackendTLSPolicyReasonInvalidKind, fmt.Errorf("CA certificates are in a ConfigMap, not in a %s", ref.Kind)
+			reason, err = gw.BackendTLSPolicyReasonInvalidKind, fmt.Errorf("CA certificates must be in a ConfigMap, not in a %s",
+				ref.Kind)
 		} else {
 			var pem string
 			pem, err = o.Authorities(p.Namespace, string(ref.Name))
@@ -90,7 +95,9 @@ func (o Objects) readPolicy(p *policy) {
 	}
 	if len(v.CACertificateRefs) > 0 && p.tls.Authorities == "" {
 		p.tls.Refused = true
-		p.accepted = condition(gw.PolicyConditionAccepted, false, gw.BackendTLSPolicyReasonNoValidCACertificate, "none of its CA certificates can be had", p.Generation)
+		p.accepted = condition(gw.PolicyConditionAccepted, false, gw.BackendTLSPolicyReasonNoValidCACertificate,
+			"none of its CA certificates can be loaded",
+			p.Generation)
 	}
 }
 

@@ -101,15 +101,17 @@ func (o Objects) attach(r *Route, g *gateway, set *gw.ListenerSet, ref gw.Parent
 	}
 	switch {
 	case set != nil && !slices.Contains(g.Sets, set):
-		return refused(gw.RouteReasonNoMatchingParent, "the Gateway does not let the ListenerSet in"), nil
+		return refused(gw.RouteReasonNoMatchingParent, "the Gateway does not allow the ListenerSet: "+
+			"see its spec.allowedListeners"), nil
 	case !named && set != nil:
 		return refused(gw.RouteReasonNoMatchingParent, "the ListenerSet has no such listener"), nil
 	case !named:
 		return refused(gw.RouteReasonNoMatchingParent, "the Gateway has no such listener"), nil
 	case !taken:
-		return refused(gw.RouteReasonNotAllowedByListeners, fmt.Sprintf("the listener's allowedRoutes do not have a %s of namespace %s", r.Kind, r.Namespace)), nil
+		return refused(gw.RouteReasonNotAllowedByListeners, fmt.Sprintf("the listener's allowedRoutes do not allow "+
+			"a %s of namespace %s", r.Kind, r.Namespace)), nil
 	case len(to) == 0:
-		return refused(gw.RouteReasonNoMatchingListenerHostname, "no host name of the route is one of the listener's"), nil
+		return refused(gw.RouteReasonNoMatchingListenerHostname, "no host name of the route matches the listener's"), nil
 	}
 	return condition(gw.RouteConditionAccepted, true, gw.RouteReasonAccepted, "", r.Generation), to
 }
@@ -174,7 +176,8 @@ func (r *Route) unsupported() string {
 		}
 		switch {
 		case rule.Retry != nil:
-			return fmt.Sprintf("rule %d has retry, which is not supported: requests that reached nobody are tried again anyway", i+1)
+			return fmt.Sprintf("rule %d has retry, which is not supported: "+
+				"requests that reached no backend are retried anyway", i+1)
 		case rule.SessionPersistence != nil:
 			return fmt.Sprintf("rule %d has sessionPersistence, which is not supported: use sessionAffinity of the Service", i+1)
 		}
@@ -258,7 +261,7 @@ func percent(m *gw.HTTPRequestMirrorFilter) int {
 
 func (o Objects) missing(r *Route, ref gw.BackendObjectReference, b Backend) (reason gw.RouteConditionReason, message string) {
 	if ptr.Deref(ref.Group, "") != "" || ptr.Deref(ref.Kind, "Service") != "Service" {
-		return gw.RouteReasonInvalidKind, fmt.Sprintf("a backend is a Service, not a %s", ptr.Deref(ref.Kind, ""))
+		return gw.RouteReasonInvalidKind, fmt.Sprintf("a backend must be a Service, not a %s", ptr.Deref(ref.Kind, ""))
 	}
 	if !o.granted(r.Kind, r.Namespace, "Service", Secret{b.Namespace, b.Service}) {
 		return gw.RouteReasonRefNotPermitted, fmt.Sprintf("no ReferenceGrant in namespace %s lets this route use the Service %s", b.Namespace, b.Service)

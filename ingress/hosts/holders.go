@@ -37,7 +37,7 @@ func (t *Taken) Error() string {
 }
 
 // ErrPending says that the ledger does not have a claim yet. The leader adds it within a moment.
-var ErrPending = errors.New("the host is not yet in the ledger of hosts")
+var ErrPending = errors.New("the leader has not assigned the host to a namespace yet")
 
 // Decide grants each claim in turn that the holder of its host allows, or whose host has none.
 func Decide(l Ledger, shares sharing.Rule) *Holders {

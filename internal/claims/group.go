@@ -106,7 +106,7 @@ func (g Group) PodsOff(peer string) []v1.Pod {
 // Busy is [volume.Busy] for the group's replicated volumes, or an error if one of its claims is being deleted.
 func (g Group) Busy(except string) error {
 	if g.deleted != "" {
-		return fmt.Errorf("claim %s is being deleted, and would go with its pods: see `rookery status`", g.deleted)
+		return fmt.Errorf("claim %s is being deleted, and would be removed when its pods stop: see `rookery status`", g.deleted)
 	}
 	for _, v := range g.Volumes {
 		if err := volume.Busy(v.PV, except); err != nil {
@@ -121,7 +121,7 @@ func (g Group) CanMove(to string) error {
 	for _, pod := range g.PodsOff(to) {
 		switch owner := metav1.GetControllerOf(&pod); {
 		case owner == nil:
-			return fmt.Errorf("pod %s uses the volume, and nothing would create it again: delete it first", pod.Name)
+			return fmt.Errorf("pod %s uses the volume, and has no controller to recreate it: delete it first", pod.Name)
 		case owner.Kind == "DaemonSet":
 			return fmt.Errorf("pod %s uses the volume, and DaemonSet %s keeps it on %s: take it off that machine first",
 				pod.Name, owner.Name, pod.Spec.NodeName)
@@ -163,7 +163,7 @@ func EvictableTogether(ctx context.Context, client kubernetes.Interface, pods []
 		}
 		if allowed := max(budget.Status.ExpectedPods-budget.Status.DesiredHealthy, 0); covered > max(allowed, 1) {
 			return fmt.Errorf("%d pods must end together for the move, and PodDisruptionBudget %s lets only %d be down: "+
-				"loosen or delete it first", covered, budget.Name, allowed)
+				"relax or delete it first", covered, budget.Name, allowed)
 		}
 	}
 	return nil

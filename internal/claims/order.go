@@ -97,7 +97,7 @@ func awaitRemoval(ctx context.Context, api kubernetes.Interface, name, key, valu
 			return nil
 		}
 		if Pause(ctx, 200*time.Millisecond) != nil {
-			return errors.Join(errors.New("it has not happened in time"), err)
+			return errors.Join(errors.New("timed out"), err)
 		}
 	}
 }

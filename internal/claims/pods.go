@@ -81,7 +81,7 @@ func Evict(ctx context.Context, client kubernetes.Interface, out io.Writer, pod 
 			return fmt.Errorf("evict pod %s: %w", pod.Name, err)
 		case !told:
 			told = true
-			fmt.Fprintf(out, "Pod %s may not end yet: %v\n", pod.Name, err)
+			fmt.Fprintf(out, "Pod %s cannot be evicted yet: %v\n", pod.Name, err)
 		}
 		if Pause(ctx, time.Second) != nil {
 			return fmt.Errorf("pod %s may not be evicted yet: %w", pod.Name, err)

@@ -94,7 +94,7 @@ func (p Patience) OfContainer(pod *corev1.Pod, c corev1.ContainerStatus) Verdict
 	case "InvalidImageName":
 		return Verdict{Grade: Failed, Why: fmt.Sprintf("container %s cannot start: %s %.500s", c.Name, waits.Reason, waits.Message)}
 	case "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull":
-		return Verdict{Grade: Blocked, Why: strings.TrimSuffix("the image "+c.Image+" cannot be had: "+waits.Message, ": ")}
+		return Verdict{Grade: Blocked, Why: strings.TrimSuffix("the image "+c.Image+" cannot be pulled: "+waits.Message, ": ")}
 	}
 	v := p.ofEnd(pod, c)
 	switch {

@@ -30,7 +30,7 @@ func TestVerdict(t *testing.T) {
 		{"", Patience{}, Starting, "not ready"},
 		{`conditions: [{type: PodScheduled, status: "False", message: "no room. preemption: none"}]`, Patience{}, Waiting, "no room."},
 		{waits("ContainerCreating"), Patience{}, Waiting, "c: why"},
-		{waits("ImagePullBackOff"), Patience{}, Blocked, "web cannot be had: why"},
+		{waits("ImagePullBackOff"), Patience{}, Blocked, "web cannot be pulled: why"},
 		{waits("CreateContainerConfigError"), Patience{}, Blocked, "cannot start: why"},
 		{waits("InvalidImageName"), Patience{}, Failed, "InvalidImageName why"},
 		{crashed + `restartCount: 2}]`, Patience{}, Waiting, "exits with code 2"},

@@ -29,8 +29,8 @@ func (u Unmounted) What() string {
 
 // Cure says what to do.
 func (u Unmounted) Cure() string {
-	return fmt.Sprintf("mount %s; if it is gone for good, `mkdir -p %s && touch %s` goes on without it "+
-		"(delete that file before you mount another)",
+	return fmt.Sprintf("mount %s; if it is gone for good, "+
+		"`mkdir -p %s && touch %s` continues without it (delete that file before you mount another)",
 		u.Point, u.Dir, filepath.Join(u.Dir, Waiver))
 }
 

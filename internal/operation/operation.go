@@ -20,7 +20,7 @@ import (
 const Feature = "RookeryOperations"
 
 // ErrCalledOff ends an operation whose request was withdrawn. It counts as cancelled.
-var ErrCalledOff = errors.New("it was called off")
+var ErrCalledOff = errors.New("it was cancelled")
 
 // Patience is how long a request waits for a lock. An operation ends a moment after its result can be seen.
 const Patience = 2 * time.Second

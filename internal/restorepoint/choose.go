@@ -157,7 +157,8 @@ func (c *Choice) completeGroups(scope Scope) {
 				c.note("Claim %s goes back too: it is used together with %s.", other, claim)
 			default:
 				warned[other] = true
-				c.note("Claim %s is used together with %s and does not go back, so their data will be of different moments.",
+				c.note("Claim %s is used together with %s and does not go back, "+
+					"so their data will be from different points in time.",
 					other, claim)
 			}
 		}

@@ -33,7 +33,7 @@ func TestChoose(t *testing.T) {
 		{"db", Request{Point: "kept/b"}, "db=kept/b", "log is used together with db and does not go back"},
 		{"db new", Request{Point: "kept/d"}, "db=kept/d", "new stays as it is"},
 		{"", Request{At: at(15)}, "db=backup/night log=backup/night", "old was deleted earlier"},
-		{"", Request{At: at(40)}, "db=kept/b log=kept/c", "different moments"},
+		{"", Request{At: at(40)}, "db=kept/b log=kept/c", "different points in time"},
 		{"db", Request{At: at(20), As: "x"}, "db=kept/b", ""},
 		{"", Request{Point: "kept/b,kept/c"}, "db=kept/b log=kept/c", ""},
 		{"", Request{Point: "kept/a,kept/b"}, "", "both kept/a and kept/b have claim db"},

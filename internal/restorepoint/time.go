@@ -30,7 +30,7 @@ func (c *Choice) byTime(all []Point, scope Scope, at time.Time) error {
 		c.addDeleted(all, early, oldest)
 	}
 	if len(c.Points) == 0 {
-		return fmt.Errorf("there is no restore point of %s or earlier: `rookery volumes points` lists those that there are",
+		return fmt.Errorf("there is no restore point of %s or earlier: `rookery volumes points` lists them all",
 			at.Format(time.DateTime))
 	}
 	for _, p := range Having(all, c.Claims()) { // a schedule takes its snapshot just after the hour
@@ -73,7 +73,7 @@ func (c *Choice) preferOneMoment(early []Point, together []string) {
 			return
 		}
 	}
-	c.note("No restore point of that time has all these claims, so their data is of different moments.")
+	c.note("No restore point of that time has all these claims, so their data is from different points in time.")
 }
 
 // addDeleted adds the deleted claims that still existed at the time to which the others go back, or else at

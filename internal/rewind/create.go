@@ -67,7 +67,7 @@ func (r Restorer) create(ctx context.Context, item Item) error {
 		_, err = r.API.CoreV1().PersistentVolumes().Create(ctx, found.Volume(claim, class), metav1.CreateOptions{})
 	}
 	if err != nil && !apierrors.IsAlreadyExists(err) {
-		return fmt.Errorf("%w. The data is kept still: run the command again", err)
+		return fmt.Errorf("%w. The data is still kept: run the command again", err)
 	}
 	return r.awaitData(ctx, claim)
 }

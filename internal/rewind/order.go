@@ -40,7 +40,7 @@ func (v Volumes) order(ctx context.Context, pending []*State) error {
 			return err
 		}
 	}
-	return NotNow("claim %s is not back yet", pending[0].Record.Claim)
+	return NotNow("claim %s is not restored yet", pending[0].Record.Claim)
 }
 
 // write gives a volume an order, unless the volume has changed since it was read.
@@ -101,7 +101,7 @@ func (v Volumes) confirm(ctx context.Context, s *State) error {
 		return NotNow("peer %s, which has claim %s, does not answer", r.Primary(), r.Claim)
 	}
 	if head := report.Heads[r.Name]; !r.Recent(head) || head.Epoch == 0 && head.Snapshot != s.From.Snapshot {
-		return NotNow("claim %s is not back yet", r.Claim)
+		return NotNow("claim %s is not restored yet", r.Claim)
 	}
 	return nil
 }
@@ -122,9 +122,10 @@ func (v Volumes) Replaced(ctx context.Context, all []*State) (ids []string, unkn
 		}
 		switch id, err := v.Peers.KeptAs(ctx, peer, s.Record.Name, snapshot); {
 		case err != nil:
-			unknown = NotNow("peer %s does not say how it keeps what claim %s had: %v", peer, s.Record.Claim, err)
+			unknown = NotNow("peer %s does not report where it keeps the replaced data of claim %s: %v",
+				peer, s.Record.Claim, err)
 		case id == "":
-			unknown = NotNow("peer %s has not put aside yet what claim %s had", peer, s.Record.Claim)
+			unknown = NotNow("peer %s has not yet saved the replaced data of claim %s", peer, s.Record.Claim)
 		case !slices.Contains(ids, id):
 			ids = append(ids, id)
 		}

@@ -100,19 +100,19 @@ func (r Restorer) PlanKept(ctx context.Context, all []inventory.Kept, only, as s
 	}
 	items := slices.DeleteFunc(slices.Clone(all), func(k inventory.Kept) bool { return only != "" && !IsOf(k, only) })
 	if len(items) == 0 || len(items) > 1 && as != "" {
-		return p, fmt.Errorf("the data is that of %s: name one by --claim", strings.Join(owners, " and "))
+		return p, fmt.Errorf("the data belongs to %s: name one by --claim", strings.Join(owners, " and "))
 	}
 	var summary []string
 	for _, k := range items {
 		if as == "" && (k.Claim == "" || k.Kind == KindSnapshot) {
-			return p, errors.New("the data is not known to be of a claim: name a new one by --as")
+			return p, errors.New("the data belongs to no known claim: name a new one by --as")
 		}
 		item, err := r.Add(ctx, &p, k, as)
 		if err != nil {
 			return p, err
 		} else if item.Volume != "" {
 			summary = append(summary, fmt.Sprintf("Claim %s goes back to the data of %s, which is kept on %s. "+
-				"What it has now is kept in turn.", item.Claim, k.AsOf(), k.Peers[0]))
+				"Its current data is kept too.", item.Claim, k.AsOf(), k.Peers[0]))
 		}
 	}
 	p.Notes = append(summary, p.Notes...)
@@ -143,7 +143,7 @@ func (r Restorer) Add(ctx context.Context, p *Plan, data inventory.Kept, as stri
 		namespace, name = claimref.Split(as, namespace)
 	}
 	if len(validation.IsDNS1123Label(namespace))+len(validation.IsDNS1123Subdomain(name)) > 0 {
-		return item, fmt.Errorf("%q is no name of a claim: use lower case letters, digits and dashes", as)
+		return item, fmt.Errorf("%q is not a valid claim name: use lower case letters, digits and dashes", as)
 	}
 	if err := r.checkDeletion(ctx, data); err != nil {
 		return item, err
@@ -156,15 +156,15 @@ func (r Restorer) Add(ctx context.Context, p *Plan, data inventory.Kept, as stri
 	switch claim, unread := r.API.CoreV1().PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{}); {
 	case apierrors.IsNotFound(unread) || unread == nil && claim.Status.Phase != v1.ClaimBound && createdFor(claim, data):
 		if as != "" && data.ID != "" && !item.clones() {
-			p.Note("The kept data %s becomes that claim's, and is no restore point afterwards.", data.ID)
+			p.Note("The kept data %s moves into that claim, and is then no longer a restore point.", data.ID)
 		}
 	case unread != nil:
 		err = unread
 	case as != "":
 		err = fmt.Errorf("there is a claim %s already: choose another name", item.Claim)
 	case claim.DeletionTimestamp != nil:
-		err = fmt.Errorf("claim %s is being deleted, and goes with its last pod: delete its pods, and try again. "+
-			"Its present data is then kept, as its newest restore point", item.Claim)
+		err = fmt.Errorf("claim %s is being deleted, and is removed when its last pod stops: delete its pods, "+
+			"and try again. Its present data is then kept, as its newest restore point", item.Claim)
 	case claim.Spec.VolumeName == "":
 		err = fmt.Errorf("there is a new claim %s, which has no volume yet: delete it first, or use --as", item.Claim)
 	default:
@@ -205,8 +205,8 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 		return fmt.Errorf("the data takes %s, which is more than claim %s has room for: raise its size first",
 			units.BytesSize(float64(data.Bytes)), item.Claim)
 	case data.Snapshot == "" && data.Kind != KindBackup:
-		return fmt.Errorf("there is no snapshot yet from which claim %s could go on: "+
-			"try again, delete the claim first, or use --as", item.Claim)
+		return fmt.Errorf("there is no snapshot yet from which claim %s could be restored: try again, "+
+			"delete the claim first, or use --as", item.Claim)
 	}
 	group, err1 := claims.GroupOf(ctx, r.API, namespace, name)
 	costs, err2 := r.Keeper.Promotion(ctx, pv.Name)
@@ -215,10 +215,10 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 	}
 	record := volume.RecordOf(pv, nil)
 	if item.Volume, item.Epoch = pv.Name, record.Epoch().Number; record.RestoredFrom() == item.From.Name {
-		p.Note("Claim %s has gone back to this data before: doing so again takes away what it has written since.", item.Claim)
+		p.Note("Claim %s was restored to this data before: restoring it again replaces what was written since.", item.Claim)
 	}
 	if item.Away = costs.Away; item.Away {
-		p.Note("%s, which has claim %s, is away. What it has is kept when it returns.", costs.Peer, item.Claim)
+		p.Note("%s, which has claim %s, is unreachable. Its data is saved when it returns.", costs.Peer, item.Claim)
 	}
 	if costs.Unfenced {
 		p.Note("%s", inventory.NoLease(costs.Peer))
@@ -236,10 +236,11 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 			return err
 		}
 		if owner := metav1.GetControllerOf(&pod); owner.Kind == "Job" {
-			p.Note("Pod %s ends for that. Job %s counts it as failed, and runs again only if its backoffLimit allows.",
+			p.Note("Pod %s is stopped for the restore. Job %s counts it as failed, "+
+				"and runs again only if its backoffLimit allows.",
 				pod.Name, owner.Name)
 		} else {
-			p.Note("Pod %s is replaced for that.", claimref.Relative(&pod, namespace))
+			p.Note("Pod %s is replaced during the restore.", claimref.Relative(&pod, namespace))
 		}
 	}
 	return nil
@@ -247,7 +248,7 @@ func (r Restorer) inPlace(ctx context.Context, p *Plan, item *Item) error {
 
 func replaceable(pod *v1.Pod) error {
 	if metav1.GetControllerOf(pod) == nil {
-		return fmt.Errorf("pod %s uses the volume, and nothing would create it again: delete it first", pod.Name)
+		return fmt.Errorf("pod %s uses the volume, and has no controller to recreate it: delete it first", pod.Name)
 	}
 	return nil
 }

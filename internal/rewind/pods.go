@@ -64,7 +64,7 @@ func (w *replacement) awaitStopped(ctx context.Context) error {
 		if i < 0 {
 			return err
 		}
-		w.Waits(fmt.Sprintf("the restore is called off, and pod %s has to end before its successor starts", pods[i].Name))
+		w.Waits(fmt.Sprintf("the restore is cancelled, and pod %s has to end before its replacement starts", pods[i].Name))
 	}
 	return nil
 }

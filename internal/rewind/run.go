@@ -114,7 +114,7 @@ func (w *replacement) step(ctx context.Context, ended error) error {
 	case over && errors.Is(ended, context.Canceled):
 		return errInterrupted
 	case over && ended != nil:
-		return errors.New("it has not happened in time")
+		return errors.New("timed out")
 	}
 	pending := slices.DeleteFunc(slices.Clone(all), (*State).promoted)
 	if len(pending) == 0 {
@@ -148,7 +148,7 @@ func (w *replacement) admit(pending []*State) error {
 			return Gone("claim %s was deleted", s.Record.Claim)
 		case s.ours():
 		case w.reserved:
-			return Gone("it was cancelled for claim %s, or another restore has taken its place", s.Record.Claim)
+			return Gone("it was cancelled for claim %s, or another restore has superseded it", s.Record.Claim)
 		case s.Record.RestoredSince(s.Epoch):
 			return Gone("another restore has replaced the data of claim %s meanwhile: look at its restore points again",
 				s.Record.Claim)
@@ -223,6 +223,6 @@ func (w *replacement) callOff(ctx context.Context, cause error) error {
 	case len(back) == 0:
 		return fmt.Errorf("restore: %w. No claim's data was replaced by this restore", cause)
 	}
-	return fmt.Errorf("restore: %w. These claims have gone back, and no others: %s. `rookery volumes points` lists "+
-		"what they had", cause, strings.Join(back, ", "))
+	return fmt.Errorf("restore: %w. Only these claims were restored: %s. "+
+		"`rookery volumes points` lists their previous data", cause, strings.Join(back, ", "))
 }

@@ -233,7 +233,7 @@ func TestPodsMayStillRunOnAPeerThatIsCutOffAfterThePlan(t *testing.T) {
 		w, r, plan := newWorld(t)
 		r.Alive = func(peer string) bool { return peer != "h1" }
 		err := r.Run(t.Context(), plan)
-		if w.whole(err); !strings.Contains(fmt.Sprint(err), "is away: bring it back") {
+		if w.whole(err); !strings.Contains(fmt.Sprint(err), "is unreachable: bring it back") {
 			t.Error(err)
 		}
 	})

@@ -129,8 +129,8 @@ func (v Volumes) Check(ctx context.Context, all []*State) error {
 		case r.Restore.Name != "" && r.Restore.Name != s.From.Name:
 			return NotNow("claim %s is being restored from other data", r.Claim)
 		case !s.Away && !v.Alive(r.Primary()) && !s.promoted():
-			return NotNow("peer %s, which has claim %s, is away: bring it back, or try again when the claim has failed "+
-				"over or was promoted", r.Primary(), r.Claim)
+			return NotNow("peer %s, which has claim %s, is unreachable: bring it back, "+
+				"or try again when the claim has failed over or was promoted", r.Primary(), r.Claim)
 		case len(s.holders) == 0:
 			return NotNow("no peer that answers has the snapshot of claim %s: bring back %s%s",
 				r.Claim, strings.Join(s.From.Peers, " or "), silent)

@@ -201,7 +201,7 @@ func ReadSums(path string) (sums Sums, err error) {
 		err = gob.NewDecoder(bytes.NewReader(data)).Decode(&sums)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read %s: %w. Delete it: the checksums are then taken anew", path, err)
+		return nil, fmt.Errorf("read %s: %w. Delete it: the checksums are then computed again", path, err)
 	}
 	return sums, nil
 }

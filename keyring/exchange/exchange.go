@@ -88,7 +88,7 @@ func (e *Exchange) fetch(ctx context.Context) error {
 			return nil
 		}
 	}
-	return errors.Join(append(all, fmt.Errorf("no living peer has the key %s of the Secrets", e.cfg.Ring.Missing()))...)
+	return errors.Join(append(all, fmt.Errorf("no reachable peer has the key %s of the Secrets", e.cfg.Ring.Missing()))...)
 }
 
 // holders are the other peers, as far as they may read Secrets.

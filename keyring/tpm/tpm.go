@@ -69,12 +69,12 @@ func (d Device) Seal(data []byte) ([]byte, error) {
 func (d Device) Unseal(sealed []byte) (data []byte, err error) {
 	var e envelope
 	if json.Unmarshal(sealed, &e) != nil || e.Version != version {
-		return nil, errors.New("it is damaged, or of a later rookery")
+		return nil, errors.New("it is damaged, or was written by a newer rookery")
 	}
 	err = d.withRoot(func(r root) (err error) {
 		object, err := tpm2.Load{ParentHandle: r.NamedHandle, InPublic: tpm2.BytesAs2B[tpm2.TPMTPublic](e.Public), InPrivate: tpm2.TPM2BPrivate{Buffer: e.Private}}.Execute(r.tpm)
 		if err != nil {
-			return fmt.Errorf("it is of another machine, or the TPM was cleared: %w", err)
+			return fmt.Errorf("it was sealed on another machine, or the TPM was cleared: %w", err)
 		}
 		defer flush(r.tpm, object.ObjectHandle, &err)
 		key, err := tpm2.Unseal{ItemHandle: tpm2.AuthHandle{Handle: object.ObjectHandle, Name: object.Name, Auth: r.session(tpm2.AESEncryption(128, tpm2.EncryptOut))}}.Execute(r.tpm)

@@ -13,8 +13,8 @@ import (
 
 func TestInflatedBundles(t *testing.T) {
 	for want, info := range map[string]string{
-		"no bundle": `{"parts":[` + strings.Repeat("{},", 1e6) + "{}]}",
-		"make room": `{"parts":[{"name":"rookery","size":1000000000000000000}]}`,
+		"not a bundle": `{"parts":[` + strings.Repeat("{},", 1e6) + "{}]}",
+		"make room":    `{"parts":[{"name":"rookery","size":1000000000000000000}]}`,
 	} {
 		var file bytes.Buffer
 		z, err := zstd.NewWriter(&file)

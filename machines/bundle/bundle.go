@@ -128,7 +128,7 @@ func (i Info) programPart(arch string) string {
 // ValidName is an error unless a bundle, and so a Source and its ServiceAccount, may be called so.
 func ValidName(name string) error {
 	if !regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`).MatchString(name) {
-		return fmt.Errorf("%q is no name for a bundle: use at most 63 lower-case letters, digits and hyphens", name)
+		return fmt.Errorf("%q is not a valid bundle name: use at most 63 lower-case letters, digits and hyphens", name)
 	}
 	return nil
 }

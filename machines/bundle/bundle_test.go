@@ -34,8 +34,8 @@ func TestBundle(t *testing.T) {
 		{"the last byte is missing", "cut off", whole[:len(whole)-1]},
 		{"half is missing", "cut off", whole[:len(whole)/2]},
 		{"a bit is wrong", "damaged", flipped},
-		{"something else", "no bundle", []byte("apiVersion: v1")},
-		{"nothing", "no bundle", nil},
+		{"something else", "not a bundle", []byte("apiVersion: v1")},
+		{"nothing", "not a bundle", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			to := t.TempDir()

@@ -78,7 +78,7 @@ type PublicKey struct{ key minisign.PublicKey }
 // ParsePublicKey reads the content of a key's file, or its second line alone.
 func ParsePublicKey(text string) (k PublicKey, err error) {
 	if err := k.key.UnmarshalText([]byte(strings.TrimSpace(text))); err != nil {
-		return k, errors.New("it is no public key of minisign's; `rookery bundle keygen` writes one to NAME.pub")
+		return k, errors.New("it is not a public key of minisign's; `rookery bundle keygen` writes one to NAME.pub")
 	}
 	return k, nil
 }
@@ -115,7 +115,7 @@ func ParsePrivateKey(text string, passphrase func() (string, error)) (*PrivateKe
 	var k PrivateKey
 	if !minisign.IsEncrypted([]byte(text)) {
 		if err := k.key.UnmarshalText([]byte(text)); err != nil {
-			return nil, errors.New("it is no private key of minisign's; `rookery bundle keygen` writes one to NAME.key")
+			return nil, errors.New("it is not a private key of minisign's; `rookery bundle keygen` writes one to NAME.key")
 		}
 		return &k, nil
 	}

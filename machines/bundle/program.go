@@ -60,7 +60,7 @@ func debData(deb io.ReaderAt) (io.Reader, error) {
 		}
 		size, err := strconv.ParseUint(strings.TrimSpace(string(header[48:58])), 10, 40)
 		if err != nil {
-			return nil, errors.New("it is no Debian package")
+			return nil, errors.New("it is not a Debian package")
 		}
 		if strings.HasPrefix(string(header), "data.tar.gz") {
 			return io.NewSectionReader(deb, at+headerSize, int64(size)), nil
@@ -98,7 +98,7 @@ func copyProgram(packed io.Reader, to, arch string) error {
 	}
 	program, err := elf.NewFile(f)
 	if want, _ := machineOf(arch); err != nil || program.Machine != want {
-		return fmt.Errorf("its rookery is no program for %s", arch)
+		return fmt.Errorf("its rookery is not a program for %s", arch)
 	}
 	return f.Close()
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-var errNoBundle = errors.New("this is no bundle, or it was unpacked: take the file as `rookery bundle` has written it")
+var errNoBundle = errors.New("this is not a bundle, or it was unpacked: take the file as `rookery bundle` has written it")
 
 // maxSignature is in bytes; minisign's have about 300.
 const maxSignature = 4 << 10

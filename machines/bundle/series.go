@@ -37,7 +37,7 @@ func (s Series) Validate() error {
 	}
 	switch old := s.Since; {
 	case s.Serial < 1:
-		return fmt.Errorf("%d is no serial number: they begin at 1", s.Serial)
+		return fmt.Errorf("%d is not a serial number: they begin at 1", s.Serial)
 	case old == nil:
 	case old.Name == "":
 		return errors.New("the earlier bundle has no name and does not list its layers: pack this one without --since")

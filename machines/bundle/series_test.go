@@ -120,7 +120,7 @@ func TestSeveralArchitectures(t *testing.T) {
 	}
 	site.Architectures = []string{"arm64"}
 	for version, want := range map[string]string{
-		"1.0.0": "other architectures", "2.0.0": "no program for arm64", "3.0.0": "rookery_3.0.0_arm64.deb",
+		"1.0.0": "other architectures", "2.0.0": "not a program for arm64", "3.0.0": "rookery_3.0.0_arm64.deb",
 	} {
 		site.Offer.Version = version
 		if _, _, err := packed(t, site); !strings.Contains(fmt.Sprint(err), want) {

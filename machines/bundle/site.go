@@ -84,7 +84,7 @@ func distinct(a, b []string) []string {
 }
 
 func mayReplace(path string) error {
-	taken := fmt.Errorf("%s exists already, and is no bundle: name another file", path)
+	taken := fmt.Errorf("%s exists already, and is not a bundle: name another file", path)
 	switch stat, err := os.Stat(path); {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

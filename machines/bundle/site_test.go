@@ -81,7 +81,7 @@ func TestPackReplacesOnlyABundle(t *testing.T) {
 	}
 	site := Site{Offer: machines.Offer{Program: notes}, Out: io.Discard}
 	for _, path := range []string{notes, dir} {
-		if err := site.Pack(t.Context(), path); err == nil || !strings.Contains(err.Error(), "is no bundle") {
+		if err := site.Pack(t.Context(), path); err == nil || !strings.Contains(err.Error(), "is not a bundle") {
 			t.Errorf("over %s: %v", path, err)
 		}
 	}

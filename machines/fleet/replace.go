@@ -46,7 +46,7 @@ func (r Replace) one(ctx context.Context, name string, before Status) error {
 	if err := r.Send(ctx, name); err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, "%s: waiting until it is well\n", name)
+	fmt.Fprintf(r.Out, "%s: waiting until it is healthy\n", name)
 	if err := well(ctx, r.Status, name, r.Version, before); err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (u Upgrade) one(ctx context.Context, name string) error {
 		err = r.take(ctx, name, func(m machines.Machine) ([]machines.Step, error) { return machines.Upgrade(m, u.Offer) })
 	}
 	if err == nil {
-		fmt.Fprintf(u.Out, "%s: waiting until it is well\n", name)
+		fmt.Fprintf(u.Out, "%s: waiting until it is healthy\n", name)
 		err = well(ctx, u.Cluster.Status, name, u.Offer.Version, before)
 	}
 	if drain { // its pods can come back also if something failed: then it still has the earlier version

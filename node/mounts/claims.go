@@ -66,7 +66,7 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		path, err := m.store.Open(ctx, pv)
 		if err != nil && pv.Annotations[volume.MadeAnnotation] == "" {
 			if errors.Is(err, volume.ErrMissing) {
-				return fmt.Errorf("PersistentVolume %s is being made", pv.Name)
+				return fmt.Errorf("PersistentVolume %s is being provisioned", pv.Name)
 			}
 			return fmt.Errorf("PersistentVolume %s cannot be made yet: %w", pv.Name, err)
 		}

@@ -35,8 +35,8 @@ func TestClaims(t *testing.T) {
 	}
 	for _, tt := range []struct{ name, pv, want string }{
 		{"ours", "csi: {driver: volumes.rookery.io, volumeHandle: kept}", kept},
-		{"ours, too early", "csi: {driver: volumes.rookery.io, volumeHandle: none}", "error: PersistentVolume pv is being made"},
-		{"a path out of the store", "csi: {driver: volumes.rookery.io, volumeHandle: ../kept}", `error: PersistentVolume pv cannot be made yet: "../kept" is no name of a volume`},
+		{"ours, too early", "csi: {driver: volumes.rookery.io, volumeHandle: none}", "error: PersistentVolume pv is being provisioned"},
+		{"a path out of the store", "csi: {driver: volumes.rookery.io, volumeHandle: ../kept}", `error: PersistentVolume pv cannot be made yet: "../kept" is not a valid volume name`},
 		{"of another driver", "csi: {driver: ebs.csi.aws.com, volumeHandle: kept}", "error: PersistentVolume pv is of a kind that is not supported"},
 		{"host path", "hostPath: {path: " + dir + "/new, type: DirectoryOrCreate}", dir + "/new"},
 		{"local", "local: {path: " + dir + "}", dir},

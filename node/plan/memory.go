@@ -185,7 +185,7 @@ func gone(now time.Time) *v1.ContainerStateTerminated {
 	return &v1.ContainerStateTerminated{
 		ExitCode:   killed,
 		Reason:     statusUnknown,
-		Message:    "The container could not be located when the pod was looked at",
+		Message:    "The container could not be located when the pod was inspected",
 		StartedAt:  metav1.NewTime(now),
 		FinishedAt: metav1.NewTime(now),
 	}

@@ -48,7 +48,7 @@ const denials = "look for denials of SELinux or AppArmor (`journalctl -k -g 'avc
 
 func notStarted(why string) Result {
 	return Result{{Name: "start", Fatal: true, Found: "a pod cannot be started: " + oneLine(why),
-		Cure: "mend what the error names; `rookery check` and `podman info` show more, " +
+		Cure: "fix the cause in the error; `rookery check` and `podman info` show more, " +
 			"and docs/reference/requirements.md says what a machine needs"}}
 }
 

@@ -102,7 +102,7 @@ func (s *Server) imagesOf(ctx context.Context, p PeerInfo) ([]Image, error) {
 	}
 	var list ImageList
 	if err := c.call(ctx, http.MethodGet, "images?peer=self", &list); err != nil {
-		return nil, fmt.Errorf("it has version %s and did not tell: %w", p.Version, err)
+		return nil, fmt.Errorf("it has version %s and did not list its images: %w", p.Version, err)
 	}
 	return list.Images, nil
 }

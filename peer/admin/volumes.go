@@ -154,7 +154,7 @@ func (b archiveBody) Read(p []byte) (int, error) {
 func (c *Client) FillVolume(ctx context.Context, volume string, archive io.Reader) error {
 	resp, err := c.open(ctx, http.MethodPut, "archives/"+url.PathEscape(volume), io.NopCloser(archive))
 	if errors.As(err, new(*peerhttp.Unanswered)) && ctx.Err() == nil {
-		return fmt.Errorf("%w\nRun the command again when that peer is back: no pod gets a part of the files", err)
+		return fmt.Errorf("%w\nRun the command again when that peer is back: no pod sees an incomplete copy", err)
 	}
 	if err != nil {
 		return err

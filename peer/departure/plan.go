@@ -68,7 +68,7 @@ func plan(v view) []fate {
 func bound(pod *v1.Pod) error {
 	switch owner := metav1.GetControllerOf(pod); {
 	case owner == nil:
-		return errors.New("no controller would make it again")
+		return errors.New("no controller would recreate it")
 	case owner.Kind == "DaemonSet" || owner.Kind == "Node":
 		return errors.New("it belongs to this machine")
 	case pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait:

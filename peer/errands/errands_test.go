@@ -61,7 +61,7 @@ func TestWhatIsRefusedStartsNoProgram(t *testing.T) {
 		{"jane", "shop/compose/build", ``, 404, "no verb"},
 		{"jane", "My_Shop/compose/up", `{}`, 400, "no name for a namespace"},
 		{"jane", "shop/compose/down", `{"volumes": true}`, 400, "unknown field"},
-		{"jane", "shop/compose/up", `{"files": [{"name": "../a"}]}`, 400, "no path below"},
+		{"jane", "shop/compose/up", `{"files": [{"name": "../a"}]}`, 400, "not a path below"},
 		{"jane", "shop/compose/up", `{"files": [{"name": "a"}, {"name": "a"}]}`, 400, "two files"},
 		{"jane", "shop/compose/up", `{"files": [{"name": "a/b"}, {"name": "a"}]}`, 400, "cannot be the directory"},
 		{"jane", "shop/compose/up", `{"files": [], "compose": ["b.yaml"]}`, 400, "not among the files"},

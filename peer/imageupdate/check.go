@@ -89,7 +89,7 @@ func (e *entry) learn(ids []string, a answer, known catalog) {
 	switch {
 	case a.err != nil:
 		// The text of the error would differ each time, and be written each time.
-		e.Failure = "its registry refuses to tell which image the tag has"
+		e.Failure = "its registry refuses to resolve the tag"
 		if errors.Is(a.err, runtime.ErrUnreachable) {
 			e.Failure = "its registry cannot be reached"
 		}

@@ -61,8 +61,8 @@ func (m *Routes) beginDrain(r *http.Request, client kubernetes.Interface) (any, 
 			continue
 		}
 		if pod.Loses != "" && !slices.Contains(body.Lose, pod.UID) {
-			return nil, caller.Errorf(http.StatusConflict, "%s is not drained, because nobody has agreed to lose pod %s/%s "+
-				"(%s): look at the plan again", name, pod.Namespace, pod.Name, pod.Loses)
+			return nil, caller.Errorf(http.StatusConflict, "%s is not drained, because the loss of pod %s/%s (%s) was "+
+				"not confirmed: review the plan again", name, pod.Namespace, pod.Name, pod.Loses)
 		}
 		if !allowed[pod.Namespace] { // the leader evicts, with rights of its own
 			err := m.as.Allowed(r, authorizationv1.ResourceAttributes{

@@ -50,7 +50,7 @@ func TestADrainNeedsConsentAndTheRightToEvict(t *testing.T) {
 		node, body, want string
 	}{
 		{true, "h9", `{}`, "404"},
-		{true, "h1", `{}`, `409 {"error":"h1 is not drained, because nobody has agreed to lose pod shop/alone`},
+		{true, "h1", `{}`, `409 {"error":"h1 is not drained, because the loss of pod shop/alone`},
 		{false, "h1", `{"lose": ["1"]}`, `403 {"error":"system:anonymous may not create pods/eviction in the namespace shop`},
 		{true, "h1", `{"lose": ["1"]}`, "200"},
 	} {

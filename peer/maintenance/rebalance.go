@@ -63,7 +63,7 @@ func beginRebalance(r *http.Request, client kubernetes.Interface) (any, error) {
 	if len(body.Moves) == 0 {
 		return nil, caller.BadRequest("the request names no moves: send the uid and the target of each one of the plan")
 	}
-	busy := caller.Errorf(http.StatusConflict, "pods are being rebalanced already: wait for that, or call it off")
+	busy := caller.Errorf(http.StatusConflict, "pods are being rebalanced already: wait for that, or cancel it")
 	now, err := planRebalance(r, client)
 	switch {
 	case err != nil:
@@ -86,7 +86,7 @@ func cancelRebalance(r *http.Request, client kubernetes.Interface) (any, error) 
 		return nil, err
 	}
 	if !state.Requested() || state.Request == nil || state.Request.ID != id {
-		return nil, caller.Errorf(http.StatusConflict, "this plan has ended already, so there is nothing to call off")
+		return nil, caller.Errorf(http.StatusConflict, "this plan has ended already, so there is nothing to cancel")
 	}
 	_, err = moves.Cancel(r.Context(), id)
 	return struct{}{}, err

@@ -109,14 +109,15 @@ func (s *Sequence) Stop(ctx context.Context) {
 	if len(waiting) > 0 {
 		s.cfg.Log.Info("volumes wait for this peer", "claims", waiting)
 		notice = append(notice, fmt.Sprintf("The volumes of %s wait for this peer, so nothing that was written is lost. "+
-			"To have them go on elsewhere, start it again and drain it: rookery drain %s --ignore-daemonsets --delete-emptydir-data",
+			"To move them to another peer, start it again and drain it: "+
+			"rookery drain %s --ignore-daemonsets --delete-emptydir-data",
 			strings.Join(waiting, ", "), s.cfg.Self))
 	}
 	if len(unsafe) > 0 {
 		s.cfg.Log.Warn("it could not be recorded that volumes have to wait for this peer", "claims", unsafe)
 		notice = append(notice,
 			fmt.Sprintf("Without a majority it could not be recorded that the volumes of %s have to wait for this peer. "+
-				"If the others run without it, they go on from their copies, and the last changes are kept here.",
+				"If the others run without it, the volumes fail over to their copies, and the last changes are kept here.",
 				strings.Join(unsafe, ", ")))
 	}
 	if s.cfg.Stopped != nil && len(notice) > 0 {

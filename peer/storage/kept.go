@@ -42,7 +42,8 @@ func (s *Server) keptOf(r *http.Request) (none inventory.KeptData, _ error) {
 
 func unasked(data inventory.KeptData) (notes []string) {
 	for _, peer := range slices.Sorted(maps.Keys(data.Unasked)) {
-		notes = append(notes, fmt.Sprintf("What %s keeps is not known, and may be newer: %s.", peer, data.Unasked[peer]))
+		notes = append(notes, fmt.Sprintf("The kept data on %s cannot be listed, and may be newer: %s.",
+			peer, data.Unasked[peer]))
 	}
 	return notes
 }
@@ -75,7 +76,7 @@ func (s *Server) restoreKept(r *http.Request) (any, error) {
 		}
 		for _, claim := range plan.Replaced {
 			if !slices.Contains(body.Replace, claim) {
-				return op, nil, refused(fmt.Errorf("claim %s exists, and replacing its data was not agreed to: "+
+				return op, nil, refused(fmt.Errorf("claim %s exists, and replacing its data was not confirmed: "+
 					"look at the plan again, or restore under another name", claim))
 			}
 		}

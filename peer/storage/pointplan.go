@@ -56,7 +56,7 @@ func (s *Server) restorePoint(r *http.Request) (any, error) {
 		case err != nil || body.DryRun:
 			return op, plan, err
 		case body.Agreed != plan.ID && (replaces || body.Agreed != ""):
-			err = refused(errors.New("this plan was not agreed to, or has changed meanwhile: look at it again"))
+			err = refused(errors.New("this plan was not confirmed, or has changed meanwhile: look at it again"))
 		}
 		return op, nil, err
 	})
@@ -82,8 +82,8 @@ func (s *Server) choose(r *http.Request, body restorepoint.Request) (choice rest
 	for _, cp := range saved.Checkpoints {
 		chosen := func(v checkpoint.Volume) bool { return slices.Contains(choice.Claims(), v.Claim) }
 		if body.As == "" && (cp.Spec.Armed || cp.Undecided()) && slices.ContainsFunc(cp.Status.Volumes, chosen) {
-			choice.Notes = append(choice.Notes, fmt.Sprintf("The update of Checkpoint %s has not proved itself, and no version "+
-				"changes here. If its version damages data, take that version back first.", cp.Name))
+			choice.Notes = append(choice.Notes, fmt.Sprintf("The update of Checkpoint %s is not known to be healthy "+
+				"yet, and this restore changes only data. If the new version damages data, roll it back first.", cp.Name))
 		}
 	}
 	choice.Notes = append(choice.Notes, list.Warnings...)

@@ -86,7 +86,7 @@ func (s *Server) runRestore(ctx context.Context, run *runner.Run, spec restoreSp
 	default:
 		err = holdingSources(ctx, run, s.configOf(run), spec.Plan, func() error { return restorer.Run(ctx, spec.Plan) })
 		if err != nil && ctx.Err() == nil && len(spec.Staged) > 0 {
-			err = fmt.Errorf("%w. The same command unpacks the backup anew, on a peer that answers", err)
+			err = fmt.Errorf("%w. The same command unpacks the backup again, on a peer that answers", err)
 		}
 		return errors.Join(err, stage.clear(ctx, spec))
 	}

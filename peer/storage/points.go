@@ -106,7 +106,7 @@ func (s *Server) claimsOf(r *http.Request, of string, points []restorepoint.Poin
 	case err != nil || namespace+of == "":
 		return nil, err
 	case namespace == "" || isWorkload && (kind == "" || name == ""):
-		return nil, caller.BadRequest("%q is no claim or workload of a namespace: write NAME, or deployment/NAME", of)
+		return nil, caller.BadRequest("%q is not a claim or workload of a namespace: write NAME, or deployment/NAME", of)
 	}
 	known, err := knownClaims(ctx, client, namespace, points)
 	switch {

@@ -41,11 +41,11 @@ type backupRequest struct {
 func (b backupRequest) validate() error {
 	switch {
 	case len(validation.IsDNS1123Label(b.Namespace)) > 0:
-		return caller.BadRequest("%q is no namespace: name the one that is to be restored", b.Namespace)
+		return caller.BadRequest("%q is not a namespace: name the one that is to be restored", b.Namespace)
 	case b.As != "" && b.Claim == "":
 		return caller.BadRequest("only a claim can be restored under another name: name it")
 	case b.As != "" && len(validation.IsDNS1123Subdomain(b.As)) > 0:
-		return caller.BadRequest("%q is no name of a claim: use lower case letters, digits and dashes", b.As)
+		return caller.BadRequest("%q is not a valid claim name: use lower case letters, digits and dashes", b.As)
 	}
 	return nil
 }
@@ -169,7 +169,7 @@ func (w *restoration) run(ctx context.Context, run *runner.Run) error {
 	})
 	run.Note(notes...)
 	if err != nil {
-		return errors.Join(err, errors.New("the restore is not complete: the same one goes on with what is missing"))
+		return errors.Join(err, errors.New("the restore is not complete: run it again to restore what is missing"))
 	}
 	if left := leftOut(plan); left != nil {
 		return errors.Join(errors.New("the restore has left something out"), left)

@@ -116,9 +116,9 @@ func TestDataIsReplacedOnlyWhereThatWasAgreedTo(t *testing.T) {
 	s := newSite(t)
 	s.expect(`POST kept/own/restore {"dryRun":true}`, 200, `"created":[],"replaced":["shop/db"]`)
 	s.expect(`POST kept/own/restore {"dryRun":true,"as":"new"}`, 200, `"created":["shop/new"],"replaced":[]`)
-	s.expect(`POST kept/own/restore {"dryRun":true}`, 200, "What h3 keeps is not known")
-	s.expect(`POST kept/own/restore`, 409, "was not agreed to")
-	s.expect(`POST kept/own/restore {"replace":["shop/new"]}`, 409, "was not agreed to")
+	s.expect(`POST kept/own/restore {"dryRun":true}`, 200, "The kept data on h3 cannot be listed")
+	s.expect(`POST kept/own/restore`, 409, "was not confirmed")
+	s.expect(`POST kept/own/restore {"replace":["shop/new"]}`, 409, "was not confirmed")
 	s.expect(`POST kept/own/restore {"as":"db"}`, 409, "choose another name")
 	s.expect(`POST kept/gone/restore`, 404, "no kept data")
 	s.expect(`GET storage/tasks`, 200, "[]")
@@ -147,12 +147,12 @@ func TestBackupsAreThoseInThePeersDirectory(t *testing.T) {
 	s.expect(`GET backups`, 200, `"made":"`+b.Made.Format(time.RFC3339))
 	s.expect(`GET backups/`+name, 200, `{"namespaces":["shop"],"claims":["shop/db"]}`)
 	s.expect(`GET backups/`+name+`/file`, 200, string(stored))
-	s.expect(`GET backups/rookery-0-1.tar.zst`, 409, "no backup of a cluster")
+	s.expect(`GET backups/rookery-0-1.tar.zst`, 409, "not a backup of a cluster")
 	s.expect(`GET backups/backup.key/file`, 404, "there is no backup")
 	s.expect(`GET backups/..%2F`+filepath.Base(dir)+`%2F`+name+`/file`, 404, "there is no backup")
-	s.expect(`POST backups/`+name+`/restore {}`, 400, "no namespace")
+	s.expect(`POST backups/`+name+`/restore {}`, 400, "not a namespace")
 	s.expect(`POST backups/`+name+`/restore {"namespace":"shop","as":"x"}`, 400, "only a claim")
-	s.expect(`POST backups/`+name+`/restore {"namespace":"shop","claim":"db","as":"a/b"}`, 400, "no name of a claim")
+	s.expect(`POST backups/`+name+`/restore {"namespace":"shop","claim":"db","as":"a/b"}`, 400, "not a valid claim name")
 
 	s.cfg.Backups.To = dir + "unmounted"
 	s.expect(`GET backups`, 200, "no such file")
@@ -193,7 +193,7 @@ func TestRestorePointsOfAUserOfOneNamespace(t *testing.T) {
 	kept.Items[0].Reason = lifecycle.Replaced
 	s.cfg.Volumes.Kept = func(context.Context) (inventory.KeptData, error) { return kept, nil }
 	s.expect(`POST namespaces/shop/restore {"point":"kept/own","dryRun":true}`, 200, `"replaces":true`)
-	s.expect(`POST namespaces/shop/restore {"point":"kept/own"}`, 409, "not agreed to")
+	s.expect(`POST namespaces/shop/restore {"point":"kept/own"}`, 409, "not confirmed")
 }
 
 func TestHoldOfASource(t *testing.T) {

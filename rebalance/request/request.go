@@ -113,7 +113,7 @@ func (r *Request) Join(ctx context.Context, state rebalance.State) error {
 	if state.Request != nil {
 		r.id = state.Request.ID
 	}
-	r.say("An earlier `rookery rebalance` is still under way. This one follows it; Ctrl-C calls it off.")
+	r.say("An earlier `rookery rebalance` is still under way. This one follows it; Ctrl-C cancels it.")
 	return r.await(ctx)
 }
 
@@ -128,7 +128,7 @@ func (r *Request) await(ctx context.Context) error {
 func (r *Request) Result() error {
 	r.say(fmt.Sprintf("%d of %d pods have moved.", r.ended-r.skipped-r.failed, r.ended))
 	if r.failed > 0 {
-		return errors.New("not all pods could be moved: mend what is named above, and run `rookery rebalance` again")
+		return errors.New("not all pods could be moved: fix the errors above, and run `rookery rebalance` again")
 	}
 	return nil
 }
@@ -220,7 +220,7 @@ func (r *Request) callOff(ctx context.Context, cause error) error {
 	defer cancel()
 	a, err := r.Cancel(ctx, r.id)
 	if err != nil {
-		return fmt.Errorf("%w\nThe plan could not be called off, so the leader may go on with it; "+
+		return fmt.Errorf("%w\nThe plan could not be cancelled, so the leader may go on with it; "+
 			"`rookery rebalance` follows it again: %w", cause, err)
 	}
 	rest := "No further pod moves"

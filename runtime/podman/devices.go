@@ -47,7 +47,7 @@ func deviceFile(path string) (string, error) {
 	}
 	info, err := os.Stat(path)
 	if err == nil && !info.IsDir() && info.Mode()&fs.ModeDevice == 0 {
-		err = errors.New("it is no device file; mount it as a volume")
+		err = errors.New("it is not a device file; mount it as a volume")
 	}
 	return path, err
 }

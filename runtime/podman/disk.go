@@ -58,7 +58,8 @@ func (r *Runtime) filesOf(ctx context.Context, id string) (files, error) {
 		return files{}, err
 	}
 	if data.GraphDriver == nil || data.GraphDriver.Data["UpperDir"] == "" {
-		return files{}, errors.New("the storage driver keeps no layer of a container apart: use overlay in storage.conf, or no limits on ephemeral-storage")
+		return files{}, errors.New("the storage driver has no separate writable layer for a container: " +
+			"use overlay in storage.conf, or no limits on ephemeral-storage")
 	}
 	at = files{layer: data.GraphDriver.Data["UpperDir"]}
 	if data.HostConfig != nil && data.HostConfig.LogConfig != nil {

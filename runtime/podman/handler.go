@@ -71,7 +71,8 @@ func (r *Runtime) checkHandler(ctx context.Context, in home, infra *inspection) 
 		return err
 	}
 	if made.OCIRuntime != in.handler {
-		return fmt.Errorf("%w: %s; this Podman lets nobody choose, so the handler needs a service of its own, named in the setting runtime-handlers", runtime.ErrNoHandler, in.handler)
+		return fmt.Errorf("%w: %s; this Podman cannot select a runtime for a container, so the handler needs a service "+
+			"of its own, named in the setting runtime-handlers", runtime.ErrNoHandler, in.handler)
 	}
 	h.mu.Lock()
 	h.proven[in.handler] = true

@@ -87,7 +87,8 @@ func (r *Runtime) layerOf(ctx context.Context, id string) (dir, image string, _ 
 		return "", "", fmt.Errorf("inspect container %s: %w", id, err)
 	}
 	if c.GraphDriver == nil || c.GraphDriver.Data["UpperDir"] == "" {
-		return "", "", errors.New("the storage driver keeps no layer of a container apart: use overlay in storage.conf")
+		return "", "", errors.New("the storage driver has no separate writable layer for a container: " +
+			"use overlay in storage.conf")
 	}
 	return c.GraphDriver.Data["UpperDir"], c.Image, nil
 }

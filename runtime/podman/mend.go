@@ -44,7 +44,8 @@ func MendFiles(ctx context.Context, dir string) (all []runtime.Damage, err error
 		}
 		all = append(all, runtime.Damage{
 			What: fmt.Sprintf("%s: %s", torn.What, torn.Why), Done: "it was set aside as " + to,
-			Cure: "pods get new containers, and images are pulled again; load again what you had loaded by hand and is missing now, and make again containers of your own",
+			Cure: "pods get new containers, and images are pulled again; " +
+				"load again what you had loaded by hand and is missing now, and recreate your own containers",
 		})
 	}
 	return all, errors.Join(errs...)
@@ -103,7 +104,7 @@ func (r *Runtime) Mend(ctx context.Context, thorough bool, ours func(name string
 			if errors.Is(err, runtime.ErrUnavailable) {
 				break // whoever calls tries again, and they are found then
 			}
-			all = append(all, damaged(img, "it was kept, for Podman did not say which containers there are"))
+			all = append(all, damaged(img, "it was kept, because Podman did not say which containers there are"))
 		}
 		return all, fmt.Errorf("list containers: %w", err)
 	}
@@ -170,9 +171,9 @@ func (r *Runtime) discard(ctx context.Context, img store.Image, list []entities.
 		}
 		switch {
 		case c.State == define.ContainerStateRunning.String():
-			return fmt.Sprintf("it was kept, for container %s runs on it", c.Names[0]), nil
+			return fmt.Sprintf("it was kept, because container %s runs on it", c.Names[0]), nil
 		case c.Labels[runtime.LabelOwner] != r.owner:
-			return fmt.Sprintf("it was kept, for container %s is not rookery's", c.Names[0]), nil
+			return fmt.Sprintf("it was kept, because container %s is not rookery's", c.Names[0]), nil
 		}
 		users = append(users, c)
 	}
@@ -183,7 +184,7 @@ func (r *Runtime) discard(ctx context.Context, img store.Image, list []entities.
 			err = r.RemoveContainer(ctx, c.ID)
 		}
 		if err != nil {
-			return "it was kept, for a container could not be removed", err
+			return "it was kept, because a container could not be removed", err
 		}
 	}
 	err = do(ctx, r.engine, func(ctx context.Context) error {

@@ -25,7 +25,7 @@ func (r *Runtime) create(ctx context.Context, e *engine, name string, ask func(c
 		return "", errors.Join(err, askErr)
 	}
 	if err := r.RemoveContainer(ctx, name); err != nil {
-		return "", fmt.Errorf("its name is held by what an earlier try has left: %w", err)
+		return "", fmt.Errorf("its name is held by a leftover of an earlier attempt: %w", err)
 	}
 	return call(ctx, e, ask)
 }

@@ -105,7 +105,7 @@ func TestAnotherTPM(t *testing.T) {
 	shows(t, "h3", get, "Yg==")
 	other, _ := swtpm.Start(t, t.TempDir())
 	restart("--tpm", other)
-	shows(t, "h3", "rookery status", "Secrets cannot be read on h3", "it is of another machine")
+	shows(t, "h3", "rookery status", "Secrets cannot be read on h3", "it was sealed on another machine")
 	each(t, shared.Heal, "h3")
 	shows(t, "h3", get, "Yg==")
 	restart("--tpm", other, "--secrets-keys-seal", "never")

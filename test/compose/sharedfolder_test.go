@@ -40,7 +40,7 @@ func TestSharedFolder(t *testing.T) {
 		t.Fatalf("the projects are on %s and %s", a, b)
 	}
 	contains(t, cluster.Must(t, "h1", "rookery", "volumes", "points", "-n", borrower.name), "use -n shared for that")
-	contains(t, owner.must("down", "-v"), "goes on showing its volume")
+	contains(t, owner.must("down", "-v"), "stays mounted from its volume")
 	borrower.sh("app", "echo two >>/films/new")
 	contains(t, onHost(), "mounted\none\ntwo")
 	borrower.must("down")

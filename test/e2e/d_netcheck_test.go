@@ -67,7 +67,7 @@ func TestNetCheckNamesTheBrokenWays(t *testing.T) {
 	}
 	eventually(t, 2*time.Minute, func() error { // a busy machine may miss another way, too
 		all, err := netCheck(t)
-		if err == nil || !strings.Contains(err.Error(), "the network is not whole") {
+		if err == nil || !strings.Contains(err.Error(), "some network checks failed") {
 			return fmt.Errorf("it ended with %v, and what it said is %v", err, all)
 		}
 		broken, wrong := 0, []error(nil)

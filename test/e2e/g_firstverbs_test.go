@@ -44,7 +44,7 @@ func TestInitJoinAndReset(t *testing.T) {
 	expect("h2", "rookery down", true, "")
 	expect("h2", "rookery down", true, "No peer runs")
 	expect("h2", "rookery reset </dev/null", false, "nothing was changed")
-	expect("h2", "echo y | rookery reset --grace 1s", true, "no peer any more")
+	expect("h2", "echo y | rookery reset --grace 1s", true, "not a peer any more")
 	expect("h2", join, true, "the peer runs")
 	expect("h1", "rookery peers", true, "h2")
 

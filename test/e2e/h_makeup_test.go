@@ -48,7 +48,7 @@ func TestMakeUp(t *testing.T) {
 		t.Errorf("make down: %v %s", err, out)
 	}
 
-	if out, err := l.Run(ctx, "h1", "rookery", "reset", "--yes", "--grace", "1s"); err != nil || !strings.Contains(out, "no peer any more") {
+	if out, err := l.Run(ctx, "h1", "rookery", "reset", "--yes", "--grace", "1s"); err != nil || !strings.Contains(out, "not a peer any more") {
 		t.Errorf("rookery reset: %v %s", err, out)
 	}
 	if _, err := os.Stat(l.HostDir("h1") + "/rookery"); !errors.Is(err, fs.ErrNotExist) {

@@ -41,7 +41,7 @@ func TestFullDiskUnderTheVolumes(t *testing.T) {
 	shared.Create(t, fmt.Sprintf(claimed, "small"))
 	eventually(t, time.Minute, func() error {
 		out := shared.Must(t, "rookery", "get", "events", "--field-selector=involvedObject.name=small", "-o", "jsonpath={.items[*].message}")
-		if !strings.Contains(out, "to spare: delete something") {
+		if !strings.Contains(out, "to spare: free disk space") {
 			return fmt.Errorf("no event says that the disk is full: %s", out)
 		}
 		return nil

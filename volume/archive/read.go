@@ -107,7 +107,7 @@ func (in *reader) create(ctx context.Context, h *tar.Header, e *entries) error {
 }
 
 func unknownKind(h *tar.Header) error {
-	return fmt.Errorf("it is of the kind %q, which is none of a volume", h.Typeflag)
+	return fmt.Errorf("it has the tar entry type %q, which a volume cannot hold", h.Typeflag)
 }
 
 // describe gives a file or directory its owner, mode, extended attributes and time.

@@ -23,7 +23,7 @@ const (
 )
 
 // ErrUnfinished is that a directory has nothing but what an interrupted [Stage] has left.
-var ErrUnfinished = errors.New("the archive was not unpacked to its end")
+var ErrUnfinished = errors.New("the archive was only partly unpacked")
 
 // Stage is [Read] for an empty directory, which gets all files or none, also over a crash: [Settle] puts them in
 // their place. It reads r to its end, where checksums may be. It deletes only its own staging directory.

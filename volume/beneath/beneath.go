@@ -184,7 +184,7 @@ func Regular(fd, flags int, do func(*os.File) error) error {
 		return err
 	}
 	if stat.Mode&unix.S_IFMT != unix.S_IFREG {
-		return errors.New("it is no regular file")
+		return errors.New("it is not a regular file")
 	}
 	f, err := os.OpenFile(Self(fd), flags, 0)
 	if err != nil {

@@ -80,7 +80,7 @@ func (p *pool) create() error {
 	}
 	size, err := growth(host, room{}, p.step)
 	if err != nil {
-		return fmt.Errorf("make %s: the disk has only %d MiB to spare: delete something", p.image, host>>20)
+		return fmt.Errorf("make %s: the disk has only %d MiB to spare: free disk space", p.image, host>>20)
 	}
 	half := p.image + unfinished
 	f, err := os.OpenFile(half, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)

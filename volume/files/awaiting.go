@@ -124,7 +124,7 @@ func (v *Volumes) changeAwaiting(ctx context.Context, pv *v1.PersistentVolume,
 		}
 		if now.Annotations[volume.AwaitsAnnotation] != pv.Annotations[volume.AwaitsAnnotation] ||
 			volume.Home(now) != v.cfg.Self {
-			return errors.New("the volume was given to somebody else meanwhile: try again")
+			return errors.New("the volume was reassigned meanwhile: try again")
 		}
 		change(now)
 		now, err = all.Update(ctx, now, metav1.UpdateOptions{})

@@ -130,7 +130,7 @@ func (v *Volumes) Home(ctx context.Context, name string) (string, error) {
 	if home := volume.Home(pv); home != "" {
 		return home, nil
 	}
-	return "", fmt.Errorf("volume %s is not one of this cluster's own: read it where it is", name)
+	return "", fmt.Errorf("volume %s is not managed by Rookery: read it where it is", name)
 }
 
 // Read writes an archive of a volume whose home this is: as it is at one moment if it is replicated, else file by file.

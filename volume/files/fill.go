@@ -105,7 +105,7 @@ func (v *Volumes) FillWith(ctx context.Context, name string, write func(dir stri
 		return err
 	}
 	if pv.Annotations[volume.AwaitsAnnotation] == "" {
-		return errors.New("the volume does not wait for its files, and what it has is never overwritten")
+		return errors.New("the volume is not waiting for an import, and its files are never overwritten")
 	}
 	done, ok := v.fills.begin(claimOf(pv))
 	if !ok {

@@ -119,12 +119,12 @@ func TestRestore(t *testing.T) {
 		// The ID has data that is still needed, so it is not discarded.
 		{items{db, gone}, "db", "", "StatefulSet", "has the restored data", "evict db-0"},
 		{items{db, gone}, "", "", "StatefulSet", "has the restored data", "evict db-0, create kept for shop/gone on h2"},
-		{items{db, gone}, "", "new", "", "error: the data is that of shop/db and shop/gone", ""},
-		{items{db}, "", "", "", "error: pod db-0 uses the volume, and nothing would create it again", ""},
+		{items{db, gone}, "", "new", "", "error: the data belongs to shop/db and shop/gone", ""},
+		{items{db}, "", "", "", "error: pod db-0 uses the volume, and has no controller to recreate it", ""},
 		{items{gone}, "", "db", "", "error: there is a claim shop/db already", ""},
-		{items{gone}, "", "Not_A_Name", "", "is no name of a claim", ""},
+		{items{gone}, "", "Not_A_Name", "", "is not a valid claim name", ""},
 		{items{data("shop/db", lifecycle.Diverged, 2<<30)}, "", "", "StatefulSet", "error: the data takes 2GiB", ""},
-		{items{data("", lifecycle.Deleted, 1)}, "", "", "", "error: the data is not known to be of a claim", ""},
+		{items{data("", lifecycle.Deleted, 1)}, "", "", "", "error: the data belongs to no known claim", ""},
 	} {
 		var out strings.Builder
 		s := newSite(t, tt.owner)
@@ -154,7 +154,7 @@ func TestRestoreThatDoesNotHappenIsWithdrawn(t *testing.T) {
 		r := &Restore{API: s, Peers: s, Out: &strings.Builder{}}
 		err := errors.Join(r.Plan(ctx, []inventory.Kept{data("shop/db", lifecycle.Diverged, 1)}, "", ""), r.Run(ctx))
 		pv, unread := s.CoreV1().PersistentVolumes().Get(t.Context(), "pv-db", metav1.GetOptions{})
-		if !strings.Contains(fmt.Sprint(err), "not happened in time. No claim's data was replaced") || unread != nil ||
+		if !strings.Contains(fmt.Sprint(err), "timed out. No claim's data was replaced") || unread != nil ||
 			pv.Annotations[volume.RestoreAnnotation] != "" || slices.Contains(s.events, "discard id") {
 			t.Errorf("%v, %v; after %v the volume has %v", err, unread, s.events, pv.Annotations)
 		}
@@ -176,10 +176,10 @@ func TestRestoreThatIsInterruptedLateSaysThatItHasHappened(t *testing.T) {
 	})
 	var out strings.Builder
 	r := &Restore{API: s, Peers: s, Out: &out}
-	if err := errors.Join(r.Plan(ctx, items, "", ""), r.Run(ctx)); !strings.Contains(fmt.Sprint(err), "These claims have gone back") {
+	if err := errors.Join(r.Plan(ctx, items, "", ""), r.Run(ctx)); !strings.Contains(fmt.Sprint(err), "Only these claims were restored") {
 		t.Error(err)
 	}
-	const warning = "gone back to this data before"
+	const warning = "restored to this data before"
 	first, again := out.String(), &Restore{API: s, Peers: s, Out: &out}
 	if err := again.Plan(t.Context(), items, "", ""); strings.Contains(first, warning) || !strings.Contains(out.String(), warning) {
 		t.Errorf("%v after\n%s", err, &out)
@@ -197,8 +197,8 @@ func TestRestoreMeetsAnotherOperation(t *testing.T) {
 		{"update", []string{order, other}, "shop/db is being restored from data on h3", ""},
 		{"update", []string{volume.TargetAnnotation, "h3"}, "shop/db is being moved to h3", ""},
 		{"update", done, "another restore has replaced the data", ""},
-		{"create", []string{order, other}, "another restore has taken its place", "evict db-0"},
-		{"create", done, "taken its place. No claim's data was replaced", "evict db-0"},
+		{"create", []string{order, other}, "another restore has superseded it", "evict db-0"},
+		{"create", done, "superseded it. No claim's data was replaced", "evict db-0"},
 		{"create", []string{order, ""}, "it was cancelled", "evict db-0"},
 	} {
 		t.Run(tt.says, func(t *testing.T) {

@@ -53,7 +53,7 @@ func Open(path string) (*Ledger, error) {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("read %s: %w. Move it away: the volumes are then taken as they are on the disk", path, err)
 	case content.Version > version:
-		return nil, fmt.Errorf("%s is of a later version of rookery: install that", path)
+		return nil, fmt.Errorf("%s was written by a later version of rookery: install that", path)
 	}
 	return New(content, func(c Content) error {
 		if err := write(path, c); err != nil {

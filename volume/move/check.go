@@ -90,7 +90,7 @@ func (m *Move) group(ctx context.Context) (claims.Group, error) {
 func (m *Move) checkTarget(ctx context.Context) error {
 	node, err := claims.ReadyNode(ctx, m.API, m.To)
 	if err == nil && node.Spec.Unschedulable {
-		return fmt.Errorf("%s takes no pods: `rookery uncordon %s` ends that", m.To, m.To)
+		return fmt.Errorf("%s is cordoned: run `rookery uncordon %s` first", m.To, m.To)
 	}
 	tainted := func(effect v1.TaintEffect) bool {
 		return slices.ContainsFunc(node.Spec.Taints, func(t v1.Taint) bool { return t.Key == v1.TaintNodeNotReady && t.Effect == effect })
@@ -119,8 +119,8 @@ func (m *Move) checkSources(ctx context.Context, volumes []claims.Claimed) error
 			return fmt.Errorf("read node %s: %w", volume.Home(v.PV), err)
 		}
 		if err != nil || !claims.Ready(node) {
-			return fmt.Errorf("the volume of claim %s is on %s, which is away: bring that back, "+
-				"or go on from a copy with `rookery volumes promote %s/%[1]s`", v.Claim, volume.Home(v.PV), m.Namespace)
+			return fmt.Errorf("the volume of claim %s is on %s, which is unreachable: bring it back, "+
+				"or fail over to a copy with `rookery volumes promote %s/%[1]s`", v.Claim, volume.Home(v.PV), m.Namespace)
 		}
 	}
 	return nil
@@ -148,10 +148,10 @@ func (m *Move) verify(ctx context.Context, volumes []claims.Claimed) error {
 		if d.Unmended != "" {
 			return fmt.Errorf("the copy of claim %s on %s has damaged files: %s. `rookery status` says what to do", d.Claim, m.To, d.Files)
 		}
-		fmt.Fprintf(m.Out, "Damaged files of claim %s are mended there: %s.\n", d.Claim, d.Files)
+		fmt.Fprintf(m.Out, "Damaged files of claim %s were repaired there: %s.\n", d.Claim, d.Files)
 	}
 	if found.Failed != "" {
-		fmt.Fprintf(m.Out, "The move goes on although %s has not checked it: %s.\n", m.To, found.Failed)
+		fmt.Fprintf(m.Out, "The move continues although %s has not checked it: %s.\n", m.To, found.Failed)
 	}
 	if len(found.Damage) > 0 { // the records follow in a moment
 		return claims.Pause(ctx, 2*time.Second)

@@ -144,7 +144,7 @@ func (m *Move) remaining(ctx context.Context, volumes []claims.Claimed) (left []
 			continue
 		}
 		if left = append(left, v); v.PV.Annotations[volume.TargetAnnotation] != m.To {
-			dropped = fmt.Errorf("the volume of claim %s is no longer to move to %s: a peer has failed, "+
+			dropped = fmt.Errorf("the volume of claim %s is no longer moving to %s: a peer has failed, "+
 				"or somebody has cancelled the move", v.Claim, m.To)
 		}
 	}
@@ -202,9 +202,9 @@ func (m *Move) callOff(ctx context.Context, volumes []claims.Claimed, cause erro
 		lines = append(lines, fmt.Sprintf("The volume of claim %s is on %s.", v.Claim, volume.Home(pv)))
 	}
 	if m.evicted && !m.stays {
-		return fmt.Errorf("%w\n%s\nThe move is no longer asked for, but it may still happen: pods have ended, and volumes "+
-			"follow their successors, which may be on %s already. `rookery volumes` shows where they end up, "+
-			"and `rookery volumes move` brings them back", cause, strings.Join(lines, "\n"), m.To)
+		return fmt.Errorf("%w\n%s\nThe move was cancelled, but it may still happen: pods have stopped, "+
+			"and volumes follow their replacements, which may be on %s already. `rookery volumes` shows where they end "+
+			"up, and `rookery volumes move` brings them back", cause, strings.Join(lines, "\n"), m.To)
 	}
-	return fmt.Errorf("%w\nThe move is called off; volumes follow their pods.\n%s", cause, strings.Join(lines, "\n"))
+	return fmt.Errorf("%w\nThe move was cancelled; volumes follow their pods.\n%s", cause, strings.Join(lines, "\n"))
 }

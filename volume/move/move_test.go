@@ -118,7 +118,7 @@ func TestVolumesMove(t *testing.T) {
 		{group, "h2", nothing, "error: --timeout is over", "x y", stayed},
 		{group, "h2", func(_ *moveSite, interrupt context.CancelFunc) { interrupt() }, "error: interrupted", "x y", stayed},
 		{group, "h2", nothing, "it may still happen", "x y", stayed},
-		{nil, "h2", nothing, "The move is called off", "", stayed},
+		{nil, "h2", nothing, "The move was cancelled", "", stayed},
 		{group, "h2", func(s *moveSite, _ context.CancelFunc) {
 			if err := s.Tracker().Add(podWithClaims("y2", rs, "b")); err != nil {
 				s.Error(err)
@@ -130,10 +130,10 @@ func TestVolumesMove(t *testing.T) {
 				s.Error(err)
 			}
 		}, "error: pod y2 is on h1 instead: h2 is not Ready: `rookery status` says why; bring it back, or choose " +
-			"another peer\nThe move is called off", "x y", stayed},
+			"another peer\nThe move was cancelled", "x y", stayed},
 		{nil, "h2", func(s *moveSite, _ context.CancelFunc) { s.kill("h2") }, "h2 is not Ready", "", stayed},
 		{append(group[:3:3], budget), "h2", nothing, "PodDisruptionBudget one lets only 1 be down", "", stayed},
-		{append(group[:3:3], podWithClaims("bare", "", "b")), "h2", nothing, "nothing would create it again", "", stayed},
+		{append(group[:3:3], podWithClaims("bare", "", "b")), "h2", nothing, "has no controller to recreate it", "", stayed},
 		{append(group[:3:3], podWithClaims("d", "DaemonSet", "b")), "h2", nothing, "DaemonSet agents keeps it", "", stayed},
 		{append(group[:3:3], podWithClaims("l", rs, "b", "cache")), "h2", nothing, "claim cache, whose local", "", stayed},
 	} {
@@ -163,7 +163,7 @@ func TestMoveFromPeerThatIsAway(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := Move{API: s, Out: &strings.Builder{}, Namespace: "shop", Claim: "a", To: "h2"}
-	if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "h1, which is away") || len(s.evicted) > 0 {
+	if err := m.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "h1, which is unreachable") || len(s.evicted) > 0 {
 		t.Errorf("%v; evicted %v", err, s.evicted)
 	}
 }
@@ -178,9 +178,9 @@ func TestMoveCopiesFirst(t *testing.T) {
 		{volume.StateAnnotation, state + `,"inSync":["h2"]}`, "claim b is on h2 now", "x"},
 		{volume.CopiesAnnotation, "", "claim b is on h2 now", "x"}, // by a leader of an earlier version
 		{volume.StateAnnotation, state + `,"refusing":["h2"]}`, "could not be sent to h2", ""},
-		{volume.TargetAnnotation, "", "no longer to move to h2", ""},
+		{volume.TargetAnnotation, "", "no longer moving to h2", ""},
 		{volume.RestoreAnnotation, "h1/kept/1/", "shop/a is being restored", ""},
-		{"", "", "interrupted\nThe move is called off", ""},
+		{"", "", "interrupted\nThe move was cancelled", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newMoveSite(t, podWithClaims("x", "ReplicaSet", "a", "b"))

@@ -60,7 +60,7 @@ func (p Promoter) Plan(ctx context.Context, namespace, claim, peer string) (Plan
 // chooseCopies picks a copy for each volume: those of one peer, which are of one moment, if a peer has them all.
 func chooseCopies(costs inventory.Promotion, peer string) (chosen []inventory.Copy, err error) {
 	if costs.Waits == "" {
-		return nil, fmt.Errorf("the volume does not wait for a decision: it is on %s, or goes on from a copy by itself. "+
+		return nil, fmt.Errorf("the volume needs no promotion: it is on %s, or fails over automatically. "+
 			"`rookery volumes move` moves it", costs.Peer)
 	}
 	on := func(v inventory.PromotedVolume, peer string) int {
@@ -110,7 +110,7 @@ func (p Promoter) Run(ctx context.Context, plan Plan) error {
 			fmt.Fprintf(p.Out, "%s has come back meanwhile, and %s is there.\n", plan.Peer, v.Claim)
 			continue
 		}
-		fmt.Fprintf(p.Out, "%s goes on from the copy on %s.\n", v.Claim, plan.Chosen[i].Peer)
+		fmt.Fprintf(p.Out, "%s failed over to the copy on %s.\n", v.Claim, plan.Chosen[i].Peer)
 		if err := p.replaceStranded(ctx, v.Claim, plan); err != nil {
 			return err
 		}

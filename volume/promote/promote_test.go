@@ -29,9 +29,9 @@ func TestPromotion(t *testing.T) {
 		home, says string // home is the volume's after the peers have answered; "": they do not
 		pods       int
 	}{
-		{"h2", "shop/db goes on from the copy on h2.\nPod db-0 is deleted", 0},
+		{"h2", "shop/db failed over to the copy on h2.\nPod db-0 is deleted", 0},
 		{"h1", "h1 has come back meanwhile", 1},
-		{"", "it has not happened in time", 1},
+		{"", "timed out", 1},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			must := func(err error) {

@@ -109,7 +109,7 @@ func exportTarget(target string) (address, name string, err error) {
 	info, err := os.Stat(target)
 	file := regexp.MustCompile(`\.(tar(\.\w+)?|t[gx]z|t?zst|gz|zip)$`).MatchString(target)
 	if !strings.Contains(target, "://") && (err == nil && !info.IsDir() || err != nil && file) {
-		return "", "", fmt.Errorf("%s is no directory, and the name of an archive has to end in %s; "+
+		return "", "", fmt.Errorf("%s is not a directory, and the name of an archive has to end in %s; "+
 			"for a plain tar file, export to - and redirect the output", target, suffix)
 	}
 	return target, "", nil

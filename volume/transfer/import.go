@@ -87,7 +87,7 @@ func (t Transfer) provisioned(ctx context.Context, namespace, name, peer string)
 	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, claims.Poll) { // it usually takes some tens of ms
 		pv, err := claims.Volume(ctx, t.API, namespace, name)
 		if err == nil && volume.Kind(pv) == "" {
-			return "", fmt.Errorf("the volume of claim %s is not one of this cluster's own: put the files where it is", name)
+			return "", fmt.Errorf("the volume of claim %s is not managed by Rookery: put the files where it is", name)
 		}
 		if err == nil && (pv.Annotations[volume.MadeAnnotation] != "" || pv.Annotations[volume.AwaitsAnnotation] != "") {
 			return pv.Name, nil

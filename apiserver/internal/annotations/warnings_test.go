@@ -68,13 +68,13 @@ func TestIgnoredKeysGetNoWarning(t *testing.T) {
 func TestInvalidValues(t *testing.T) {
 	check := func(_, value string) error {
 		if value == "30" {
-			return errors.New("say a time")
+			return errors.New("write a duration")
 		}
 		return nil
 	}
 	for _, tt := range []struct{ kind, key, value, want string }{
 		{claim, "rookery.io/keep-deleted", "30d", ""},
-		{claim, "rookery.io/keep-deleted", "30", `annotations[rookery.io/keep-deleted] has the invalid value "30": say a time`},
+		{claim, "rookery.io/keep-deleted", "30", `annotations[rookery.io/keep-deleted] has the invalid value "30": write a duration`},
 		{"Deployment", rebalance, "off", ""},
 		{"Deployment", rebalance, "true", `it counts as "off"`},
 		{"Service", "rookery.io/version", "canary", `write "new" or "stable"`},

@@ -50,7 +50,7 @@ is under way goes on to its end.`,
 		}
 		say(c, "The source %s is on hold until: rookery sync resume %[1]s", plan.Ref(source))
 		if update := source.Status.Update; update != nil && update.Phase != delivery.Failed {
-			say(c, "The update to %s has begun, and goes on to its end.", update.Name)
+			say(c, "The update to %s has already started, and will finish.", update.Name)
 		}
 		return nil
 	})

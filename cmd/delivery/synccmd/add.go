@@ -42,7 +42,7 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 			return err
 		}
 		if len(validation.IsDNS1123Label(name)) > 0 {
-			return fmt.Errorf("%q is no name for a source: use at most 63 lower-case letters, digits and dashes", name)
+			return fmt.Errorf("%q is not a valid source name: use at most 63 lower-case letters, digits and dashes", name)
 		}
 		source := &delivery.Source{Spec: delivery.Spec{Hold: *hold}}
 		source.APIVersion, source.Kind = delivery.APIVersion, delivery.Kind
@@ -81,7 +81,7 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 			return nil
 		}
 		if err = follow(source); err != nil && c.Context().Err() == nil {
-			say(c, "The source stays, and goes on following. `rookery sync set %s` changes it.", plan.Ref(source))
+			say(c, "The source is kept, and keeps syncing. `rookery sync set %s` changes it.", plan.Ref(source))
 		}
 		return err
 	}

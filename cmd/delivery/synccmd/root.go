@@ -89,7 +89,7 @@ func (s *session) split(ref string) (namespace, name string, _ error) {
 	case !both:
 		return s.namespace, ref, nil
 	case namespace == "" || name == "" || strings.Contains(name, "/"):
-		return "", "", fmt.Errorf("%q is no name of a source: write NAME or NAMESPACE/NAME", ref)
+		return "", "", fmt.Errorf("%q is not a valid source name: write NAME or NAMESPACE/NAME", ref)
 	case s.namespace != "" && s.namespace != namespace:
 		return "", "", fmt.Errorf("%s is not in the namespace %s of -n: leave out one of the two", ref, s.namespace)
 	}
@@ -144,9 +144,9 @@ func (s *session) waitFlag(c *cobra.Command) (follow func(*delivery.Source) erro
 		}
 		err := s.Follow(c.Context(), source, c.OutOrStdout())
 		if c.Context().Err() != nil {
-			say(c, "The cluster goes on: rookery sync show %s", plan.Ref(source))
+			say(c, "The sync continues in the cluster: rookery sync show %s", plan.Ref(source))
 		} else if state, _ := plan.State(source); state == plan.Waiting && err == nil {
-			say(c, "It opens in %s. Not to wait: rookery sync now %s --ignore-window",
+			say(c, "It opens in %s. To update now: rookery sync now %s --ignore-window",
 				duration.HumanDuration(time.Until(plan.Opens(source, time.Now()))), plan.Ref(source))
 		}
 		return err

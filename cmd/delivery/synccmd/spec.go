@@ -170,7 +170,7 @@ func (o *specOptions) origin(was delivery.Origin, text, peer string) (is deliver
 			is.Git = &delivery.Git{URL: url, Branch: branch}
 		}
 	default:
-		return is, fmt.Errorf("%q is no origin: write https://HOST/PATH, USER@HOST:PATH, oci://HOST/REPOSITORY:TAG, "+
+		return is, fmt.Errorf("%q is not an origin: write https://HOST/PATH, USER@HOST:PATH, oci://HOST/REPOSITORY:TAG, "+
 			"or ./%[1]s for a directory", text)
 	}
 	for flag, fits := range map[string]bool{
@@ -188,7 +188,7 @@ func (o *specOptions) origin(was delivery.Origin, text, peer string) (is deliver
 		is.OCI.PlainHTTP = o.text("plain-http") == "true"
 	case is.Directory != nil:
 		if is.Directory.Peer = cmp.Or(o.text("peer"), is.Directory.Peer); is.Directory.Peer == "" {
-			return is, errors.New("this machine is no peer: say with --peer which one has the directory")
+			return is, errors.New("this machine is not a peer: say with --peer which one has the directory")
 		}
 	}
 	return is, nil

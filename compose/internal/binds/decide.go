@@ -53,7 +53,7 @@ type Decision struct {
 // Why a path stays that needs the user's word.
 const (
 	unasked  = "`down` and `up --folders=live` would replicate it"
-	declined = "you have said no; " + unasked
+	declined = "you declined replication; " + unasked
 )
 
 // Decide returns the next [compose.Folders.Sources].

@@ -53,7 +53,7 @@ func (m *Machine) Look(path string) (f Facts, err error) {
 		return f, err
 	}
 	if _, err := os.Lstat(filepath.Join(f.Path, folder.Notice)); err == nil {
-		return f, fmt.Errorf("it stands for a volume that is not mounted: see %s in it", folder.Notice)
+		return f, fmt.Errorf("it is the mount point of a volume that is not mounted: see %s in it", folder.Notice)
 	}
 	f.OtherDisk = !folder.Contains(point, project) && !folder.Contains(point, data)
 	switch reserved := Reserved(f.Path, project, data); {
@@ -83,7 +83,7 @@ func isEmpty(path string) bool {
 func Reserved(path, project, data string) string {
 	switch {
 	case folder.Contains(path, project):
-		return "it has the project's directory: mount the directories in it one by one"
+		return "it contains the project's directory: mount the directories in it one by one"
 	case folder.Overlap(path, data), !folder.Contains(project, path) && ofSystem(path):
 		return "it belongs to the system"
 	}

@@ -59,7 +59,7 @@ func resolve(destination string) (target, within string, err error) {
 	case err != nil:
 		return "", "", err
 	case !info.IsDir() && !info.Mode().IsRegular():
-		return "", "", fmt.Errorf("%s is no file or directory: write - for an archive on the standard output", destination)
+		return "", "", fmt.Errorf("%s is not a file or directory: write - for an archive on the standard output", destination)
 	}
 	if target, err = filepath.EvalSymlinks(destination); info.IsDir() {
 		return target, target, err

@@ -23,7 +23,7 @@ func followDrain(ctx context.Context, w *watch, cancelled bool) (bool, error) {
 	case err != nil:
 		return true, err
 	case asked != nil && asked.ID() != w.ID:
-		return true, fmt.Errorf("%w: a later drain has taken its place", operation.ErrCalledOff)
+		return true, fmt.Errorf("%w: a later drain has superseded it", operation.ErrCalledOff)
 	case asked == nil && node.Spec.Unschedulable:
 		return true, fmt.Errorf("%w. %s stays cordoned until `rookery uncordon %[2]s`", operation.ErrCalledOff, w.Name)
 	case asked == nil: // the locks stay until the controller has withdrawn the volumes' targets

@@ -76,7 +76,7 @@ func followUndo(ctx context.Context, w *watch, _ bool) (bool, error) {
 	case answer.Refused != "":
 		return true, fmt.Errorf("nothing was restored: %s", answer.Refused)
 	case cp.Holding():
-		w.Waits(cmp.Or(cp.Status.Message, "the versions are not back yet"))
+		w.Waits(cmp.Or(cp.Status.Message, "the versions are not rolled back yet"))
 		return false, nil
 	}
 	fmt.Fprintln(w, "The data is back, and the pods start.")

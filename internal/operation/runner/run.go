@@ -24,7 +24,7 @@ const (
 )
 
 // ErrSuspended is the error of all requests of a run that has made way for another.
-var ErrSuspended = errors.New("the operation goes on at another peer")
+var ErrSuspended = errors.New("the operation continues on another peer")
 
 // Run is one call of a [Func]: its output, its progress meter and its way to the API. It may be used concurrently.
 type Run struct {

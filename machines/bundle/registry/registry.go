@@ -132,7 +132,7 @@ func configOf(ctx context.Context, source types.ImageSource, of manifest.Manifes
 	}
 	image, err := into.Describe(id)
 	if err == nil && len(image.Layers) != len(of.LayerInfos()) {
-		err = errors.New("it is no container image: its configuration does not list its layers")
+		err = errors.New("it is not a container image: its configuration does not list its layers")
 	}
 	return image, err
 }

@@ -119,7 +119,7 @@ func (k *Keeper) Await(ctx context.Context, pod *v1.Pod, container string) error
 	for len(leaving) > 0 {
 		switch left, err := k.Engine.List(ctx, map[string]string{spec.LabelPodUID: string(leaving[0])}); {
 		case ctx.Err() != nil:
-			return fmt.Errorf("wait for the end of the pod before: %w", ctx.Err())
+			return fmt.Errorf("wait for the previous pod to stop: %w", ctx.Err())
 		case err == nil && len(left) == 0: // a list may fail for a sandbox that is half removed
 			leaving = leaving[1:]
 		default:

@@ -81,7 +81,7 @@ func (d directory) attach(ctx context.Context, used bool, around importer) error
 	}
 	if r.Phase == ordinary { // what takes long or may not fit comes while the user has the files
 		if d.isCovered() {
-			return fmt.Errorf("it stands for another volume: see %s in it", folder.Notice)
+			return fmt.Errorf("it is the mount point of another volume: see %s in it", folder.Notice)
 		}
 		if !d.has(d.name) && r.Volume == "" && !r.Fresh && !r.Importing { // it was abandoned, and cannot count as newer
 			if err := unix.Mkdirat(fd(d.parent), d.name, 0o755); err != nil {

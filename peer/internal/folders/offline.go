@@ -72,8 +72,8 @@ func (o Offline) file(ctx context.Context, r *record) error {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(o.Out, "%s has this machine's newest version. If its service has gone on elsewhere, "+
-		"`rookery compose cp` gets that one's.\n", printable.Text(r.Path))
+	_, err = fmt.Fprintf(o.Out, "%s has this machine's newest version. If its service has failed over to another peer, "+
+		"`rookery compose cp` gets the version there.\n", printable.Text(r.Path))
 	return errors.Join(err, r.save())
 }
 
@@ -107,8 +107,8 @@ func (o Offline) release(ctx context.Context, p place, m mount) error {
 				p.record.Namespace, p.record.Claim)
 			release = d.abandon
 		case taken.IsZero():
-			outcome = "is an ordinary directory again, with the data that this machine's pods had last. If they have gone on " +
-				"elsewhere, that peer has newer data"
+			outcome = "is an ordinary directory again, with the data that this machine's pods had last. " +
+				"If they have failed over to another peer, that peer has newer data"
 		default:
 			outcome = "is an ordinary directory again, with this machine's copy of " + taken.Local().Format(time.DateTime) +
 				". Another peer may have newer data"

@@ -77,7 +77,7 @@ func (m *Manager) flush(ctx context.Context, namespace string) error {
 // register implements [folder.Machine.Register]. ctx is the manager's.
 func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 	if !filepath.IsAbs(e.Path) || filepath.Clean(e.Path) != e.Path || folder.Overlap(e.Path, string(m.cfg.Machine)) {
-		return caller.BadRequest("%q is no clean, absolute path outside the data directory", e.Path)
+		return caller.BadRequest("%q is not a clean, absolute path outside the data directory", e.Path)
 	}
 	m.registering.Lock()
 	w := m.worker(key(e.Namespace, e.Claim))

@@ -33,7 +33,7 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 	if err != nil {
 		return err
 	} else if ofPath != "" {
-		return fmt.Errorf("the pod %s has it mounted, and would go on with old files: stop that first", ofPath)
+		return fmt.Errorf("the pod %s has it mounted, and would keep using old files: stop that first", ofPath)
 	}
 	for _, other := range w.all() {
 		if e := other.seen.Load(); other != w && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
