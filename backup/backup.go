@@ -57,6 +57,8 @@ type Info struct {
 type Repository struct {
 	Address string `json:"address"` // without a password
 	ID      string `json:"id"`
+	// InState: the saved cluster has its password, which by default is the passphrase of the backup.
+	InState bool `json:"inState,omitempty"`
 }
 
 // Backup is all of it but the files of volumes, in memory.

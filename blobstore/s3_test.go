@@ -181,7 +181,7 @@ func TestS3Refusals(t *testing.T) {
 	if s, err = Open("s3://site?endpoint=" + endpoint); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.Put(t.Context(), "file", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), "set AWS_ACCESS_KEY_ID") {
+	if err := s.Put(t.Context(), "file", strings.NewReader("x"), 1); err == nil || !strings.Contains(err.Error(), "AWS_ACCESS_KEY_ID") {
 		t.Errorf("a wrong key: %v", err)
 	}
 }

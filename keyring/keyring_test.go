@@ -188,3 +188,19 @@ func TestRestored(t *testing.T) {
 		t.Error("what is in clear text was left out")
 	}
 }
+
+func TestPrivateValuesAreRotatedWithSecrets(t *testing.T) {
+	s, key := newSite(t), PrivatePrefix+"a"
+	if _, err := s.store.Txn(t.Context(), raftstore.Txn{{Key: key, Kind: raftstore.Put, Value: []byte(secret)}}); err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		rec := s.step("", true)
+		if kv, _ := s.store.Get(key); keyOf(kv.Value) != rec.Key || Restored(kv, nil) != nil {
+			t.Errorf("with the key %s it is %q", rec.Key, kv.Value)
+		}
+		if err := s.other.Rotate(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

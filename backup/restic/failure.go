@@ -90,8 +90,8 @@ func (r Repository) explain(ctx context.Context, verb string, err error, said la
 	case exit.ExitCode() == exitIncomplete:
 		f.kind = errIncomplete
 	case has("wrong password"):
-		text, cure = "the password is wrong", "give that of this repository to `rookery backup schedule "+
-			"--restic-password-file FILE`, or as backup-restic-password-file to every peer"
+		text, cure = "the password is wrong", "name a file with the right one, by --restic-password-file, or as "+
+			"backup-restic-password-file on every peer"
 	case has("already locked"):
 		f.kind, cure = errLocked, "if that program has ended, `restic unlock --remove-all` removes its lock"
 	case has("no space left", "quota exceeded", "insufficient storage", "storage full"):

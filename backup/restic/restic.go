@@ -47,6 +47,8 @@ type Access struct {
 	Password []byte `json:"password"` // as it is in its file
 	// Credentials are NAME=VALUE, of the variables in [Credentials]. They go before those of this process.
 	Credentials []string `json:"credentials,omitempty"`
+	// InState is [backup.Repository.InState].
+	InState bool `json:"-"`
 }
 
 // String is the address without its password.
@@ -107,7 +109,7 @@ type Repository struct {
 // Open gets a repository ready for a backup: it creates one where there is none, removes stale locks, and waits while
 // another program has it exclusively.
 func (r Repository) Open(ctx context.Context) (backup.Repository, error) {
-	found := backup.Repository{Address: redact(r.Address)}
+	found := backup.Repository{Address: redact(r.Address), InState: r.InState}
 	if filepath.IsAbs(r.Address) {
 		if _, err := mountpoint.Of(r.Address, ""); errors.As(err, new(mountpoint.Unmounted)) {
 			return found, err

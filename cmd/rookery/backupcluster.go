@@ -64,7 +64,7 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 		return fmt.Errorf("restore the cluster: %w", err)
 	}
 	fill := "--volumes"
-	if b.Restic != nil && cfg.Backup.Restic == "" && o.restic.passwordFile == "" {
+	if b.Restic != nil && !b.Restic.InState && cfg.Backup.Restic == "" && o.restic.passwordFile == "" {
 		fill += " --restic-password-file FILE"
 	}
 	_, err = fmt.Fprintf(out, `This machine is %s now, the first peer of cluster %s as it was %s ago.

@@ -33,7 +33,11 @@ func (c *backupConfig) restic() (restic.Settings, error) {
 
 // resticOptions are the flags of the verbs that read volumes from a restic repository. Without them, the
 // configuration's backup-restic is used.
-type resticOptions struct{ address, passwordFile string }
+type resticOptions struct {
+	address, passwordFile string
+	// keyFile is that of the backup that is verified.
+	keyFile string
+}
 
 func (o *resticOptions) flags(f *pflag.FlagSet) {
 	f.StringVar(&o.passwordFile, "restic-password-file", "",
@@ -85,6 +89,9 @@ func (o *resticOptions) restore(volume string, in backup.Repository, v backup.Vo
 // verify reads the files of v with this machine's restic.
 func (o *resticOptions) verify(ctx context.Context, in backup.Repository, v backup.Volume) error {
 	use := *o
+	if in.InState {
+		use.passwordFile = cmp.Or(o.passwordFile, o.keyFile)
+	}
 	if here := configured().Backup; use.passwordFile == "" && here.Restic != "" {
 		use = resticOptions{address: here.Restic, passwordFile: here.ResticPasswordFile}
 	}

@@ -43,7 +43,7 @@ restic repository are read by this machine's restic.`,
 		if err := repository.validate(); err != nil {
 			return err
 		}
-		file.Restic = repository.verify
+		repository.keyFile, file.Restic = keyFile, repository.verify
 		contents, flaw := file.Verify(c.Context(), keys)
 		if contents == nil {
 			return flaw

@@ -169,7 +169,7 @@ func (p plan) restic() restic.Settings {
 	if p.Restic == "" {
 		return restic.Settings{}
 	}
-	access := &restic.Access{Address: p.Restic, Password: p.ResticPassword}
+	access := &restic.Access{Address: p.Restic, Password: p.ResticPassword, InState: true}
 	if p.Bucket.ID != "" {
 		access.Credentials = []string{"AWS_ACCESS_KEY_ID=" + p.Bucket.ID, "AWS_SECRET_ACCESS_KEY=" + p.Bucket.Secret}
 	}

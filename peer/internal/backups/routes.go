@@ -14,7 +14,8 @@ import (
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
-const filesRoute, probeRoute = "/rookery/v1/backup-files/", "/rookery/v1/backup-schedule/probe"
+// These follow [admin.Prefix].
+const filesRoute, probeRoute = "backup-files/", "backup-schedule/probe"
 
 // Register adds the routes. They check no rights: package peer/access has done that.
 func (s *Site) Register(mux *http.ServeMux) {

@@ -21,6 +21,7 @@ import (
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/keyring"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
@@ -111,14 +112,14 @@ func (s *Site) open(p plan) (blobstore.Store, error) {
 	case peer == "" || peer == s.cfg.Self:
 		return mounted{blobstore.Directory(dir), p.Mounts[s.cfg.Self]}, nil
 	default:
-		return &blobstore.Remote{Peer: peer, Path: filesRoute + url.PathEscape(p.To), Do: s.send}, nil
+		return &blobstore.Remote{Peer: peer, Path: admin.Prefix + filesRoute + url.PathEscape(p.To), Do: s.send}, nil
 	}
 }
 
 // send does not wait for a peer that is known to be down.
 func (s *Site) send(peer string, r *http.Request) (*http.Response, error) {
 	if !slices.Contains(s.cfg.Roster.Living(), peer) {
-		return nil, errors.New("the peer is down")
+		return nil, errors.New("the peer is down, or no longer in the cluster")
 	}
 	return s.cfg.Do(peer, r)
 }
