@@ -117,6 +117,7 @@ export interface Backups {
   to?: string;
   volumes: boolean;
   restic: boolean;
+  encrypted: boolean;
   writeOnly: boolean;
   items: Backup[];
   error?: string;
