@@ -33,7 +33,7 @@ func (o *restoreOptions) partRequest() (restore.Request, error) {
 		EmptyVolumes: o.emptyVolumes, WithoutSecrets: o.withoutSecrets}
 	if namespace, name, ok := strings.Cut(o.claim, "/"); ok {
 		if namespace == "" || name == "" {
-			return r, fmt.Errorf("%q is no claim: write NAMESPACE/NAME", o.claim)
+			return r, fmt.Errorf("%q is not a claim: write NAMESPACE/NAME", o.claim)
 		}
 		if o.namespace != "" && namesKind(namespace, "claim") {
 			namespace = o.namespace
@@ -141,7 +141,7 @@ func (o *restoreOptions) applyPart(ctx context.Context, cluster restore.Cluster,
 	}
 	switch {
 	case err != nil:
-		return errors.Join(err, errors.New("the restore is not complete: the same command goes on with what is missing"))
+		return errors.Join(err, errors.New("the restore is not complete: run it again to restore what is missing"))
 	case left != nil:
 		return errors.Join(errors.New("the restore has left something out"), left)
 	case plan.Changes() == 0:

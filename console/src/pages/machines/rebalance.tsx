@@ -140,13 +140,13 @@ function Progress({ now: { running, active }, request, may }: { now: Rebalancing
   const text = `${results.length} of ${count(rows.length, "move")} done`;
   return (
     <Card title={running ? "Moving pods" : "The last rebalancing"} flush
-      actions={may && running && !cancelled && <Button small onClick={callOff}>Call off the rest</Button>}>
+      actions={may && running && !cancelled && <Button small onClick={callOff}>Cancel the rest</Button>}>
       {running && (
         <div class="stack tight card-body">
           <strong>{text}</strong>
           <Meter label="Progress of the moves" value={results.length} max={rows.length} text={text} tone="busy" />
           <p class="soft small">
-            {cancelled ? "It is called off. A pod that has stopped already completes its move."
+            {cancelled ? "It is cancelled. A pod that has stopped already completes its move."
               : accepted ? "It goes on if you close this page."
                 : "It waits for the leader. If that lasts, there is no quorum, or the leader runs an older version."}
           </p>

@@ -51,7 +51,7 @@ export function Unasked({ unasked = {} }: Pick<KeptData, "unasked">) {
   return (
     <>
       {Object.entries(unasked).map(([peer, why]) => (
-        <Note key={peer} tone="warn">What {peer} keeps is not known, and may be newer: {why}.</Note>
+        <Note key={peer} tone="warn">The kept data on {peer} cannot be listed, and may be newer: {why}.</Note>
       ))}
     </>
   );

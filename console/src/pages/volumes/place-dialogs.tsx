@@ -90,7 +90,7 @@ function Costs({ promotion: { peer, away, removed, waits = "", unfenced, volumes
       </p>
       {chosen.map(({ peer: on, at }, i) => (
         <p key={i}>
-          <strong>{volumes[i]?.claim}</strong> would go on at {on},{" "}
+          <strong>{volumes[i]?.claim}</strong> would fail over to {on},{" "}
           {at ? <>with the changes up to {moment(at)} (<Ago time={at} />).</> : "from a copy of an unknown time."}
         </p>
       ))}
