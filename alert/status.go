@@ -66,26 +66,29 @@ func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 	if s.err != nil {
 		all = append(all, plan.Problem{
 			ID: "alerts/settings", Severity: plan.Warning, What: "the settings of alerts cannot be used: " + s.err.Error(),
-			Do: "correct them, then try them: `rookery alerts test`",
+			Do: "correct them, then run `rookery alerts test`",
 		})
 	}
 	if a.cfg.Own != nil && s.source == fromConfigMap {
 		all = append(all, plan.Problem{
-			ID: "alerts/unused/" + a.cfg.Self, Severity: "remark", Do: "remove one of the two",
+			ID: "alerts/unused/" + a.cfg.Self, Severity: "remark",
+			Do:   "remove alerts-file from that peer's configuration, or delete the ConfigMap",
 			What: fmt.Sprintf("the alerts-file of %s is not used, because there is %s", a.cfg.Self, fromConfigMap),
 		})
 	}
 	if a.unsaved != nil {
 		all = append(all, plan.Problem{
-			ID: "alerts/file/" + a.cfg.Self, Severity: plan.Warning, Do: "make room on that disk, or repair it",
-			What: fmt.Sprintf("%s cannot write down which alerts were sent, and may repeat some after a restart: %v", a.cfg.Self, a.unsaved),
+			ID: "alerts/file/" + a.cfg.Self, Severity: plan.Warning, Do: "free disk space on " + a.cfg.Self + ", " +
+				"or repair its disk",
+			What: fmt.Sprintf("%s cannot record which alerts were sent, and may repeat some after a restart: %v",
+				a.cfg.Self, a.unsaved),
 		})
 	}
 	return all
 }
 
 func (s Status) failing() (all []plan.Problem) {
-	const cure = "check the uplink and the settings, then try them: `rookery alerts test`"
+	const cure = "check the uplink and the settings, then run `rookery alerts test`"
 	for _, o := range s.Receivers {
 		what := fmt.Sprintf("alerts do not reach the receiver %s (%d waiting)", o.Name, o.Waiting)
 		if o.Refused > 0 {

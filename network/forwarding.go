@@ -124,7 +124,7 @@ func likelyCause(ctx context.Context, pods netip.Prefix, unrepaired error) *caus
 		return &cause{"probably because of a firewall rule in " + strings.Join(names, " or "), strings.Join(cures, "; ")}
 	}
 	if err = errors.Join(unrepaired, err); err != nil {
-		return &cause{"and the repair fails: " + oneLine(err), "see the log of rookery there; the repair is tried again"}
+		return &cause{"and the repair fails: " + oneLine(err), "read `journalctl -u rookery` on that peer; the repair is retried"}
 	}
 	return unknownCause()
 }

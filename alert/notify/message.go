@@ -173,7 +173,7 @@ func paragraph(e plan.Event) string {
 		text += "  What to do: " + Line(e.Problem.Do, 1000) + "\n"
 	}
 	if e.Flapping {
-		text += "  It comes and goes. Its end is told when it has stayed away.\n"
+		text += "  This problem is flapping. It is reported as resolved once it stops recurring.\n"
 	}
 	return text
 }

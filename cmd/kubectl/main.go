@@ -8,6 +8,7 @@ package main
 import (
 	"os"
 
+	"github.com/spf13/cobra"
 	"k8s.io/cli-runtime/pkg/genericclioptions"
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 	_ "k8s.io/client-go/plugin/pkg/client/auth"
@@ -39,19 +40,24 @@ func main() {
 		util.CheckErr(err)
 	}
 	util.BehaviorOnFatal(exitWith)
+	if err := cli.RunNoErrOutput(newKubectl(os.Args, streams)); err != nil {
+		util.CheckErr(err)
+	}
+}
+
+// newKubectl builds the tree of commands. If args name a plugin, it runs that instead.
+func newKubectl(args []string, streams genericiooptions.IOStreams) *cobra.Command {
 	// As cmd.NewDefaultKubectlCommand, which keeps the flags that name the cluster to itself.
 	config := genericclioptions.NewConfigFlags(true).WithDeprecatedPasswordFlag().
 		WithDiscoveryBurst(300).WithDiscoveryQPS(50).WithWarningPrinter(streams)
 	kubectl := cmd.NewDefaultKubectlCommandWithArgs(cmd.KubectlOptions{
 		PluginHandler: cmd.NewDefaultPluginHandler(plugin.ValidPluginFilenamePrefixes),
-		Arguments:     os.Args, ConfigFlags: config, IOStreams: streams,
+		Arguments:     args, ConfigFlags: config, IOStreams: streams,
 	})
 	drainVolumesToo(kubectl, config, streams)
 	knowUpdates(kubectl, config, streams)
 	checkManifests(kubectl, os.Stderr)
-	if err := cli.RunNoErrOutput(kubectl); err != nil {
-		util.CheckErr(err)
-	}
+	return kubectl
 }
 
 // exitWith ends the process for a command that has failed.

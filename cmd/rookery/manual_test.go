@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )
 
@@ -133,6 +134,12 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 	if t.Logf("%d commands on %d pages", checked, len(pages)); checked < 100 {
 		t.Error("so few that the pages cannot have been read as they are meant")
 	}
+}
+
+// Every verb and flag that a message quotes exists. The carried programs have this test for theirs.
+func TestCommandsOfMessagesExist(t *testing.T) {
+	root := rootCommand()
+	clitest.Quoted(t, "../..", func(args []string) error { return exists(root, args) })
 }
 
 func TestAWrongCommandOnAPageIsFound(t *testing.T) {

@@ -289,7 +289,7 @@ test("promotes the copy of a volume that waits", { tag: ["@fault", "@soak"] }, a
   await expect(admin.getByRole("main")).toContainText("the files of its claim data are on h3, which does not answer");
   await expect(button(admin, "Undo the update")).toBeHidden();
   await admin.goto(`#/volume/${namespace}/data`);
-  await expect(admin.getByRole("alert").filter({ hasText: "its claim says so" })).toBeVisible(patient);
+  await expect(admin.getByRole("alert").filter({ hasText: "its claim disables failover" })).toBeVisible(patient);
   await accessible(admin);
   await button(admin, "Promote a copy").click();
   await expect(dialog(admin)).toContainText(/What was written later.*Turn h3 off first/);

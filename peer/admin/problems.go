@@ -57,6 +57,9 @@ func OnPeer(peer, part, severity, what, do string) Problem {
 	return Problem{ID: PeerID(peer, part), Severity: severity, What: "on " + peer + ", " + what, Do: do}
 }
 
+// ReadLog is what to do about a problem of a peer if only its log says more.
+func ReadLog(peer string) string { return "read the log on " + peer + ": `journalctl -u rookery`" }
+
 // Away is the part of [PeerID] for a peer that does not answer.
 const Away = "away"
 

@@ -127,8 +127,8 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 			all = append(all, problem)
 		}
 	}
-	failed("acme-records", "challenges of ACME that are over are not removed",
-		"mend that, and it is tried again; or remove the records by hand, "+
+	failed("acme-records", "the TXT records of finished ACME challenges cannot be removed",
+		"check the DNS server and the ingress-acme-dns settings; or remove the records by hand, "+
 			"and delete the ConfigMap kube-system/"+acme.Records, k.leftover.Load())
 	status := k.cfg.CA.Status()
 	failed("lan-ca", "the CA of the LAN is not used, so browsers warn",
@@ -137,10 +137,9 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 		return all
 	}
 	if leader != "" { // else no write works, and that is told
-		failed("lan-ca/read", "changes of the LAN's CA are not read", "mend that there; it is tried again by itself",
-			k.unread.Load())
-		failed("lan-ca/write", "the CA of the LAN does not follow the peers' addresses",
-			"mend that there; it is tried again by itself", k.untended.Load())
+		do := "it is retried automatically; if this lasts, " + admin.ReadLog(self)
+		failed("lan-ca/read", "the Secret of the LAN's CA cannot be read", do, k.unread.Load())
+		failed("lan-ca/write", "the CA of the LAN cannot be updated with the peers' addresses", do, k.untended.Load())
 	}
 	if k.cfg.Zone != "" && k.cfg.Zone != status.Scope.Zone {
 		failed("lan-ca/zone", "browsers warn of names in the LAN's zone", "give every peer the same lan-zone",
@@ -150,8 +149,8 @@ func (k *Keeper) Problems() (all []admin.Problem) {
 		all = append(all, admin.Problem{
 			ID: "cluster/lan-ca", Severity: admin.Remark,
 			What: "the CA of the LAN is now for " + status.Scope.String() +
-				"; devices that imported it earlier warn of what is new",
-			Do: "replace it there with what `rookery lan-ca` prints",
+				"; devices that imported it earlier show a warning for the new names and addresses",
+			Do: "import it again on those devices: `rookery lan-ca` prints it",
 		})
 	}
 	return all

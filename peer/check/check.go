@@ -211,8 +211,9 @@ func Btrfs() Finding {
 	f := Finding{What: "replicated volumes", Level: OK, Found: "on btrfs, copied every 10 s"}
 	if _, err := exec.LookPath("mkfs.btrfs"); err != nil {
 		f.Level = Warn
-		f.Found = "in plain directories, as mkfs.btrfs is missing: copied every 5 minutes, while their pods stand still for a moment"
-		f.Cure = "apt install btrfs-progs, before this machine gets the first one. " +
+		f.Found = "in plain directories, as mkfs.btrfs is missing: copied every 5 minutes, " +
+			"and their pods are frozen during the copy"
+		f.Cure = "apt install btrfs-progs, before this machine gets its first replicated volume. " +
 			"Where there is no btrfs (RHEL), see docs/guides/storage.md"
 	}
 	return f
@@ -239,7 +240,8 @@ type Versions struct {
 }
 
 // Hangs is the cure of an engine that answers, but not about all of its containers.
-const Hangs = "one of its containers hangs, and the others run on: look for storage that does not answer (`ps -eo state,pid,args | grep ^D`), and mend or unmount it"
+const Hangs = "a container probably hangs on a disk or network share: find it with `ps -eo state,pid,args | grep ^D`, " +
+	"then reconnect or unmount that storage"
 
 // Engine tells whether Podman answers, is new enough and can run containers here.
 func Engine(ctx context.Context, rt runtime.Runtime, socket string, versions Versions) (all []Finding) {
@@ -257,7 +259,7 @@ func Engine(ctx context.Context, rt runtime.Runtime, socket string, versions Ver
 	}
 	all = append(all, f)
 	for _, lack := range versions.Lacks(info) {
-		all = append(all, Finding{"podman " + info.Version, Warn, lack, "rookery runs with it all the same"})
+		all = append(all, Finding{"podman " + info.Version, Warn, lack, "upgrade Podman if you need that; everything else works"})
 	}
 	return append(append(all, cgroups(info), limits()), Controllers(runtime.UnenforcedBy(rt))...)
 }

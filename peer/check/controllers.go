@@ -22,11 +22,13 @@ const (
 func controllers(u runtime.Unenforced, root string) (all []Finding) {
 	if u.Memory {
 		all = append(all, Finding{MemoryLimits, Warn,
-			"not enforced, as the kernel runs without the memory cgroup: one pod can use up the machine's memory, and what pods use is estimated",
+			"not enforced, as the kernel runs without the memory cgroup: one pod can use up the machine's memory, " +
+				"and memory usage is estimated",
 			enable(root, "memory", "CONFIG_MEMCG")})
 	}
 	if swaps, _ := os.ReadFile(root + "/proc/swaps"); u.Swap && strings.Count(string(swaps), "\n") > 1 { // below its heading
-		all = append(all, Finding{"swap limits", Warn, "not enforced, as the kernel does not account swap: a pod at its memory limit swaps and is not ended",
+		all = append(all, Finding{"swap limits", Warn, "not enforced, as the kernel does not account swap: " +
+			"a pod at its memory limit swaps instead of being killed",
 			"turn swap off, or " + bootWith(root, "swapaccount=1")})
 	}
 	switch {

@@ -26,7 +26,7 @@ func (h held) Info(ctx context.Context) (runtime.Info, error) {
 func TestEngineHeldUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := Engine(t.Context(), held{}, "podman.sock", Versions{})
-		if FirstFatal(all[:1]) != nil || all[0].Level != Warn || !strings.Contains(all[0].Found, "does not say what it is") || all[0].Cure != Hangs {
+		if FirstFatal(all[:1]) != nil || all[0].Level != Warn || !strings.Contains(all[0].Found, "`podman info` times out") || all[0].Cure != Hangs {
 			t.Errorf("one container hangs: %+v", all)
 		}
 		all = Engine(t.Context(), held{ping: context.DeadlineExceeded}, "podman.sock", Versions{})

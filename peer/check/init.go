@@ -23,7 +23,8 @@ func Init(ctx context.Context) Finding {
 	defer cancel()
 	out, err := exec.CommandContext(ctx, "systemctl", "show", "--property=Environment,ExecStart", "podman.service").Output()
 	if err != nil {
-		return Finding{"podman.service", Warn, "systemd does not say how it runs it: " + err.Error(), "see `systemctl status podman.service`"}
+		return Finding{"podman.service", Warn, "its systemd unit cannot be read: " + err.Error(),
+			"see `systemctl status podman.service`"}
 	}
 	return podmanLog(string(out))
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // errHeldUp says that the engine answers a ping, and does not say what it is.
-var errHeldUp = errors.New("answers, but does not say what it is")
+var errHeldUp = errors.New("answers a ping, but `podman info` times out")
 
 // ask asks the engine what it is, with more patience once the machine has shown to be slow.
 func ask(ctx context.Context, rt runtime.Runtime) (runtime.Info, error) {

@@ -76,7 +76,7 @@ func (k *Kubelet) secured(l net.Listener) net.Listener {
 func (k *Kubelet) failed(err error) {
 	cure := "set another port with kubelet-port (0 turns it off)"
 	if errors.Is(err, syscall.EADDRINUSE) {
-		cure = "see who has it with `ss -lntp` and stop it (perhaps a kubelet), or " + cure
+		cure = "find the program on that port with `ss -lntp` and stop it (perhaps a kubelet), or " + cure
 	}
 	k.unopened.Store(&admin.Problem{
 		ID:   admin.PeerID(k.Self, "kubelet-port"),

@@ -46,9 +46,10 @@ func problems(entries []entry) (all []admin.Problem) {
 			continue
 		case e.Newer == "":
 			p.What = fmt.Sprintf("%s %s/%s cannot get a newer %s: %s", e.Kind, e.Namespace, e.Name, tagged(e.Ref), e.Waits)
-			p.Do = "check where its image is from, the uplink and its imagePullSecrets, or remove its annotation " + Annotation
+			p.Do = "check its image's registry, the uplink and its imagePullSecrets, or remove its annotation " + Annotation
 		case e.Stuck:
-			p.Severity, p.Do = admin.Warning, "mend that, or remove its annotation "+Annotation
+			p.Severity, p.Do = admin.Warning, fmt.Sprintf("check the image with `rookery image list`, or turn its updates off: "+
+				"`rookery -n %s annotate %s %s %s-`", e.Namespace, strings.ToLower(e.Kind), e.Name, Annotation)
 		}
 		if !slices.ContainsFunc(all, func(other admin.Problem) bool { return other.ID == p.ID }) {
 			all = append(all, p)
@@ -60,7 +61,7 @@ func problems(entries []entry) (all []admin.Problem) {
 	if len(refs) > 0 {
 		all = append(all, admin.Problem{
 			ID: "cluster/newer-images", Severity: admin.Remark, What: "there are newer images for " + strings.Join(refs, ", "),
-			Do: "`rookery image list` names the workloads; the annotation " + Annotation + " on one takes them",
+			Do: "`rookery image list` names the workloads; to update one automatically, annotate it with " + Annotation,
 		})
 	}
 	return all

@@ -96,13 +96,14 @@ func unreported(p admin.PeerInfo, err error) admin.Problem {
 	if errors.Is(err, errOlder) {
 		return admin.Problem{
 			ID: admin.PeerID(p.Name, "report"), Severity: admin.Remark,
-			What: fmt.Sprintf("peer %s has an older rookery (%s), which does not tell the others of its problems", p.Name, p.Version),
-			Do:   "run `rookery status` there, or update it: `rookery upgrade`",
+			What: fmt.Sprintf("peer %s has an older rookery (%s), which does not report its problems to the other peers",
+				p.Name, p.Version),
+			Do: "run `rookery status` there, or update it: `rookery upgrade`",
 		}
 	}
 	return admin.Problem{
 		ID: admin.PeerID(p.Name, "report"), Early: admin.Hidden, Patience: time.Minute,
-		What: fmt.Sprintf("peer %s lives, and does not say how it is: %v", p.Name, err), Do: "see the log of rookery there",
+		What: fmt.Sprintf("peer %s is up, but does not report its health: %v", p.Name, err), Do: admin.ReadLog(p.Name),
 	}
 }
 

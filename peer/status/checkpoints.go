@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -20,14 +19,11 @@ func (c comparison) checkpoints() (all []admin.Problem) {
 }
 
 func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
-	command := func(verb string) string {
-		return fmt.Sprintf("rookery -n %s %s checkpoint %s", cp.Namespace, verb, cp.Name)
-	}
 	switch status := cp.Status; {
 	case status.Phase == checkpoint.Skipped && len(status.Volumes) > 0 && !cp.Blocks() && !c.superseded(cp):
 		return admin.Problem{
 			ID: "skipped", What: reasoned("was not taken, so its update cannot be undone with its data", status.Message),
-			Do:   "correct that before the next update; `" + command("delete") + "` ends this warning, as a day does",
+			Do:   "check its volumes with `rookery volumes` before the next update. " + dismissal(cp),
 			Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the Checkpoint"},
 		}
 	case cp.Blocks() && cp.LeaderUndoes() && c.isLast(cp):
@@ -37,35 +33,36 @@ func (c comparison) ofCheckpoint(cp *checkpoint.Checkpoint) admin.Problem {
 		}
 		return admin.Problem{
 			ID: "skipped", What: reasoned("was not taken, so its update was not started", status.Message, strings.Join(left, "; ")),
-			Do: "correct that and update again, or update without a checkpoint: annotate the workload with `" +
-				checkpoint.OptOutAnnotation + "=off` first. `" + command("delete") + "` ends this warning, as a day does",
+			Do: "check its volumes with `rookery volumes`, and update again. To skip the checkpoint, annotate the workload with `" +
+				checkpoint.OptOutAnnotation + "=off` first. " + dismissal(cp),
 			Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the Checkpoint"},
 		}
 	case status.Phase == checkpoint.Restoring:
 		return admin.Problem{
 			ID: "restore", Severity: admin.Critical, Early: admin.Remark, Patience: busyTime,
 			What: reasoned("is being restored, and its pods wait", status.Message),
-			Do: "correct that, and it goes on by itself. `" + command("delete") + "` gives it up, " +
-				"with some claims back and others not",
+			Do: "wait, or check its volumes with `rookery volumes`. " + command("delete checkpoint", cp) + " aborts the restore, " +
+				"which may leave only some claims restored",
 		}
 	case status.Phase == checkpoint.Held:
 		return admin.Problem{
 			ID: "held", Severity: admin.Critical, Early: admin.Remark, Patience: busyTime,
 			What: reasoned("is restored, and its pods wait until the version from before the update is back", status.Message),
-			Do: "run the undo again; or put that version back, and run `" + command("patch") +
-				` --type merge -p '{"spec":{"restore":{"release":true}}}'` + "`",
+			Do: "run the undo again; or put that version back, and run " +
+				command("patch checkpoint", cp, `--type merge -p '{"spec":{"restore":{"release":true}}}'`),
 		}
 	case cp.Asks():
 		return admin.Problem{
 			ID: "restore", Early: admin.Hidden, Patience: settleTime,
-			What: "is asked to be restored, and that has not begun",
-			Do: "run the undo again; or withdraw the request: `" + command("patch") +
-				` --type merge -p '{"spec":{"restore":null}}'` + "`",
+			What: "has a restore request that has not started",
+			Do: "run the undo again; or withdraw the request: " +
+				command("patch checkpoint", cp, `--type merge -p '{"spec":{"restore":null}}'`),
 		}
 	case status.Phase == checkpoint.Armed && cp.Pending() && status.Message != "":
 		return admin.Problem{
 			ID: "armed", Early: admin.Hidden, Patience: settleTime, What: reasoned("could not be taken now", status.Message),
-			Do: "correct that, or its update " + map[bool]string{true: "is taken back", false: "goes on without it"}[cp.Spec.Required],
+			Do: "check its volumes with `rookery volumes`; if this lasts, its update " +
+				map[bool]string{true: "is rolled back", false: "runs without a checkpoint"}[cp.Spec.Required],
 		}
 	}
 	return admin.Problem{}

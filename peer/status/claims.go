@@ -49,7 +49,8 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		}
 		all = append(all, admin.Problem{
 			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime,
-			What: what, Do: fmt.Sprintf("`rookery -n %s describe pvc %s`", claim.Namespace, claim.Name),
+			What: what, Do: "check its storageClassName against `rookery get storageclasses`, " +
+				"and its events: " + command("describe pvc", claim),
 		})
 	}
 	return all

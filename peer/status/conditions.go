@@ -24,7 +24,7 @@ func (c comparison) conditions() (all []admin.Problem) {
 				why, patience = reasoned("it is not ready to use", c.warning(obj)), rebootTime
 			}
 		case why == "" && len(listed(status, "parents")) == 0 && slices.Contains([]string{"HTTPRoute", "GRPCRoute", "TLSRoute"}, obj.GetKind()):
-			why = "no Gateway has taken it: see its parentRefs"
+			why = "no Gateway has accepted it: check its parentRefs"
 		}
 		if why != "" {
 			all = append(all, c.about(obj.GetKind(), obj, admin.Problem{What: "does not work: " + why, Early: admin.Hidden, Patience: patience}))
@@ -72,7 +72,7 @@ func (c comparison) storage() (all []admin.Problem) {
 			problems = append(problems, admin.Problem{
 				ID: "claim/" + name + "/size", Early: admin.Hidden, Patience: busyTime,
 				What: reasoned(fmt.Sprintf("claim %s asks for %s and has %s", name, want, has), c.warning(claim)),
-				Do:   fmt.Sprintf("`rookery -n %s describe pvc %s`", claim.Namespace, claim.Name),
+				Do:   "its events say why it is not expanded: " + command("describe pvc", claim),
 			})
 		}
 		for _, p := range problems {

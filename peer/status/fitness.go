@@ -10,18 +10,20 @@ import (
 
 // unfit is the problem of a peer that has a fault, or had one when it was last heard.
 func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
-	ports := fmt.Sprintf("look at its load, and at what may block %d/tcp between it and the other peers", f.Ports.API)
+	ports := fmt.Sprintf("check the load of %s, and that no firewall blocks %d/tcp to the other peers", peer.Name, f.Ports.API)
 	cure := map[fitness.Ability]string{
-		fitness.Disk: "see `dmesg`, `df -h` and `df -i` there; free some space, or repair or replace the disk and reboot",
-		fitness.Containers: "there: `systemctl restart podman.socket podman.service`, then `rookery check --pod`; " +
-			"see that /run has room, and that runc or crun runs",
-		fitness.Network: "run `rookery check` and `rookery net check` there",
+		fitness.Disk: "check `dmesg`, `df -h` and `df -i` on " + peer.Name + "; free some space, " +
+			"or repair or replace the disk and reboot",
+		fitness.Containers: "on " + peer.Name + ", run `systemctl restart podman.socket podman.service`, " +
+			"then `rookery check --pod`; " +
+			"check that /run has free space, and that runc or crun works",
+		fitness.Network: "run `rookery check` and `rookery net check` on " + peer.Name,
 		fitness.State:   ports, fitness.Lease: ports,
 	}
 	p := admin.Problem{
 		ID: admin.PeerID(peer.Name, admin.Unfit), Severity: admin.Critical, Patience: electionTime,
 		What: fmt.Sprintf("peer %s cannot do its work: %s. ", peer.Name, peer.Fault.Cause),
-		Do:   cmp.Or(cure[peer.Fault.Ability], "see the log of rookery there"),
+		Do:   cmp.Or(cure[peer.Fault.Ability], admin.ReadLog(peer.Name)),
 	}
 	if peer.Fault.Cause == fitness.Forked {
 		p.Do = fmt.Sprintf("stop the clone. If this lasts for two minutes more, stop rookery on %s, move the folder raft out "+
@@ -35,10 +37,10 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		}
 		p.What += "Other peers take its addresses, and the pods that can run elsewhere"
 	case fitness.Spared:
-		p.What += "Nothing is moved, because no other peer would do better"
+		p.What += "Nothing is moved, because no other peer is healthier"
 	case fitness.Recovering:
 		p.What = fmt.Sprintf("peer %s works again (before, %s), and gets no new pods yet", peer.Name, peer.Fault.Cause)
-		p.Severity, p.Do = admin.Warning, "nothing: it takes pods when it has been steady for 30 s"
+		p.Severity, p.Do = admin.Warning, "nothing: it gets pods again after 30 s without a fault"
 	default:
 		p.What += "Since then it has stopped answering"
 	}

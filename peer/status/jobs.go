@@ -43,8 +43,7 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
 		return admin.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
-			Do: fmt.Sprintf("its last lines: `rookery crashes -n %s %s`; this is shown until that Job is deleted or a later run succeeds",
-				job.Namespace, workloadOf(job)),
+			Do:   failedJobAdvice(job),
 			Cure: failedJobCure(job),
 		}, end.Type == batchv1.JobFailed
 	}
@@ -62,14 +61,6 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	p, stuck := c.stuck(slices.DeleteFunc(slices.Clone(pods), func(pod *corev1.Pod) bool { return pod.Status.Phase != corev1.PodPending }))
 	p.What = reasoned("does not start", p.What)
 	return p, stuck
-}
-
-// workloadOf is the name under which crashes of a Job are kept.
-func workloadOf(job *batchv1.Job) string {
-	if ref := metav1.GetControllerOfNoCopy(job); ref != nil && ref.Kind == "CronJob" {
-		return ref.Name
-	}
-	return job.Name
 }
 
 // lastFailure says how the container of a Job has ended that failed last; empty if its pods are gone.
@@ -106,7 +97,7 @@ func (c comparison) cronJobs() (all []admin.Problem) {
 			p := admin.Problem{ID: "schedule", Early: admin.Hidden, Patience: settleTime}
 			why := c.warning(cron)
 			if len(cron.Status.Active) > 0 && cron.Spec.ConcurrencyPolicy == batchv1.ForbidConcurrent {
-				why, p.Patience = "the run before has not ended", time.Hour
+				why, p.Patience = "the previous run is still active", time.Hour
 			}
 			p.What = reasoned("was due at "+due.Local().Format(time.DateTime)+", and has not run", why)
 			all = append(all, c.about("CronJob", cron, p))
@@ -152,7 +143,8 @@ func unsuccessful(cron *batchv1.CronJob) (p admin.Problem, is bool) {
 	}
 	p = admin.Problem{
 		What: "has had no successful run since " + success.Local().Format(time.DateTime), Early: admin.Hidden,
-		Do: fmt.Sprintf("`rookery crashes -n %[1]s %[2]s`; `rookery -n %[1]s describe cronjob %[2]s`", cron.Namespace, cron.Name),
+		Do: fmt.Sprintf("read its log with `rookery crashes -n %s %s`, and its events with %s",
+			cron.Namespace, cron.Name, command("describe cronjob", cron)),
 	}
 	if len(cron.Status.Active) == 0 {
 		p.Cure = runNow()

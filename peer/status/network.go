@@ -17,21 +17,23 @@ func (f Facts) address() []admin.Problem {
 		return nil
 	}
 	if a.Unread != nil {
-		return []admin.Problem{f.own("address", admin.Warning, fmt.Sprintf("the addresses of %s are not known: %v", self, a.Unread), "see `ip address` there")}
+		return []admin.Problem{f.own("address", admin.Warning, fmt.Sprintf("the addresses of %s are not known: %v",
+			self, a.Unread), "check `ip address` on "+self)}
 	}
 	if slices.Contains(a.Have, a.Given.Unmap()) {
 		return nil
 	}
 	return []admin.Problem{f.own("address", admin.Critical,
-		fmt.Sprintf("the others look for %s at %s, its advertise-address, which its machine does not have (it has %v)", self, a.Given, a.Have),
-		"give the machine that address again; or change advertise-address, or leave it out, in rookery's configuration there, and restart rookery")}
+		fmt.Sprintf("the advertise-address of %s is %s, which its machine does not have (it has %v)", self, a.Given, a.Have),
+		"give the machine that address again; or change or remove advertise-address in its configuration, and restart rookery")}
 }
 
 func (f Facts) network() (all []admin.Problem) {
 	self := f.Status.Peer
 	if f.Unrouted != "" {
-		all = append(all, f.own("routes", admin.Critical, fmt.Sprintf("pods of %s may not reach those of others: %s", self, f.Unrouted),
-			"mend that, it is tried again every few seconds; if that machine cannot do it, `rookery net use wireguard` works on every machine"))
+		all = append(all, f.own("routes", admin.Critical, fmt.Sprintf("pods of %s may not reach pods on other peers: %s",
+			self, f.Unrouted),
+			"run `rookery check` on "+self+"; or switch to a network that works on every machine: `rookery net use wireguard`"))
 	}
 	for _, peer := range f.Status.Peers {
 		if other, lives := f.Others[peer.Name]; lives {
@@ -52,9 +54,9 @@ func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
 		p.Do = fmt.Sprintf("look at the cables, switches and firewalls between the two: %d/tcp, %d/tcp and udp, and %d/udp have to pass",
 			f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard)
 	case other.Unmet != nil:
-		p.What = fmt.Sprintf("peers %s and %s cannot dial each other: they do not reach each other directly, "+
-			"for pods, logs or the cluster's state: %s", a, b, other.Unmet)
-		p.Do = fmt.Sprintf("let one of the two be dialled: its firewall or router has to let in %d/tcp, %d/tcp and udp, and %d/udp",
+		p.What = fmt.Sprintf("peers %s and %s cannot dial each other: pod traffic, logs and replication "+
+			"have no direct path: %s", a, b, other.Unmet)
+		p.Do = fmt.Sprintf("in the firewall or router of one of the two, open %d/tcp, %d/tcp and udp, and %d/udp",
 			f.Ports.API, f.Ports.Gossip, f.Ports.WireGuard)
 	case f.Status.Network == "wireguard" || !peer.Hidden && other.Undialled == "":
 		if !other.Silent {
@@ -72,7 +74,7 @@ func (f Facts) between(peer admin.PeerInfo, other Other) []admin.Problem {
 		}
 		p.What = fmt.Sprintf("pods of %s and of %s may not reach each other: %s cannot dial %s, and the network %s needs both directions",
 			a, b, who, whom, f.Status.Network)
-		p.Do = fmt.Sprintf("`rookery net use wireguard`, which does with one; or let %s be dialled", whom)
+		p.Do = fmt.Sprintf("run `rookery net use wireguard`, which needs only one direction; or open the firewall of %s", whom)
 	}
 	return []admin.Problem{p}
 }

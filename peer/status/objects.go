@@ -1,7 +1,6 @@
 package status
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -124,14 +123,14 @@ func accepted(obj metav1.Object) bool {
 // about completes a problem of an object. p.What goes on from the object's name, p.ID from the object's ID; without a
 // cure, describing the object is one.
 func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin.Problem {
-	name, lower, in := obj.GetName(), strings.ToLower(kind), ""
+	name, lower := obj.GetName(), strings.ToLower(kind)
 	if obj.GetNamespace() != "" {
-		name, in = obj.GetNamespace()+"/"+name, "-n "+obj.GetNamespace()+" "
+		name = obj.GetNamespace() + "/" + name
 	}
 	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
 	p.Object = objectOf(kind, obj)
 	if p.Do == "" {
-		p.Do = fmt.Sprintf("`rookery %sdescribe %s %s`", in, lower, obj.GetName())
+		p.Do = "check its settings and events: " + command("describe "+lower, obj)
 	}
 	if accepted(obj) || c.accepting[obj.GetNamespace()] {
 		p.Severity = admin.Remark
@@ -148,11 +147,14 @@ func reasoned(parts ...string) string {
 func (c comparison) undeleted() (all []admin.Problem) {
 	check := func(kind string, obj metav1.Object, why string) {
 		if at := obj.GetDeletionTimestamp(); at != nil && at.Time.Before(c.Now) { // that of a pod is the end of its grace period
+			var do string
 			if why == "" && len(obj.GetFinalizers()) > 0 {
 				why = "it waits for the finalizers " + strings.Join(obj.GetFinalizers(), ", ")
+				do = "start the controller that owns them; if it is gone for good, skip its cleanup: " +
+					command("patch "+strings.ToLower(kind), obj, `-p '{"metadata":{"finalizers":null}}'`)
 			}
 			all = append(all, c.about(kind, obj, admin.Problem{
-				ID: "deleted", Early: admin.Hidden, Patience: busyTime, What: reasoned("was deleted, and does not go", why),
+				ID: "deleted", Early: admin.Hidden, Patience: busyTime, What: reasoned("is stuck in Terminating", why), Do: do,
 			}))
 		}
 	}

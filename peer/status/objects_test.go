@@ -91,7 +91,7 @@ func TestObjects(t *testing.T) {
 	}{
 		"healthy": {func(*Objects) {}, ""},
 		"starting": {func(o *Objects) { unready(o, time.Second) },
-			"deployment/shop/web critical hidden: they take long"},
+			"deployment/shop/web critical hidden: its pods are slow"},
 		"not ready, with an event": {func(o *Objects) { unready(o, time.Hour); warns(o, "probe") },
 			"deployment/shop/web critical : has 0 of 1 pods ready: pod web-1-x: Failed: probe"},
 		"between two crashes": {func(o *Objects) {
@@ -126,7 +126,7 @@ func TestObjects(t *testing.T) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{Type: "ReplicaFailure", Status: "True", Message: "no such account"}}
 		}, "deployment/shop/web critical : has 0 of 1 pods ready: no such account"},
 		"for no known reason": {func(o *Objects) { o.Deployments[0].Spec.Replicas = new(int32(2)) },
-			"deployment/shop/web warning hidden: has 1 of 2 pods ready: no more are created"},
+			"deployment/shop/web warning hidden: has 1 of 2 pods ready: the missing pods are not being created"},
 		"in a rolling update": {func(o *Objects) { o.Deployments[0].Spec.Replicas, o.Deployments[0].Status.Replicas = new(int32(2)), 1 }, ""},
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{Type: "Progressing", Status: "False", Message: "taken back"}}
@@ -141,7 +141,7 @@ func TestObjects(t *testing.T) {
 				pod.CreationTimestamp, pod.Status = ago(time.Minute), corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}
 				o.Pods = append(o.Pods, pod)
 			}
-		}, "deployment/shop/web warning : loses pod after pod: pod web-1-x: Evicted"},
+		}, "deployment/shop/web warning : has pods that keep failing: pod web-1-x: Evicted"},
 		"no such Node": {func(o *Objects) { o.Pods, o.Deployments[0].Spec.Template.Spec.NodeName = nil, "pi4" },
 			"deployment/shop/web critical : its nodeName is pi4"},
 		"an init container waits": {func(o *Objects) {
@@ -186,7 +186,7 @@ func TestObjects(t *testing.T) {
 			o.Deployments = nil
 		}, ""},
 		"a pod of nobody": {func(o *Objects) { o.Deployments, unready(o, time.Hour).OwnerReferences = nil, nil },
-			"pod/shop/web-1-x warning : nothing says why"},
+			"pod/shop/web-1-x warning : reports no reason"},
 		"a pod that does not go": {func(o *Objects) {
 			o.Deployments, o.Pods[0].DeletionTimestamp, o.Pods[0].Finalizers = nil, new(ago(time.Minute)), []string{"x.io/y"}
 		}, "pod/shop/web-1-x/deleted warning hidden: finalizers x.io/y"},
@@ -242,7 +242,7 @@ func TestObjects(t *testing.T) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](`{metadata: {namespace: shop, name: data,
  annotations: {rookery.io/folder: '{"path":"/srv/db","state":"orphaned"}'}}, status: {phase: Bound}}`))
 			o.Pods[0].Spec.Volumes = []corev1.Volume{{VolumeSource: claimref.Source("data")}}
-		}, "claim/shop/data/folder warning hidden: is no longer what /srv/db shows"},
+		}, "claim/shop/data/folder warning hidden: is disconnected from its folder /srv/db"},
 		"a claim does not grow": {func(o *Objects) {
 			o.Claims = append(o.Claims, parse[corev1.PersistentVolumeClaim](
 				`{metadata: {namespace: shop, name: data}, spec: {resources: {requests: {storage: 2Gi}}}, status: {phase: Bound, capacity: {storage: 1Gi}}}`))

@@ -17,15 +17,16 @@ func (f Facts) quorum() []admin.Problem {
 	}
 	p := admin.Problem{
 		ID: admin.QuorumID, Severity: admin.Critical, Patience: electionTime,
-		What: "there is no quorum: the peers run what they last knew, and nothing can be changed",
-		Do: "start or reconnect the missing peers; as soon as a majority of the voters is back, all heals by itself. " +
+		What: "there is no quorum: the peers keep their pods, but nothing can be changed",
+		Do: "start or reconnect the missing peers; the cluster recovers when a majority is back. " +
 			"If they are lost for good: `rookery recover`. If the cluster was restored from a backup meanwhile, do neither: " +
-			"stop the peers that are left of the lost one. Where machines have got other addresses and are not on one LAN: " +
-			"set `join: HOST`, one of them, in the configuration of the others, and restart those",
+			"stop the old cluster's peers. If the machines have new addresses and are not on one LAN: " +
+			"set `join: HOST` to one of them in the configuration of the others, and restart those",
 	}
 	if other := LeftBehind(f.Status); other != "" {
-		p.What = fmt.Sprintf("%s gets no changes of the cluster, and shows what it last knew; the other peers work", f.Status.Peer)
-		p.Do = "type commands on " + other + " until this peer is repaired"
+		p.What = fmt.Sprintf("%s receives no updates from the cluster, so what it shows may be stale; the other peers work",
+			f.Status.Peer)
+		p.Do = "run commands on " + other + " until this peer is repaired"
 	}
 	if missing := f.Status.Missing; len(missing) > 0 {
 		p.What += "; missing: " + strings.Join(missing, ", ")
@@ -45,10 +46,12 @@ func (f Facts) peers() (all []admin.Problem) {
 		switch peer.State {
 		case admin.Dead, admin.Left:
 			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
-			away.Do = "look at its power, cable and `systemctl status rookery`; if it is gone for good: `rookery peers remove " + peer.Name + "`"
+			away.Do = "check its power, cable and `systemctl status rookery`; if it is gone for good: `rookery peers remove " +
+				peer.Name + "`"
 			all = append(all, away)
 		case admin.Suspect:
-			away.What, away.Do = fmt.Sprintf("peer %s answers badly", peer.Name), "look at its network if that stays so"
+			away.What, away.Do = fmt.Sprintf("peer %s answers only intermittently",
+				peer.Name), "if this lasts, check its cable or Wi-Fi, and its load"
 			all = append(all, away)
 		}
 		if peer.Fault.Ability != "" {
@@ -60,7 +63,7 @@ func (f Facts) peers() (all []admin.Problem) {
 		if peer.Outdated {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer.Name, "version"),
-				What: fmt.Sprintf("peer %s has gone back to a rookery (%s) that does not know all that the cluster stores: "+
+				What: fmt.Sprintf("peer %s was downgraded to rookery %s, which cannot read all of the cluster's data: "+
 					"its pods may miss their Secrets, and it may not start again", peer.Name, peer.Version),
 				Do: fmt.Sprintf("install the version of the other peers on %s (`rookery peers` lists them)", peer.Name),
 			})
@@ -71,15 +74,15 @@ func (f Facts) peers() (all []admin.Problem) {
 
 // fullDisk says what becomes of a peer whose disk is nearly full.
 func fullDisk(peer admin.PeerInfo) admin.Problem {
-	means := "others lead in its place, and vote where they can; with no space at all it stops following the cluster after a while"
+	means := "it hands over leadership, and stops receiving the cluster's changes if the disk fills up"
 	if peer.Role == admin.Leader {
-		means = "it still leads, because the others cannot without it; when 16 MB are left, nothing can be changed in the cluster"
+		means = "no other peer can take over as leader; when 16 MB are left, nothing can be changed in the cluster"
 	}
 	return admin.Problem{
 		ID: admin.PeerID(peer.Name, "disk"), Severity: admin.Critical,
 		What: fmt.Sprintf("the disk of peer %s, which has its data directory, is nearly full: %s", peer.Name, means),
-		Do: fmt.Sprintf("free some space on %s (`df -h /var/lib/rookery` shows how much there is); "+
-			"when 128 MB have been free for a minute, all is as before", peer.Name),
+		Do: fmt.Sprintf("free space on %s until `df -h /var/lib/rookery` shows at least 128 MB; "+
+			"it recovers a minute later", peer.Name),
 	}
 }
 
@@ -89,7 +92,7 @@ func (f Facts) nodes() (all []admin.Problem) {
 		if peer.State != admin.Alive || peer.Witness || peer.Fitness == fitness.Unfit {
 			continue
 		}
-		p := admin.Problem{ID: admin.PeerID(peer.Name, "node"), Early: admin.Hidden, Do: "see the log of rookery on " + peer.Name}
+		p := admin.Problem{ID: admin.PeerID(peer.Name, "node"), Early: admin.Hidden, Do: admin.ReadLog(peer.Name)}
 		i := slices.IndexFunc(f.Nodes, func(n *corev1.Node) bool { return n.Name == peer.Name })
 		if i < 0 {
 			p.What = fmt.Sprintf("peer %s has no Node, and so gets no pods", peer.Name)
@@ -133,7 +136,7 @@ func (f Facts) voters() []admin.Problem {
 	case 2:
 		p.Early, p.Patience = admin.Remark, longTime
 		p.What = "this site has two peers: if the one that votes is lost, nothing can be changed and no pod is moved"
-		p.Do = "add a third one; a very small machine does as a witness (`rookery up --witness`)"
+		p.Do = "add a third peer; a very small machine is enough as a witness (`rookery up --witness`)"
 		if slices.ContainsFunc(f.Nodes, func(n *corev1.Node) bool { return accepted(n) }) {
 			p.Severity = admin.Remark
 		}

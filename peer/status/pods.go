@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
@@ -123,7 +124,7 @@ func waitingReason(pod *corev1.Pod) string {
 		if w := c.State.Waiting; w != nil && w.Reason != "ContainerCreating" && w.Reason != "PodInitializing" {
 			if last := c.LastTerminationState.Terminated; last != nil && w.Reason == "CrashLoopBackOff" {
 				if last.Reason == endedWithSandbox {
-					return c.Name + ": it has ended with its machine or sandbox, and starts again after a back-off"
+					return c.Name + ": it stopped with its machine or sandbox, and restarts after a back-off"
 				}
 				return fmt.Sprintf("%s: %s after %s", c.Name, w.Reason, ending(last))
 			}
@@ -136,7 +137,7 @@ func waitingReason(pod *corev1.Pod) string {
 // ending says how a container has ended.
 func ending(end *corev1.ContainerStateTerminated) string {
 	if end.ExitCode == 0 {
-		return "exit code 0: its command ends, or a probe has it stopped"
+		return "exit code 0: its command finished, or a failed probe stopped it"
 	}
 	return reasoned(fmt.Sprintf("exit code %d (%s)", end.ExitCode, end.Reason), strings.TrimSpace(end.Message))
 }
@@ -151,22 +152,28 @@ func unreadyReason(pod *corev1.Pod) string {
 			return "it is not ready: " + c.Message
 		}
 	}
-	return "it is not ready, and nothing says why"
+	return "it is not ready, and reports no reason"
 }
 
 // podCure is what to do about a pod that waits for this reason.
 func podCure(namespace, name, reason string) string {
-	do := fmt.Sprintf("`rookery -n %s describe pod %s`", namespace, name)
+	pod := &metav1.ObjectMeta{Namespace: namespace, Name: name}
+	do := "check the pod's events: " + command("describe pod", pod)
 	switch {
 	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
-		do += "; where its registry cannot be reached: `rookery image load FILE`"
+		do = "check the image's name, tag and pull secret: " + command("describe pod", pod) +
+			"; without access to its registry: `rookery image load FILE`"
 	case strings.Contains(reason, "hostPath type check failed"):
 		do = "mount or create that path on the pod's peer; for a Compose project, `rookery compose up` looks for it on all peers"
 	case strings.HasSuffix(reason, notRestarted):
-		do = fmt.Sprintf("read its last lines: `rookery crashes -n %s %s`; then start it again by `rookery compose up`, "+
-			"or by deleting the pod. With `restart: unless-stopped` it restarts by itself", namespace, name)
+		do = fmt.Sprintf("read its log: `rookery crashes -n %s %s`; then restart it with `rookery compose up` or %s. "+
+			"With `restart: unless-stopped` it restarts by itself", namespace, name, command("delete pod", pod))
 	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
-		do += fmt.Sprintf("; its last lines: `rookery crashes -n %s %s`", namespace, name)
+		do = fmt.Sprintf("read why it crashed: `rookery crashes -n %s %s`", namespace, name)
+	case strings.Contains(reason, "Insufficient "):
+		do = "lower the pod's resource requests, or add a machine; `rookery describe nodes` shows what is allocated"
+	case strings.Contains(reason, `" not found`):
+		do = "create the missing object, or correct its name in the manifest; " + command("describe pod", pod) + " shows its use"
 	}
 	return do
 }

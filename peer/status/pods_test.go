@@ -49,8 +49,8 @@ func TestOverdue(t *testing.T) {
 
 func TestImagesCanBeLoaded(t *testing.T) {
 	for waiting, want := range map[string]string{
-		"shop/web: web: ImagePullBackOff Back-off pulling image": "`rookery -n shop describe pod web`; where its registry cannot be reached: `rookery image load FILE`",
-		"shop/web: web: CrashLoopBackOff":                        "`rookery -n shop describe pod web`; its last lines: `rookery crashes -n shop web`",
+		"shop/web: web: ImagePullBackOff Back-off pulling image": "check the image's name, tag and pull secret: `rookery -n shop describe pod web`; without access to its registry: `rookery image load FILE`",
+		"shop/web: web: CrashLoopBackOff":                        "read why it crashed: `rookery crashes -n shop web`",
 	} {
 		f := Facts{Status: admin.Status{Pods: admin.Pods{Waiting: []string{waiting}}}}
 		if got := f.pods(); len(got) != 1 || got[0].Do != want {

@@ -25,9 +25,11 @@ func (f Facts) pressure() (all []admin.Problem) {
 		for _, c := range f.Nodes[i].Status.Conditions {
 			if short, ok := shortages[c.Type]; ok && c.Status == corev1.ConditionTrue {
 				all = append(all, admin.Problem{
-					ID:   admin.PeerID(peer.Name, strings.ToLower(string(c.Type))),
-					What: fmt.Sprintf("peer %s is short of %s, or was minutes ago (%s): it evicts pods, and turns new ones away", peer.Name, short.of, c.Type),
-					Do:   fmt.Sprintf("look at `%s` there and free some, or lower eviction-hard in its configuration", short.shownBy),
+					ID: admin.PeerID(peer.Name, strings.ToLower(string(c.Type))),
+					What: fmt.Sprintf("peer %s is short of %s, or was minutes ago (%s): it evicts pods, and refuses new ones",
+						peer.Name, short.of, c.Type),
+					Do: fmt.Sprintf("free %s on %s (see `%s`), or lower eviction-hard in its configuration",
+						short.of, peer.Name, short.shownBy),
 				})
 			}
 		}

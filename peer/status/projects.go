@@ -17,8 +17,9 @@ func (c comparison) unfinishedProjects() (all []admin.Problem) {
 	for _, project := range c.UnfinishedProjects {
 		all = append(all, c.about("Project", &metav1.ObjectMeta{Namespace: project.Namespace, Name: project.Name}, admin.Problem{
 			ID: "unfinished", Early: admin.Hidden, Patience: busyTime,
-			What: "is only partly as its Compose files say: applying them has failed, or was interrupted",
-			Do: fmt.Sprintf("apply them again, in the console or with `rookery compose up -d`; or give it up: `rookery compose -p %s down`",
+			What: "is only partly deployed: applying its Compose files failed or was interrupted",
+			Do: fmt.Sprintf("apply them again, in the console or with `rookery compose up -d`; or remove the project: "+
+				"`rookery compose -p %s down`",
 				project.Name),
 		}))
 	}
@@ -32,8 +33,10 @@ func (c comparison) orphanedFolders() (all []admin.Problem) {
 			(c.mounted(claim) || len(claimref.Borrowers(claim)) > 0) {
 			all = append(all, c.about("claim", claim, admin.Problem{
 				ID: "folder", Early: admin.Hidden, Patience: settleTime,
-				What: fmt.Sprintf("is no longer what %s shows: it was restored, or that machine has left the cluster", s.Path),
-				Do:   "run `rookery compose up -d --folders=live` in the project's directory, on the peer that is to have the folder",
+				What: fmt.Sprintf("is disconnected from its folder %s: the claim was restored, "+
+					"or the folder's machine has left the cluster", s.Path),
+				Do: "run `rookery compose up -d --folders=live` in the project's directory, " +
+					"on the peer that should hold the folder",
 			}))
 		}
 	}

@@ -22,7 +22,8 @@ func (c comparison) publishedPorts() (all []admin.Problem) {
 		ports, err := published.Of(s)
 		if err != nil {
 			all = append(all, c.about("Service", s, admin.Problem{
-				ID: "published", What: "publishes nothing: " + err.Error(), Do: "correct the annotation",
+				ID: "published", What: "publishes nothing: " + err.Error(),
+				Do: "correct the annotation: " + command("edit service", s),
 			}))
 			continue
 		}

@@ -37,7 +37,8 @@ func (c comparison) retained(s *delivery.Source) (all []admin.Problem) {
 			all = append(all, admin.Problem{ID: id, Severity: admin.Remark, What: what + strings.Join(names, ", "), Do: do})
 		}
 	}
-	remark("retained", "has not pruned what it no longer has: ", others, "delete them if they are not needed")
+	remark("retained", "no longer declares these objects, which were not pruned: ",
+		others, "delete them if they are not needed")
 	remark("retained-data", "has left data behind that no workload mounts: ", data,
 		"a claim with another name has none of this data: to get it back, declare and mount the claim under its old name")
 	return all

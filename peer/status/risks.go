@@ -107,7 +107,7 @@ func LocalVolumes(pvs []*corev1.PersistentVolume, claims corelisters.PersistentV
 // VolumesOfTwo are the further risks of a site of two peers, which promotes no copy by itself: its replicated volumes.
 func VolumesOfTwo(pvs []*corev1.PersistentVolume, claims corelisters.PersistentVolumeClaimLister) []admin.Risk {
 	return volumeRisks(pvs, claims, volume.KindReplicated,
-		"claim %s would wait for %s, or for a person: two peers without a witness promote no copy by themselves")
+		"claim %s would need `rookery volumes promote` if %s failed: two peers without a witness have no automatic failover")
 }
 
 // volumeRisks has a risk for each claim with a volume of that kind. what is a format for the claim and its peer.

@@ -45,11 +45,20 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 			all = append(all, c.about("Service", s, c.noAddress(s)))
 		}
 		if why := c.leadsNowhere(s, served[s.Namespace+"/"+s.Name], sets); why != "" {
-			all = append(all, c.about("Service", s, admin.Problem{Early: admin.Hidden, Patience: settleTime, What: "leads nowhere: " + why}))
+			all = append(all, c.about("Service", s, admin.Problem{
+				Early: admin.Hidden, Patience: settleTime, What: "has no endpoints: " + why,
+				Do: "make its selector and targetPort match its pods: " + command("edit service", s),
+			}))
 		} else if len(s.Spec.Selector) == 0 && served[s.Namespace+"/"+s.Name] == nil && s.Spec.Type != corev1.ServiceTypeExternalName {
-			all = append(all, c.about("Service", s, admin.Problem{Severity: admin.Remark, What: "leads nowhere: it has no selector and no EndpointSlice"}))
+			all = append(all, c.about("Service", s, admin.Problem{
+				Severity: admin.Remark, What: "has no endpoints: it has no selector and no EndpointSlice",
+				Do: "add a selector: " + command("edit service", s),
+			}))
 		} else if why := c.undeclaredPort(s); why != "" {
-			all = append(all, c.about("Service", s, admin.Problem{Severity: admin.Remark, What: "may lead nowhere: " + why}))
+			all = append(all, c.about("Service", s, admin.Problem{
+				Severity: admin.Remark, What: "may have the wrong port: " + why,
+				Do: "if it does not answer, correct its targetPort: " + command("edit service", s),
+			}))
 		}
 	}
 	return all
@@ -59,7 +68,8 @@ func (c comparison) services(sets []workload) (all []admin.Problem) {
 func (c comparison) noAddress(s *corev1.Service) admin.Problem {
 	p := admin.Problem{
 		ID: "address", Early: admin.Hidden, What: reasoned("has no address on the LAN", c.warning(s)),
-		Do: "give every peer load-balancer-addresses with a free one that suits it, or make it a NodePort",
+		Do: "add a free LAN address to load-balancer-addresses on every peer, or make it a NodePort: " +
+			command("patch service", s, `-p '{"spec":{"type":"NodePort"}}'`),
 	}
 	if s.Spec.LoadBalancerIP != "" {
 		p.Do = "correct or remove its loadBalancerIP; or " + p.Do
@@ -154,7 +164,7 @@ func (c comparison) ingresses() (all []admin.Problem) {
 		slices.Sort(said)
 		all = append(all, c.about(of.kind, obj, admin.Problem{
 			ID: "served", Severity: severity[of], Patience: settleTime,
-			What: "is not served as it asks: " + strings.Join(slices.Compact(said), "; "),
+			What: "is not served as configured: " + strings.Join(slices.Compact(said), "; "),
 		}))
 	}
 	return all
@@ -171,7 +181,7 @@ func Certificates(served map[string]*x509.Certificate, now time.Time) (all []adm
 		p := admin.Problem{
 			ID: "certificate/" + name, Severity: admin.Critical,
 			What: fmt.Sprintf("the certificate of Secret %s (%s) ", name, cmp.Or(strings.Join(cert.DNSNames, ", "), cert.Subject.CommonName)),
-			Do: "put a new one into that Secret; if it comes by ACME, the events of its Ingress or Gateway say why none does; " +
+			Do: "put a new certificate into that Secret. With ACME, the events of its Ingress or Gateway say why renewal fails; " +
 				"if cert-manager made it and is gone, annotate the Ingress or Gateway with `ingress.rookery.io/acme=true`",
 		}
 		switch left := cert.NotAfter.Sub(now); {

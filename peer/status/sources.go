@@ -37,7 +37,7 @@ func Unfollowed(leader string, sources int) []admin.Problem {
 	}
 	return []admin.Problem{{
 		ID:   admin.PeerID(leader, "sources"),
-		What: "peer " + leader + " leads, and is too old for Sources: none is followed, and no update goes on",
+		What: "peer " + leader + " is the leader, and is too old for Sources: none is synced or updated",
 		Do:   "install the version of the other peers on " + leader + " (`rookery peers` lists them)",
 	}}
 }
@@ -53,17 +53,18 @@ func syncCommand(verb string, s *delivery.Source) string {
 func failedSteps(s *delivery.Source) (all []admin.Problem) {
 	wordings := map[delivery.Step]string{
 		delivery.StepFetch: "cannot be fetched", delivery.StepVerify: "refuses %s", delivery.StepRender: "cannot render %s",
-		delivery.StepCheck: "cannot apply %s, by its dry run", delivery.StepImages: "cannot get the images of %s",
+		delivery.StepCheck: "fails the dry run of %s", delivery.StepImages: "cannot get the images of %s",
 		delivery.StepCheckpoint: "cannot snapshot the data before %s", delivery.StepApply: "cannot apply %s",
 		delivery.StepPrune: "cannot prune", delivery.StepUndo: "cannot undo %s", delivery.StepDrift: "cannot correct drift",
-		delivery.StepRun: "is not followed",
+		delivery.StepRun: "is not syncing",
 	}
 	for _, f := range s.Status.Failures {
 		what := cmp.Or(wordings[f.Step], "fails at the step "+string(f.Step))
 		what = strings.Replace(what, "%s", cmp.Or(f.Revision, "its revision"), 1)
 		p := admin.Problem{
 			ID: strings.ToLower(string(f.Step)), What: reasoned(what, f.Message),
-			Do: "correct that; it is tried again by itself, or at once with " + syncCommand("now", s), Cure: sourceCure(admin.CureSync),
+			Do:   stepAdvice(f.Step, s) + "; it is retried automatically, or at once with " + syncCommand("now", s),
+			Cure: sourceCure(admin.CureSync),
 		}
 		switch f.Step {
 		case delivery.StepFetch, delivery.StepImages:
@@ -82,7 +83,7 @@ func failedSteps(s *delivery.Source) (all []admin.Problem) {
 				p.Cure = sourceCure(admin.CureSyncRetry)
 			}
 		case delivery.StepRun:
-			p.Do = "the leader's log has more; `rookery peers` names the leader"
+			p.Do = admin.ReadLog("the leader") + "; `rookery peers` names the leader"
 		}
 		all = append(all, p)
 	}
@@ -101,7 +102,7 @@ func (c comparison) rejection(s *delivery.Source) []admin.Problem {
 		if u.Phase == delivery.Failed {
 			return nil // slowUpdate says it
 		}
-		what, do = "is undoing "+r.Name, "publish a revision that works; "+syncCommand("show", s)+" says how far the undo is"
+		what, do = "is undoing "+r.Name, "publish a revision that works; "+syncCommand("show", s)+" shows the undo's progress"
 	}
 	if what = reasoned(what, r.Reason); r.Data != "" {
 		what += "; " + c.dataOf(r)
@@ -146,7 +147,8 @@ func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
 		return nil
 	}
 	if !next.Pulled {
-		return []admin.Problem{{ID: "next", Patience: pullTime, Early: admin.Remark, What: "is getting the images of " + next.Name}}
+		return []admin.Problem{{ID: "next", Patience: pullTime, Early: admin.Remark, What: "is pulling the images of " +
+			next.Name}}
 	}
 	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {
 		return []admin.Problem{{
@@ -167,7 +169,7 @@ func leftAlone(s *delivery.Source) (all []admin.Problem) {
 	}
 	if s.Status.ObservedGeneration < s.Generation && len(s.Status.Failures) == 0 {
 		all = append(all, admin.Problem{
-			ID: "observed", Patience: longTime, Early: admin.Hidden, What: "was created or edited, and no run has taken that up",
+			ID: "observed", Patience: longTime, Early: admin.Hidden, What: "was created or edited, and has not been synced since",
 			Do: "`rookery sync list` shows whether other Sources keep the leader busy",
 		})
 	}

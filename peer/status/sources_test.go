@@ -22,11 +22,11 @@ func TestSources(t *testing.T) {
 		"status: {failures: [{step: New, message: why}]}":     "new|||0s|fails at the step New: why",
 		"status: {rejected: {name: v2, reason: r, data: d}}":  "rejected|||0s|has undone v2: r; d",
 		"status: {update: {name: v2, phase: Watching}}":       "update||remark|22m0s|is in the phase Watching of v2",
-		"status: {next: {name: v2}}":                          "next||remark|2h0m0s|is getting the images of v2",
+		"status: {next: {name: v2}}":                          "next||remark|2h0m0s|is pulling the images of v2",
 		"status: {next: {name: v2, pulled: true}}":            "next||hidden|10m0s|has v2 ready, and does not apply it",
 		"spec: {hold: stocktaking}, status: {next: {}}":       "hold|remark||0s|is on hold: stocktaking",
-		"status: {retained: [{kind: Namespace, name: shop}]}": "retained|remark||0s|has not pruned what it no longer has: Namespace shop",
-		"metadata: {generation: 1}":                           "observed||hidden|10m0s|was created or edited, and no run has taken that up",
+		"status: {retained: [{kind: Namespace, name: shop}]}": "retained|remark||0s|no longer declares these objects, which were not pruned: Namespace shop",
+		"metadata: {generation: 1}":                           "observed||hidden|10m0s|was created or edited, and has not been synced since",
 
 		"status: {" + current + "failures: [{step: Images, revision: v2}]}": "images||remark|2m0s|cannot get the images of v2",
 

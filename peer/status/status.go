@@ -116,15 +116,15 @@ func (f Facts) machine() (all []admin.Problem) {
 	self := f.Status.Peer
 	if f.State != nil {
 		all = append(all, f.own("state", admin.Critical, fmt.Sprintf("the state cannot be read on %s: %v", self, f.State),
-			"restart rookery there; if that does not help, see its log"))
+			"run `systemctl restart rookery` there; if that does not help, "+admin.ReadLog(self)))
 	}
 	switch e := f.Engine; {
 	case e.Down():
 		all = append(all, f.own("podman", admin.Critical, fmt.Sprintf("Podman on %s does not answer: %v", self, e.Ping),
-			"there: `systemctl restart podman.socket podman.service`"))
+			"on "+self+", run `systemctl restart podman.socket podman.service`"))
 	case len(e.Hanging) > 0:
 		all = append(all, f.own("podman", admin.Warning,
-			fmt.Sprintf("Podman does not answer in time about %s on %s", strings.Join(e.Hanging, ", "), self), check.Hangs))
+			fmt.Sprintf("Podman times out for %s on %s", strings.Join(e.Hanging, ", "), self), check.Hangs))
 	case e.Ping != nil:
 		busy := f.own("podman", admin.Warning, fmt.Sprintf("Podman on %s has not answered within 3 s: it is busy, or a container hangs", self), check.Hangs)
 		busy.Patience = busyTime

@@ -39,10 +39,11 @@ func (f Facts) damage() (all []admin.Problem) {
 	}
 	say := func(path, what string) {
 		all = append(all, f.own("damage/"+filepath.Base(path), admin.Warning, fmt.Sprintf("on %s, %s %s", f.Status.Peer, path, what),
-			"look at that machine's disk (`dmesg`), and replace it if that happens again; this is shown for a day, or until rookery is restarted"))
+			"check `dmesg` for disk errors, and replace the disk if this recurs. This warning ends after a day, "+
+				"or when rookery restarts"))
 	}
 	for _, path := range f.Strain.Mended {
-		say(path, "was damaged, and was put back from its spare copy")
+		say(path, "was damaged, and was restored from its spare copy")
 	}
 	switch r := f.Strain.Repair; {
 	case r == nil:
@@ -58,9 +59,9 @@ func (f Facts) load() (all []admin.Problem) {
 	if r := f.Strain.Refusals; !r.Last.IsZero() && f.Now.Sub(r.Last) < refusalsShown {
 		all = append(all, admin.Problem{
 			ID: admin.PeerID(f.Status.Peer, "load"), Patience: busyTime,
-			What: fmt.Sprintf("peer %s is asked too much: it has refused %d requests and %d events, the last of %q at %s",
+			What: fmt.Sprintf("peer %s is overloaded: it has refused %d requests and %d events, the last from %q at %s",
 				f.Status.Peer, r.Requests, r.Events, r.User, r.From),
-			Do: "stop or slow down that client; others get their turn meanwhile",
+			Do: "stop or slow down that client; other clients are still served",
 		})
 	}
 	return all
@@ -72,7 +73,7 @@ func (f Facts) lagging() (all []admin.Problem) {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer.Name, "lag"), Patience: busyTime,
 				What: fmt.Sprintf("peer %s is %d log entries behind %s", peer.Name, behind, f.Status.Peer),
-				Do:   "if that stays so, look at its disk and its line; the others do not wait for it while they are a majority",
+				Do:   "if this lasts, check it for a slow disk or network link",
 			})
 		}
 	}

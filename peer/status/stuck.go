@@ -106,7 +106,7 @@ func (c comparison) cordonedOff(pod *corev1.Pod) (admin.Problem, bool) {
 	home := volume.Home(pv)
 	return admin.Problem{
 		What: fmt.Sprintf("pod %s: its claim %s is local to %s, which is cordoned", pod.Name, pv.Spec.ClaimRef.Name, home),
-		Do:   "when " + home + " is to take pods again: `rookery uncordon " + home + "`", Patience: settleTime,
+		Do:   "to let " + home + " run pods again: `rookery uncordon " + home + "`", Patience: settleTime,
 		Cure: admin.Cure{Action: admin.CureUncordon, Label: "Uncordon " + home, Object: admin.Object{Kind: "Peer", Name: home}},
 	}, true
 }

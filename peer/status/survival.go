@@ -43,7 +43,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		if pod := pods[0]; of.kind == "pod" && pod.Status.Phase == corev1.PodRunning && pod.Spec.RestartPolicy == corev1.RestartPolicyAlways {
 			all = append(all, c.about("pod", pod, admin.Problem{
 				ID: "survival", Severity: admin.Remark, What: "would not survive the loss of " + pod.Spec.NodeName + ": nothing would create it again",
-				Do: "nothing, if that is meant; else make a Deployment of it", LostWith: pod.Spec.NodeName,
+				Do: "unless that is intended, run it as a Deployment", LostWith: pod.Spec.NodeName,
 			}))
 		}
 	}
@@ -61,7 +61,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		}
 		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime, LostWith: home}
 		if tie := c.tie(pod, sets[i]); tie != "" {
-			p.Severity, p.What, p.Do = admin.Remark, tie, "nothing, if that is meant; else let it run on any machine, with a claim of the class replicated"
+			p.Severity, p.What, p.Do = admin.Remark, tie, "unless that is intended, unpin it and use the storage class replicated"
 		} else if p.What, p.Do = c.refuge(without[home], pod); p.What == "" {
 			continue
 		}
@@ -92,7 +92,7 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		return "it selects no other machine"
 	}
 	if w.Kind == "StatefulSet" && pod.Annotations[volume.FailoverAnnotation] == volume.FailoverWait {
-		return "it says " + volume.FailoverAnnotation + ": wait"
+		return "it is annotated " + volume.FailoverAnnotation + ": wait"
 	}
 	for i := range pod.Spec.Volumes {
 		if path := pod.Spec.Volumes[i].HostPath; path != nil && writes(pod, pod.Spec.Volumes[i].Name) {
@@ -107,7 +107,7 @@ func (c comparison) tie(pod *corev1.Pod, w workload) string {
 		}
 		switch pv := find(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == claim.Spec.VolumeName }); {
 		case claim.Annotations[volume.FailoverAnnotation] == volume.FailoverWait:
-			return fmt.Sprintf("its claim %s says %s: wait", name, volume.FailoverAnnotation)
+			return fmt.Sprintf("its claim %s is annotated %s: wait", name, volume.FailoverAnnotation)
 		case pv == nil || volume.Kind(pv) == volume.KindReplicated:
 		case pv.Spec.HostPath != nil || !slices.ContainsFunc(others, func(n *corev1.Node) bool { return storagehelpers.CheckNodeAffinity(pv, n.Labels) == nil }):
 			return fmt.Sprintf("no other machine has a copy of its claim %s", name)
@@ -151,7 +151,8 @@ func (c comparison) refuge(site *placement.Site, pod *corev1.Pod) (why, do strin
 	some := func(all []string) string { return strings.Join(all[:min(len(all), 3)], "; ") }
 	if len(lacking) > 0 {
 		return "no other machine with room has its image (" + some(lacking) + ")",
-			"`rookery image list` shows what is where; `rookery image load FILE` gives it to all"
+			"load the image on all peers with `rookery image load FILE`; `rookery image list` shows which have it"
 	}
-	return "no other machine has room for it (" + some(full) + ")", "lower what it or others request, uncordon or add a machine"
+	return "no other machine has room for it (" + some(full) + ")",
+		"lower the resource requests of this or other workloads, or uncordon or add a machine"
 }

@@ -20,7 +20,7 @@ func (c comparison) undone() (all []admin.Problem) {
 		if why := rollout.StatefulTakenBack(set); why != "" && set.DeletionTimestamp == nil {
 			all = append(all, c.about("StatefulSet", set, admin.Problem{
 				ID: "undone", What: reasoned("was rolled back", why),
-				Do: fmt.Sprintf("correct that and update it again, or give the version up: "+
+				Do: fmt.Sprintf("apply a version that works, or stay with the old one: "+
 					"`rookery -n %s annotate statefulset %s %s-`",
 					set.Namespace, set.Name, rollout.UndoneAnnotation),
 			}))
@@ -54,7 +54,8 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 		return admin.Problem{
 			Severity: admin.Critical,
 			What:     reasoned("cannot be restored, so its failed update is not undone", undone.Refused),
-			Do:       "correct that, and it goes on by itself; `rollout undo` takes the version back without the data",
+			Do: "check its volumes with `rookery volumes`; the restore is retried. " +
+				"`rookery rollout undo` rolls back without the data",
 		}
 	case automatic && cp.UndoRestores():
 		claims := "its claims have"
@@ -64,7 +65,7 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 		p := admin.Problem{
 			What: reasoned("was restored, and "+claims+" the data of "+taken+" again, because the update failed",
 				cp.Spec.Undo.Reason, strings.Join(slices.Concat(undone.Left, losses(cp)), "; ")),
-			Do: "correct the new version; what it wrote is in `rookery volumes kept`. Deleting the Checkpoint ends this warning",
+			Do: "correct the new version; what it wrote is in `rookery volumes kept`. " + dismissal(cp),
 		}
 		if c.Now.Sub(undone.At.Time) > undoneNews && len(undone.Left) == 0 {
 			p.Severity = admin.Remark
@@ -76,7 +77,7 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 			What: reasoned("could not be restored, so the old version has the data that the failed one left",
 				cp.Status.Restore.Refused),
 			Do: "check the application, and restore its claims from a backup if need be. " +
-				"Deleting the Checkpoint ends this warning",
+				dismissal(cp),
 		}
 	}
 	if w := c.rolledBack(cp); w.Name != "" && cp.Status.Phase == checkpoint.Taken && cp.Status.Outcome.Started &&
@@ -99,11 +100,11 @@ func losses(cp *checkpoint.Checkpoint) (all []string) {
 	for _, w := range cp.Status.Outcome.Stayed {
 		kind, name, _ := strings.Cut(w, "/")
 		if cp.RestoredFor(kind, name) && !cp.Status.Outcome.Usage[w].New {
-			all = append(all, w+" had gone on serving, and its writes went back too")
+			all = append(all, w+" kept running, so its writes were rolled back too")
 		}
 	}
 	for _, claim := range cp.Status.Deleted {
-		all = append(all, "claim "+claim+" was deleted by the update, and gets its last data only while that is kept")
+		all = append(all, "claim "+claim+" was deleted by the update, and can be restored only while its data is kept")
 	}
 	return all
 }

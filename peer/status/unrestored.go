@@ -36,7 +36,7 @@ func (c comparison) unrestored(cp *checkpoint.Checkpoint) admin.Problem {
 	}
 	return admin.Problem{
 		ID: "left", Severity: admin.Remark, Do: wayBack(cp),
-		What: fmt.Sprintf("has claim %s as of %s, before an update that has not proved itself; that data was not taken back",
+		What: fmt.Sprintf("has claim %s as of %s, before an update that did not succeed; that data was not restored",
 			strings.Join(cp.Select(checkpoint.Request{}).Claims, " and "), cp.Status.TakenAt.UTC().Format(time.RFC3339)),
 	}
 }
@@ -83,7 +83,7 @@ func wayBack(cp *checkpoint.Checkpoint) string {
 		claim = claims[0]
 	}
 	return "if the new version has damaged the data, " + plan.RestoreCommand(delivery.Checkpoint(cp.Ref()), claim) +
-		" takes it back, and sets aside all that was written since"
+		" restores it, and keeps later writes separately"
 }
 
 // danglingLinks are the workloads whose [checkpoint.LinkAnnotation] names one that does not exist.

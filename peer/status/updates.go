@@ -1,8 +1,6 @@
 package status
 
 import (
-	"fmt"
-
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -17,7 +15,7 @@ func (c comparison) strategies() (all []admin.Problem) {
 		if _, err := rollout.ParseWay(d.Annotations); err != nil && d.DeletionTimestamp == nil {
 			all = append(all, c.about("Deployment", d, admin.Problem{
 				ID: "update", What: reasoned("gets rolling updates only", err.Error()),
-				Do: fmt.Sprintf("`rookery -n %s edit deployment %s`", d.Namespace, d.Name),
+				Do: "correct the annotation: " + command("edit deployment", d),
 			}))
 		}
 	}
@@ -30,5 +28,6 @@ func retryCure(workload metav1.Object) string {
 	if !ok || rollout.TakenBack(d.Status) == "" {
 		return ""
 	}
-	return fmt.Sprintf("mend the cause and run `rookery -n %s rollout retry %s`, or give the version up by `rollout undo`", d.Namespace, d.Name)
+	return "try the update again with " + command("rollout retry", d) +
+		", or stay with the old version: " + command("rollout undo deployment", d)
 }

@@ -74,7 +74,11 @@ func (c comparison) workloads(sets []workload) (all []admin.Problem) {
 			if p.Cure.Action != admin.CureUncordon { // then no update is to blame
 				p.Cure = cmp.Or(c.updateCure(w), p.Cure)
 			}
-			all = append(all, c.about(w.Kind, w.Object, p))
+			p = c.about(w.Kind, w.Object, p)
+			if p.Cure.Action == admin.CureUndo {
+				p.Do += ". To undo the update: " + command("rollout undo "+strings.ToLower(w.Kind), w.Object)
+			}
+			all = append(all, p)
 		}
 	}
 	return all
@@ -97,13 +101,13 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	p, stuck := c.stuck(pods)
 	switch node, ended := w.Template.Spec.NodeName, c.endedLately(w.owner()); {
 	case stuck && w.updating():
-		p.What = reasoned(count+", and its update does not get on", p.What)
+		p.What = reasoned(count+", and its rollout is not progressing", p.What)
 	case stuck:
 		p.What = reasoned(count, p.What)
 	case node != "" && w.Wanted > 0 && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool { return n.Name == node }):
 		p = admin.Problem{What: reasoned(count, "its nodeName is "+node+", and there is no such Node"), Patience: settleTime}
 	case ended != "":
-		p = admin.Problem{What: reasoned("loses pod after pod", ended)}
+		p = admin.Problem{What: reasoned("has pods that keep failing", ended)}
 	case w.Kind == "DaemonSet" && w.Wanted == 0 && w.Object.(*appsv1.DaemonSet).Status.ObservedGeneration > 0:
 		return admin.Problem{Severity: admin.Remark, What: "runs on no machine"}, true
 	case w.Refused != "":
@@ -111,17 +115,20 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	case w.Failure != "":
 		p = admin.Problem{What: reasoned(count+", and is not updated", w.Failure, initialising(pods), awaiting(pods...)), Do: retryCure(w.Object)}
 	case !w.Observed:
-		p = admin.Problem{What: reasoned("was changed, and nothing follows", c.warning(w.Object)), Early: admin.Hidden, Patience: settleTime}
+		p = admin.Problem{What: reasoned("was changed, but its rollout has not started",
+			c.warning(w.Object)), Early: admin.Hidden, Patience: settleTime}
 	case ready >= w.Wanted || w.updating() && ready > 0:
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
-		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "no more are created")), Early: admin.Hidden, Patience: settleTime}
+		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "the missing pods are not being created")),
+			Early: admin.Hidden, Patience: settleTime}
 	case awaiting(pods...) != "":
 		p = admin.Problem{What: reasoned(count, awaiting(pods...)), Early: admin.Remark, Patience: longTime}
 	case initialising(pods) != "":
 		p = admin.Problem{What: reasoned(count, initialising(pods)), Early: admin.Remark, Patience: longTime}
 	default:
-		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "they take long to start or to end")), Early: admin.Hidden, Patience: longTime}
+		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "its pods are slow to start or stop")),
+			Early: admin.Hidden, Patience: longTime}
 	}
 	if ready == 0 && w.Wanted > 0 && !c.restoring(w) {
 		p.Severity = admin.Critical
@@ -140,10 +147,12 @@ func (c comparison) lonePods() (all []admin.Problem) {
 		if pod.Status.Phase == corev1.PodFailed {
 			all = append(all, c.about("pod", pod, admin.Problem{
 				Severity: admin.Remark, What: reasoned("has failed", pod.Status.Reason, pod.Status.Message),
+				Do:   "read its log with " + command("logs", pod) + ", then delete it: " + command("delete pod", pod),
 				Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the pod"},
 			}))
 		} else if why, patience := c.trouble(pod); why != "" {
-			all = append(all, c.about("pod", pod, admin.Problem{What: "does not run well: " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience}))
+			all = append(all, c.about("pod", pod, admin.Problem{What: "is not healthy: " + why, Do: podCure(pod.Namespace,
+				pod.Name, why), Patience: patience}))
 		}
 	}
 	return all
@@ -160,7 +169,8 @@ func (c comparison) moves(sets []workload) (all []admin.Problem) {
 			if w.GetNamespace() == failure.Namespace && strings.ToLower(w.Kind)+"/"+w.GetName() == failure.Workload {
 				all = append(all, c.about(w.Kind, w.Object, admin.Problem{
 					ID: "rebalance", What: reasoned("could not be moved to "+failure.To, failure.Why),
-					Do:   "mend that, and run `rookery rebalance`; else it is tried again in an hour",
+					Do: "check that the pod can run on " + failure.To + ", then run `rookery rebalance`, " +
+						"or wait an hour for the next try",
 					Cure: admin.Cure{Action: admin.CureRebalance, Label: "Rebalance"},
 				}))
 			}

@@ -34,23 +34,23 @@ func (t *site) damage() (all []admin.Problem) {
 func damaged(r lifecycle.Record, peer, files string, found inventory.Damage) admin.Problem {
 	p := admin.Problem{ID: "volume/" + cmp.Or(r.Claim, r.Name) + "/damaged/" + peer, Object: claimObject(r.Claim)}
 	what, disk := "the copy of claim "+r.Claim, "check the disk of "+peer+" with `journalctl -k` and `smartctl`"
-	p.Do = "it is mended as soon as a peer has the same blocks whole. If the files were deleted or replaced, " +
+	p.Do = "it is repaired automatically from a peer with an intact copy. If the files were deleted or replaced, " +
 		"run `rookery volumes scrub` once the copy has caught up. Also " + disk
 	if r.Frozen {
 		what, p.Object = "VolumeSnapshot "+r.Claim, admin.ObjectOf("VolumeSnapshot", r.Claim)
 		p.ID = "snapshots/" + r.Claim + "/damaged/" + peer
 	} else if r.Primary() == peer {
 		what, p.Severity = "the volume of claim "+r.Claim, admin.Critical
-		p.Do = "if it stays so: `rookery volumes move " + r.Claim + " PEER` to a peer whose copy is whole and in sync; or " +
+		p.Do = "if this lasts: `rookery volumes move " + r.Claim + " PEER` to a peer whose copy is intact and in sync; or " +
 			"delete the files or replace them from a backup, and run `rookery volumes scrub`. Also " + disk
 	}
 	p.What = fmt.Sprintf("%s on %s has damaged files: %s", what, peer, files)
 	if files == "" {
 		p.ID, p.Severity, p.Do = p.ID+"/mended", admin.Warning,
-			disk+". This is told for a day, or until `rookery volumes scrub` finds no more"
-		p.What = fmt.Sprintf("%s on %s had damaged files, which are mended or replaced: %s", what, peer, found.Files)
+			disk+". This warning ends after a day, or when `rookery volumes scrub` finds no damage"
+		p.What = fmt.Sprintf("%s on %s had damaged files, which were repaired or replaced: %s", what, peer, found.Files)
 	} else if found.Unmended != "" {
-		p.What += "; they are not mended yet: " + found.Unmended
+		p.What += "; they are not repaired yet: " + found.Unmended
 	}
 	return p
 }

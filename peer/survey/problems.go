@@ -11,6 +11,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/copies"
@@ -38,7 +39,9 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		missing, err = s.missingClaims()
 	}
 	if err != nil {
-		return []admin.Problem{{ID: "cluster/volumes", What: "it is not known how the volumes are: " + err.Error(), Do: "see the log of rookery on this peer"}}
+		return []admin.Problem{{
+			ID: "cluster/volumes", What: "the state of the volumes is unknown: " + err.Error(), Do: admin.ReadLog("the leader"),
+		}}
 	}
 	if len(t.Records)+len(missing) == 0 {
 		return nil
@@ -88,10 +91,11 @@ const ending = time.Minute
 // ofClaim is what is not as the owner of a claim may think.
 func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now time.Time) (all []admin.Problem) {
 	name := claim.Namespace + "/" + claim.Name
-	edit := fmt.Sprintf("`rookery -n %s edit pvc %s`", claim.Namespace, claim.Name)
+	edit := fmt.Sprintf("correct the annotation: `rookery -n %s edit pvc %s`", claim.Namespace, claim.Name)
 	if err := volume.CheckClaim(claim); err != nil {
 		all = append(all, admin.Problem{ID: "claim/" + name + "/settings",
-			What: "claim " + name + " is treated as by default: " + strings.ReplaceAll(err.Error(), "\n", "; "), Do: edit})
+			What: "claim " + name + " has an invalid setting, so the default applies: " + strings.ReplaceAll(err.Error(), "\n",
+				"; "), Do: edit})
 	}
 	if err := s.CheckSchedule(claim); err != nil {
 		all = append(all, admin.Problem{ID: "claim/" + name + "/schedule", What: "claim " + name + " gets no snapshots: " + err.Error(), Do: edit})
@@ -99,8 +103,9 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	if at := claim.DeletionTimestamp; at != nil && now.Sub(at.Time) > ending {
 		all = append(all, admin.Problem{
 			ID:   "claim/" + name + "/deleted",
-			What: "claim " + name + " was deleted, and goes as soon as no pod uses it",
-			Do:   "if that was a mistake: stop its pods, then bring it back by `rookery volumes kept` and `rookery volumes restore`",
+			What: "claim " + name + " was deleted, and is removed as soon as no pod uses it",
+			Do: "if that was a mistake: stop its pods, find its ID with `rookery volumes kept`, " +
+				"and run `rookery volumes restore ID`",
 		})
 	}
 	for _, k := range kept {
@@ -108,7 +113,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 			first := map[bool]string{true: "delete the claim and its pods, then "}[k.Kind == volume.KindLocal]
 			all = append(all, admin.Problem{
 				ID: "kept/" + k.ID + "/" + name, Object: claimObject(name),
-				What: "claim " + name + " was deleted and created anew. The data that it had is kept for " + timeLeft(k),
+				What: "claim " + name + " was deleted and created again. Its old data is kept for " + timeLeft(k),
 				Do: fmt.Sprintf("to go back to it: %s`rookery volumes restore %s`; if it is not needed: "+
 					"`rookery volumes discard %[2]s`", first, k.ID),
 			})
@@ -146,14 +151,14 @@ func (t *site) endangered() (all []admin.Problem) {
 				problem.Severity, problem.Patience = admin.Critical, 0
 			}
 			if risk.Waits && r.Claim != "" {
-				problem.Cure = admin.Cure{Action: admin.CurePromote, Label: "Go on from a copy"}
+				problem.Cure = admin.Cure{Action: admin.CurePromote, Label: "Fail over to a copy"}
 			}
 			all = append(all, problem)
 		}
 		if r.Target != "" && slices.Contains(r.InSync, r.Target) { // an eviction is refused, or it was annotated by hand
 			all = append(all, admin.Problem{
 				ID: id + "/move", Object: object, Early: admin.Hidden, Patience: catchUp,
-				What: fmt.Sprintf("%s is to move to %s, and waits for its pods to end; no restore or image update "+
+				What: fmt.Sprintf("%s is moving to %s, and waits for its pods to stop; no restore or image update "+
 					"begins meanwhile", what, r.Target),
 				Do: fmt.Sprintf("see `rookery operations`; if that does not list it, finish it with `rookery volumes move %s %s`, "+
 					"or cancel it with `rookery annotate pv %s %s-`",
@@ -163,10 +168,12 @@ func (t *site) endangered() (all []admin.Problem) {
 		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
 			full := admin.Problem{
 				ID: id + "/full", Object: object,
-				What: fmt.Sprintf("%s is %d %% full, whatever `df` says in its pod", what, min(used/max(r.Size/100, 1), 100)),
-				Do:   "delete files in it, or raise the claim's resources.requests.storage",
+				What: fmt.Sprintf("%s is %d %% full (`df` in its pod may show more free space)",
+					what, min(used/max(r.Size/100, 1), 100)),
+				Do: "delete files in it, or raise the claim's resources.requests.storage",
 			}
 			if r.Claim != "" && !r.Frozen {
+				full.Do = "delete files in it, or double its size: " + growCommand(object, 2*r.Size)
 				full.Cure = admin.Cure{Action: admin.CureGrow, Label: "Grow the volume"}
 			}
 			all = append(all, full)
@@ -202,8 +209,8 @@ func (t *site) unanswered() (all []admin.Problem) {
 		if err := t.silent[peer]; has && !errors.Is(err, errAway) && !errors.Is(err, copies.ErrNoInventory) {
 			all = append(all, admin.Problem{
 				ID: "volumes/" + peer + "/silent", Patience: catchUp,
-				What: fmt.Sprintf("peer %s does not say how its volumes and copies are: %v", peer, err),
-				Do:   "look again in a moment; if it stays so, see its log",
+				What: fmt.Sprintf("peer %s does not report the state of its volumes: %v", peer, err),
+				Do:   "if this lasts, " + admin.ReadLog(peer),
 			})
 		}
 	}
@@ -225,9 +232,11 @@ func (t *site) disks() (all []admin.Problem) {
 		})
 		if len(claims) > 0 {
 			all = append(all, admin.Problem{
-				ID:   "volumes/" + peer + "/lost",
-				What: fmt.Sprintf("peer %s has lost the files of %s, and with them what had not been copied yet", peer, strings.Join(claims, ", ")),
-				Do:   "look at the disk of " + peer + "; the events of the claims say from when their copies are. This is told for a day",
+				ID: "volumes/" + peer + "/lost",
+				What: fmt.Sprintf("peer %s has lost the files of %s, including writes that were not copied yet",
+					peer, strings.Join(claims, ", ")),
+				Do: "check the disk of " + peer + "; the claims' events show the age of their copies. " +
+					"This warning ends after a day",
 			})
 		}
 	}
@@ -240,8 +249,9 @@ func (t *site) orphans(kept []admin.Kept) (all []admin.Problem) {
 		if k.Reason == lifecycle.Orphaned && k.Claim != "" && t.inventories[k.Peers[0]].Data[k.Name].Files {
 			all = append(all, admin.Problem{
 				ID:   "kept/" + k.ID,
-				What: fmt.Sprintf("the files of a claim %s that the cluster does not know are kept on %s", k.Claim, k.Peers[0]),
-				Do:   fmt.Sprintf("to have it again: `rookery volumes restore %[1]s`; if it was deleted: `rookery volumes discard %[1]s`", k.ID),
+				What: fmt.Sprintf("the files of an unknown claim %s are kept on %s", k.Claim, k.Peers[0]),
+				Do: fmt.Sprintf("to restore the claim: `rookery volumes restore %[1]s`; if it was deleted: "+
+					"`rookery volumes discard %[1]s`", k.ID),
 			})
 		}
 	}
@@ -268,13 +278,13 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 		if len(restored[k.ID]) == len(claims[k.ID]) { // the command was ended before it could discard the data
 			all = append(all, admin.Problem{
 				ID: "kept/" + k.ID, Object: claimObject(k.Claim),
-				What: fmt.Sprintf("%s went back to the kept data %s, which still takes room on %s",
+				What: fmt.Sprintf("%s was restored from the kept data %s, which still uses space on %s",
 					strings.Join(claims[k.ID], " and "), k.ID, strings.Join(k.Peers, " and ")),
 				Do: "the restore is done; if all is well with the data: `rookery volumes discard " + k.ID + "`",
 			})
 			continue
 		}
-		what := "%s went on from a copy; the last changes before that are kept on %s"
+		what := "%s failed over to a copy; the writes that the copy lacked are kept on %s"
 		if k.Reason == lifecycle.Replaced {
 			what = "%s went back to a checkpoint when an update failed; the writes since that checkpoint, " +
 				"which may have been acknowledged, are kept on %s"
@@ -287,4 +297,10 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 		})
 	}
 	return all
+}
+
+// growCommand is the quoted command that sets the size of a claim, in bytes.
+func growCommand(claim admin.Object, size int64) string {
+	patch := fmt.Sprintf(`{"spec":{"resources":{"requests":{"storage":%q}}}}`, resource.NewQuantity(size, resource.BinarySI))
+	return fmt.Sprintf("`rookery -n %s patch pvc %s -p '%s'`", claim.Namespace, claim.Name, patch)
 }

@@ -97,7 +97,7 @@ func TestRunawayClient(t *testing.T) {
 		}})
 	status := shared.Sh(t, leader, "rookery status")
 	t.Log(status)
-	has(t, status, "is asked too much", `"admin" at 127.0.0.1`)
+	has(t, status, "is overloaded", `"admin" at 127.0.0.1`)
 	has(t, shared.Sh(t, leader, "rookery get --raw /metrics"), `rookery_api_refused_total{reason="events"}`, `rookery_raft_peer_lag_entries{peer="`+slow)
 	each(t, shared.Unthrottle, slow)
 	shared.Sh(t, leader, "rookery delete namespace storm")

@@ -131,7 +131,7 @@ func TestSyncCommands(t *testing.T) {
 	contains(t, s.sync("now"), second[:7]+" waits for the end of the hold: stocktaking")
 	contains(t, s.sync("diff"), "update Deployment verbs/notes", "migrated", "delete ConfigMap verbs/settings")
 	s.serves("1 Bonn milk")
-	s.sync("resume")
+	s.Cure(t, s.host, "source/verbs/verbs/hold", "resume")
 	s.serves("2 Bonn milk migrated")
 
 	contains(t, s.sync("undo", "--with-data", "--yes"), "is back as it was")
@@ -171,6 +171,7 @@ func TestRuinedDataComesBackUnattended(t *testing.T) {
 	s.says("rookery sync show ruin", r.push("main", map[string]string{"notes.yaml": notes("1", "true")})[:7])
 	s.says("rookery status", "ruin/data went back to a checkpoint", "rookery volumes discard")
 	s.says("rookery volumes kept -n ruin", "replaced", "ever")
+	s.Cure(t, s.host, "ruin/data went back to a checkpoint", "discard")
 	s.sync("remove", "--yes")
 	s.Must(t, s.host, "rookery", "delete", "namespace", s.name, "--wait=false")
 }

@@ -252,7 +252,7 @@ func TestOneContainerHangs(t *testing.T) {
 			isReady = now
 		}
 		out, err := shared.Try(t, "rookery", "status")
-		if err == nil && !strings.Contains(out, "does not answer in time about default/hung") {
+		if err == nil && !strings.Contains(out, "times out for default/hung") {
 			err = fmt.Errorf("status does not say it: %s", out)
 		}
 		return err
@@ -272,7 +272,7 @@ func TestOneContainerHangs(t *testing.T) {
 			t.Errorf("the event does not name the deadline: %s", e.Message)
 		}
 	}
-	if out := shared.Must(t, "rookery", "check"); !strings.Contains(out, "answers, but does not say what it is") {
+	if out := shared.Must(t, "rookery", "check"); !strings.Contains(out, "`podman info` times out") {
 		t.Errorf("check does not say it: %s", out)
 	}
 	// Podman answers, if slowly on a busy machine: once is no sign that the Node hangs with the pod.

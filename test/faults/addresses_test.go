@@ -172,7 +172,7 @@ func TestAddressChanges(t *testing.T) {
 	// While its configuration says the address that it had, it cannot follow, and says why.
 	change(host.IP, other)
 	// The others are asked once a minute, and three times in a row.
-	astray := fmt.Sprintf("at %s, its advertise-address, which its machine does not have (it has [%s", host.IP, other)
+	astray := fmt.Sprintf("is %s, which its machine does not have (it has [%s", host.IP, other)
 	took := eventually(t, patience, func() error {
 		out, err := shared.Run(t.Context(), victim, "rookery", "status")
 		if err == nil && !strings.Contains(out, astray) {

@@ -53,6 +53,12 @@ func jobSpec(container, pod string) string {
 	return "spec: {backoffLimit: 0, template: {" + podSpec(container, "restartPolicy: Never, "+pod) + "}}"
 }
 
+// yearly is a CronJob that runs only when a test starts it.
+func yearly(command string) string {
+	job := jobSpec(fmt.Sprintf("%s, command: [%q]", busybox, command), "")
+	return object("batch/v1", "CronJob", "yearly", `spec: {schedule: "@yearly", jobTemplate: {`+job+"}}")
+}
+
 func claim(name, class string) string {
 	return object("v1", "PersistentVolumeClaim", name, "spec: {storageClassName: "+class+", accessModes: [ReadWriteOnce], resources: {requests: {storage: 64Mi}}}")
 }
@@ -118,23 +124,26 @@ func objectFaults(t *testing.T) []fault {
 			then: runs("rookery -n quota wait --for=jsonpath={.status.used.pods}=0 quota/pods", "rookery -n quota create deployment web --image=localhost/hello:1")},
 		{id: "deployment/strict/web", says: "violates PodSecurity",
 			manifest: object("v1", "Namespace", "default/strict labels: {pod-security.kubernetes.io/enforce: restricted}", "") + deployment("strict/web", sleeps, "")},
-		{id: "deployment/default/update", says: "has 1 of 1 pods ready, and its update does not get on", manifest: deployment("update", sleeps, ""),
-			then: runs("rookery rollout status deployment/update", "rookery set image deployment/update c=localhost/none:2"), mend: runs("rookery rollout undo deployment/update")},
+		{id: "deployment/default/update", says: "has 1 of 1 pods ready, and its rollout is not progressing", manifest: deployment("update", sleeps, ""),
+			then: runs("rookery rollout status deployment/update", "rookery set image deployment/update c=localhost/none:2"), follow: "rollout undo"},
 		{id: "statefulset/default/db", says: "StatefulSet default/db has 0 of 1", manifest: workload("StatefulSet", "db", "", sleeps, "priorityClassName: none")},
 		{id: "daemonset/default/agent", says: "DaemonSet default/agent has 0 of 3", manifest: workload("DaemonSet", "agent", "", `image: "localhost/none:3"`, "")},
 		{id: "pod/default/alone", says: "didn't match Pod's node affinity", manifest: object("v1", "Pod", "alone", podSpec(sleeps, "nodeSelector: {room: cellar}"))},
 		{id: "pod/default/held/deleted", says: "example.com/hold", within: 2 * time.Minute,
 			manifest: object("v1", "Pod", "default/held finalizers: [example.com/hold]", podSpec(sleeps, "")),
-			then:     runs("rookery delete pod held --wait=false"), mend: runs(`rookery patch pod held -p {"metadata":{"finalizers":null}}`)},
-		{id: "project/half/half/unfinished", says: "only partly as its Compose files say", within: 2 * time.Minute,
+			then:     runs("rookery delete pod held --wait=false"), follow: "patch"},
+		{id: "project/half/half/unfinished", says: "only partly deployed", within: 2 * time.Minute,
 			manifest: object("v1", "Namespace", "half", "") + object("v1", "ConfigMap", "half/compose-project", "data: {project: half}") +
 				object("v1", "Secret", "half/compose-files", `type: compose.rookery.io/files, data: {unfinished: ""}`),
-			mend: runs("rookery compose -p half down")},
-		{id: "job/default/fails", says: "backoff limit: c ended with exit code 1", manifest: object("batch/v1", "Job", "fails", jobSpec(busybox+", command: [\"false\"]", ""))},
+			follow: "down"},
+		{id: "job/default/fails", says: "backoff limit: c ended with exit code 1", follow: "delete",
+			manifest: object("batch/v1", "Job", "fails", jobSpec(busybox+", command: [\"false\"]", ""))},
 		{id: "job/default/refused", says: `serviceaccount "none" not found`, manifest: object("batch/v1", "Job", "refused", jobSpec(sleeps, "serviceAccountName: none"))},
 		{id: "cronjob/default/dump", says: "that has failed", within: 2 * time.Minute,
 			manifest: object("batch/v1", "CronJob", "dump", `spec: {schedule: "* * * * *", jobTemplate: {`+jobSpec(busybox+", command: [\"false\"]", "")+"}}"),
 			cure:     object("batch/v1", "CronJob", "dump", `spec: {schedule: "* * * * *", jobTemplate: {`+jobSpec(busybox+", command: [\"true\"]", "")+"}}")},
+		{id: "cronjob/default/yearly", says: "has a run, first, that has failed", manifest: yearly("false"),
+			then: runs("rookery create job first --from=cronjob/yearly"), cure: yearly("true"), follow: "create job"},
 		{id: "cronjob/default/forgets", says: "no successful run", within: 2 * time.Minute, manifest: object("batch/v1", "CronJob", "forgets",
 			`spec: {schedule: "* * * * *", failedJobsHistoryLimit: 0, jobTemplate: {`+jobSpec(busybox+", command: [\"false\"]", "")+"}}")},
 		{id: "cronjob/jobless/dump/schedule", says: "and has not run", within: 2 * time.Minute,
@@ -151,7 +160,7 @@ func objectFaults(t *testing.T) []fault {
 		{id: "service/default/typo", says: "app=wbe", manifest: object("v1", "Service", "typo", "spec: {selector: {app: wbe}, ports: [{port: 80}]}")},
 		{id: "service/default/port", says: "the target port http",
 			manifest: deployment("port", sleeps, "") + object("v1", "Service", "port", "spec: {selector: {app: port}, ports: [{port: 80, targetPort: http}]}")},
-		{id: "service/default/lan/address", says: "has no address on the LAN: NoAddress",
+		{id: "service/default/lan/address", says: "has no address on the LAN: NoAddress", follow: "patch",
 			manifest: object("v1", "Service", "lan", "spec: {type: LoadBalancer, loadBalancerIP: 10.77.0.99, ports: [{port: 80}]}")},
 		{id: "ingress/default/nowhere/served", says: "Ingress default/nowhere", manifest: ingress("nowhere", "none", ""), cure: ingress("nowhere", "kubernetes", "")},
 		{id: "ingress/default/class/served", says: "nginx-2", manifest: ingress("class", "kubernetes", "ingressClassName: nginx-2")},
@@ -167,7 +176,7 @@ func objectFaults(t *testing.T) []fault {
 			ingress("name", "kubernetes", "tls: [{hosts: [name.test], secretName: other}]")},
 		{id: "gateway/default/foreign", says: "Gateway default/foreign",
 			manifest: object(gateways, "Gateway", "foreign", "spec: {gatewayClassName: none, listeners: [{name: http, port: 80, protocol: HTTP}]}")},
-		{id: "httproute/default/orphan", says: "no Gateway has taken it", manifest: object(gateways, "HTTPRoute", "orphan", "spec: {parentRefs: [{name: none}]}")},
+		{id: "httproute/default/orphan", says: "no Gateway has accepted it", manifest: object(gateways, "HTTPRoute", "orphan", "spec: {parentRefs: [{name: none}]}")},
 		{id: "httproute/default/backend", says: "BackendNotFound",
 			manifest: object(gateways, "Gateway", "edge", "spec: {gatewayClassName: rookery, listeners: [{name: http, port: 80, protocol: HTTP}]}") +
 				object(gateways, "HTTPRoute", "backend", "spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: none, port: 80}]}]}")},
@@ -182,6 +191,9 @@ func objectFaults(t *testing.T) []fault {
 		{id: "claim/default/lag/settings", says: "rookery.io/max-lag", within: time.Minute, manifest: withClaim("lag", "rookery.io/max-lag: little", sleeps)},
 		{id: "volume/default/full/full", says: "% full", within: time.Minute,
 			manifest: withClaim("full", "", busybox+`, command: [sh, -c, "dd if=/dev/urandom of=/data/x bs=1M count=60 conv=fsync; sleep 99999"]`),
-			mend:     runs(`rookery patch pvc full -p {"spec":{"resources":{"requests":{"storage":"128Mi"}}}}`, "rookery delete deployment,pvc full")},
+			mend: func(t *testing.T, s *site) {
+				s.Cure(t, "h1", "volume/default/full/full", "patch")
+				runs("rookery delete deployment,pvc full")(t, s)
+			}},
 	}
 }

@@ -24,6 +24,8 @@ type fault struct {
 	// manifest is applied to break it, and deleted to mend it; or cure is applied. then comes after the manifest.
 	manifest, cure string
 	then, mend     func(*testing.T, *site)
+	// follow is a verb in the printed cure. That command has to end the problem, after cure is applied.
+	follow string
 }
 
 // slack is added to each time: a look every 15 s, the alert's own seconds, and a busy machine.
@@ -40,6 +42,11 @@ func (f fault) breaks(t *testing.T, s *site) {
 
 func (f fault) mends(t *testing.T, s *site) {
 	switch {
+	case f.follow != "":
+		if f.cure != "" {
+			s.Apply(t, "h1", f.cure)
+		}
+		s.Cure(t, "h1", f.id, f.follow)
 	case f.mend != nil:
 		f.mend(t, s)
 	case f.cure != "":

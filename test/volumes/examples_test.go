@@ -130,7 +130,7 @@ func outdatedWaitsForAWord(r *trial) {
 		return
 	}
 	r.must(retry(ordinaryGrace, time.Second, r.waiting))
-	r.do("volumes promote data -n %s --yes", r.ledger.Namespace)
+	r.Cure(r.t, r.present()[0], r.ledger.Namespace+"/data waits", "promote")
 	loss := r.goesOnWithout(first)
 	r.bringBack(first)
 	r.keptID("data", "diverged")

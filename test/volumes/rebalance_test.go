@@ -75,7 +75,7 @@ func TestAMachineGetsItsShareAgain(t *testing.T) {
 	c.Sh(t, "h1", "rookery wait deployments --all --for=condition=Available --timeout=170s")
 	spread(",0")
 	load := c.StartLoad(t, "client", "http://"+c.Hosts[0].IP+":30080/", 50, 15*time.Second)
-	c.Sh(t, "h1", "rookery uncordon h3")
+	c.Cure(t, "h1", "peer/h3/cordoned", "uncordon")
 	spread("2,2,2")
 	r := load()
 	labtest.NoneLost(t, "while pods moved", r.Sent, r.Failed, r.Errors)

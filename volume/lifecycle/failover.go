@@ -43,11 +43,11 @@ func (p *planner) ordered(g group) bool {
 func (p *planner) stays(g group) string {
 	switch {
 	case g.any(func(r *Record) bool { return r.Wait }):
-		return "its claim says so (rookery.io/failover: wait)"
+		return "its claim disables failover (rookery.io/failover: wait)"
 	case g.any((*Record).manual) && len(p.Peers) == 2:
-		return "a cluster of two peers without a witness promotes no copy by itself"
+		return "a cluster of two peers without a witness has no automatic failover"
 	case g.any((*Record).manual):
-		return "its pods may still run there: that peer has not heard that they need a lease now"
+		return "its pods may still run there: that peer has not enabled fencing for them yet"
 	}
 	if pod := p.remaining(g); pod != "" {
 		return "pod " + pod + " has not been evicted from there"
@@ -149,7 +149,7 @@ func (p *planner) choose(g group, candidates []string) {
 			why = cmp.Or(strings.Join(lacks, ", "), "no undamaged copy is in sync")
 		}
 		p.do(Action{Kind: Tell, Volumes: g.names(), Event: Event{Reason: "NoCopy", Warning: true,
-			Message: fmt.Sprintf("The volume cannot go on without its files on %s: %s. `rookery status` says what can be done", from, why)}})
+			Message: fmt.Sprintf("The volume cannot fail over from %s: %s. `rookery status` says what to do", from, why)}})
 		return
 	}
 	for peer, has := range heads {
@@ -161,9 +161,9 @@ func (p *planner) choose(g group, candidates []string) {
 		}
 	}
 	how.event = Event{Reason: "MovedFromCopy", Warning: true, Snapshot: how.from[0].Snapshot,
-		Message: fmt.Sprintf("The volume goes on at %s with its copy. What %s has more is kept when it is back", how.to, from)}
+		Message: fmt.Sprintf("The volume failed over to %s. Writes that only %s has are saved when it returns", how.to, from)}
 	if how.demoted {
-		how.event.Message = fmt.Sprintf("The volume goes on at %s with its copy: its files on %s are lost, or cannot be used", how.to, from)
+		how.event.Message = fmt.Sprintf("The volume failed over to %s: its files on %s are lost, or cannot be used", how.to, from)
 	}
 	p.promote(g, how)
 }

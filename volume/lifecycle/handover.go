@@ -58,7 +58,8 @@ func (p *planner) handOver(g group, to string) bool {
 		return false
 	}
 	move := p.planned(g, to)
-	move.event = Event{Reason: "Moved", Message: fmt.Sprintf("The volume has moved from %s to %s, with all that was written", p.Self, to)}
+	move.event = Event{Reason: "Moved", Message: fmt.Sprintf("The volume has moved from %s to %s; no writes were lost",
+		p.Self, to)}
 	p.promote(g, move)
 	return true
 }

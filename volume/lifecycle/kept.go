@@ -95,7 +95,7 @@ func (p *planner) leftovers() {
 	}
 	if oldest != "" {
 		p.do(Action{Kind: Discard, Volumes: []string{oldest}, Event: Event{Reason: "KeptDataDeleted", Warning: true,
-			Message: fmt.Sprintf("The data of the deleted claim %s is deleted on %s before its time: the disk is nearly full",
+			Message: fmt.Sprintf("The data of the deleted claim %s was removed early from %s: the disk is nearly full",
 				p.Local[oldest].About.Claim, p.Self)}})
 	}
 }

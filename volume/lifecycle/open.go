@@ -26,13 +26,13 @@ func Openable(v *View, name string) error {
 	case r.Primary() != p.Self:
 		return &Elsewhere{Primary: r.Primary()}
 	case g.any(func(r *Record) bool { return r.Promote != "" }): // until this peer has taken that back, it may still happen
-		return errors.New("a person has asked for it to go on from a copy")
+		return errors.New("a copy is being promoted by `rookery volumes promote`")
 	case p.Stopping:
 		return errors.New("this peer is being stopped")
 	case p.Broken:
 		return errors.New("this peer's replicated volumes cannot be used")
 	case g.any(p.is(lost)):
-		return errors.New("its files on this peer are lost. It goes on from a copy that is in sync; " +
+		return errors.New("its files on this peer are lost. It fails over to a copy that is in sync; " +
 			"if there is none, `rookery status` says what can be done")
 	case !g.all(p.is(active)) || p.joint[name]:
 		return errors.New("its files are being made ready")

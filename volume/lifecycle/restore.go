@@ -51,6 +51,7 @@ func (p *planner) promoteRestored(g group, replaced []Position) {
 		to: g[0].Restore.Peer, demoted: p.Peers[g[0].Primary()].Alive, replaced: replaced,
 		from:    each(g, func(r *Record) Position { return Position{Snapshot: r.Restore.Snapshot} }),
 		sources: each(g, func(r *Record) string { return r.Restore.Name }),
-		event:   Event{Reason: "Restored", Message: "The volume goes on from kept data. What it had until now is kept: `rookery volumes kept`"},
+		event: Event{Reason: "Restored", Message: "The volume was restored from kept data. " +
+			"Its previous contents are kept: `rookery volumes kept`"},
 	})
 }

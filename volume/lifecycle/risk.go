@@ -32,10 +32,11 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 		for _, r := range g {
 			if r.Importing && !r.Ending {
 				all = append(all, Risk{Volume: r.Name, What: "has no files yet: it waits for an import",
-					Do: "unless one is at work: run `rookery compose up` again, or `rookery volumes import ARCHIVE " + r.Claim + "`"})
+					Do: "unless an import is running: run `rookery compose up` again, or `rookery volumes import ARCHIVE " +
+						r.Claim + "`"})
 			} else if r.Awaiting && !r.Ending {
 				all = append(all, Risk{Volume: r.Name, What: "has no files yet: they are still in a backup",
-					Do: "unless a restore is at work: `rookery backup restore FILE --volumes`; or delete the claim"})
+					Do: "unless a restore is running: `rookery backup restore FILE --volumes`; or delete the claim"})
 			}
 			if _, member := p.Peers[r.Primary()]; r.Local && !member && !r.Ending && !r.Awaiting && r.Primary() != "" {
 				all = append(all, Risk{Volume: r.Name, What: "has no files: it is local, and its peer " + r.Primary() + " was removed",
@@ -46,7 +47,7 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 			}
 			risk := p.waiting(g, r, health[r.Name])
 			if risk.What == "" && r.Restore.Name != "" {
-				risk = Risk{What: "is being restored, and no pod gets it until then",
+				risk = Risk{What: "is being restored, and no pod can mount it meanwhile",
 					Do: "`rookery operations` says what that waits for. If it lists no restore, delete the pods that use the " +
 						"claim, or remove the annotation rookery.io/volume-restore of its PersistentVolume"}
 			}
@@ -66,7 +67,8 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	name := r.Primary()
 	primary, member := p.Peers[name]
-	promote := fmt.Sprintf("`rookery volumes promote %s` says what it costs to go on from a copy", r.Claim)
+	promote := fmt.Sprintf("fail over to a copy with `rookery volumes promote %s`, which first shows what would be lost",
+		r.Claim)
 	what, do := "", ""
 	switch {
 	case !member:
@@ -79,9 +81,10 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	case !primary.Alive:
 		what, do = "its peer "+name+" is away", "bring "+name+" back, and nothing is lost; or "+promote
 	case h.Broken != "":
-		return Risk{What: "waits: the volumes of " + name + " cannot be used: " + h.Broken, Do: "mend that; or " + promote, Waits: true}
+		return Risk{What: "waits: the volumes of " + name + " cannot be used: " + h.Broken,
+			Do: "check the disk of " + name + " with `dmesg` and `rookery check`; or " + promote, Waits: true}
 	case h.Lost:
-		what, do = "its files on "+name+" are lost", promote+", `rookery volumes kept` lists what else there is"
+		what, do = "its files on "+name+" are lost", promote+"; `rookery volumes kept` lists older data"
 	default:
 		return Risk{}
 	}
@@ -94,7 +97,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	}
 	why := ""
 	if pod := p.remaining(g); member && !primary.Alive && !g.any((*Record).manual) && pod != "" {
-		do = "bring " + name + " back; or delete the pod, if it is to run elsewhere sooner than its tolerations say"
+		do = "bring " + name + " back; or delete the pod to fail over before its tolerations expire"
 	}
 	if member && (!primary.Alive || g.any((*Record).manual)) {
 		why = p.stays(g)
@@ -115,7 +118,7 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		why = "the copy on " + strings.Join(slices.DeleteFunc(inSync, func(peer string) bool { return !g.damaged(peer) }), " and ") +
 			" is damaged, while that on " + strings.Join(p.undamaged(g), " and ") + " is outdated"
 	default:
-		return Risk{What: "is about to go on from a copy: " + what, Do: "wait some seconds; if it stays so, " + promote, Alone: true}
+		return Risk{What: "is about to fail over: " + what, Do: "wait a few seconds; if this lasts, " + promote, Alone: true}
 	}
 	return Risk{What: "waits: " + what + ", and " + why, Do: do, Waits: true}
 }
@@ -149,25 +152,29 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 	if h.Failing != "" {
 		why = append(why, h.Failing)
 	}
-	do := "mend that, or wait while a large copy is made: `rookery volumes` shows the copies"
+	do := "check that the copy's peer is up and has free disk space; a large copy takes time, " +
+		"and `rookery volumes` shows its progress"
 	cramped := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.cramped(peer) })
 	if len(cramped) > 0 && len(g.copies())-len(cramped) >= g.wanted() {
-		do = "wait while the copy moves to another peer: `rookery volumes` shows how far it is"
+		do = "wait while the copy moves to another peer: `rookery volumes` shows its progress"
 	} else if len(cramped) > 0 {
 		do = "no other peer has room for it: free space on the disk of " + strings.Join(cramped, " or ") + ", delete files of the " +
 			"volume, snapshots or what `rookery volumes kept` lists, or add a peer with a larger disk"
 	}
 	switch text := strings.Join(why, "; "); {
 	case good == 0 && machines > 0 && text == "":
-		return Risk{What: "has no copy: no other peer is ready for one", Do: "`rookery get nodes` shows how they are", Alone: true}
+		return Risk{What: "has no copy: no other peer is ready for one",
+			Do: "start or uncordon another peer: `rookery get nodes` shows their state", Alone: true}
 	case good == 0 && machines > 0:
-		return Risk{What: "has no copy that is in sync, and would wait if " + r.Primary() + " died: " + text, Do: do, Alone: true}
+		return Risk{What: "has no copy that is in sync, and could not fail over if " + r.Primary() + " died: " + text,
+			Do: do, Alone: true}
 	case good < min(r.Wanted, machines):
 		return Risk{What: strings.TrimSuffix(fmt.Sprintf("has %d of %d copies: %s", good, r.Wanted, text), ": "), Do: do}
 	case len(cramped) > 0:
 		return Risk{What: "has a copy that no longer fits on " + strings.Join(cramped, " and "), Do: do}
 	case h.Failing != "":
-		return Risk{What: "has trouble on " + r.Primary() + ": " + h.Failing, Do: "mend that; it is tried again by itself"}
+		return Risk{What: "has an error on " + r.Primary() + ": " + h.Failing,
+			Do: "it is retried automatically; if this lasts, check `dmesg` and `df -h` on " + r.Primary()}
 	}
 	return Risk{}
 }

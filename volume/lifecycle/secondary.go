@@ -78,7 +78,7 @@ func (p *planner) leave(g group) bool {
 		case !is:
 			a.Kept = &Kept{Reason: Diverged, Life: -1}
 			a.Event = Event{Reason: "ChangesKept", Warning: true,
-				Message: p.Self + " has data that the volume went on without. It is kept: `rookery volumes kept` lists it"}
+				Message: p.Self + " has writes that the volume lacks since its failover. `rookery volumes kept` lists them"}
 		case a.Kept == nil && whole && g.all(func(r *Record) bool { is, whole := r.replaced(p.Local[r.Name].Head); return whole || !is }):
 			a.Kept = &Kept{Reason: Replaced, Life: KeepDiverged}
 			if g.any(func(r *Record) bool { return r.replacedUnattended(p.Local[r.Name].Head) }) {

@@ -21,6 +21,10 @@ func command() *cobra.Command {
 	return sync
 }
 
+func TestCommandsOfMessagesExist(t *testing.T) {
+	clitest.Quoted(t, "../../..", clitest.Exists(command().Root()))
+}
+
 func TestHelp(t *testing.T) { clitest.Help(t, command) }
 
 func TestReference(t *testing.T) {

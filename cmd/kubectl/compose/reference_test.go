@@ -86,4 +86,8 @@ func lackOf(f *pflag.Flag) error {
 	return f.Value.Set("true")
 }
 
+func TestCommandsOfMessagesExist(t *testing.T) {
+	clitest.Quoted(t, "../../..", clitest.Exists(composeCommand().Root()))
+}
+
 func TestHelp(t *testing.T) { clitest.Help(t, composeCommand) }

@@ -177,7 +177,8 @@ func (m *Manager) Problems() (all []admin.Problem) {
 	m.mu.Lock()
 	if m.failed != nil {
 		all = append(all, admin.OnPeer(m.cfg.Self, "folders", admin.Warning,
-			fmt.Sprintf("live folders are not all looked after: %v", m.failed), "correct that, and restart rookery there"))
+			fmt.Sprintf("some live folders are not synced: %v", m.failed),
+			"check the data directory and its disk, then run `systemctl restart rookery` on "+m.cfg.Self))
 	}
 	m.mu.Unlock()
 	for _, w := range m.all() {
@@ -185,14 +186,14 @@ func (m *Manager) Problems() (all []admin.Problem) {
 		id := "folder/" + seen.Namespace + "/" + seen.Claim
 		if seen.err != nil {
 			p := admin.OnPeer(m.cfg.Self, id, admin.Warning, fmt.Sprintf("%s of project %s: %v", seen.Path, seen.Namespace, seen.err),
-				"it is tried again by itself, and at once by `rookery compose up -d` or `down`")
+				"it is retried automatically, or at once by `rookery compose up -d` or `down`")
 			p.Early, p.Patience = admin.Hidden, 30*time.Second // a failover takes less
 			all = append(all, p)
 		}
 		if len(seen.kept) > 0 {
 			all = append(all, admin.OnPeer(m.cfg.Self, id+"/kept", admin.Warning,
-				fmt.Sprintf("%s had another version than its service has now, which is kept in %s",
-					seen.Path, strings.Join(seen.kept, ", ")), "take from that what you need, and delete it"))
+				fmt.Sprintf("%s conflicted with its service's files; the other version is kept in %s",
+					seen.Path, strings.Join(seen.kept, ", ")), "copy what you need from the kept version, then delete it"))
 		}
 	}
 	return all

@@ -36,7 +36,8 @@ func (c *Collector) diverged(ctx context.Context, theirs map[string]monitor.Dige
 		if own := c.digest(d.Revision); ahead || own.Sum != "" && own != d {
 			all = append(all, admin.Problem{
 				ID: admin.PeerID(peer, "diverged"), Severity: admin.Critical,
-				What: fmt.Sprintf("peer %s has another state of the cluster than %s, as after following a clone", peer, c.cfg.Daemon.Name),
+				What: fmt.Sprintf("the cluster state on peer %s differs from that on %s, possibly because of a cloned machine",
+					peer, c.cfg.Daemon.Name),
 				Do: fmt.Sprintf("stop rookery on %s, move the folder raft out of its data directory, and start it again: "+
 					"it fetches the leader's state", peer),
 			})

@@ -119,7 +119,7 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		found = append(found, admin.Problem{
 			ID: "cluster/objects", Early: admin.Hidden,
 			What: fmt.Sprintf("not all objects can be read on %s: %v", c.cfg.Daemon.Name, err),
-			Do:   "see the log of rookery there",
+			Do:   admin.ReadLog(c.cfg.Daemon.Name),
 		})
 	}
 	asking.Wait()

@@ -26,7 +26,7 @@ func (c *Checker) ports() (all []admin.Problem) {
 			all = append(all, c.problem("dns", admin.Critical,
 				"there is no cluster DNS, so its pods cannot resolve names: "+u.Err.Error(), u.Cure))
 		} else {
-			all = append(all, c.problem("lan-dns", admin.Warning, "the LAN is not answered names: "+u.Err.Error(),
+			all = append(all, c.problem("lan-dns", admin.Warning, "DNS for the LAN is down: "+u.Err.Error(),
 				u.Cure+"; or give lan-dns another port, and have the other server forward lan-zone to it"))
 		}
 	}
@@ -103,7 +103,7 @@ func (c *Checker) conflicts() (all []admin.Problem) {
 // signIns are the servers of Ingresses' auth-url that this peer cannot ask.
 func (c *Checker) signIns() (all []admin.Problem) {
 	for _, f := range c.cfg.AuthFailures() {
-		what := fmt.Sprintf("the auth server %s cannot be asked, so nobody is let in to %s: %v", f.Server,
+		what := fmt.Sprintf("the auth server %s is unreachable, so nobody is let in to %s: %v", f.Server,
 			strings.Join(f.Ingresses, ", "), f.Err)
 		all = append(all, c.problem("auth/"+f.Server, admin.Warning, what,
 			"start that server, or correct the annotation auth-url"))
@@ -115,7 +115,7 @@ func (c *Checker) paths(ctx context.Context) (all []admin.Problem) {
 	for _, path := range c.cfg.Paths(ctx, false) {
 		if why := netcheck.TooSmall(c.cfg.Settings, path); why != "" {
 			all = append(all, c.problem("mtu/"+path.Peer, admin.Warning, why,
-				"raise the MTU on the way there (a tunnel, a VPN, a router's uplink), then look again: `rookery net check`"))
+				"raise the MTU on that path (a tunnel, a VPN, a router's uplink), then run `rookery net check`"))
 		}
 	}
 	return all

@@ -156,7 +156,7 @@ func (c *Checker) keys() []admin.Problem {
 		ID: admin.PeerID(c.cfg.Self, "keys"), Severity: admin.Critical,
 		What: fmt.Sprintf("Secrets cannot be read on %s: it does not have their key %s", c.cfg.Self, name),
 		Do: fmt.Sprintf("start or reconnect another peer, which has it; "+
-			"or put your copy of the keys to %s, and restart rookery there", c.cfg.Keys.Path()),
+			"or copy your saved keys to %s, and restart rookery there", c.cfg.Keys.Path()),
 	}}
 }
 

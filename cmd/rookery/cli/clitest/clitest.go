@@ -1,4 +1,5 @@
-// Package clitest generates the reference pages of the verbs that the carried programs have, and checks their help.
+// Package clitest generates the reference pages of the verbs that the carried programs have, and checks their help
+// and the commands that messages quote.
 package clitest
 
 import (
