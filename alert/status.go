@@ -78,8 +78,8 @@ func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 	}
 	if a.unsaved != nil {
 		all = append(all, plan.Problem{
-			ID: "alerts/file/" + a.cfg.Self, Severity: plan.Warning, Do: "free disk space on " + a.cfg.Self + ", " +
-				"or repair its disk",
+			ID: "alerts/file/" + a.cfg.Self, Severity: plan.Warning,
+			Do: "free disk space on " + a.cfg.Self + ", or repair its disk",
 			What: fmt.Sprintf("%s cannot record which alerts were sent, and may repeat some after a restart: %v",
 				a.cfg.Self, a.unsaved),
 		})

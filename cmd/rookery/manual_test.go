@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )
 
@@ -139,7 +140,12 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 // Every verb and flag that a message quotes exists. The carried programs have this test for theirs.
 func TestCommandsOfMessagesExist(t *testing.T) {
 	root := rootCommand()
-	clitest.Quoted(t, "../..", func(args []string) error { return exists(root, args) })
+	clitest.Quoted(t, "../..", func(args []string) error {
+		if slices.Index(args, guard.Verb) == 0 { // only the daemon runs it, and it is in no tree
+			return nil
+		}
+		return exists(root, args)
+	})
 }
 
 func TestAWrongCommandOnAPageIsFound(t *testing.T) {

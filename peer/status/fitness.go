@@ -15,8 +15,7 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		fitness.Disk: "check `dmesg`, `df -h` and `df -i` on " + peer.Name + "; free some space, " +
 			"or repair or replace the disk and reboot",
 		fitness.Containers: "on " + peer.Name + ", run `systemctl restart podman.socket podman.service`, " +
-			"then `rookery check --pod`; " +
-			"check that /run has free space, and that runc or crun works",
+			"then `rookery check --pod`; check that /run has free space, and that runc or crun works",
 		fitness.Network: "run `rookery check` and `rookery net check` on " + peer.Name,
 		fitness.State:   ports, fitness.Lease: ports,
 	}

@@ -170,7 +170,7 @@ func TestObjects(t *testing.T) {
 		"an update annotation that is too long": {func(o *Objects) {
 			o.Deployments[0].Annotations = map[string]string{"rookery.io/update": strings.Repeat("x", 100_000)}
 		}, "deployment/shop/web/update warning : has 100000 bytes"},
-		"no controller":  {func(o *Objects) { o.Deployments[0].Generation = 2 }, "deployment/shop/web warning hidden: nothing follows"},
+		"no controller":  {func(o *Objects) { o.Deployments[0].Generation = 2 }, "deployment/shop/web warning hidden: its rollout has not started"},
 		"scaled to zero": {func(o *Objects) { o.Pods, o.Slices, o.Deployments[0].Spec.Replicas = nil, nil, new(int32(0)) }, ""},
 		"accepted": {func(o *Objects) {
 			o.Deployments[0].Generation = 2

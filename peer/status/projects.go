@@ -19,8 +19,7 @@ func (c comparison) unfinishedProjects() (all []admin.Problem) {
 			ID: "unfinished", Early: admin.Hidden, Patience: busyTime,
 			What: "is only partly deployed: applying its Compose files failed or was interrupted",
 			Do: fmt.Sprintf("apply them again, in the console or with `rookery compose up -d`; or remove the project: "+
-				"`rookery compose -p %s down`",
-				project.Name),
+				"`rookery compose -p %s down`", project.Name),
 		}))
 	}
 	return all

@@ -147,8 +147,9 @@ func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
 		return nil
 	}
 	if !next.Pulled {
-		return []admin.Problem{{ID: "next", Patience: pullTime, Early: admin.Remark, What: "is pulling the images of " +
-			next.Name}}
+		return []admin.Problem{{
+			ID: "next", Patience: pullTime, Early: admin.Remark, What: "is pulling the images of " + next.Name,
+		}}
 	}
 	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {
 		return []admin.Problem{{

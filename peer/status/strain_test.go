@@ -19,7 +19,7 @@ func TestStrain(t *testing.T) {
 		behind uint64
 		want   string
 	}{
-		{strain: Strain{Mended: []string{"ca.crt"}}, want: "ca.crt was damaged, and was put back"},
+		{strain: Strain{Mended: []string{"ca.crt"}}, want: "ca.crt was damaged, and was restored"},
 		{strain: Strain{Mended: []string{"ca.crt"}, Running: 25 * time.Hour}},
 		{strain: Strain{Repair: &raftstore.Repair{Damage: torn, Fetched: true}}, want: "(torn), and the state was fetched"},
 		{strain: Strain{Repair: &raftstore.Repair{Damage: torn}}, want: "may be missing"},

@@ -95,5 +95,5 @@ func TestIngressKeepsItsHostAndItsSignIn(t *testing.T) {
 
 	shared.Sh(t, "h1", "rookery -n gate delete pod gate --wait=false")
 	everyPeer("-u ann:secret", "/", "503 Service Unavailable")
-	labtest.Shows(t, shared.Lab, patience, "h3", "rookery status --json", "the auth server gate.gate.svc.cluster.local cannot be asked")
+	labtest.Shows(t, shared.Lab, patience, "h3", "rookery status --json", "the auth server gate.gate.svc.cluster.local is unreachable")
 }

@@ -32,8 +32,8 @@ func Risks(v *View, health map[string]Health) (all []Risk) {
 		for _, r := range g {
 			if r.Importing && !r.Ending {
 				all = append(all, Risk{Volume: r.Name, What: "has no files yet: it waits for an import",
-					Do: "unless an import is running: run `rookery compose up` again, or `rookery volumes import ARCHIVE " +
-						r.Claim + "`"})
+					Do: "unless an import is running: run `rookery compose up` again, " +
+						"or `rookery volumes import ARCHIVE " + r.Claim + "`"})
 			} else if r.Awaiting && !r.Ending {
 				all = append(all, Risk{Volume: r.Name, What: "has no files yet: they are still in a backup",
 					Do: "unless a restore is running: `rookery backup restore FILE --volumes`; or delete the claim"})

@@ -19,7 +19,7 @@ import (
 )
 
 var (
-	quotedCommand = regexp.MustCompile("`rookery ([^`]+)")
+	quotedCommand = regexp.MustCompile("(?:`|&& )rookery ([^`&|]+)")
 	formatVerb    = regexp.MustCompile(`%(\[\d\])?[a-z]`)
 	plainWord     = regexp.MustCompile(`^[a-z][a-z-]*$`)
 )
@@ -101,27 +101,38 @@ func Exists(root *cobra.Command) func(args []string) error {
 		if c == root {
 			return nil
 		}
-		c.InitDefaultHelpFlag()
-		for i := 0; i < len(rest) && rest[i] != "--"; i++ {
-			name, _, hasValue := strings.Cut(rest[i], "=")
-			if len(name) < 2 || name[0] != '-' {
-				if c.HasSubCommands() && plainWord.MatchString(name) {
-					return fmt.Errorf("`%s` has no verb %s", c.CommandPath(), name)
-				} else if c.HasSubCommands() {
-					return nil // a placeholder for the verb
-				}
-				continue
-			}
-			flag := c.Flags().ShorthandLookup(name[1:2])
-			if name[1] == '-' {
-				flag = c.Flag(name[2:])
-			}
-			if flag == nil {
-				return fmt.Errorf("`%s` has no flag %s", c.CommandPath(), name)
-			} else if !hasValue && flag.NoOptDefVal == "" {
-				i++
+		if root.TraverseChildren { // flags before a verb are those of its parent
+			var err error
+			if c, rest, err = root.Traverse(args); err != nil {
+				return err
 			}
 		}
-		return nil
+		return accepts(c, rest)
 	}
+}
+
+// accepts says which of the remaining words is no verb or flag of c.
+func accepts(c *cobra.Command, rest []string) error {
+	c.InitDefaultHelpFlag()
+	for i := 0; i < len(rest) && rest[i] != "--"; i++ {
+		name, _, hasValue := strings.Cut(rest[i], "=")
+		if len(name) < 2 || name[0] != '-' {
+			if c.HasSubCommands() && plainWord.MatchString(name) {
+				return fmt.Errorf("`%s` has no verb %s", c.CommandPath(), name)
+			} else if c.HasSubCommands() {
+				return nil // a placeholder for the verb
+			}
+			continue
+		}
+		flag := c.Flags().ShorthandLookup(name[1:2])
+		if name[1] == '-' {
+			flag = c.Flag(name[2:])
+		}
+		if flag == nil {
+			return fmt.Errorf("`%s` has no flag %s", c.CommandPath(), name)
+		} else if !hasValue && flag.NoOptDefVal == "" {
+			i++
+		}
+	}
+	return nil
 }
