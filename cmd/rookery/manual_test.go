@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli/clitest"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl"
 )
 
@@ -133,6 +135,17 @@ func TestCommandsOfTheManualExist(t *testing.T) {
 	if t.Logf("%d commands on %d pages", checked, len(pages)); checked < 100 {
 		t.Error("so few that the pages cannot have been read as they are meant")
 	}
+}
+
+// Every verb and flag that a message quotes exists. The carried programs have this test for theirs.
+func TestCommandsOfMessagesExist(t *testing.T) {
+	root := rootCommand()
+	clitest.Quoted(t, "../..", func(args []string) error {
+		if slices.Index(args, guard.Verb) == 0 { // only the daemon runs it, and it is in no tree
+			return nil
+		}
+		return exists(root, args)
+	})
 }
 
 func TestAWrongCommandOnAPageIsFound(t *testing.T) {
