@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -79,14 +80,15 @@ func (o onlyHTTPS) RoundTrip(request *http.Request) (*http.Response, error) {
 
 // File returns what an HTTPS URL has.
 func (c *Client) File(ctx context.Context, address string) ([]byte, error) {
-	return c.get(ctx, address, maxFile)
+	return c.get(ctx, address, maxFile, nil)
 }
 
-func (c *Client) get(ctx context.Context, address string, limit int64) ([]byte, error) {
+func (c *Client) get(ctx context.Context, address string, limit int64, header http.Header) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, fmt.Errorf("the URL is not valid: %w", errors.Unwrap(err))
 	}
+	maps.Copy(request.Header, header)
 	login, err := logins.Credential(c.logins, request.URL.Host+request.URL.Path)
 	if err != nil {
 		return nil, err

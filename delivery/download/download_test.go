@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -28,6 +29,9 @@ func serve(t *testing.T, contents map[string]string) (host string, secret map[st
 			http.NotFound(w, r)
 		} else {
 			w.Header().Set("Content-Type", ocispec.MediaTypeImageManifest)
+			if strings.HasPrefix(r.URL.Path, "/files/") { // as Apache with `AddEncoding gzip .tgz`
+				w.Header().Set("Content-Encoding", "gzip")
+			}
 			fmt.Fprint(w, content)
 		}
 	}))
@@ -124,6 +128,27 @@ func TestALoginDoesNotFollowARedirectToAnotherPort(t *testing.T) {
 	for path, want := range map[string]string{"/near": "here", "/far": "answers 401"} {
 		if got, err := client.File(t.Context(), "https://"+host+path); !strings.Contains(fmt.Sprint(string(got), err), want) {
 			t.Errorf("%s: got %q, %v, want %q", path, got, err, want)
+		}
+	}
+}
+
+func TestALargeIndexTakesLittleMemory(t *testing.T) {
+	version := `{"version": "1.0.0", "urls": ["a.tgz"], "keywords": [` + strings.Repeat(`"word", `, 100) + `"word"]}`
+	block := "entries:\n  big:\n" + strings.Repeat("  - "+version+"\n", 1000) + "  web:\n  - " + version + "\nother: 1\n"
+	for style, text := range map[string]string{
+		"JSON":   `{"entries": {"big": [` + strings.Repeat(version+",", 1000) + `{}], "web": [` + version + `]}}`,
+		"Helm's": block,
+		"other":  strings.NewReplacer("\n", "\r\n", "  -", "      -", "  ", "    ", "web", `"web"`).Replace(block),
+	} {
+		for name, want := range map[string]string{"web": "a.tgz", "wbe": "it has no chart"} {
+			index := []byte(text)
+			var before, after runtime.MemStats
+			runtime.ReadMemStats(&before)
+			got := fmt.Sprint(findEntry(index, name, ""))
+			runtime.ReadMemStats(&after)
+			if took := int(after.TotalAlloc - before.TotalAlloc); !strings.Contains(got, want) || took > 2*len(index) {
+				t.Errorf("%s, %s: got %s with %d bytes for an index of %d", style, name, got, took, len(index))
+			}
 		}
 	}
 }

@@ -4,9 +4,12 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -25,7 +28,7 @@ func (c *Client) Chart(ctx context.Context, repository, name, version string) ([
 		return nil, errors.New("the repository is not a URL: write https://… or oci://…")
 	}
 	indexURL := base.JoinPath("index.yaml")
-	index, err := c.get(ctx, indexURL.String(), maxIndex)
+	index, err := c.get(ctx, indexURL.String(), maxIndex, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +43,8 @@ func (c *Client) Chart(ctx context.Context, repository, name, version string) ([
 	if address.Scheme == "oci" {
 		return c.registryChart(ctx, address.Host+address.Path, chosen.Version)
 	}
-	archive, err := c.File(ctx, address.String())
+	// Some servers label a .tgz with Content-Encoding: gzip. Without this header, net/http would decompress it.
+	archive, err := c.get(ctx, address.String(), maxFile, http.Header{"Accept-Encoding": {"identity"}})
 	want := strings.TrimPrefix(chosen.Digest, "sha256:")
 	if err == nil && want != "" && want != fmt.Sprintf("%x", sha256.Sum256(archive)) {
 		return nil, fmt.Errorf("%s does not have the digest that the repository's index gives", Shown(address.String()))
@@ -56,10 +60,11 @@ type entry struct {
 
 func findEntry(index []byte, name, version string) (entry, error) {
 	var parsed struct{ Entries map[string][]entry }
-	if yaml.Unmarshal(section(index, name), &parsed) != nil || parsed.Entries[name] == nil {
-		if yaml.Unmarshal(index, &parsed) != nil || parsed.Entries == nil {
-			return entry{}, errors.New("it is not the index of a Helm repository")
-		}
+	// The whole of it as YAML comes last, since that takes twenty times its size in memory.
+	read := json.Unmarshal(index, &parsed) == nil || yaml.Unmarshal(section(index, name), &parsed) == nil ||
+		yaml.Unmarshal(index, &parsed) == nil
+	if !read || parsed.Entries == nil {
+		return entry{}, errors.New("it is not the index of a Helm repository")
 	}
 	entries := slices.DeleteFunc(parsed.Entries[name], func(e entry) bool { return len(e.URLs) == 0 })
 	if len(entries) == 0 {
@@ -76,16 +81,30 @@ func findEntry(index []byte, name, version string) (entry, error) {
 	return entries[slices.Index(versions, chosen)], nil
 }
 
-// section cuts an index that Helm has written down to one chart, since parsing takes twenty times a text's size.
+var firstChart = regexp.MustCompile(`(?m)^entries:\s*\n( +)["'\w]`)
+
+// section cuts an index in YAML's block style down to the versions of one chart, and the names of the others.
 func section(index []byte, name string) []byte {
-	start := "\n  " + name + ":\n"
-	_, rest, _ := bytes.Cut(index, []byte(start))
-	kept := []byte("entries:" + start)
-	for line := range bytes.Lines(rest) {
-		if len(line) > 1 && !bytes.HasPrefix(line, []byte("   ")) && !bytes.HasPrefix(line, []byte("  - ")) {
-			break
+	at := firstChart.FindSubmatchIndex(index)
+	if at == nil {
+		return index
+	}
+	kept, indent, wanted := []byte("entries:\n"), at[3]-at[2], false
+	for line := range bytes.Lines(index[at[2]:]) {
+		text := bytes.TrimLeft(line, " \r\n")
+		switch depth := len(line) - len(text); {
+		case len(text) == 0 || text[0] == '#':
+		case depth < indent:
+			return kept
+		case depth == indent && text[0] != '-':
+			key, _, _ := bytes.Cut(line, []byte(":"))
+			if wanted = string(bytes.Trim(key, ` "'`)) == name; !wanted {
+				kept = fmt.Appendf(kept, "%s:\n", key)
+			}
 		}
-		kept = append(kept, line...)
+		if wanted {
+			kept = append(kept, line...)
+		}
 	}
 	return kept
 }
