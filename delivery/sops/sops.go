@@ -63,6 +63,10 @@ func Decrypt(name string, content []byte, identities []age.Identity) (*File, err
 		return nil, errors.New("it has values that SOPS has encrypted, and has lost the metadata that decrypts them: " +
 			"take the change back, or encrypt it anew")
 	case dotenvMAC.Match(text):
+		// SOPS takes the CR of a CRLF for part of the value, so the MAC covers those that were there before it ran.
+		if file, err := decryptDotenv(string(content), identities); err == nil {
+			return file, nil
+		}
 		return decryptDotenv(string(text), identities)
 	case iniMAC.Match(text):
 		return nil, errors.New("SOPS's INI format is not supported: encrypt it with `--input-type binary --output-type json`")

@@ -79,6 +79,13 @@ func TestDecryptsWhatSOPSEncrypted(t *testing.T) {
 	}
 }
 
+func TestADotenvThatHadCRLFWhenItWasEncrypted(t *testing.T) {
+	file, err := Decrypt("crlf.env", fixture(t, "encrypted/crlf.env"), testKeys(t))
+	if err != nil || string(file.Content) != "A=secret\r\nB_unencrypted=x\r\n" {
+		t.Fatalf("got %q, %v", file, err)
+	}
+}
+
 func TestAChangedFileIsRefused(t *testing.T) {
 	for _, c := range []struct{ name, file, old, new string }{
 		{"a plain value", "secret.yaml", `name: db`, "name: other"},
@@ -89,6 +96,7 @@ func TestAChangedFileIsRefused(t *testing.T) {
 		{"the setting of the MAC", "partial.secret.yaml", `mac_only_encrypted: true`, "mac_only_encrypted: false"},
 		{"the time", "types.yaml", `lastmodified: "2`, `lastmodified: "1`},
 		{"no nonce", "types.yaml", `iv:[^,]*`, "iv:="},
+		{"a plain value before CRLF", "crlf.env", `=x\r`, "=y\r"},
 		{"an added variable", "app.env", `^`, "ADDED=1\n"},
 	} {
 		changed := regexp.MustCompile(c.old).ReplaceAll(fixture(t, "encrypted/"+c.file), []byte(c.new))

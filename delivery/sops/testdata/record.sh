@@ -10,3 +10,4 @@ done
 sops encrypt --encrypted-regex '^(data|stringData)$' plain/secret.yaml >encrypted/secret.yaml
 sops --mac-only-encrypted --encrypt --encrypted-regex '^(data|stringData)$' plain/secret.yaml >encrypted/partial.secret.yaml
 sops encrypt plain/secret.yaml >encrypted/whole.secret.yaml
+printf 'A=secret\r\nB_unencrypted=x\r\n' | sops encrypt --filename-override crlf.env >encrypted/crlf.env
