@@ -225,6 +225,19 @@ func each[T any](items []T, f func(int, T) error) error {
 	return errors.Join(append(errs, group.Wait())...)
 }
 
+// eachObject is each, with one CustomResourceDefinition at a time. A large one takes a small peer seconds of CPU.
+// Together, each would take as long as all, and the API server ends a write after 34 s.
+func eachObject(objects []*object, f func(int, *object) error) error {
+	turn := make(chan struct{}, 1)
+	return each(objects, func(i int, o *object) error {
+		if kindOf(o) == kindDefinition {
+			turn <- struct{}{}
+			defer func() { <-turn }()
+		}
+		return f(i, o)
+	})
+}
+
 func filter[T any](items []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(items), func(item T) bool { return !keep(item) })
 }

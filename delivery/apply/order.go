@@ -57,7 +57,7 @@ func (p *pass) writeStages(ctx context.Context, objects []*object, first, last s
 	for s := first; s <= last; s++ {
 		steps = append(steps, func() error {
 			due := filter(objects, func(o *object) bool { return stageOf(itemOf(o)) == s })
-			return each(due, func(_ int, o *object) error { return p.about(itemOf(o), p.write(ctx, o)) })
+			return eachObject(due, func(_ int, o *object) error { return p.about(itemOf(o), p.write(ctx, o)) })
 		})
 	}
 	return p.inTurn(steps)

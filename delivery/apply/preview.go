@@ -115,7 +115,7 @@ func (p *pass) preview(ctx context.Context, contents *render.Contents) (*Preview
 
 func (h *rehearsal) changes(ctx context.Context, objects []*object) ([]Change, error) {
 	changes := make([]Change, len(objects))
-	err := each(objects, func(i int, o *object) error {
+	err := eachObject(objects, func(i int, o *object) error {
 		t, err := h.try(ctx, o)
 		if err == nil && t.step != keep {
 			changes[i] = Change{Item: itemOf(o), Action: actionFor(t.live != nil)}
