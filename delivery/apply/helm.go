@@ -61,6 +61,7 @@ func (p *pass) dryRunRelease(ctx context.Context, rel *release) (*releasev1.Rele
 }
 
 // installOrUpgrade leaves it to the client to end with the context: Helm would return, and go on writing the history.
+// Package render has checked the values against the schema.
 func (p *pass) installOrUpgrade(ctx context.Context, cfg *action.Configuration, rel *release,
 	dryRun action.DryRunStrategy) (*releasev1.Release, error) {
 	cfg.Capabilities = rel.capabilities
@@ -68,14 +69,14 @@ func (p *pass) installOrUpgrade(ctx context.Context, cfg *action.Configuration, 
 		i := action.NewInstall(cfg)
 		i.ReleaseName, i.Namespace, i.Labels, i.DryRunStrategy = rel.item.Name, rel.item.Namespace, p.labelsFor(rel), dryRun
 		i.WaitStrategy, i.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
-		i.Replace, i.SkipCRDs, i.TakeOwnership = true, true, true
+		i.Replace, i.SkipCRDs, i.TakeOwnership, i.SkipSchemaValidation = true, true, true, true
 		cfg.Releases.MaxHistory = maxHistory
 		return asRelease(i.RunWithContext(context.WithoutCancel(ctx), cloneChart(rel.chart), rel.values))
 	}
 	u := action.NewUpgrade(cfg)
 	u.Namespace, u.Labels, u.DryRunStrategy, u.MaxHistory = rel.item.Namespace, p.labelsFor(rel), dryRun, maxHistory
 	u.WaitStrategy, u.DisableHooks = kube.HookOnlyStrategy, p.mode == reverting
-	u.ResetValues, u.TakeOwnership, u.ServerSideApply = true, true, "true"
+	u.ResetValues, u.TakeOwnership, u.SkipSchemaValidation, u.ServerSideApply = true, true, true, "true"
 	return asRelease(u.RunWithContext(context.WithoutCancel(ctx), rel.item.Name, cloneChart(rel.chart), rel.values))
 }
 

@@ -150,6 +150,9 @@ func (p *pass) renderRelease(ctx context.Context, rel *release) (err error) {
 		set(o, "Helm", "metadata", "labels", "app.kubernetes.io/managed-by")
 		set(o, rel.item.Name, "metadata", "annotations", "meta.helm.sh/release-name")
 		set(o, rel.item.Namespace, "metadata", "annotations", "meta.helm.sh/release-namespace")
+		if runsToCompletion(o) && text(o, "metadata", "annotations", "argocd.argoproj.io/hook") != "" {
+			p.warn(itemOf(o), "Argo CD's hook runs as a plain %s, beside the other workloads: give it helm.sh/hook", o.GetKind())
+		}
 	}
 	rel.hooks = nil
 	for _, hook := range rendered.Hooks {

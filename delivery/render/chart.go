@@ -36,7 +36,7 @@ func (u *unit) buildChart(ctx context.Context) error {
 	}
 	files, err := u.chartFiles(ctx, place, nil)
 	if err == nil {
-		err = u.addRelease(u.Namespace, name, files, map[string]any{})
+		err = u.addRelease(ctx, u.Namespace, name, files, map[string]any{})
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", u.file, err)

@@ -156,3 +156,21 @@ func TestConceal(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestHooksOutsideARelease(t *testing.T) {
+	job := func(annotation string) files {
+		return files{
+			"a.yaml": configMap("a"),
+			"j.yaml": "apiVersion: batch/v1\nkind: Job\nmetadata: {name: j, annotations: {" + annotation + "}}",
+		}
+	}
+	const hook, without, with = "argocd.argoproj.io/hook: ", "ConfigMap/a", "ConfigMap/a Job/j"
+	checkAll(t, []example{
+		{name: "before", files: job(hook + "PreSync"), items: with, warning: "the PreSync hook j runs as a plain Job"},
+		{name: "several", files: job(hook + "'SyncFail,Sync'"), items: with, warning: "plain Job"},
+		{name: "a failure", files: job(hook + "SyncFail"), items: without, warning: "is left out"},
+		{name: "a deletion", files: job(hook + "PostDelete"), items: without, warning: "is left out"},
+		{name: "Helm's", files: job("helm.sh/hook: pre-delete"), items: without, warning: "is left out"},
+		{name: "a wave", files: job("argocd.argoproj.io/sync-wave: '1'"), items: with, warning: "sync waves"},
+	})
+}

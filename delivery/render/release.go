@@ -91,7 +91,7 @@ func (u *unit) resolveRelease(ctx context.Context, o object) error {
 	if err != nil {
 		return err
 	}
-	return u.addRelease(cmp.Or(o.GetNamespace(), u.Namespace), o.GetName(), files, values)
+	return u.addRelease(ctx, cmp.Or(o.GetNamespace(), u.Namespace), o.GetName(), files, values)
 }
 
 func parseRelease(o object) (spec releaseSpec, _ error) {
@@ -169,7 +169,7 @@ func (u *unit) mergeValues(merged map[string]any, in input) (map[string]any, err
 }
 
 // addRelease takes the name of the chart if the name is empty.
-func (u *unit) addRelease(namespace, name string, files chartTree, values map[string]any) error {
+func (u *unit) addRelease(ctx context.Context, namespace, name string, files chartTree, values map[string]any) error {
 	chart, err := loadChart(files)
 	if err != nil {
 		return err
@@ -189,5 +189,5 @@ func (u *unit) addRelease(namespace, name string, files chartTree, values map[st
 		return err
 	}
 	u.releases = append(u.releases, Release{Namespace: namespace, Name: name, Chart: chart, Values: values})
-	return nil
+	return u.checkValues(ctx, files, values)
 }

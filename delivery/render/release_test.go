@@ -145,3 +145,32 @@ func TestImages(t *testing.T) {
 		t.Error("Images has changed the contents")
 	}
 }
+
+func TestSchemasAreDownloads(t *testing.T) {
+	url, online := serve(t, http.FileServer(http.Dir(files{
+		"a.json": `{"$defs": {"count": {"$ref": "b.json"}}}`, "b.json": `{"type": "integer"}`,
+	}.write(t))))
+	source := func(ref, values string) files {
+		return files{
+			"Chart.yaml":  chartYAML("web", "dependencies: [{name: db, version: 1.0.0, alias: pg, condition: pg.enabled}]"),
+			"values.yaml": "pg: {" + values + "}", "charts/db/Chart.yaml": chartYAML("db"),
+			"charts/db/values.schema.json": `{"properties": {"count": {"$ref": "` + ref + `"}}}`,
+		}
+	}
+	ref, release, packing := url+"/a.json#/$defs/count", "release/default/site", online
+	packing.AnySite = true
+	checkAll(t, []example{
+		{name: "fits", options: online, files: source(ref, "count: 1"), items: release},
+		{name: "does not fit", options: online, files: source(ref, "count: x"), fails: "'/count': got string, want integer"},
+		{name: "disabled", options: online, files: source(ref, "count: x, enabled: false"), items: release},
+		{name: "gone", options: online, files: source(url+"/c.json", ""), items: release, warning: "c.json answers 404"},
+		{name: "not stored", files: source(ref, ""), items: release, warning: "are not checked"},
+		{name: "a URN", files: source("urn:a:b", "count: x"), items: release},
+	})
+	packed := example{options: packing, files: source(ref, `count: "${site.N}"`), items: release}.check(t)
+	site := variables("N", "x")
+	site.Root, site.Name = packed.root, "site"
+	if _, err := Render(t.Context(), site); !strings.Contains(fmt.Sprint(err), "want integer") {
+		t.Errorf("a site without downloads has not checked the values: %v", err)
+	}
+}

@@ -100,7 +100,9 @@ func (r *renderer) render(ctx context.Context, c *Contents) error {
 	}
 	// What a step claims is dropped before the next, so that no chart is downloaded for a base that is patched.
 	units := w.found
-	for _, step := range []func(*unit, context.Context) error{(*unit).build, (*unit).resolveReleases, (*unit).buildChart} {
+	for _, step := range []func(*unit, context.Context) error{
+		(*unit).build, (*unit).checkHooks, (*unit).resolveReleases, (*unit).buildChart,
+	} {
 		for _, u := range units {
 			if err := ctx.Err(); err != nil {
 				return err
