@@ -48,6 +48,7 @@ func (h *handler) forward(w http.ResponseWriter, r, out *http.Request, x *exchan
 	if err != nil {
 		return err
 	}
+	relay.TrimNames(resp.Header)
 	if resp.StatusCode != http.StatusSwitchingProtocols {
 		relay.DropHopByHop(resp.Header)
 	}

@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/ingress/relay"
 )
 
 // authTimeout is how long an auth server may take, finding it included.
@@ -114,6 +116,7 @@ func (h *handler) askAuth(v variables, protected *route, t *table) (*http.Respon
 		return nil, err
 	}
 	defer resp.Body.Close()
+	relay.TrimNames(resp.Header)
 	if server.relay && resp.StatusCode/100 > 2 {
 		body, err := io.ReadAll(io.LimitReader(resp.Body, maxAuthBody))
 		resp.Body = io.NopCloser(bytes.NewReader(body))

@@ -43,6 +43,7 @@ func (p *Responder) Respond(w http.ResponseWriter, r *http.Request, resp *http.R
 	if err := p.copy(w, resp); err != nil {
 		return err
 	}
+	TrimNames(resp.Trailer)
 	for _, name := range announced {
 		h[name] = resp.Trailer[name]
 	}
@@ -52,6 +53,21 @@ func (p *Responder) Respond(w http.ResponseWriter, r *http.Request, resp *http.R
 		}
 	}
 	return nil
+}
+
+// TrimNames removes the spaces between a response's header names and their colons, as a proxy must (RFC 9112,
+// section 5.1). net/http keeps them when it reads, and drops the header when it writes.
+func TrimNames(h http.Header) {
+	for name, values := range h {
+		if !strings.HasSuffix(name, " ") {
+			continue
+		}
+		delete(h, name)
+		// The body is not read by a length that is written so, and may have another.
+		if name = http.CanonicalHeaderKey(strings.TrimRight(name, " ")); name != "Content-Length" {
+			h[name] = append(h[name], values...)
+		}
+	}
 }
 
 func addHeaders(to, from http.Header) {
@@ -139,6 +155,7 @@ func (i *Interim) Pass(code int, header textproto.MIMEHeader) error {
 	final := maps.Clone(h)
 	clear(h)
 	maps.Copy(h, header)
+	TrimNames(h)
 	DropHopByHop(h)
 	i.to.WriteHeader(code)
 	clear(h)
