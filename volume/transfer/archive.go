@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+	"github.com/ulikunitz/xz"
 
 	"github.com/rundigitalplatform/rookery/blobstore"
 )
@@ -24,7 +25,7 @@ func Open(ctx context.Context, from string) (file io.ReadCloser, size int64, err
 	return blobstore.OpenFile(ctx, from)
 }
 
-// Decompress returns the tar archive in a file, which is plain or compressed with zstd, gzip or bzip2.
+// Decompress returns the tar archive in a file, which is plain or compressed with zstd, gzip, xz or bzip2.
 func Decompress(file io.Reader) (io.Reader, error) {
 	plain, err := decompress(bufio.NewReaderSize(file, 1<<20))
 	if err != nil {
@@ -45,6 +46,8 @@ func decompress(in *bufio.Reader) (io.Reader, error) {
 		return zstd.NewReader(in, zstd.WithDecoderMaxWindow(128<<20)) // what zstd's own program takes unasked
 	case strings.HasPrefix(text, "\x1f\x8b"):
 		return gzip.NewReader(in)
+	case strings.HasPrefix(text, "\xfd7zXZ\x00"):
+		return xz.NewReader(in)
 	case strings.HasPrefix(text, "BZh"):
 		return bzip2.NewReader(in), nil
 	case strings.HasPrefix(text, "age-encryption.org/"):
@@ -52,7 +55,7 @@ func decompress(in *bufio.Reader) (io.Reader, error) {
 			"brings a claim back; decrypt other files first, as in `age -d FILE | rookery volumes import - CLAIM`")
 	}
 	return nil, errors.New("it is not an archive of a volume: it has to be a tar file, plain or compressed with zstd, " +
-		"gzip or bzip2; decompress others first, as in `xzcat FILE | rookery volumes import - CLAIM`")
+		"gzip, xz or bzip2; decompress others first, as in `lz4cat FILE | rookery volumes import - CLAIM`")
 }
 
 // archiveFile says in words that a compressed file ends too early.

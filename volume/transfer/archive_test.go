@@ -49,6 +49,9 @@ func TestExportReplacesOnlyWhenAsked(t *testing.T) {
 }
 
 func TestCompressedArchives(t *testing.T) {
+	const xz = "\xfd\x37\x7a\x58\x5a\x00\x00\x01\x69\x22\xde\x36\x02\x00\x21\x01\x16\x00\x00\x00\x74\x2f\xe5\xa3" +
+		"\x01\x00\x04\x66\x69\x6c\x65\x73\x00\x00\x00\x00\x59\x40\x35\x06\x00\x01\x19\x05\xbc\xe8\xec\xcb" +
+		"\x90\x42\x99\x0d\x01\x00\x00\x00\x00\x01\x59\x5a"
 	var zst, gz bytes.Buffer
 	w := gzip.NewWriter(&gz)
 	_, err := io.WriteString(w, "files")
@@ -57,7 +60,7 @@ func TestCompressedArchives(t *testing.T) {
 	}
 	for file, want := range map[string]string{
 		gz.String(): "files", gz.String()[:gz.Len()-2]: "is cut off", zst.String()[:zst.Len()-6]: "is cut off",
-		"\xfd7zXZ": "xzcat",
+		xz: "files", xz[:len(xz)-4]: "is cut off", "\x04\x22\x4d\x18": "lz4cat",
 	} {
 		var data []byte
 		f, err := Decompress(strings.NewReader(file))
