@@ -105,6 +105,8 @@ type Config struct {
 	SettingsProblem func(namespace, name string, data map[string]string) error
 	// OwnKinds validate the custom resources that Rookery defines itself. It may be nil.
 	OwnKinds admission.Validators
+	// Normalizers rewrite those resources first. It may be nil.
+	Normalizers admission.Normalizers
 	// Site is what Services and Ingresses must not take from the cluster itself.
 	Site admission.Site
 	// Audit writes down who asked for what. nil: nothing is.

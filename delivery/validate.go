@@ -12,6 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/validation/field"
 
+	"github.com/rundigitalplatform/rookery/duration"
 	"github.com/rundigitalplatform/rookery/window"
 )
 
@@ -22,6 +23,19 @@ var (
 	gitCommit   = regexp.MustCompile(`^([0-9a-f]{40}|[0-9a-f]{64})$`)
 )
 
+func durationFields() []string { return []string{"interval", "timeout", "minReady"} }
+
+// Normalize rewrites days and weeks in an object's durations as hours, which is all that metav1.Duration decodes.
+func Normalize(object map[string]any) {
+	spec, _ := object["spec"].(map[string]any)
+	for _, name := range durationFields() {
+		text, _ := spec[name].(string)
+		if d, err := duration.Parse(text); err == nil && strings.ContainsAny(text, "dw") { // Admit reports the error
+			spec[name] = d.String()
+		}
+	}
+}
+
 // Admit is [Source.Validate] for an object as the API has it, which fits the schema. old is nil at a creation. A spec
 // that is stored already may be written again.
 func Admit(object, old map[string]any) field.ErrorList {
@@ -29,10 +43,10 @@ func Admit(object, old map[string]any) field.ErrorList {
 		return nil
 	}
 	spec, _ := object["spec"].(map[string]any)
-	for _, name := range []string{"interval", "timeout", "minReady"} { // the decoder would not name the field
+	for _, name := range durationFields() { // the decoder would not name the field
 		if text, ok := spec[name].(string); ok {
 			if _, err := time.ParseDuration(text); err != nil {
-				return field.ErrorList{field.Invalid(field.NewPath("spec", name), text, "write it as 30s, 5m or 1h30m")}
+				return field.ErrorList{field.Invalid(field.NewPath("spec", name), text, "write it as 30s, 1h30m or 1d")}
 			}
 		}
 	}

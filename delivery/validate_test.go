@@ -45,7 +45,7 @@ func TestAdmit(t *testing.T) {
 		git + `path: a/../..`:                                    "stays inside",
 		git + `path: /etc`:                                       "stays inside",
 		git + `interval: 500ms`:                                  "1s or more",
-		git + `interval: 1d`:                                     "spec.interval",
+		git + `interval: 1y`:                                     "spec.interval",
 		git + `timeout: -1m`:                                     "spec.timeout",
 		git + `minReady: soon`:                                   "spec.minReady",
 		git + `window: "Sat 02:00-05:00 Mars/Base"`:              "spec.window",
@@ -84,5 +84,14 @@ func TestAdmitChanges(t *testing.T) {
 		if errs := Admit(object(t, "shop", c.new), object(t, "shop", c.old)); len(errs) > 0 != c.refused {
 			t.Errorf("from %s to %s: %v", c.old, c.new, errs)
 		}
+	}
+}
+
+func TestDaysAndWeeksAreStoredAsHours(t *testing.T) {
+	got := object(t, "shop", `bundle: {}, interval: 1w, timeout: 1d12h, minReady: 90s`)
+	want := object(t, "shop", `bundle: {}, interval: 168h0m0s, timeout: 36h0m0s, minReady: 90s`)
+	Normalize(got)
+	if errs := Admit(got, nil); len(errs) > 0 || fmt.Sprint(got) != fmt.Sprint(want) {
+		t.Errorf("got %v, %v", got, errs)
 	}
 }

@@ -69,6 +69,7 @@ func (p *Peer) composeAPI() (err error) {
 		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check,
 		ValueProblem: valueProblem, ClassProblem: volume.CheckClass, ImagePins: p.imageUpdates.Pin,
 		OwnKinds:      admission.Validators{delivery.Resource().GroupResource(): delivery.Admit},
+		Normalizers:   admission.Normalizers{delivery.Resource().GroupResource(): delivery.Normalize},
 		UpdateProblem: func(annotations map[string]string) error { _, err := rollout.ParseWay(annotations); return err },
 		FrontProxy: func() (aggregation.FrontProxy, error) { // what the API shows to extension servers
 			ca, cert, key, err := id.FrontProxy()

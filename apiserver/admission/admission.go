@@ -90,6 +90,8 @@ type Config struct {
 	SettingsProblem func(namespace, name string, data map[string]string) error
 	// OwnKinds validate the custom resources that Rookery defines itself. It may be nil.
 	OwnKinds Validators
+	// Normalizers rewrite those resources first. It may be nil.
+	Normalizers Normalizers
 	// Site may be zero.
 	Site Site
 	// Life ends goroutines and informers.
@@ -127,12 +129,13 @@ func New(cfg Config) (admission.Interface, error) {
 	registerIngressWarnings(plugins, cfg.IngressProblems)
 	registerAnnotationWarnings(plugins, cfg.ValueProblem)
 	registerStorageWarnings(plugins, cfg.ClassProblem)
+	registerMergeWarnings(plugins)
 	registerSizeLimit(plugins, cfg.Client)
 	registerBorrowedClaims(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
-	registerOwnKinds(plugins, cfg.OwnKinds)
+	registerOwnKinds(plugins, cfg.OwnKinds, cfg.Normalizers)
 	registerHolders(plugins, cfg)
 	podtopologylabels.Register(plugins)
 	podresize.Register(plugins)
@@ -164,6 +167,7 @@ func New(cfg Config) (admission.Interface, error) {
 		ingressWarningsName,
 		annotationWarningsName,
 		storageWarningsName,
+		mergeWarningsName,
 		updateWayName,
 		settingsName,
 		ownKindsName,

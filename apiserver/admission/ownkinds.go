@@ -17,15 +17,28 @@ const ownKindsName = "OwnKinds"
 // Validators return what is wrong with a custom resource that fits its schema. old is nil at a creation.
 type Validators map[schema.GroupResource]func(object, old map[string]any) field.ErrorList
 
+// Normalizers rewrite a custom resource in place, before it is checked against its schema.
+type Normalizers map[schema.GroupResource]func(object map[string]any)
+
 type ownKinds struct {
 	*admission.Handler
-	validators Validators
+	validators  Validators
+	normalizers Normalizers
 }
 
-func registerOwnKinds(plugins *admission.Plugins, validators Validators) {
+func registerOwnKinds(plugins *admission.Plugins, validators Validators, normalizers Normalizers) {
 	plugins.Register(ownKindsName, func(io.Reader) (admission.Interface, error) {
-		return &ownKinds{admission.NewHandler(admission.Create, admission.Update), validators}, nil
+		return &ownKinds{admission.NewHandler(admission.Create, admission.Update), validators, normalizers}, nil
 	})
+}
+
+// Admit implements admission.MutationInterface.
+func (p *ownKinds) Admit(_ context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	normalize := p.normalizers[a.GetResource().GroupResource()]
+	if object, ok := a.GetObject().(*unstructured.Unstructured); ok && normalize != nil {
+		normalize(object.Object)
+	}
+	return nil
 }
 
 // Validate implements admission.ValidationInterface.
