@@ -60,7 +60,7 @@ Without any flag of the group Series, plain manifests are only applied once.`,
 	f.StringSliceVar(&s.Images, "images", nil, "further images to pack, as pods name them")
 	f.StringToStringVar(&o.variables, "var", nil, "NAME=VALUE of a site's variable in the name of an image; it is not packed")
 	f.StringVar(&s.ProgramsIn, "packages", "", "directory with .deb or .rpm files to install there")
-	f.StringVar(&o.socket, "podman-socket", podman.DefaultSocket, "Podman's API, for the images")
+	f.StringVar(&o.socket, "podman-socket", "", "Podman's API, for the images (default: the setting podman-socket)")
 	f.StringVar(&s.Name, "name", "", "name of the bundle and its Source (default: the earlier bundle's, or site)")
 	f.Int64Var(&s.Serial, "serial", 0,
 		"its serial number (default: the next after that of --since or of the replaced file, or 1)")
@@ -106,7 +106,7 @@ func (o *packOptions) pack(c *cobra.Command) error {
 		return err
 	}
 	if len(s.Images)+len(s.Found) > 0 {
-		if s.Engine, err = podman.New(podman.Config{Socket: o.socket, Owner: "rookery"}); err != nil {
+		if s.Engine, err = o.engine(); err != nil {
 			return err
 		}
 		s.Registry = registry.Client{Registries: os.Getenv("CONTAINERS_REGISTRIES_CONF"), Meter: s.Meter}
@@ -123,6 +123,15 @@ func (o *packOptions) pack(c *cobra.Command) error {
 		return err
 	}
 	return describeBundle(s.Out, info)
+}
+
+// engine is the Podman of the flag, or else that of this machine's configuration.
+func (o *packOptions) engine() (*podman.Runtime, error) {
+	cfg, err := readConfig()
+	if err != nil && o.socket == "" {
+		return nil, fmt.Errorf("read the setting podman-socket: %w; or give --podman-socket", err)
+	}
+	return podman.New(podman.Config{Socket: cmp.Or(o.socket, cfg.PodmanSocket), Owner: "rookery"})
 }
 
 // offer sets the program and the packages. A directory may have only the archives that programs are taken from.

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 )
 
@@ -29,6 +30,10 @@ func upDetached(ctx context.Context, cfg config) error {
 	}
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return fmt.Errorf("make data directory: %w", err)
+	}
+	wasPeer, err := identity.Exists(cfg.DataDir)
+	if err != nil {
+		return err
 	}
 	logPath := filepath.Join(cfg.DataDir, "rookery.log")
 	log, err := os.OpenFile(logPath, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -61,6 +66,7 @@ func upDetached(ctx context.Context, cfg config) error {
 	go func() { ended <- cmd.Wait() }()
 	select {
 	case <-ready:
+		fmt.Print(cfg.beginning(wasPeer))
 		fmt.Printf("the peer runs (process %d); its log is %s\n", cmd.Process.Pid, logPath)
 		cfg.warn(os.Stderr)
 		fmt.Fprint(os.Stderr, cfg.notRemembered())
@@ -70,6 +76,18 @@ func upDetached(ctx context.Context, cfg config) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// beginning is the line that says which cluster a first start has put this machine in.
+func (c *config) beginning(wasPeer bool) string {
+	switch {
+	case wasPeer:
+		return ""
+	case len(c.Join) > 0:
+		return fmt.Sprintf("joined the cluster of %s as %s\n", strings.Join(c.Join, ", "), c.Name)
+	}
+	return fmt.Sprintf("made a new cluster, with %s as its first peer; `rookery token create` prints how other machines join it\n",
+		c.Name)
 }
 
 // program is the file that the daemon is started from, and that a bundle updates.

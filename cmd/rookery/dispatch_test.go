@@ -39,7 +39,7 @@ func pretendPeer(t *testing.T, path string) {
 		case "peers":
 			fmt.Fprintf(w, `[{"name": "h1", "version": %q}, {"name": "off"}, {"name": "w", "witness": true}]`,
 				r.Header.Get("Authorization"))
-		case "tokens":
+		case "tokens", "vxlan":
 			fmt.Fprint(w, "null")
 		case "crashes":
 			if q.Get("namespace") == "shop" && q.Get("name") == "web" {
@@ -88,6 +88,10 @@ func TestCommandLines(t *testing.T) {
 		{"version -o yaml", "", "version: unknown\n"},
 		{"gte pods", "", `error: there is no verb "gte"; did you mean "get"?`},
 		{"frobnicate", "", "error: there is no verb \"frobnicate\"; `rookery --help` lists them"},
+		{"stop", "", `did you mean "down"?`},
+		{"login", "", `did you mean "console"?`},
+		{"logout", "", `did you mean "sessions"?`},
+		{"net use vxlan --json", "", `{"backend":"vxlan"}`},
 		{"token add", "", `did you mean "create"?`},
 		{"token frobnicate", "", "choose from create, list, revoke"},
 		{"help token craete", "", `error: ` + "`rookery token`" + ` has no verb "craete"; did you mean "create"?`},

@@ -76,7 +76,7 @@ func netCheckCommand() *cobra.Command {
 }
 
 func useCommand() *cobra.Command {
-	return &cobra.Command{
+	c := &cobra.Command{
 		Use: "use wireguard|vxlan|direct", Short: "Change how packets travel between peers, while pods run", Args: cobra.ExactArgs(1),
 		Long: `Changes how packets travel between peers, while pods run. wireguard encrypts; vxlan does
 not, and is faster where the kernel has no WireGuard; direct adds nothing, and needs all
@@ -84,18 +84,23 @@ peers on one network segment. Each peer follows as soon as it hears of it: for s
 pods of peers that have changed and of peers that have not do not hear each other;
 connections outlive that. A peer that is away follows when it is back.`,
 		Example: "  rookery net use vxlan", ValidArgs: []string{"wireguard", "vxlan", "direct"},
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
-			if err := client.SetBackend(c.Context(), args[0]); err != nil {
-				return fmt.Errorf("change the network backend: %w", err)
-			}
-			fmt.Fprintf(c.OutOrStdout(), "each peer changes to %s as soon as it hears of it; `rookery status` on it says when it has\n", args[0])
-			return nil
-		},
 	}
+	output := cli.OutputFlag(c).WithJSONFlag(c)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		client, err := dial()
+		if err != nil {
+			return err
+		}
+		if err := client.SetBackend(c.Context(), args[0]); err != nil {
+			return fmt.Errorf("change the network backend: %w", err)
+		}
+		return output.Print(c.OutOrStdout(), map[string]string{"backend": args[0]}, func() error {
+			_, err := fmt.Fprintf(c.OutOrStdout(),
+				"each peer changes to %s as soon as it hears of it; `rookery status` on it says when it has\n", args[0])
+			return err
+		})
+	}
+	return c
 }
 
 func printService(out io.Writer, s admin.Service) error {

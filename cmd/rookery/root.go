@@ -50,10 +50,15 @@ func rootCommand() *cobra.Command {
 	root.PersistentFlags().Var(&config, "config", "configuration file of this machine's peer "+
 		"(default: ROOKERY_CONFIG, or "+defaultConfig+")")
 
+	synonyms := map[string][]string{ // the words of other programs, for which the nearest spelling would mislead
+		"up": {"start"}, "down": {"stop", "shutdown"}, "reset": {"leave", "uninstall"}, "peers": {"nodes", "machines"},
+		"console": {"login", "signin", "dashboard", "ui"}, "sessions": {"logout", "signout"}, "backup": {"restore"},
+		"status": {"info", "health"}, "usage": {"stats"}, composeVerb: {"ps"},
+	}
 	group := func(title string, verbs ...*cobra.Command) {
 		root.AddGroup(&cobra.Group{ID: title, Title: title})
 		for _, c := range verbs {
-			c.GroupID = title
+			c.GroupID, c.SuggestFor = title, append(c.SuggestFor, synonyms[c.Name()]...)
 			root.AddCommand(c)
 		}
 	}

@@ -34,7 +34,7 @@ func TestBundlesAtARunningSite(t *testing.T) {
 	writeFiles(t, dir, map[string]string{"site/age.txt": "a key that must not travel"})
 	t.Cleanup(func() { os.RemoveAll(dir) })
 	sh("h1", "rookery bundle keygen fleet; rookery bundle keygen other; rookery bundle trust fleet.pub")
-	pack := "rookery bundle --podman-socket ~/podman.sock -f site "
+	pack := "rookery bundle -f site "
 	for i, flags := range []string{"--name bundled", "--since 1"} {
 		writeFiles(t, dir, map[string]string{"site/app.yaml": fmt.Sprintf(bundledApp, i+1)})
 		sh("h1", fmt.Sprintf("lab image --name localhost/bundled:%[1]d --entrypoint /%[1]d --file /bin/busybox=/bin/busybox "+

@@ -33,7 +33,7 @@ func TestInitJoinAndReset(t *testing.T) {
 		return strings.TrimSpace(out)
 	}
 	expect("h1", "rookery init -d", true, "the peer runs")
-	expect("h2", "rookery init -d", true, "the peer runs")
+	expect("h2", "rookery up -d", true, "made a new cluster")
 	expect("h2", "rookery init -d", false, "is a peer already")
 	token := expect("h1", "rookery token create --quiet", true, "rk1.")
 	join := "rookery join 10.77.0.1 -d --token " + token
@@ -45,7 +45,8 @@ func TestInitJoinAndReset(t *testing.T) {
 	expect("h2", "rookery down", true, "No peer runs")
 	expect("h2", "rookery reset </dev/null", false, "nothing was changed")
 	expect("h2", "echo y | rookery reset --grace 1s", true, "no peer any more")
-	expect("h2", join, true, "the peer runs")
+	expect("h2", join, true, "joined the cluster")
+	expect("h1", "rookery token create", true, " --detach\n")
 	expect("h1", "rookery peers", true, "h2")
 
 	// What it has joined with may stay in its configuration, and so may a mistake.

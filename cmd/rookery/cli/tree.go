@@ -91,7 +91,7 @@ func UnknownVerb(c *cobra.Command, word string, others ...string) error {
 	}
 	for _, sub := range c.Commands() {
 		if slices.Contains(sub.SuggestFor, word) {
-			hint = advice(sub.Name(), known)
+			hint = fmt.Sprintf("did you mean %q? (%s)", sub.Name(), sub.Short)
 		}
 	}
 	if !c.HasParent() {
