@@ -25,6 +25,8 @@ type held struct {
 	peers     []netip.AddrPort
 	// administrator: who writes may use what the cluster itself holds, which kube-system stands for.
 	administrator bool
+	// allowed are the ports that the namespace may publish.
+	allowed published.Allowance
 }
 
 // frontend is where clients connect to. Only one Service can have it.

@@ -68,6 +68,9 @@ func newHolders(cfg Config) *holders {
 
 // Validate implements admission.ValidationInterface.
 func (p *holders) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	if namespace, ok := a.GetObject().(*core.Namespace); ok { // its subresources write annotations too
+		return p.validateAllowance(ctx, a, namespace)
+	}
 	if a.GetSubresource() != "" {
 		return nil
 	}
@@ -147,6 +150,9 @@ func (p *holders) look(ctx context.Context, namespace string) (held, error) {
 	h := held{namespace: namespace, services: services.Items, shared: map[string]bool{namespace: true}, networks: p.cfg.Site.Networks}
 	for _, ns := range namespaces.Items {
 		h.shared[ns.Name] = h.shared[ns.Name] || sharing.Allows(ns.Annotations, namespace)
+		if ns.Name == namespace {
+			h.allowed = allowanceOf(ns.Annotations)
+		}
 	}
 	if p.cfg.Site.Peers != nil {
 		h.peers, err = p.cfg.Site.Peers()

@@ -11,10 +11,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/warning"
+	"k8s.io/kubernetes/pkg/apis/core"
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/published"
-	"github.com/rundigitalplatform/rookery/sharing"
 )
 
 // maxPublished bounds the ports of one Service, a range counted as one. Each is a chain on every peer.
@@ -51,16 +51,35 @@ func (p *holders) validatePorts(ctx context.Context, a admission.Attributes, svc
 		return nil
 	}
 	// As for a peer's address in externalIPs. Who has a port also gets what the peers' own programs send to localhost.
-	if !h.shared[metav1.NamespaceSystem] && !p.isAdministrator(ctx, a) {
+	if more := h.allowed.Lacks(added); len(more) > 0 && !h.shared[metav1.NamespaceSystem] && !p.isAdministrator(ctx, a) {
 		return admission.NewForbidden(a, fmt.Errorf("only an administrator may open %s on the peers: use an Ingress "+
-			"(in a Compose file: x-rookery: {hosts: [NAME]}); or %s",
-			added[0], sharing.Cure(metav1.NamespaceSystem, h.namespace)))
+			"(in a Compose file: x-rookery: {hosts: [NAME]}); or an administrator can allow it: "+
+			"`rookery annotate --overwrite namespace %s %s=%s`",
+			more, h.namespace, published.AllowAnnotation, slices.Concat(h.allowed, more)))
 	}
 	claims, err := p.portClaims(ctx, added, others)
 	if err != nil {
 		return err
 	}
 	return judgePorts(ctx, a, added, claims)
+}
+
+// validateAllowance lets only those allow a port who may publish it themselves.
+func (p *holders) validateAllowance(ctx context.Context, a admission.Attributes, namespace *core.Namespace) error {
+	var had published.Allowance
+	if old, ok := a.GetOldObject().(*core.Namespace); ok && old != nil {
+		had = allowanceOf(old.Annotations)
+	}
+	if more := had.Lacks(allowanceOf(namespace.Annotations)); len(more) > 0 && !p.isAdministrator(ctx, a) {
+		return admission.NewForbidden(a, fmt.Errorf("only an administrator may allow %s: ask one to set the annotation %s",
+			more, published.AllowAnnotation))
+	}
+	return nil
+}
+
+func allowanceOf(annotations map[string]string) published.Allowance {
+	allowed, _ := published.ParseAllowance(annotations[published.AllowAnnotation]) // its writer gets a warning
+	return allowed
 }
 
 // without are the ports that lie within none of had.

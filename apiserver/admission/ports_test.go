@@ -53,6 +53,8 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 	serving.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
 	system := &corev1.Namespace{ObjectMeta: in("", metav1.NamespaceSystem)}
 	system.Annotations = map[string]string{"rookery.io/share-with": "blog"}
+	blog := metav1.ObjectMeta{Name: "blog", Annotations: map[string]string{published.AllowAnnotation: "8080,8090"}}
+	allowed, allowing := &corev1.Namespace{ObjectMeta: blog}, &core.Namespace{ObjectMeta: blog}
 	named := &networking.Ingress{Spec: networking.IngressSpec{Rules: []networking.IngressRule{{Host: "shop.example"}}}}
 	taken := func(_ context.Context, _ kubernetes.Interface, ing *networkingv1.Ingress) ([]string, error) {
 		return []string{ing.Spec.Rules[0].Host + " is taken"}, nil
@@ -76,6 +78,13 @@ func TestPublishedPortsStayWithTheirHolder(t *testing.T) {
 		"no address":            {"", "blog", asks(9100, published.AddressAnnotation, "localhost"), nil, nil, "refused: not an address"},
 		"by a namespace's user": {"", "blog", asks(5432), nil, nil, "refused: only an administrator"},
 		"who was allowed to":    {"", "blog", asks(53), nil, system, ""},
+		"an allowed port":       {"", "blog", asks(8090), nil, allowed, ""},
+		"the one beside it":     {"", "blog", asks(8091), nil, allowed, "refused: allow-ports=8080/tcp,8090/tcp,8091/tcp`"},
+		"allowed to another":    {"", "wiki", asks(8090), nil, allowed, "refused: only an administrator"},
+		"allowed, and taken":    {"", "blog", asks(8080), nil, allowed, "refused: published by the Service shop/plex"},
+		"allowing":              {"admin", "blog", allowing, nil, nil, ""},
+		"allowing oneself":      {"", "blog", allowing, nil, nil, "refused: only an administrator may allow"},
+		"keeping an allowance":  {"", "blog", allowing, allowing, nil, ""},
 		"80 without an Ingress": {"admin", "blog", asks(80), nil, ingress("theirs"), ""},
 		"80 with one":           {"admin", "blog", asks(80), nil, ingress("ours"), "refused: needed by the Ingress shop/site"},
 		"80 with a Gateway":     {"admin", "blog", asks(80), nil, serving, "refused: open for a Gateway"},

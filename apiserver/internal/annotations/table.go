@@ -89,6 +89,7 @@ func userKeys() []key {
 		annotation(podoptions.PeersOnlyAnnotation, "NetworkPolicy").oneOf("true", "false"),
 		annotation("rookery.io/publish-address", "Service"),
 		annotation("rookery.io/publish-ranges", "Service"),
+		annotation("rookery.io/allow-ports", "Namespace"),
 		annotation(shareWith, "Namespace"),
 		annotation(acceptProblems).oneOf("true", "false"),
 		annotation("delivery.rookery.io/prune").oneOf("true", "false"),

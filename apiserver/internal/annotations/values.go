@@ -9,6 +9,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/rundigitalplatform/rookery/podoptions"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // Check says what to write instead of a value that the room which reads the key cannot parse. It returns nil for a
@@ -32,6 +33,9 @@ func (m Metadata) invalid(name, value string, check Check) error {
 		return fmt.Errorf(`write "%s"`, strings.Join(k.values, `" or "`))
 	case name == shareWith:
 		return namespaces(value)
+	case name == published.AllowAnnotation:
+		_, err := published.ParseAllowance(value)
+		return err
 	case name == podoptions.NamesAnnotation:
 		_, err := podoptions.NamesOf(m.Annotations)
 		return err
