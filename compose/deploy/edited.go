@@ -2,7 +2,10 @@ package deploy
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -12,6 +15,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/images"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 )
 
@@ -31,7 +35,7 @@ func (e *NotStartedError) Unwrap() error { return e.error }
 
 // Preview returns what [Project.Apply] would write and delete. The client has to have DryRun set.
 func (p *Project) Preview(ctx context.Context, e Edit) ([]Difference, error) {
-	u, err := p.rehearseEdit(ctx, e)
+	u, err := p.rehearseEdit(ctx, e, true)
 	if err == nil {
 		err = settle(u.changes, u.recreates)
 	}
@@ -49,10 +53,47 @@ func (p *Project) Preview(ctx context.Context, e Edit) ([]Difference, error) {
 // Apply is [Project.Up] with --remove-orphans that stores the files. It fails with [ErrEditedMeanwhile], a
 // [*RefusedError] or a [*NotStartedError], among others.
 func (p *Project) Apply(ctx context.Context, e Edit, wait Wait) error {
-	u, err := p.rehearseEdit(ctx, e)
+	u, err := p.rehearseEdit(ctx, e, true)
 	if err != nil {
 		return err
 	}
+	return u.applyEdit(ctx, e, wait)
+}
+
+// Stored returns the files of the last `up`, as an Edit without a Model.
+func (p *Project) Stored(ctx context.Context) (e Edit, _ error) {
+	secret, err := p.storedFiles(ctx)
+	if err != nil {
+		return e, err
+	} else if secret == nil {
+		return e, errors.New("the cluster does not have this project's files: paste them into the tab Compose file, " +
+			"or use `rookery compose` in the project's directory")
+	}
+	e.Base = string(secret.Data[compose.VersionKey])
+	if err := json.Unmarshal(secret.Data[compose.FilesKey], &e.Files); err != nil {
+		return e, fmt.Errorf("read the Secret %s: %w; apply the project's files again", compose.FilesName, err)
+	}
+	return e, nil
+}
+
+// Update is `pull`, which reports to progress, and then [Project.Apply] that removes no orphan. It returns what differed.
+func (p *Project) Update(ctx context.Context, e Edit, progress io.Writer, wait Wait) ([]Difference, error) {
+	found, err := p.client.Survey(ctx, e.Model, progress)
+	if err != nil {
+		return nil, err
+	}
+	if err := found.Pull(ctx, nil, images.PullOptions{}); err != nil {
+		return nil, err
+	}
+	u, err := p.rehearseEdit(ctx, e, false)
+	if err != nil {
+		return nil, err
+	}
+	differences := u.differences(ctx)
+	return differences, u.applyEdit(ctx, e, wait)
+}
+
+func (u *upgrade) applyEdit(ctx context.Context, e Edit, wait Wait) error {
 	u.options.Files, u.options.Wait = &e.Files, wait
 	if err := u.commit(ctx); err != nil {
 		return err
@@ -63,7 +104,7 @@ func (p *Project) Apply(ctx context.Context, e Edit, wait Wait) error {
 	return nil
 }
 
-func (p *Project) rehearseEdit(ctx context.Context, e Edit) (*upgrade, error) {
+func (p *Project) rehearseEdit(ctx context.Context, e Edit, removeOrphans bool) (*upgrade, error) {
 	p.edited = &e.Base
 	if _, err := p.storedFiles(ctx); err != nil {
 		return nil, err
@@ -72,7 +113,7 @@ func (p *Project) rehearseEdit(ctx context.Context, e Edit) (*upgrade, error) {
 		return nil, p.judge([]compose.Finding{refusal("services",
 			"the files have none, or each needs a profile: name the profiles in .env, as COMPOSE_PROFILES=a,b")})
 	}
-	u, err := p.rehearseAll(ctx, e.Model)
+	u, err := p.rehearseAll(ctx, e.Model, removeOrphans)
 	if err != nil {
 		return nil, err
 	}

@@ -106,6 +106,8 @@ func (p *Project) warnOfNamesake(model *types.Project) {
 func (p *Project) moveCure(byName string) string {
 	if p.edited != nil {
 		return "give the project a namespace of its own"
+	} else if p.client.Unattended != nil {
+		return "name the project after an unused namespace, and add its Source in that namespace or for the whole site"
 	}
 	return byName
 }

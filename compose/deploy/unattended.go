@@ -55,16 +55,16 @@ func (n *Unattended) mark(objects []*object) {
 	data[recordFiles], data[recordDirectory] = strings.Join(files, "\n"), n.Origin
 }
 
-// rehearseAll is `up --remove-orphans` up to its dry run. It pulls only images that no peer has, and builds none.
-func (p *Project) rehearseAll(ctx context.Context, model *types.Project) (*upgrade, error) {
+// rehearseAll is `up` up to its dry run. It pulls only images that no peer has, and builds none.
+func (p *Project) rehearseAll(ctx context.Context, model *types.Project, removeOrphans bool) (*upgrade, error) {
 	services, err := Selection(model, nil, false)
 	if err != nil {
 		return nil, err
 	}
 	u, err := p.prepare(ctx, model, services, UpOptions{
-		RemoveOrphans: true,
-		Images:        ImageOptions{Policy: images.Policy{Pull: types.PullPolicyMissing, NoBuild: true}},
-		Amend:         func(context.Context, *compose.Plan) error { return nil }, // no engine of this machine is asked
+		RemoveOrphans: removeOrphans, IgnoreOrphans: !removeOrphans,
+		Images: ImageOptions{Policy: images.Policy{Pull: types.PullPolicyMissing, NoBuild: true}},
+		Amend:  func(context.Context, *compose.Plan) error { return nil }, // no engine of this machine is asked
 	})
 	if err != nil {
 		return nil, err
@@ -72,8 +72,10 @@ func (p *Project) rehearseAll(ctx context.Context, model *types.Project) (*upgra
 	if err := u.selectChanges(services); err != nil {
 		return nil, err
 	}
-	u.leaving = append(filter(u.leaving, func(w *workload) bool { return w.kind != kindPod }), u.disabled()...)
-	u.others = filter(u.others, func(w *workload) bool { return w.kind == kindPod })
+	if removeOrphans {
+		u.leaving = append(filter(u.leaving, func(w *workload) bool { return w.kind != kindPod }), u.disabled()...)
+		u.others = filter(u.others, func(w *workload) bool { return w.kind == kindPod })
+	}
 	return u, u.rehearse(ctx)
 }
 
@@ -85,7 +87,7 @@ func (u *upgrade) disabled() []*workload {
 // Converge is [Project.Up] with --remove-orphans that waits for no container to start. If nothing differs, it starts
 // no container that has ended. With retry, a Job that has failed counts as a difference.
 func (p *Project) Converge(ctx context.Context, model *types.Project, retry bool) error {
-	u, err := p.rehearseAll(ctx, model)
+	u, err := p.rehearseAll(ctx, model, true)
 	if err != nil {
 		return err
 	}
@@ -112,7 +114,7 @@ type Difference struct{ Before, After *unstructured.Unstructured }
 // Differences returns the project's objects, and how they differ from the cluster's. The client has to have DryRun set.
 func (p *Project) Differences(ctx context.Context, model *types.Project) (
 	objects []*unstructured.Unstructured, all []Difference, _ error) {
-	u, err := p.rehearseAll(ctx, model)
+	u, err := p.rehearseAll(ctx, model, true)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -41,6 +41,8 @@ type Catalog struct {
 	Login func(repository string) ([]byte, error)
 	// Progress gets a line for each step.
 	Progress io.Writer
+	// Stored are the project's imagePullSecrets by name, for pulls for which Login has none.
+	Stored map[string][]byte
 
 	mu sync.Mutex // for Answers, Choices and Progress, while pulls run side by side
 }

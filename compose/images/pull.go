@@ -96,6 +96,9 @@ func (c *Catalog) keepSaying(name string) (stop func()) {
 // fetch has one peer pull. The others take the image from it when they need it, or their own of the same index.
 func (c *Catalog) fetch(ctx context.Context, g group) (candidate, error) {
 	login, unread := c.Login(repository(g.name()))
+	if login == nil {
+		login = c.Stored[secretName(g.name())]
+	}
 	request := facts.Pull{
 		Ref: g.name(), From: facts.Registry, Login: login, Namespace: c.Namespace, Secret: secretName(g.name()),
 	}

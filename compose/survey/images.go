@@ -75,6 +75,7 @@ func (s *Survey) Pull(ctx context.Context, services []string, o images.PullOptio
 	if s.unasked != nil {
 		return s.cannot("pull")
 	}
+	s.catalog.Stored = s.Site.Logins
 	return s.keep(ctx, s.catalog.Pull(ctx, services, o))
 }
 

@@ -160,6 +160,10 @@ func (s *Survey) tellUnasked() {
 	if len(s.catalog.Choices) > 0 {
 		images = "those of an administrator's last `up` stay"
 	}
+	why := s.unasked.Error()
+	if s.options.Unasked {
+		why = "the Source has no rights in the whole site"
+	}
 	s.find(compose.Warning, cluster, "the peers were not asked, because %v. Not checked: their versions, paths, "+
-		"devices, ports and images (%s)", s.unasked, images)
+		"devices, ports and images (%s)", why, images)
 }

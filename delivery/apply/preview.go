@@ -20,6 +20,8 @@ type Preview struct {
 	Items []delivery.Item
 	// Changes are the Items that would be written.
 	Changes []Change
+	// Members are the objects of Compose projects that would be written or deleted.
+	Members []Change
 	// Pods are the revision's pod templates.
 	Pods []Pod
 	// Workloads are its Deployments, StatefulSets, DaemonSets, Jobs and CronJobs, also those in releases and projects.
@@ -69,13 +71,15 @@ type rehearsal struct {
 func (a *Applier) Preview(ctx context.Context, contents *render.Contents) (*Preview, error) {
 	preview, err := a.begin().preview(ctx, contents)
 	if err != nil {
-		return nil, contents.Conceal(adviseMove(err))
+		return nil, contents.Conceal(a.adviseRights(ctx, contents, adviseMove(err)))
 	}
 	for i, warning := range preview.Warnings {
 		preview.Warnings[i] = contents.Shown(warning)
 	}
-	for i, change := range preview.Changes {
-		preview.Changes[i].Diff = contents.Shown(change.Diff)
+	for _, changes := range [][]Change{preview.Changes, preview.Members} {
+		for i, change := range changes {
+			changes[i].Diff = contents.Shown(change.Diff)
+		}
 	}
 	return preview, nil
 }

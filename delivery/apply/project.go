@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -81,8 +82,7 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 	item := projectItem(model)
 	record, err := h.projectRecord(ctx, item)
 	if apierrors.IsForbidden(err) && item.Namespace != h.source.Target() {
-		return fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s: write `name: %s` "+
-			"into its file, or give it a Source of its own", item.Namespace, h.source.Target())
+		return fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s", item.Namespace)
 	} else if err != nil {
 		return err
 	}
@@ -103,6 +103,11 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 		if change.Diff += text; err != nil {
 			return err
 		}
+		member := Change{Item: itemOf(cmp.Or(d.After, d.Before)), Action: actionFor(d.Before != nil), Diff: text}
+		if d.After == nil {
+			member.Action = Delete
+		}
+		preview.Members = append(preview.Members, member)
 	}
 	if len(differences) > 0 {
 		preview.Changes = append(preview.Changes, change)

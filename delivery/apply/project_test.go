@@ -1,15 +1,18 @@
 package apply
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose/load"
 	"github.com/rundigitalplatform/rookery/delivery/render"
+	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
 // project is unpacked into a new directory each time.
@@ -62,4 +65,29 @@ func TestAProjectLivesItsLife(t *testing.T) {
 	retained, err = s.Prune(t.Context(), retained, true)
 	s.must(err)
 	s.equal(retained, "[]")
+}
+
+func TestASourceIsToldAllThatItNeedsAtOnce(t *testing.T) {
+	t.Parallel()
+	const blog = `{name: blog, services: {a: {image: a, ports: ["8090:80"], volumes: ["./data:/data"]},
+  b: {image: b, ports: ["127.0.0.1:53:53/udp"]}}}`
+	s := newSite(t, "needs")
+	for _, c := range []struct{ namespace, file, text, want string }{
+		{"blog", "README", "", "`rookery sync set blog/needs --allow-ports 8090/tcp,53/udp`"},
+		{"shop", "README", "", "`rookery sync set shop/needs --var COMPOSE_PROJECT_NAME=shop --allow-ports 8090/tcp,53/udp`"},
+		{"default", "README", "", "add it again with `-n blog --allow-ports 8090/tcp,53/udp`"},
+		{"blog", "wiki/compose.yaml", "services: {a: {image: a}}", "write to wiki: give each namespace a Source"},
+		{"blog", "data/seed", "1", "do not cover copying data into a volume"},
+		{"blog", "q.yaml", "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}}", "do not cover ResourceQuota blog/q"},
+	} {
+		s.source.Namespace, s.source.Spec.TargetNamespace = c.namespace, ""
+		contents := s.rendered(map[string]string{"compose.yaml": blog, c.file: c.text})
+		s.must(poll.Retry(t.Context(), patience, 50*time.Millisecond, func() error { // a controller fills the role admin
+			needs, err := s.Needs(t.Context(), contents)
+			if cure := needs.cure(s.source, contents); err == nil && !strings.Contains(cure, c.want) {
+				return fmt.Errorf("got %q, want %q", cure, c.want)
+			}
+			return err
+		}))
+	}
 }

@@ -13,10 +13,12 @@ import (
 // Socket is the program's file descriptor of its connection to the daemon, which speaks HTTP/2 without TLS.
 const Socket = 3
 
-// The verbs for a Compose project. All but Preview and Delete are those of `rookery compose`.
+// The verbs for a Compose project. Update is `pull` and then `up` of the stored files. The others, but for Preview and
+// Delete, are those of `rookery compose`.
 const (
 	Preview = "preview"
 	Up      = "up"
+	Update  = "update"
 	Down    = "down"
 	Delete  = "delete"
 	Start   = "start"
@@ -32,6 +34,9 @@ type Errand struct {
 	Source    *Source
 }
 
+// ReadOnly tells whether the errand changes nothing.
+func (e Errand) ReadOnly() bool { return e.Verb == Preview || e.Source != nil && e.Source.DryRun }
+
 // Project is the body of a request about a Compose project. Only Preview and Up have one.
 type Project struct {
 	compose.Files
@@ -45,6 +50,33 @@ type Source struct {
 	Spec delivery.Spec `json:"spec"`
 	// Secret has logins, under the keys of a Source's Secret.
 	Secret map[string]string `json:"secret,omitempty"`
+	// AllowPorts is as the flag --allow-ports.
+	AllowPorts string `json:"allowPorts,omitempty"`
+	// DryRun stores nothing, and answers a Review. With KeepNamespace, that renames a Compose project rather than
+	// proposing the project's namespace.
+	DryRun        bool `json:"dryRun,omitempty"`
+	KeepNamespace bool `json:"keepNamespace,omitempty"`
+}
+
+// Review is what a new Source would do.
+type Review struct {
+	// Namespace, Spec and AllowPorts are those of the request with which it can be applied.
+	Namespace  string        `json:"namespace"`
+	Spec       delivery.Spec `json:"spec"`
+	AllowPorts string        `json:"allowPorts,omitempty"`
+	// Site names what it needs all rights for, if delivery.SiteNamespace was not asked for and is proposed.
+	Site []string `json:"site,omitempty"`
+
+	Version delivery.Version `json:"version,omitzero"`
+	Items   []Item           `json:"items,omitempty"`
+}
+
+// Item is an object or a Helm release that a Source would change. Action is "Create", "Update" or "Delete".
+type Item struct {
+	delivery.Item
+	Action string `json:"action"`
+	// Diff is a unified diff without secret values. It is left out if the answer would be too large.
+	Diff string `json:"diff,omitempty"`
 }
 
 // Outcome is the answer.
@@ -53,10 +85,12 @@ type Outcome struct {
 	Error  string `json:"error,omitempty"`
 	Status int    `json:"status,omitempty"`
 
-	// Findings are about a project. If one is a refusal, nothing was changed.
+	// Findings are about a project or a Review. If one is a refusal, nothing was changed.
 	Findings []Finding `json:"findings,omitempty"`
-	// Changes are those of a Preview.
+	// Changes are those of a Preview or an Update.
 	Changes []Change `json:"changes,omitempty"`
+	// Pulls is what `rookery compose pull` prints, for an Update.
+	Pulls string `json:"pulls,omitempty"`
 	// NotStarted says why a container of a project that was applied has not started.
 	NotStarted string `json:"notStarted,omitempty"`
 
@@ -64,6 +98,9 @@ type Outcome struct {
 	HostKey *HostKey `json:"hostKey,omitempty"`
 	// DeployKey is the public half of the SSH key that was made for a Source.
 	DeployKey string `json:"deployKey,omitempty"`
+	// Identity is its private half, if a dry run has made it. There is no Review until the request has it in its Secret.
+	Identity string  `json:"identity,omitempty"`
+	Review   *Review `json:"review,omitempty"`
 }
 
 // Finding is a [compose.Finding]. Its severity is "note", "warning" or "refusal".

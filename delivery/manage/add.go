@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // ownName is that of the ServiceAccount, binding and Secret that Add makes for a Source.
@@ -77,6 +78,38 @@ func (c *Client) addNamespace(ctx context.Context, name string) error {
 	}
 	_, err := namespaces.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 	return err
+}
+
+// AllowPorts adds to the ports that a namespace may publish, and creates it if need be. The list is as for
+// [published.ParseAllowance]; an empty one does nothing. The API refuses this to all but administrators.
+func (c *Client) AllowPorts(ctx context.Context, name, list string) error {
+	ports, err := published.ParseAllowance(list)
+	if len(ports) == 0 {
+		return err
+	} else if name == delivery.SiteNamespace {
+		return errors.New("ports are allowed for one namespace, and this Source is the whole site's: leave them out")
+	}
+	if err := c.addNamespace(ctx, name); err != nil {
+		return err
+	}
+	err = retry.RetryOnConflict(retry.DefaultRetry, func() error {
+		namespace, err := c.api.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+		if err != nil {
+			return err
+		}
+		had, err := published.ParseAllowance(namespace.Annotations[published.AllowAnnotation])
+		if more := had.Lacks(ports); err == nil && len(more) > 0 {
+			metav1.SetMetaDataAnnotation(&namespace.ObjectMeta, published.AllowAnnotation, append(had, more...).String())
+			_, err = c.api.CoreV1().Namespaces().Update(ctx, namespace, metav1.UpdateOptions{})
+		}
+		return err
+	})
+	if apierrors.IsForbidden(err) {
+		return fmt.Errorf("ask an administrator to allow %s in the namespace %s: %w", ports, name, err)
+	} else if err != nil {
+		return fmt.Errorf("add %s to the annotation %s of the namespace %s: %w", ports, published.AllowAnnotation, name, err)
+	}
+	return nil
 }
 
 // madeByAdd is the metadata of what Add makes. Remove deletes only what has its label.

@@ -36,6 +36,7 @@ type project struct {
 	config         *rest.Config
 	namespace, dir string
 	name           string // known once it is opened
+	directory      string // stays in the record, if it is set
 }
 
 func (p *project) do(ctx context.Context, verb string, request errand.Project) (outcome errand.Outcome, err error) {
@@ -48,6 +49,9 @@ func (p *project) do(ctx context.Context, verb string, request errand.Project) (
 	}
 	if name := record.Data["project"]; verb == errand.Preview || verb == errand.Up {
 		outcome.Changes, err = p.edit(ctx, name, request, verb == errand.Preview)
+	} else if verb == errand.Update {
+		p.directory = record.Data["directory"]
+		outcome, err = p.update(ctx, name)
 	} else {
 		err = p.act(ctx, name, verb)
 	}
@@ -101,8 +105,9 @@ func (p *project) checkSource(ctx context.Context, record *corev1.ConfigMap) err
 func (p *project) open(ctx context.Context, name string, dryRun bool) (*deploy.Project, error) {
 	p.name = name
 	return deploy.Client{Config: p.config, DryRun: dryRun, Report: p, Unattended: &deploy.Unattended{
-		Origin: origin, Admin: &facts.Client{Base: p.config.Host, HTTP: &http.Client{Transport: p.config.Transport}},
-		Login: func(string) ([]byte, error) { return nil, nil },
+		Origin: cmp.Or(p.directory, origin),
+		Admin:  &facts.Client{Base: p.config.Host, HTTP: &http.Client{Transport: p.config.Transport}},
+		Login:  func(string) ([]byte, error) { return nil, nil },
 	}}.Open(ctx, name)
 }
 
@@ -123,15 +128,40 @@ func (p *project) edit(ctx context.Context, name string, request errand.Project,
 	return changesOf(differences), err
 }
 
-func (p *project) act(ctx context.Context, name, verb string) error {
+// update pulls the images of the stored files, and applies those.
+func (p *project) update(ctx context.Context, name string) (outcome errand.Outcome, _ error) {
+	opened, err := p.openRecorded(ctx, name)
+	if err != nil {
+		return outcome, err
+	}
+	edit, err := opened.Stored(ctx)
+	if err != nil {
+		return outcome, err
+	}
+	if edit.Model, err = p.load(ctx, name, edit.Files); err != nil {
+		return outcome, err
+	}
+	var pulls strings.Builder
+	differences, err := opened.Update(ctx, edit, &pulls, deploy.Wait{Timeout: startTime})
+	return errand.Outcome{Changes: changesOf(differences), Pulls: pulls.String()}, err
+}
+
+// openRecorded opens the project that the namespace's record names.
+func (p *project) openRecorded(ctx context.Context, name string) (*deploy.Project, error) {
 	if name == "" {
-		return fmt.Errorf("the namespace %s has no Compose project", p.namespace)
+		return nil, fmt.Errorf("the namespace %s has no Compose project", p.namespace)
 	}
 	opened, err := p.open(ctx, name, false)
+	if err == nil && opened.Namespace != p.namespace {
+		err = fmt.Errorf("the ConfigMap %s/%s names the project of another namespace: correct it", p.namespace, deploy.RecordName)
+	}
+	return opened, err
+}
+
+func (p *project) act(ctx context.Context, name, verb string) error {
+	opened, err := p.openRecorded(ctx, name)
 	if err != nil {
 		return err
-	} else if opened.Namespace != p.namespace {
-		return fmt.Errorf("the ConfigMap %s/%s names the project of another namespace: correct it", p.namespace, deploy.RecordName)
 	}
 	switch verb {
 	case errand.Down:

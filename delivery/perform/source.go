@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/rest"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/fetch"
 )
 
-// addSource is `rookery sync add` that does not wait for the first revision.
+// addSource is `rookery sync add` that does not wait for the first revision, or its review.
 func addSource(ctx context.Context, config *rest.Config, namespace string, request errand.Source) (
 	outcome errand.Outcome, err error) {
 	source, secret := &delivery.Source{Spec: request.Spec}, map[string][]byte{}
@@ -36,7 +37,31 @@ func addSource(ctx context.Context, config *rest.Config, namespace string, reque
 	if err != nil {
 		return outcome, err
 	}
+	if request.DryRun && outcome.DeployKey != "" {
+		outcome.Identity = string(secret[delivery.SecretIdentity])
+		return outcome, nil
+	} else if request.DryRun {
+		return (&review{config: config, sources: sources, source: source, secret: secret}).do(ctx, request.KeepNamespace), nil
+	}
+	if err := checkUnused(ctx, sources, source); err != nil {
+		return outcome, err
+	}
+	if err := sources.AllowPorts(ctx, namespace, request.AllowPorts); err != nil {
+		return outcome, err
+	}
 	return outcome, sources.AddWithSecret(ctx, source, secret)
+}
+
+// checkUnused fails if a Source of that name exists.
+func checkUnused(ctx context.Context, sources *client.Client, source *delivery.Source) error {
+	_, err := sources.Get(ctx, source.Namespace, source.Name)
+	if err == nil {
+		return fmt.Errorf("%w in %s: choose another name",
+			apierrors.NewAlreadyExists(delivery.Resource().GroupResource(), source.Name), source.Namespace)
+	} else if apierrors.IsNotFound(err) {
+		return nil
+	}
+	return err
 }
 
 // checkNew refuses a request before any server is asked for it.

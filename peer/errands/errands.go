@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/errand"
 	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
@@ -62,10 +63,14 @@ func (rt *Routes) compose(r *http.Request) (none errand.Outcome, _ error) {
 		right.Verb, body = "create", &e.Project
 	case errand.Down, errand.Delete:
 		right.Verb = "delete"
+	case errand.Update:
+		if !access.IsAdmin(r) {
+			return none, caller.Errorf(http.StatusForbidden, "only an administrator may pull images for the peers: ask one")
+		}
 	case errand.Start, errand.Stop, errand.Restart:
 	default:
 		return none, caller.Errorf(http.StatusNotFound,
-			"a Compose project has no verb %q: ask for preview, up, down, delete, start, stop or restart", e.Verb)
+			"a Compose project has no verb %q: ask for preview, up, update, down, delete, start, stop or restart", e.Verb)
 	}
 	if err := rt.admit(r, right, body); err != nil {
 		return none, err
@@ -100,7 +105,7 @@ func (rt *Routes) admit(r *http.Request, right authorizationv1.ResourceAttribute
 // run waits for its turn. An errand that changes something goes on when the request ends.
 func (rt *Routes) run(r *http.Request, e errand.Errand) (none errand.Outcome, _ error) {
 	ctx, limit, name := context.WithoutCancel(r.Context()), longTime, caller.User(r).GetName()
-	if e.Verb == errand.Preview {
+	if e.ReadOnly() {
 		ctx = r.Context()
 	}
 	if e.Verb == errand.Preview || e.Source != nil {
@@ -123,7 +128,7 @@ func (rt *Routes) run(r *http.Request, e errand.Errand) (none errand.Outcome, _ 
 	} else if outcome.Error != "" {
 		err = caller.Errorf(outcome.Status, "%s", outcome.Error)
 	}
-	if err != nil && r.Context().Err() != nil && e.Verb != errand.Preview {
+	if err != nil && r.Context().Err() != nil && !e.ReadOnly() {
 		rt.cfg.Log.Warn("work for the console has failed after its page was closed", "namespace", e.Namespace,
 			"verb", e.Verb, "user", name, "err", err)
 	}

@@ -58,6 +58,8 @@ func TestWhatIsRefusedStartsNoProgram(t *testing.T) {
 		{"joe", "shop/compose/preview", `{}`, 403, "joe may not create deployments.apps in the namespace shop"},
 		{"joe", "shop/compose/delete", ``, 403, "may not delete deployments"},
 		{"joe", "shop/sources", `{}`, 403, "may not create sources"},
+		{"joe", "shop/sources", `{"dryRun": true}`, 403, "may not create sources"},
+		{"jane", "shop/compose/update", ``, 403, "only an administrator"},
 		{"jane", "shop/compose/build", ``, 404, "no verb"},
 		{"jane", "My_Shop/compose/up", `{}`, 400, "no name for a namespace"},
 		{"jane", "shop/compose/down", `{"volumes": true}`, 400, "unknown field"},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -21,17 +22,20 @@ func addCommand(s *session) *cobra.Command {
 		Long: `ORIGIN is the URL of a Git repository, oci://HOST/REPOSITORY:TAG, or a directory of a peer.
 
 Without a namespace the source is the site's: it may apply anything, so whoever can write to the origin administers the
-cluster. With a namespace it has the role admin there, and no other rights.
+cluster. With a namespace it has the role admin there, and no other rights. A Compose project is in the namespace of its
+name, and its ports need --allow-ports.
 
 For an SSH URL without --ssh-key, a deploy key is made and printed. The command follows the first update to its end.`,
 		Example: `  rookery sync add site https://git.example.com/ops/site.git --branch stable --var city=Bonn
   rookery sync add shop/app git@git.example.com:team/shop.git --path deploy --key team.pub
   rookery sync add apps oci://registry.example.com/apps:stable --window 'Sun 02:00-05:00'
+  rookery sync add blog https://git.example.com/me/blog.git -n blog --allow-ports 8090
   # see the changes before they are made
   rookery sync add site /srv/site --hold 'not reviewed yet'`,
 	}
 	c.Flags().StringVarP(&s.namespace, "namespace", "n", "", "The only namespace in which the source has rights")
 	hold := c.Flags().String("hold", "", "Change nothing until 'rookery sync resume', for this reason")
+	ports := portsFlag(c)
 	var dryRun bool
 	cli.DryRunFlag(c, &dryRun, "Print the Source as YAML, and create nothing")
 	spec, logins, follow := specFlags(c), loginFlags(c), s.waitFlag(c)
@@ -72,6 +76,9 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 		if len(secret) > 0 && source.Spec.SecretName != "" {
 			return errors.New("--secret names a Secret that has all logins and keys: leave out the flags for them")
 		}
+		if err := s.AllowPorts(c.Context(), source.Namespace, strings.Join(*ports, ",")); err != nil {
+			return err
+		}
 		if err := s.AddWithSecret(c.Context(), source, secret); err != nil {
 			return err
 		}
@@ -86,6 +93,10 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 		return err
 	}
 	return c
+}
+
+func portsFlag(c *cobra.Command) *[]string {
+	return c.Flags().StringSlice("allow-ports", nil, "Let the source's namespace publish these ports too, such as 8090,53/udp")
 }
 
 func printSource(c *cobra.Command, source *delivery.Source) error {
@@ -126,6 +137,7 @@ all keys that are to count.`,
 	}
 	newOrigin := c.Flags().String("origin", "", "Another origin, as for 'rookery sync add'")
 	unsets := c.Flags().StringArray("unset", nil, "What to take back: "+unsettable)
+	ports := portsFlag(c)
 	spec, logins, follow := specFlags(c), loginFlags(c), s.waitFlag(c)
 	s.onSource(c, func(c *cobra.Command, source *delivery.Source) error {
 		ctx, changed := c.Context(), *source
@@ -149,6 +161,9 @@ all keys that are to count.`,
 		}
 		secret, deployKey, err := logins.read(c, changed.Spec, had)
 		if err != nil {
+			return err
+		}
+		if err := s.AllowPorts(ctx, source.Namespace, strings.Join(*ports, ",")); err != nil {
 			return err
 		}
 		if err := s.Change(ctx, source, changed.Spec, secret); err != nil {

@@ -1,0 +1,181 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	authorizationv1 "k8s.io/api/authorization/v1"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/component-helpers/auth/rbac/validation"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/delivery/render"
+	"github.com/rundigitalplatform/rookery/published"
+)
+
+// Needs are the rights that a revision takes, beyond the role admin in the Source's target namespace.
+type Needs struct {
+	// Namespaces are the others that it writes to, sorted.
+	Namespaces []string
+	// Ports are those that it publishes, and that the target namespace is not allowed yet.
+	Ports published.Allowance
+	// Site names what the role admin allows in no namespace.
+	Site []string
+}
+
+// Needs changes nothing. It leaves mistakes in the objects to [Applier.Preview].
+func (a *Applier) Needs(ctx context.Context, contents *render.Contents) (Needs, error) {
+	p := a.begin()
+	r, err := p.read(ctx, contents)
+	if err != nil {
+		return Needs{}, contents.Conceal(err)
+	}
+	objects := slices.Clone(r.objects)
+	for _, rel := range r.releases {
+		objects = slices.Concat(objects, rel.objects, rel.hooks, rel.definitions)
+	}
+	members, copied, err := translated(contents)
+	if err != nil {
+		return Needs{}, contents.Conceal(err)
+	}
+	objects = append(objects, members...)
+	beyond, err := p.beyondAdmin(ctx, objects)
+	if err != nil {
+		return Needs{}, err
+	}
+	ports, err := p.portsToAllow(ctx, objects)
+	return Needs{Namespaces: otherNamespaces(objects, p.source.Target()), Ports: ports, Site: append(beyond, copied...)}, err
+}
+
+// translated returns the objects of the Compose projects, and names the copies of files into their volumes.
+func translated(contents *render.Contents) (all []*object, copies []string, _ error) {
+	for _, model := range contents.Projects {
+		plan := translate.Translate(model, compose.Site{Files: os.DirFS("/")})
+		objects, err := deploy.Objects(model, plan)
+		if err != nil {
+			return nil, nil, err
+		}
+		all = append(all, objects...)
+		for _, fill := range plan.Fills {
+			if _, err := os.Stat(fill.Source); err == nil {
+				copies = append(copies, "copying "+filepath.Base(fill.Source)+" into a volume")
+			}
+		}
+	}
+	return all, copies, nil
+}
+
+func otherNamespaces(objects []*object, own string) (names []string) {
+	for _, o := range objects {
+		if names = append(names, o.GetNamespace()); kindOf(o) == kindNamespace {
+			names = append(names, o.GetName())
+		}
+	}
+	slices.Sort(names)
+	return filter(slices.Compact(names), func(name string) bool { return name != "" && name != own })
+}
+
+// beyondAdmin names the objects that the role admin may not create. For a user who may not read that role, it names only
+// those without a namespace: the dry run finds the others.
+func (p *pass) beyondAdmin(ctx context.Context, objects []*object) (names []string, _ error) {
+	admin, unread := p.api.RbacV1().ClusterRoles().Get(ctx, "admin", metav1.GetOptions{})
+	if unread != nil && !apierrors.IsForbidden(unread) {
+		return nil, fmt.Errorf("read the role admin: %w", unread)
+	}
+	for _, o := range objects {
+		allowed := o.GetNamespace() != ""
+		if mapping, err := p.mapping(o.GroupVersionKind().GroupKind()); allowed && err == nil && unread == nil {
+			allowed, _ = validation.Covers(admin.Rules, []rbacv1.PolicyRule{{
+				Verbs: []string{"create"}, APIGroups: []string{mapping.Resource.Group}, Resources: []string{mapping.Resource.Resource},
+			}})
+		}
+		if !allowed && kindOf(o) != kindNamespace {
+			names = append(names, itemOf(o).String())
+		}
+	}
+	return names, nil
+}
+
+func (p *pass) portsToAllow(ctx context.Context, objects []*object) (published.Allowance, error) {
+	var all []published.Port
+	for _, o := range filter(objects, func(o *object) bool { return kindOf(o) == kindService }) {
+		if service, err := typed[corev1.Service](o.Object); err == nil {
+			ports, _ := published.Of(service) // with an error it has none
+			all = append(all, ports...)
+		}
+	}
+	var allowed published.Allowance
+	namespace, err := p.api.CoreV1().Namespaces().Get(ctx, p.source.Target(), metav1.GetOptions{})
+	if err == nil {
+		allowed, _ = published.ParseAllowance(namespace.Annotations[published.AllowAnnotation]) // likewise
+	} else if !apierrors.IsNotFound(err) && !apierrors.IsForbidden(err) {
+		return nil, fmt.Errorf("read the namespace %s: %w", p.source.Target(), err)
+	}
+	return allowed.Lacks(all), nil
+}
+
+// adviseRights puts one cure for all that a namespace's Source lacks before a refusal. The API names only the next
+// obstacle. If it cannot tell, the refusal stays as it is.
+func (a *Applier) adviseRights(ctx context.Context, contents *render.Contents, refusal error) error {
+	source := a.cfg.Source
+	if source.UID == "" || source.Namespace == delivery.SiteNamespace || Temporary(refusal) {
+		return refusal
+	}
+	mayWrite := func(namespace string) bool {
+		may, err := a.begin().may(ctx, authorizationv1.ResourceAttributes{Verb: "create", Resource: "services", Namespace: namespace})
+		return may || err != nil
+	}
+	needs, err := a.Needs(ctx, contents)
+	if err != nil || mayWrite(metav1.NamespaceAll) || slices.ContainsFunc(needs.Namespaces, mayWrite) {
+		return refusal // its account has roles of somebody's choice
+	}
+	// Only the API's message tells whether ports are the obstacle: kube-system may share all with the namespace.
+	if len(needs.Namespaces) == 0 && !strings.Contains(refusal.Error(), published.AllowAnnotation) {
+		needs.Ports = nil
+	}
+	if cure := needs.cure(source, contents); cure != "" {
+		return fmt.Errorf("%s\n%w", cure, refusal)
+	}
+	return refusal
+}
+
+// cure is empty if nothing is needed.
+func (n Needs) cure(source *delivery.Source, contents *render.Contents) string {
+	ref, ports := source.Namespace+"/"+source.Name, ""
+	if len(n.Ports) > 0 {
+		ports = " --allow-ports " + n.Ports.String()
+	}
+	lacks, again := "the Source has rights only in "+source.Target(), "run `rookery sync remove "+ref+"`, and add it again"
+	switch {
+	case len(n.Site) > 0:
+		return fmt.Sprintf("%s, which do not cover %s: remove that from the files; or %s for the whole site, without a namespace",
+			lacks, n.Site[0], again)
+	case len(n.Namespaces) > 1 || len(contents.Projects) > 1 || slices.Contains(n.Namespaces, delivery.SiteNamespace):
+		return fmt.Sprintf("%s, and its files write to %s: give each namespace a Source, with --path; or %s for the whole "+
+			"site, without a namespace", lacks, strings.Join(n.Namespaces, ", "), again)
+	case len(n.Namespaces) == 0 && ports == "":
+		return ""
+	case len(n.Namespaces) == 0:
+		return fmt.Sprintf("the files publish %s, which an administrator allows with `rookery sync set %s%s`", n.Ports, ref, ports)
+	case n.ProjectCanMove(source, contents):
+		return fmt.Sprintf("%s: run `rookery sync set %s --var COMPOSE_PROJECT_NAME=%s%s`", lacks, ref, source.Target(), ports)
+	}
+	return fmt.Sprintf("%s, and its files write to %s: %s with `-n %[2]s%[4]s`", lacks, n.Namespaces[0], again, ports)
+}
+
+// ProjectCanMove tells whether the one other namespace is that of the only Compose project, which the variable
+// COMPOSE_PROJECT_NAME would bring into the Source's.
+func (n Needs) ProjectCanMove(source *delivery.Source, contents *render.Contents) bool {
+	return len(contents.Projects) == 1 && source.Target() != metav1.NamespaceDefault &&
+		slices.Equal(n.Namespaces, []string{projectItem(contents.Projects[0]).Namespace})
+}
