@@ -144,10 +144,10 @@ asEachRole(() => {
     await user.getByLabel("Image").fill("localhost/hello:2");
     await user.getByLabel("Memory limit").fill("64");
     await expect(button(user, "Review changes")).toBeDisabled();
-    await user.getByLabel("Memory limit").fill("64Mi");
+    await user.getByLabel("Memory limit").fill("64m");
     await button(user, "Add a variable").click();
     await user.keyboard.type("MODE");
-    await user.getByRole("group", { name: "Variable MODE" }).getByRole("textbox", { name: "Value" }).fill("on");
+    await user.getByRole("group", { name: "Variable MODE" }).getByRole("textbox", { name: "Value" }).pressSequentially("pa$$word");
     await user.getByLabel("Replicas").fill("2");
     await accessible(user);
 
@@ -163,7 +163,7 @@ asEachRole(() => {
     expect(await specOfWeb(namespace)).toMatchObject({ replicas: 0, minReadySeconds: 1 });
     expect(await containerOfWeb(namespace)).toEqual({
       ...before, image: "localhost/hello:2", resources: { limits: { memory: "64Mi" } },
-      env: [...(before?.env ?? []), { name: "MODE", value: "on" }],
+      env: [...(before?.env ?? []), { name: "MODE", value: "pa$$$word" }],
     });
     expect(await user.content()).not.toContain("hunter2");
 

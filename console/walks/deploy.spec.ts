@@ -2,13 +2,13 @@
 import type { Page } from "@playwright/test";
 import type { Deployment } from "kubernetes-types/apps/v1";
 import type { ConfigMap, Secret, Service } from "kubernetes-types/core/v1";
-import { accessible, addressOf, api, asEachRole, expect, test } from "./fixtures";
+import { accessible, addressOf, api, asEachRole, expect, rookery, signInByToken, test, token } from "./fixtures";
 
 const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
 const button = (page: Page, name: string) => page.getByRole("main").getByRole("button", { name, exact: true });
 
 asEachRole((role) => {
-  test("deploys an image with a port, variables and a volume", async ({ user, namespace, request }) => {
+  test("deploys an image with ports, variables and volumes", async ({ user, namespace, request }) => {
     await user.goto("#/deploy");
     await expect(user.getByRole("link", { name: /^An image/ })).toBeVisible();
     await expect(user.getByRole("link", { name: /^A Git repository/ })).toHaveCount(role === "admin" ? 1 : 0);
@@ -19,6 +19,12 @@ asEachRole((role) => {
     await field(user, "Namespace").selectOption(namespace);
     await field(user, "Port").fill("8080");
     await field(user, "Directory to keep").fill("/data");
+    await button(user, "Add a port").click();
+    await field(user, "Port").last().fill("5353");
+    await field(user, "Protocol").last().selectOption("UDP");
+    await field(user, "Reached").last().selectOption("Only in the cluster");
+    await button(user, "Add a volume").click();
+    await field(user, "Directory to keep").last().fill("/config");
     await field(user, "Arguments").fill("serve");
     for (const [i, name, value] of [[1, "GREETING", "<b>$(HOME)"], [2, "PASSWORD", "sesame"]] as const) {
       await button(user, "Add a variable").click();
@@ -35,7 +41,10 @@ asEachRole((role) => {
 
     expect(JSON.stringify(await api<Deployment>("GET", `/apis/apps/v1/namespaces/${namespace}/deployments/hello`))).not.toContain("sesame");
     expect((await api<Secret>("GET", `/api/v1/namespaces/${namespace}/secrets/hello-env`)).data).toEqual({ PASSWORD: btoa("sesame") });
-    const port = (await api<Service>("GET", `/api/v1/namespaces/${namespace}/services/hello`)).spec?.ports?.[0]?.nodePort ?? 0;
+    await api("GET", `/api/v1/namespaces/${namespace}/persistentvolumeclaims/hello-config`);
+    const { spec } = await api<Service>("GET", `/api/v1/namespaces/${namespace}/services/hello-nodeport`);
+    expect(spec?.ports).toMatchObject([{ port: 8080 }]);
+    const port = spec?.ports?.[0]?.nodePort ?? 0;
     await expect(async () => {
       expect(await (await request.get(`http://${addressOf("h1")}:${port}/`, { timeout: 2000 })).text()).toContain("<b>$(HOME) from pod");
     }).toPass();
@@ -96,7 +105,7 @@ test("follows a Git repository", async ({ admin, namespace, git }) => {
   await admin.goto("#/deploy/git");
   await field(admin, "Address").fill("git.example.org/site");
   await field(admin, "Namespace").selectOption(namespace);
-  await button(admin, "Follow the repository").click();
+  await button(admin, "Review").click();
   await expect(admin.getByRole("alert")).toContainText("must be https://HOST/PATH");
   await field(admin, "Address").fill(git.url);
   await field(admin, "Directory or file").fill("site");
@@ -104,11 +113,70 @@ test("follows a Git repository", async ({ admin, namespace, git }) => {
   await field(admin, "Variable's name").fill("city");
   await field(admin, "Value").fill("Oslo");
   await accessible(admin);
-  await button(admin, "Follow the repository").click();
+  await button(admin, "Review").click();
+  await expect(admin.getByRole("region", { name: "In the cluster" })).toContainText("page ConfigMap New");
+  await button(admin, "Deploy").click();
   await expect(admin).toHaveURL(new RegExp(`#/source/${namespace}/site$`));
   await expect(async () => {
     expect((await api<ConfigMap>("GET", `/api/v1/namespaces/${namespace}/configmaps/page`)).data).toEqual({ city: "Oslo" });
   }).toPass();
+});
+
+const project = (name: string, port: number) => ({
+  "compose.yaml": `name: ${name}\nservices: {web: {image: "localhost/hello:1", command: serve, restart: always, ports: ["${port}:8080"]}}`,
+});
+
+async function review(page: Page, address: string) {
+  await page.goto("#/deploy/git");
+  await field(page, "Address").fill(address);
+  await button(page, "Review").click();
+}
+
+test("one confirmation deploys Compose from Git, with just its port", { tag: "@soak" }, async ({ admin, namespace, git, request }) => {
+  const fresh = `${namespace}-new`;
+  await git.commit(project(fresh, 8190));
+  await review(admin, git.url);
+  await expect(admin.getByRole("definition")).toContainText([`${fresh} (new)`, "The role admin", "8190/tcp"]);
+  await admin.getByText("web Deployment New").click();
+  await accessible(admin);
+  await expect(api("GET", `/api/v1/namespaces/${fresh}`)).rejects.toThrow("404");
+  try {
+    await button(admin, "Deploy").click();
+    await expect(() => request.get(`http://${addressOf("h1")}:8190/`, { timeout: 2000 })).toPass();
+    await git.commit(project(fresh, 8191));
+    const cure = `sync set ${fresh}/site --allow-ports 8191/tcp`;
+    await expect(rookery(`sync now ${fresh}/site`)).rejects.toThrow(cure);
+    await rookery(`${cure} --min-ready 0s`);
+    await expect(() => request.get(`http://${addressOf("h1")}:8191/`, { timeout: 2000 })).toPass();
+  } finally {
+    await api("DELETE", `/api/v1/namespaces/${fresh}`);
+  }
+});
+
+test("a review gives a namespace's administrator no port", { tag: "@soak" }, async ({ page, namespace, git }) => {
+  await git.commit(project("another", 8192));
+  await signInByToken(page, await token(namespace, "admin"));
+  await review(page, git.url);
+  const cure = `annotate --overwrite namespace ${namespace} rookery.io/allow-ports=8192/tcp`;
+  await expect(page.getByRole("alert")).toContainText(cure);
+  await accessible(page);
+  await rookery(cure);
+  await button(page, "Back").click();
+  await button(page, "Review").click();
+  await button(page, "Deploy").click();
+  await expect(() => api("GET", `/apis/apps/v1/namespaces/${namespace}/deployments/web`)).toPass();
+});
+
+test("a review says what needs the whole site", { tag: "@soak" }, async ({ admin, git }) => {
+  await git.commit({
+    ...project("reviewed", 8193),
+    "chart/Chart.yaml": "{apiVersion: v2, name: reader, version: 1.0.0}",
+    "chart/templates/role.yaml": "apiVersion: rbac.authorization.k8s.io/v1\nkind: ClusterRole\nmetadata: {name: reader}",
+  });
+  await review(admin, git.url);
+  await expect(admin.getByRole("main")).toContainText("It needs all rights for ClusterRole reader");
+  await expect(button(admin, "Deploy with all rights")).toBeEnabled();
+  await accessible(admin);
 });
 
 test("a viewer is offered no way to deploy", async ({ viewer }) => {

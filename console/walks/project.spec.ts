@@ -3,6 +3,7 @@ import type { Page } from "@playwright/test";
 import type { DeploymentList } from "kubernetes-types/apps/v1";
 import type { PersistentVolumeClaimList } from "kubernetes-types/core/v1";
 import { accessible, api, asEachRole, expect, rookery, test } from "./fixtures";
+import { registry, withImage } from "./harness/registry";
 
 const field = (page: Page, label: string) => page.getByLabel(label, { exact: true });
 const button = (page: Page, name: string) => page.getByRole("main").getByRole("button", { name, exact: true });
@@ -103,16 +104,46 @@ test("the command's project is edited by two at once, and a closed tab loses not
   await expect.poll(() => deployments(namespace)).toEqual(["mine 1", "web 1"]);
 });
 
-test("a Source's project can only be restarted", { tag: "@soak" }, async ({ admin, namespace, git }) => {
+test("a Source's project can only be restarted and synced", { tag: "@soak" }, async ({ admin, namespace, git }) => {
   test.slow();
   const routes = `/rookery/v1/namespaces/${namespace}`;
   await git.commit({ "compose.yaml": `name: ${namespace}\n${fileOf(service("web"))}` });
   await api("POST", `${routes}/sources`, { name: "site", spec: { git: { url: git.url } } });
   await admin.goto(`#/project/${namespace}/${namespace}/files`);
   await expect(admin.getByText(`It follows the Source ${namespace}/site`)).toBeVisible({ timeout: 60_000 });
-  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart"]);
+  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart", "Pull and update"]);
   await expect(api("POST", `${routes}/compose/down`, {})).rejects.toThrow("would take the change back");
   await button(admin, "Restart").click();
   await admin.getByRole("dialog").getByRole("button", { name: "Restart" }).click();
   await expect(admin.getByText(`The project ${namespace} is restarted.`)).toBeVisible({ timeout: 60_000 });
+  await git.commit({ "compose.yaml": `name: ${namespace}\n${fileOf(service("next"))}` });
+  await button(admin, "Pull and update").click();
+  await admin.getByRole("dialog").getByRole("button", { name: "Sync now" }).click();
+  await expect.poll(() => deployments(namespace)).toEqual(["next 1"]);
+});
+
+test("pulls and updates a project, and says what has changed", { tag: "@soak" }, async ({ admin, namespace }) => {
+  test.slow();
+  const tag = `${namespace}:1`, main = admin.getByRole("main");
+  const text = fileOf(service("web").replace(/localhost.*/, `${registry()}/${tag}`), service("cache"));
+  const update = async () => {
+    await button(admin, "Pull and update").click();
+    await admin.getByRole("dialog").getByRole("button", { name: "Pull and update" }).click();
+  };
+  await withImage(tag, `${namespace}-old`, async () => {
+    await api("POST", `/rookery/v1/namespaces/${namespace}/compose/up`, { files: [{ name: "compose.yaml", text }] });
+    await admin.goto(`#/project/${namespace}/${namespace}`);
+    await update();
+    await expect(main).toContainText("Nothing has changed");
+  });
+  await update();
+  await expect(main).toContainText("It was not updated");
+  await accessible(admin);
+  await withImage(tag, `${namespace}-new`, async () => {
+    await update();
+    await expect(main).toContainText("web has a new image");
+  });
+  await accessible(admin);
+  const { items } = await api<DeploymentList>("GET", `/apis/apps/v1/namespaces/${namespace}/deployments`);
+  expect(items.map(({ metadata }) => metadata?.annotations?.["deployment.kubernetes.io/revision"])).toEqual(["1", "2"]);
 });

@@ -1,7 +1,8 @@
 // The pages, by the first part of their address, and the navigation that leads to them.
 
 import {
-  Bell, Boxes, Database, FileCog, GitBranch, KeyRound, LayoutDashboard, Rocket, Server, Shapes, TriangleAlert, type LucideIcon,
+  Bell, Boxes, Database, FileCog, GitBranch, KeyRound, LayoutDashboard, Package, Rocket, Server, Shapes, TriangleAlert,
+  type LucideIcon,
 } from "lucide-preact";
 import { h, type ComponentChildren } from "preact";
 import * as kinds from "../api/kinds";
@@ -43,6 +44,7 @@ export const routes = new Map<string, Route>(Object.entries({
   object: { page: lazy(async () => (await import("../pages/objects")).OneObject), under: "objects", depth: 3 },
   machines: { page: machines },
   machine: { page: lazy(async () => (await import("../pages/machines")).Machine), under: "machines", depth: 1 },
+  images: { page: lazy(async () => (await import("../pages/images")).Images) },
   sources: { page: lazy(async () => (await import("../pages/sources")).Sources) },
   source: { page: lazy(async () => (await import("../pages/sources")).Source), under: "sources", depth: 2 },
   alerts: { page: lazy(async () => (await import("../pages/alerts")).Alerts) },
@@ -73,6 +75,7 @@ export const navigation: { title?: string; entries: Entry[] }[] = [
       { route: "apps", label: "Applications", icon: Boxes },
       { route: "deploy", label: "Deploy", icon: Rocket, offered: (here) => here.may("create", kinds.deployments) },
       { route: "sources", label: "Sources", icon: GitBranch, offered: (here) => here.may("list", kinds.sources) },
+      { route: "images", label: "Images", icon: Package, offered: (here) => here.admin },
     ],
   },
   {

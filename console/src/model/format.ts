@@ -38,6 +38,12 @@ export function quantity(text: string | undefined): number | undefined {
   return number === undefined ? undefined : Number(number) * (suffixes[suffix] ?? 1);
 }
 
+/** The quantity for a size that may be written as for Docker: "512Mi" for "512m" or "512 MB". Other text stays. */
+export function sizeOf(text: string): string {
+  const [, number, unit = ""] = /^([\d.]+) *([kmgt])i?b?$/i.exec(text) ?? [];
+  return number === undefined || /\d[kMGT]$/.test(text) ? text : `${number}${unit.toUpperCase()}i`;
+}
+
 const collator = new Intl.Collator("en", { numeric: true });
 
 /** Orders text so that "db-2" comes before "db-10". */

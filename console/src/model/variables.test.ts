@@ -1,10 +1,16 @@
 import { expect, test } from "@playwright/test";
-import { expansionOf, literal, readEnv } from "./variables";
+import { expansionOf, fromField, literal, readEnv, toField } from "./variables";
 
 test("a value with $ says what the container gets", () => {
-  expect(expansionOf(literal("pa$$w$(HOME)"))).toMatch(/gets pa\$\$w\$\(HOME\)$/);
+  expect(expansionOf(literal("pa$$w$(HOME)"))).toMatch(/gets \$\(HOME\)$/);
   expect(expansionOf("http://$(HOST)")).toContain("$(HOST) becomes");
   expect(expansionOf("5$ or $x")).toBe(false);
+});
+
+test("a $ in a field is text, except in a reference", () => {
+  const specs = { pa$$word: "pa$$$word", "5$": "5$", "$$(": "$$$$(", "$(HOST)$$(HOST)": "$(HOST)$$(HOST)", "$(kill $$)": "$$(kill $$$)" };
+  for (const [typed, spec] of Object.entries(specs)) expect([fromField(typed), toField(spec)]).toEqual([spec, typed]);
+  expect(["pa$$word", "$(kill $$)"].map(toField)).toEqual(["pa$word", "$(kill $$)"]);
 });
 
 test("a .env file is read whole or not at all", () => {

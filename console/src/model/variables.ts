@@ -3,11 +3,22 @@
 /** The text for a pod's spec that a container gets as `text`. Kubernetes would expand $(NAME), and make $ of $$. */
 export const literal = (text: string) => text.replace(/\$(?=[$(])/g, "$$$$");
 
-/** What a container gets for a value of a pod's spec, in words; false if that is the value itself. */
+// In a field, every $ is text except before (NAME), where Kubernetes' rules stay, so that references can be edited.
+
+/** The value for a pod's spec of what was typed into a field. */
+export const fromField = (text: string) => text.replace(/\$+\([\w.-]+\)|\$(?=[$(])/g, (found) => (found === "$" ? "$$" : found));
+
+/** The inverse of `fromField`. */
+export const toField = (value: string) =>
+  value.replace(/\$+\([\w.-]+\)|\$\$|\$\([^)]*\)/g, (found) => (found === "$$" ? "$" : found));
+
+/** What a container gets for the first $(NAME) in a value of a pod's spec, in words; false if there is none. */
 export function expansionOf(value: string): string | false {
-  const reference = /\$\([^)]+\)/.exec(value.replaceAll("$$", ""))?.[0];
-  if (reference) return `${reference} becomes the value of that variable, if there is one. $${reference} stays text.`;
-  return value.includes("$$") && `$$ stands for $, so the container gets ${value.replaceAll("$$", "$")}`;
+  const [, dollars, name = ""] = /(\$+)(\([\w.-]+\))/.exec(value) ?? [];
+  if (!dollars) return false;
+  return dollars.length % 2 === 1
+    ? `$${name} becomes the value of that variable, if there is one. $$${name} stays text.`
+    : `For ${dollars}${name}, the container gets ${dollars.slice(dollars.length / 2)}${name}`;
 }
 
 const line = /\s*(?:#.*|(?:export +)?([\w.-]+)[ \t]*=(?:[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')[ \t]*(?:#.*)?|(.*)))?(?:\n|$)/y;

@@ -51,6 +51,9 @@ export async function run(program: string, args: string[], stdin = ""): Promise<
   return out;
 }
 
+/** The path of a file that `make build` makes. */
+export const built = (name: string) => join(description().Bin, name);
+
 /** Runs bin/lab. */
 export function labCommand(args: string[], stdin?: string): Promise<string> {
   const { Bin, Dir } = description();

@@ -161,7 +161,7 @@ test("the form finds the mistakes that the user has made, and no older ones", ()
   if (!before) throw new Error("no container");
   expect(isValid(base, was, was)).toBe(true);
   expect(isValid(base, was, { ...was, replicas: "" })).toBe(false);
-  const cases = { "32Mi": undefined, "1Gi": "above", "32": "below", "32m": "below", "32MB": "Write" };
+  const cases = { "32Mi": undefined, "1Gi": "above", "32": "write 32Mi", "32m": undefined, "1g": "above", lots: "Write" };
   for (const [memoryRequest, said] of Object.entries(cases)) {
     const mistake = amountMistake(before, { ...before, amounts: { ...before.amounts, memoryRequest } }, "memoryRequest");
     expect(mistake, memoryRequest).toEqual(said && expect.stringContaining(said));
@@ -172,6 +172,13 @@ test("the form finds the mistakes that the user has made, and no older ones", ()
     { name: "B", valueFrom: { secretKeyRef: { name: "", key: "B" } } },
   ]) {
     expect(variableMistake(before.env, [...before.env, variable], variable), variable.name).toBeDefined();
+  }
+});
+
+test("memory may be written as for Docker", () => {
+  for (const [typed, memory] of Object.entries({ "512m": "512Mi", "1.5 GB": "1.5Gi", "2gi": "2Gi", "512M": "512M" })) {
+    const object = edited(base, changed((_, first) => Object.assign(first.amounts, { memoryLimit: typed, cpuLimit: "512m" })));
+    expect(templateOf(object).spec?.containers[0]?.resources?.limits).toMatchObject({ memory, cpu: "512m" });
   }
 });
 

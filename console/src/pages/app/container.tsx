@@ -2,7 +2,7 @@
 
 import { Fragment, type ComponentChildren } from "preact";
 import { withoutPull } from "../../model/images";
-import { expansionOf } from "../../model/variables";
+import { expansionOf, fromField, toField } from "../../model/variables";
 import { lineError } from "../../model/words";
 import { LinesField, TextField } from "../../ui/form";
 import { Card, Facts } from "../../ui/page";
@@ -26,8 +26,8 @@ export function ContainerFields(props: ContainerProps) {
         error={imageMistake(was.image, values.image)} />
       <div class="app-command">
         {lines.map(([key, label]) => (
-          <LinesField key={key} label={label} placeholder="As in the image" value={values[key]} error={lineError(values[key])}
-            hint={expansionOf(values[key])} onValue={(text) => { change({ [key]: text }); }} />
+          <LinesField key={key} label={label} placeholder="As in the image" value={toField(values[key])} error={lineError(values[key])}
+            hint={expansionOf(values[key])} onValue={(text) => { change({ [key]: fromField(text) }); }} />
         ))}
       </div>
       <div class="stack tight">
@@ -54,7 +54,7 @@ export function ContainerFacts({ values }: { values: ContainerValues }) {
     <Card title={`${role} ${name}`}>
       <Facts facts={[
         ["Image", <code key="image">{image}</code>],
-        ...lines.map(([key, label]): [string, ComponentChildren] => [label, values[key] && <code key={key}>{values[key]}</code>]),
+        ...lines.map(([key, label]): [string, ComponentChildren] => [label, values[key] && <code key={key}>{toField(values[key])}</code>]),
         ...allAmounts.map((key): [string, string] => [amounts[key].label, values.amounts[key]]),
       ]} />
       {env.length + envFrom.length > 0 && <h3>Variables</h3>}
@@ -69,7 +69,7 @@ export function ContainerFacts({ values }: { values: ContainerValues }) {
           {env.map(({ name: key, value, valueFrom }, i) => (
             <Fragment key={i}>
               <dt class="mono">{key}</dt>
-              <dd class={valueFrom ? "soft" : "mono"}>{valueFrom ? originOf(valueFrom) : value}</dd>
+              <dd class={valueFrom ? "soft" : "mono"}>{valueFrom ? originOf(valueFrom) : toField(value ?? "")}</dd>
             </Fragment>
           ))}
         </dl>

@@ -3,7 +3,7 @@
 import type { Container, EnvFromSource, EnvVar } from "kubernetes-types/core/v1";
 import { same } from "../../editor/json";
 import { templateOf, type Workload } from "../../model/applications";
-import { quantity } from "../../model/format";
+import { quantity, sizeOf } from "../../model/format";
 import { imageError } from "../../model/images";
 import { scalingDeletes } from "../../model/loss";
 import { lineError, lineOf, words } from "../../model/words";
@@ -42,6 +42,9 @@ export const amounts = {
 
 export type Amount = keyof typeof amounts;
 export const allAmounts = Object.keys(amounts) as Amount[];
+
+const amountOf = (texts: Record<Amount, string>, key: Amount) =>
+  (amounts[key].of === "memory" ? sizeOf(texts[key].trim()) : texts[key].trim());
 
 const update = "rookery.io/update", undo = "rookery.io/undo";
 
@@ -104,7 +107,7 @@ function editContainer(container: Container, before: ContainerValues, after: Con
   if (!same(after.envFrom, before.envFrom)) container.envFrom = after.envFrom;
   for (const key of allAmounts.filter((one) => after.amounts[one] !== before.amounts[one])) {
     const { bound, of } = amounts[key], { resources } = container;
-    container.resources = { ...resources, [bound]: withKey(resources?.[bound], of, after.amounts[key].trim()) };
+    container.resources = { ...resources, [bound]: withKey(resources?.[bound], of, amountOf(after.amounts, key)) };
   }
 }
 
@@ -127,15 +130,15 @@ export function imageMistake(was: string, text: string): string | undefined {
 }
 
 export function amountMistake(was: ContainerValues, { amounts: texts }: ContainerValues, key: Amount): string | undefined {
-  const { of, bound } = amounts[key], text = texts[key].trim(), n = quantity(text);
+  const { of, bound } = amounts[key], text = amountOf(texts, key), n = quantity(text);
   const [request, limit] = [`${of}Request`, `${of}Limit`] as const;
   if (!text || (texts[request] === was.amounts[request] && texts[limit] === was.amounts[limit])) return undefined;
-  if (n === undefined || n < 0) return of === "cpu" ? "Write it as 250m or 1.5." : "Write it as 128Mi or 2Gi.";
-  const tiny = of === "memory" && n > 0 && n < 1e6; // "128" is bytes, and "128m" thousandths of one
-  if (tiny && texts[key] !== was.amounts[key]) return "That is below 1 MB. Write it as 128Mi.";
+  if (n === undefined || n < 0) return of === "cpu" ? "Write it as 250m or 1.5." : "Write a number and a unit, Mi or Gi.";
+  const tiny = of === "memory" && n > 0 && n < 1e6; // "128" is bytes
+  if (tiny && texts[key] !== was.amounts[key]) return `That is below 1 MB. For megabytes, write ${parseFloat(text)}Mi.`;
   const huge = of === "cpu" && n > 32 && !text.endsWith("m"); // the m is easily forgotten
   if (huge && texts[key] !== was.amounts[key]) return `That is ${n} cores. Write ${n}m, or ${n * 1000}m if you mean that.`;
-  return bound === "requests" && n > (quantity(texts[limit].trim()) ?? Infinity) ? "It is above the limit." : undefined;
+  return bound === "requests" && n > (quantity(amountOf(texts, limit)) ?? Infinity) ? "It is above the limit." : undefined;
 }
 
 export function variableMistake(was: readonly EnvVar[], all: readonly EnvVar[], variable: EnvVar): string | undefined {

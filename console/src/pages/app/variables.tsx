@@ -6,7 +6,7 @@ import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
 import { useRights } from "../../api/rights";
-import { expansionOf, literal } from "../../model/variables";
+import { expansionOf, fromField, literal, toField } from "../../model/variables";
 import { Button } from "../../ui/button";
 import { LinesField, SelectField, TextField } from "../../ui/form";
 import { pasteHint, pastingEnv } from "../../ui/paste";
@@ -98,8 +98,8 @@ function Variable({ namespace, variable, mistake, set, onPaste }: VariableProps)
             onValue={(key) => { set({ name, valueFrom: keyRef(holder, { ...reference, key }) }); }} />
         </div>
       ) : valueFrom ? <p class="mono soft">{originOf(valueFrom)}</p> : (
-        <LinesField label="Value" bare placeholder="Value" hint={expansionOf(value)} value={value}
-          onValue={(to) => { set({ name, value: to || undefined }); }} />
+        <LinesField label="Value" bare placeholder="Value" hint={expansionOf(value)} value={toField(value)}
+          onValue={(to) => { set({ name, value: fromField(to) || undefined }); }} />
       )}
       <Button look="quiet" icon={X} label={`Remove ${title}`} onClick={() => { set(null); }} />
     </div>

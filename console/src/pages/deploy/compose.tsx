@@ -17,7 +17,7 @@ import { checkTarget, reveal, TargetField, useTarget } from "./target";
 
 export function FromCompose() {
   const [files, setFiles] = useState(noFiles);
-  const target = useTarget(toName(declaredName(files) ?? ""), true);
+  const target = useTarget(toName(declaredName(files) ?? ""), "own");
   const { name } = target, exists = !target.isNew && name !== "" && !nameError(name) ? name : null;
   const records = useList(kinds.configMaps, exists, { fieldSelector: `metadata.name=${recordName}` }), record = records.value?.[0];
   const stored = storedIn(useList(kinds.secrets, exists, { fieldSelector: `metadata.name=${secretName}` }).value?.[0]);

@@ -1,5 +1,7 @@
 // The parts of the form for an image.
 
+import { Plus, X } from "lucide-preact";
+import type { ComponentChildren } from "preact";
 import { useId, useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { user } from "../../api/session";
@@ -7,11 +9,13 @@ import { useList } from "../../api/watch";
 import { byText } from "../../model/format";
 import { imageError, withoutPull } from "../../model/images";
 import { lineError } from "../../model/words";
+import { Button } from "../../ui/button";
 import { CheckField, SelectField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
+import { hostOf, noPort, portError, reachOf, type Port } from "./ports";
 import { Section } from "./section";
 import type { Target } from "./target";
-import { registryOf, type Wish } from "./wish";
+import { noVolume, registryOf, volumeError, volumesOf, type Wish } from "./wish";
 
 export interface Fields {
   wish: Wish;
@@ -74,57 +78,110 @@ function useRival(host: string, { name, isNew }: Target): string | undefined {
   return metadata && `The Ingress ${metadata.namespace ?? ""}/${metadata.name} has this name already, and keeps its requests.`;
 }
 
-export function Network({ wish, set, target }: Fields) {
-  const rival = useRival(wish.reach === "host" ? wish.host.trim().toLowerCase() : "", target);
-  const published = target.rights.admin ? [["published", "At a port of your choice"] as const] : [];
+interface Row<T> {
+  row: T;
+  change: (part: Partial<T>) => void;
+}
+
+interface RowsProps<T> {
+  noun: string;
+  blank: T;
+  value: T[];
+  onValue: (rows: T[]) => void;
+  children: (row: Row<T>) => ComponentChildren;
+}
+
+/** Groups of the same fields. There is always one. */
+function Rows<T>({ noun, blank, value: all, onValue, children }: RowsProps<T>) {
   return (
-    <Section title="Network" about="It gets requests once its port answers.">
-      <div class="deploy-fields">
-        <TextField label="Port" {...port} placeholder="none" value={wish.port} onValue={set("port")}
-          hint="The TCP port that the container listens on." />
-        {wish.port !== "" && (
-          <SelectField label="Reached" value={wish.reach} onValue={set("reach")} hint={reachHints[wish.reach]} options={[
-            ["nodePort", "At a port of every machine"], ...published, ["host", "At a host name"], ["cluster", "Only in the cluster"],
-          ]} />
-        )}
-        {wish.port !== "" && wish.reach === "published" && (
-          <TextField label="Port of the machines" {...port} placeholder={wish.port} value={wish.publishedPort}
-            onValue={set("publishedPort")} />
-        )}
-        {wish.port !== "" && wish.reach === "host" && (
+    <>
+      {all.map((row, i) => (
+        <div key={i} class="deploy-fields" role="group" aria-label={`${noun} ${i + 1}`}>
+          {all.length > 1 && (
+            <div class="deploy-row-title row">
+              <h3>{noun} {i + 1}</h3>
+              <Button look="quiet" small icon={X} label={`Remove ${noun.toLowerCase()} ${i + 1}`}
+                onClick={() => { onValue(all.toSpliced(i, 1)); }} />
+            </div>
+          )}
+          {children({ row, change: (part) => { onValue(all.with(i, { ...row, ...part })); } })}
+        </div>
+      ))}
+      <div class="row"><Button small icon={Plus} onClick={() => { onValue([...all, blank]); }}>Add a {noun.toLowerCase()}</Button></div>
+    </>
+  );
+}
+
+export function Network(fields: Fields) {
+  const { ports } = fields.wish;
+  return (
+    <Section title="Network" about="It gets requests once its first TCP port answers.">
+      <Rows noun="Port" blank={noPort} value={ports} onValue={fields.set("ports")}>
+        {({ row, change }) => (
           <>
-            <TextField label="Host name" required placeholder={`${wish.name || "app"}.home.arpa`} value={wish.host}
-              onValue={(text) => { set("host")(text.replace(/^\s*https?:\/\//, "").replace(/([^:/])\/\s*$/, "$1")); }}
-              hint={rival ? <span class="warn toned">{rival}</span> : "Point it at the machines in your DNS."} />
-            <SelectField label="Certificate" value={wish.tls} onValue={set("tls")}
-              hint={wish.tls === "acme" && "It needs the setting ingress-acme, and a public name."}
-              options={[["lan", "From the LAN's CA"], ["acme", "By ACME (Let's Encrypt)"], ["none", "None: plain HTTP"]]} />
+            <TextField label="Port" {...port} placeholder="none" value={row.port} onValue={(to) => { change({ port: to }); }}
+              error={portError(row, ports)} hint="The one that the container listens on." />
+            {row.port !== "" && <Reach {...fields} row={row} change={change} />}
           </>
         )}
-      </div>
+      </Rows>
     </Section>
   );
 }
 
-/** `kept`: the namespace has the claim already, as from an application of that name that was deleted. */
-export function Data({ wish, set, kept }: Fields & { kept: boolean }) {
+function Reach({ wish, target, row, change }: Fields & Row<Port>) {
+  const rival = useRival(hostOf(row), target), reach = reachOf(row);
+  const published = target.rights.admin ? [["published", "At a port of your choice"] as const] : [];
+  const host = row.protocol === "TCP" ? [["host", "At a host name"] as const] : [];
   return (
-    <Section title="Volume" about="What it writes elsewhere is lost at a restart.">
-      <div class="deploy-fields">
-        <TextField label="Directory to keep" mono placeholder="none, or such as /data" pattern="/.+" value={wish.path} onValue={set("path")}
-          error={wish.path !== "" && !wish.path.startsWith("/") && "It begins with /."} />
-        {wish.path !== "" && !kept && (
-          <TextField label="Size in GiB" required type="number" min={1} value={wish.gibibytes} onValue={set("gibibytes")}
-            hint="It can grow later." />
+    <>
+      <SelectField<Port["protocol"]> label="Protocol" value={row.protocol} options={reach === "host" ? ["TCP"] : ["TCP", "UDP"]}
+        onValue={(protocol) => { change({ protocol }); }} />
+      <SelectField label="Reached" value={reach} onValue={(to) => { change({ reach: to }); }} hint={reachHints[reach]}
+        options={[["nodePort", "At a port of every machine"], ...published, ...host, ["cluster", "Only in the cluster"]]} />
+      {reach === "published" && (
+        <TextField label="Port of the machines" {...port} placeholder={row.port} value={row.publishedPort}
+          onValue={(publishedPort) => { change({ publishedPort }); }} />
+      )}
+      {reach === "host" && (
+        <>
+          <TextField label="Host name" required placeholder={`${wish.name || "app"}.home.arpa`} value={row.host}
+            onValue={(text) => { change({ host: text.replace(/^\s*https?:\/\//, "").replace(/([^:/])\/\s*$/, "$1") }); }}
+            hint={rival ? <span class="warn toned">{rival}</span> : "Point it at the machines in your DNS."} />
+          <SelectField label="Certificate" value={row.tls} onValue={(tls) => { change({ tls }); }}
+            hint={row.tls === "acme" && "It needs the setting ingress-acme, and a public name."}
+            options={[["lan", "From the LAN's CA"], ["acme", "By ACME (Let's Encrypt)"], ["none", "None: plain HTTP"]]} />
+        </>
+      )}
+    </>
+  );
+}
+
+/** `kept`: those whose claims the namespace has already, as from an application of that name that was deleted. */
+export function Data({ wish, set, kept }: Fields & { kept: ReturnType<typeof volumesOf> }) {
+  return (
+    <Section title="Volumes" about="What it writes elsewhere is lost at a restart.">
+      <Rows noun="Volume" blank={noVolume} value={wish.volumes} onValue={set("volumes")}>
+        {({ row, change }) => (
+          <>
+            <TextField label="Directory to keep" mono placeholder="none, or such as /data" pattern="/.+" value={row.path}
+              onValue={(path) => { change({ path }); }} error={volumeError(row, wish.volumes)} />
+            {row.path !== "" && !kept.some(({ path }) => path === row.path) && (
+              <TextField label="Size in GiB" required type="number" min={1} value={row.gibibytes} hint="It can grow later."
+                onValue={(gibibytes) => { change({ gibibytes }); }} />
+            )}
+          </>
         )}
-      </div>
-      {kept && <Note tone="warn">The volume {wish.name}-data exists. The application gets it, with its data.</Note>}
+      </Rows>
+      {kept.map(({ claimName, path }) => (
+        <Note key={claimName} tone="warn">The volume {claimName} exists. The application gets it at {path}, with its data.</Note>
+      ))}
     </Section>
   );
 }
 
 export function Running({ wish, set }: Fields) {
-  const one = wish.path !== "";
+  const one = volumesOf(wish).length > 0;
   return (
     <Section title="Running">
       <div class="deploy-fields">

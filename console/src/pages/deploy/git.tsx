@@ -1,27 +1,24 @@
 // Adds a Source for a Git repository, as `rookery sync add` does.
 
-import { GitBranch } from "lucide-preact";
+import { ArrowRight } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { post, url } from "../../api/client";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
-import { go, useHold } from "../../frame/place";
-import { Button, ButtonLink } from "../../ui/button";
+import { useHold } from "../../frame/place";
+import { Button } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Form, Segments, SelectField, TextField } from "../../ui/form";
 import { Command } from "../../ui/marks";
 import { Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
-import { toast } from "../../ui/toast";
+import { GitReview, type Reviewed } from "./git-review";
 import { nameError, nameOfRepository } from "./names";
-import { blank, isSSH, requestOf, unpacked, type Added, type Repository } from "./repository";
+import { blank, isSSH, requestOf, site, unpacked, type Answer, type Keys, type Repository } from "./repository";
 import { Section } from "./section";
-import { checkTarget, reveal, TargetField, useTarget } from "./target";
+import { checkTarget, TargetField, useTarget } from "./target";
 import { Variables } from "./variables";
 import { variableError } from "./wish";
-
-/** The namespace of the Sources that have all rights. */
-const site = "kube-system";
 
 const rbac = (resource: string) => ({ group: "rbac.authorization.k8s.io", resource });
 
@@ -34,33 +31,31 @@ export function FromGit() {
   const [form, setForm] = useState(blank);
   const [typed, setTyped] = useState<string>();
   const [scope, setScope] = useState<"namespace" | "site">("namespace");
-  const [waiting, setWaiting] = useState<{ key: string; href: string }>();
+  const [reviewed, setReviewed] = useState<Reviewed>();
+  const [made, setMade] = useState<{ server: string; keys: Keys }>();
+  const server = /^(ssh:\/\/[^/]*|[^:]*)/.exec(form.address.trim())?.[0] ?? "", keys = made?.server === server ? made.keys : {};
   const name = typed ?? nameOfRepository(unpacked(form).address);
-  const target = useTarget(name);
+  const target = useTarget(name, "new");
   const maySite = useRights("").may("create", rbac("clusterrolebindings"));
   const set: Fields["set"] = (key) => (value) => { setForm((was) => ({ ...was, [key]: value })); };
-  useHold(form.address !== "" && !waiting);
+  useHold(form.address !== "");
 
-  const add = async (knownHosts?: string) => {
+  const review = async (shown = keys) => {
     if (scope === "namespace") checkTarget(target);
     if (form.variables.some((v) => variableError(v, form.variables))) throw new Error("Correct the variables first.");
-    const namespace = scope === "site" ? site : target.name, href = url`#/source/${namespace}/${name}`;
-    const request = requestOf(unpacked(form), name, knownHosts);
-    const { hostKey, deployKey } = await post<Added>(url`/rookery/v1/namespaces/${namespace}/sources`, request);
-    if (hostKey) askForTrust(hostKey.fingerprints, () => add(hostKey.knownHosts));
-    else if (deployKey) setWaiting({ key: deployKey, href });
-    else {
-      toast(`The Source ${name} is added.`);
-      reveal(namespace);
-      go(href);
-    }
+    const asked = scope === "site" ? site : target.name, request = requestOf(unpacked(form), name, shown);
+    const { hostKey, deployKey, identity, review: proposal, findings } = await post<Answer>(
+      url`/rookery/v1/namespaces/${asked}/sources`, { ...request, dryRun: true, keepNamespace: target.fixed });
+    if (hostKey) askForTrust(hostKey.fingerprints, () => review({ known_hosts: hostKey.knownHosts }));
+    else if (proposal) setReviewed({ asked, request, proposal, findings });
+    else setMade({ server, keys: { ...shown, identity, "identity.pub": deployKey } });
   };
 
-  if (waiting) return <DeployKey text={waiting.key} href={waiting.href} />;
-  const buttons = <div class="row end"><Button submit look="primary" icon={GitBranch}>Follow the repository</Button></div>;
+  if (reviewed) return <GitReview {...reviewed} onBack={() => { setReviewed(undefined); }} />;
+  const buttons = <div class="row end"><Button submit look="primary" icon={ArrowRight}>Review</Button></div>;
   return (
     <div class="deploy-form">
-      <Form onSubmit={() => add()} buttons={buttons}>
+      <Form onSubmit={() => review()} buttons={buttons}>
         <Card flush>
           <Origin form={form} set={set} onBlur={() => { setForm(unpacked); }} />
           <Login form={form} set={set} />
@@ -71,7 +66,7 @@ export function FromGit() {
             )}
             {scope === "site" && <Note tone="warn">It gets all rights in the cluster, and may make namespaces of its own.</Note>}
             <div class="deploy-fields">
-              {scope === "namespace" && <TargetField target={target} hint="It gets the role admin there." />}
+              {scope === "namespace" && <TargetField target={target} hint="It gets the role admin there. Review says if it needs more." />}
               <TextField label="Name of the Source" required value={name} onValue={setTyped} error={nameError(name)} />
               {scope === "namespace" && target.rights.known && !target.rights.may("create", rbac("rolebindings")) && (
                 <TextField label="ServiceAccount" required value={form.account} onValue={set("account")}
@@ -85,6 +80,12 @@ export function FromGit() {
         </Card>
         {target.rights.known && scope === "namespace" && !target.rights.may("create", kinds.sources) && (
           <Note tone="warn">Your role in {target.name} does not allow Sources.</Note>
+        )}
+        {keys["identity.pub"] && (
+          <Card title="The deploy key">
+            <p role="status">Give this key read access at the Git server, and then press Review. Keep this page open meanwhile.</p>
+            <Command text={keys["identity.pub"]} />
+          </Card>
         )}
       </Form>
     </div>
@@ -134,14 +135,4 @@ function askForTrust(fingerprints: string[], run: () => Promise<void>) {
     title: "Is this the server's key?", action: "Trust it", run,
     body: <><p>Compare it with the one that the Git server's operator publishes.</p><pre>{fingerprints.join("\n")}</pre></>,
   });
-}
-
-function DeployKey({ text, href }: { text: string; href: string }) {
-  return (
-    <Card title="The Source is added, and needs its key" class="deploy-form">
-      <p>Give this deploy key read access at the Git server. The Source then fetches by itself.</p>
-      <Command text={text} />
-      <div class="row end"><ButtonLink look="primary" href={href}>Open the Source</ButtonLink></div>
-    </Card>
-  );
 }

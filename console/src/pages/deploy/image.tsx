@@ -7,7 +7,6 @@ import * as kinds from "../../api/kinds";
 import { useList } from "../../api/watch";
 import { Review } from "../../editor/review";
 import { go, useHold } from "../../frame/place";
-import { notWeb } from "../../model/addresses";
 import { imageError } from "../../model/images";
 import { lineError } from "../../model/words";
 import { Button } from "../../ui/button";
@@ -16,21 +15,22 @@ import { Card } from "../../ui/page";
 import { toast } from "../../ui/toast";
 import { Data, ImageField, Login, Network, Running, type Fields } from "./fields";
 import { nameError, nameOfImage } from "./names";
+import { portError } from "./ports";
 import { Section } from "./section";
 import { checkTarget, namespaceObjects, reveal, TargetField, useTarget } from "./target";
 import { Variables } from "./variables";
-import { blank, objectsOf, variableError, type Wish } from "./wish";
+import { blank, objectsOf, variableError, volumeError, volumesOf, type Wish } from "./wish";
 
 export function FromImage() {
   const [form, setForm] = useState<Partial<Wish>>({});
   const [reviewed, setReviewed] = useState<{ objects: object[]; namespace: string }>();
-  // The name and the reach follow other fields until the user sets them. A database is not opened to the LAN unasked.
-  const reach = notWeb.has(Number(form.port)) ? "cluster" : "nodePort";
-  const wish: Wish = { ...blank, name: nameOfImage(form.image ?? ""), reach, ...form };
+  // The name follows the image until the user sets it.
+  const wish: Wish = { ...blank, name: nameOfImage(form.image ?? ""), ...form };
   const target = useTarget(wish.name);
   const set: Fields["set"] = (key) => (value) => { setForm((was) => ({ ...was, [key]: value })); };
-  const claims = useList(kinds.claims, wish.path !== "" && !target.isNew && target.name !== "" ? target.name : null);
-  const kept = claims.value?.some((claim) => claim.metadata.name === `${wish.name}-data`) ?? false;
+  const volumes = volumesOf(wish);
+  const claims = useList(kinds.claims, volumes.length > 0 && !target.isNew && target.name !== "" ? target.name : null);
+  const kept = volumes.filter(({ claimName }) => claims.value?.some((claim) => claim.metadata.name === claimName));
   useHold(wish.image !== "");
 
   if (reviewed) {
@@ -48,10 +48,12 @@ export function FromImage() {
     checkTarget(target);
     const wrongImage = imageError(wish.image);
     if (wrongImage) throw new Error(wrongImage);
-    if (nameError(wish.name) || lineError(wish.args) || wish.variables.some((v) => variableError(v, wish.variables))) {
+    if (nameError(wish.name) || lineError(wish.args) || wish.variables.some((v) => variableError(v, wish.variables)) ||
+      wish.ports.some((row) => portError(row, wish.ports)) || wish.volumes.some((row) => volumeError(row, wish.volumes))) {
       throw new Error("Correct the marked fields first.");
     }
-    const objects = objectsOf(wish, target.name).filter(({ kind }) => !kept || kind !== "PersistentVolumeClaim");
+    const objects = objectsOf(wish, target.name)
+      .filter(({ kind, metadata }) => kind !== "PersistentVolumeClaim" || !kept.some((v) => v.claimName === metadata?.name));
     setReviewed({ objects: [...namespaceObjects(target), ...objects], namespace: target.name });
   };
   const fields = { wish, set, target };

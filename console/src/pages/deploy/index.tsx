@@ -31,7 +31,7 @@ const deploys = (rights: Rights) => rights.may("create", kinds.deployments);
 const ways: Way[] = [
   {
     route: "image", title: "an image", label: "An image", icon: Box, allowed: deploys,
-    about: "One container, with its port, variables and a volume.",
+    about: "One container, with its ports, variables and volumes.",
     sample: "image   nginx:1.27\nport    80\nhost    www.home.arpa",
     page: lazy(async () => (await import("./image")).FromImage),
   },

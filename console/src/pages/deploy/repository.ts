@@ -1,5 +1,6 @@
 // The request that adds a Source for a Git repository.
 
+import type { Finding } from "../project/work";
 import { filled, type Variable } from "./wish";
 
 /** The fields of the form, as they are typed. */
@@ -27,11 +28,17 @@ export function unpacked(form: Repository): Repository {
   return address && !form.address.trim().endsWith(".git") ? { ...form, address, refKind: "branch", ref, path } : form;
 }
 
-/** The body for POST …/sources. `knownHosts` is the SSH server's key, once the user trusts it. */
-export function requestOf(form: Repository, name: string, knownHosts?: string) {
+/** The namespace of the Sources that have all rights. */
+export const site = "kube-system";
+
+/** The Secret of an SSH origin. */
+export type Keys = Partial<Record<"known_hosts" | "identity" | "identity.pub", string>>;
+
+/** The body for POST …/sources. */
+export function requestOf(form: Repository, name: string, keys: Keys) {
   const [url = "", branch = ""] = form.address.trim().split("#"); // as `rookery sync list` prints it
   const ref = form.ref.trim() ? { [form.refKind]: form.ref.trim() } : { branch };
-  const login = isSSH(url) ? { known_hosts: knownHosts } : { username: form.username.trim(), password: form.password };
+  const login = isSSH(url) ? keys : { username: form.username.trim(), password: form.password };
   return {
     name,
     spec: {
@@ -42,8 +49,22 @@ export function requestOf(form: Repository, name: string, knownHosts?: string) {
   };
 }
 
-export interface Added {
-  /** The server is not known, and nothing was added. */
+/** What a Source would do, and the request with which it can. */
+export interface Proposal {
+  namespace: string;
+  spec: { serviceAccountName: string; variables?: Record<string, string> };
+  allowPorts?: string;
+  /** What it needs all rights for, if the user has not asked for them. */
+  site?: string[];
+  version?: { name: string; message?: string };
+  items?: { kind: string; namespace?: string; name: string; action: "Create" | "Update" | "Delete"; diff?: string }[];
+}
+
+/** The answer to a dry run. Before there is a review, an SSH server has to be trusted, and to be given the deploy key. */
+export interface Answer {
   hostKey?: { fingerprints: string[]; knownHosts: string };
   deployKey?: string;
+  identity?: string;
+  review?: Proposal;
+  findings?: Finding[];
 }

@@ -12,6 +12,8 @@ export interface Target {
   /** Empty while a new one has no name. */
   name: string;
   isNew: boolean;
+  /** The user has chosen it, or may create no other. */
+  fixed: boolean;
   rights: Rights;
   /** For TargetField. */
   field: { options: (readonly [string, string])[]; chosen: string; choose: (name: string) => void; type: (name: string) => void };
@@ -23,20 +25,21 @@ const fresh = "+";
 const isSystem = (name: string) => name.startsWith("kube-");
 
 /**
- * It begins as the namespace that lists show, or as `default`. With `own` it begins as a new one, which is called `suggested`
- * until the user types a name. `own` also leaves out `default`.
+ * It begins as the namespace that lists show, or as `default`. With `wanted` it begins as a new one, which is called `suggested`
+ * until the user types a name. "own" also leaves out `default`.
  */
-export function useTarget(suggested: string, own = false): Target {
-  const all = (useNamespaces() ?? []).filter((name) => !isSystem(name) && !(own && name === "default"));
+export function useTarget(suggested: string, wanted?: "new" | "own"): Target {
+  const all = (useNamespaces() ?? []).filter((name) => !isSystem(name) && !(wanted === "own" && name === "default"));
   const mayCreate = useRights("").may("create", kinds.namespaces);
   const [picked, setPicked] = useState<string>();
   const [typed, setTyped] = useState<string>();
   const usual = [shown.value, "default"].find((name) => all.includes(name)) ?? all[0] ?? "";
-  const chosen = picked ?? (mayCreate && (own || usual === "") ? fresh : usual);
+  const chosen = picked ?? (mayCreate && (wanted !== undefined || usual === "") ? fresh : usual);
   const name = chosen === fresh ? (typed ?? suggested).trim() : chosen;
   const isNew = chosen === fresh && !all.includes(name);
   const options = [...all.map((n) => [n, n] as const), ...(mayCreate ? [[fresh, "A new namespace…"] as const] : [])];
-  return { name, isNew, rights: useRights(isNew ? "" : name), field: { options, chosen, choose: setPicked, type: setTyped } };
+  const fixed = chosen !== fresh || typed !== undefined;
+  return { name, isNew, fixed, rights: useRights(isNew ? "" : name), field: { options, chosen, choose: setPicked, type: setTyped } };
 }
 
 export function TargetField({ target: { name, isNew, field }, hint }: { target: Target; hint?: string }) {

@@ -1,10 +1,13 @@
 import { expect, test } from "@playwright/test";
 import { lineOf, words } from "../../model/words";
 import { nameError, nameOfImage, nameOfRepository } from "./names";
+import { noPort, portError, type Port } from "./ports";
 import { blank as noRepository, unpacked } from "./repository";
-import { blank, objectsOf, registryOf, variableError, type Wish } from "./wish";
+import { blank, objectsOf, registryOf, variableError, volumeError, type Wish } from "./wish";
 
 const made = (wish: Partial<Wish>) => objectsOf({ ...blank, name: "web", image: "nginx:1", ...wish }, "shop");
+const ports = (...rows: Partial<Port>[]) => ({ ports: rows.map((row) => ({ ...noPort, ...row })) });
+const volumes = (...paths: string[]) => paths.map((path) => ({ path, gibibytes: "1" }));
 
 test("names come from images and repositories", () => {
   const images = ["nginx", "registry:5000/team/My_App:1.2", "ghcr.io/a/b@sha256:00", ""];
@@ -31,7 +34,7 @@ test("arguments are split as a shell would", () => {
 });
 
 test("an image alone is one Deployment", () => {
-  expect(made({ reach: "host" }).map((object) => object.kind)).toEqual(["Deployment"]);
+  expect(made(ports({ reach: "host" })).map((object) => object.kind)).toEqual(["Deployment"]);
 });
 
 test("values stay text, and secret ones are only in the Secret", () => {
@@ -58,16 +61,35 @@ test("a login is for the image's registry", () => {
 });
 
 test("a volume has one writer", () => {
-  expect(made({ path: "/data", replicas: "3" })).toMatchObject([
+  expect(made({ volumes: volumes("/data"), replicas: "3" })).toMatchObject([
     { kind: "PersistentVolumeClaim" }, { spec: { replicas: 1, strategy: { type: "Recreate" } } },
   ]);
 });
 
 test("each way to reach it", () => {
-  expect(made({ port: "80", reach: "published", publishedPort: "8080" })[0]).toMatchObject({
+  expect(made(ports({ port: "80", reach: "published", publishedPort: "8080" }))[0]).toMatchObject({
     spec: { loadBalancerClass: "rookery/peers", ports: [{ port: 8080, targetPort: 80 }] },
   });
-  expect(made({ port: "80", reach: "host", host: "Web.example.org ", tls: "acme" }).slice(0, 2)).toMatchObject([
+  expect(made(ports({ port: "80", reach: "host", host: "Web.example.org ", tls: "acme" })).slice(0, 2)).toMatchObject([
     { spec: { type: "ClusterIP" } }, { spec: { tls: [{ hosts: ["web.example.org"], secretName: "web-tls" }] } },
   ]);
+});
+
+test("each port is opened only in its own way", () => {
+  const wish = ports({ port: "53", protocol: "UDP", reach: "published", publishedPort: "5353" }, { port: "80" }, { port: "5432" }, {});
+  expect(made(wish)).toMatchObject([
+    { metadata: { name: "web" }, spec: { type: "ClusterIP", ports: [{ port: 53 }, { port: 80 }, { port: 5432 }] } },
+    { spec: { type: "NodePort", ports: [{ port: 80 }] } },
+    { spec: { type: "LoadBalancer", ports: [{ port: 5353, targetPort: 53, protocol: "UDP" }] } },
+    { spec: { template: { spec: { containers: [{ readinessProbe: { tcpSocket: { port: 80 } } }] } } } },
+  ]);
+  const rows = ports({ port: "53" }, { port: "53", protocol: "UDP" }, { port: "53" }, {}, {}).ports;
+  expect(rows.map((row) => !!portError(row, rows))).toEqual([false, false, true, false, false]);
+});
+
+test("several volumes are named after their directories", () => {
+  expect(made({ volumes: volumes("/a/b", "", "/data", "/a-b") }).map((object) => object.metadata?.name))
+    .toEqual(["web-a-b", "web-data", "web-a-b--3", "web"]);
+  const rows = volumes("/a", "", "/a/", "b");
+  expect(rows.map((row) => !!volumeError(row, rows))).toEqual([false, false, true, true]);
 });

@@ -5,11 +5,19 @@ import type { Container, PersistentVolumeClaim, Secret, Service } from "kubernet
 import type { Ingress } from "kubernetes-types/networking/v1";
 import { literal } from "../../model/variables";
 import { words } from "../../model/words";
+import { toName } from "./names";
+import { networkOf, noPort, type Port } from "./ports";
 
 export interface Variable {
   name: string;
   value: string;
   secret: boolean;
+}
+
+export interface Volume {
+  /** Where it is mounted; empty: the row is not used. */
+  path: string;
+  gibibytes: string;
 }
 
 /** The fields of the form, as they are typed. */
@@ -19,24 +27,37 @@ export interface Wish {
   username: string;
   password: string;
   name: string;
-  port: string;
-  reach: "cluster" | "nodePort" | "published" | "host";
-  publishedPort: string;
-  host: string;
-  tls: "lan" | "acme" | "none";
+  ports: Port[];
   variables: Variable[];
-  /** Where the volume is mounted; empty: there is none. */
-  path: string;
-  gibibytes: string;
+  volumes: Volume[];
   replicas: string;
   mebibytes: string;
   args: string;
 }
 
+export const noVolume: Volume = { path: "", gibibytes: "1" };
+
 export const blank: Wish = {
-  image: "", username: "", password: "", name: "", port: "", reach: "nodePort", publishedPort: "", host: "", tls: "lan",
-  variables: [], path: "", gibibytes: "1", replicas: "1", mebibytes: "", args: "",
+  image: "", username: "", password: "", name: "", ports: [noPort], variables: [], volumes: [noVolume],
+  replicas: "1", mebibytes: "", args: "",
 };
+
+const portsOf = (wish: Wish) => wish.ports.filter(({ port }) => port !== "");
+
+/** The volumes, each with its name in the pod: "data" for an only one, and else one made of its directory. */
+export function volumesOf(wish: Wish) {
+  const rows = wish.volumes.filter(({ path }) => path !== ""), names = rows.map(({ path }) => toName(path) || "data");
+  return rows.map((row, i) => {
+    const own = names[i] ?? "", name = rows.length === 1 ? "data" : names.indexOf(own) === i ? own : `${own}--${i + 1}`;
+    return { ...row, name, claimName: `${wish.name}-${name}` };
+  });
+}
+
+export function volumeError(row: Volume, all: Volume[]): string | false {
+  const directory = ({ path }: Volume) => path.replace(/\/+$/, "");
+  if (!row.path.startsWith("/")) return row.path !== "" && "It begins with /.";
+  return all.find((other) => other.path !== "" && directory(other) === directory(row)) !== row && "This directory is there twice.";
+}
 
 /** The rows that are not empty. */
 export const filled = (variables: Variable[]) =>
@@ -54,7 +75,7 @@ type Made = Secret | PersistentVolumeClaim | Service | Ingress | Deployment;
 
 /** The objects, in the order in which they are applied. */
 export function objectsOf(wish: Wish, namespace: string): Made[] {
-  const { name, port, path } = wish;
+  const { name } = wish;
   const metadata = (suffix = "") => ({ name: name + suffix, namespace, labels: { app: name } });
   const secrets = filled(wish.variables).filter((v) => v.secret);
   const made: (Made | false)[] = [
@@ -66,12 +87,11 @@ export function objectsOf(wish: Wish, namespace: string): Made[] {
       apiVersion: "v1", kind: "Secret", metadata: metadata("-registry"), type: "kubernetes.io/dockerconfigjson",
       stringData: { ".dockerconfigjson": loginOf(wish) },
     },
-    path !== "" && {
-      apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: metadata("-data"),
-      spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: `${Number(wish.gibibytes)}Gi` } } },
-    },
-    port !== "" && { apiVersion: "v1", kind: "Service", metadata: metadata(), spec: serviceOf(wish) },
-    port !== "" && wish.reach === "host" && ingressOf(wish, metadata()),
+    ...volumesOf(wish).map((volume): Made => ({
+      apiVersion: "v1", kind: "PersistentVolumeClaim", metadata: { ...metadata(), name: volume.claimName },
+      spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: `${Number(volume.gibibytes)}Gi` } } },
+    })),
+    ...networkOf(name, portsOf(wish), metadata),
     { apiVersion: "apps/v1", kind: "Deployment", metadata: metadata(), spec: deploymentOf(wish) },
   ];
   return made.filter((object) => object !== false);
@@ -84,24 +104,29 @@ const loginOf = ({ image, username, password }: Wish) =>
   JSON.stringify({ auths: { [registryOf(image)]: { username: username.trim(), password } } });
 
 function deploymentOf(wish: Wish): Deployment["spec"] {
-  const { name, path } = wish;
+  const { name } = wish;
+  const volumes = volumesOf(wish).map((v) => ({ name: v.name, persistentVolumeClaim: { claimName: v.claimName } }));
   return {
-    replicas: path ? 1 : Number(wish.replicas),
+    replicas: volumes.length > 0 ? 1 : Number(wish.replicas),
     selector: { matchLabels: { app: name } },
-    ...(path && { strategy: { type: "Recreate" } }), // never two writers
+    ...(volumes.length > 0 && { strategy: { type: "Recreate" } }), // never two writers
     template: {
       metadata: { labels: { app: name } },
       spec: {
         enableServiceLinks: false, // a Service called redis would set REDIS_PORT=tcp://…, which images take for their own
         containers: [containerOf(wish)],
         ...(wish.username && { imagePullSecrets: [{ name: `${name}-registry` }] }),
-        ...(path && { volumes: [{ name: "data", persistentVolumeClaim: { claimName: `${name}-data` } }] }),
+        ...(volumes.length > 0 && { volumes }),
       },
     },
   };
 }
 
-function containerOf({ name, image, port, path, mebibytes, ...wish }: Wish): Container {
+function containerOf(wish: Wish): Container {
+  const { name, image, mebibytes } = wish;
+  const ports = portsOf(wish).map(({ port, protocol }) => ({ containerPort: Number(port), protocol }));
+  const probed = ports.find(({ protocol }) => protocol === "TCP");
+  const volumeMounts = volumesOf(wish).map((v) => ({ name: v.name, mountPath: v.path }));
   const args = words(wish.args) ?? [];
   const env = filled(wish.variables).map((v) => (v.secret
     ? { name: v.name, valueFrom: { secretKeyRef: { name: `${name}-env`, key: v.name } } }
@@ -110,32 +135,9 @@ function containerOf({ name, image, port, path, mebibytes, ...wish }: Wish): Con
     name, image: image.trim(),
     ...(args.length > 0 && { args: args.map(literal) }),
     ...(env.length > 0 && { env }),
-    ...(port && { ports: [{ containerPort: Number(port) }], readinessProbe: { tcpSocket: { port: Number(port) }, periodSeconds: 2 } }),
+    ...(ports.length > 0 && { ports }),
+    ...(probed && { readinessProbe: { tcpSocket: { port: probed.containerPort }, periodSeconds: 2 } }),
     ...(mebibytes && { resources: { limits: { memory: `${Number(mebibytes)}Mi` } } }),
-    ...(path && { volumeMounts: [{ name: "data", mountPath: path }] }),
-  };
-}
-
-function serviceOf({ name, port, reach, publishedPort }: Wish): Service["spec"] {
-  const selector = { app: name }, targetPort = Number(port);
-  if (reach !== "published") {
-    return { type: reach === "nodePort" ? "NodePort" : "ClusterIP", selector, ports: [{ port: targetPort, targetPort }] };
-  }
-  return {
-    type: "LoadBalancer", loadBalancerClass: "rookery/peers", allocateLoadBalancerNodePorts: false, selector,
-    ports: [{ port: Number(publishedPort || port), targetPort }],
-  };
-}
-
-function ingressOf({ name, port, tls, ...wish }: Wish, metadata: Ingress["metadata"]): Ingress {
-  const host = wish.host.trim().toLowerCase();
-  const backend = { service: { name, port: { number: Number(port) } } };
-  return {
-    apiVersion: "networking.k8s.io/v1", kind: "Ingress",
-    metadata: { ...metadata, ...(tls === "acme" && { annotations: { "ingress.rookery.io/acme": "true" } }) },
-    spec: {
-      ...(tls !== "none" && { tls: [{ hosts: [host], ...(tls === "acme" && { secretName: `${name}-tls` }) }] }),
-      rules: [{ host, http: { paths: [{ path: "/", pathType: "Prefix", backend }] } }],
-    },
+    ...(volumeMounts.length > 0 && { volumeMounts }),
   };
 }

@@ -1,11 +1,13 @@
 // What can be done to a whole project.
 
-import { CircleOff, Pencil, Play, RotateCw, Square, Trash2 } from "lucide-preact";
+import { CircleOff, Download, Pencil, Play, RotateCw, Square, Trash2 } from "lucide-preact";
 import * as kinds from "../../api/kinds";
+import { useRights } from "../../api/rights";
 import { count } from "../../model/format";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
 import { Menu } from "../../ui/menu";
+import { ask as askSource } from "../sources/request";
 import { isStopped, type ProjectState } from "./state";
 import { begin } from "./work";
 
@@ -14,6 +16,7 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
   const { namespace, rights, source } = project, services = project.services.value ?? [];
   const patches = rights.may("patch", kinds.deployments) && services.length > 0;
   const deletes = rights.may("delete", kinds.deployments) && !source;
+  const syncs = useRights(source?.namespace ?? namespace).may("patch", kinds.sources);
   const runs = services.some((service) => !isStopped(service) && service.state.text !== "Completed");
   const ask = (verb: "restart" | "stop" | "down", action: string, body: string) => () => {
     confirmThen({ title: `${action} ${name}?`, body, action, danger: verb !== "restart", run: () => { begin(namespace, verb); } });
@@ -27,6 +30,9 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
         <Button icon={RotateCw} onClick={ask("restart", "Restart", "Each service gets new containers. Volumes keep their data.")}>
           Restart
         </Button>
+      )}
+      {(source ? syncs : rights.admin && services.length > 0) && (
+        <Button icon={Download} onClick={() => { askToUpdate(project, name); }}>Pull and update</Button>
       )}
       {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
       <Menu label="More actions" items={[
@@ -46,6 +52,26 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
       ]} />
     </>
   );
+}
+
+/** A Source's project changes only by its revisions, which can be undone with their data. */
+function askToUpdate({ namespace, source }: ProjectState, name: string) {
+  confirmThen(source ? {
+    title: `Update ${name} from its Source?`, action: "Sync now", run: () => askSource(source.namespace, source.name, {}),
+    body: (
+      <>
+        <p>The Source {source.name} fetches its newest revision, and applies it with the images that it names.</p>
+        <p>
+          A tag that the machines have is not pulled again. To follow a tag, add <code>rookery.io/image-updates: always</code> to
+          the service's <code>deploy.labels</code>.
+        </p>
+      </>
+    ),
+  } : {
+    title: `Update ${name}?`, action: "Pull and update", run: () => { begin(namespace, "update"); },
+    body: "This pulls the newest image of each tag, and applies the stored Compose file. Services with a new image get new " +
+      "containers. Stopped services start, and changes made outside the file are set back. Volumes keep their data.",
+  });
 }
 
 function askToDelete({ namespace, services, claims, stored }: ProjectState, name: string) {

@@ -26,7 +26,7 @@ interface RowProps {
   children: () => ComponentChildren;
 }
 
-function Row({ fate, name, kind, open: atFirst, children }: RowProps) {
+export function ChangeRow({ fate, name, kind, open: atFirst, children }: RowProps) {
   const [open, setOpen] = useState(atFirst);
   return (
     <details class="project-change" open={open} onToggle={(event) => { setOpen(event.currentTarget.open); }}>
@@ -44,9 +44,9 @@ export function FileChanges({ before, after }: { before: Files; after: Files }) 
   return (
     <Card title="In the files" flush>
       {names.map((name) => (
-        <Row key={name} name={name} fate={fateOf(was.get(name), is.get(name))} open={!isPrivate(after, name)}>
+        <ChangeRow key={name} name={name} fate={fateOf(was.get(name), is.get(name))} open={!isPrivate(after, name)}>
           {() => <Diff label={`Difference of ${name}`} before={was.get(name) ?? ""} after={is.get(name) ?? ""} />}
-        </Row>
+        </ChangeRow>
       ))}
     </Card>
   );
@@ -75,9 +75,9 @@ export function ObjectChanges({ changes, unexplained }: { changes: Change[]; une
       {changes.toSorted((a, b) => Number(isService(b)) - Number(isService(a))).map((change) => {
         const { before, after } = change, { kind = "", metadata } = objectOf(change) ?? {}, name = metadata?.name ?? "";
         return (
-          <Row key={`${kind} ${name}`} name={name} kind={kind} fate={fateOf(before, after)} open={unexplained && !!before && !!after}>
+          <ChangeRow key={`${kind} ${name}`} name={name} kind={kind} fate={fateOf(before, after)} open={unexplained && !!before && !!after}>
             {() => <Diff label={`Difference of ${kind} ${name}`} {...comparable(before ?? null, after ?? null)} />}
-          </Row>
+          </ChangeRow>
         );
       })}
     </Card>

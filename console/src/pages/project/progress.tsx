@@ -4,7 +4,8 @@ import { Button, ButtonLink } from "../../ui/button";
 import { Note, Prose } from "../../ui/notes";
 import { Findings } from "./findings";
 import type { ProjectState } from "./state";
-import { isRunning, note, verbs, type Work } from "./work";
+import { Updated } from "./updated";
+import { isRefused, isRunning, note, verbs, type Work } from "./work";
 
 /** `edit` is the address of the editor, unless that is open. */
 export function Progress({ project, work, edit }: { project: ProjectState; work?: Work; edit?: string }) {
@@ -29,6 +30,7 @@ export function Progress({ project, work, edit }: { project: ProjectState; work?
       {outcome?.notStarted && (
         <Note tone="warn" title="It was applied, and has not started" action={dismiss}><Prose text={outcome.notStarted} /></Note>
       )}
+      {work?.verb === "update" && outcome && !isRefused(outcome) && <Updated outcome={outcome} action={dismiss} />}
       <Findings findings={outcome?.findings?.filter((f) => f.severity === "refusal" || (f.severity === "warning" && !draft))} />
       {failure === undefined && unfinished !== undefined && (
         <Note tone="warn" title="The files are not all applied" action={again}>

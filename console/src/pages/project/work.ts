@@ -21,6 +21,7 @@ export interface Change {
 export interface Outcome {
   findings?: Finding[];
   changes?: Change[];
+  pulls?: string;
   notStarted?: string;
 }
 
@@ -34,6 +35,7 @@ export interface Draft {
 
 export const verbs = {
   up: { doing: "Applying", done: "is up", failed: "Applying has failed" },
+  update: { doing: "Pulling and updating", done: "is up to date", failed: "It was not updated" },
   start: { doing: "Starting", done: "is started", failed: "It has not started" },
   stop: { doing: "Stopping", done: "is stopped", failed: "It was not stopped" },
   restart: { doing: "Restarting", done: "is restarted", failed: "It has not restarted" },
