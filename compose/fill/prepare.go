@@ -2,6 +2,7 @@ package fill
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -94,7 +96,7 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 	_, err = f.Peers.Self(ctx)
 	switch {
 	case err == nil:
-	case !f.forbidden(ctx):
+	case !errors.Is(err, facts.ErrForbidden) && !f.forbidden(ctx):
 		return none, 0, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
 	case entries > 0:
 		return refusal("only an administrator of the cluster can copy %s into a volume: ask one to run the first `up`, "+

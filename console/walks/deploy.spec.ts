@@ -123,7 +123,8 @@ test("follows a Git repository", async ({ admin, namespace, git }) => {
 });
 
 const project = (name: string, port: number) => ({
-  "compose.yaml": `name: ${name}\nservices: {web: {image: "localhost/hello:1", command: serve, restart: always, ports: ["${port}:8080"]}}`,
+  "compose.yaml": `name: ${name}\nservices: {web: {image: "localhost/hello:1", command: serve, restart: always,
+  volumes: ["./data:/data"], ports: ["${port}:8080"]}}`,
 });
 
 async function review(page: Page, address: string) {

@@ -82,7 +82,7 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 	item := projectItem(model)
 	record, err := h.projectRecord(ctx, item)
 	if apierrors.IsForbidden(err) && item.Namespace != h.source.Target() {
-		return fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s", item.Namespace)
+		return outOfReach(h.source, item.Namespace)
 	} else if err != nil {
 		return err
 	}
@@ -116,6 +116,18 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 		h.declared[itemOf(o)] = o
 	}
 	return h.addWorkloads(ctx, preview, objects, h.cfg.Logins)
+}
+
+// outOfReach refuses a project in a namespace in which the Source has no rights.
+func outOfReach(source *delivery.Source, namespace string) error {
+	err := fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s", namespace)
+	switch {
+	case source.Namespace != delivery.SiteNamespace: // adviseRights has the cure
+		return err
+	case source.Target() == metav1.NamespaceDefault: // no project may be there
+		return fmt.Errorf("%w: give its ServiceAccount the role admin there", err)
+	}
+	return fmt.Errorf("%w: write `name: %s` into its file, or give it a Source of its own", err, source.Target())
 }
 
 // projectRecord is the ConfigMap that has the project's owner; nil if there is none.
