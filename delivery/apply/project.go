@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -81,8 +82,7 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 	item := projectItem(model)
 	record, err := h.projectRecord(ctx, item)
 	if apierrors.IsForbidden(err) && item.Namespace != h.source.Target() {
-		return fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s: write `name: %s` "+
-			"into its file, or give it a Source of its own", item.Namespace, h.source.Target())
+		return outOfReach(h.source, item.Namespace)
 	} else if err != nil {
 		return err
 	}
@@ -103,6 +103,11 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 		if change.Diff += text; err != nil {
 			return err
 		}
+		member := Change{Item: itemOf(cmp.Or(d.After, d.Before)), Action: actionFor(d.Before != nil), Diff: text}
+		if d.After == nil {
+			member.Action = Delete
+		}
+		preview.Members = append(preview.Members, member)
 	}
 	if len(differences) > 0 {
 		preview.Changes = append(preview.Changes, change)
@@ -111,6 +116,18 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 		h.declared[itemOf(o)] = o
 	}
 	return h.addWorkloads(ctx, preview, objects, h.cfg.Logins)
+}
+
+// outOfReach refuses a project in a namespace in which the Source has no rights.
+func outOfReach(source *delivery.Source, namespace string) error {
+	err := fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s", namespace)
+	switch {
+	case source.Namespace != delivery.SiteNamespace: // adviseRights has the cure
+		return err
+	case source.Target() == metav1.NamespaceDefault: // no project may be there
+		return fmt.Errorf("%w: give its ServiceAccount the role admin there", err)
+	}
+	return fmt.Errorf("%w: write `name: %s` into its file, or give it a Source of its own", err, source.Target())
 }
 
 // projectRecord is the ConfigMap that has the project's owner; nil if there is none.
