@@ -13,8 +13,9 @@ import (
 	"k8s.io/kubernetes/pkg/apis/storage"
 )
 
-// storageWarningsName tells who creates a StorageClass that its claims will get no volume, and who creates a claim that
-// its size lacks the unit. It refuses nothing. A class's parameters cannot be changed later, so updates are not looked at.
+// storageWarningsName tells who creates a StorageClass or a CSIDriver that its claims will get no volume, and who
+// creates a claim that its size lacks the unit. It refuses nothing. A class's parameters cannot be changed later, so
+// updates are not looked at.
 const storageWarningsName = "StorageWarnings"
 
 // leastSize is the size in bytes below which one without a unit is taken for a slip: a block of a file system.
@@ -39,6 +40,9 @@ func (p storageWarnings) Validate(ctx context.Context, a admission.Attributes, _
 	switch o := a.GetObject().(type) {
 	case *storage.StorageClass:
 		p.warnOfClass(ctx, o)
+	case *storage.CSIDriver:
+		warning.AddWarning(ctx, "", "Rookery runs no CSI drivers, so this one's volumes cannot be mounted: use the StorageClass "+
+			"replicated, or local for data that stays on one machine; for a NAS, a volume of the type nfs")
 	case *core.PersistentVolumeClaim:
 		warnOfSize(ctx, "spec", o)
 	case *apps.StatefulSet:

@@ -33,6 +33,7 @@ func TestStorageWarnings(t *testing.T) {
 		claim("10"):   "is 10 bytes",
 		&apps.StatefulSet{Spec: apps.StatefulSetSpec{VolumeClaimTemplates: []core.PersistentVolumeClaim{*claim("5")}}}: "Templates[0]",
 		&storage.StorageClass{}: "",
+		&storage.CSIDriver{}:    "use the StorageClass replicated",
 		&storage.StorageClass{Parameters: map[string]string{"copies": "3"}}: "too many copies",
 	} {
 		var said warned
