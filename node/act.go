@@ -94,7 +94,10 @@ func (w *worker) info() spec.PodInfo {
 func (w *worker) setupVolumes(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	pod := w.spec()
+	pod, err := w.a.plugins.mounting(w.spec())
+	if err != nil {
+		return fmt.Errorf("the kubelet's directory: %w", err)
+	}
 	w.a.follow(pod) // first, so that no change is missed
 	next, err := w.a.mounts.Setup(ctx, pod, w.info(), w.a.objects.forPod(ctx, pod.UID))
 	w.mu.Lock()

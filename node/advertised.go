@@ -46,6 +46,9 @@ func (r *registrar) markOwn(node *v1.Node) {
 			own[string(name)] = true
 		}
 	}
+	for name := range r.plugins.Counts() {
+		own[string(name)] = true
+	}
 	for _, name := range owned(node) {
 		if _, there := node.Status.Capacity[v1.ResourceName(name)]; there {
 			own[name] = true

@@ -51,6 +51,7 @@ type Agent struct {
 	node     *registrar
 	usage    *usage.Sampler
 	ledger   *ledger
+	plugins  plugins
 	pressure *pressure
 	// reclaim removes from the disk what nobody needs, and returns how many bytes that were.
 	reclaim func(ctx context.Context) (freed int64, err error)
@@ -162,6 +163,8 @@ func New(cfg Config) (*Agent, error) {
 	a.api.namespaces = core.Namespaces().Lister()
 	a.api.synced = append(a.api.synced, core.Namespaces().Informer().HasSynced)
 	a.node.devices, a.node.thresholds, a.node.pressure = table, thresholds, a.pressure.Conditions
+	a.plugins = a.newPlugins()
+	a.node.plugins = a.plugins.Manager
 	a.node.gate, a.node.occupied = a.newGate(), a.runsContainers
 	a.reclaim = a.Reclaim
 	a.layers = &layers.Keeper{Peer: cfg.Name, Pods: a.api.pods, Workloads: cmp.Or(cfg.Workloads, cfg.Client.AppsV1())}
@@ -203,6 +206,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	if err := os.MkdirAll(a.cfg.Dir, 0o700); err != nil {
 		a.log.Warn("make the directory of pods", "err", err)
 	}
+	a.resumePlugins()
 	a.spawn(func() { a.writer.run(ctx) })
 	a.spawn(func() { a.node.run(ctx) })
 	if !cache.WaitForCacheSync(ctx.Done(), a.api.synced...) {
@@ -222,6 +226,7 @@ func (a *Agent) Run(ctx context.Context) error {
 		return err
 	}
 	a.spawn(func() { a.pressure.run(ctx) })
+	a.spawn(func() { a.plugins.watch.loop.Run(ctx) })
 	a.spawn(func() { a.holdToLimits(ctx) })
 	a.spawn(func() { a.machine.watch(ctx) })
 	a.spawn(func() { a.keepImages(ctx) }) // not before the pods are known, whose images it must keep

@@ -31,7 +31,7 @@ func capacity(cfg Config) v1.ResourceList {
 
 func (r *registrar) memory() int64 { return r.total.Memory().Value() }
 
-// capacity is what the machine has now, devices included.
+// capacity is what the machine has now. The devices of plugins are left out: a pod waits for those, and is not rejected.
 func (r *registrar) capacity() v1.ResourceList {
 	out := r.total.DeepCopy()
 	for name, n := range r.cfg.Resources.Extended {

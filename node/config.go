@@ -48,6 +48,8 @@ type Config struct {
 	Name string
 	// Dir is where pods' files are: DIR/UID.
 	Dir string
+	// PluginDir has the sockets of device plugins and what they have allocated; empty: none can register.
+	PluginDir string
 	// Logs is where containers print to; empty: where the engine has it.
 	Logs podlogs.Dir
 	// Client writes Node, pods' status and events, reads ConfigMaps and Secrets, and asks for tokens.

@@ -352,8 +352,9 @@ func (a *Agent) reconcileNetwork(ctx context.Context, running map[types.UID]*run
 	}
 }
 
-// cleanUp removes the files of a pod that is gone. Idempotent.
+// cleanUp frees the devices and removes the files of a pod that is gone. Idempotent.
 func (a *Agent) cleanUp(uid types.UID) error {
+	a.plugins.Release(uid)
 	return errors.Join(a.cfg.Logs.Remove(uid), a.mounts.Cleanup(uid))
 }
 

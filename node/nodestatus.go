@@ -30,6 +30,11 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	r.mu.Unlock()
 	s := &node.Status
 	s.Capacity, s.Allocatable = r.withAdvertised(node, r.capacity()), r.withAdvertised(node, r.allocatable())
+	for name, n := range r.plugins.Counts() {
+		if slices.Contains(owned(node), string(name)) { // else it has only just come, and would count as somebody else's
+			s.Capacity[name], s.Allocatable[name] = quantity(n.All, resource.DecimalSI), quantity(n.Healthy, resource.DecimalSI)
+		}
+	}
 	s.Features = &v1.NodeFeatures{SupplementalGroupsPolicy: new(true)}
 	s.Addresses = r.cfg.NodeAddresses()
 	s.Images = imagesOf(r.images())

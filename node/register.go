@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
+	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
 	"github.com/rundigitalplatform/rookery/node/trial"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -46,6 +47,7 @@ type registrar struct {
 	total    v1.ResourceList
 
 	devices    *devices.Table
+	plugins    *deviceplugin.Manager
 	thresholds []eviction.Threshold
 	pressure   func() []v1.NodeConditionType
 	gate       *trial.Gate

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -36,18 +37,11 @@ func (w *worker) start(ctx context.Context, action plan.Action) bool {
 	if c == nil || sandbox == nil {
 		return true
 	}
-	image, fault := w.ensureImage(ctx, pod, c.Name, c.Image, c.ImagePullPolicy)
-	var mounted map[string]string
-	if fault == nil {
-		mounted, fault = w.mountImages(ctx, pod, sandbox, c)
-	}
-	if fault == nil {
-		fault = w.seedVolumes(ctx, pod, sandbox, c, image)
-	}
+	from, fault := w.prepare(ctx, pod, sandbox, c)
 	known := true
 	if fault == nil {
 		w.tellLayer(w.a.layers.Await(ctx, pod, c.Name))
-		known, fault = w.createAndStart(ctx, pod, sandbox, c, image, mounted, action.Attempt)
+		known, fault = w.createAndStart(ctx, pod, sandbox, c, from, action.Attempt)
 	}
 	if fault == nil || ctx.Err() != nil {
 		return known
@@ -56,20 +50,49 @@ func (w *worker) start(ctx context.Context, action plan.Action) bool {
 	m := w.memory[c.Name]
 	m.Waiting = &v1.ContainerStateWaiting{Reason: fault.reason, Message: fault.message}
 	m.Retry = time.Now().Add(fault.retry)
-	m.Tries++
+	if fault.reason != waitingForDevice { // its image has not been tried
+		m.Tries++
+	}
 	w.mu.Unlock()
 	w.a.log.Warn("start container", "pod", w.name(), "container", c.Name, "reason", fault.reason, "err", fault.message)
 	return known
 }
 
+// prepared is what a container is made from beside its pod.
+type prepared struct {
+	image   runtime.Image
+	mounted map[string]string // the images of volumes
+	devices deviceplugin.Edits
+}
+
+// prepare gets a container its devices and images.
+func (w *worker) prepare(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container) (p prepared, fault *waiting) {
+	var err error
+	p.devices, err = w.a.plugins.Allocate(ctx, pod, c, sandbox.ID)
+	if fault = w.deviceWait(ctx, c.Name, err); fault == nil {
+		p.image, fault = w.ensureImage(ctx, pod, c.Name, c.Image, c.ImagePullPolicy)
+	}
+	if fault == nil {
+		p.mounted, fault = w.mountImages(ctx, pod, sandbox, c)
+	}
+	if fault == nil {
+		fault = w.seedVolumes(ctx, pod, sandbox, c, p.image)
+	}
+	if fault == nil {
+		fault = w.deviceWait(ctx, c.Name, w.a.plugins.PreStart(ctx, pod, c))
+	}
+	return p, fault
+}
+
 // createAndStart says whether what became of the container is known.
-func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container, image runtime.Image, mounted map[string]string, attempt int) (known bool, fault *waiting) {
-	rt := w.a.cfg.Runtime
-	created, err := w.translate(ctx, pod, c, image, mounted, attempt)
+func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container, from prepared, attempt int) (known bool, fault *waiting) {
+	rt, image := w.a.cfg.Runtime, from.image
+	created, err := w.translate(ctx, pod, c, from, attempt)
 	if err != nil {
 		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
 		return false, &waiting{"CreateContainerConfigError", err.Error(), retryConfig}
 	}
+	from.devices.Apply(&created)
 	w.labelHealthcheck(c.Name, &created, image)
 	created.Image = w.a.images.Named(c.Image, image)
 	if created.LogPath, err = w.a.cfg.Logs.Path(pod, c.Name, attempt); err != nil {
@@ -159,6 +182,7 @@ func (w *worker) began(sandbox *runtime.Sandbox, name string, attempt int, with 
 	m.Restarted(attempt, w.endOf(sandbox, name))
 	m.Resources = with
 	delete(w.reports.events, backoffEvent+name)
+	delete(w.reports.events, waitingForDevice+name)
 	return m
 }
 
@@ -176,17 +200,20 @@ func (w *worker) endOf(sandbox *runtime.Sandbox, name string) *v1.ContainerState
 }
 
 // translate makes the container's spec from the pod's.
-func (w *worker) translate(ctx context.Context, pod *v1.Pod, c *v1.Container, image runtime.Image, mounted map[string]string, attempt int) (runtime.ContainerSpec, error) {
+func (w *worker) translate(ctx context.Context, pod *v1.Pod, c *v1.Container, from prepared, attempt int) (runtime.ContainerSpec, error) {
 	if err := w.checkOptions(pod); err != nil {
 		return runtime.ContainerSpec{}, err
 	}
 	objects, info := w.a.objects.forPod(ctx, pod.UID), w.info()
 	info.EnvFile = func(ref *v1.FileKeySelector) (string, error) { return w.a.mounts.EnvFile(pod, ref) }
+	info.DeviceEnv = from.devices.Env
 	env, err := spec.Env(pod, c, info, objects)
 	if err != nil {
 		return runtime.ContainerSpec{}, err
 	}
-	mounts, err := w.a.mounts.Mounts(pod, c, mounts.For{Attempt: attempt, Env: env, Users: w.namespace(pod), Images: mounted})
+	mounting := w.a.plugins.dir.Redirect(pod)
+	mounts, err := w.a.mounts.Mounts(mounting, spec.Find(mounting, c.Name),
+		mounts.For{Attempt: attempt, Env: env, Users: w.namespace(pod), Images: from.mounted})
 	if err != nil {
 		return runtime.ContainerSpec{}, err
 	}
@@ -199,7 +226,7 @@ func (w *worker) translate(ctx context.Context, pod *v1.Pod, c *v1.Container, im
 	w.mu.Unlock()
 	return spec.Container(pod, c, spec.Input{
 		Devices:     given,
-		ProcessesOf: target, Attempt: attempt, Info: info, Image: image, Mounts: mounts,
+		ProcessesOf: target, Attempt: attempt, Info: info, Image: from.image, Mounts: mounts,
 		MemoryCapacity: w.a.node.memory(), SeccompDir: "/var/lib/kubelet/seccomp", Host: w.a.cfg.Host,
 	}, objects)
 }

@@ -8,6 +8,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/probe"
@@ -136,6 +137,9 @@ func newWorker(a *Agent, ctx context.Context, pod *v1.Pod) *worker {
 		containers: map[string]*container{},
 	}
 	w.load()
+	if !podutil.IsPodTerminal(pod) { // before any new pod is admitted
+		a.ledger.devices.Restore(w.uid, w.admission.devices)
+	}
 	for _, c := range spec.Containers(pod) {
 		if w.memory[c.Name] == nil {
 			w.memory[c.Name] = remembered(pod, c.Name)

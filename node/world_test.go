@@ -37,6 +37,7 @@ type world struct {
 	machine *memory.Machine
 	network *fakeNetwork
 	dir     string
+	plugins string // their directory
 	agent   *Agent
 	config  Resources      // of the next daemon; its Machine is the world's
 	storage Storage        // of the next daemon
@@ -117,7 +118,7 @@ func inWorld(t *testing.T, f func(w *world), objects ...kruntime.Object) {
 	})
 	synctest.Test(t, func(t *testing.T) {
 		w := &world{
-			t: t, dir: dir, client: fake.NewClientset(objects...),
+			t: t, dir: dir, plugins: t.TempDir(), client: fake.NewClientset(objects...),
 			network: &fakeNetwork{attached: map[string]netip.Addr{}},
 			script:  map[string]func(context.Context, memory.Process) int{},
 			boot:    "first", booted: time.Now().Add(-time.Hour),
@@ -231,7 +232,7 @@ func (w *world) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	factory := informers.NewSharedInformerFactory(w.client, 0)
 	agent, err := New(Config{
-		Name: "p1", Dir: w.dir, Client: w.client, Informers: factory,
+		Name: "p1", Dir: w.dir, PluginDir: w.plugins, Client: w.client, Informers: factory,
 		Runtime: w.engine(), Storage: w.storage, Once: w.once, Network: w.network, Sources: w.sources,
 		NodeAddresses: w.addresses, PodCIDRs: w.podCIDRs,
 		ClusterDNS: netip.MustParseAddr("10.43.0.10"), Version: "v1.37.2+rookery",

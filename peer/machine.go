@@ -210,6 +210,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		Trial:         node.Trial{File: filepath.Join(cfg.DataDir, "trial-passed"), Program: pods.Trial},
 		DockerSocket:  pods.DockerSocket,
 		FileTools:     pods.FileTools,
+		PluginDir:     filepath.Join(cfg.DataDir, "kubelet"),
 		Workloads:     p.volumes.Client.AppsV1(),
 	})
 	if err != nil {

@@ -103,10 +103,21 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		},
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
+			p.deviceProblems,
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {
 			return network.CheckFirewall(ctx, pods, cfg.openPorts(p.network.Backend())...)
 		},
 	})
+}
+
+// deviceProblems are those of device plugins, and of pods that lack a device.
+func (p *Peer) deviceProblems() (all []admin.Problem) {
+	p.agent.DeviceFaults(func(id, what, do string) {
+		problem := admin.OnPeer(p.id.Name(), id, admin.Warning, what, do)
+		problem.Early = admin.Remark // plugins register again after each restart
+		all = append(all, problem)
+	})
+	return all
 }

@@ -282,9 +282,10 @@ type ContainerSpec struct {
 	Name                  string // unique on the machine, e.g. <container>_<pod>_<namespace>_<uid>_<attempt>
 	Image                 string // must be local
 	Labels                map[string]string
-	Command               []string // replaces the image's entrypoint; nil: the image's
-	Args                  []string // replaces the image's cmd; nil: the image's, unless Command is set
-	Env                   []EnvVar // on top of the image's
+	Annotations           map[string]string // for the OCI runtime and its hooks
+	Command               []string          // replaces the image's entrypoint; nil: the image's
+	Args                  []string          // replaces the image's cmd; nil: the image's, unless Command is set
+	Env                   []EnvVar          // on top of the image's
 	WorkDir               string
 	Mounts                []Mount
 	Devices               []string // host device paths, made available at the same path

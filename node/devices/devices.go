@@ -17,6 +17,8 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/apimachinery/pkg/util/validation"
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
+
+	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
 // Table is of the devices and of who has them. Its methods may be called concurrently.
@@ -69,6 +71,19 @@ func (t *Table) Present() map[v1.ResourceName]int64 {
 		}
 	}
 	return out
+}
+
+// Lost is a device that a pod was given and that is not there any more; "": there is none. Those that only init
+// containers had do not count.
+func Lost(pod *v1.Pod, given map[string][]string) string {
+	for i, c := range spec.Containers(pod) {
+		for _, path := range given[c.Name] {
+			if (i >= len(pod.Spec.InitContainers) || spec.IsSidecar(c)) && !there(path) {
+				return path
+			}
+		}
+	}
+	return ""
 }
 
 func there(path string) bool {

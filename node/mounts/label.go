@@ -17,6 +17,9 @@ import (
 // made in a labelled directory later inherits it. Call it before any other method.
 func (m *Manager) UseLabel(label string) { m.label = label }
 
+// LabelDir lets containers use a directory, and what is made in it later.
+func (m *Manager) LabelDir(dir string) error { return m.labelOne(dir, dir) }
+
 // labelNew labels a directory and what is in it, unless the directory has the label already. That takes one system
 // call, and mends what an earlier version made, or what a relabelling of the machine has reset.
 func (m *Manager) labelNew(ctx context.Context, dir string) error {

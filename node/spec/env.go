@@ -32,13 +32,14 @@ type Sources interface {
 // PodInfo is what the downward API can tell about a pod beside its spec.
 type PodInfo struct {
 	PodIPs, HostIPs []string
-	Allocatable     v1.ResourceList // stands in for limits that are not set
-	Services        []*v1.Service   // of all namespaces; those that the pod may see are chosen here
+	Allocatable     v1.ResourceList  // stands in for limits that are not set
+	Services        []*v1.Service    // of all namespaces; those that the pod may see are chosen here
+	DeviceEnv       []runtime.EnvVar // of the container's device plugins
 	// EnvFile reads one variable of a file in a volume; empty: the file does not name it.
 	EnvFile func(ref *v1.FileKeySelector) (string, error)
 }
 
-// Env computes a container's environment as kubelet does: service variables, then
+// Env computes a container's environment as kubelet does: service variables, those of devices, then
 // envFrom, then env, a later one winning, with $(VAR) expanded from those before.
 func Env(pod *v1.Pod, c *v1.Container, info PodInfo, src Sources) ([]runtime.EnvVar, error) {
 	values := map[string]string{}
@@ -51,6 +52,9 @@ func Env(pod *v1.Pod, c *v1.Container, info PodInfo, src Sources) ([]runtime.Env
 	}
 	service := serviceEnv(pod, info.Services)
 
+	for _, e := range info.DeviceEnv {
+		values[e.Name] = e.Value
+	}
 	for _, from := range c.EnvFrom {
 		data, err := envFrom(pod, from, src)
 		if err != nil {

@@ -145,6 +145,7 @@ func containerSpec(owner string, in home, image string, c runtime.ContainerSpec,
 	g.Image, g.RawImageName = image, c.Image
 	g.Labels = labels(owner, in.name, c.Labels)
 	g.Labels[labelContainer] = c.Name
+	g.Annotations = c.Annotations
 	g.Entrypoint, g.Command = c.Command, c.Args
 	g.WorkDir, g.CreateWorkingDir = c.WorkDir, true                        // as Kubernetes' other engines do
 	g.HealthConfig = &manifest.Schema2HealthConfig{Test: []string{"NONE"}} // Kubernetes ignores the image's

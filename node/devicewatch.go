@@ -1,0 +1,179 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	storagehelpers "k8s.io/component-helpers/storage/volume"
+
+	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/node/devices"
+	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
+	"github.com/rundigitalplatform/rookery/placement"
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+const (
+	// lostPatience outlasts the reset of a USB device, and the time until the Node is without it.
+	lostPatience = checkNode + 5*time.Second
+	// waitPatience outlasts the start of a plugin after a reboot.
+	waitPatience = 3 * time.Minute
+)
+
+// deviceWatch evicts a pod that lacks a device once its replacement could have one. Until then the pod stays: it may be
+// of use without, and the device may return. On a peer without devices it never wakes.
+type deviceWatch struct {
+	a     *Agent
+	loop  *follow.Loop
+	since map[lack]time.Time // the loop's
+
+	mu     sync.Mutex
+	faults []deviceplugin.Fault
+}
+
+// lack is that a pod has lost a device, or else waits for one.
+type lack struct {
+	pod  types.UID
+	lost string
+}
+
+func newDeviceWatch(a *Agent) *deviceWatch {
+	d := &deviceWatch{a: a}
+	d.loop = follow.NewLoop(follow.Config{
+		Apply: d.sync, RetryMin: checkNode, RetryMax: checkNode,
+		Failed: func(err error, _ time.Duration) { a.log.Warn("forget device plugins", "err", err) },
+	})
+	d.loop.Changed(0)
+	return d
+}
+
+func (d *deviceWatch) lastFaults() []deviceplugin.Fault {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.faults
+}
+
+func (d *deviceWatch) sync(ctx context.Context, _ bool) error {
+	var faults []deviceplugin.Fault
+	var pods []*v1.Pod
+	before := d.since
+	d.since = map[lack]time.Time{}
+	for _, w := range d.a.allWorkers() {
+		pod, l, lacks := w.lack()
+		if pods = append(pods, pod); !lacks {
+			continue
+		}
+		if d.since[l] = before[l]; before[l].IsZero() {
+			d.since[l] = time.Now()
+			if l.lost != "" {
+				d.a.events.Eventf(pod, v1.EventTypeWarning, "DeviceLost", "The device %s is unplugged or unhealthy", l.lost)
+			}
+		}
+		if err := d.replace(ctx, pod, l); err != nil {
+			faults = append(faults, l.fault(w.name(), err))
+		}
+	}
+	d.mu.Lock()
+	d.faults = faults
+	d.mu.Unlock()
+	if len(d.a.cfg.Resources.Devices)+len(d.a.plugins.Counts()) > 0 {
+		d.loop.Within(checkNode)
+	}
+	return d.a.plugins.Forget(func(name v1.ResourceName) bool {
+		return slices.ContainsFunc(pods, func(pod *v1.Pod) bool {
+			return pod.Status.Phase == v1.PodPending && !new(gives(pod, name)).IsZero()
+		})
+	})
+}
+
+// lack tells whether the pod is to run, and lacks a device.
+func (w *worker) lack() (_ *v1.Pod, _ lack, lacks bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	l := lack{w.uid, w.a.plugins.Lost(w.pod)}
+	if l.lost == "" {
+		l.lost = devices.Lost(w.pod, w.admission.devices)
+	}
+	return w.pod, l, w.ending.halt.Since.IsZero() && (l.lost != "" || len(w.awaitingDevices()) > 0)
+}
+
+func (l lack) fault(pod string, stays error) deviceplugin.Fault {
+	what := "waits for a device"
+	if l.lost != "" {
+		what = "has lost its device " + l.lost
+	}
+	return deviceplugin.Fault{
+		ID: "device/" + pod, What: fmt.Sprintf("pod %s %s, and is not replaced: %v", pod, what, stays),
+		Do: "plug the device in, there or on another machine that can run the pod; " +
+			"`rookery describe nodes` shows which have one",
+	}
+}
+
+// replace evicts the pod when its time has come, or says why it stays. The API does that, so an island keeps its pods,
+// and PodDisruptionBudgets hold.
+func (d *deviceWatch) replace(ctx context.Context, pod *v1.Pod, l lack) error {
+	patience := waitPatience
+	if l.lost != "" {
+		patience = lostPatience
+	}
+	if time.Since(d.since[l]) < patience {
+		return nil
+	}
+	if metav1.GetControllerOf(pod) == nil {
+		return errors.New("no controller would make it again")
+	}
+	to := d.destination(pod, l.lost != "")
+	if to == "" {
+		return errors.New("no machine that can run it has a free one")
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkNode)
+	defer cancel()
+	err := d.a.cfg.Client.CoreV1().Pods(pod.Namespace).EvictV1(ctx, &policyv1.Eviction{
+		ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
+		DeleteOptions: metav1.NewPreconditionDeleteOptions(string(pod.UID)),
+	})
+	if err == nil {
+		d.a.events.Eventf(pod, v1.EventTypeWarning, evicted, "The pod lacks a device, and %s has a free one", to)
+	}
+	return err
+}
+
+// destination is a node that could run the pod's replacement; "": none could. orHere: it may be this one.
+func (d *deviceWatch) destination(pod *v1.Pod, orHere bool) string {
+	nodes, _ := d.a.node.inf.Lister().List(everything()) // a cache cannot fail
+	pods, _ := d.a.api.pods.List(everything())
+	site := placement.NewSite(nodes, pods)
+	for _, node := range nodes {
+		here := node.Name == d.a.cfg.Name
+		if hasCondition(&node.Status, v1.NodeReady, v1.ConditionTrue) &&
+			site.Fits(pod, node.Name) == nil && (here && orHere || !here && d.volumesFollow(site, pod, node)) {
+			return node.Name
+		}
+	}
+	return ""
+}
+
+// volumesFollow tells whether the pod could have its volumes on another node.
+func (d *deviceWatch) volumesFollow(site *placement.Site, pod *v1.Pod, node *v1.Node) bool {
+	core := d.a.cfg.Informers.Core().V1()
+	return !slices.ContainsFunc(claimref.All(pod, ""), func(ref string) bool {
+		namespace, name := claimref.Split(ref, "")
+		claim, err := core.PersistentVolumeClaims().Lister().PersistentVolumeClaims(namespace).Get(name)
+		if err != nil {
+			return true
+		}
+		pv, err := core.PersistentVolumes().Lister().Get(claim.Spec.VolumeName)
+		shares := func(other *v1.Pod) bool { return other.UID != pod.UID && claimref.Uses(other, "", ref) }
+		return err != nil || pv.Spec.HostPath != nil || storagehelpers.CheckNodeAffinity(pv, node.Labels) != nil ||
+			volume.Kind(pv) == volume.KindReplicated && slices.ContainsFunc(site.Pods(d.a.cfg.Name), shares)
+	})
+}
