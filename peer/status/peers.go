@@ -132,7 +132,8 @@ func (f Facts) voters() []admin.Problem {
 	switch len(peers) {
 	case 1:
 		p.Severity, p.What = admin.Remark, "this site is one machine: nothing here survives its loss"
-		p.Do = "keep backups on another machine (backup-to); `rookery token create` prints how to add machines"
+		p.Do = "back up to another machine with `rookery backup schedule DESTINATION`; " +
+			"`rookery token create` prints how to add machines"
 	case 2:
 		p.Early, p.Patience = admin.Remark, longTime
 		p.What = "this site has two peers: if the one that votes is lost, nothing can be changed and no pod is moved"
