@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/netip"
 	"path/filepath"
+	"strings"
 
 	"k8s.io/component-base/metrics/legacyregistry"
 
@@ -116,7 +117,9 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 func (p *Peer) deviceProblems() (all []admin.Problem) {
 	p.agent.DeviceFaults(func(id, what, do string) {
 		problem := admin.OnPeer(p.id.Name(), id, admin.Warning, what, do)
-		problem.Early = admin.Remark // plugins register again after each restart
+		if strings.HasPrefix(id, "device-plugin/") {
+			problem.Early = admin.Remark // plugins register again after each restart
+		}
 		all = append(all, problem)
 	})
 	return all
