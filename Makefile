@@ -27,7 +27,7 @@ UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./netwo
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 LABS        = $(addprefix ./test/,faults e2e volumes halfdead engine delivery release compose restore hidden manual pressure witness \
-  restarts baddays families problems $(if $(SHORT),,gateway operators packages))
+  restarts baddays families problems $(if $(SHORT),,gateway operators devices packages))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -38,6 +38,7 @@ HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
 DOCKER      = $(if $(SHORT),,bin/docker-compose bin/docker-clients bin/systems/debian13)
 GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
+DEVICES     = $(if $(SHORT),,bin/device-plugins.tar)
 OPERATORS   = $(if $(SHORT),,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
@@ -194,6 +195,13 @@ bin/gateway-echo.tar: bin/lab test/conformance/go.mod test/conformance/go.sum
 	cd test/conformance && $(GO) build -ldflags '-s -w' -o ../../bin/gateway-echo sigs.k8s.io/gateway-api/conformance/echo-basic
 	bin/lab image $(GATEWAY_IMAGES:%=--name registry.k8s.io/%) --entrypoint /gateway-echo --file /gateway-echo=bin/gateway-echo $@
 
+# The plugins of test/devices. The generic one's go.mod has our versions of what both need, so little is compiled twice.
+bin/device-plugins.tar: go.mod $(wildcard test/devices/generic/*) bin/lab
+	$(GO) build -ldflags '-s -w' -o bin/sample-device-plugin k8s.io/kubernetes/test/images/sample-device-plugin
+	cd test/devices/generic && $(GO) build -ldflags '-s -w' -o ../../../bin/generic-device-plugin tool
+	bin/lab image --name localhost/device-plugins:1 --entrypoint /generic \
+	  --file /generic=bin/generic-device-plugin --file /sample=bin/sample-device-plugin $@
+
 # The operators of test/operators, each from a module of its own (docs/reference/operators.md). Users and paths in the
 # images are those of the projects' own.
 bin/cert-manager: $(wildcard test/operators/certmanager/*)
@@ -251,7 +259,7 @@ bin/rookery-%: | deps-go
 	  MAKEFLAGS= make -C "$$source" bin/rookery VERSION=$* && install -D "$$source/bin/rookery" $@.new && mv $@.new $@
 
 # RUN=TestName runs that test alone; with ROOKERY_LAB_SYSTEM=debian13 or podman6 the peers boot that system.
-lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
+lab-test: build bin/gotestsum $(RELEASE) $(HELMS) $(GATEWAY) $(OPERATORS) $(DEVICES) $(DEBIAN) $(DOCKER) $(ROOKERY_LAB_SYSTEM:%=bin/systems/%)
 	packages='$(LABS)'; [ -z '$(RUN)' ] || packages=$$(grep -rlE 'func ($(RUN))\(' $(LABS) | xargs -r dirname | sort -u | sed 's,^test,./test,'); \
 	test/run.sh labs$(ROOKERY_LAB_SYSTEM:%=-%) --again $$packages -- $(SHORT) -p 3 -parallel 2 -count=1 $(TIMEOUT) $(if $(RUN),-run='^($(RUN))$$')
 
@@ -314,6 +322,7 @@ check: deps-go check-console
 	cd test/conformance && go mod tidy -diff
 	cd test/operators/certmanager && go mod tidy -diff
 	cd test/operators/cnpg && go mod tidy -diff
+	cd test/devices/generic && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket ./cmd/filetools ./cmd/mount ./cmd/internal/passkey # numbers of 32 bits

@@ -99,7 +99,7 @@ func TestPluginsDevicesSurviveRestarts(t *testing.T) {
 		w.wantSticks("2/3 map[a:[2] b:[1]]")
 
 		w.reboot()
-		w.sleep(time.Hour)
+		w.sleep(10 * time.Minute)
 		w.wantSticks("0/0 map[]")
 		w.wantEvents("a", "Warning WaitingForDevice Container a waits: "+
 			"the device plugin for a.com/stick is not running, or has not registered")
@@ -133,7 +133,7 @@ func TestPodWithoutItsDeviceIsEvictedOnlyForAnother(t *testing.T) {
 
 		p.Crash() // that is no loss
 		w.clear()
-		w.sleep(time.Hour)
+		w.sleep(10 * time.Minute)
 		w.reboot()
 		w.sleep(waitPatience - checkNode)
 		if strings.Contains(w.notes(), "eviction") {

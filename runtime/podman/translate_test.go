@@ -89,6 +89,7 @@ func TestContainerSpec(t *testing.T) {
 		{"seccomp", runtime.ContainerSpec{Security: runtime.Security{SeccompUnconfined: true}}, home{}, machine{}, "seccomp_profile_path", `seccomp_profile_path="unconfined"`},
 		{"stop signal", runtime.ContainerSpec{StopSignal: "SIGQUIT"}, home{}, machine{}, "stop_signal", `stop_signal=3`},
 		{"log size", runtime.ContainerSpec{LogMaxBytes: 1024}, home{}, machine{}, "log_configuration", `log_configuration={"driver":"k8s-file","size":1024}`},
+		{"annotations", runtime.ContainerSpec{Annotations: map[string]string{"a": "b"}}, home{}, machine{}, "annotations", `annotations={"a":"b"}`},
 		{"host ipc", runtime.ContainerSpec{}, home{hostIPC: true}, machine{}, "ipcns", `ipcns={"nsmode":"host"}`},
 		{"device", runtime.ContainerSpec{Devices: []string{"/dev/fuse"}}, home{}, machine{}, "devices", `devices=[{"path":"/dev/fuse","type":"","major":0,"minor":0}]`},
 	} {
