@@ -146,7 +146,7 @@ asEachRole((role) => {
     await button(user, "Grow").click();
     await dialog(user).getByLabel("New size").fill("16Mi");
     await expect(dialog(user)).toContainText("can only grow");
-    await dialog(user).getByLabel("New size").fill("48Mi");
+    await dialog(user).getByLabel("New size").fill("48m");
     await submit(user, "Grow");
     await expect(user.getByRole("region", { name: "Details" })).toContainText("48 MiB", patient);
 

@@ -7,7 +7,7 @@ import { useRights } from "../../api/rights";
 import { useUsage } from "../../api/site";
 import { useObject } from "../../api/watch";
 import { go, place } from "../../frame/place";
-import { bytes, quantity } from "../../model/format";
+import { bytes, quantity, sizeOf } from "../../model/format";
 import { borrowersOf, folderOf } from "../../model/volumes";
 import { TypedName } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
@@ -22,7 +22,7 @@ import type { ClaimDialog } from "./dialogs";
 export const GrowClaim: ClaimDialog = ({ holding: { namespace, name, claim, volume, used }, close }) => {
   const now = requestOf(claim), manager = makerOf(claim);
   const [text, setText] = useState(asQuantity(2 * now));
-  const storage = text.trim(), fault = sizeFault(storage, now);
+  const storage = sizeOf(text.trim()), fault = sizeFault(storage, now);
   const disk = useUsage("", { of: "nodes", since: "5m" }).value?.nodes?.find((node) => node.name === volume?.peer)?.disk?.capacity;
   const run = async () => {
     const { resourceVersion } = claim.metadata;
