@@ -147,7 +147,13 @@ test("one confirmation deploys Compose from Git, with just its port", { tag: "@s
     await git.commit(project(fresh, 8191));
     const cure = `sync set ${fresh}/site --allow-ports 8191/tcp`;
     await expect(rookery(`sync now ${fresh}/site`)).rejects.toThrow(cure);
-    await rookery(`${cure} --min-ready 0s`);
+    await expect(admin.getByRole("region", { name: "Revisions" })).not.toContainText("peers");
+    await button(admin, "Allow ports…").click();
+    await expect(admin.getByRole("dialog").getByRole("listitem")).toHaveText(["8191/tcp"]);
+    await accessible(admin);
+    await admin.getByRole("dialog").getByRole("button", { name: "Allow" }).click();
+    await expect(button(admin, "Allow ports…")).toBeHidden();
+    expect(await rookery(`get namespace ${fresh} -o yaml`)).toContain("allow-ports: 8190/tcp,8191/tcp");
     await expect(() => request.get(`http://${addressOf("h1")}:8191/`, { timeout: 2000 })).toPass();
   } finally {
     await api("DELETE", `/api/v1/namespaces/${fresh}`);
@@ -168,7 +174,7 @@ test("a review gives a namespace's administrator no port", { tag: "@soak" }, asy
   await expect(() => api("GET", `/apis/apps/v1/namespaces/${namespace}/deployments/web`)).toPass();
 });
 
-test("a review says what needs the whole site", { tag: "@soak" }, async ({ admin, git }) => {
+test("a review says what needs the whole site, and deploys that", { tag: "@soak" }, async ({ admin, git, request }) => {
   await git.commit({
     ...project("reviewed", 8193),
     "chart/Chart.yaml": "{apiVersion: v2, name: reader, version: 1.0.0}",
@@ -176,8 +182,16 @@ test("a review says what needs the whole site", { tag: "@soak" }, async ({ admin
   });
   await review(admin, git.url);
   await expect(admin.getByRole("main")).toContainText("It needs all rights for ClusterRole reader");
-  await expect(button(admin, "Deploy with all rights")).toBeEnabled();
   await accessible(admin);
+  await button(admin, "Deploy with all rights").click();
+  await expect(admin).toHaveURL(/#\/source\/kube-system\/site$/);
+  try {
+    await expect(() => rookery("get clusterrole reader")).toPass();
+    await expect(() => request.get(`http://${addressOf("h1")}:8193/`, { timeout: 2000 })).toPass();
+  } finally {
+    await api("DELETE", "/rookery/v1/namespaces/kube-system/sources/site");
+    await rookery("delete --ignore-not-found --wait=false clusterrole/reader namespace/reviewed namespace/site");
+  }
 });
 
 test("a viewer is offered no way to deploy", async ({ viewer }) => {

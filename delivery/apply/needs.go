@@ -165,7 +165,7 @@ func (n Needs) cure(source *delivery.Source, contents *render.Contents) string {
 			"site, without a namespace", lacks, strings.Join(n.Namespaces, ", "), again)
 	case len(n.Namespaces) == 0 && ports == "":
 		return ""
-	case len(n.Namespaces) == 0:
+	case len(n.Namespaces) == 0: // the console finds the ports by these words
 		return fmt.Sprintf("the files publish %s, which an administrator allows with `rookery sync set %s%s`", n.Ports, ref, ports)
 	case n.ProjectCanMove(source, contents):
 		return fmt.Sprintf("%s: run `rookery sync set %s --var COMPOSE_PROJECT_NAME=%s%s`", lacks, ref, source.Target(), ports)

@@ -11,6 +11,7 @@ import { Card, Facts } from "../../ui/page";
 import { syncSource, useMayChange } from "./actions";
 import { EditDialog } from "./edit";
 import { historyOf, originOf, reasonOf, sourceState, type Entry, type Source } from "./model";
+import { useAllowPorts } from "./ports";
 
 export function Overview({ source }: { source: Source }) {
   const history = historyOf(source);
@@ -36,12 +37,13 @@ function Condition({ source }: { source: Source }) {
   const { text, tone, detail = "" } = sourceState(source), reason = reasonOf(source);
   const failures = status?.failures ?? [];
   const again = reason === "Undone" || reason === "Failed" || failures.some((failure) => failure.final);
+  const allowPorts = useAllowPorts(source);
   const action = useMayChange(source) && (reason === "Waiting"
     ? <Button small onClick={() => syncSource(namespace, name, { ignoreWindow: true })}>Apply now…</Button>
     : again && <Button small onClick={() => syncSource(namespace, name, { retry: true })}>Try again…</Button>);
   return (
     <>
-      {tone !== "good" && <Note tone={tone} title={text} action={action}><Prose text={detail} /></Note>}
+      {tone !== "good" && <Note tone={tone} title={text} action={allowPorts ? <div class="row">{allowPorts}{action}</div> : action}><Prose text={detail} /></Note>}
       {failures.slice(reason === "Failing" ? 1 : 0).map((failure) => (
         <Note key={failure.step} tone="bad"
           title={<>The step {failure.step} has failed for <Ago bare time={failure.since} /></>}>
