@@ -57,6 +57,8 @@ type Site struct {
 	PodSecurity string
 	// Logins are the contents of imagePullSecrets, by the name of the Secret.
 	Logins map[string][]byte
+	// LoginAdvice says how the project gets a login that it lacks; empty: by `podman login`.
+	LoginAdvice string
 }
 
 // HostPath is what the peers have under one path, by the name of the peer. A peer that has nothing there is left out.

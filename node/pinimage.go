@@ -52,6 +52,15 @@ func (a *Agent) PrefetchImage(ctx context.Context, ref string, pullSecrets []v1.
 	return a.images.Prefetch(ctx, ref, logins)
 }
 
+// ImageAllowed is [images.Manager.Allowed], for pods with these imagePullSecrets.
+func (a *Agent) ImageAllowed(ref, id string, pullSecrets []v1.Secret) (bool, error) {
+	logins, err := loginsFor(ref, pullSecrets)
+	if err != nil {
+		return false, fmt.Errorf("read the imagePullSecrets: %w", err)
+	}
+	return a.images.Allowed(ref, id, logins), nil
+}
+
 // ResolveImage is [images.Manager.Resolve], for pods with these imagePullSecrets.
 func (a *Agent) ResolveImage(ctx context.Context, ref string, pullSecrets []v1.Secret) (string, error) {
 	logins, err := loginsFor(ref, pullSecrets)

@@ -55,6 +55,8 @@ type Project struct {
 	record map[string]string
 	// edited is the version of the stored files that the new ones were made from; nil if they come from a directory.
 	edited *string
+	// unedited: the files are the stored ones.
+	unedited bool
 	// told are the findings that were reported. A dry run and the write after it get the same warnings.
 	told sync.Map
 	// stale: the peer has answered without quorum.

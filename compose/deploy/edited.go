@@ -85,6 +85,7 @@ func (p *Project) Update(ctx context.Context, e Edit, progress io.Writer, wait W
 	if err := found.Pull(ctx, nil, images.PullOptions{}); err != nil {
 		return nil, err
 	}
+	p.unedited = true
 	u, err := p.rehearseEdit(ctx, e, false)
 	if err != nil {
 		return nil, err

@@ -56,6 +56,8 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 	case asked == compose.CopiedFolders && len(site.Folders.Sources) > 0:
 		return errors.New("--folders=copy is for a new project, and this one has live folders. " +
 			"To leave one on its machine, give its mount `x-rookery: {local: true}`, and run `down` and `up`")
+	case elsewhere && u.unedited:
+		return nil
 	case elsewhere && asked == "":
 		u.warn("volumes", "the services use the project's folders and mounted files on %s, not those beside these Compose "+
 			"files. To have them on another peer, run `up --folders=live` there as root", site.Folders.Peer)

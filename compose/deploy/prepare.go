@@ -64,6 +64,7 @@ func (c Client) Survey(ctx context.Context, model *types.Project, progress io.Wr
 	}
 	if u := c.Unattended; u != nil {
 		o.Peers, o.Unasked, o.Files, o.Login = u.Admin, u.Admin == nil, unpackedFiles{os.DirFS("/")}, u.Login
+		o.LoginAdvice = u.LoginAdvice
 	}
 	return survey.Take(ctx, model, o)
 }
@@ -124,6 +125,9 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 	}
 	if p.stale.Load() {
 		return nil, errors.New("the peer has no quorum, so nothing was changed: see `rookery status`")
+	}
+	if err := u.declare(ctx); err != nil {
+		return nil, err
 	}
 	if err := u.translate(ctx); err != nil {
 		return nil, err

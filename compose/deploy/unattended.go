@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/compose/images"
+	"github.com/rundigitalplatform/rookery/compose/survey"
 )
 
 // RecordName is the ConfigMap that marks a namespace as a project's.
@@ -29,6 +30,26 @@ type Unattended struct {
 	Admin *facts.Client
 	// Login is [images.Catalog.Login]. It is required: the machine's logins are not the project's.
 	Login func(repository string) ([]byte, error)
+	// LoginAdvice is [compose.Site.LoginAdvice].
+	LoginAdvice string
+	// Inspect may be set in place of Admin.
+	Inspect survey.Inspect
+}
+
+// declare has the survey learn what the images declare, if the client can only inspect them.
+func (u *upgrade) declare(ctx context.Context) error {
+	if u.client.Unattended == nil || u.client.Unattended.Inspect == nil {
+		return nil
+	}
+	running := map[string]string{}
+	for _, w := range u.before.workloads {
+		for _, c := range slices.Concat(w.template.Spec.InitContainers, w.template.Spec.Containers) {
+			for _, m := range filter(w.Services, func(m member) bool { return m.Container == c.Name }) {
+				running[m.Service] = c.Image
+			}
+		}
+	}
+	return u.survey.Declare(ctx, u.client.Unattended.Inspect, running)
 }
 
 // directory is what the record says of where the files are.

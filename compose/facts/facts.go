@@ -16,6 +16,8 @@ type Question struct {
 	Ports   []published.Port `json:"ports,omitempty"`
 	Images  []string         `json:"images,omitempty"` // fully qualified references
 	Room    bool             `json:"room,omitempty"`
+	// Logins are contents of imagePullSecrets, for [Image.Unlocked].
+	Logins [][]byte `json:"logins,omitempty"`
 }
 
 // Peer is the answer of one peer that runs pods. The keys of its maps are those of the question.
@@ -69,6 +71,8 @@ type Image struct {
 	Ports         []int32   `json:"ports,omitempty"`   // the TCP ports of EXPOSE, sorted
 	// Private: it was pulled with a login, which pods need too.
 	Private bool `json:"private,omitempty"`
+	// Unlocked: it is private, and its registry has accepted one of [Question.Logins] for it. Earlier versions do not say.
+	Unlocked bool `json:"unlocked,omitempty"`
 	// Index is the digest of the index that it was pulled from, if this peer knows it. Loaded: it was not pulled.
 	Index  string `json:"index,omitempty"`
 	Loaded bool   `json:"loaded,omitempty"`

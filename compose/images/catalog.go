@@ -39,6 +39,8 @@ type Catalog struct {
 	Builder Builder
 	// Login returns this machine's login for a repository as an imagePullSecret has it; nil if there is none.
 	Login func(repository string) ([]byte, error)
+	// LoginAdvice is [compose.Site.LoginAdvice].
+	LoginAdvice string
 	// Progress gets a line for each step.
 	Progress io.Writer
 	// Stored are the project's imagePullSecrets by name, for pulls for which Login has none.

@@ -1,6 +1,7 @@
 package images
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,8 +119,9 @@ func (c *Catalog) fetch(ctx context.Context, g group) (candidate, error) {
 	if unread != nil {
 		failures = append(failures, unread)
 	} else if login == nil {
-		failures = append(failures, errors.New("if the image is private, run `podman login` as this user, or "+
-			"`docker login` (a credsStore is not read, credHelpers are); without a registry, use `rookery image load FILE`"))
+		failures = append(failures, fmt.Errorf("if the image is private, %s", cmp.Or(c.LoginAdvice,
+			"run `podman login` as this user, or `docker login` (a credsStore is not read, credHelpers are); "+
+				"without a registry, use `rookery image load FILE`")))
 	}
 	return candidate{}, errors.Join(failures...)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
@@ -154,6 +155,13 @@ func (s *Survey) tellGaps(answers []facts.Peer) {
 func (s *Survey) tellUnasked() {
 	if errors.Is(s.unasked, facts.ErrOutdated) {
 		s.find(compose.Refusal, cluster, "the server is not Rookery, or an older version, %s", upgrade)
+		return
+	}
+	if s.options.Unasked && len(s.catalog.Choices) == 0 { // [Survey.Declare] sees to its images
+		if all := slices.Concat(s.options.Needs.Paths, s.options.Needs.Devices); len(all) > 0 {
+			s.find(compose.Warning, cluster, "a namespace's Source cannot check which peers have %s: unless all do, "+
+				"name the peer in deploy.placement.constraints", strings.Join(all, ", "))
+		}
 		return
 	}
 	images := "tags may differ between peers, and VOLUMEs get no claims"

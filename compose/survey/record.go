@@ -31,6 +31,8 @@ type record struct {
 	Created []string        `json:"created,omitempty"`
 	Homes   compose.Homes   `json:"homes,omitempty"`
 	Folders compose.Folders `json:"folders,omitzero"`
+	// Declared is by "SERVICE IMAGE": see [Survey.Declare].
+	Declared map[string]*Declared `json:"declared,omitempty"`
 
 	stored *v1.ConfigMap // nil: there is none
 }
@@ -100,7 +102,7 @@ func (s *Survey) Expect(creates map[string]string) {
 func (s *Survey) Save(ctx context.Context) error {
 	if s.record.Folders = s.Site.Folders; s.unasked == nil {
 		s.record.Images = s.catalog.Choices
-	} else if len(s.record.Homes) == 0 {
+	} else if len(s.record.Homes)+len(s.record.Declared) == 0 {
 		return nil
 	}
 	return s.writeRecord(ctx)

@@ -39,6 +39,8 @@ type Options struct {
 	// Files and Login, if not nil, replace this machine's.
 	Files fs.FS
 	Login func(repository string) ([]byte, error)
+	// LoginAdvice is [compose.Site.LoginAdvice].
+	LoginAdvice string
 }
 
 // Survey is what is known of the site. Its methods must not be called concurrently.
@@ -101,6 +103,7 @@ func take(ctx context.Context, project *types.Project, o Options, api kubernetes
 		Project: project, Namespace: o.Namespace, Peers: peers, Login: o.Login, Progress: o.Progress,
 		Builder: images.Builder{Peer: o.Local, Socket: o.Podman}, Choices: map[string]images.Choice{},
 	}}
+	s.Site.LoginAdvice, s.catalog.LoginAdvice = o.LoginAdvice, o.LoginAdvice
 	s.Findings = s.catalog.Findings()
 	if api == nil {
 		s.unasked = errNoCluster

@@ -20,6 +20,8 @@ func (t *translation) images() {
 		secrets, secret := &s.pod.template.Spec.ImagePullSecrets, v1.LocalObjectReference{Name: image.Login}
 		switch {
 		case image.Login == "" || slices.Contains(*secrets, secret):
+		case t.site.Logins[image.Login] == nil && t.site.LoginAdvice != "":
+			t.refuse(s.key("image"), "the image is private: %s", t.site.LoginAdvice)
 		case t.site.Logins[image.Login] == nil:
 			registry, _, _ := strings.Cut(image.Reference, "/")
 			t.refuse(s.key("image"), "the image is private, and this user has no login for it: "+

@@ -129,12 +129,11 @@ func (t *translation) exposedPorts(s *service) []int32 {
 
 // defaultPort is the lowest TCP port that the service or its image names, as Traefik takes it.
 func (t *translation) defaultPort(s *service, key, cure string) int32 {
-	_, known := t.site.Images[s.Name]
 	ports := t.exposedPorts(s)
 	switch {
 	case len(ports) > 0:
 		return slices.Min(ports)
-	case known:
+	case t.site.Images[s.Name].Reference != "":
 		t.refuse(key, "neither the service nor its image names a port for the requests: %s", cure)
 	default:
 		t.warn(key, "the ports of the image are not known, so requests go to port 80: %s", cure)

@@ -49,8 +49,10 @@ type Config struct {
 	// REST impersonates the Source's ServiceAccount.
 	REST *rest.Config
 	// Own is the program's own identity, or nil. It lists the other Sources, and reaches the peers for a Compose
-	// project if the ServiceAccount is a cluster administrator.
+	// project: only for its images, unless the ServiceAccount is a cluster administrator.
 	Own *rest.Config
+	// Limited says that the ServiceAccount is none, for a dry run in which REST is a user who may be one.
+	Limited bool
 	// Source is read at each call, also its Status.Update and Status.Inventory.
 	Source *delivery.Source
 	// Logins is the .dockerconfigjson of the Source's Secret, for the images of Compose projects. It may be nil.

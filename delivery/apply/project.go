@@ -41,7 +41,7 @@ func (r projectReporter) Finding(f compose.Finding) {
 }
 
 // openProject asks the peers only for an account that may do everything: as with `rookery compose`, their paths, their
-// images and the import of files are for administrators.
+// images and the import of files are for administrators. Any other learns what its own images declare.
 func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool) (*deploy.Project, error) {
 	record, err := p.projectRecord(ctx, item)
 	if record != nil {
@@ -58,13 +58,19 @@ func (p *pass) openProject(ctx context.Context, item delivery.Item, dryRun bool)
 		Origin: fmt.Sprintf("Source %s/%s", p.source.Namespace, p.source.Name),
 		Labels: map[string]string{delivery.SourceLabel: p.source.Owner()},
 		Login:  func(repository string) ([]byte, error) { return logins.For(p.cfg.Logins, repository) },
+
+		LoginAdvice: "add a login to the key " + delivery.SecretRegistries + " of the Source's Secret",
 	}
-	if isAdmin && p.cfg.Own != nil {
+	if p.cfg.Own != nil {
 		own, err := rest.HTTPClientFor(p.cfg.Own)
 		if err != nil {
 			return nil, fmt.Errorf("read kubeconfig: %w", err)
 		}
-		unattended.Admin = &facts.Client{Base: p.cfg.Own.Host, HTTP: own}
+		if peers := (&facts.Client{Base: p.cfg.Own.Host, HTTP: own}); isAdmin && !p.cfg.Limited {
+			unattended.Admin = peers
+		} else {
+			unattended.Inspect = p.inspector(peers, item.Namespace)
+		}
 	}
 	client := deploy.Client{Config: p.cfg.REST, DryRun: dryRun, Report: projectReporter{p, item}, Unattended: unattended}
 	return client.Open(ctx, item.Name)

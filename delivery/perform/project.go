@@ -108,6 +108,8 @@ func (p *project) open(ctx context.Context, name string, dryRun bool) (*deploy.P
 		Origin: cmp.Or(p.directory, origin),
 		Admin:  &facts.Client{Base: p.config.Host, HTTP: &http.Client{Transport: p.config.Transport}},
 		Login:  func(string) ([]byte, error) { return nil, nil },
+
+		LoginAdvice: "deploy it with `rookery compose up` from a machine that has a login: the console sends none",
 	}}.Open(ctx, name)
 }
 

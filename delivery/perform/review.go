@@ -80,9 +80,9 @@ func (r *review) render(ctx context.Context) error {
 	if r.contents, err = recipe.Render(ctx, reviewDir, r.secret, true); err != nil {
 		return err
 	}
-	config := apply.Config{REST: r.config, Source: r.source, Logins: r.secret[delivery.SecretRegistries]}
-	if r.source.Namespace == delivery.SiteNamespace { // no other Source asks the peers
-		config.Own = r.config
+	config := apply.Config{
+		REST: r.config, Own: r.config, Source: r.source, Logins: r.secret[delivery.SecretRegistries],
+		Limited: r.source.Namespace != delivery.SiteNamespace,
 	}
 	if r.applier, err = apply.New(config); err != nil {
 		return err

@@ -50,7 +50,7 @@ func (s *Server) look(ctx context.Context, q facts.Question) facts.Peer {
 		Paths:        map[string]facts.File{}, Images: map[string]facts.Image{}, Unknown: map[string]string{},
 	}}
 	var all sync.WaitGroup
-	all.Go(func() { s.lookAtImages(ctx, q.Images, a) })
+	all.Go(func() { s.lookAtImages(ctx, q, a) })
 	for _, path := range q.Paths {
 		all.Go(func() {
 			file, err := s.paths.read(ctx, path)
@@ -85,13 +85,16 @@ func lookAtDevices(names, dirs []string, a *answer) {
 	}
 }
 
-func (s *Server) lookAtImages(ctx context.Context, refs []string, a *answer) {
+func (s *Server) lookAtImages(ctx context.Context, q facts.Question, a *answer) {
 	var all errgroup.Group
 	all.SetLimit(maxLookups)
 	defer all.Wait()
-	for _, ref := range refs {
+	for _, ref := range q.Images {
 		all.Go(func() error {
 			image, err := s.image(ctx, ref)
+			if image.Private && s.ImageAllowed != nil {
+				image.Unlocked, err = s.ImageAllowed(ref, image.ID, pullSecrets(facts.Pull{Logins: q.Logins}))
+			}
 			a.note(ref, err, func() { a.Images[ref] = image })
 			return nil
 		})

@@ -44,6 +44,8 @@ type Server struct {
 	Ahead  Prefetcher
 	Ports  func([]published.Port) (published.Machine, error)
 	Room   func() (map[string]int64, error) // see [facts.Peer.Room]; may be nil
+	// ImageAllowed is for [facts.Image.Unlocked]; may be nil.
+	ImageAllowed func(ref, id string, pullSecrets []v1.Secret) (bool, error)
 
 	paths pathReader
 }
