@@ -28,7 +28,7 @@ func TestOIDCSettings(t *testing.T) {
 		{"oidc-issuer-url: http://id.example.com\noidc-client-id: rookery", "is not an https URL"},
 		{"oidc-issuer-url: id.example.com\noidc-client-id: rookery", "is not an https URL"},
 		{"oidc-issuer-url: https://kubernetes.default.svc\noidc-client-id: rookery", "this cluster's own"},
-		{both + "oidc-signing-algs: [HS256]", "there are ES256"},
+		{both + "oidc-signing-algs: [HS256]", "choose from ES256"},
 		{both + "oidc-ca-file: " + filepath.Join(dir, "none"), "no such file"},
 		{both + "oidc-ca-file: " + notPEM, "holds no certificate"},
 		{both + "oidc-scopes: [groups]\noidc-client-secret-file: " + secret, ""},

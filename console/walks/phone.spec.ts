@@ -101,7 +101,7 @@ test("on day 30 it is run from a phone", { tag: ["@fault", "@soak"] }, async ({ 
     await test.step("lose a machine, and read what happened", async () => {
       await lab("crash", lost);
       if (lost === "h1") await signIn(page, left);
-      const story = new RegExp(`${lost} is down\\..*web.* moved to`);
+      const story = new RegExp(`${lost} is down\\..*diary/web.* moved to`);
       await open(page, "Overview");
       await expect(page.getByRole("region", { name: "Summary" })).toContainText(story, patient);
       await accessible(page);

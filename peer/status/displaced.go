@@ -8,6 +8,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -33,7 +34,8 @@ type application struct {
 	copied, ready time.Time
 }
 
-// applications are sorted by their titles, which have the namespace where the name is not unique.
+// applications are sorted by their titles, which have the namespace where the name is not unique, and for
+// the services of Compose projects, which are called web or db.
 func (in incident) applications() (all []application) {
 	now, before := podsByOwner(in.now.Pods), podsByOwner(in.before.Pods)
 	wanted, named := map[owner]bool{}, map[string]int{}
@@ -53,7 +55,8 @@ func (in incident) applications() (all []application) {
 		}
 	}
 	for i, a := range all {
-		if named[a.name] > 1 {
+		inProject := func(pod *corev1.Pod) bool { return pod.Labels[compose.ProjectLabel] != "" && a.name != a.namespace }
+		if named[a.name] > 1 || slices.ContainsFunc(slices.Concat(before[a.owner], now[a.owner]), inProject) {
 			all[i].title = a.namespace + "/" + a.name
 		}
 	}

@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -62,6 +63,9 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		p := admin.Problem{ID: "survival", Early: admin.Remark, Patience: rebootTime, LostWith: home}
 		if tie := c.tie(pod, sets[i]); tie != "" {
 			p.Severity, p.What, p.Do = admin.Remark, tie, "unless that is intended, unpin it and use the storage class replicated"
+		} else if device := c.soleDevice(pod); device != "" {
+			p.Severity, p.What = admin.Remark, "no other machine has the device "+string(device)
+			p.Do = "plug a spare into another machine, or move the device there when " + home + " fails"
 		} else if p.What, p.Do = c.refuge(without[home], pod); p.What == "" {
 			continue
 		}
@@ -79,6 +83,18 @@ func firstPlaced(a, b *corev1.Pod) int {
 	}
 	return cmp.Or(cmp.Compare(corehelpers.PodPriority(b), corehelpers.PodPriority(a)), cmp.Compare(memory(b), memory(a)),
 		cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
+}
+
+// soleDevice is an extended resource of the pod that only its own machine has; empty: there is none.
+func (c comparison) soleDevice(pod *corev1.Pod) corev1.ResourceName {
+	requests := resource.PodRequests(pod, resource.PodResourcesOptions{})
+	for _, name := range slices.Sorted(maps.Keys(requests)) {
+		has := func(n *corev1.Node) bool { return n.Name != pod.Spec.NodeName && !new(n.Status.Allocatable[name]).IsZero() }
+		if strings.Contains(string(name), "/") && !new(requests[name]).IsZero() && !slices.ContainsFunc(c.Nodes, has) {
+			return name
+		}
+	}
+	return ""
 }
 
 // tie is what a pod declares that keeps it on its machine; empty: nothing.
