@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -155,6 +156,9 @@ func (s *S3) Remove(ctx context.Context, name string) error {
 func (s *S3) explain(do string, err error) error {
 	if err == nil {
 		return nil
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return fmt.Errorf("the server of bucket %s does not use TLS: begin its endpoint with http://", s.bucket)
 	}
 	var answer minio.ErrorResponse
 	if !errors.As(err, &answer) {

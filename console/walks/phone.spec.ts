@@ -89,6 +89,9 @@ test("on day 30 it is run from a phone", { tag: ["@fault", "@soak"] }, async ({ 
       await press(page, "Disk");
       await page.getByLabel("Machine").selectOption(left);
       await page.getByLabel("I have stored the passphrase").check();
+      await page.getByLabel("Folder").fill("/no/such/folder");
+      await press(page, "Test and save");
+      await expect(page.getByText("there is no directory")).toBeInViewport();
       await accessible(page);
       await submit(page, "Test and save", { Folder: disk });
       await expect(main).toContainText(`${left}:${disk}`);

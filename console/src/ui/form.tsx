@@ -6,6 +6,9 @@ import { Note, Prose } from "./notes";
 import { toast } from "./toast";
 import "./form.css";
 
+/** On a phone, a failure would be below the screen or behind the buttons. */
+const reveal = (element: Element | null) => { element?.scrollIntoView({ block: "center" }); };
+
 /** A column of fields. What `onSubmit` throws is shown between them and the `buttons`, or as a toast if the form is gone. */
 export function Form({ onSubmit, buttons, children }: { onSubmit: Action; buttons?: ComponentChildren; children?: ComponentChildren }) {
   const [failure, setFailure] = useState("");
@@ -25,7 +28,7 @@ export function Form({ onSubmit, buttons, children }: { onSubmit: Action; button
     <form class="stack" onSubmit={submit}>
       <Submitting.Provider value={busy}>
         {children}
-        {failure && <Note tone="bad"><Prose text={failure} /></Note>}
+        {failure && <div ref={reveal}><Note tone="bad"><Prose text={failure} /></Note></div>}
         {buttons}
       </Submitting.Provider>
     </form>
@@ -77,6 +80,7 @@ export function TextField(props: Labelled & Valued<string> & Input & { mono?: bo
     <Field {...{ label, bare, hint, error }}>
       {(control) => (
         <input autocomplete="off" {...control} {...input} class={mono ? "mono" : undefined} value={value} autocapitalize="off"
+          title={input.pattern && typeof hint === "string" ? hint : undefined} // browsers say it when the pattern fails
           spellcheck={false} onInput={(event) => { onValue(event.currentTarget.value); }} />
       )}
     </Field>

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/backup/restic"
+	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
@@ -79,13 +80,20 @@ func (s *Site) test(ctx context.Context, request probe, f *finding) error {
 	if request.Remove {
 		return store.Remove(ctx, request.prefix()+f.Peer)
 	}
-	if f.Repository, err = s.openRestic(ctx, p); err != nil {
+	if err := write(ctx, store, request, f); err != nil || f.Missing {
 		return err
 	}
+	f.Repository, err = s.openRestic(ctx, p) // second, since it may be inside the destination
+	return err
+}
+
+// write stores this peer's test file, unless the destination is on another peer.
+func write(ctx context.Context, store blobstore.Store, request probe, f *finding) (err error) {
+	p := request.Plan
 	if owner, dir := p.directory(); owner != "" && owner != f.Peer {
 		return nil
 	} else if dir != "" {
-		f.Mount, err = prepare(dir, p.Mounts[f.Peer])
+		f.Mount, err = prepare(dir, p.Mounts[f.Peer], "")
 		if f.Missing, f.Risk = errors.Is(err, fs.ErrNotExist), risk(f.Mount); f.Missing {
 			return nil
 		}
@@ -113,7 +121,7 @@ func (s *Site) openRestic(ctx context.Context, p plan) (string, error) {
 	}
 	access, err := p.restic().Access()
 	if err == nil && filepath.IsAbs(p.Restic) {
-		_, err = prepare(p.Restic, "")
+		_, err = prepare(p.Restic, "", p.To)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // which Open explains
 		return "", err
@@ -123,12 +131,12 @@ func (s *Site) openRestic(ctx context.Context, p plan) (string, error) {
 }
 
 // prepare returns the mount point of a directory. It creates the last part of its path, but not on the root file system,
-// where a missing directory is more likely a disk that is not mounted.
-func prepare(dir, was string) (point string, err error) {
+// where a missing directory is more likely a disk that is not mounted; unless it is in one that was tried.
+func prepare(dir, was, tried string) (point string, err error) {
 	if point, err = mountpoint.Of(dir, was); err != nil {
 		return "", err
 	}
-	if _, err = os.Stat(dir); errors.Is(err, fs.ErrNotExist) && point != "/" {
+	if _, err = os.Stat(dir); errors.Is(err, fs.ErrNotExist) && (point != "/" || filepath.Join(dir, "..") == filepath.Clean(tried)) {
 		err = os.Mkdir(dir, 0o700)
 	}
 	return point, err

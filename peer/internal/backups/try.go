@@ -83,11 +83,11 @@ func (p *plan) accept(found []finding) (warnings []string, _ error) {
 		switch {
 		case f.Failure != "":
 			return nil, fmt.Errorf("on %s: %s", f.Peer, f.Failure)
-		case f.Repository != found[0].Repository:
-			return nil, fmt.Errorf("%s is another repository on %s than on %s: mount the same share on every peer",
-				p.restic(), f.Peer, found[0].Peer)
 		case f.Missing:
 			lacking = append(lacking, f.Peer)
+		case f.Repository != found[0].Repository && lacking == nil:
+			return nil, fmt.Errorf("%s is another repository on %s than on %s: mount the same share on every peer",
+				p.restic(), f.Peer, found[0].Peer)
 		case f.Wrote:
 			writers = append(writers, f)
 		}

@@ -58,7 +58,7 @@ function Edit({ schedule: was, close }: Closing & { schedule: Schedule }) {
           <TextField label="Region (optional)" {...field("region")} />
         </>
       ) : (
-        <TextField label="Folder" required mono pattern="\s*/.*" {...field("folder")} {...(draft.kind === "disk"
+        <TextField label="Folder" required mono {...field("folder")} {...(draft.kind === "disk"
           ? { placeholder: "/mnt/usb/rookery", hint: "On a disk that is mounted on that machine." }
           : { placeholder: "/mnt/nas/rookery", hint: "On a share that every machine has mounted at this path." })} />
       )}
