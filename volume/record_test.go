@@ -54,7 +54,7 @@ func TestAnnotationsOfClaims(t *testing.T) {
 		{KeepDeletedAnnotation, "-1h", "such as", 0, day},
 		{KeepDeletedAnnotation, "", "such as", 0, day},
 		{KeepDeletedAnnotation, "9999999d", "such as", 0, day},
-		{FailoverAnnotation, "Wait", "say wait", 0, day},
+		{FailoverAnnotation, "Wait", "write wait", 0, day},
 	} {
 		claim := &v1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{c.key: c.value}}}
 		pv, err := Provision(claim, Classes()[0], "h1", nil)

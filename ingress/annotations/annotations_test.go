@@ -54,7 +54,7 @@ func TestRead(t *testing.T) {
 			Wants{Cookie: &Cookie{Name: "INGRESSCOOKIE", MaxAge: 60, HTTPOnly: true, SecureByTLS: true, SameSite: http.SameSiteLaxMode}}, ""},
 		{"Traefik's cookie", map[string]string{traefik + "service.sticky.cookie": "true", traefik + "service.sticky.cookie.name": "pod"},
 			Wants{Cookie: &Cookie{Name: "pod", Path: "/"}}, ""},
-		{"a snippet that protects", map[string]string{nginx + "configuration-snippet": "add_header X-A b;\nif ($http_x) {\n  return 403;\n}"}, Wants{}, `"return" protects`},
+		{"a snippet that protects", map[string]string{nginx + "configuration-snippet": "add_header X-A b;\nif ($http_x) {\n  return 403;\n}"}, Wants{}, `"return" may restrict`},
 		{"one that does not", map[string]string{nginx + "server-snippet": "# deny all;\nadd_header Access-Control-Allow-Origin *; return 301 /new;"}, Wants{}, ""},
 	} {
 		got, errs := Read("shop", tt.given)

@@ -58,7 +58,7 @@ func TestLastClaim(t *testing.T) {
 func TestCertify(t *testing.T) {
 	for _, tt := range []struct{ ledger, shares, host, want string }{ // b asks
 		{"x.org b; x.org b certificate", "", "X.org", "<nil>"},
-		{"x.org b", "", "x.org", "not yet"},
+		{"x.org b", "", "x.org", "not assigned"},
 		{"x.org a; x.org b certificate", "", "x.org", "belongs to the namespace a"},
 		{"x.org a; x.org b certificate", "a>b", "x.org", "<nil>"},
 		{"*.org a; x.org b certificate", "", "x.org", "namespace a"},
