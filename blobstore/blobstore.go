@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"strings"
 	"time"
 )
@@ -47,6 +48,11 @@ func Open(address string) (Store, error) {
 		return OpenS3(address)
 	case strings.Contains(address, "://"):
 		return nil, fmt.Errorf("%s is neither a directory nor s3://BUCKET/PREFIX", address)
+	}
+	if host, dir, remote := strings.Cut(address, ":/"); remote && !strings.Contains(host, "/") {
+		if _, err := os.Stat(address); err != nil {
+			return nil, fmt.Errorf("%s is on another machine: run this on %s, with the path /%s", address, host, dir)
+		}
 	}
 	return Directory(address), nil
 }

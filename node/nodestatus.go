@@ -18,6 +18,9 @@ import (
 // SourcesFeature is declared by the Node of a peer that follows Sources while it leads.
 const SourcesFeature = "RookerySources"
 
+// BackupsFeature is declared by the Node of a peer that follows the site's backup schedule while it leads.
+const BackupsFeature = "RookeryBackups"
+
 // DrainsFeature is declared by the Node of a peer that carries out the console's drains while it leads.
 const DrainsFeature = "RookeryDrains"
 
@@ -52,7 +55,7 @@ func (r *registrar) status(node *v1.Node, now time.Time) {
 	// What the API or the scheduler would keep from a node that does not say that it can.
 	s.DeclaredFeatures = []string{ // sorted
 		"InPlacePodLevelResourcesVerticalScaling", "RestartAllContainersOnContainerExits",
-		DrainsFeature, operation.Feature, placement.OptionsFeature, SourcesFeature,
+		BackupsFeature, DrainsFeature, operation.Feature, placement.OptionsFeature, SourcesFeature,
 	}
 	unfit := r.cfg.unfit()
 	if unfit != "" && hasCondition(s, v1.NodeReady, v1.ConditionUnknown) {

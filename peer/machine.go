@@ -124,7 +124,8 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	nodes := core.Nodes().Lister()
 	resticDir := filepath.Join(cfg.DataDir, "restic")
 	p.backupSite = backups.New(backups.Config{
-		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do, ResticDir: resticDir,
+		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do,
+		ResticDir: resticDir, OldLeader: leaderWithout(p, node.BackupsFeature),
 	})
 	p.volumes, err = volumes.New(volumes.Config{
 		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),

@@ -120,7 +120,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		},
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
-			unsavedData(p), p.deviceProblems,
+			unsavedData(p), p.backupSite.Problems, p.deviceProblems,
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

@@ -66,5 +66,6 @@ func (r Repository) find(ctx context.Context, v backup.Volume) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("the restic repository %s has no snapshot %.8q: it was forgotten, or is in another repository; "+
-		"use a newer backup, or name the repository with --restic", redact(r.Address), v.Snapshot)
+		"use a newer backup, or `rookery backup restore FILE --restic REPOSITORY --restic-password-file FILE`",
+		redact(r.Address), v.Snapshot)
 }

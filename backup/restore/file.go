@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/rundigitalplatform/rookery/backup"
@@ -35,6 +36,9 @@ func (f File) open(ctx context.Context) (io.ReadCloser, error) {
 		return nil, err
 	}
 	file, err := store.Get(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) && at == "." {
+		err = fmt.Errorf("%w: name it with its directory or bucket, which `rookery backup schedule` shows", err)
+	}
 	if err != nil || f.Progress == nil {
 		return file, err
 	}

@@ -8,13 +8,15 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
+	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
 // Index is what can be asked of a backup. It proves nothing: [File.Read] finds out whether that can be restored.
 type Index struct {
 	Namespaces []string `json:"namespaces"`
-	// Claims are those whose files were to be saved, as NAMESPACE/NAME.
+	// Claims are those whose files were to be saved and are not known to be missing, as NAMESPACE/NAME.
 	Claims []string `json:"claims"`
 	// Unsettled are those of them that were in an update or a restore when the backup began.
 	Unsettled []string `json:"unsettled,omitempty"`
@@ -32,9 +34,18 @@ func (f File) Index(ctx context.Context) (Index, error) {
 	if err != nil {
 		return index, err
 	}
+	var missing []string
+	if _, name := blobstore.Split(f.Address); f.Store != nil {
+		if missing, err = incomplete.Missing(ctx, f.Store, name); err != nil {
+			return index, err
+		}
+	}
 	_, err = backup.Scan(budget, f.Key, backup.Visitor{
 		Info: func(info backup.Info) {
 			for _, v := range info.Volumes {
+				if v.Lacks != "" || slices.Contains(missing, v.Name) {
+					continue
+				}
 				if index.Claims = append(index.Claims, v.Claim); v.Unsettled != "" {
 					index.Unsettled = append(index.Unsettled, v.Claim)
 				}

@@ -121,7 +121,10 @@ func (s Saver) Save(ctx context.Context, r Request) (*Saved, error) {
 	}
 	saved := &Saved{Name: name, Backup: b, Contents: contents}
 	if saved.Lacking() != nil {
-		if err := incomplete.Mark(ctx, store, name); err != nil {
+		if contents != nil {
+			b = contents.Backup
+		}
+		if err := incomplete.Mark(ctx, store, name, b.Volumes); err != nil {
 			fmt.Fprintln(s.Out, "Warning:", err)
 		}
 	}

@@ -26,6 +26,10 @@ type record struct {
 	Last time.Time `json:"last,omitzero"`
 	// Whole is the name of the newest backup that has all that it was to have; "": that is not known.
 	Whole string `json:"whole,omitempty"`
+	// WithVolumes is the newest whole one that has the files of volumes. Later ones without them do not replace it.
+	WithVolumes string `json:"withVolumes,omitempty"`
+	// Incomplete counts the backups since the newest whole one.
+	Incomplete int `json:"incomplete,omitempty"`
 	// Lacks says what the newest backup does not have, or has saved in mid-update; "": nothing.
 	Lacks string `json:"lacks,omitempty"`
 	// Failed says why none was made at the last try; "": one was.
@@ -50,7 +54,7 @@ func (r record) outdated(old []string) (all []string) {
 		return nil // which of them is whole is not known
 	}
 	for _, name := range old {
-		if name != r.Whole {
+		if name != r.Whole && name != r.WithVolumes {
 			all = append(all, name)
 		}
 	}

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
@@ -109,7 +107,7 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 		return 0, err
 	}
 	// A longer wait would be for a backup of the future: the clock was wrong.
-	if left := to.Every - time.Since(newest); left > 0 && left <= to.Every && !s.requested() {
+	if left := s.interval() - time.Since(newest); left > 0 && left <= to.Every && !s.requested() {
 		_, err := s.note(ctx, func(r *record) {
 			r.reconcile(names, own)
 			if r.Whole == "" && (r.Failed != "" || r.Last.IsZero()) { // else Last is when the newest was made
@@ -122,6 +120,7 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 	if s.postpone() {
 		return updatePoll, nil
 	}
+	surplus := s.makeRoom(ctx, store, names, own)
 	b, err := s.save(ctx, store)
 	if err != nil {
 		return 0, err
@@ -131,8 +130,8 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 		return 0, err
 	}
 	stored := time.Now()
-	err = s.maintainRestic(ctx, b, names, deleted) // which may take hours
-	return max(0, to.Every-time.Since(stored)), err
+	err = s.maintainRestic(ctx, b, names, append(surplus, deleted...)) // which may take hours
+	return max(0, s.interval()-time.Since(stored)), err
 }
 
 // A backup waits so long for an update, a Source's default timeout and an undo, and looks so often.
@@ -184,57 +183,13 @@ func (s *Scheduler) save(ctx context.Context, store blobstore.Store) (*backup.Ba
 		return nil, err
 	}
 	if b.Lacking() != nil {
-		if err := incomplete.Mark(ctx, store, b.Name(to.Key)); err != nil {
+		if err := incomplete.Mark(ctx, store, b.Name(to.Key), b.Volumes); err != nil {
 			s.cfg.Log.Warn("backups", "err", err)
 		}
 	}
 	s.cfg.Log.Info("backup made", "component", "backup", "to", to.To, "name", b.Name(to.Key), "revision", b.Revision,
 		"verified", verified, "key", to.keyKind())
 	return b, nil
-}
-
-// prune records that b was stored, and then deletes those of the earlier ones that can go.
-func (s *Scheduler) prune(ctx context.Context, store blobstore.Store, earlier []string, b *backup.Backup) (
-	deleted []string, err error) {
-	if ctx.Err() != nil { // the settings may be others by now
-		return nil, context.Cause(ctx)
-	}
-	name := b.Name(s.cfg.Settings.Key)
-	r, err := s.note(ctx, func(r *record) {
-		r.reconcile(earlier, b.Info)
-		r.Served, r.Tried = s.cfg.Settings.Request, s.cfg.Settings.Request
-		flaws := b.Doubts()
-		if lacks := b.Lacking(); lacks != nil {
-			flaws = append(flaws, lacks.Error())
-		}
-		if r.Last, r.Failed, r.Lacks = b.Made, "", strings.Join(flaws, "\n"); r.Lacks != "" {
-			s.cfg.Log.Error("the backup is not whole", "component", "backup", "err", r.Lacks)
-		} else {
-			r.Whole = name
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	if s.cfg.Restoring != nil {
-		if restoring, err := s.cfg.Restoring(ctx); err != nil || restoring {
-			return nil, err
-		}
-	}
-	for _, old := range r.outdated(backup.Old(slices.Compact(append(earlier, name)), b.Cluster, s.cfg.Settings.Keep)) {
-		if s.cfg.Settings.spares(old, b.Info) {
-			continue
-		}
-		if err := store.Remove(ctx, old); err != nil {
-			return nil, err
-		}
-		if err := store.Remove(ctx, incomplete.Marker(old)); err != nil {
-			s.cfg.Log.Warn("backups", "err", err)
-		}
-		deleted = append(deleted, old)
-		s.cfg.Log.Info("old backup deleted", "component", "backup", "name", old, "keep", s.cfg.Settings.Keep)
-	}
-	return deleted, nil
 }
 
 // putVerified stores a backup and reads it back, where the store allows that. A file that cannot be restored is

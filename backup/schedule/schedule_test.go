@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
 	"github.com/rundigitalplatform/rookery/backup/save"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/mountpoint"
@@ -230,5 +231,30 @@ func TestAnIncompleteBackupIsMarkedForAsLongAsItIsKept(t *testing.T) {
 	}
 	if left, err := os.ReadDir(s.cfg.Settings.To); err != nil || len(left) != 1 {
 		t.Errorf("left: %v, %v", left, err)
+	}
+}
+
+func TestChangedSettings(t *testing.T) {
+	f := &taker{}
+	s := newScheduler(t, f)
+	to := &s.cfg.Settings
+	to.Keep, to.Volumes = 3, true
+	withVolumes := backUps(t, s, 3)[2]
+	to.Keep, f.damaged = 1, errors.New("no room")
+	if _, err := s.backUp(t.Context()); err == nil || !slices.Equal(backUps(t, s, 0), []string{withVolumes}) {
+		t.Errorf("a lower keep has left %q: %v", backUps(t, s, 0), err)
+	}
+	to.Volumes, f.damaged = false, nil
+	if got := backUps(t, s, 2); len(got) != 2 || got[0] != withVolumes {
+		t.Errorf("without volumes there is %q", got)
+	}
+	to.Every, f.volumes = 24*time.Hour, []backup.Volume{{Name: "pv", Lacks: "h3 is away"}}
+	for _, want := range []time.Duration{2 * time.Minute, time.Hour, to.Every} {
+		to.Request += "again"
+		newest := slices.Max(backUps(t, s, 1))
+		missing, err := incomplete.Missing(t.Context(), blobstore.Directory(to.To), newest)
+		if s.interval() != want || !slices.Equal(missing, []string{"pv"}) {
+			t.Errorf("it is repeated in %v, want %v; it lacks %q (%v)", s.interval(), want, missing, err)
+		}
 	}
 }

@@ -59,10 +59,3 @@ func (to Settings) keyKind() string {
 	}
 	return to.Key.String()
 }
-
-// spares tells whether a backup is within the time that Keep intervals cover. Requested backups come between the
-// regular ones, and must not push out last week's.
-func (to Settings) spares(name string, newest backup.Info) bool {
-	newest.Made = time.Unix(newest.Made.Unix()-int64(to.Keep-1)*int64(to.Every.Seconds()), 0)
-	return to.Request != "" && name > newest.Name(nil)
-}

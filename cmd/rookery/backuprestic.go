@@ -102,5 +102,9 @@ func (o *resticOptions) verify(ctx context.Context, in backup.Repository, v back
 	if err != nil {
 		return err
 	}
-	return restic.Repository{Access: access}.Verify(ctx, v)
+	if err = (restic.Repository{Access: access}).Verify(ctx, v); err != nil && in.InState && o.passwordFile == "" {
+		return fmt.Errorf("they are not verified with the backup's passphrase as restic's password "+
+			"(`rookery backup schedule --show-key` prints that if it differs): %w", err)
+	}
+	return err
 }

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"reflect"
 	"strings"
@@ -18,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -49,7 +52,7 @@ Later, it changes only what you name. Alone, it shows the schedule.
 	f.IntVar(&o.keep, "keep", 7, "how many scheduled backups are kept")
 	f.BoolVar(&o.volumes, "volumes", true, "save the files of all volumes")
 	f.StringVar(&o.keyFile, "key-file", "", keyFileUsage)
-	f.StringVar(&o.restic, "restic", "", "restic repository for incremental backups of volumes; '' removes it")
+	f.StringVar(&o.restic, "restic", "", "restic repository for incremental backups of volumes; none removes it")
 	f.StringVar(&o.resticPasswordFile, "restic-password-file", "", "file with its password (default: the backups' passphrase)")
 	f.BoolVar(&o.resticAppendOnly, "restic-append-only", false, "never forget or prune in that repository")
 	f.BoolVar(&o.now, "now", false, "make the next scheduled backup now")
@@ -80,7 +83,7 @@ func (o *scheduleOptions) run(c *cobra.Command, args []string) error {
 	var s admin.BackupSchedule
 	switch {
 	case o.showKey:
-		return printBackupKey(c.Context(), client, c.OutOrStdout())
+		return printBackupKeys(c.Context(), client, c.OutOrStdout(), c.ErrOrStderr())
 	case o.reset:
 		s, err = resetSchedule(c.Context(), client, c.ErrOrStderr())
 	case changes:
@@ -88,7 +91,9 @@ func (o *scheduleOptions) run(c *cobra.Command, args []string) error {
 	default:
 		s, err = client.BackupSchedule(c.Context())
 	}
-	if err != nil {
+	if peerhttp.Status(err) == http.StatusNotFound {
+		return errors.New("that peer runs an older version of Rookery, without a schedule for the site: upgrade it")
+	} else if err != nil {
 		return err
 	}
 	return o.output.Print(c.OutOrStdout(), s, func() error { return printSchedule(c.OutOrStdout(), s) })
@@ -110,6 +115,9 @@ func (o *scheduleOptions) change(c *cobra.Command, args []string) (admin.BackupC
 		Restic: given(c, "restic", o.restic), ResticPassword: password,
 		ResticAppendOnly: given(c, "restic-append-only", o.resticAppendOnly),
 		Off:              cmp.Or(given(c, "off", o.off), given(c, "on", !o.on)), Now: o.now,
+	}
+	if o.restic == "none" {
+		change.Restic = new("")
 	}
 	if len(args) > 0 {
 		if change.To = blobstore.Qualify(strings.TrimSpace(args[0])); change.To == "" {
@@ -164,7 +172,7 @@ func (o *scheduleOptions) apply(ctx context.Context, client *admin.Client, chang
 		fmt.Fprintf(out, "Keep this passphrase outside the cluster. If the cluster is lost, no backup opens without it:\n\n"+
 			"  %s\n", change.Key)
 	}
-	if !s.Pending || o.detach {
+	if !s.Pending && !change.Now || o.detach {
 		return s, nil
 	}
 	fmt.Fprintln(out, "The schedule is saved. Waiting for its backup, which continues if you press Ctrl-C.")
@@ -177,18 +185,28 @@ func (o *scheduleOptions) apply(ctx context.Context, client *admin.Client, chang
 	return s, cmp.Or(err, ctx.Err())
 }
 
-func printBackupKey(ctx context.Context, client *admin.Client, out io.Writer) error {
-	key, err := client.BackupKey(ctx)
-	if err == nil {
-		_, err = out.Write(key)
+// printBackupKeys writes the key file to out, and the keys that differ from it to errOut.
+func printBackupKeys(ctx context.Context, client *admin.Client, out, errOut io.Writer) error {
+	keys, err := client.BackupKeys(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = out.Write(keys.Key)
+	for _, key := range keys.Earlier {
+		fmt.Fprintf(errOut, "\nThe key of earlier backups:\n%s\n", bytes.TrimSpace(key))
+	}
+	if keys.ResticPassword != nil {
+		fmt.Fprintf(errOut, "\nThe password of the restic repository:\n%s\n", bytes.TrimSpace(keys.ResticPassword))
 	}
 	return err
 }
 
-// resetSchedule is also the cure for a schedule whose key cannot be read.
+// resetSchedule is also the cure for a schedule whose keys cannot be read.
 func resetSchedule(ctx context.Context, client *admin.Client, out io.Writer) (admin.BackupSchedule, error) {
-	if key, err := client.BackupKey(ctx); err == nil {
-		fmt.Fprintf(out, "Keep the key of the existing backups. The cluster forgets it:\n\n%s\n", key)
+	if err := printBackupKeys(ctx, client, out, out); err == nil {
+		fmt.Fprintln(out, "\nKeep the above for the existing backups. The cluster forgets it.")
+	} else if peerhttp.Status(err) == 0 { // the peer has not answered
+		return admin.BackupSchedule{}, err
 	}
 	return client.ResetBackupSchedule(ctx)
 }

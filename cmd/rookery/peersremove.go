@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -56,6 +57,12 @@ func (r peerRemoval) run(ctx context.Context) error {
 			warnOfNoLease(r.out, r.name)
 		}
 		leftBehind = leftBehind || v.AtRisk()
+	}
+	// A peer that cannot say has no such schedule, or `status` tells why.
+	if s, err := r.client.BackupSchedule(ctx); err == nil && strings.HasPrefix(s.To, r.name+":") {
+		fmt.Fprintf(r.out, "The site's backups are in %s. Keep that disk, and choose another destination with "+
+			"`rookery backup schedule DESTINATION`.\n", s.To)
+		leftBehind = true
 	}
 	if leftBehind && r.answers != nil {
 		fmt.Fprintf(r.errOut, "Data may be left behind on %s, which cannot come back as this peer. Remove it? (yes/no) ", r.name)

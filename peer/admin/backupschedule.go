@@ -64,9 +64,16 @@ func (c *Client) ResetBackupSchedule(ctx context.Context) (s BackupSchedule, err
 	return s, err
 }
 
-// BackupKey asks for the key file of the site's schedule.
-func (c *Client) BackupKey(ctx context.Context) (key []byte, err error) {
-	var answer struct{ Key []byte }
-	err = c.call(ctx, http.MethodGet, "backup-schedule/key", &answer)
-	return answer.Key, err
+// BackupKeys open the site's backups. Each is as in its file.
+type BackupKeys struct {
+	Key     []byte   `json:"key"`
+	Earlier [][]byte `json:"earlier,omitempty"`
+	// ResticPassword is nil if it is Key.
+	ResticPassword []byte `json:"resticPassword,omitempty"`
+}
+
+// BackupKeys asks for those of the site's schedule.
+func (c *Client) BackupKeys(ctx context.Context) (keys BackupKeys, err error) {
+	err = c.call(ctx, http.MethodGet, "backup-schedule/key", &keys)
+	return keys, err
 }

@@ -1,7 +1,9 @@
 package storage
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -66,8 +68,10 @@ func (s *Server) backups(ctx context.Context, to schedule.Settings) (backupList,
 	if err != nil {
 		return list, err
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, 30*time.Second, errors.New("the destination does not answer"))
+	defer cancel()
 	files, incomplete, err := save.ListIn(ctx, to.Store)
-	if err != nil {
+	if err = cmp.Or(context.Cause(ctx), err); err != nil {
 		list.Error = err.Error()
 	}
 	for _, f := range files {

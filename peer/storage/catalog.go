@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -60,8 +61,6 @@ func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []r
 		return nil, err
 	case list.Error != "":
 		return nil, errors.New(list.Error)
-	case list.WriteOnly:
-		return nil, errors.New("the peers have only their public key; `rookery backup restore --key-file` reads them")
 	}
 	earlier, _ := s.catalog.indexes.Load().(map[backupFile]restore.Index)
 	known := map[backupFile]restore.Index{}
@@ -69,7 +68,7 @@ func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []r
 		saved, cached := earlier[f]
 		if !cached {
 			if saved, err = fileIn(to, f.Name).Index(ctx); err != nil {
-				unread = errors.Join(unread, fmt.Errorf("%s: %w", f.Name, err))
+				unread = cmp.Or(unread, fmt.Errorf("%s: %w", f.Name, err)) // the others most likely have the same reason
 				continue
 			}
 		}
@@ -79,5 +78,8 @@ func (s *Server) readCatalog(ctx context.Context, to schedule.Settings) (all []r
 		})
 	}
 	s.catalog.indexes.Store(known)
+	if list.WriteOnly && unread != nil {
+		unread = errors.New("the peers have only their public key; `rookery backup restore --key-file` reads them")
+	}
 	return all, unread
 }

@@ -90,7 +90,7 @@ func (v *Volumes) RestoreFromRestic(ctx context.Context, request admin.ResticRes
 		return v.Files.FillWith(ctx, request.Volume, func(dir string) error { return r.Restore(ctx, request.From, dir) })
 	})
 	if errors.Is(err, errNoRestic) {
-		return fmt.Errorf("%w; or restore with --restic-password-file", err)
+		return fmt.Errorf("%w; or restore with --restic-password-file, a flag of `rookery backup restore`", err)
 	}
 	return err
 }

@@ -126,7 +126,7 @@ func (p plan) validate() error {
 	case len(p.keyFile()) > maxKey || len(p.ResticPassword) > maxKey:
 		return fmt.Errorf("a key or a password has at most %d KiB: is this the right file?", maxKey>>10)
 	case p.Restic != "" && !p.Volumes:
-		return errors.New("a restic repository is for the files of volumes: save them, or remove the repository")
+		return errors.New("a restic repository is for the files of volumes: save them, or add --restic none")
 	}
 	_, err := p.key()
 	return err

@@ -37,6 +37,9 @@ func (s *Site) view(warnings ...string) (admin.BackupSchedule, error) {
 		To: to.To, Site: to.Store != nil, Off: to.Off, Every: to.Every, Keep: to.Keep, Volumes: to.SavesVolumes(),
 		Restic: to.Restic.String(), Last: outcome.Last, Pending: outcome.Pending, Flaw: outcome.Flaw, Warnings: warnings,
 	}
+	if found := s.Problems(); len(found) > 0 {
+		view.Pending, view.Flaw = false, found[0].What
+	}
 	if to.Key != nil {
 		view.Key = to.Key.String()
 	}
@@ -62,6 +65,9 @@ func (s *Site) change(r *http.Request) (any, error) {
 	}
 	if err != nil {
 		return nil, caller.BadRequest("%w", err)
+	}
+	if c.Key != nil && len(bytes.TrimSpace(c.Key)) < 12 {
+		warnings = append(warnings, "The passphrase is short. Whoever gets a backup can guess at it without a limit.")
 	}
 	if err := s.write(r.Context(), p, revision); err != nil {
 		return nil, err
@@ -115,10 +121,14 @@ func (s *Site) reset(r *http.Request) (any, error) {
 
 func (s *Site) showKey(*http.Request) (any, error) {
 	p, _, err := s.read()
-	if err == nil && p.To == "" {
-		err = caller.Errorf(http.StatusConflict, "%w", errUnset)
+	if err != nil || p.To == "" {
+		return nil, cmp.Or(err, caller.Errorf(http.StatusConflict, "%w", errUnset))
 	}
-	return map[string][]byte{"key": p.keyFile()}, err
+	keys := admin.BackupKeys{Key: p.keyFile(), Earlier: p.Keys[1:]}
+	if !bytes.Equal(p.ResticPassword, keys.Key) {
+		keys.ResticPassword = p.ResticPassword
+	}
+	return keys, nil
 }
 
 // serveFiles gives other peers the directory that the schedule names on this one, and no other.

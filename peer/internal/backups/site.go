@@ -46,6 +46,8 @@ type Config struct {
 	// Do sends a request to another peer.
 	Do        func(peer string, r *http.Request) (*http.Response, error)
 	ResticDir string
+	// OldLeader names the leader if its version ignores the schedule.
+	OldLeader func() string
 }
 
 // Site is the schedule as this peer sees it. It is safe for concurrent use.

@@ -50,7 +50,7 @@ func newWorld(t *testing.T, own schedule.Settings) *world {
 		t.Fatal(err)
 	}
 	for name, roster := range map[string]others{"h1": {"h2", "h3"}, "h2": {"h1", "h3"}, "h3": {"h1", "h2"}} {
-		w.sites[name], w.muxes[name] = New(Config{Self: name, Own: own, Store: w.store, Keys: keys, Roster: roster,
+		w.sites[name], w.muxes[name] = New(Config{Self: name, Own: own, Store: w.store, Keys: keys, Roster: roster, OldLeader: func() string { return "" },
 			Do: func(_ string, r *http.Request) (*http.Response, error) { return w.RoundTrip(r) }}), http.NewServeMux()
 		w.sites[name].Register(w.muxes[name])
 	}
@@ -181,6 +181,10 @@ func TestTheScheduleGoesBeforeTheConfiguration(t *testing.T) {
 	other, _ := w.sites["h1"].open(plan{To: "h2:" + t.TempDir()})
 	if _, err := other.List(t.Context()); err == nil {
 		t.Error("h2 serves a directory that the schedule does not name")
+	}
+	w.sites["h1"].cfg.Roster = others{"h3"}
+	if s, err = w.on("h1").BackupSchedule(t.Context()); s.Pending || !strings.Contains(s.Flaw, "on h2, which is down or was removed") {
+		t.Errorf("%+v, %v", s, err)
 	}
 	if s, err = w.on("h1").ResetBackupSchedule(t.Context()); err != nil || s.Site || s.To != own.To {
 		t.Errorf("%+v, %v", s, err)

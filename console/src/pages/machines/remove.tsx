@@ -68,6 +68,7 @@ export function RemoveDialog({ machine, onClose }: Props) {
 
 function Removal({ machine: { name, peer }, onClose }: Props) {
   const fates = usePoll<Fate[]>(url`/rookery/v1/peers/${name}/removal`);
+  const backups = usePoll<{ to?: string }>("/rookery/v1/backup-schedule").value?.to;
   const left = useStatus().value?.peers.filter((other) => other.name !== name).length;
   const [typed, setTyped] = useState("");
   const run = async () => {
@@ -88,6 +89,8 @@ function Removal({ machine: { name, peer }, onClose }: Props) {
           With two, nothing is sure to fail over when one of them is lost. Add a third machine, or a witness.
         </Note>
       )}
+      {backups?.startsWith(`${name}:`) &&
+        <Note tone="warn" title="The site's backups are on it">Keep that disk, and choose another destination.</Note>}
       {!settled(fates) && <Loading />}
       {fates.failure && <Note tone="warn" title="It is not known which volumes are on it">{fates.failure.message}</Note>}
       {fates.value?.length === 0 && <Note tone="good">No volume lives on it.</Note>}

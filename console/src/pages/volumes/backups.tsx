@@ -4,7 +4,7 @@ import { Archive, Download, Lock, RotateCcw } from "lucide-preact";
 import { post, read } from "../../api/client";
 import { usePoll, useRepeated } from "../../api/poll";
 import { user } from "../../api/session";
-import { useStatus } from "../../api/site";
+import { useStatus, type Problem } from "../../api/site";
 import { bytes, moment } from "../../model/format";
 import { Button } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
@@ -64,13 +64,14 @@ const sentence = (text: string) => text.replace(/^./, (first) => first.toUpperCa
 
 /** What `rookery status` says of backups. The schedule knows of a failure sooner. */
 function Troubles({ schedule: { flaw, pending } }: { schedule: Schedule }) {
-  const shown = (id = "") => id.startsWith("backup/") && !(id === "backup/schedule" && (flaw ?? pending));
-  const problems = useStatus().value?.problems?.filter(({ id }) => shown(id)) ?? [];
+  const shown = ({ id = "", what }: Problem) => id.startsWith("backup/") && what !== flaw &&
+    !(id === "backup/schedule" && (flaw ?? pending));
+  const problems = useStatus().value?.problems?.filter(shown) ?? [];
   const retry = <Button onClick={() => post(scheduleRoute, { now: true })}>Try again</Button>;
   return (
     <>
       {pending && <Note tone="idle" title="A backup is being made" />}
-      {flaw && <Note tone="warn" title="The last backup has failed, or is incomplete" action={retry}><Prose text={flaw} /></Note>}
+      {flaw && <Note tone="warn" title="Backups need attention" action={retry}><Prose text={sentence(flaw)} /></Note>}
       {problems.map((p) => (
         <Note key={p.id} tone="warn" title={<Prose text={sentence(p.what)} />}><Prose text={sentence(p.do)} /></Note>
       ))}

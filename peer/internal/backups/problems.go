@@ -13,6 +13,27 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
+// Problems are the reasons, known without a try, for which the site's next backup would fail.
+func (s *Site) Problems() []admin.Problem {
+	p, _, err := s.read()
+	owner, _ := p.directory()
+	switch leader := s.cfg.OldLeader(); {
+	case err != nil || p.To == "" || p.Off: // the scheduler tells the error
+	case leader != "":
+		return []admin.Problem{{
+			ID: "backup/version", What: "the leader " + leader + " runs an older version, which ignores the backup schedule",
+			Do: "upgrade it with `rookery upgrade`",
+		}}
+	case owner != "" && owner != s.cfg.Self && !slices.Contains(s.cfg.Roster.Living(), owner):
+		return []admin.Problem{{
+			ID:   "backup/on/" + owner,
+			What: fmt.Sprintf("backups can be neither made nor restored: they are on %s, which is down or was removed", owner),
+			Do:   "bring " + owner + " back; or move its disk to another peer, and run `rookery backup schedule PEER:/PATH`",
+		}}
+	}
+	return nil
+}
+
 // grace is how old data has to be for its lack of a backup to be a warning. Until then somebody may only be trying things.
 const grace = 24 * time.Hour
 
