@@ -21,7 +21,7 @@ import (
 // Prepare adds to the plan's findings: a refusal for each source that is still to be copied and cannot be, and a warning
 // for each that has changed since its copy. claims are those of the site. It changes nothing in the cluster.
 //
-// Only administrators can import files. For other users, a claim whose source is empty begins as any claim does.
+// Only administrators can import files. For other users, a claim whose source is [Blank] begins as any claim does.
 func (f Filler) Prepare(ctx context.Context, plan *compose.Plan, claims map[string]*v1.PersistentVolumeClaim) error {
 	group, looking := errgroup.WithContext(ctx)
 	group.SetLimit(atOnce)
@@ -89,7 +89,7 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 			return f.changed(fill, claim), 0, err
 		}
 	}
-	entries, bytes, err := readable(ctx, fill.Source)
+	bytes, err = readable(ctx, fill.Source)
 	if err != nil {
 		return refusal("%s cannot be copied into its volume: %v. Run `up` as root", fill.Source, err), 0, ctx.Err()
 	}
@@ -98,7 +98,10 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 	case err == nil:
 	case !errors.Is(err, facts.ErrForbidden) && !f.forbidden(ctx):
 		return none, 0, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
-	case entries > 0:
+	case !Blank(fill.Source) && f.Unpacked:
+		return refusal("only an administrator of the cluster can copy %s into a volume: mount it with :ro if it is small "+
+			"and only read, or use a named volume", fill.Source), 0, nil
+	case !Blank(fill.Source):
 		return refusal("only an administrator of the cluster can copy %s into a volume: ask one to run the first `up`, "+
 			"or use a named volume", fill.Source), 0, nil
 	default:
@@ -154,7 +157,7 @@ func (f Filler) changed(fill compose.Fill, claim *v1.PersistentVolumeClaim) comp
 	case emptied && f.Down:
 		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s is empty or gone, "+
 			"and the service keeps using its data in the claim %s. To begin empty: %s", fill.Source, claim.Name, again(claim))}
-	case emptied, now.fingerprint == was, now.fingerprint == empty, now.entries == 0 && was == "":
+	case emptied, now.fingerprint == was, now.fingerprint == empty, was == "" && Blank(fill.Source):
 		return compose.Finding{}
 	case f.Unpacked:
 		return compose.Finding{Severity: compose.Warning, Message: fmt.Sprintf("%s has changed since it was copied into the "+

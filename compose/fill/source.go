@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -45,6 +46,14 @@ func missing(source string) error {
 		return fmt.Errorf("it is a link to %s, which does not exist", target)
 	}
 	return nil
+}
+
+// Blank tells whether a source has no data: it is missing, or a directory with at most the files that keep it in Git.
+func Blank(source string) bool {
+	entries, err := os.ReadDir(source)
+	return (err == nil || errors.Is(err, fs.ErrNotExist)) && !slices.ContainsFunc(entries, func(entry fs.DirEntry) bool {
+		return entry.IsDir() || !slices.Contains([]string{".gitkeep", ".keep", ".gitignore", ".placeholder"}, entry.Name())
+	})
 }
 
 // lookedAt is how many entries a fingerprint has at most, so that a photo library does not slow each `up`.
@@ -99,14 +108,11 @@ func identify(dir string) string {
 	return fmt.Sprintf("%d@%d.%09d", stat.Ino, stat.Btime.Sec, stat.Btime.Nsec)
 }
 
-// readable is an error if this user cannot read all of a source. entries is as in a summary. bytes is what a copy
+// readable is an error if this user cannot read all of a source. bytes is what a copy
 // takes at least: holes and further hard links take nothing.
-func readable(ctx context.Context, source string) (entries int, bytes int64, err error) {
+func readable(ctx context.Context, source string) (bytes int64, err error) {
 	linked := map[[2]uint64]bool{}
-	err = walk(source, func(path, relative string, entry fs.DirEntry) error {
-		if relative != "" || !entry.IsDir() {
-			entries++
-		}
+	err = walk(source, func(path, _ string, entry fs.DirEntry) error {
 		if entry.Type().IsRegular() {
 			if err := unix.Faccessat(unix.AT_FDCWD, path, unix.R_OK, unix.AT_EACCESS); err != nil {
 				return &fs.PathError{Op: "read", Path: path, Err: err}
@@ -126,7 +132,7 @@ func readable(ctx context.Context, source string) (entries int, bytes int64, err
 		}
 		return ctx.Err()
 	})
-	return entries, bytes, err
+	return bytes, err
 }
 
 // pack writes what a volume begins with as a tar archive. After an error the archive lacks its end.

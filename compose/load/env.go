@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"strings"
 
@@ -61,6 +62,11 @@ func Variables(path string, content []byte, environment types.Mapping) (_ types.
 func (o Options) withEnvFiles(project *types.Project) (*types.Project, error) {
 	dotenv.RegisterFormat(rawFormat, o.rereading(parseRaw))
 	dotenv.RegisterFormat(textFormat, o.rereading(parseText))
+	for _, file := range envFilesOf(project) {
+		if err := o.standIn(file, project.ComposeFiles[0]); err != nil {
+			return nil, err
+		}
+	}
 	replaceFormat(project, "", textFormat)
 	project, err := project.WithServicesEnvironmentResolved(false)
 	if err != nil {
@@ -68,6 +74,20 @@ func (o Options) withEnvFiles(project *types.Project) (*types.Project, error) {
 	}
 	replaceFormat(project, textFormat, "")
 	return project, nil
+}
+
+// standIn gives a missing file a format that yields StandIn's variables, and a path that the library can open.
+func (o Options) standIn(file *types.EnvFile, existing string) error {
+	if _, err := os.Stat(file.Path); o.StandIn == nil || !bool(file.Required) || !os.IsNotExist(err) {
+		return nil
+	}
+	variables, err := o.StandIn(file.Path)
+	file.Path, file.Format = existing, "in place of "+file.Path
+	dotenv.RegisterFormat(file.Format, func(_ io.Reader, _ string, into map[string]string, _ func(string) (string, bool)) error {
+		maps.Copy(into, variables)
+		return nil
+	})
+	return err
 }
 
 // rereading gives a parser what ReadFile returns, in place of the file that the library has opened.
@@ -82,19 +102,26 @@ func (o Options) rereading(parse dotenv.Parser) dotenv.Parser {
 }
 
 func replaceFormat(project *types.Project, from, to string) {
-	replace := func(files []types.EnvFile) {
+	for _, file := range envFilesOf(project) {
+		if file.Format == from {
+			file.Format = to
+		}
+	}
+}
+
+func envFilesOf(project *types.Project) (all []*types.EnvFile) {
+	add := func(files []types.EnvFile) {
 		for i := range files {
-			if files[i].Format == from {
-				files[i].Format = to
-			}
+			all = append(all, &files[i])
 		}
 	}
 	for _, service := range project.Services {
-		replace(service.EnvFiles)
+		add(service.EnvFiles)
 		for _, hook := range service.PreStart {
-			replace(hook.EnvFiles)
+			add(hook.EnvFiles)
 		}
 	}
+	return all
 }
 
 func parseText(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {

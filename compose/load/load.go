@@ -48,6 +48,8 @@ type Options struct {
 	DefaultName string
 	// ReadFile, if not nil, reads Files and the env files. What they include and extend is read by the library.
 	ReadFile func(path string) ([]byte, error)
+	// StandIn, if not nil, gives the variables of a required env_file that does not exist.
+	StandIn func(path string) (types.Mapping, error)
 	// Substitute, if not nil, fills in the variables of each string in place of [template.Substitute].
 	Substitute func(string, template.Mapping) (string, error)
 }

@@ -103,10 +103,10 @@ test("an image gets a new namespace, and never replaces an application", async (
 test("follows a Git repository", async ({ admin, namespace, git }) => {
   await git.commit({ "site/page.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: page}\ndata: {city: '${site.city}'}\n" });
   await admin.goto("#/deploy/git");
-  await field(admin, "Address").fill("git.example.org/site");
+  await field(admin, "Address").fill("/srv/site");
   await field(admin, "Namespace").selectOption(namespace);
   await button(admin, "Review").click();
-  await expect(admin.getByRole("alert")).toContainText("must be https://HOST/PATH");
+  await expect(admin.getByRole("alert")).toContainText("Write the address as https://HOST/PATH");
   await field(admin, "Address").fill(git.url);
   await field(admin, "Directory or file").fill("site");
   await button(admin, "Add a variable").click();
@@ -148,6 +148,8 @@ test("one confirmation deploys Compose from Git, with just its port", { tag: "@s
     const cure = `sync set ${fresh}/site --allow-ports 8191/tcp`;
     await expect(rookery(`sync now ${fresh}/site`)).rejects.toThrow(cure);
     await expect(admin.getByRole("region", { name: "Revisions" })).not.toContainText("peers");
+    await expect(admin.getByRole("main")).toContainText(cure);
+    await expect(admin.getByRole("main")).not.toContainText("annotate");
     await button(admin, "Allow ports…").click();
     await expect(admin.getByRole("dialog").getByRole("listitem")).toHaveText(["8191/tcp"]);
     await accessible(admin);
@@ -158,6 +160,55 @@ test("one confirmation deploys Compose from Git, with just its port", { tag: "@s
   } finally {
     await api("DELETE", `/api/v1/namespaces/${fresh}`);
   }
+});
+
+async function addVariable(page: Page, name: string, value: string, secret: boolean) {
+  await button(page, "Add a variable").click();
+  await field(page, "Variable's name").last().fill(name);
+  await field(page, "Value").last().fill(value);
+  await page.getByRole("checkbox", { name: "Secret" }).last().setChecked(secret);
+}
+
+test("a project without its .env is deployed from Git, and edited", { tag: "@soak" }, async ({ admin, namespace, git }) => {
+  const file = (mount: string) => `name: ${namespace}\nservices: {web: {image: "localhost/busybox:1", command: sleep 999,
+  init: true, restart: always, env_file: .env, volumes: ["./data:/data", "${mount}"]}}`;
+  const main = admin.getByRole("main"), env = () => rookery(`exec -n ${namespace} deploy/web -- env`).catch(String);
+  const again = async (change: () => Promise<unknown>) => {
+    await button(admin, "Back").click();
+    await change();
+    await button(admin, "Review").click();
+  };
+  await git.commit({
+    "compose.yaml": file("./config:/config"), "data/.gitkeep": "", "config/a": "1", "more/a": "1",
+    "namespace.yaml": `{apiVersion: v1, kind: Namespace, metadata: {name: ${namespace}}}`,
+  });
+  await admin.setViewportSize({ width: 390, height: 844 });
+  await review(admin, git.privateUrl);
+  await expect(main).toContainText("go back and fill in Login");
+  await again(() => field(admin, "Address").fill(git.url));
+  await expect(main).toContainText("give its lines to the Source as variables");
+  await again(() => addVariable(admin, "WORD", "pa$$word", true));
+  await expect(main).toContainText("all rights for copying config into a volume.Copied only once: config");
+  await again(() => git.commit({ "compose.yaml": file("./config:/config:ro") }));
+  await button(admin, "Deploy").click();
+  await expect.poll(env).toContain("WORD=pa$$word");
+
+  await button(admin, "Edit").click();
+  await field(admin, "Address").fill(git.privateUrl);
+  await field(admin, "Password or access token").fill("token ");
+  await addVariable(admin, "WORD", "hunter2", true);
+  await addVariable(admin, "CITY", "Oslo", false);
+  await accessible(admin);
+  await admin.screenshot({ path: "/tmp/faults-edit.png" });
+  await button(admin, "Save and sync").click();
+  await expect.poll(env, { timeout: 90_000 }).toContain("CITY=Oslo");
+  expect(await env()).toContain("WORD=hunter2");
+  expect(await rookery(`get -n ${namespace} sources,deployments,configmaps -o yaml`)).not.toMatch(/hunter2|warnings:/);
+
+  await git.commit({ "compose.yaml": file("./more:/more") });
+  await expect(rookery(`sync now ${namespace}/site`)).rejects.toThrow(/mount it with :ro, .* writes there$/m);
+  await rookery(`sync remove ${namespace}/site`);
+  expect(await rookery(`get -n ${namespace} secrets`)).not.toMatch(/source-site(\.variables)? /);
 });
 
 test("a review gives a namespace's administrator no port", { tag: "@soak" }, async ({ page, namespace, git }) => {

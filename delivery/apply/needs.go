@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/fill"
 	"github.com/rundigitalplatform/rookery/compose/translate"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/render"
@@ -31,6 +33,8 @@ type Needs struct {
 	Ports published.Allowance
 	// Site names what the role admin allows in no namespace.
 	Site []string
+	// Copied names the writable mounts that are among Site because their files are copied into a volume.
+	Copied []string
 }
 
 // Needs changes nothing. It leaves mistakes in the objects to [Applier.Preview].
@@ -44,7 +48,7 @@ func (a *Applier) Needs(ctx context.Context, contents *render.Contents) (Needs, 
 	for _, rel := range r.releases {
 		objects = slices.Concat(objects, rel.objects, rel.hooks, rel.definitions)
 	}
-	members, copied, err := translated(contents)
+	members, copies, err := p.translated(ctx, contents)
 	if err != nil {
 		return Needs{}, contents.Conceal(err)
 	}
@@ -54,11 +58,18 @@ func (a *Applier) Needs(ctx context.Context, contents *render.Contents) (Needs, 
 		return Needs{}, err
 	}
 	ports, err := p.portsToAllow(ctx, objects)
-	return Needs{Namespaces: otherNamespaces(objects, p.source.Target()), Ports: ports, Site: append(beyond, copied...)}, err
+	needs := Needs{Namespaces: otherNamespaces(objects, p.source.Target()), Ports: ports, Site: beyond}
+	for _, f := range copies {
+		name := filepath.Base(f.Source)
+		if needs.Site = append(needs.Site, "copying "+name+" into a volume"); !f.ReadOnly {
+			needs.Copied = append(needs.Copied, name)
+		}
+	}
+	return needs, err
 }
 
-// translated returns the objects of the Compose projects, and names the copies of files into their volumes.
-func translated(contents *render.Contents) (all []*object, copies []string, _ error) {
+// translated returns the objects of the Compose projects, and the copies of files into new volumes.
+func (p *pass) translated(ctx context.Context, contents *render.Contents) (all []*object, copies []compose.Fill, _ error) {
 	for _, model := range contents.Projects {
 		plan := translate.Translate(model, compose.Site{Files: os.DirFS("/")})
 		objects, err := deploy.Objects(model, plan)
@@ -66,9 +77,12 @@ func translated(contents *render.Contents) (all []*object, copies []string, _ er
 			return nil, nil, err
 		}
 		all = append(all, objects...)
-		for _, fill := range plan.Fills {
-			if _, err := os.Stat(fill.Source); err == nil {
-				copies = append(copies, "copying "+filepath.Base(fill.Source)+" into a volume")
+		for _, f := range plan.Fills {
+			claim, err := p.get(ctx, newItem(kindClaim, plan.Namespace, f.Claim))
+			if err != nil && !apierrors.IsForbidden(err) {
+				return nil, nil, err
+			} else if (claim == nil || text(claim, "spec", "volumeName") == "") && !fill.Blank(f.Source) {
+				copies = append(copies, f)
 			}
 		}
 	}
@@ -124,7 +138,10 @@ func (p *pass) portsToAllow(ctx context.Context, objects []*object) (published.A
 	return allowed.Lacks(all), nil
 }
 
-// adviseRights puts one cure for all that a namespace's Source lacks before a refusal. The API names only the next
+// rightsWords are those of a refusal for lack of rights. A project's findings have no type that tells.
+var rightsWords = regexp.MustCompile(`cannot \w+ resource|only an administrator|has no rights in`)
+
+// adviseRights words a refusal as one cure for all that a namespace's Source lacks. The API names only the next
 // obstacle. If it cannot tell, the refusal stays as it is.
 func (a *Applier) adviseRights(ctx context.Context, contents *render.Contents, refusal error) error {
 	source := a.cfg.Source
@@ -143,7 +160,9 @@ func (a *Applier) adviseRights(ctx context.Context, contents *render.Contents, r
 	if len(needs.Namespaces) == 0 && !strings.Contains(refusal.Error(), published.AllowAnnotation) {
 		needs.Ports = nil
 	}
-	if cure := needs.cure(source, contents); cure != "" {
+	if cure := needs.cure(source, contents); cure != "" && rightsWords.MatchString(refusal.Error()) {
+		return &rewordedError{refusal, cure}
+	} else if cure != "" {
 		return fmt.Errorf("%s\n%w", cure, refusal)
 	}
 	return refusal
@@ -157,6 +176,9 @@ func (n Needs) cure(source *delivery.Source, contents *render.Contents) string {
 	}
 	lacks, again := "the Source has rights only in "+source.Target(), "run `rookery sync remove "+ref+"`, and add it again"
 	switch {
+	case len(n.Copied) > 0 && len(n.Copied) == len(n.Site):
+		return fmt.Sprintf("%s, which do not cover copying %s into a volume: mount it with :ro, or use a named volume "+
+			"if the service writes there", lacks, strings.Join(n.Copied, ", "))
 	case len(n.Site) > 0:
 		return fmt.Sprintf("%s, which do not cover %s: remove that from the files; or %s for the whole site, without a namespace",
 			lacks, n.Site[0], again)

@@ -11,6 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose/load"
+	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/render"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -77,7 +78,8 @@ func TestASourceIsToldAllThatItNeedsAtOnce(t *testing.T) {
 		{"shop", "README", "", "`rookery sync set shop/needs --var COMPOSE_PROJECT_NAME=shop --allow-ports 8090/tcp,53/udp`"},
 		{"default", "README", "", "add it again with `-n blog --allow-ports 8090/tcp,53/udp`"},
 		{"blog", "wiki/compose.yaml", "services: {a: {image: a}}", "write to wiki: give each namespace a Source"},
-		{"blog", "data/seed", "1", "do not cover copying data into a volume"},
+		{"blog", "data/seed", "1", "do not cover copying data into a volume: mount it with :ro"},
+		{"blog", "data/.gitkeep", "", "the files publish 8090/tcp"},
 		{"blog", "q.yaml", "{apiVersion: v1, kind: ResourceQuota, metadata: {name: q}}", "do not cover ResourceQuota blog/q"},
 	} {
 		s.source.Namespace, s.source.Spec.TargetNamespace = c.namespace, ""
@@ -89,5 +91,15 @@ func TestASourceIsToldAllThatItNeedsAtOnce(t *testing.T) {
 			}
 			return err
 		}))
+	}
+}
+
+func TestANamespaceIsWarnedOfOnlyIfItDiffers(t *testing.T) {
+	manifest, live := &object{}, &object{}
+	manifest.SetLabels(map[string]string{delivery.SourceLabel: "a.b", "same": "1", "other": "1"})
+	manifest.SetAnnotations(map[string]string{"new": ""})
+	live.SetLabels(map[string]string{"same": "1", "other": "2", "more": "1"})
+	if got := fmt.Sprint(metadataToSet(manifest, live)); got != "[new other]" {
+		t.Errorf("got %s", got)
 	}
 }

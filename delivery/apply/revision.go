@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	authorizationv1 "k8s.io/api/authorization/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/meta"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
@@ -107,11 +109,31 @@ func (p *pass) leaveTarget(ctx context.Context, r *revision) error {
 	may, err := p.may(ctx, authorizationv1.ResourceAttributes{
 		Verb: "patch", Resource: "namespaces", Namespace: target.Name, Name: target.Name,
 	})
-	if err == nil && !may {
-		p.warn(target, "is left as it is, since only an administrator may change it")
-		r.objects = slices.Delete(r.objects, i, i+1)
+	if err != nil || may {
+		return err
 	}
-	return err
+	live, err := p.get(ctx, target)
+	if err != nil && !apierrors.IsForbidden(err) {
+		return err
+	}
+	if keys := metadataToSet(r.objects[i], cmp.Or(live, &object{})); len(keys) > 0 {
+		p.warn(target, "only an administrator may set %s: ask one to, or remove that from the files", strings.Join(keys, ", "))
+	}
+	r.objects = slices.Delete(r.objects, i, i+1)
+	return nil
+}
+
+// metadataToSet names the labels and annotations of a manifest that the live object does not have so.
+func metadataToSet(o, live *object) (keys []string) {
+	for part, values := range map[string]map[string]string{"labels": o.GetLabels(), "annotations": o.GetAnnotations()} {
+		for key, value := range values {
+			if key != delivery.SourceLabel && key != delivery.ReleaseAnnotation && field(live, "metadata", part, key) != value {
+				keys = append(keys, key)
+			}
+		}
+	}
+	slices.Sort(keys)
+	return keys
 }
 
 // prepare makes an object ready to be applied, as part of a release or, with the zero Item, as a plain manifest.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/authentication/serviceaccount"
@@ -54,14 +55,18 @@ func (c *Client) As(source *delivery.Source) *rest.Config {
 
 // Recipe says how the Source's files are rendered now, with the site's variables.
 func (c *Client) Recipe(ctx context.Context, source *delivery.Source) (revisions.Recipe, error) {
-	variables := map[string]string{}
+	recipe := revisions.Recipe{Name: source.Name, Namespace: source.Target(), Path: source.Spec.Path, Variables: map[string]string{}}
 	for _, from := range source.Spec.VariablesFrom {
+		variables := map[string]string{}
 		if err := c.readVariables(ctx, source.Namespace, from, variables); err != nil {
 			return revisions.Recipe{}, fmt.Errorf("read the variables of variablesFrom in %s: %w", source.Namespace, err)
 		}
+		if maps.Copy(recipe.Variables, variables); from.Secret == manage.VariablesName(source) {
+			recipe.SecretVariables = slices.Sorted(maps.Keys(variables))
+		}
 	}
-	maps.Copy(variables, source.Spec.Variables)
-	return revisions.Recipe{Name: source.Name, Namespace: source.Target(), Path: source.Spec.Path, Variables: variables}, nil
+	maps.Copy(recipe.Variables, source.Spec.Variables)
+	return recipe, nil
 }
 
 func (c *Client) readVariables(ctx context.Context, namespace string, from delivery.VariablesFrom, into map[string]string) error {

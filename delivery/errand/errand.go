@@ -50,6 +50,8 @@ type Source struct {
 	Spec delivery.Spec `json:"spec"`
 	// Secret has logins, under the keys of a Source's Secret.
 	Secret map[string]string `json:"secret,omitempty"`
+	// SecretVariables go into a Secret, which becomes the last of Spec.VariablesFrom.
+	SecretVariables map[string]string `json:"secretVariables,omitempty"`
 	// AllowPorts is as the flag --allow-ports.
 	AllowPorts string `json:"allowPorts,omitempty"`
 	// DryRun stores nothing, and answers a Review. With KeepNamespace, that renames a Compose project rather than
@@ -66,6 +68,8 @@ type Review struct {
 	AllowPorts string        `json:"allowPorts,omitempty"`
 	// Site names what it needs all rights for, if delivery.SiteNamespace was not asked for and is proposed.
 	Site []string `json:"site,omitempty"`
+	// Copied names the writable mounts whose files are copied into a volume once.
+	Copied []string `json:"copied,omitempty"`
 
 	Version delivery.Version `json:"version,omitzero"`
 	Items   []Item           `json:"items,omitempty"`

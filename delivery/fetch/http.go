@@ -55,6 +55,9 @@ func (s httpSession) pack(ctx context.Context, request *packp.UploadPackRequest)
 
 func (s httpSession) close() { s.client.CloseIdleConnections() }
 
+// ErrNoLogin is the error of a Git server that wants a login, for a request that has none.
+var ErrNoLogin = errors.New("the server wants a login")
+
 // explain words an error without the body of the answer: who may name a URL is not to read what is behind it.
 func (s httpSession) explain(err error) error {
 	if unexpected := (*plumbing.UnexpectedError)(nil); errors.As(err, &unexpected) {
@@ -67,11 +70,10 @@ func (s httpSession) explain(err error) error {
 	refused := errors.Is(err, transport.ErrAuthenticationRequired) || errors.Is(err, transport.ErrAuthorizationFailed)
 	switch {
 	case refused && s.anonymous:
-		return fmt.Errorf("the server wants a login: put %q and %q (an access token) into the Secret "+
-			"(`rookery sync set --username --password-file`), or check the URL",
-			delivery.SecretUsername, delivery.SecretPassword)
+		return fmt.Errorf("%w: give the Source a user name and an access token "+
+			"(`rookery sync set --username --password-file`), or check the URL", ErrNoLogin)
 	case refused:
-		return errors.New("the server refuses the login of the Secret: check that it has not expired, and may read")
+		return errors.New("the server refuses the login: check that it is correct, has not expired, and may read the repository")
 	case errors.Is(err, transport.ErrRepositoryNotFound):
 		return errors.New("there is no such repository: check the URL, and that the login may read it")
 	case errors.As(err, &status):

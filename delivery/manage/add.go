@@ -22,6 +22,21 @@ import (
 // ownName is that of the ServiceAccount, binding and Secret that Add makes for a Source.
 func ownName(source *delivery.Source) string { return "source-" + source.Name }
 
+// VariablesName is that of the Secret with a Source's secret variables.
+func VariablesName(source *delivery.Source) string { return ownName(source) + ".variables" }
+
+// AddVariables stores the secret variables, if any, of a Source that is about to be added, and names them in its spec.
+func (c *Client) AddVariables(ctx context.Context, source *delivery.Source, variables map[string][]byte) error {
+	if len(variables) == 0 {
+		return nil
+	}
+	if err := c.addNamespace(ctx, source.Namespace); err != nil {
+		return err
+	}
+	source.Spec.VariablesFrom = append(source.Spec.VariablesFrom, delivery.VariablesFrom{Secret: VariablesName(source)})
+	return c.addSecret(ctx, source, VariablesName(source), variables)
+}
+
 // Add creates a Source, and reads it back. If it names no ServiceAccount it gets one, with all rights in
 // delivery.SiteNamespace, and elsewhere with the role admin of its namespace. That namespace is created if need be.
 func (c *Client) Add(ctx context.Context, source *delivery.Source) error {
@@ -53,7 +68,7 @@ func (c *Client) AddWithSecret(ctx context.Context, source *delivery.Source, sec
 		err = c.CheckAccount(ctx, source)
 	}
 	if err == nil && len(secret) > 0 {
-		err = c.addSecret(ctx, source, secret)
+		err = c.addSecret(ctx, source, ownName(source), secret)
 	}
 	if err != nil {
 		return err
@@ -141,8 +156,9 @@ func (c *Client) addAccount(ctx context.Context, source *delivery.Source) error 
 	return nil
 }
 
-func (c *Client) addSecret(ctx context.Context, source *delivery.Source, data map[string][]byte) error {
+func (c *Client) addSecret(ctx context.Context, source *delivery.Source, name string, data map[string][]byte) error {
 	secrets, secret := c.api.CoreV1().Secrets(source.Namespace), &corev1.Secret{ObjectMeta: madeByAdd(source), Data: data}
+	secret.Name = name
 	existing, err := secrets.Get(ctx, secret.Name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
@@ -168,7 +184,7 @@ func (c *Client) Change(ctx context.Context, source *delivery.Source, spec deliv
 		all := map[string][]byte{}
 		maps.Copy(all, had)
 		maps.Copy(all, secret)
-		if err := c.addSecret(ctx, source, all); err != nil {
+		if err := c.addSecret(ctx, source, ownName(source), all); err != nil {
 			return err
 		}
 		spec.SecretName = ownName(source)
@@ -204,6 +220,7 @@ func (c *Client) Remove(ctx context.Context, source *delivery.Source) error {
 		return err
 	}
 	ours := metav1.ListOptions{LabelSelector: managedBy + "=" + manager, FieldSelector: "metadata.name=" + ownName(source)}
+	variables := metav1.ListOptions{LabelSelector: ours.LabelSelector, FieldSelector: "metadata.name=" + VariablesName(source)}
 	bindings := c.api.RbacV1().RoleBindings(source.Namespace).DeleteCollection
 	if source.Namespace == delivery.SiteNamespace {
 		bindings = c.api.RbacV1().ClusterRoleBindings().DeleteCollection
@@ -212,5 +229,6 @@ func (c *Client) Remove(ctx context.Context, source *delivery.Source) error {
 		bindings(ctx, metav1.DeleteOptions{}, ours),
 		c.api.CoreV1().ServiceAccounts(source.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{}, ours),
 		c.api.CoreV1().Secrets(source.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{}, ours),
+		c.api.CoreV1().Secrets(source.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{}, variables),
 	)
 }

@@ -2,6 +2,7 @@ package perform
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,6 +33,8 @@ type review struct {
 	sources *client.Client
 	source  *delivery.Source // becomes the one that is proposed
 	secret  map[string][]byte
+	// variables are the secret ones, which have no Secret yet.
+	variables map[string]string
 
 	// These are of the last call of render.
 	contents *render.Contents
@@ -53,7 +56,7 @@ func (r *review) do(ctx context.Context, keepNamespace bool) (outcome errand.Out
 	if err != nil {
 		outcome.Findings = []errand.Finding{{Severity: "refusal", Message: withoutDir(err.Error(), reviewDir)}}
 	}
-	r.result.Namespace, r.result.Spec = r.source.Namespace, r.source.Spec
+	r.result.Namespace, r.result.Spec, r.result.Copied = r.source.Namespace, r.source.Spec, r.needs.Copied
 	outcome.Review = &r.result
 	return outcome
 }
@@ -66,7 +69,9 @@ func (r *review) fetch(ctx context.Context) (err error) {
 		}
 	}
 	request := fetch.Request{Origin: spec.Origin, Secret: r.secret, Keys: spec.Keys, Path: spec.Path}
-	if r.result.Version, err = fetch.Files(ctx, request, reviewDir); err != nil {
+	if r.result.Version, err = fetch.Files(ctx, request, reviewDir); errors.Is(err, fetch.ErrNoLogin) {
+		return fmt.Errorf("%w: go back and fill in Login, or check the address", fetch.ErrNoLogin)
+	} else if err != nil {
 		return err
 	}
 	return r.render(ctx)
@@ -77,6 +82,9 @@ func (r *review) render(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	maps.Copy(recipe.Variables, r.variables)
+	maps.Copy(recipe.Variables, r.source.Spec.Variables)
+	recipe.SecretVariables = slices.AppendSeq(recipe.SecretVariables, maps.Keys(r.variables))
 	if r.contents, err = recipe.Render(ctx, reviewDir, r.secret, true); err != nil {
 		return err
 	}

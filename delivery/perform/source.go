@@ -19,12 +19,9 @@ import (
 // addSource is `rookery sync add` that does not wait for the first revision, or its review.
 func addSource(ctx context.Context, config *rest.Config, namespace string, request errand.Source) (
 	outcome errand.Outcome, err error) {
-	source, secret := &delivery.Source{Spec: request.Spec}, map[string][]byte{}
+	source, secret := &delivery.Source{Spec: request.Spec}, dataOf(request.Secret)
 	source.APIVersion, source.Kind = delivery.APIVersion, delivery.Kind
 	source.Namespace, source.Name = namespace, request.Name
-	for key, value := range request.Secret {
-		secret[key] = []byte(value)
-	}
 	if err := checkNew(*source, secret); err != nil {
 		return outcome, err
 	}
@@ -41,7 +38,8 @@ func addSource(ctx context.Context, config *rest.Config, namespace string, reque
 		outcome.Identity = string(secret[delivery.SecretIdentity])
 		return outcome, nil
 	} else if request.DryRun {
-		return (&review{config: config, sources: sources, source: source, secret: secret}).do(ctx, request.KeepNamespace), nil
+		r := &review{config: config, sources: sources, source: source, secret: secret, variables: request.SecretVariables}
+		return r.do(ctx, request.KeepNamespace), nil
 	}
 	if err := checkUnused(ctx, sources, source); err != nil {
 		return outcome, err
@@ -49,7 +47,18 @@ func addSource(ctx context.Context, config *rest.Config, namespace string, reque
 	if err := sources.AllowPorts(ctx, namespace, request.AllowPorts); err != nil {
 		return outcome, err
 	}
+	if err := sources.AddVariables(ctx, source, dataOf(request.SecretVariables)); err != nil {
+		return outcome, err
+	}
 	return outcome, sources.AddWithSecret(ctx, source, secret)
+}
+
+func dataOf(values map[string]string) map[string][]byte {
+	data := map[string][]byte{}
+	for key, value := range values {
+		data[key] = []byte(value)
+	}
+	return data
 }
 
 // checkUnused fails if a Source of that name exists.

@@ -64,5 +64,5 @@ func Few(warnings []string) (few []string) {
 
 // shorten also makes one line of joined errors.
 func shorten(message string) string {
-	return printable.Short(strings.ReplaceAll(strings.TrimSpace(message), "\n", "; "), maxMessage)
+	return printable.Short(strings.NewReplacer(":\n  ", ": ", ":\n", ": ", "\n", "; ").Replace(strings.TrimSpace(message)), maxMessage)
 }

@@ -28,13 +28,13 @@ type project struct {
 	*unit
 	dir     string
 	scanned map[string]bool
-	// decrypted are its encrypted env files, and hidden the values of such a .env.
+	// decrypted are its encrypted env files, and hidden the values of such a .env and of secret variables.
 	decrypted []input
 	hidden    secrets
 }
 
 func (u *unit) buildProject(ctx context.Context) error {
-	p := &project{unit: u, dir: path.Dir(u.file), scanned: map[string]bool{}, hidden: secrets{}}
+	p := &project{unit: u, dir: path.Dir(u.file), scanned: map[string]bool{}, hidden: u.secretValues()}
 	model, err := p.model(ctx)
 	if err == nil {
 		err = p.confine(model)
@@ -67,7 +67,7 @@ func (p *project) model(ctx context.Context) (*types.Project, error) {
 	}
 	files := p.composeFiles(environment)
 	options := load.Options{
-		Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment),
+		Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment), StandIn: p.standIn,
 		Substitute: func(text string, lookup template.Mapping) (string, error) { return p.interpolate(text, lookup) },
 	}
 	for _, file := range files {
@@ -84,6 +84,19 @@ func (p *project) model(ctx context.Context) (*types.Project, error) {
 	}
 	model, warnings, err := load.Project(ctx, options)
 	return model, cmp.Or(p.tell(warnings), err)
+}
+
+// standIn has the Source's variables take the place of a .env, which is usually kept out of Git.
+func (p *project) standIn(absolute string) (types.Mapping, error) {
+	name, variables := p.relative(absolute), maps.Clone(p.Variables)
+	maps.DeleteFunc(variables, func(name, _ string) bool { return strings.HasPrefix(name, "COMPOSE_") })
+	if name != path.Join(p.dir, ".env") {
+		return nil, fmt.Errorf("the env file %s is not among the files: add it, or write `env_file: .env`, "+
+			"for which the Source's variables stand in", name)
+	} else if len(variables) == 0 && !p.AnySite {
+		return nil, fmt.Errorf("the env file %s is not among the files: give its lines to the Source as variables", name)
+	}
+	return variables, nil
 }
 
 // tell passes the library's warnings on. One that a variable is not set is an error if an encrypted file has that: it

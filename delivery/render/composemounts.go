@@ -43,7 +43,7 @@ func (p *project) confine(model *types.Project) error {
 	return nil
 }
 
-// hideEnvironment keeps values of an encrypted .env out of the pod template: a service with an env file has a Secret.
+// hideEnvironment keeps the hidden values out of the pod template: a service with an env file has a Secret.
 func (p *project) hideEnvironment(service *types.ServiceConfig) {
 	for _, value := range service.Environment {
 		if value != nil && len(service.EnvFiles) == 0 && p.hidden.within(*value) {

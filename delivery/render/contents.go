@@ -20,6 +20,8 @@ type Options struct {
 	// Namespace is for releases that name none. Objects keep an empty one: only a cluster knows which kinds have one.
 	Namespace string
 	Variables map[string]string
+	// SecretVariables names those of Variables that are treated as the values of an encrypted .env.
+	SecretVariables []string
 	// Secret is the data of the Source's Secret: age keys, and logins for charts.
 	Secret map[string][]byte
 	// Download lets charts that are not among the files be downloaded. They are stored below Root, and are among

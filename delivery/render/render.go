@@ -75,7 +75,7 @@ func Render(ctx context.Context, o Options) (*Contents, error) {
 }
 
 func open(o Options) (r *renderer, err error) {
-	r = &renderer{Options: o, secrets: secrets{}}
+	r = &renderer{Options: o, secrets: o.secretValues()}
 	if r.identities, err = identities(o.Secret); err != nil {
 		return nil, err
 	}

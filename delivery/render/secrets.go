@@ -76,6 +76,14 @@ func (r *renderer) decrypt(name string, content []byte) (input, error) {
 // secrets are decrypted values, in the forms in which libraries quote them.
 type secrets map[string]bool
 
+func (o Options) secretValues() secrets {
+	s := secrets{}
+	for _, name := range o.SecretVariables {
+		s.add(o.Variables[name])
+	}
+	return s
+}
+
 // minSecret is the length below which a value would match words of the message itself.
 const minSecret = 4
 

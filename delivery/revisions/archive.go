@@ -38,6 +38,8 @@ type Recipe struct {
 	Namespace string            `json:"namespace,omitempty"`
 	Path      string            `json:"path,omitempty"`
 	Variables map[string]string `json:"variables,omitempty"`
+	// SecretVariables is as in render.Options, and sorted.
+	SecretVariables []string `json:"secretVariables,omitempty"`
 	// Serial is set, alone, for the files of a bundle, from which revisions are made.
 	Serial int64 `json:"serial,omitempty"`
 }
@@ -46,7 +48,7 @@ type Recipe struct {
 func (r Recipe) Render(ctx context.Context, root string, secret map[string][]byte, download bool) (*render.Contents, error) {
 	return render.Render(ctx, render.Options{
 		Root: root, Path: r.Path, Name: r.Name, Namespace: r.Namespace, Variables: r.Variables,
-		Secret: secret, Download: download,
+		SecretVariables: r.SecretVariables, Secret: secret, Download: download,
 	})
 }
 

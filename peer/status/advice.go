@@ -43,7 +43,7 @@ func stepAdvice(step delivery.Step, s *delivery.Source) string {
 	case delivery.StepVerify:
 		return "sign the revision with a key that the Source trusts"
 	case delivery.StepRender, delivery.StepCheck:
-		return "publish a revision without this error"
+		return "do what the message says, or correct the files"
 	case delivery.StepImages:
 		return "check the image's name, its pull secret and the uplink"
 	case delivery.StepCheckpoint:

@@ -11,6 +11,8 @@ import { addressOf, run } from "./lab";
 export interface Repository {
   /** It needs no login. Its branch is main, and empty until the first commit. */
   url: string;
+  /** The same repository, for the password "token" without a user name. */
+  privateUrl: string;
   /** Writes these files, deletes those that are null, and returns the hash of the commit. */
   commit: (files: Record<string, string | null>, message?: string) => Promise<string>;
 }
@@ -30,11 +32,16 @@ export async function withRepository(use: (repository: Repository) => Promise<vo
   const settings = ["-c", "user.name=Rookery", "-c", "user.email=git@example.org", "-c", "commit.gpgSign=false"];
   const git = (...args: string[]) => run("git", ["-C", dir, ...settings, ...args]);
   await git("init", "--initial-branch=main");
-  const server = createServer((request, response) => { uploadPack(dir, request, response); });
+  const server = createServer((request, response) => {
+    const refused = request.url?.startsWith("/private/") && request.headers.authorization !== `Basic ${btoa("git:token")}`;
+    if (refused) response.writeHead(401).end();
+    else uploadPack(dir, request, response);
+  });
   await once(server.listen(0, addressOf("client")), "listening");
   const { address, port } = server.address() as AddressInfo;
   await use({
     url: `http://${address}:${String(port)}/site.git`,
+    privateUrl: `http://${address}:${String(port)}/private/site.git`,
     async commit(files, message = "Change the site") {
       for (const [name, content] of Object.entries(files)) {
         await mkdir(dirname(join(dir, name)), { recursive: true });

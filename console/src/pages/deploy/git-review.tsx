@@ -56,7 +56,7 @@ export function GitReview({ asked, request, proposal, findings, onBack }: Review
   );
 }
 
-function Grants({ asked, name, namespace, version, spec, allowPorts, site: reasons }: Proposal & { asked: string; name: string }) {
+function Grants({ asked, name, namespace, version, spec, allowPorts, copied, site: reasons }: Proposal & { asked: string; name: string }) {
   const exists = useNamespaces()?.includes(namespace), whole = namespace === site;
   const project = spec.variables?.COMPOSE_PROJECT_NAME, account = spec.serviceAccountName;
   return (
@@ -64,6 +64,12 @@ function Grants({ asked, name, namespace, version, spec, allowPorts, site: reaso
       {reasons && (
         <Note tone="warn" title="One namespace is not enough">
           It needs all rights for {reasons.slice(0, 5).join(", ")}{reasons.length > 5 && ` and ${reasons.length - 5} more`}.
+        </Note>
+      )}
+      {copied && (
+        <Note tone="idle" title={`Copied only once: ${copied.join(", ")}`}>
+          Later commits do not change the copy. Mount what is only read with <code>:ro</code>: it then follows each commit,
+          and if it is small it needs no further rights.
         </Note>
       )}
       {!whole && namespace !== asked && <Note tone={exists ? "warn" : "idle"}>The files belong in {namespace}, not in {asked}.</Note>}

@@ -14,11 +14,12 @@ import { Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { GitReview, type Reviewed } from "./git-review";
 import { nameError, nameOfRepository } from "./names";
-import { blank, isSSH, requestOf, site, unpacked, type Answer, type Keys, type Repository } from "./repository";
+import {
+  aboutVariables, blank, checkAddress, isSSH, requestOf, site, unpacked, type Answer, type Keys, type Repository,
+} from "./repository";
 import { Section } from "./section";
 import { checkTarget, TargetField, useTarget } from "./target";
 import { Variables } from "./variables";
-import { variableError } from "./wish";
 
 const rbac = (resource: string) => ({ group: "rbac.authorization.k8s.io", resource });
 
@@ -42,7 +43,7 @@ export function FromGit() {
 
   const review = async (shown = keys) => {
     if (scope === "namespace") checkTarget(target);
-    if (form.variables.some((v) => variableError(v, form.variables))) throw new Error("Correct the variables first.");
+    checkAddress(form.address);
     const asked = scope === "site" ? site : target.name, request = requestOf(unpacked(form), name, shown);
     const { hostKey, deployKey, identity, review: proposal, findings } = await post<Answer>(
       url`/rookery/v1/namespaces/${asked}/sources`, { ...request, dryRun: true, keepNamespace: target.fixed });
@@ -74,8 +75,8 @@ export function FromGit() {
               )}
             </div>
           </Section>
-          <Section title="Variables" about="They fill in ${site.NAME} in the files. All who may view the Source see them.">
-            <Variables value={form.variables} onValue={set("variables")} />
+          <Section title="Variables" about={aboutVariables}>
+            <Variables secrets value={form.variables} onValue={set("variables")} />
           </Section>
         </Card>
         {target.rights.known && scope === "namespace" && !target.rights.may("create", kinds.sources) && (

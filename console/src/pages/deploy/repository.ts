@@ -1,7 +1,7 @@
 // The request that adds a Source for a Git repository.
 
 import type { Finding } from "../project/work";
-import { filled, type Variable } from "./wish";
+import { filled, variableError, type Variable } from "./wish";
 
 /** The fields of the form, as they are typed. */
 export interface Repository {
@@ -21,11 +21,29 @@ export const blank: Repository = {
 
 export const isSSH = (address: string) => /^(ssh:\/\/|[^\s/@:]+@[^\s/]+:)/.test(address.trim());
 
+/** Puts https:// before HOST/PATH. */
+export const withScheme = (address: string) => address.trim().replace(/^(?=\w[\w.-]*(:\d+)?\/)/, "https://");
+
+export function checkAddress(address: string): void {
+  if (!isSSH(address) && !/^https?:\/\/[^\s/]+\/\S*$/.test(withScheme(address))) {
+    throw new Error("Write the address as https://HOST/PATH, or for SSH as git@HOST:PATH.");
+  }
+}
+
+/** The values of the secret variables, or of the others. It throws if a name is wrong. */
+export function valuesOf(all: Variable[], secret: boolean): Record<string, string> {
+  if (all.some((v) => variableError(v, all))) throw new Error("Correct the variables first.");
+  return Object.fromEntries(filled(all).filter((v) => v.secret === secret).map((v) => [v.name, v.value]));
+}
+
+export const aboutVariables = "They fill in ${site.NAME}, and are the .env of a Compose file. Viewers see those that are not secret.";
+
 /** Takes the branch and the directory out of the address of a page of GitHub, GitLab or Gitea. */
-export function unpacked(form: Repository): Repository {
+export function unpacked(typed: Repository): Repository {
+  const form = { ...typed, address: withScheme(typed.address) };
   const page = /^(https?:\/\/[^/]+\/[^/]+\/.+?)\/(?:-\/)?(?:tree|blob|src\/branch)\/([^/?#]+)\/?([^?#]*)/;
-  const [, address, ref = "", path = ""] = page.exec(form.address.trim()) ?? [];
-  return address && !form.address.trim().endsWith(".git") ? { ...form, address, refKind: "branch", ref, path } : form;
+  const [, address, ref = "", path = ""] = page.exec(form.address) ?? [];
+  return address && !form.address.endsWith(".git") ? { ...form, address, refKind: "branch", ref, path } : form;
 }
 
 /** The namespace of the Sources that have all rights. */
@@ -38,13 +56,14 @@ export type Keys = Partial<Record<"known_hosts" | "identity" | "identity.pub", s
 export function requestOf(form: Repository, name: string, keys: Keys) {
   const [url = "", branch = ""] = form.address.trim().split("#"); // as `rookery sync list` prints it
   const ref = form.ref.trim() ? { [form.refKind]: form.ref.trim() } : { branch };
-  const login = isSSH(url) ? keys : { username: form.username.trim(), password: form.password };
+  const login = isSSH(url) ? keys : { username: form.username.trim(), password: form.password.trim() };
   return {
     name,
     spec: {
       git: { url, ...ref }, path: form.path.trim().replace(/^\/+/, ""), serviceAccountName: form.account.trim(),
-      variables: Object.fromEntries(filled(form.variables).map((v) => [v.name, v.value])),
+      variables: valuesOf(form.variables, false),
     },
+    secretVariables: valuesOf(form.variables, true),
     secret: Object.fromEntries(Object.entries(login).filter(([, value]) => value)),
   };
 }
@@ -56,6 +75,7 @@ export interface Proposal {
   allowPorts?: string;
   /** What it needs all rights for, if the user has not asked for them. */
   site?: string[];
+  copied?: string[];
   version?: { name: string; message?: string };
   items?: { kind: string; namespace?: string; name: string; action: "Create" | "Update" | "Delete"; diff?: string }[];
 }

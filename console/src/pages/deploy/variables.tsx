@@ -3,6 +3,7 @@ import { Button } from "../../ui/button";
 import { CheckField, TextField } from "../../ui/form";
 import { pasteHint, pastingEnv } from "../../ui/paste";
 import { filled, variableError, type Variable } from "./wish";
+import "./deploy.css";
 
 interface Props {
   value: Variable[];
@@ -15,8 +16,8 @@ interface Props {
 export function Variables({ value: all, onValue, secrets }: Props) {
   const change = (at: number, part: Partial<Variable>) => { onValue(all.map((v, i) => (i === at ? { ...v, ...part } : v))); };
   const paste = (at: number) => pastingEnv((pasted) => {
-    const secret = all[at]?.secret ?? false;
-    onValue(all.toSpliced(at, 1, ...filled(all.slice(at, at + 1)), ...pasted.map((v) => ({ ...v, secret }))));
+    const secret = (name: string) => !!secrets && (!!all[at]?.secret || /pass|secret|token|key/i.test(name));
+    onValue(all.toSpliced(at, 1, ...filled(all.slice(at, at + 1)), ...pasted.map((v) => ({ ...v, secret: secret(v.name) }))));
   });
   return (
     <div class="stack tight">

@@ -42,8 +42,8 @@ export function resumeSource(namespace: string, name: string): void {
 function removeSource(namespace: string, name: string) {
   confirmThen({
     title: `Stop following ${name}?`, action: "Remove", typed: name,
-    body: "The source is deleted with its stored revisions, and with the login and the account that were made for it. " +
-      "What it has applied keeps running.",
+    body: "The source is deleted with its stored revisions, and with the login, the secret variables and the account " +
+      "that were made for it. What it has applied keeps running.",
     async run() {
       await remove(url`/rookery/v1/namespaces/${namespace}/sources/${name}`);
       toast(`The source ${name} is removed. What it has applied stays.`);
