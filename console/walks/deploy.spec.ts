@@ -199,7 +199,6 @@ test("a project without its .env is deployed from Git, and edited", { tag: "@soa
   await addVariable(admin, "WORD", "hunter2", true);
   await addVariable(admin, "CITY", "Oslo", false);
   await accessible(admin);
-  await admin.screenshot({ path: "/tmp/faults-edit.png" });
   await button(admin, "Save and sync").click();
   await expect.poll(env, { timeout: 90_000 }).toContain("CITY=Oslo");
   expect(await env()).toContain("WORD=hunter2");
@@ -207,7 +206,7 @@ test("a project without its .env is deployed from Git, and edited", { tag: "@soa
 
   await git.commit({ "compose.yaml": file("./more:/more") });
   await expect(rookery(`sync now ${namespace}/site`)).rejects.toThrow(/mount it with :ro, .* writes there$/m);
-  await rookery(`sync remove ${namespace}/site`);
+  await rookery(`sync remove --yes ${namespace}/site`);
   expect(await rookery(`get -n ${namespace} secrets`)).not.toMatch(/source-site(\.variables)? /);
 });
 
