@@ -145,7 +145,7 @@ func TestSyncCommands(t *testing.T) {
 	r.push("main", map[string]string{"notes.yaml": "", "claim.yaml": "", "README.md": "nothing"})
 	contains(t, s.fails("now"), "cannot render")
 	r.push("main", map[string]string{"a.yaml": strings.Replace(settings, "name:", "namespace: default, name:", 1)})
-	contains(t, s.fails("now"), "forbidden")
+	contains(t, s.fails("now"), "the Source has rights only in")
 	s.serves("1 Bonn milk")
 	r.push("main", map[string]string{"a.yaml": settings})
 	s.sync("now")
