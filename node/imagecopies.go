@@ -191,6 +191,8 @@ type ImageUse struct {
 	images.Use
 	ID  string // of the local image; empty if that should be here and is not
 	Why string // it is not
+	// Next: a pod would start with it here, and it is not known to be what the workload last ran.
+	Next bool
 }
 
 // Images are those on this peer, and what workloads have to do with them. It asks the engine.
@@ -198,7 +200,11 @@ func (a *Agent) Images(ctx context.Context) (all []runtime.Image, uses []ImageUs
 	a.images.Reread(ctx)
 	for _, need := range a.copies.Needs() {
 		if image, here := a.images.Here(need.Use, need.Always, need.Secrets); here {
-			uses = append(uses, ImageUse{Use: need.Use, ID: image.ID})
+			last, ran := a.images.Here(need.Use, true, need.Secrets) // whatever has the tag now
+			uses = append(uses, ImageUse{Use: need.Use, ID: image.ID, Next: last.ID != image.ID})
+			if ran && last.ID != image.ID {
+				uses = append(uses, ImageUse{Use: need.Use, ID: last.ID})
+			}
 		} else if slices.Contains(need.Peers, a.cfg.Name) {
 			uses = append(uses, ImageUse{Use: need.Use, Why: a.copies.Why(need.Use)})
 		}

@@ -4,6 +4,7 @@
 package prefetch
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,14 +66,16 @@ func (n *need) meet(ctx context.Context, peers Peers) error {
 	for _, group := range n.groups {
 		err := failed[group.architecture]
 		if err != nil && (len(failed) == len(n.groups) || slices.Contains(exists, group.architecture)) {
-			return fmt.Errorf("get image %s for namespace %s: %w; %s", n.Ref, n.Namespace, err, n.cure())
+			return fmt.Errorf("get image %s for namespace %s: %w; %s", n.Ref, n.Namespace, err, n.cure(err))
 		}
 	}
 	return ctx.Err()
 }
 
-func (n *need) cure() string {
+func (n *need) cure(err error) string {
 	switch {
+	case facts.Unreachable(err):
+		return facts.UnreachableAdvice + ", or use `rookery image load FILE`"
 	case n.From == facts.Peers:
 		return "load it with `rookery image load FILE`"
 	case len(n.Logins) == 0:
@@ -84,7 +87,7 @@ func (n *need) cure() string {
 // get asks one peer after the other, so that only the first uses the uplink.
 func (g group) get(ctx context.Context, peers Peers, pull facts.Pull) (image facts.Image, err error) {
 	have, failures := 0, 0
-	var causes []string
+	var causes error
 	for i, peer := range g.peers {
 		if have == copies || have > 0 && i >= g.suited || failures == maxFailures || ctx.Err() != nil {
 			break
@@ -97,8 +100,10 @@ func (g group) get(ctx context.Context, peers Peers, pull facts.Pull) (image fac
 			continue
 		}
 		failures++
-		if !slices.ContainsFunc(causes, func(c string) bool { return strings.HasSuffix(c, err.Error()) }) {
-			causes = append(causes, "on "+peer+": "+err.Error())
+		if causes == nil {
+			causes = fmt.Errorf("on %s: %w", peer, err)
+		} else if !strings.Contains(causes.Error(), err.Error()) {
+			causes = fmt.Errorf("%w; on %s: %w", causes, peer, err)
 		}
 	}
 	switch {
@@ -107,5 +112,5 @@ func (g group) get(ctx context.Context, peers Peers, pull facts.Pull) (image fac
 	case ctx.Err() != nil:
 		return image, ctx.Err()
 	}
-	return image, errors.New(strings.Join(causes, "; "))
+	return image, cmp.Or(causes, errors.New("no peer can run it"))
 }

@@ -45,6 +45,14 @@ func (c *Client) Pull(ctx context.Context, peer string, p Pull) (image Image, er
 	return image, err
 }
 
+// Unreachable tells whether [Client.Pull] has failed because its registry gave no answer. Earlier versions do not say.
+func Unreachable(err error) bool {
+	return peerhttp.Status(err) == http.StatusFailedDependency
+}
+
+// UnreachableAdvice is the cure for that.
+const UnreachableAdvice = "the registry cannot be reached, or is busy: check its address and the uplink, and try again"
+
 // Load gives an image archive to one peer, or with an empty name to all that are alive.
 func (c *Client) Load(ctx context.Context, peer string, archive io.Reader) error {
 	path := loadPath + "?peer=" + url.QueryEscape(peer)

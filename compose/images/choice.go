@@ -92,6 +92,17 @@ func (w wanted) choose(peers []facts.Peer, old Choice) (Choice, bool) {
 	return old, old.Reference != ""
 }
 
+// Newest is what a first `up` chooses among the peers' images of these names, and what a peer says of it; false if
+// there is none.
+func Newest(names []string, peers []facts.Peer) (compose.Image, facts.Image, bool) {
+	w := wanted{names: names}
+	all := w.candidates(peers)
+	if len(all) == 0 {
+		return compose.Image{}, facts.Image{}, false
+	}
+	return w.settle(peers, Choice{}, all[0]).Image, all[0].Image, true
+}
+
 // settle makes a candidate the choice. If it is the old one, its reference stays, so that no pod is replaced.
 func (w wanted) settle(peers []facts.Peer, old Choice, best candidate) Choice {
 	if old.Tags = w.tags(peers, old); old.is(best) {

@@ -116,7 +116,9 @@ func (c *Catalog) fetch(ctx context.Context, g group) (candidate, error) {
 		}
 		failures = append(failures, fmt.Errorf("pull %s on %s: %w", g.name(), peer, err))
 	}
-	if unread != nil {
+	if slices.ContainsFunc(failures, facts.Unreachable) {
+		failures = append(failures, errors.New(facts.UnreachableAdvice))
+	} else if unread != nil {
 		failures = append(failures, unread)
 	} else if login == nil {
 		failures = append(failures, fmt.Errorf("if the image is private, %s", cmp.Or(c.LoginAdvice,

@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	"k8s.io/client-go/kubernetes/fake"
@@ -16,7 +18,7 @@ func TestDeclareChangesNoRunningService(t *testing.T) {
 	for _, step := range []struct {
 		name, running, image string
 		answer               *Declared
-		want                 string // volumes, ports, number of warnings
+		want                 string // volumes, ports, number of warnings, pin
 	}{
 		{"it was started without", "db:1", "db:1", postgres, "[] [] 1"},
 		{"not pulled yet", "db:1", "db:2", nil, "[] [] 0"},
@@ -25,6 +27,14 @@ func TestDeclareChangesNoRunningService(t *testing.T) {
 		{"an update that fails early", "db:2", "db:3", &Declared{}, "[] [] 0"},
 		{"its undo, with a moved tag", "db:2", "db:2", &Declared{}, "[/data] [5432] 0"},
 		{"a new service", "", "db:4", postgres, "[/data] [5432] 0"},
+		{"recorded without a pin", "db:4", "db:4", &Declared{Reference: "db:4@a"}, "[/data] [5432] 0"},
+		{"started without a pin", "db:5", "db:5", &Declared{Reference: "db:5@a"}, "[] [] 0"},
+		{"a pulled image", "db:5", "db:6", &Declared{Reference: "db:6@a"}, "[] [] 0 db:6@a"},
+		{"the tag moves", "db:6@a", "db:6", &Declared{Reference: "db:6@b", Created: time.Now()}, "[] [] 0 db:6@a"},
+		{"a pinned update fails early", "db:6@a", "db:7", &Declared{Reference: "db:7@c"}, "[] [] 0 db:7@c"},
+		{"and is undone", "db:6@a", "db:6", &Declared{Reference: "db:6@b"}, "[] [] 0 db:6@a"},
+		{"an old loaded image", "db:6@a", "db:6", &Declared{}, "[] [] 0 db:6@a"},
+		{"a newer loaded image", "db:6@a", "db:6", &Declared{Created: time.Now()}, "[] [] 0"},
 	} {
 		db := types.ServiceConfig{Name: "db"}
 		db.Image, db.Volumes = step.image, []types.ServiceVolumeConfig{{Type: types.VolumeTypeVolume, Target: "/kept"}}
@@ -35,7 +45,9 @@ func TestDeclareChangesNoRunningService(t *testing.T) {
 		}
 		inspect := func(context.Context, []string) (*Declared, error) { return step.answer, nil }
 		err = errors.Join(s.Declare(t.Context(), inspect, map[string]string{"db": step.running}), s.Save(t.Context()))
-		if got := fmt.Sprint(s.Site.Images["db"].Volumes, s.Site.Images["db"].Ports, len(s.Findings)); got != step.want || err != nil {
+		image := s.Site.Images["db"]
+		got := strings.TrimSpace(fmt.Sprintln(image.Volumes, image.Ports, len(s.Findings), image.Reference))
+		if got != step.want || err != nil {
 			t.Errorf("%s: got %s, want %s (%v, %v)", step.name, got, step.want, s.Findings, err)
 		}
 	}

@@ -133,7 +133,7 @@ func (t *translation) defaultPort(s *service, key, cure string) int32 {
 	switch {
 	case len(ports) > 0:
 		return slices.Min(ports)
-	case t.site.Images[s.Name].Reference != "":
+	case t.site.Images[s.Name].ID != "":
 		t.refuse(key, "neither the service nor its image names a port for the requests: %s", cure)
 	default:
 		t.warn(key, "the ports of the image are not known, so requests go to port 80: %s", cure)

@@ -8,7 +8,7 @@ test("loads an image, and shows where it is and what uses it", { tag: "@soak" },
   const archive = admin.getByLabel("Archive", { exact: true });
   await archive.setInputFiles({ name: "a.txt", mimeType: "text/plain", buffer: Buffer.from("no image") });
   await load.click();
-  await expect(admin.getByRole("alert")).toContainText("It was not loaded");
+  await expect(admin.getByRole("alert")).toContainText("is not an image archive");
   await accessible(admin);
   await archive.setInputFiles(await archiveOf(image, namespace));
   await load.click();

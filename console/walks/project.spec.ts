@@ -111,13 +111,14 @@ test("a Source's project can only be restarted and synced", { tag: "@soak" }, as
   await api("POST", `${routes}/sources`, { name: "site", spec: { git: { url: git.url } } });
   await admin.goto(`#/project/${namespace}/${namespace}/files`);
   await expect(admin.getByText(`It follows the Source ${namespace}/site`)).toBeVisible({ timeout: 60_000 });
-  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart", "Pull and update"]);
+  await expect(admin.getByRole("main").getByRole("button")).toHaveText(["Restart", "Sync now"]);
   await expect(api("POST", `${routes}/compose/down`, {})).rejects.toThrow("would take the change back");
   await button(admin, "Restart").click();
   await admin.getByRole("dialog").getByRole("button", { name: "Restart" }).click();
   await expect(admin.getByText(`The project ${namespace} is restarted.`)).toBeVisible({ timeout: 60_000 });
   await git.commit({ "compose.yaml": `name: ${namespace}\n${fileOf(service("next"))}` });
-  await button(admin, "Pull and update").click();
+  await button(admin, "Sync now").click();
+  await expect(admin.getByRole("dialog")).toContainText("once a day");
   await admin.getByRole("dialog").getByRole("button", { name: "Sync now" }).click();
   await expect.poll(() => deployments(namespace)).toEqual(["next 1"]);
 });

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/compose/images"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 )
 
@@ -25,7 +27,7 @@ func (p *pass) inspector(peers *facts.Client, namespace string) survey.Inspect {
 		} else if err != nil {
 			return nil, fmt.Errorf("ask the peers about its image: %w", err)
 		}
-		declared, complete := declaredIn(answers)
+		declared, complete := declaredIn(names, answers)
 		if declared == nil && !complete && p.mode == updating { // it would start without its volumes
 			return nil, apierrors.NewServiceUnavailable("no peer that has its image answers: see `rookery status`")
 		}
@@ -34,17 +36,20 @@ func (p *pass) inspector(peers *facts.Client, namespace string) survey.Inspect {
 }
 
 // declaredIn takes the newest image that is public, or that the question's logins unlock; nil if there is none.
-// complete tells that every peer has looked.
-func declaredIn(answers []facts.Peer) (declared *survey.Declared, complete bool) {
-	var newest facts.Image
+// It deletes the others from the answers. complete tells that every peer has looked.
+func declaredIn(names []string, answers []facts.Peer) (declared *survey.Declared, complete bool) {
 	complete = true
 	for _, peer := range answers {
 		complete = complete && peer.Answered() && len(peer.Unknown) == 0
-		for _, image := range peer.Images {
-			if (!image.Private || image.Unlocked) && (declared == nil || image.Created.After(newest.Created)) {
-				newest, declared = image, &survey.Declared{Volumes: image.Volumes, Ports: image.Ports}
-			}
-		}
+		maps.DeleteFunc(peer.Images, func(_ string, image facts.Image) bool { return image.Private && !image.Unlocked })
+	}
+	chosen, image, found := images.Newest(names, answers)
+	if !found {
+		return nil, complete
+	}
+	declared = &survey.Declared{Volumes: image.Volumes, Ports: image.Ports, Created: image.Created}
+	if !image.Loaded {
+		declared.Reference, declared.Architectures = chosen.Reference, chosen.Architectures
 	}
 	return declared, complete
 }

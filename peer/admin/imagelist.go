@@ -36,6 +36,9 @@ type Image struct {
 	Size    int64      `json:"size"` // in bytes, unpacked
 	Peers   []string   `json:"peers,omitempty"`
 	Uses    []ImageUse `json:"uses,omitempty"`
+	Created time.Time  `json:"created,omitzero"` // when it was built
+	// Next are the workloads of Uses that would start with it on a peer, and are not known there to have run it last.
+	Next []string `json:"next,omitempty"`
 	// Missing are the peers that should have it and do not, and why.
 	Missing map[string]string `json:"missing,omitempty"`
 }
@@ -147,7 +150,8 @@ func addImage(rows map[string]*Image, key string, part Image) {
 	row := rows[key]
 	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
 	row.Names, row.Digests, row.Peers = union(row.Names, part.Names), union(row.Digests, part.Digests), union(row.Peers, part.Peers)
-	row.Size = max(row.Size, part.Size)
+	row.Size, row.Created = max(row.Size, part.Size), cmp.Or(row.Created, part.Created)
+	row.Next = union(row.Next, part.Next)
 	row.Uses = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(row.Uses, part.Uses)), func(a, b ImageUse) int {
 		return cmp.Or(cmp.Compare(a.Workload, b.Workload), cmp.Compare(a.Ref, b.Ref))
 	}))

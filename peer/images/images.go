@@ -59,8 +59,11 @@ type Agent interface {
 func List(self string, agent Agent) func(context.Context) []admin.Image {
 	return func(ctx context.Context) (out []admin.Image) {
 		all, uses := agent.Images(ctx)
-		byID := map[string][]admin.ImageUse{}
+		byID, next := map[string][]admin.ImageUse{}, map[string][]string{}
 		for _, use := range uses {
+			if use.Next {
+				next[use.ID] = append(next[use.ID], use.Workload)
+			}
 			if use.ID != "" {
 				byID[use.ID] = append(byID[use.ID], admin.ImageUse(use.Use))
 			} else {
@@ -72,7 +75,7 @@ func List(self string, agent Agent) func(context.Context) []admin.Image {
 		for _, image := range all {
 			out = append(out, admin.Image{
 				ID: image.ID, Names: image.Names, Digests: image.Digests, Size: image.Size, Peers: []string{self},
-				Uses: byID[image.ID],
+				Uses: byID[image.ID], Next: next[image.ID], Created: image.Created,
 			})
 		}
 		return out

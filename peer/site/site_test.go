@@ -37,6 +37,9 @@ func (s *store) PinImage(_ context.Context, ref string) (images.Pinned, error) {
 }
 
 func (s *store) PullImage(_ context.Context, ref string, secret *v1.Secret) error {
+	if ref == "offline" {
+		return runtime.ErrUnreachable
+	}
 	if secret == nil {
 		return errors.New("unauthorized")
 	}
@@ -64,6 +67,15 @@ func cluster(t *testing.T) *facts.Client {
 		t.Cleanup(server.Close)
 	}
 	return &facts.Client{Base: servers["h1"].URL, HTTP: servers["h1"].Client()}
+}
+
+func TestAnUnreachableRegistryIsToldFromARefusal(t *testing.T) {
+	client := cluster(t)
+	for ref, want := range map[string]bool{"offline": true, "web": false} {
+		if _, err := client.Pull(t.Context(), "h2", facts.Pull{Ref: ref, From: facts.Registry}); facts.Unreachable(err) != want {
+			t.Errorf("%s: %v", ref, err)
+		}
+	}
 }
 
 func TestOnePeerAnswersForAll(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -204,7 +205,18 @@ func (r *Runtime) LoadImage(ctx context.Context, archive io.Reader) ([]string, e
 		return report.Names, nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("load image: %w", err)
+		return nil, loadError(err)
 	}
 	return names, nil
+}
+
+// loadError shortens Podman's list of the formats that it has tried, if the file is at fault. A full disk has the same
+// heading, so the lines of the two archive formats decide.
+func loadError(err error) error {
+	const wrongFile = `(?s)oci-archive: [^\n]*(invalid tar header|unexpected EOF|index\.json: no such file).*` +
+		`docker-archive: loading tar component "?manifest\.json`
+	if regexp.MustCompile(wrongFile).MatchString(err.Error()) {
+		return errors.New("the file is not an image archive, or is incomplete: make one with `docker save` or `podman save`")
+	}
+	return fmt.Errorf("load image: %w", err)
 }

@@ -40,14 +40,8 @@ spec:
 func TestImagesArePulledAheadAndFollowTheirTag(t *testing.T) {
 	reg, login := &registry.Registry{}, registry.Rule{User: "u", Password: "p"}
 	reg.Set("private/", login)
-	pushVersion(t, reg, "one")
-	listener, err := cluster.ListenOn(t.Context(), "client", ":5000")
-	if err != nil {
-		t.Fatal(err)
-	}
-	server := &http.Server{Handler: reg}
-	go server.Serve(listener)
-	defer server.Close()
+	pushVersion(t, reg, "latest", "one")
+	serveRegistry(t, reg)
 	runs := func(version string) {
 		t.Helper()
 		labtest.Shows(t, cluster.Lab, labtest.Patience, "h2", "rookery -n tags exec deploy/app -- /busybox cat /version", "="+version)
@@ -69,7 +63,7 @@ func TestImagesArePulledAheadAndFollowTheirTag(t *testing.T) {
 
 	hold("stocktaking")
 	reg.Set("private/", login)
-	pushVersion(t, reg, "two")
+	pushVersion(t, reg, "latest", "two")
 	labtest.Shows(t, cluster.Lab, labtest.Patience, "h2", "rookery image list", "tags/deployment/app has a newer image", "on hold")
 	hold("")
 	runs("two")
@@ -82,8 +76,48 @@ func TestImagesArePulledAheadAndFollowTheirTag(t *testing.T) {
 	}
 }
 
+func TestANamespacesProjectKeepsItsImageUntilItFollowsTheTag(t *testing.T) {
+	labtest.Soak(t)
+	const file = `
+name: pins
+services:
+  app:
+    image: 10.77.0.100:5000/private/app:pins
+    command: [/busybox, sleep, "3600"]
+    stop_grace_period: 1s
+`
+	reg := &registry.Registry{}
+	serveRegistry(t, reg)
+	pushVersion(t, reg, "pins", "first")
+	repository := newRepository(t, "pins", map[string]string{"compose.yaml": file})
+	// ADD
+	runs := func(want string) {
+		t.Helper()
+		labtest.Shows(t, cluster.Lab, labtest.Patience, "h1", "rookery -n pins exec deploy/app -- /busybox cat /version", want)
+	}
+	pushVersion(t, reg, "pins", "second")
+	for _, host := range []string{"h1", "h2", "h3"} {
+		cluster.Sh(t, host, "podman pull 10.77.0.100:5000/private/app:pins")
+	}
+	cluster.Sh(t, "h1", "rookery sync now pins/pins && rookery -n pins delete pods --all")
+	runs("=first")
+	repository.push("main", map[string]string{"compose.yaml": file + "    deploy: {labels: {rookery.io/image-updates: always}}"})
+	runs("=second")
+}
+
+func serveRegistry(t *testing.T, reg *registry.Registry) {
+	t.Helper()
+	listener, err := cluster.ListenOn(t.Context(), "client", ":5000")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := &http.Server{Handler: reg}
+	go server.Serve(listener)
+	t.Cleanup(func() { server.Close() })
+}
+
 // pushVersion moves the tag to an index whose image has "=VERSION" in /version.
-func pushVersion(t *testing.T, reg *registry.Registry, version string) {
+func pushVersion(t *testing.T, reg *registry.Registry, tag, version string) {
 	t.Helper()
 	busybox, err := os.ReadFile("/bin/busybox")
 	if err != nil {
@@ -96,7 +130,7 @@ func pushVersion(t *testing.T, reg *registry.Registry, version string) {
 	}
 	digest, err := reg.Push("private/app:"+version, &archive)
 	if err == nil {
-		_, err = reg.PushIndex("private/app:latest", map[string]string{runtime.GOARCH: digest})
+		_, err = reg.PushIndex("private/app:"+tag, map[string]string{runtime.GOARCH: digest})
 	}
 	if err != nil {
 		t.Fatal(err)

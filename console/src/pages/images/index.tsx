@@ -4,7 +4,8 @@ import { Package, Upload } from "lucide-preact";
 import { useState } from "preact/hooks";
 import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
-import { bytes } from "../../model/format";
+import { bytes, moment } from "../../model/format";
+import { described, tagOf, titleOf, usersOf, type Image, type Row, type Use } from "../../model/imagelist";
 import { linkTo } from "../../model/links";
 import { Button } from "../../ui/button";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
@@ -13,38 +14,18 @@ import { Filter, matches, Name, Table, type Column } from "../../ui/table";
 import { LoadDialog } from "./load";
 import "./images.css";
 
-interface Use {
-  /** namespace/kind/name */
-  workload: string;
-  ref: string;
-}
-
-interface Image {
-  /** Undefined if no machine that answers has it. */
-  id?: string;
-  names?: string[];
-  size: number;
-  peers?: string[];
-  uses?: Use[];
-  /** Why, by the machines that should have it. */
-  missing?: Record<string, string>;
-}
-
 interface ImageList {
   images: Image[];
   silent?: Record<string, string>;
   newer?: (Use & { waits?: string })[];
 }
 
-const tagOf = ({ ref }: Use) => ref.replace(/@.*/, "");
-const titleOf = ({ names, uses }: Image) => [...new Set(names ?? uses?.map(tagOf))].join(", ") || "Without a name";
-const usersOf = ({ uses = [] }: Image) => [...new Set(uses.map((use) => use.workload))];
-
-const columns: Column<Image>[] = [
+const columns: Column<Row>[] = [
   {
     title: "Image", sort: titleOf,
-    cell: (image) => <div class="images-wrap"><Name sub={image.id?.replace("sha256:", "").slice(0, 12)}>{titleOf(image)}</Name></div>,
+    cell: (image) => <div class="images-wrap"><Name sub={image.detail}>{titleOf(image)}</Name></div>,
   },
+  { title: "Built", sort: ({ built }) => built, cell: ({ built }) => (built > 0 ? moment(built) : "–") },
   { title: "Size", numeric: true, sort: ({ size }) => size, cell: ({ id, size }) => (id ? bytes(size) : "–") },
   {
     title: "On", cell: ({ peers, missing = {} }) => (
@@ -56,7 +37,9 @@ const columns: Column<Image>[] = [
   },
   {
     title: "Used by", sort: (image) => usersOf(image).join(),
-    cell: (image) => (image.uses ? usersOf(image).map((one) => <p key={one}><User workload={one} /></p>) : <span class="soft">Nothing</span>),
+    cell: (image) => (image.uses
+      ? usersOf(image).map((one) => <p key={one}><User workload={one} />{image.later.includes(one) && " may get it at its next start"}</p>)
+      : <span class="soft">{titleOf(image).startsWith("localhost/podman-pause:") ? "Podman, for every pod" : "Nothing"}</span>),
   },
 ];
 
@@ -77,7 +60,7 @@ export function Images() {
       <Card flush>
         <Await live={live}>
           {({ images }) => (
-            <Table label="Images" columns={columns} rows={images.filter(wanted)} rowKey={(image) => image.id ?? image.uses?.[0]?.ref ?? ""}
+            <Table label="Images" columns={columns} rows={described(images).filter(wanted)} rowKey={(image) => image.id ?? image.uses?.[0]?.ref ?? ""}
               empty={<Empty icon={Package} title={filter ? "No image matches" : "No images"} />} />
           )}
         </Await>
@@ -99,7 +82,7 @@ function Newer({ all }: { all: NonNullable<ImageList["newer"]> }) {
         ))}
       </ul>
       <p class="soft small">
-        A Compose project takes them with Pull and update. Any application follows its tags with the
+        A Compose project without a Source takes them with Pull and update. Any application follows its tags with the
         annotation <code>rookery.io/image-updates: always</code>.
       </p>
     </Card>

@@ -16,6 +16,8 @@ async function load(file?: File) {
   const answer = await ask("/rookery/v1/images", { method: "POST", body: file, type: "application/octet-stream" });
   const results: Result[] = [];
   for await (const some of lines(answer)) results.push(...some.map((line) => JSON.parse(line) as Result));
+  const first = results[0]?.error;
+  if (first && results.every(({ error }) => error === first)) throw new Error(`It was not loaded: ${first}`);
   if (results.some(({ error }) => error)) {
     const each = results.map(({ peer, error = "loaded" }) => `${peer}: ${error}`).sort();
     throw new Error(["It was not loaded on every machine. Check the file and the disks, and try again.", ...each].join("\n"));

@@ -1,8 +1,9 @@
 // What can be done to a whole project.
 
-import { CircleOff, Download, Pencil, Play, RotateCw, Square, Trash2 } from "lucide-preact";
+import { CircleOff, Download, Pencil, Play, RefreshCw, RotateCw, Square, Trash2 } from "lucide-preact";
 import * as kinds from "../../api/kinds";
 import { useRights } from "../../api/rights";
+import type { Application } from "../../model/applications";
 import { count } from "../../model/format";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
@@ -31,7 +32,8 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
           Restart
         </Button>
       )}
-      {(source ? syncs : rights.admin && services.length > 0) && (
+      {source && syncs && <Button icon={RefreshCw} onClick={() => { askToSync(source, services, name); }}>Sync now</Button>}
+      {!source && rights.admin && services.length > 0 && (
         <Button icon={Download} onClick={() => { askToUpdate(project, name); }}>Pull and update</Button>
       )}
       {edit && <ButtonLink look="primary" icon={Pencil} href={edit}>Edit</ButtonLink>}
@@ -55,19 +57,26 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
 }
 
 /** A Source's project changes only by its revisions, which can be undone with their data. */
-function askToUpdate({ namespace, source }: ProjectState, name: string) {
-  confirmThen(source ? {
+function askToSync(source: { namespace: string; name: string }, services: Application[], name: string) {
+  const following = services.filter(({ object }) => !["", "never"].includes(object.metadata.annotations?.["rookery.io/image-updates"] ?? ""));
+  confirmThen({
     title: `Update ${name} from its Source?`, action: "Sync now", run: () => askSource(source.namespace, source.name, {}),
     body: (
       <>
         <p>The Source {source.name} fetches its newest revision, and applies it with the images that it names.</p>
-        <p>
-          A tag that the machines have is not pulled again. To follow a tag, add <code>rookery.io/image-updates: always</code> to
-          the service's <code>deploy.labels</code>.
-        </p>
+        <p>A tag that the machines have is not pulled again. For a newer image now, commit its tag or digest.</p>
+        {following.length > 0 && <p>Services that follow their tag: {following.map((one) => one.name).join(", ")}.</p>}
+        {following.length < services.length && (
+          <p>To have a service follow its tag, add <code>rookery.io/image-updates: always</code> to its <code>deploy.labels</code>.</p>
+        )}
+        <p>Tags are checked once a day, unless <code>image-check-interval</code> is set.</p>
       </>
     ),
-  } : {
+  });
+}
+
+function askToUpdate({ namespace }: ProjectState, name: string) {
+  confirmThen({
     title: `Update ${name}?`, action: "Pull and update", run: () => { begin(namespace, "update"); },
     body: "This pulls the newest image of each tag, and applies the stored Compose file. Services with a new image get new " +
       "containers. Stopped services start, and changes made outside the file are set back. Volumes keep their data.",
