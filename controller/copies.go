@@ -117,7 +117,7 @@ func (s *steward) run(ctx context.Context, plan func(*lifecycle.View) []lifecycl
 		}
 		for _, name := range a.Volumes {
 			if err == nil && a.Event.Reason != "" && s.tell != nil {
-				s.tell(name, a.Event)
+				s.tell(name, a.EventOf(name))
 			}
 		}
 	}

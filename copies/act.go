@@ -229,7 +229,7 @@ func (c *Copier) report(from records, a lifecycle.Action) {
 	}
 	c.cfg.Log.Info("news of a volume", "volumes", a.Volumes, "reason", a.Event.Reason, "message", a.Event.Message)
 	for _, name := range a.Volumes {
-		c.tell(from.byName[name], a.Event)
+		c.tell(from.byName[name], a.EventOf(name))
 	}
 }
 

@@ -69,6 +69,17 @@ type Event struct {
 	Snapshot        string // the copy that it is about, whose time is told too; "": none
 }
 
+// EventOf is the action's event for one of its volumes: each of a group goes on from a snapshot of its own.
+func (a Action) EventOf(volume string) Event {
+	e := a.Event
+	for _, r := range a.Records {
+		if r.Name == volume && e.Snapshot != "" {
+			e.Snapshot = r.Epoch().From.Snapshot
+		}
+	}
+	return e
+}
+
 func (p *planner) do(a Action) { p.actions = append(p.actions, a) }
 
 func (p *planner) write(event Event, records ...Record) {

@@ -37,3 +37,15 @@ func TestDescends(t *testing.T) {
 		}
 	}
 }
+
+func TestEachVolumeOfAGroupIsToldOfItsOwnCopy(t *testing.T) {
+	state := State{History: []Epoch{{Number: 1, Primary: "a"}}}
+	heads := map[string]Position{"config": {1, "old"}, "data": {1, "new"}}
+	p := newPlanner(&View{Peers: map[string]Peer{"b": {Alive: true}}, Reports: map[string]Report{"b": {Heads: heads}}})
+	p.choose(group{{Name: "config", State: state}, {Name: "data", State: state}}, []string{"b"})
+	for name, head := range heads {
+		if e := p.actions[0].EventOf(name); e.Snapshot != head.Snapshot {
+			t.Errorf("%s: %+v", name, e)
+		}
+	}
+}
