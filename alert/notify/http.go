@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/net/http/httpguts"
@@ -122,7 +123,7 @@ func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*h
 	if e.URL.refer {
 		lookup.hidden = append(lookup.hidden, u.Hostname())
 	}
-	for _, segment := range r.path {
+	for _, segment := range lacking(u, r.path) {
 		u = u.JoinPath(url.PathEscape(segment))
 	}
 	if r.json != nil {
@@ -154,6 +155,16 @@ func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*h
 	}
 	req.Host = cmp.Or(req.Header.Get("Host"), req.Host)
 	return req, nil
+}
+
+// lacking is the part of a path that a URL does not end with already: services document their URLs in full.
+func lacking(u *url.URL, path []string) []string {
+	for n := len(path); n > 0; n-- {
+		if strings.HasSuffix(strings.TrimSuffix(u.Path, "/"), "/"+strings.Join(path[:n], "/")) {
+			return path[n:]
+		}
+	}
+	return path
 }
 
 func refusal(resp *http.Response, check string) *Failure {

@@ -154,6 +154,10 @@ func wording(e plan.Event) string {
 	if lasts(e) {
 		return cmp.Or(e.Problem.Story, e.Problem.What)
 	}
+	if e.State == plan.Ended && strings.HasPrefix(e.Problem.ID, "source/") { // its error was told, and may contain a cure
+		headline, _, _ := strings.Cut(e.Problem.What, ": ")
+		return "“" + headline + "” no longer applies"
+	}
 	return cmp.Or(e.Ending, e.Problem.What)
 }
 

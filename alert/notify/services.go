@@ -116,7 +116,7 @@ func (t *telegram) validate() error {
 func (t *telegram) send(ctx context.Context, secret Secret, m Message) *Failure {
 	return t.call(ctx, secret, request{
 		method: http.MethodPost, check: "chat, and that the bot is a member of it",
-		path: []string{"bot" + t.Token.in(secret), "sendMessage"}, hasToken: true,
+		path: []string{"bot" + strings.TrimPrefix(t.Token.in(secret), "bot"), "sendMessage"}, hasToken: true,
 		json: object{
 			"chat_id": t.Chat, "text": m.chat(telegramText, unmentioned), "link_preview_options": object{"is_disabled": true},
 		},

@@ -99,3 +99,23 @@ func TestWhatAnAnswerAdvises(t *testing.T) {
 		}
 	}
 }
+
+func TestPastedAddresses(t *testing.T) {
+	paths := make(chan string, 1)
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { paths <- r.URL.Path }))
+	defer server.Close()
+	for _, c := range []struct{ kind, more, path, want string }{
+		{"telegram", "chat: '7'", "", "/bot1:A/sendMessage"},
+		{"telegram", "chat: '7'", "/bot1:A/", "/bot1:A/sendMessage"},
+		{"pushover", "user: {secretKey: t}", "/1/messages.json", "/1/messages.json"},
+		{"gotify", "", "/push/message", "/push/message"},
+	} {
+		s := parse(t, "receivers: [{name: a, %s: {url: %q, token: {secretKey: t}, %s}}]", c.kind, server.URL+c.path, c.more)
+		if f := s.Send(t.Context(), "a", Secret{"t": []byte("bot1:A")}, message()); f != nil {
+			t.Fatal(f)
+		}
+		if got := <-paths; got != c.want {
+			t.Errorf("%+v: %s", c, got)
+		}
+	}
+}

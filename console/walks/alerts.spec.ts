@@ -32,10 +32,17 @@ test("adds, tests and removes a receiver", { tag: "@fault" }, async ({ admin }) 
     expect(JSON.stringify(await stored<ConfigMap>("configmaps"))).not.toContain("private-path");
 
     await add();
-    await expect(admin.getByRole("dialog").getByRole("alert")).toContainText("two receivers are named chat");
+    await expect(admin.getByRole("dialog").getByRole("alert")).toContainText("a receiver named chat already");
     await accessible(admin);
     await button("Cancel").click();
     expect(Object.keys((await stored<Secret>("secrets")).data ?? {})).toEqual(["chat-url"]);
+
+    await button("Edit chat").click();
+    await admin.getByLabel("URL").fill(`${url}/new`);
+    await admin.getByLabel("Site (optional)").fill("home");
+    await button("Save").click();
+    await expect(admin.getByText("for the site “home”")).toBeVisible();
+    await expect.poll(async () => Object.keys((await stored<Secret>("secrets")).data ?? {})).toEqual(["chat-url-2"]);
 
     await button("Send a test").click();
     await expect(admin.getByText("The test was delivered")).toBeVisible();

@@ -4,7 +4,7 @@ import { Segments, SelectField, TextField } from "../../ui/form";
 import { Note } from "../../ui/notes";
 import { toast } from "../../ui/toast";
 import type { Draft } from "./settings";
-import { addReceiver } from "./store";
+import { saveReceiver } from "./store";
 
 const kinds = [
   ["ntfy", "ntfy"], ["discord", "Discord"], ["telegram", "Telegram"], ["gotify", "Gotify"], ["pushover", "Pushover"],
@@ -35,54 +35,68 @@ const tokens: Partial<Record<Draft["kind"], string>> = {
 
 const blank: Draft = {
   kind: "ntfy", name: "", severity: "warning", url: "", token: "", server: "", from: "", to: "", username: "", password: "",
-  chat: "", user: "", room: "",
+  chat: "", user: "", room: "", site: "",
 };
 
-/** `replacesFile`: the settings in force are those of the peers' alerts-file. */
-export function AddDialog({ replacesFile, onClose }: { replacesFile: boolean; onClose: () => void }) {
-  const [draft, setDraft] = useState(blank), { kind } = draft;
+interface Props {
+  /** The settings in force are those of the peers' alerts-file. */
+  replacesFile: boolean;
+  /** What messages call the site now. */
+  site: string;
+  start: Partial<Draft>;
+  onClose: () => void;
+}
+
+export function ReceiverDialog({ replacesFile, site, start, onClose }: Props) {
+  const [draft, setDraft] = useState({ ...blank, ...start }), { kind, editing } = draft;
   const field = <K extends keyof Draft>(key: K) => ({
     value: draft[key], onValue: (value: Draft[K]) => { setDraft((was) => ({ ...was, [key]: value })); },
   });
   const run = async () => {
-    await addReceiver(draft);
-    toast("It is added. Send a test to see that it works.");
+    await saveReceiver(draft);
+    toast(`It is ${editing ? "saved" : "added"}. Send a test to see that it works.`);
   };
   return (
-    <Dialog title="Add a receiver" onClose={onClose} action={{ label: "Add", run }}>
+    <Dialog title={editing ? `Edit ${draft.name || "the heartbeat"}` : "Add a receiver"} onClose={onClose}
+      action={{ label: editing ? "Save" : "Add", run }}>
       {replacesFile &&
         <Note tone="warn">The receivers of the peers' alerts-file are no longer told once one is added here.</Note>}
-      <Segments label="Kind" options={kinds} {...field("kind")} />
-      {kind !== "heartbeat" && (
+      {editing ? <p>Fill in what changes. An empty field keeps its value.</p>
+        : <Segments label="Kind" options={kinds} {...field("kind")} />}
+      {!editing && kind !== "heartbeat" && (
         <TextField label="Name" required pattern="[a-z0-9][a-z0-9\-]{0,62}"
-          hint="Lower-case letters, digits and dashes." {...field("name")} />
+          hint="Lower-case letters, digits and dashes." value={draft.name}
+          onValue={(name) => { field("name").onValue(name.toLowerCase()); }} />
       )}
       {kind === "mail" ? (
         <>
-          <TextField label="Server" required placeholder="smtp.example.com:587"
+          <TextField label="Server" required={!editing} placeholder="smtp.example.com:587"
             hint="Port 465 uses TLS, any other STARTTLS." {...field("server")} />
-          <TextField label="From" required placeholder="rookery@example.com" {...field("from")} />
-          <TextField label="To" required hint="Separate several addresses by commas." {...field("to")} />
+          <TextField label="From" required={!editing} placeholder="rookery@example.com" {...field("from")} />
+          <TextField label="To" required={!editing} hint="Separate several addresses by commas." {...field("to")} />
           <TextField label="User name (optional)" {...field("username")} />
           <TextField label="Password (optional)" type="password" {...field("password")} />
         </>
       ) : (
         <>
-          <TextField label="URL" type="url" required pattern="https?://.+" {...addresses[kind]} {...field("url")} />
+          <TextField label="URL" type="url" required={!editing} pattern="https?://.+" {...addresses[kind]} {...field("url")} />
           {kind !== "discord" && (
-            <TextField label={tokens[kind] ?? "Bearer token (optional)"} required={kind in tokens} type="password"
+            <TextField label={tokens[kind] ?? "Bearer token (optional)"} required={!editing && kind in tokens} type="password"
               {...field("token")} />
           )}
           {kind === "telegram" &&
-            <TextField label="Chat ID" required hint="Write to the bot first, or add it to the group." {...field("chat")} />}
-          {kind === "pushover" && <TextField label="User key" required type="password" {...field("user")} />}
+            <TextField label="Chat ID" required={!editing} hint="Write to the bot first, or add it to the group." {...field("chat")} />}
+          {kind === "pushover" && <TextField label="User key" required={!editing} type="password" {...field("user")} />}
           {kind === "matrix" && (
-            <TextField label="Room ID" required pattern="!.+" placeholder="!abc:example.com"
-              hint="The token's user has to be a member. Messages are not end-to-end encrypted." {...field("room")} />
+            <TextField label="Room ID" required={!editing} pattern="!.+" placeholder="!abc:example.com"
+              hint={"It begins with !, not #: see the room's settings, Advanced. The token's user has to be a member. " +
+                "Messages are not end-to-end encrypted."} {...field("room")} />
           )}
         </>
       )}
       {kind !== "heartbeat" && <SelectField label="It is told of" options={severities} {...field("severity")} />}
+      <TextField label="Site (optional)" placeholder={site} {...field("site")}
+        hint={`Messages to all receivers begin with [${draft.site.trim() || site}].`} />
       <p class="soft small">URLs, tokens and passwords are stored in the Secret kube-system/rookery-alerts.</p>
     </Dialog>
   );

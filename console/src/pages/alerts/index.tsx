@@ -1,6 +1,6 @@
 // Who is told of problems, and whether that works.
 
-import { BellOff, FileCog, Lock, Plus, Send, Trash2 } from "lucide-preact";
+import { BellOff, FileCog, Lock, Pencil, Plus, Send, Trash2 } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { post } from "../../api/client";
 import * as kinds from "../../api/kinds";
@@ -17,15 +17,16 @@ import { Ago, StateMark } from "../../ui/marks";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card, PageHeader } from "../../ui/page";
 import { Name, Table } from "../../ui/table";
-import { AddDialog } from "./add";
+import { ReceiverDialog } from "./add";
+import type { Draft, Kind } from "./settings";
 import { name, namespace, removeReceiver } from "./store";
 
 /** The types follow those of package alert. The heartbeat is an outlet without a name. */
 interface Outlet {
   name?: string;
-  kind: string;
+  kind: Kind;
   host: string;
-  severity?: string;
+  severity?: Draft["severity"];
   /** In nanoseconds. */
   interval?: number;
   via?: string;
@@ -59,12 +60,12 @@ export function Alerts() {
 function Administered() {
   const live = usePoll<Status>("/rookery/v1/alerts", 3), status = live.value;
   const settings = useObject(kinds.configMaps, namespace, name).value;
-  const [adding, setAdding] = useState(false), [results, setResults] = useState<Result[]>([]);
+  const [form, setForm] = useState<Partial<Draft>>(), [results, setResults] = useState<Result[]>([]);
   const test = async () => {
     setResults([]);
     setResults(await post<Result[]>("/rookery/v1/alerts/test"));
   };
-  const add = <Button look="primary" icon={Plus} onClick={() => { setAdding(true); }}>Add a receiver</Button>;
+  const add = <Button look="primary" icon={Plus} onClick={() => { setForm({}); }}>Add a receiver</Button>;
   // Settings that cannot be read are not in force, and need editing most.
   const actions = (
     <>
@@ -85,7 +86,7 @@ function Administered() {
       <Card flush>
         <Await live={live}>
           {({ receivers, heartbeat, source }) => (source
-            ? <Outlets outlets={receivers.concat(heartbeat ?? [])} editable={!!settings} /> : (
+            ? <Outlets outlets={receivers.concat(heartbeat ?? [])} editable={!!settings} edit={setForm} /> : (
             <Empty icon={BellOff} title="Nobody is told of problems" action={add}>
               Rookery can send a message to a phone, a chat, a webhook or a mailbox when a problem begins, gets worse
               and ends, also without quorum.
@@ -93,7 +94,10 @@ function Administered() {
           ))}
         </Await>
       </Card>
-      {adding && <AddDialog replacesFile={!!status?.source && settings === null} onClose={() => { setAdding(false); }} />}
+      {form && (
+        <ReceiverDialog start={form} site={status?.site ?? ""} replacesFile={!!status?.source && settings === null}
+          onClose={() => { setForm(undefined); }} />
+      )}
     </>
   );
 }
@@ -121,7 +125,7 @@ function deliveryOf({ error, waiting, lastSent }: Outlet): State {
   return lastSent ? { text: "Delivered", tone: "good" } : { text: "Nothing to send", tone: "idle" };
 }
 
-function Outlets({ outlets, editable }: { outlets: Outlet[]; editable: boolean }) {
+function Outlets({ outlets, editable, edit }: { outlets: Outlet[]; editable: boolean; edit: (start: Partial<Draft>) => void }) {
   const titleOf = (outlet: Outlet) => outlet.name ?? "Heartbeat";
   const ask = (outlet: Outlet) => {
     confirmThen({
@@ -143,8 +147,13 @@ function Outlets({ outlets, editable }: { outlets: Outlet[]; editable: boolean }
       { title: "Waiting", cell: (o) => (o.waiting > 0 ? count(o.waiting, "event") : <span class="soft">–</span>) },
       { title: "Last sent", cell: (o) =>
         (o.lastSent ? <><Ago time={o.lastSent} />{o.via && ` from ${o.via}`}</> : <span class="soft">–</span>) },
-      editable && { title: "", cell: (o) =>
-        <Button small look="quiet" icon={Trash2} label={`Remove ${titleOf(o)}`} onClick={() => { ask(o); }} /> },
+      editable && { title: "", cell: (o) => (
+        <div class="row">
+          <Button small look="quiet" icon={Pencil} label={`Edit ${titleOf(o)}`}
+            onClick={() => { edit({ editing: true, kind: o.kind, name: o.name ?? "", severity: o.severity ?? "warning" }); }} />
+          <Button small look="quiet" icon={Trash2} label={`Remove ${titleOf(o)}`} onClick={() => { ask(o); }} />
+        </div>
+      ) },
     ]} />
   );
 }

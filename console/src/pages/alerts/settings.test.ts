@@ -3,7 +3,7 @@ import { parse } from "yaml";
 import { secretKeys, withoutReceiver, withReceiver, type Draft } from "./settings";
 
 const draft: Draft = {
-  kind: "webhook", name: "chat", severity: "warning", url: "https://chat.example/hook", token: "",
+  kind: "webhook", name: "chat", severity: "warning", url: "https://chat.example/hook", token: "", site: "",
   chat: "-100", user: "key", room: "!a:example.org",
   server: "smtp.example:587", from: "r@example.org", to: "a@example.org, b@example.org", username: "", password: "",
 };
@@ -37,6 +37,15 @@ test("a service has its own field, as text or in the Secret", () => {
     expect(parse(withReceiver("", { ...draft, kind }, []).text))
       .toEqual({ receivers: [{ name: "chat", severity: "warning", [kind]: { url: { secretKey: "chat-url" }, ...own } }] });
   }
+});
+
+test("editing changes only what is filled in", () => {
+  const phone: Draft = { ...draft, kind: "ntfy", name: "phone", url: "", token: "new", site: "home" };
+  expect(() => withReceiver(before, phone, [])).toThrow("named phone already");
+  expect(() => withReceiver(before, { ...phone, name: "gone", editing: true }, [])).toThrow("no gone any more");
+  const ntfy = { url: { secretKey: "chat-url" }, token: { secretKey: "phone-token" } };
+  expect(parse(withReceiver(before, { ...phone, editing: true }, []).text))
+    .toEqual({ site: "home", receivers: [{ name: "phone", severity: "warning", ntfy }] });
 });
 
 test("removing", () => {

@@ -7,6 +7,10 @@ export type Kind = "ntfy" | "discord" | "telegram" | "gotify" | "pushover" | "ma
 /** What the form has. Only the fields of its kind count. */
 export interface Draft {
   kind: Kind;
+  /** The receiver exists, and keeps what is empty here. */
+  editing?: boolean;
+  /** The name of the whole site; empty: it stays. */
+  site: string;
   name: string;
   severity: "warning" | "critical";
   url: string;
@@ -29,7 +33,12 @@ function parsed(text: string): Document {
   return document;
 }
 
-/** The settings with one more receiver, and its credentials under keys of the Secret that are not `taken`. */
+function indexOf(document: Document, name: string | undefined): number {
+  const list = document.get("receivers");
+  return isSeq(list) ? list.items.findIndex((receiver) => isMap(receiver) && receiver.get("name") === name) : -1;
+}
+
+/** The settings with a new or changed receiver, and its credentials under keys of the Secret that are not `taken`. */
 export function withReceiver(text: string, draft: Draft, taken: string[]): { text: string; secrets: Record<string, string> } {
   const document = parsed(text), secrets: Record<string, string> = {};
   const { kind, name, severity } = draft, used = [...taken, ...secretKeys(text)];
@@ -50,10 +59,20 @@ export function withReceiver(text: string, draft: Draft, taken: string[]): { tex
     server: draft.server.trim(), from: draft.from.trim(), to: draft.to.split(",").map((to) => to.trim()).filter(Boolean),
     username: draft.username.trim() || undefined, password: hidden("password"),
   };
-  if (kind === "heartbeat") {
-    if (document.has(kind)) throw new Error("There is a heartbeat already. Remove it first.");
+  const at = indexOf(document, name);
+  if (draft.site.trim()) document.set("site", draft.site.trim());
+  if (draft.editing) {
+    const path = kind === "heartbeat" ? [kind] : ["receivers", at, kind];
+    if (!document.hasIn(path)) throw new Error(`The settings have no ${name || kind} any more. Add it again.`);
+    if (kind !== "heartbeat") document.setIn(["receivers", at, "severity"], severity);
+    for (const [key, value] of Object.entries<unknown>(way)) {
+      if (Array.isArray(value) ? value.length > 0 : value) document.setIn([...path, key], document.createNode(value));
+    }
+  } else if (kind === "heartbeat") {
+    if (document.has(kind)) throw new Error("There is a heartbeat already. Edit that one.");
     document.set(kind, document.createNode(way));
   } else {
+    if (at >= 0) throw new Error(`There is a receiver named ${name} already. Choose another name, or edit that one.`);
     if (!isSeq(document.get("receivers"))) document.set("receivers", document.createNode([]));
     document.addIn(["receivers"], document.createNode({ name, severity, [kind]: way }));
   }
@@ -63,7 +82,7 @@ export function withReceiver(text: string, draft: Draft, taken: string[]): { tex
 /** The settings without a receiver, or without the heartbeat; null if nobody would be left to tell. */
 export function withoutReceiver(text: string, name: string | undefined): string | null {
   const document = parsed(text), list = document.get("receivers"), receivers = isSeq(list) ? list.items : [];
-  const at = receivers.findIndex((receiver) => isMap(receiver) && receiver.get("name") === name);
+  const at = indexOf(document, name);
   const found = name === undefined ? document.delete("heartbeat") : at >= 0 && document.deleteIn(["receivers", at]);
   if (!found) throw new Error(`The settings have no ${name === undefined ? "heartbeat" : `receiver ${name}`} any more.`);
   return receivers.length > 0 || document.get("heartbeat") ? String(document) : null;

@@ -27,13 +27,14 @@ function textOf(settings: kinds.ConfigMap | undefined): string {
   return settings?.data?.[key] ?? "";
 }
 
-export async function addReceiver(draft: Draft): Promise<void> {
+export async function saveReceiver(draft: Draft): Promise<void> {
   const [settings, secret] = await Promise.all([stored(kinds.configMaps), stored(kinds.secrets)]);
   const { text, secrets } = withReceiver(textOf(settings), draft, Object.keys(secret?.data ?? {}));
   const fields = { data: { [key]: text } };
   await write(kinds.configMaps, settings, fields, "?dryRun=All");
   if (Object.keys(secrets).length > 0) await write(kinds.secrets, secret, { stringData: secrets });
   await write(kinds.configMaps, settings, fields);
+  await dropUnused(await stored(kinds.secrets), textOf(settings), text);
 }
 
 /** Removes a receiver, or the heartbeat, and then the credentials that only it has used. */
@@ -43,7 +44,11 @@ export async function removeReceiver(receiver: string | undefined): Promise<void
   const preconditions = { resourceVersion: settings?.metadata.resourceVersion };
   if (text === null) await remove(kinds.pathOf(kinds.configMaps, namespace, name), { preconditions });
   else await write(kinds.configMaps, settings, { data: { [key]: text } });
-  const needed = secretKeys(text ?? ""), unused = secretKeys(before).filter((k) => !needed.includes(k));
+  await dropUnused(secret, before, text ?? "");
+}
+
+async function dropUnused(secret: kinds.Stored | undefined, before: string, after: string) {
+  const needed = secretKeys(after), unused = secretKeys(before).filter((k) => !needed.includes(k));
   if (secret && unused.length > 0) {
     await write(kinds.secrets, secret, { data: Object.fromEntries(unused.map((k) => [k, null])) });
   }
