@@ -69,12 +69,17 @@ func (c *Copier) Used(ctx context.Context, peer string) (map[string]int64, error
 	return used, err
 }
 
-// times are those at which other peers' copies of a volume were up to date last.
-func (c *Copier) times(name string) map[string]time.Time {
+// Lags are the [lifecycle.Lags] of this peer, from memory.
+func (c *Copier) Lags() map[string]map[string]time.Duration {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return lifecycle.Lags(c.view())
+}
+
+// times are those at which other peers' copies of a volume were up to date last.
+func (c *Copier) times(name string) map[string]time.Time {
 	out := map[string]time.Time{}
-	for peer, lag := range lifecycle.Lags(c.view())[name] {
+	for peer, lag := range c.Lags()[name] {
 		out[peer] = time.Now().Add(-lag)
 	}
 	return out

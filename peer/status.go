@@ -67,6 +67,7 @@ func (p *Peer) composeStatus() error {
 	p.monitor = monitor.New(monitor.Config{
 		Self: name, File: filepath.Join(cfg.DataDir, "problems.json"), Changed: p.live.Subscribe(),
 		Site: p.collector.Site, Own: p.collector.Own, Shared: p.collector.Shared, Remote: p.remote.Endpoint, Log: log,
+		Lags: p.volumes.Copier.Lags,
 	})
 	legacyregistry.Registerer().MustRegister(p.monitor)
 	p.alertFeed = feed.Feed{Alerter: p.alerts, Client: client, Peers: p.live.Subscribe(), Problems: p.monitor.Changed()}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"text/tabwriter"
@@ -46,7 +47,11 @@ func printHistory(out io.Writer, all []admin.Problem) error {
 		if !p.Ended.IsZero() {
 			lasted = duration.HumanDuration(max(p.Ended.Sub(p.Since), 0))
 		}
-		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, cli.Printable(p.Severity), cli.Printable(p.What))
+		what := cmp.Or(p.Story, p.What)
+		if p.Cause != "" {
+			what = "as a result: " + what
+		}
+		fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", p.Since.Local().Format(time.DateTime), lasted, cli.Printable(p.Severity), cli.Printable(what))
 	}
 	return table.Flush()
 }

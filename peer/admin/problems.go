@@ -19,6 +19,8 @@ type Problem struct {
 	Cure   Cure   `json:"cure,omitzero"`
 	// Story is shown in place of What if a peer has failed: what runs, what has moved, and what is at risk.
 	Story string `json:"story,omitempty"`
+	// Moved is how many applications the story says have moved.
+	Moved int `json:"moved,omitempty"`
 	// Cause is the ID of the problem with a Story from which this one follows.
 	Cause string `json:"cause,omitempty"`
 	// Ends is the ID of the problem whose end this remark tells.

@@ -85,6 +85,9 @@ func (h *history) record(v verdict) error {
 			continue
 		}
 		delete(news, p.ID)
+		if tellsMore(p, *was) {
+			was.Story, was.Moved, h.dirty = p.Story, p.Moved, true
+		}
 		if p.Severity == admin.Critical && was.Severity != p.Severity { // it is remembered at its worst
 			was.Severity, was.What, was.Do, h.dirty = p.Severity, p.What, p.Do, true
 		}
@@ -103,6 +106,11 @@ func (h *history) record(v verdict) error {
 	}
 	h.file.Problems = pruned(h.file.Problems, v.At)
 	return h.write()
+}
+
+// tellsMore compares two stories of one problem. The later may tell less: a judge that restarts forgets what has moved.
+func tellsMore(p, than admin.Problem) bool {
+	return p.Moved > than.Moved || p.Story != "" && than.Story == ""
 }
 
 // write is called with mu.
@@ -162,6 +170,9 @@ func merged(all []admin.Problem) []admin.Problem {
 		have := &out[len(out)-1]
 		if have.Ended.IsZero() || !p.Ended.IsZero() && p.Ended.Before(have.Ended) {
 			have.Ended = p.Ended
+		}
+		if tellsMore(p, *have) {
+			have.Story, have.Moved = p.Story, p.Moved
 		}
 		if p.Severity == admin.Critical {
 			have.Severity, have.What, have.Do = p.Severity, p.What, p.Do

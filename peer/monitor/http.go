@@ -12,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 const (
@@ -27,11 +28,14 @@ type question struct {
 	Thorough bool     `json:"thorough,omitempty"`
 	Verdict  *verdict `json:"verdict,omitempty"` // the last one, if it is the judge who asks
 	Settled  verdict  `json:"settled"`           // the stamp of the asker's last verdict with a quorum
+	// Copies are by primary. Every peer keeps them, because the judge may be what fails.
+	Copies map[string]status.CopyTimes `json:"copies,omitempty"`
 }
 
 type answer struct {
 	Report
-	Settled *verdict `json:"settled,omitempty"` // if it is later than the asker's
+	Settled *verdict         `json:"settled,omitempty"` // if it is later than the asker's
+	Copies  status.CopyTimes `json:"copies,omitempty"`
 }
 
 // stamp is what orders verdicts.
@@ -70,7 +74,8 @@ func handle[In any](m *Monitor, mux *http.ServeMux, request string, f func(conte
 }
 
 func (m *Monitor) report(ctx context.Context, q question) any {
-	var a answer
+	m.noteCopies(m.cfg.Site(), q.Copies)
+	a := answer{Copies: m.ownCopies()}
 	if _, settled := m.verdicts(); settled.after(q.Settled) {
 		a.Settled = &settled
 	} else if q.Verdict != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 const (
@@ -63,10 +64,11 @@ func (m *Monitor) judge(ctx context.Context, thorough bool) verdict {
 func (m *Monitor) look(ctx context.Context, site Site, q question) (s sight, newer verdict) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
+	q.Copies = m.noteCopies(site, map[string]status.CopyTimes{m.cfg.Self: m.ownCopies()})
 	replies := sync.OnceValue(func() map[string]reply { return m.ask(ctx, site, q) })
 	go replies()
 	s = sight{judge: m.cfg.Self, roster: site.Peers, peers: map[string]time.Duration{}}
-	shared, quorum := m.cfg.Shared(ctx, func() Heard { return m.heard(replies()) })
+	shared, quorum := m.cfg.Shared(ctx, func() Heard { return m.heard(site, replies()) })
 	for _, p := range site.Peers {
 		r, asked := replies()[p.Name]
 		switch {
@@ -126,11 +128,13 @@ func (m *Monitor) ask(ctx context.Context, site Site, q question) map[string]rep
 }
 
 // heard sums up replies. A peer that has started since it said that it stops is back.
-func (m *Monitor) heard(replies map[string]reply) Heard {
+func (m *Monitor) heard(site Site, replies map[string]reply) Heard {
 	h := Heard{Lacks: map[string]map[string]string{}, Announced: map[string]bool{}, Digests: map[string]Digest{}}
+	copies := map[string]status.CopyTimes{}
 	for peer, r := range replies {
-		h.Lacks[peer], h.Digests[peer] = r.Lacks, r.Digest
+		h.Lacks[peer], h.Digests[peer], copies[peer] = r.Lacks, r.Digest, r.Copies
 	}
+	h.Copies = m.noteCopies(site, copies)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	maps.DeleteFunc(m.announced, func(peer string, at time.Time) bool {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/status"
 )
 
 const (
@@ -37,7 +38,8 @@ type Heard struct {
 	Lacks map[string]map[string]string
 	// Announced are the peers that said that they stop, and have not come back.
 	Announced map[string]bool
-	Digests   map[string]Digest // by peer
+	Digests   map[string]Digest           // by peer
+	Copies    map[string]status.CopyTimes // by primary, also one that has failed since
 }
 
 // Digest is the hash of a peer's state at a revision; zero: it is not known.
@@ -46,10 +48,10 @@ type Digest struct {
 	Sum      string `json:"sum"`
 }
 
-// Config is what a monitor needs. All of it is required.
+// Config is what a monitor needs. All but Lags is required.
 type Config struct {
 	Self string
-	// File keeps the history. It is written only when a problem is raised or ends.
+	// File keeps the history. It is written only when a problem is raised, has news or ends.
 	File string
 	// Site answers from memory. Changed gets a value when a peer dies or comes back.
 	Site    func() Site
@@ -58,6 +60,8 @@ type Config struct {
 	Own func(ctx context.Context, thorough bool) Report
 	// Shared finds what any peer can see, and whether there is a quorum. heard blocks until the peers have answered.
 	Shared func(ctx context.Context, heard func() Heard) (found []admin.Problem, quorum bool)
+	// Lags are the ages of the copies of this peer's volumes, by volume and peer, from memory.
+	Lags func() map[string]map[string]time.Duration
 	// Remote tells how to reach a peer.
 	Remote func(ctx context.Context, peer string) (*url.URL, http.RoundTripper, error)
 	Log    *slog.Logger
@@ -109,12 +113,13 @@ type Monitor struct {
 	began   time.Time // of the last thorough look
 
 	mu        sync.Mutex
-	current   verdict              // zero: there was none since the start
-	settled   verdict              // the last one that was made with a quorum
-	first     string               // in line
-	told      time.Time            // when a judge told this peer last, or first became so
-	due       time.Time            // of the next look, if this peer judges
-	announced map[string]time.Time // when peers said that they stop
+	current   verdict                     // zero: there was none since the start
+	settled   verdict                     // the last one that was made with a quorum
+	first     string                      // in line
+	told      time.Time                   // when a judge told this peer last, or first became so
+	due       time.Time                   // of the next look, if this peer judges
+	announced map[string]time.Time        // when peers said that they stop
+	copies    map[string]status.CopyTimes // by primary; never changed in place
 }
 
 // New reads the history. If that is damaged, it says so in the log and begins a new one.

@@ -114,8 +114,12 @@ func (w *world) start(self string) {
 	}
 	m := New(Config{
 		Self: self, File: filepath.Join(w.dir, self), Changed: changed, Site: func() Site { return w.site(self) }, Log: slog.New(slog.DiscardHandler),
+		Lags: func() map[string]map[string]time.Duration {
+			return map[string]map[string]time.Duration{"data": {"a": time.Second}}
+		},
 		Own: func(context.Context, bool) Report { return Report{Problems: found(true), Running: time.Since(started)} },
 		Shared: func(_ context.Context, heard func() Heard) ([]admin.Problem, bool) {
+			heard()
 			all, site := found(false), w.site(self)
 			for _, p := range site.Peers {
 				if p.State == admin.Dead {
@@ -371,5 +375,32 @@ func TestAConsequenceWaitsForItsCause(t *testing.T) {
 		if got := tr.see(s); raised(got[0]) != (i == 2) || raised(got[1]) != (i == 2) {
 			t.Errorf("minute %d: %+v", i, got)
 		}
+	}
+}
+
+func TestTheAgeOfCopiesOutlivesTheirPrimary(t *testing.T) {
+	for _, lost := range []string{"b", "c"} { // b judges
+		inWorld(t, func(w *world) {
+			crashed := time.Now()
+			w.crash(lost)
+			w.pass(time.Hour)
+			at := w.machines["a"].heard(w.site("a"), nil).Copies[lost]["data"]["a"]
+			if age := crashed.Sub(at); age < time.Second || age > every+2*time.Second {
+				w.t.Errorf("%s: current %s before the crash", lost, age)
+			}
+		})
+	}
+}
+
+func TestHistoryKeepsTheFullestStory(t *testing.T) {
+	h := &history{path: filepath.Join(t.TempDir(), "history")}
+	for _, p := range []admin.Problem{{}, {Story: "waits"}, {Story: "moved", Moved: 1}, {Story: "forgotten"}} {
+		if err := h.record(verdict{Quorum: true, Problems: []admin.Problem{p}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	h, _, err := openHistory(h.path)
+	if all := merged(append([]admin.Problem{{Story: "waits"}}, h.list()...)); err != nil || all[0].Story != "moved" {
+		t.Errorf("%+v, %v", all, err)
 	}
 }

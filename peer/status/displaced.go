@@ -28,9 +28,9 @@ type application struct {
 	owner
 	title, state string
 	displaced    bool     // it ran on the failed peer, or is there still
-	movedTo      []string // peers on which a replacement is ready
-	// copied is the time of the oldest copy from which its volumes went on; zero: none did. ready is when the last
-	// replacement became ready. There are never two writers, so all lost writes lie between the two.
+	movedTo      []string // peers on which a replacement is ready, sorted
+	// copied is when the copies from which its volumes went on were last current; zero: none did. ready is when
+	// the last replacement became ready. There are never two writers, so all lost writes lie between the two.
 	copied, ready time.Time
 }
 
@@ -81,6 +81,7 @@ func (in incident) application(of owner, before, now []*corev1.Pod) application 
 			in.noteCopies(&a, pod)
 		}
 	}
+	a.movedTo = slices.Compact(slices.Sorted(slices.Values(a.movedTo)))
 	return a
 }
 
@@ -120,8 +121,12 @@ func (in incident) noteCopies(a *application, pod *corev1.Pod) {
 			continue
 		}
 		if from, err := volume.ParseSnapshot(r.History[next].From.Snapshot); err == nil { // else nothing is claimed
-			if a.copied.IsZero() || from.Taken.Before(a.copied) {
-				a.copied = from.Taken
+			current := in.before.Copies[r.Name][r.History[next].Primary]
+			if from.Taken.After(current) {
+				current = from.Taken
+			}
+			if a.copied.IsZero() || current.Before(a.copied) {
+				a.copied = current
 			}
 			if ready := podutil.GetPodReadyCondition(pod.Status).LastTransitionTime.Time; ready.After(a.ready) {
 				a.ready = ready

@@ -18,7 +18,12 @@ import (
 type Snapshot struct {
 	Pods    []*corev1.Pod
 	Volumes []*corev1.PersistentVolume
+	Copies  CopyTimes // of the peer that the snapshot is kept for
 }
+
+// CopyTimes say when the copies of one peer's volumes last had all writes, by volume and by the copy's peer. A volume
+// that does not change gets no new snapshot, so only its primary knows.
+type CopyTimes map[string]map[string]time.Time
 
 // LastWorking has, by peer, the site as it was when that peer was last seen working. The pods of a lost peer are
 // deleted, so nothing else says what ran there.
@@ -31,6 +36,16 @@ func (l LastWorking) With(peers []admin.PeerInfo, now Snapshot) LastWorking {
 		if next[peer.Name] = l[peer.Name]; works(peer) {
 			next[peer.Name] = now
 		}
+	}
+	return next
+}
+
+// WithCopies returns a copy that has what each peer last reported of the copies of its volumes.
+func (l LastWorking) WithCopies(byPrimary map[string]CopyTimes) LastWorking {
+	next := LastWorking{}
+	for peer, s := range l {
+		s.Copies = byPrimary[peer]
+		next[peer] = s
 	}
 	return next
 }
@@ -49,8 +64,11 @@ func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before 
 		in := incident{peer: peer, peers: peers, now: o, before: before[peer.Name]}
 		apps := in.applications()
 		found[at].Story = opening + outcome(apps) + in.outlook()
-		for _, app := range apps { // the alert waits for the outcome of a failover
-			if app.displaced && app.state == starting {
+		for _, app := range apps {
+			if len(app.movedTo) > 0 {
+				found[at].Moved++
+			}
+			if app.displaced && app.state == starting { // the alert waits for the outcome of a failover
 				found[at].Patience = max(found[at].Patience, busyTime)
 			} else if app.displaced && app.state != running {
 				found[at].Patience = max(found[at].Patience, settleTime)
@@ -145,36 +163,35 @@ func outcome(apps []application) string {
 			clauses = append(clauses, names(some)+plural(len(some), " is ", " are ")+state)
 		}
 	}
-	for _, data := range []bool{true, false} {
-		if some := with(func(a application) bool { return len(a.movedTo) > 0 && a.copied.IsZero() != data }); len(some) > 0 {
-			clauses = append(clauses, moved(some))
+	for rest := with(func(a application) bool { return len(a.movedTo) > 0 }); len(rest) > 0; {
+		first := rest[0]
+		alike := func(a application) bool {
+			return slices.Equal(a.movedTo, first.movedTo) && a.copied.IsZero() == first.copied.IsZero()
 		}
+		clauses, rest = append(clauses, moved(with(alike))), slices.DeleteFunc(rest, alike)
 	}
 	return " " + strings.Join(clauses, "; ") + "."
 }
 
-// moved is the clause about applications of which all, or none, went on from copies of their volumes.
+// moved is the clause about applications that went to the same peers, all or none of them with copies of volumes.
 func moved(apps []application) string {
-	var to []string
 	var lost time.Duration
 	oldest, ordered := apps[0].copied, true
 	for _, a := range apps {
-		to, lost, ordered = append(to, a.movedTo...), max(lost, a.ready.Sub(a.copied)), ordered && a.ready.After(a.copied)
+		lost, ordered = max(lost, a.ready.Sub(a.copied)), ordered && a.ready.After(a.copied)
 		if a.copied.Before(oldest) {
 			oldest = a.copied
 		}
 	}
-	slices.Sort(to)
-	text := names(apps) + " moved to " + few(slices.Compact(to))
+	text := names(apps) + " moved to " + few(apps[0].movedTo)
 	switch {
 	case oldest.IsZero():
 		return text
 	case ordered && lost <= 2*time.Minute:
 		return text + " and lost at most " + roughly(lost) + " of writes"
 	}
-	// A volume that does not change is not copied, so the age of its copy would overstate the loss.
-	return text + " with the data as last copied, " + plural(len(apps), "", "the oldest ") +
-		oldest.UTC().Format("at 2006-01-02 15:04 UTC")
+	// Nothing was written for most of a long outage, so its length would overstate the loss.
+	return text + " and lost at most the writes after " + oldest.UTC().Format("2006-01-02 15:04:05 UTC")
 }
 
 func names(apps []application) string {

@@ -64,9 +64,13 @@ func TestIncidents(t *testing.T) {
 		"all is saved": {before: "blog@h1: notes@h1: web@h1 db@h3", now: "blog@h2:7s notes@h2:3s web@h3 db@h3",
 			story: "h1 is down. All 4 applications run; blog and notes moved to h2 and lost at most 7 s of writes; " +
 				"web moved to h3." + risk, follows: blog + " " + data},
-		"an idle volume": {before: "blog@h1:", now: "blog@h2:3h", follows: blog + " " + data,
-			story: "h1 is down. The one application runs; blog moved to h2 with the data as last copied, at " +
-				noon.Add(-3*time.Hour).UTC().Format("2006-01-02 15:04 UTC.") + risk},
+		"an idle volume": {before: "idle@h1:", now: "idle@h2:720h",
+			story: "h1 is down. The one application runs; idle moved to h2 and lost at most 20 s of writes." + risk},
+		"copied since the report": {before: "idle@h1:", now: "idle@h2:9s",
+			story: "h1 is down. The one application runs; idle moved to h2 and lost at most 9 s of writes." + risk},
+		"only another copy was current": {before: "idle@h1:", now: "idle@h3:3h",
+			story: "h1 is down. The one application runs; idle moved to h3 and lost at most the writes after " +
+				noon.Add(-3*time.Hour).UTC().Format("2006-01-02 15:04:05 UTC.") + risk},
 		"it had moved before": {before: "blog@h2:7s", now: "blog@h2:7s", story: "h1 is down. The one application runs." + risk},
 		"the past is unknown": {now: "blog@h2:7s", story: "h1 is down. The one application runs." + risk},
 		"a replica is left": {before: "blog@h1 blog@h2", now: "blog@? blog@h2", follows: blog,
@@ -77,8 +81,9 @@ func TestIncidents(t *testing.T) {
 			story: "h1 is down. 1 of 2 applications runs; blog is not ready." + risk},
 		"nowhere to go": {before: "blog@h1: db@h1", now: "blog@h1: db@?", follows: blog + " " + data, patience: settleTime,
 			story: "h1 is down. No application is known to run; db is not running; blog is still on a failed machine." + risk},
-		"voters to spare": {peers: dead + " h4:voter h5:voter", before: "a@h1 b@h1 c@h1 d@h1 e@h1", now: "a@h2 b@h2 c@h2 d@h2 e@h4",
-			story: "h1 is down. All 5 applications run; a, b, c and 2 more moved to h2 and h4."},
+		"voters to spare": {peers: dead + " h4:voter h5:voter", before: "a@h1 b@h1 c@h1 d@h1 e@h1 f@h1",
+			now:   "a@h4 b@h4 c@h4 d@h4 e@h4 f@h2",
+			story: "h1 is down. All 6 applications run; a, b, c and 2 more moved to h4; f moved to h2."},
 		"unfit, and votes": {peers: alive, fault: fitness.Containers, before: "blog@h1", now: "blog@h2", follows: blog,
 			story: "h1 cannot do its work: it is ill. The one application runs; blog moved to h2."},
 		"a dying disk": {peers: alive, fault: fitness.Disk,
@@ -89,7 +94,9 @@ func TestIncidents(t *testing.T) {
 		if c.fault != "" {
 			peers[0].Fault, peers[0].Fitness = fitness.Fault{Ability: c.fault, Cause: "it is ill"}, fitness.Unfit
 		}
-		last := LastWorking{}.With(peersOf(alive), Snapshot{was.Pods, was.Volumes}).With(peers, Snapshot{now.Pods, now.Volumes})
+		last := LastWorking{}.With(peersOf(alive), Snapshot{Pods: was.Pods, Volumes: was.Volumes}).
+			With(peers, Snapshot{Pods: now.Pods, Volumes: now.Volumes}).
+			WithCopies(map[string]CopyTimes{"h1": {"idle": {"h2": noon.Add(-20 * time.Second)}}})
 		found := append(Facts{Status: admin.Status{Peers: peers}}.peers(), admin.Problem{ID: blog}, admin.Problem{ID: data})
 		var cause admin.Problem
 		var follows []string

@@ -134,9 +134,14 @@ func slowUpdate(s *delivery.Source) []admin.Problem {
 	if s.Spec.MinReady != nil {
 		patience += s.Spec.MinReady.Duration
 	}
+	doing := cmp.Or(map[delivery.Phase]string{
+		delivery.Preparing: "is preparing to apply %s", delivery.Applying: "is applying %s",
+		delivery.Watching: "has applied %s, and is checking its health",
+	}[u.Phase], "is going back to the revision before %s")
 	return []admin.Problem{{
-		ID: "update", Patience: patience, Early: admin.Remark,
-		What: reasoned(fmt.Sprintf("is in the phase %s of %s", u.Phase, u.Name), u.Waiting),
+		ID: "update", Patience: patience, Early: admin.Hidden,
+		What: reasoned(fmt.Sprintf(doing, u.Name), u.Waiting),
+		Do:   "this takes longer than it should; " + syncCommand("show", s) + " shows what it waits for",
 	}}
 }
 
@@ -149,6 +154,7 @@ func waitingRevision(s *delivery.Source, now time.Time) []admin.Problem {
 	if !next.Pulled {
 		return []admin.Problem{{
 			ID: "next", Patience: pullTime, Early: admin.Remark, What: "is pulling the images of " + next.Name,
+			Do: "wait; if it takes too long, check the connection to the registry",
 		}}
 	}
 	if w, err := window.Parse(s.Spec.Window); s.Spec.Window != "" && err == nil && !w.Open(now) && !next.Urgent {

@@ -21,7 +21,7 @@ func TestSources(t *testing.T) {
 		"status: {failures: [{step: Undo, revision: v2}]}":    "undo|critical||0s|cannot undo v2",
 		"status: {failures: [{step: New, message: why}]}":     "new|||0s|fails at the step New: why",
 		"status: {rejected: {name: v2, reason: r, data: d}}":  "rejected|||0s|has undone v2: r; d",
-		"status: {update: {name: v2, phase: Watching}}":       "update||remark|22m0s|is in the phase Watching of v2",
+		"status: {update: {name: v2, phase: Watching}}":       "update||hidden|22m0s|has applied v2, and is checking its health",
 		"status: {next: {name: v2}}":                          "next||remark|2h0m0s|is pulling the images of v2",
 		"status: {next: {name: v2, pulled: true}}":            "next||hidden|10m0s|has v2 ready, and does not apply it",
 		"spec: {hold: stocktaking}, status: {next: {}}":       "hold|remark||0s|is on hold: stocktaking",

@@ -68,7 +68,8 @@ function Details({ machine }: { machine: Machine }) {
 /** The machine's problems, and what would not survive its loss. */
 function Troubles({ name }: { name: string }) {
   const status = useStatus().value;
-  const problems = status?.problems?.filter(({ object: o }) => o?.name === name && ["Peer", "Node"].includes(o.kind)) ?? [];
+  const problems = status?.problems?.filter(({ object: o, cause }) =>
+    (o?.name === name && ["Peer", "Node"].includes(o.kind)) || cause?.startsWith(`peer/${name}/`)) ?? [];
   const risks = status?.survival?.risks?.filter((risk) => risk.peer === name) ?? [];
   return (
     <>

@@ -26,7 +26,7 @@ export function Problems() {
           return (
             <>
               <Card title="Now" flush actions={elsewhere > 0 && <span class="soft">{elsewhere} more in other namespaces</span>}>
-                <ProblemList problems={problems} />
+                <ProblemList stories problems={problems} />
                 {problems.length === 0 && <Empty icon={CircleCheck} title={`Nothing is wrong${scopeOf(chosen)}`} />}
               </Card>
               {remarks.length > 0 && <Card title="Worth knowing" flush><ProblemList problems={remarks} /></Card>}
@@ -53,10 +53,10 @@ function Past({ namespace }: { namespace: string }) {
             <>
               <div class="card-body"><Weeks history={history} founded={founded} /></div>
               <Table label="Past problems" rowKey={(p) => `${p.id ?? p.what} ${p.since ?? ""}`}
-                rows={history.filter((p) => p.ended && matches(filter, p.what, p.id, severityOf(p))).reverse()}
+                rows={history.filter((p) => p.ended && matches(filter, p.what, p.story, p.id, severityOf(p))).reverse()}
                 empty={<Empty icon={History} title={filter ? "No past problem matches" : "No problem has come and gone"} />}
                 columns={[
-                  { title: "Problem", cell: (p) => <Prose text={p.what} /> },
+                  { title: "Problem", cell: (p) => <Prose text={p.story ?? (p.cause ? `As a result: ${p.what}` : p.what)} /> },
                   { title: "Severity", sort: severityOf, cell: (p) => <Badge tone={tones[severityOf(p)]}>{severityOf(p)}</Badge> },
                   { title: "Object", cell: (p) => <ObjectLink object={p.object} /> },
                   { title: "Began", numeric: true, sort: (p) => p.since ?? "", cell: (p) => p.since && moment(p.since) },

@@ -5,17 +5,23 @@ import { useRights } from "../../api/rights";
 import { user } from "../../api/session";
 import type { Problem, Reference } from "../../api/site";
 import { choose, namespace } from "../../frame/place";
-import { linkTo } from "../../model/links";
+import { crashesLink, linkTo } from "../../model/links";
 import { ButtonLink } from "../../ui/button";
 
 export function Leads({ problem: { object, what, do: advice, ended } }: { problem: Problem }) {
   if (ended) return null;
   if (object && Object.hasOwn(kinds.workloads, object.kind)) return <Links object={object} what={what} advice={advice} />;
   const page = pages.find(({ command, admin }) => command.test(advice) && (!admin || user.value?.admin));
-  if (!page) return null;
+  if (!page) return <CrashesLead text={what} />;
   // Lists show the chosen namespace, and the overview has the problems of all.
   const widen = () => { if (namespace.peek() && object?.namespace) choose(object.namespace); };
   return <span onClick={widen}><ButtonLink small href={page.href}>{page.text}</ButtonLink></span>;
+}
+
+/** Leads to the application whose crashes a Source's message speaks of, if it does. */
+export function CrashesLead({ text }: { text: string }) {
+  const href = crashesLink(text);
+  return href ? <ButtonLink small href={href}>Show crashes</ButtonLink> : null;
 }
 
 const pages = [

@@ -12,21 +12,21 @@ import "./problems.css";
 
 const icons = { critical: CircleAlert, warning: TriangleAlert, remark: Info };
 
-/** Problems with their objects and cures, the gravest first. For a flush Card. */
-export function ProblemList({ problems }: { problems: readonly Problem[] }) {
+/** Problems with their objects and cures, the gravest first. For a flush Card. `stories`: a failed machine has its story. */
+export function ProblemList({ problems, stories }: { problems: readonly Problem[]; stories?: boolean }) {
   return (
     <ul class="plain">
       {byCause(problems).map((problem) =>
-        <Item key={problem.id ?? problem.what} problem={problem} follows={!!causeOf(problem, problems)} />)}
+        <Item key={problem.id ?? problem.what} problem={problem} stories={!!stories} follows={!!causeOf(problem, problems)} />)}
     </ul>
   );
 }
 
 /** For the page of what they are about. Without problems there is no card. */
 export const ProblemCard = ({ problems }: { problems: readonly Problem[] }) =>
-  problems.length > 0 && <Card title="Problems" flush><ProblemList problems={problems} /></Card>;
+  problems.length > 0 && <Card title="Problems" flush><ProblemList stories problems={problems} /></Card>;
 
-function Item({ problem, follows }: { problem: Problem; follows: boolean }) {
+function Item({ problem, stories, follows }: { problem: Problem; stories: boolean; follows: boolean }) {
   const severity = severityOf(problem), Icon = icons[severity];
   return (
     <li class={`problem ${tones[severity]}${follows ? " problem-follows" : ""}`}>
@@ -39,6 +39,7 @@ function Item({ problem, follows }: { problem: Problem; follows: boolean }) {
           {problem.since && <span class="soft">for <Ago time={problem.since} bare /></span>}
         </div>
         <p class="problem-what"><Prose text={problem.what} /></p>
+        {stories && problem.story && <p>{problem.story}</p>}
         {problem.do && <p class="soft">What to do: <Prose text={problem.do} /></p>}
       </div>
       <div class="row problem-actions"><Leads problem={problem} /><Cure problem={problem} /></div>

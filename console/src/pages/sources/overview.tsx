@@ -8,6 +8,7 @@ import { Button } from "../../ui/button";
 import { Ago, Badge } from "../../ui/marks";
 import { Empty, Note, Prose } from "../../ui/notes";
 import { Card, Facts } from "../../ui/page";
+import { CrashesLead } from "../problems/leads";
 import { syncSource, useMayChange } from "./actions";
 import { EditDialog } from "./edit";
 import { historyOf, originOf, reasonOf, sourceState, type Entry, type Source } from "./model";
@@ -43,7 +44,9 @@ function Condition({ source }: { source: Source }) {
     : again && <Button small onClick={() => syncSource(namespace, name, { retry: true })}>Try again…</Button>);
   return (
     <>
-      {tone !== "good" && <Note tone={tone} title={text} action={allowPorts ? <div class="row">{allowPorts}{action}</div> : action}><Prose text={detail} /></Note>}
+      {tone !== "good" && <Note tone={tone} title={text} action={allowPorts ? <div class="row">{allowPorts}{action}</div> : action}>
+        <Prose text={detail} /> <CrashesLead text={detail} />
+      </Note>}
       {failures.slice(reason === "Failing" ? 1 : 0).map((failure) => (
         <Note key={failure.step} tone="bad"
           title={<>The step {failure.step} has failed for <Ago bare time={failure.since} /></>}>
