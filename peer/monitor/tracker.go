@@ -119,14 +119,22 @@ func (t tracker) note(p admin.Problem, s sight) {
 	e.raised = e.raised && p.Severity != admin.Remark
 }
 
-// blame puts under the story of an unfit peer what that reports of itself, which [status.Incidents] does not see.
+// blame puts under the story of a failed peer what the peers report of themselves, which [status.Incidents] does not see.
 func (t tracker) blame(s sight) {
 	for peer := range s.peers {
-		if unfit := t[admin.PeerID(peer, admin.Unfit)]; unfit != nil && unfit.Story != "" {
-			of := admin.PeerID(peer, "")
-			for _, id := range []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer} {
+		of := admin.PeerID(peer, "")
+		if unfit := t[of+admin.Unfit]; unfit != nil && unfit.Story != "" {
+			own := []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer}
+			for id, e := range t {
+				if slices.Contains(own, id) || strings.HasPrefix(id, of+"trial/") {
+					e.Cause = unfit.ID
+				}
+			}
+		}
+		if away := t[of+admin.Away]; away != nil && away.Story != "" && t["backup/on/"+peer] != nil {
+			for _, id := range []string{"backup/on/" + peer, "backup/schedule"} {
 				if t[id] != nil {
-					t[id].Cause = unfit.ID
+					t[id].Cause = away.ID
 				}
 			}
 		}

@@ -30,7 +30,7 @@ type application struct {
 	displaced    bool     // it ran on the failed peer, or is there still
 	movedTo      []string // peers on which a replacement is ready, sorted
 	// copied is when the copies from which its volumes went on were last current; zero: none did. ready is when
-	// the last replacement became ready. There are never two writers, so all lost writes lie between the two.
+	// the last replacement ran. There are never two writers, so all lost writes lie between the two.
 	copied, ready time.Time
 }
 
@@ -128,9 +128,20 @@ func (in incident) noteCopies(a *application, pod *corev1.Pod) {
 			if a.copied.IsZero() || current.Before(a.copied) {
 				a.copied = current
 			}
-			if ready := podutil.GetPodReadyCondition(pod.Status).LastTransitionTime.Time; ready.After(a.ready) {
+			if ready := runningSince(pod); ready.After(a.ready) {
 				a.ready = ready
 			}
 		}
 	}
+}
+
+// runningSince is the earliest time at which a ready pod is known to have run. Its readiness begins anew with each failed probe.
+func runningSince(pod *corev1.Pod) time.Time {
+	since := podutil.GetPodReadyCondition(pod.Status).LastTransitionTime.Time
+	for _, c := range pod.Status.ContainerStatuses {
+		if r := c.State.Running; r != nil && !r.StartedAt.IsZero() && r.StartedAt.Time.Before(since) {
+			since = r.StartedAt.Time
+		}
+	}
+	return since
 }

@@ -86,13 +86,14 @@ func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before 
 
 // openingOf is the ID of the problem that tells a peer's story, and the first sentence; empty: it has none.
 func openingOf(peer admin.PeerInfo) (id, text string) {
+	cause, _, _ := strings.Cut(peer.Fault.Cause, ": ") // an error's text would push the outcome off the screen
 	switch down := peer.State == admin.Dead || peer.State == admin.Left; {
 	case down && peer.Fault.Ability != "":
-		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, peer.Fault.Cause)
+		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s is down; before that, %s.", peer.Name, cause)
 	case down:
 		return admin.PeerID(peer.Name, admin.Away), peer.Name + " is down."
 	case peer.Fitness == fitness.Unfit:
-		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, peer.Fault.Cause)
+		return admin.PeerID(peer.Name, admin.Unfit), fmt.Sprintf("%s cannot do its work: %s.", peer.Name, cause)
 	}
 	return "", ""
 }
@@ -250,4 +251,14 @@ func (in incident) consequences(apps []application) map[string]bool {
 		}
 	}
 	return ids
+}
+
+// WithoutQuorum puts the problems whose cure is a promotion under the lost quorum, which has to be cured first.
+func WithoutQuorum(found []admin.Problem) {
+	for i, p := range found {
+		if strings.Contains(p.Do, "rookery volumes promote") {
+			found[i].Cause, found[i].Cure = admin.QuorumID, admin.Cure{}
+			found[i].Do = "restore the quorum first: no volume fails over without one"
+		}
+	}
 }

@@ -46,8 +46,9 @@ func (f Facts) peers() (all []admin.Problem) {
 		switch peer.State {
 		case admin.Dead, admin.Left:
 			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
-			away.Do = "check its power, cable and `systemctl status rookery`; " +
-				"if it is gone for good: `rookery peers remove " + peer.Name + "`"
+			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Status.Quorum {
+				away.Do += "; if it is gone for good: `rookery peers remove " + peer.Name + "`"
+			}
 			all = append(all, away)
 		case admin.Suspect:
 			away.What, away.Do = fmt.Sprintf("peer %s answers only intermittently",

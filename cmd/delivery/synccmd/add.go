@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 func addCommand(s *session) *cobra.Command {
@@ -57,6 +58,11 @@ For an SSH URL without --ssh-key, a deploy key is made and printed. The command 
 		if source.Spec.Directory != nil && source.Namespace != delivery.SiteNamespace {
 			return errors.New("only a source of the site may read a directory: leave out the namespace, and limit its " +
 				"rights with --service-account")
+		}
+		if allowed, err := published.ParseAllowance(strings.Join(*ports, ",")); err != nil {
+			return err
+		} else if dryRun && len(allowed) > 0 {
+			fmt.Fprintf(c.ErrOrStderr(), "Its namespace also needs the annotation %s=%s.\n", published.AllowAnnotation, allowed)
 		}
 		if dryRun {
 			return printSource(c, source)

@@ -127,6 +127,8 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		found = status.Incidents(found, f.Status.Peers, objects, c.working.WithCopies(h.Copies))
+	} else if !quorum {
+		status.WithoutQuorum(found)
 	}
 	return found, quorum
 }
