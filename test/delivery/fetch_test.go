@@ -90,7 +90,7 @@ services:
 	serveRegistry(t, reg)
 	pushVersion(t, reg, "pins", "first")
 	repository := newRepository(t, "pins", map[string]string{"compose.yaml": file})
-	// ADD
+	site{cluster, t, "pins", "h1"}.add(git, repository.HTTPS, "main", "--min-ready", "0s")
 	runs := func(want string) {
 		t.Helper()
 		labtest.Shows(t, cluster.Lab, labtest.Patience, "h1", "rookery -n pins exec deploy/app -- /busybox cat /version", want)
@@ -99,9 +99,11 @@ services:
 	for _, host := range []string{"h1", "h2", "h3"} {
 		cluster.Sh(t, host, "podman pull 10.77.0.100:5000/private/app:pins")
 	}
-	cluster.Sh(t, "h1", "rookery sync now pins/pins && rookery -n pins delete pods --all")
+	cluster.Sh(t, "h1", "rookery sync now pins/pins")
+	cluster.Sh(t, "h1", "rookery -n pins delete pods --all")
 	runs("=first")
 	repository.push("main", map[string]string{"compose.yaml": file + "    deploy: {labels: {rookery.io/image-updates: always}}"})
+	cluster.Sh(t, "h1", "rookery sync now pins/pins")
 	runs("=second")
 }
 
