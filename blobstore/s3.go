@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
@@ -159,6 +160,9 @@ func (s *S3) explain(do string, err error) error {
 	}
 	if errors.Is(err, http.ErrSchemeMismatch) {
 		return fmt.Errorf("the server of bucket %s does not use TLS: begin its endpoint with http://", s.bucket)
+	}
+	if dial, is := errors.AsType[*net.OpError](err); is && dial.Op == "dial" {
+		return fmt.Errorf("the server of bucket %s cannot be reached: check its endpoint and the network (%w)", s.bucket, dial)
 	}
 	var answer minio.ErrorResponse
 	if !errors.As(err, &answer) {

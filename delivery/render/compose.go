@@ -55,8 +55,23 @@ func (u *unit) buildProject(ctx context.Context) error {
 		u.warn("%s: %s have profiles, so their files and images are left out: set the variable %s to have them",
 			u.file, strings.Join(disabled, ", "), consts.ComposeProfiles)
 	}
+	p.warnOfShadowed(model)
 	u.project = model
 	return nil
+}
+
+// warnOfShadowed names the variables that a service with an env file has with another value. As those of a shell, they
+// do not override such a file.
+func (p *project) warnOfShadowed(model *types.Project) {
+	for _, service := range model.ServiceNames() {
+		s := model.Services[service]
+		for _, name := range slices.Sorted(maps.Keys(p.Variables)) {
+			if value := s.Environment[name]; len(s.EnvFiles) > 0 && value != nil && !strings.Contains(*value, p.Variables[name]) {
+				p.warn("%s: the service %s has %s from the files, not from the Source's variable: "+
+					"to use that, write `%[3]s: ${%[3]s}` under its environment", p.file, service, name)
+			}
+		}
+	}
 }
 
 func (p *project) model(ctx context.Context) (*types.Project, error) {

@@ -250,7 +250,9 @@ func TestObjects(t *testing.T) {
 
 		"no room elsewhere": {func(o *Objects) { o.Nodes[1].Status.Allocatable["memory"] = resource.MustParse("500Mi") },
 			"deployment/shop/web/survival warning remark: the loss of a: no other machine has room for it (b has too little memory)"},
-		"the only stick": {func(o *Objects) { o.Pods[0].Spec.Containers[0].Resources.Requests["devic.es/serial"] = resource.MustParse("1") },
+		"the only stick": {func(o *Objects) {
+			o.Pods[0].Spec.Containers[0].Resources.Requests["devic.es/serial"] = resource.MustParse("1")
+		},
 			"deployment/shop/web/survival remark remark: no other machine has the device devic.es/serial"},
 		"room for one of two": {func(o *Objects) {
 			pod, d := o.Pods[0].DeepCopy(), o.Deployments[0].DeepCopy()

@@ -89,7 +89,9 @@ func firstPlaced(a, b *corev1.Pod) int {
 func (c comparison) soleDevice(pod *corev1.Pod) corev1.ResourceName {
 	requests := resource.PodRequests(pod, resource.PodResourcesOptions{})
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
-		has := func(n *corev1.Node) bool { return n.Name != pod.Spec.NodeName && !new(n.Status.Allocatable[name]).IsZero() }
+		has := func(n *corev1.Node) bool {
+			return n.Name != pod.Spec.NodeName && !new(n.Status.Allocatable[name]).IsZero()
+		}
 		if strings.Contains(string(name), "/") && !new(requests[name]).IsZero() && !slices.ContainsFunc(c.Nodes, has) {
 			return name
 		}

@@ -90,7 +90,7 @@ services:
 	serveRegistry(t, reg)
 	pushVersion(t, reg, "pins", "first")
 	repository := newRepository(t, "pins", map[string]string{"compose.yaml": file})
-	site{cluster, t, "pins", "h1"}.add(git, repository.HTTPS, "main", "--min-ready", "0s")
+	site{&cluster, t, "pins", "h1"}.add(git, repository.HTTPS, "main", "--min-ready", "0s")
 	runs := func(want string) {
 		t.Helper()
 		labtest.Shows(t, cluster.Lab, labtest.Patience, "h1", "rookery -n pins exec deploy/app -- /busybox cat /version", want)

@@ -36,7 +36,8 @@ export function valuesOf(all: Variable[], secret: boolean): Record<string, strin
   return Object.fromEntries(filled(all).filter((v) => v.secret === secret).map((v) => [v.name, v.value]));
 }
 
-export const aboutVariables = "They fill in ${site.NAME}, and are the .env of a Compose file. Viewers see those that are not secret.";
+export const aboutVariables =
+  "They fill in ${site.NAME} and Compose's ${NAME}, and stand in for a .env that is not in Git. Viewers see those that are not secret.";
 
 /** Takes the branch and the directory out of the address of a page of GitHub, GitLab or Gitea. */
 export function unpacked(typed: Repository): Repository {

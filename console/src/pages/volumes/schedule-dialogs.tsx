@@ -76,7 +76,10 @@ function Edit({ schedule: was, close }: Closing & { schedule: Schedule }) {
         </>
       )}
       {!was.site && <Passphrase file={new TextEncoder().encode(`${passphrase}\n`)} />}
-      {!was.site && <CheckField label="I have stored the passphrase outside the cluster" {...field("kept")} />}
+      {!was.site && (
+        <CheckField label="I have stored the passphrase outside the cluster" {...field("kept")}
+          hint={`The one that begins with ${passphrase.slice(0, 4)}. Any other, from an earlier try, is not valid.`} />
+      )}
     </Dialog>
   );
 }
