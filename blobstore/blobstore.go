@@ -51,7 +51,7 @@ func Open(address string) (Store, error) {
 	}
 	if host, dir, remote := strings.Cut(address, ":/"); remote && !strings.Contains(host, "/") {
 		if _, err := os.Stat(address); err != nil {
-			return nil, fmt.Errorf("%s is on another machine: run this on %s, with the path /%s", address, host, dir)
+			return nil, fmt.Errorf("%s is not a local path: run this on %s, with the path /%s", address, host, dir)
 		}
 	}
 	return Directory(address), nil

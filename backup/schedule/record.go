@@ -26,7 +26,8 @@ type record struct {
 	Last time.Time `json:"last,omitzero"`
 	// Whole is the name of the newest backup that has all that it was to have; "": that is not known.
 	Whole string `json:"whole,omitempty"`
-	// WithVolumes is the newest whole one that has the files of volumes. Later ones without them do not replace it.
+	// WithVolumes is the newest whole one that has the files of volumes. Later ones without them replace neither it
+	// nor an earlier one, which may be the newest such at another destination.
 	WithVolumes string `json:"withVolumes,omitempty"`
 	// Incomplete counts the backups since the newest whole one.
 	Incomplete int `json:"incomplete,omitempty"`
@@ -54,7 +55,7 @@ func (r record) outdated(old []string) (all []string) {
 		return nil // which of them is whole is not known
 	}
 	for _, name := range old {
-		if name != r.Whole && name != r.WithVolumes {
+		if name != r.Whole && (name > r.WithVolumes || r.Whole == r.WithVolumes) {
 			all = append(all, name)
 		}
 	}

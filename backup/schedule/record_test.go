@@ -54,6 +54,7 @@ func TestOutdatedBackups(t *testing.T) {
 		r    record
 		want []string
 	}{
+		"later ones have no volumes":          {record{Whole: "e", WithVolumes: "b2"}, []string{"c"}},
 		"the newest is whole":                 {record{Whole: "e"}, old},
 		"the newest whole one is old":         {record{Whole: "b", Lacks: "x"}, []string{"a", "c"}},
 		"which one is whole nobody remembers": {record{Lacks: "x"}, nil},

@@ -69,7 +69,7 @@ func listBackups(ctx context.Context, args []string) (store string, all []listed
 	case site.Error != "":
 		err = fmt.Errorf("list %s: %s", site.To, site.Error)
 	case err == nil && site.To == "":
-		err = errors.New("backups are not set up: name a directory or a bucket, or run `rookery backup schedule DESTINATION`")
+		err = errors.New("the peer knows no destination of backups: name a directory or a bucket, or see `rookery backup schedule`")
 	}
 	return site.To, site.Items, err
 }

@@ -67,7 +67,7 @@ func TestCompose(t *testing.T) {
 		{name: "variables stand in for .env, in its place among the env files", items: "project/site",
 			options: Options{Variables: map[string]string{"A": "p$w'd #", "B": "1", "C": "1", "COMPOSE_PROFILES": "x"}},
 			files:   files{c: service("env_file: [.env, b.env], environment: {C: own}"), "b.env": "B=later"},
-			has:     []string{`"environment":{"A":"p$w'd #","B":"later","C":"own"}`}, warns: "has B from the files"},
+			has:     []string{`"environment":{"A":"p$w'd #","B":"later","C":"own"}`}, warning: "has B from the files"},
 		{name: "neither .env nor variables", files: files{c: service("env_file: .env")}, fails: "to the Source as variables"},
 		{name: "another missing env file", files: files{c: service("env_file: a.env")}, fails: "a.env is not among the files"},
 		{name: "an optional env file", files: files{c: service("env_file: [{path: .env, required: false}]")}, items: "project/site"},

@@ -253,10 +253,10 @@ func (in incident) consequences(apps []application) map[string]bool {
 	return ids
 }
 
-// WithoutQuorum puts the problems whose cure is a promotion under the lost quorum, which has to be cured first.
+// WithoutQuorum puts the problems whose cure is a failover under the lost quorum, which has to be cured first.
 func WithoutQuorum(found []admin.Problem) {
 	for i, p := range found {
-		if strings.Contains(p.Do, "rookery volumes promote") {
+		if strings.Contains(p.Do, "rookery volumes promote") || strings.Contains(p.Do, "to fail over") {
 			found[i].Cause, found[i].Cure = admin.QuorumID, admin.Cure{}
 			found[i].Do = "restore the quorum first: no volume fails over without one"
 		}

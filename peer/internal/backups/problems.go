@@ -28,7 +28,7 @@ func (s *Site) Problems() []admin.Problem {
 		return []admin.Problem{{
 			ID:   "backup/on/" + owner,
 			What: fmt.Sprintf("backups can be neither made nor restored: they are on %s, which is down or was removed", owner),
-			Do:   "bring " + owner + " back; or move its disk to another peer, and run `rookery backup schedule PEER:/PATH`",
+			Do:   "unless " + owner + " comes back, move its disk to another peer, and run `rookery backup schedule PEER:/PATH`",
 		}}
 	}
 	return nil

@@ -99,7 +99,8 @@ func (s *Site) leftBehind(was, p plan) (warnings []string) {
 			"the peers' configuration. Keep their key file and password for the earlier backups.")
 	}
 	if was.To != "" && was.To != p.To {
-		warnings = append(warnings, fmt.Sprintf("Earlier backups stay in %s, and are no longer listed or expired.", was.To))
+		warnings = append(warnings, fmt.Sprintf("Earlier backups are not moved from %s. Only those in %s are listed, "+
+			"and count towards the %d that are kept.", was.To, p.To, p.Keep))
 	}
 	if was.Restic != "" && was.Restic != p.Restic {
 		warnings = append(warnings, fmt.Sprintf("The volumes of earlier backups stay in %s. To get them back, use "+

@@ -175,7 +175,7 @@ func TestTheScheduleGoesBeforeTheConfiguration(t *testing.T) {
 	own := schedule.Settings{To: "/mnt/old", Every: time.Hour, Keep: 90}
 	w := newWorld(t, own)
 	s, err := w.on("h1").ChangeBackupSchedule(t.Context(), admin.BackupChange{To: "h2:" + t.TempDir(), Key: []byte("correct horse")})
-	if err != nil || !s.Site || s.Keep != 90 || !strings.Contains(fmt.Sprint(s.Warnings), "stay in /mnt/old") {
+	if err != nil || !s.Site || s.Keep != 90 || !strings.Contains(fmt.Sprint(s.Warnings), "not moved from /mnt/old") {
 		t.Errorf("%+v, %v", s, err)
 	}
 	other, _ := w.sites["h1"].open(plan{To: "h2:" + t.TempDir()})
