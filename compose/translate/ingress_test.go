@@ -156,7 +156,7 @@ func TestAnOpenRouterDoesNotGetWhatTraefikProtects(t *testing.T) {
 
 func TestHostsOfTheExtension(t *testing.T) {
 	site := threePeers()
-	site.Images = map[string]compose.Image{"a": {Reference: "x", Ports: []int32{2283, 9090}}, "c": {Reference: "x"}}
+	site.Images = map[string]compose.Image{"a": {Reference: "x", Ports: []int32{2283, 9090}}, "c": {ID: "1", Reference: "x"}}
 	o := translatedAt(t, site, `services:
   a: {image: x, x-rookery: {hosts: photos.home.arpa}}
   b: {image: x, x-rookery: {hosts: [b.example], port: 8080, acme: true}}

@@ -90,7 +90,7 @@ services:
 	serveRegistry(t, reg)
 	pushVersion(t, reg, "pins", "first")
 	repository := newRepository(t, "pins", map[string]string{"compose.yaml": file})
-	// ADD
+	site{&cluster, t, "pins", "h1"}.add(git, repository.HTTPS, "main", "--interval", "1s", "--min-ready", "1s")
 	runs := func(want string) {
 		t.Helper()
 		labtest.Shows(t, cluster.Lab, labtest.Patience, "h1", "rookery -n pins exec deploy/app -- /busybox cat /version", want)
@@ -103,6 +103,7 @@ services:
 	runs("=first")
 	repository.push("main", map[string]string{"compose.yaml": file + "    deploy: {labels: {rookery.io/image-updates: always}}"})
 	runs("=second")
+	cluster.Sh(t, "h1", "rookery delete namespace pins --wait=false")
 }
 
 func serveRegistry(t *testing.T, reg *registry.Registry) {
