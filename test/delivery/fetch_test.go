@@ -90,7 +90,7 @@ services:
 	serveRegistry(t, reg)
 	pushVersion(t, reg, "pins", "first")
 	repository := newRepository(t, "pins", map[string]string{"compose.yaml": file})
-	site{&cluster, t, "pins", "h1"}.add(git, repository.HTTPS, "main", "--min-ready", "0s")
+	site{&cluster, t, "pins", "h1"}.add(git, repository.HTTPS, "main", "--interval", "1s", "--min-ready", "1s")
 	runs := func(want string) {
 		t.Helper()
 		labtest.Shows(t, cluster.Lab, labtest.Patience, "h1", "rookery -n pins exec deploy/app -- /busybox cat /version", want)
@@ -105,6 +105,7 @@ services:
 	repository.push("main", map[string]string{"compose.yaml": file + "    deploy: {labels: {rookery.io/image-updates: always}}"})
 	cluster.Sh(t, "h1", "rookery sync now pins/pins")
 	runs("=second")
+	cluster.Sh(t, "h1", "rookery delete namespace pins --wait=false")
 }
 
 func serveRegistry(t *testing.T, reg *registry.Registry) {
