@@ -66,7 +66,9 @@ func TestUpdates(t *testing.T) {
 	ways := map[string]struct{ host, url string }{
 		"the Service's address": {"h1", "http://" + service + "/"}, "a NodePort": {"h2", "http://" + shared.Hosts[1].IP + ":30085/"}, "the Ingress": {"h3", "http://127.0.0.1/"},
 	}
-	all := shared.StartLoad(t, "h2", "http://"+service+"/", 50, 30*time.Second)
+	// Shares are exact among all connections that a peer balances, and not for one of two clients that take turns.
+	// So this load is on h3, whose measured client goes through the proxy, which counts for itself.
+	all := shared.StartLoad(t, "h3", "http://"+service+"/", 50, 30*time.Second)
 
 	// share is the part of the answers that the version which is being tried gives, in percent.
 	tried := func() string {
