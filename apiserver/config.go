@@ -101,6 +101,8 @@ type Config struct {
 	ImagePins admission.ImagePins
 	// ClassProblem says why the claims of a StorageClass get no volume; who creates it is warned. It may be nil.
 	ClassProblem func(*storagev1.StorageClass) error
+	// AttributesProblem is the same for a VolumeAttributesClass.
+	AttributesProblem func(*storagev1.VolumeAttributesClass) error
 	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
 	SettingsProblem func(namespace, name string, data map[string]string) error
 	// OwnKinds validate the custom resources that Rookery defines itself. It may be nil.

@@ -20,6 +20,7 @@ import (
 	capacity "k8s.io/kubernetes/pkg/registry/storage/csistoragecapacity/storage"
 	storageclass "k8s.io/kubernetes/pkg/registry/storage/storageclass/storage"
 	attachment "k8s.io/kubernetes/pkg/registry/storage/volumeattachment/storage"
+	attributes "k8s.io/kubernetes/pkg/registry/storage/volumeattributesclass/storage"
 )
 
 // cluster builds the groups that describe where and through what things run.
@@ -49,6 +50,7 @@ func (b *builder) cluster(events rest.Storage) []group {
 			"csidrivers":           drivers.CSIDriver,
 			"csistoragecapacities": capacities.CSIStorageCapacity,
 			"volumeattachments":    attachments.VolumeAttachment, "volumeattachments/status": attachments.Status,
+			"volumeattributesclasses": one(b, attributes.NewREST),
 		})},
 	}
 }

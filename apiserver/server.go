@@ -124,7 +124,7 @@ func (s *Server) build() error {
 		},
 		Services: serviceResolver{s.client}, UnreachableSeconds: s.cfg.TolerationSeconds, KubernetesVersion: s.cfg.KubernetesVersion, Life: s.life,
 		IngressProblems: s.cfg.IngressProblems, UpdateProblem: s.cfg.UpdateProblem, SettingsProblem: s.cfg.SettingsProblem,
-		OwnKinds: s.cfg.OwnKinds, Normalizers: s.cfg.Normalizers,
+		OwnKinds: s.cfg.OwnKinds, Normalizers: s.cfg.Normalizers, AttributesProblem: s.cfg.AttributesProblem,
 		ValueProblem: s.cfg.ValueProblem, ClassProblem: s.cfg.ClassProblem, ImagePins: s.cfg.ImagePins,
 		Site: s.cfg.Site,
 	})

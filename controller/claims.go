@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/controller/volume/persistentvolume"
 	"k8s.io/kubernetes/pkg/controller/volume/pvcprotection"
 	"k8s.io/kubernetes/pkg/controller/volume/pvprotection"
+	"k8s.io/kubernetes/pkg/controller/volume/vacprotection"
 )
 
 // bindingResync is upstream's default.
@@ -24,6 +25,8 @@ func claimControllers() []controller {
 		{name: "persistentvolume-binder", user: "persistent-volume-binder", run: runBinder, rare: rare(claimsOf, volumesOf)},
 		{name: "persistentvolumeclaim-protection", user: "pvc-protection-controller", run: runClaimProtection, rare: rare(claimsOf)},
 		{name: "persistentvolume-protection", user: "pv-protection-controller", run: runVolumeProtection, rare: rare(volumesOf)},
+		{name: "volumeattributesclass-protection", user: "volumeattributesclass-protection-controller", run: runAttributesProtection,
+			rare: rare(attributesOf)},
 		{name: "ephemeral-volume", user: "ephemeral-volume-controller", run: runEphemeralClaims, rare: rare(podsOf), counts: wantsEphemeralClaim},
 	}
 }
@@ -54,6 +57,18 @@ func runClaimProtection(ctx context.Context, e *env) error {
 
 func runVolumeProtection(ctx context.Context, e *env) error {
 	c, err := pvprotection.NewPVProtectionController(klog.FromContext(ctx), e.Core().V1().PersistentVolumes(), e.client)
+	if err != nil {
+		return fmt.Errorf("make controller: %w", err)
+	}
+	e.Start(ctx.Done())
+	c.Run(ctx, 1)
+	return nil
+}
+
+func runAttributesProtection(ctx context.Context, e *env) error {
+	core := e.Core().V1()
+	c, err := vacprotection.NewVACProtectionController(klog.FromContext(ctx), e.client, core.PersistentVolumeClaims(),
+		core.PersistentVolumes(), e.Storage().V1().VolumeAttributesClasses())
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}

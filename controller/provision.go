@@ -141,6 +141,9 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 		p.refuse(claim, err)
 		return nil
 	}
+	if done, err := p.setAttributes(ctx, claim, pv); !done {
+		return err
+	}
 	if origin == nil && claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
 		volume.AwaitImport(pv)
 	} else if origin == nil {
@@ -162,6 +165,28 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 			"Many pods can use the volume, on one machine at a time: they are placed together, and move together")
 	}
 	return nil
+}
+
+// setAttributes gives a new volume the claim's VolumeAttributesClass, if it names one; or refuses the claim for now.
+func (p *provisioner) setAttributes(ctx context.Context, claim *corev1.PersistentVolumeClaim, pv *corev1.PersistentVolume) (bool, error) {
+	name := attributesClassOf(claim)
+	if name == "" {
+		return true, nil
+	}
+	class, err := p.client.StorageV1().VolumeAttributesClasses().Get(ctx, name, metav1.GetOptions{})
+	switch {
+	case apierrors.IsNotFound(err):
+		err = noAttributesClass(name)
+	case err != nil:
+		return false, err
+	default:
+		err = volume.SetAttributes(pv, class)
+	}
+	if err != nil {
+		p.refuse(claim, err)
+		p.retry.Reset(tick) // these classes are not watched here
+	}
+	return err == nil, nil
 }
 
 // refuse says why a claim gets no volume, once.

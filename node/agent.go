@@ -28,6 +28,7 @@ import (
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/images"
 	"github.com/rundigitalplatform/rookery/node/internal/layers"
+	"github.com/rundigitalplatform/rookery/node/internal/podcerts"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/probe"
 	"github.com/rundigitalplatform/rookery/node/usage"
@@ -70,6 +71,7 @@ type contents struct {
 	mounts   *mounts.Manager
 	objects  *objects
 	followed *followed
+	certs    *podcerts.Manager
 }
 
 // reporting is how the API hears of pods.
@@ -141,6 +143,12 @@ func New(cfg Config) (*Agent, error) {
 	a.mounts = mounts.New(cfg.Dir, tokens{cfg.Client}, cfg.Volumes)
 	a.mounts.UseLabel(cfg.Host.FileLabel)
 	a.mounts.UseListers(core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister())
+	a.certs = podcerts.New(podcerts.Config{
+		Node: cfg.Name, Client: cfg.Client, Nodes: core.Nodes(), Events: a.events,
+		Answered: func(pod types.UID) { a.filesChanged([]types.UID{pod}) },
+		Go:       func(f func(context.Context)) { a.spawn(func() { f(a.ctx) }) },
+	})
+	a.mounts.UseCertificates(a.certs)
 	a.objects = newObjects(cfg.Client, a.mounts.PodDir, cfg.Secrets)
 	a.followed = newFollowed(cfg.Client, a.objects.news, a.filesChanged)
 	a.objects.read = a.followed.read
@@ -326,7 +334,14 @@ func (a *Agent) follow(pod *v1.Pod) {
 	a.followed.pod(ctx, pod.UID, projected(pod), a.spawn)
 }
 
-func (a *Agent) unfollow(uid types.UID) { a.followed.gone(uid) }
+func (a *Agent) unfollow(uid types.UID) {
+	a.followed.gone(uid)
+	a.certs.Forget(uid)
+}
+
+// CertificateFaults calls report for each signer that leaves pods without a current certificate. id stays the same while
+// the fault lasts.
+func (a *Agent) CertificateFaults(report func(id, what, do string)) { a.certs.Faults(report) }
 
 func (a *Agent) filesChanged(pods []types.UID) {
 	for _, uid := range pods {

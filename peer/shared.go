@@ -66,7 +66,7 @@ func (p *Peer) composeAPI() (err error) {
 		Kubelet: p.remote.Endpoint, KubeletPort: int(cfg.Ports.Kubelet), ConsolePath: console.Path,
 		ConsolePeers: p.roster.Consoles, Leader: p.store.Leader, Fenced: fencedPod(p),
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
-		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check,
+		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check, AttributesProblem: volume.CheckAttributes,
 		ValueProblem: valueProblem, ClassProblem: volume.CheckClass, ImagePins: p.imageUpdates.Pin,
 		OwnKinds:      admission.Validators{delivery.Resource().GroupResource(): delivery.Admit},
 		Normalizers:   admission.Normalizers{delivery.Resource().GroupResource(): delivery.Normalize},

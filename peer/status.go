@@ -121,7 +121,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		},
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
-			unsavedData(p), p.backupSite.Problems, p.deviceProblems,
+			unsavedData(p), p.backupSite.Problems, p.deviceProblems, p.signerProblems,
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {
@@ -137,6 +137,16 @@ func (p *Peer) deviceProblems() (all []admin.Problem) {
 		if strings.HasPrefix(id, "device-plugin/") {
 			problem.Early = admin.Remark // plugins register again after each restart
 		}
+		all = append(all, problem)
+	})
+	return all
+}
+
+// signerProblems are those of the certificates of pods. Each pod begins without one, also after a restart of the daemon.
+func (p *Peer) signerProblems() (all []admin.Problem) {
+	p.agent.CertificateFaults(func(id, what, do string) {
+		problem := admin.OnPeer(p.id.Name(), id, admin.Warning, what, do)
+		problem.Early = admin.Hidden
 		all = append(all, problem)
 	})
 	return all

@@ -102,7 +102,10 @@ func manifest(claim *v1.PersistentVolumeClaim) string {
 	maps.DeleteFunc(notes, func(key, _ string) bool { return strings.Contains(key, "kubernetes.io/") }) // of its binding
 	data, err := json.Marshal(v1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Labels: claim.Labels, Annotations: notes},
-		Spec:       v1.PersistentVolumeClaimSpec{AccessModes: claim.Spec.AccessModes, StorageClassName: claim.Spec.StorageClassName},
+		Spec: v1.PersistentVolumeClaimSpec{
+			AccessModes: claim.Spec.AccessModes, StorageClassName: claim.Spec.StorageClassName,
+			VolumeAttributesClassName: claim.Spec.VolumeAttributesClassName,
+		},
 	})
 	if err != nil {
 		return "" // it has only strings

@@ -58,7 +58,7 @@ func Copies(pv *v1.PersistentVolume) []string {
 
 // Wanted is how many copies a replicated volume is to have.
 func Wanted(pv *v1.PersistentVolume) int {
-	if n, err := strconv.Atoi(pv.Spec.CSI.VolumeAttributes[copiesParameter]); err == nil {
+	if n, err := strconv.Atoi(attribute(pv, copiesParameter)); err == nil {
 		return n
 	}
 	return defaultCopies
@@ -66,7 +66,7 @@ func Wanted(pv *v1.PersistentVolume) int {
 
 // Every is how often a replicated volume is to be copied; 0: its class does not say.
 func Every(pv *v1.PersistentVolume) time.Duration {
-	often, err := duration.Parse(pv.Spec.CSI.VolumeAttributes[everyParameter])
+	often, err := duration.Parse(attribute(pv, everyParameter))
 	if err != nil {
 		return 0
 	}

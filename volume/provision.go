@@ -74,6 +74,9 @@ func newVolume(name string, claim *v1.PersistentVolumeClaim, class string, recla
 		},
 	}
 	SetUnlimited(&pv.ObjectMeta, Unlimited(claim))
+	if name := claim.Spec.VolumeAttributesClassName; name != nil && *name != "" { // or they are not bound
+		pv.Spec.VolumeAttributesClassName = name
+	}
 	return pv
 }
 
@@ -102,18 +105,11 @@ func possible(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) er
 		return fmt.Errorf("StorageClass %s has the kind %q: use %q or %q", class.Name, kind, KindLocal, KindReplicated)
 	}
 	for _, key := range slices.Sorted(maps.Keys(class.Parameters)) {
-		switch value := class.Parameters[key]; {
-		case key == kindParameter:
-		case kind != KindReplicated || key != copiesParameter && key != everyParameter:
-			return fmt.Errorf("StorageClass %s has the parameter %q, which volumes of the kind %s do not support",
-				class.Name, key, kind)
-		case key == copiesParameter && value != "1" && value != "2":
-			return fmt.Errorf("StorageClass %s wants %q copies: use 1 or 2", class.Name, value)
-		case key == everyParameter:
-			if often, err := duration.Parse(value); err != nil || often < EveryMin {
-				return fmt.Errorf("StorageClass %s wants volumes copied every %q: "+
-					"write a duration such as 5m, %s at least", class.Name, value, EveryMin)
-			}
+		if key == kindParameter {
+			continue
+		}
+		if err := checkParameter("StorageClass "+class.Name, kind, key, class.Parameters[key]); err != nil {
+			return err
 		}
 	}
 	switch spec := claim.Spec; {
@@ -124,6 +120,21 @@ func possible(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) er
 		return errors.New("volumeMode Block is not supported: use Filesystem")
 	case spec.Selector != nil:
 		return errors.New("a claim with a selector gets no new volume: it waits for a PersistentVolume with those labels")
+	}
+	return nil
+}
+
+// checkParameter says what is wrong with a parameter of a class, for volumes of a kind.
+func checkParameter(class, kind, key, value string) error {
+	switch {
+	case kind != KindReplicated || key != copiesParameter && key != everyParameter:
+		return fmt.Errorf("%s has the parameter %q, which volumes of the kind %s do not support", class, key, kind)
+	case key == copiesParameter && value != "1" && value != "2":
+		return fmt.Errorf("%s wants %q copies: use 1 or 2", class, value)
+	case key == everyParameter:
+		if often, err := duration.Parse(value); err != nil || often < EveryMin {
+			return fmt.Errorf("%s wants volumes copied every %q: write a duration such as 5m, %s at least", class, value, EveryMin)
+		}
 	}
 	return nil
 }

@@ -86,6 +86,8 @@ type Config struct {
 	ImagePins ImagePins
 	// ClassProblem says why the claims of a StorageClass get no volume; who creates it is warned. It may be nil.
 	ClassProblem func(*storagev1.StorageClass) error
+	// AttributesProblem is the same for a VolumeAttributesClass.
+	AttributesProblem func(*storagev1.VolumeAttributesClass) error
 	// SettingsProblem says why a ConfigMap with this data cannot be used by Rookery itself; it is refused. It may be nil.
 	SettingsProblem func(namespace, name string, data map[string]string) error
 	// OwnKinds validate the custom resources that Rookery defines itself. It may be nil.
@@ -128,7 +130,7 @@ func New(cfg Config) (admission.Interface, error) {
 	defaultingressclass.Register(plugins)
 	registerIngressWarnings(plugins, cfg.IngressProblems)
 	registerAnnotationWarnings(plugins, cfg.ValueProblem)
-	registerStorageWarnings(plugins, cfg.ClassProblem)
+	registerStorageWarnings(plugins, cfg)
 	registerMergeWarnings(plugins)
 	registerSizeLimit(plugins, cfg.Client)
 	registerBorrowedClaims(plugins, cfg.Client)

@@ -23,12 +23,14 @@ const leastSize = 4096
 
 type storageWarnings struct {
 	*admission.Handler
-	classProblem func(*storagev1.StorageClass) error // may be nil
+	// These may be nil.
+	classProblem      func(*storagev1.StorageClass) error
+	attributesProblem func(*storagev1.VolumeAttributesClass) error
 }
 
-func registerStorageWarnings(plugins *admission.Plugins, classProblem func(*storagev1.StorageClass) error) {
+func registerStorageWarnings(plugins *admission.Plugins, cfg Config) {
 	plugins.Register(storageWarningsName, func(io.Reader) (admission.Interface, error) {
-		return storageWarnings{admission.NewHandler(admission.Create), classProblem}, nil
+		return storageWarnings{admission.NewHandler(admission.Create), cfg.ClassProblem, cfg.AttributesProblem}, nil
 	})
 }
 
@@ -40,6 +42,8 @@ func (p storageWarnings) Validate(ctx context.Context, a admission.Attributes, _
 	switch o := a.GetObject().(type) {
 	case *storage.StorageClass:
 		p.warnOfClass(ctx, o)
+	case *storage.VolumeAttributesClass:
+		p.warnOfAttributes(ctx, o)
 	case *storage.CSIDriver:
 		warning.AddWarning(ctx, "", "Rookery runs no CSI drivers, so this one's volumes cannot be mounted: use the StorageClass "+
 			"replicated, or local for data that stays on one machine; for a NAS, a volume of the type nfs")
@@ -61,6 +65,17 @@ func (p storageWarnings) warnOfClass(ctx context.Context, c *storage.StorageClas
 		ObjectMeta: c.ObjectMeta, Provisioner: c.Provisioner, Parameters: c.Parameters, MountOptions: c.MountOptions,
 	}); err != nil {
 		warning.AddWarning(ctx, "", fmt.Sprintf("%v. Its claims get no volume: delete it, and create it again", err))
+	}
+}
+
+func (p storageWarnings) warnOfAttributes(ctx context.Context, c *storage.VolumeAttributesClass) {
+	if p.attributesProblem == nil {
+		return
+	}
+	if err := p.attributesProblem(&storagev1.VolumeAttributesClass{
+		ObjectMeta: c.ObjectMeta, DriverName: c.DriverName, Parameters: c.Parameters,
+	}); err != nil {
+		warning.AddWarning(ctx, "", fmt.Sprintf("%v. No volume can have it: delete it, and create it again", err))
 	}
 }
 

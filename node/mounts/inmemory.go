@@ -13,7 +13,8 @@ import (
 )
 
 // secretive tells whether a volume has Secrets, which must not get on the disk. In a user namespace they do: its mounts need
-// what tmpfs has since Linux 6.3 only. Tokens may: they expire, and a peer that is cut off needs them after a reboot.
+// what tmpfs has since Linux 6.3 only. Tokens and pods' certificates may: they expire, and a peer that is cut off
+// needs them after a reboot.
 func secretive(pod *v1.Pod, v *v1.Volume) bool {
 	if pod.Spec.HostUsers != nil && !*pod.Spec.HostUsers {
 		return false

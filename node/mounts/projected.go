@@ -63,12 +63,12 @@ func (p *projection) collect(ctx context.Context, v *v1.Volume) error {
 	p.defaultMode(v.Projected.DefaultMode)
 	var errs []error
 	for i := range v.Projected.Sources {
-		errs = append(errs, p.source(ctx, &v.Projected.Sources[i]))
+		errs = append(errs, p.source(ctx, i, &v.Projected.Sources[i]))
 	}
 	return errors.Join(errs...)
 }
 
-func (p *projection) source(ctx context.Context, s *v1.VolumeProjection) error {
+func (p *projection) source(ctx context.Context, i int, s *v1.VolumeProjection) error {
 	switch {
 	case s.ConfigMap != nil:
 		return p.configMap(s.ConfigMap.Name, s.ConfigMap.Items, s.ConfigMap.Optional)
@@ -80,8 +80,11 @@ func (p *projection) source(ctx context.Context, s *v1.VolumeProjection) error {
 		return p.token(ctx, s.ServiceAccountToken)
 	case s.ClusterTrustBundle != nil:
 		return p.trustBundle(s.ClusterTrustBundle)
+	case s.PodCertificate != nil:
+		return p.certificate(ctx, i, s.PodCertificate)
 	}
-	return fmt.Errorf("this projected source is not supported; use configMap, secret, downwardAPI, serviceAccountToken or clusterTrustBundle")
+	return errors.New("this projected source is not supported; use configMap, secret, downwardAPI, serviceAccountToken, " +
+		"clusterTrustBundle or podCertificate")
 }
 
 func (p *projection) defaultMode(mode *int32) {

@@ -55,18 +55,28 @@ func (p *projection) token(ctx context.Context, src *v1.ServiceAccountTokenProje
 		p.m.issued[key] = have
 		p.m.mu.Unlock()
 	}
-	f := file{data: []byte(have.token), mode: os.FileMode(p.mode) & os.ModePerm, uid: -1}
+	p.addCredential(src.Path, []byte(have.token))
+	p.again(have.renew)
+	return nil
+}
+
+// addCredential adds a file that only the pod's user and group may read, if its spec names them.
+func (p *projection) addCredential(path string, data []byte) {
+	f := file{data: data, mode: os.FileMode(p.mode) & os.ModePerm, uid: -1}
 	if uid := onlyUser(p.pod); uid != nil || fsGroup(p.pod) != nil {
 		f.mode = 0o600
 		if uid != nil {
 			f.uid = int(*uid)
 		}
 	}
-	p.files[src.Path] = f
-	if p.next.IsZero() || have.renew.Before(p.next) {
-		p.next = have.renew
+	p.files[path] = f
+}
+
+// again has the volume set up anew at that time, or sooner.
+func (p *projection) again(at time.Time) {
+	if p.next.IsZero() || at.Before(p.next) {
+		p.next = at
 	}
-	return nil
 }
 
 // ForgetTokens has all tokens asked for anew when their volumes are next set up: they may

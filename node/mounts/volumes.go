@@ -38,6 +38,8 @@ type Manager struct {
 	tokens Tokens
 	store  Store
 	label  string // see UseLabel
+	// See UseCertificates.
+	certificates Certificates
 	// See UseListers.
 	claims  corelisters.PersistentVolumeClaimLister
 	volumes corelisters.PersistentVolumeLister
@@ -62,7 +64,7 @@ func (m *Manager) volumeDir(uid types.UID, name string) string {
 }
 
 // Setup makes all volumes of the pod ready, and updates them if they are. next is
-// when it should be called again for a token to be renewed; zero: never for that.
+// when it should be called again for a token or a certificate to be renewed; zero: never for that.
 // It is idempotent. An error names the volume, in the user's words.
 func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src spec.Sources) (next time.Time, err error) {
 	if err := os.MkdirAll(filepath.Join(m.PodDir(pod.UID), "volumes"), 0o700); err != nil {

@@ -69,3 +69,17 @@ func unprovisioned(claim *corev1.PersistentVolumeClaim) []admin.Problem {
 		Do:   "install that provisioner; or create the claim again with a class whose provisioner is " + volume.Driver,
 	}}
 }
+
+// unmodified says of a claim why its volume does not get the VolumeAttributesClass that it names.
+func unmodified(claim *corev1.PersistentVolumeClaim) (all []admin.Problem) {
+	for _, c := range claim.Status.Conditions {
+		if name := claim.Namespace + "/" + claim.Name; c.Type == corev1.PersistentVolumeClaimVolumeModifyVolumeError {
+			all = append(all, admin.Problem{
+				ID: "claim/" + name + "/attributes", Patience: settleTime,
+				What: "claim " + name + " keeps its earlier attributes: " + c.Message,
+				Do:   "correct the class, or the claim's volumeAttributesClassName: " + command("edit pvc", claim),
+			})
+		}
+	}
+	return all
+}

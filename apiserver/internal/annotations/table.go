@@ -130,6 +130,7 @@ func managedKeys() []key {
 		annotation("rookery.io/volume-state", volume),
 		annotation("rookery.io/volume-made", volume),
 		annotation("rookery.io/dropped-claims", "Namespace"),
+		annotation("rookery.io/volume-attributes", volume),
 		annotation("rookery.io/volume-source", volume),
 		annotation("rookery.io/volume-target", volume),
 		annotation("rookery.io/volume-promote", volume),

@@ -58,7 +58,7 @@ func served() map[string][]string {
 		"apis/policy/v1":                       nil,
 		"apis/rbac.authorization.k8s.io/v1":    nil,
 		"apis/scheduling.k8s.io/v1":            nil,
-		"apis/storage.k8s.io/v1":               {"volumeattributesclasses"},
+		"apis/storage.k8s.io/v1":               nil,
 	}
 }
 
