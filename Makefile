@@ -38,7 +38,7 @@ HELMS       = $(if $(SHORT),,bin/helm3)
 DEBIAN      = $(if $(SHORT),,bin/debian)
 DOCKER      = $(if $(SHORT),,bin/docker-compose bin/docker-clients bin/systems/debian13)
 GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
-DEVICES     = $(if $(SHORT),,bin/device-plugins.tar)
+DEVICES     = $(if $(SHORT),,bin/device-plugins.tar bin/dra-driver.tar)
 OPERATORS   = $(if $(SHORT),,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
@@ -201,6 +201,11 @@ bin/device-plugins.tar: go.mod $(wildcard test/devices/generic/*) bin/lab
 	cd test/devices/generic && $(GO) build -ldflags '-s -w' -o ../../../bin/generic-device-plugin tool
 	bin/lab image --name localhost/device-plugins:1 --entrypoint /generic \
 	  --file /generic=bin/generic-device-plugin --file /sample=bin/sample-device-plugin $@
+
+# It needs a newer CDI library than Podman's bindings do, so it has a go.mod of its own.
+bin/dra-driver.tar: $(wildcard test/devices/dra/*) bin/lab
+	cd test/devices/dra && $(GO) build -ldflags '-s -w' -o ../../../bin/dra-driver tool
+	bin/lab image --name localhost/dra-driver:1 --entrypoint /dra-driver --file /dra-driver=bin/dra-driver $@
 
 # The operators of test/operators, each from a module of its own (docs/reference/operators.md). Users and paths in the
 # images are those of the projects' own.

@@ -146,7 +146,7 @@ func (s *Server) build() error {
 	groups = append(groups, b.cluster(events)...)
 	groups = append(groups, b.auth()...)
 	groups = append(groups, b.admission()...)
-	groups = append(groups, b.certificates(), b.flowControl(), b.storageMigration())
+	groups = append(groups, b.certificates(), b.flowControl(), b.storageMigration(), b.dynamicResources())
 	if b.err != nil {
 		return fmt.Errorf("build registries: %w", b.err)
 	}

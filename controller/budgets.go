@@ -17,7 +17,6 @@ import (
 	stockcontroller "k8s.io/kubernetes/pkg/controller"
 	"k8s.io/kubernetes/pkg/controller/disruption"
 	"k8s.io/kubernetes/pkg/controller/resourcequota"
-	"k8s.io/kubernetes/pkg/quota/v1/evaluator/core"
 	quotainstall "k8s.io/kubernetes/pkg/quota/v1/install"
 )
 
@@ -51,10 +50,7 @@ func runResourceQuota(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make metadata client: %w", err)
 	}
-	// As quotainstall.NewQuotaConfigurationForControllers, without the kinds that our API does not serve.
-	evaluators, err := core.NewEvaluators(generic.ListerFuncForResourceFunc(e.ForResource), e.Term, func(r schema.GroupVersionResource) bool {
-		return r.Group != "resource.k8s.io"
-	})
+	quotas, err := quotainstall.NewQuotaConfigurationForControllers(generic.ListerFuncForResourceFunc(e.ForResource), e.Term)
 	if err != nil {
 		return fmt.Errorf("build quota evaluators: %w", err)
 	}
@@ -71,7 +67,7 @@ func runResourceQuota(ctx context.Context, e *env) error {
 		DiscoveryFunc:             discover,
 		IgnoredResourcesFunc:      quotainstall.DefaultIgnoredResources,
 		InformersStarted:          started,
-		Registry:                  generic.NewRegistry(evaluators),
+		Registry:                  generic.NewRegistry(quotas.Evaluators()),
 		UpdateFilter:              quotainstall.DefaultUpdateFilter(),
 	})
 	if err != nil {

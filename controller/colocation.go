@@ -15,6 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume/move"
@@ -74,7 +75,12 @@ func (c colocation) moveFor(ctx context.Context, pod *corev1.Pod, key string) er
 	if err != nil {
 		return err
 	}
-	to := commonNode(group, pod, cached[corev1.Node](c.Core().V1().Nodes().Informer()), cached[corev1.Pod](podsOf(c)))
+	pods := cached[corev1.Pod](podsOf(c))
+	devices, err := inventory.Read(ctx, c.admin.ResourceV1(), pods)
+	if err != nil {
+		return err
+	}
+	to := commonNode(group, pod, cached[corev1.Node](c.Core().V1().Nodes().Informer()), pods, devices)
 	if to == "" || len(group.PodsOff(to)) == 0 {
 		return nil
 	}
@@ -95,9 +101,10 @@ func (c colocation) moveFor(ctx context.Context, pod *corev1.Pod, key string) er
 }
 
 // commonNode is where a waiting pod can run with the bound ones of its group, of which the fewest have to move; "": nowhere.
-func commonNode(group claims.Group, waiting *corev1.Pod, nodes []*corev1.Node, pods []*corev1.Pod) (best string) {
+func commonNode(group claims.Group, waiting *corev1.Pod, nodes []*corev1.Node, pods []*corev1.Pod,
+	devices placement.Devices) (best string) {
 	for _, node := range placement.NewSite(nodes, nil).Nodes() {
-		site, moving := placement.NewSite(nodes, pods), group.PodsOff(node)
+		site, moving := placement.NewSite(nodes, pods).WithDevices(devices), group.PodsOff(node)
 		unfit := slices.ContainsFunc(append(moving, *waiting), func(pod corev1.Pod) bool {
 			defer site.Move(&pod, node)
 			return site.Fits(&pod, node) != nil

@@ -47,7 +47,7 @@ func TestCommonNode(t *testing.T) {
 			}
 			pods, group.Pods = append(pods, pod), append(group.Pods, *pod)
 		}
-		if got := commonNode(group, pods[0], nodes, pods); got != want {
+		if got := commonNode(group, pods[0], nodes, pods, nil); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}

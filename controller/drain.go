@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -60,9 +61,13 @@ func runDrains(ctx context.Context, e *env) error {
 			if strings.Contains(node.Annotations[drain.Annotation], drain.Copying) {
 				timer.Reset(time.Second)
 			}
+			devices, err := inventory.Read(ctx, client.ResourceV1(), cached[corev1.Pod](pods))
+			if err != nil {
+				return errors.Join(failures, err)
+			}
 			state := drain.State{
 				Nodes: cachedValues[corev1.Node](nodes), Pods: cachedValues[corev1.Pod](pods),
-				Volumes: cachedValues[corev1.PersistentVolume](volumes),
+				Volumes: cachedValues[corev1.PersistentVolume](volumes), Devices: devices,
 			}
 			failures = errors.Join(failures, drainNode(ctx, client, e.cfg.Operations, node, state))
 		}

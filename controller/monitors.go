@@ -64,6 +64,8 @@ func isShared(resource schema.GroupVersionResource) bool {
 		case "pods", "nodes", "services", "endpoints", "namespaces", "configmaps", "serviceaccounts", "persistentvolumes", "persistentvolumeclaims":
 			return true
 		}
+	case "resource.k8s.io/v1":
+		return resource.Resource != "resourceclaimtemplates"
 	case "apps/v1", "batch/v1", "discovery.k8s.io/v1", "rbac.authorization.k8s.io/v1":
 		return true
 	}

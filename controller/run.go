@@ -70,7 +70,7 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := indexPodsByNode(allPodsOf(NewTerm(cfg.Informers, cfg.StartInformers))); err != nil {
 		return err
 	}
-	return runAll(ctx, cfg, slices.Concat(stock(), claimControllers(), ours()))
+	return runAll(ctx, cfg, slices.Concat(stock(), claimControllers(), deviceControllers(), ours()))
 }
 
 func runAll(ctx context.Context, cfg Config, controllers []controller) error {

@@ -11,7 +11,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/move"
 )
@@ -100,7 +99,7 @@ func (s Scope) takers(g group, state State) (names []string) {
 	if !slices.ContainsFunc(state.Nodes, func(n v1.Node) bool { return n.Name == home && isReady(n) }) {
 		return nil
 	}
-	site, pvs := placement.NewSite(pointers(state.Nodes), pointers(state.Pods)).Without(home), pointers(state.Volumes)
+	site, pvs := state.site(home), pointers(state.Volumes)
 	for _, node := range state.Nodes {
 		unfit := func(pod *v1.Pod) bool { return site.Fits(pod, node.Name) != nil || LocalVolumeOf(pod, pvs) != nil }
 		refuses := func(pv *v1.PersistentVolume) bool {

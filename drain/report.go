@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
+	typedresource "k8s.io/client-go/kubernetes/typed/resource/v1"
 
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -58,8 +59,14 @@ type Pod struct {
 	Loses string `json:"loses,omitempty"`
 }
 
-// Read is [Look] at what the API has now.
+// Read is [Look] at what the API has now, but for devices.
 func Read(ctx context.Context, api kubernetes.Interface, node *v1.Node, request *Request) (Report, error) {
+	return ReadWith(ctx, api, node, request, nil)
+}
+
+// ReadWith is [Read] whose plan knows where pods could have the devices of their ResourceClaims. devices may be nil.
+func ReadWith(ctx context.Context, api kubernetes.Interface, node *v1.Node, request *Request,
+	devices func(context.Context, typedresource.ResourceV1Interface, []*v1.Pod) (placement.Devices, error)) (Report, error) {
 	var all, wanted metav1.ListOptions
 	if request != nil { // only a plan asks what runs elsewhere
 		wanted.FieldSelector = "spec.nodeName=" + node.Name
@@ -71,7 +78,16 @@ func Read(ctx context.Context, api kubernetes.Interface, node *v1.Node, request 
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return Report{}, fmt.Errorf("read what is on %s: %w", node.Name, err)
 	}
-	return Look(node, request, State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}, budgets.Items)
+	state := State{Nodes: nodes.Items, Pods: pods.Items, Volumes: volumes.Items}
+	var unread error // who may drain need not be allowed to see devices
+	if request == nil && devices != nil {
+		state.Devices, unread = devices(ctx, api.ResourceV1(), pointers(state.Pods))
+	}
+	r, err := Look(node, request, state, budgets.Items)
+	if unread != nil {
+		r.Warnings = append(r.Warnings, unread.Error())
+	}
+	return r, err
 }
 
 // Look reports on the drain of a node, or on what one would do if request is nil. state has the pods of all nodes.
@@ -87,7 +103,7 @@ func Look(node *v1.Node, request *Request, state State, budgets []policyv1.PodDi
 	r := Report{Phase: Planned, Pods: []Pod{}, Warnings: warnings}
 	var site *placement.Site
 	if request == nil {
-		site = placement.NewSite(pointers(state.Nodes), pointers(state.Pods)).Without(node.Name)
+		site = state.site(node.Name)
 	} else {
 		r.Since, r.Gone = request.Since, len(request.Pods)
 	}

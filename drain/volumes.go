@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -27,6 +28,13 @@ type State struct {
 	Volumes []v1.PersistentVolume
 	Nodes   []v1.Node
 	Pods    []v1.Pod
+	// Devices may be nil; then no node is known to take a pod with ResourceClaims.
+	Devices placement.Devices
+}
+
+// site is what is left without a node.
+func (s State) site(without string) *placement.Site {
+	return placement.NewSite(pointers(s.Nodes), pointers(s.Pods)).WithDevices(s.Devices).Without(without)
 }
 
 // Outlook is what becomes of a volume or a pod on a drained node.

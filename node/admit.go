@@ -14,6 +14,7 @@ import (
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
 	v1qos "k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -69,6 +70,9 @@ func (l *ledger) short(pod *v1.Pod, have v1.ResourceList) (short []shortage) {
 	requests[v1.ResourcePods] = *resource.NewQuantity(1, resource.DecimalSI)
 	used[v1.ResourcePods] = *resource.NewQuantity(others, resource.DecimalSI)
 	for name, want := range requests {
+		if deviceclaims.Backs(pod, name) {
+			continue
+		}
 		if _, known := have[name]; !known && (name == v1.ResourceEphemeralStorage || v1helper.IsExtendedResourceName(name)) {
 			continue // its size could not be told; or it is none of this machine's, and somebody else counts it
 		}

@@ -227,6 +227,7 @@ func (a *Agent) Run(ctx context.Context) error {
 	}
 	a.spawn(func() { a.pressure.run(ctx) })
 	a.spawn(func() { a.plugins.watch.loop.Run(ctx) })
+	a.spawn(func() { a.plugins.claims.Run(ctx) })
 	a.spawn(func() { a.holdToLimits(ctx) })
 	a.spawn(func() { a.machine.watch(ctx) })
 	a.spawn(func() { a.keepImages(ctx) }) // not before the pods are known, whose images it must keep

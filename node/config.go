@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 	typedapps "k8s.io/client-go/kubernetes/typed/apps/v1"
 	typedcore "k8s.io/client-go/kubernetes/typed/core/v1"
+	typedresource "k8s.io/client-go/kubernetes/typed/resource/v1"
 
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
@@ -48,7 +49,7 @@ type Config struct {
 	Name string
 	// Dir is where pods' files are: DIR/UID.
 	Dir string
-	// PluginDir has the sockets of device plugins and what they have allocated; empty: none can register.
+	// PluginDir has the sockets of device plugins and DRA drivers, and what they have allocated; empty: none can register.
 	PluginDir string
 	// Logs is where containers print to; empty: where the engine has it.
 	Logs podlogs.Dir
@@ -58,6 +59,8 @@ type Config struct {
 	PullSecrets typedcore.SecretsGetter
 	// Workloads reads which writable layers a Deployment or DaemonSet keeps; nil: Client does.
 	Workloads typedapps.AppsV1Interface
+	// Devices reads ResourceClaims and the devices of all peers, and deletes ResourceSlices; nil: Client does.
+	Devices typedresource.ResourceV1Interface
 	// Secrets encrypts what is kept of Secrets in Dir. nil: it is in clear text.
 	Secrets value.Transformer
 	// Informers is the process's shared factory, fed by the local peer. New asks it for Pods,

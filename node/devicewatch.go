@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/internal/deviceplugin"
 	"github.com/rundigitalplatform/rookery/placement"
@@ -85,7 +86,7 @@ func (d *deviceWatch) sync(ctx context.Context, _ bool) error {
 	d.mu.Lock()
 	d.faults = faults
 	d.mu.Unlock()
-	if len(d.a.cfg.Resources.Devices)+len(d.a.plugins.Counts()) > 0 {
+	if len(d.a.cfg.Resources.Devices)+len(d.a.plugins.Counts())+len(d.since) > 0 {
 		d.loop.Within(checkNode)
 	}
 	return d.a.plugins.Forget(func(name v1.ResourceName) bool {
@@ -114,7 +115,7 @@ func (l lack) fault(pod string, stays error) deviceplugin.Fault {
 	return deviceplugin.Fault{
 		ID: "device/" + pod, What: fmt.Sprintf("pod %s %s, and is not replaced: %v", pod, what, stays),
 		Do: "plug the device in, there or on another machine that can run the pod; " +
-			"`rookery describe nodes` shows which have one",
+			"`rookery describe nodes` shows which have one, and for a ResourceClaim `rookery get resourceslices`",
 	}
 }
 
@@ -131,13 +132,17 @@ func (d *deviceWatch) replace(ctx context.Context, pod *v1.Pod, l lack) error {
 	if metav1.GetControllerOf(pod) == nil {
 		return errors.New("no controller would make it again")
 	}
-	to := d.destination(pod, l.lost != "")
+	ctx, cancel := context.WithTimeout(ctx, checkNode)
+	defer cancel()
+	devices, err := inventory.Read(ctx, d.a.plugins.api, []*v1.Pod{pod})
+	if err != nil {
+		return err
+	}
+	to := d.destination(pod, devices, l.lost != "")
 	if to == "" {
 		return errors.New("no machine that can run it has a free one")
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkNode)
-	defer cancel()
-	err := d.a.cfg.Client.CoreV1().Pods(pod.Namespace).EvictV1(ctx, &policyv1.Eviction{
+	err = d.a.cfg.Client.CoreV1().Pods(pod.Namespace).EvictV1(ctx, &policyv1.Eviction{
 		ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
 		DeleteOptions: metav1.NewPreconditionDeleteOptions(string(pod.UID)),
 	})
@@ -148,10 +153,10 @@ func (d *deviceWatch) replace(ctx context.Context, pod *v1.Pod, l lack) error {
 }
 
 // destination is a node that could run the pod's replacement; "": none could. orHere: it may be this one.
-func (d *deviceWatch) destination(pod *v1.Pod, orHere bool) string {
+func (d *deviceWatch) destination(pod *v1.Pod, devices placement.Devices, orHere bool) string {
 	nodes, _ := d.a.node.inf.Lister().List(everything()) // a cache cannot fail
 	pods, _ := d.a.api.pods.List(everything())
-	site := placement.NewSite(nodes, pods)
+	site := placement.NewSite(nodes, pods).WithDevices(devices)
 	for _, node := range nodes {
 		here := node.Name == d.a.cfg.Name
 		if hasCondition(&node.Status, v1.NodeReady, v1.ConditionTrue) &&

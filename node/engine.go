@@ -354,7 +354,7 @@ func (a *Agent) reconcileNetwork(ctx context.Context, running map[types.UID]*run
 
 // cleanUp frees the devices and removes the files of a pod that is gone. Idempotent.
 func (a *Agent) cleanUp(uid types.UID) error {
-	a.plugins.Release(uid)
+	a.plugins.release(uid)
 	return errors.Join(a.cfg.Logs.Remove(uid), a.mounts.Cleanup(uid))
 }
 

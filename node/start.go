@@ -68,7 +68,7 @@ type prepared struct {
 // prepare gets a container its devices and images.
 func (w *worker) prepare(ctx context.Context, pod *v1.Pod, sandbox *runtime.Sandbox, c *v1.Container) (p prepared, fault *waiting) {
 	var err error
-	p.devices, err = w.a.plugins.Allocate(ctx, pod, c, sandbox.ID)
+	p.devices, err = w.a.plugins.edits(ctx, pod, c, sandbox.ID)
 	if fault = w.deviceWait(ctx, c.Name, err); fault == nil {
 		p.image, fault = w.ensureImage(ctx, pod, c.Name, c.Image, c.ImagePullPolicy)
 	}
@@ -115,7 +115,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 			id, err = rt.CreateContainer(call, sandbox.ID, created)
 		}
 	}
-	if err != nil {
+	if err = w.a.plugins.failed(pod.UID, created, err); err != nil {
 		w.a.images.Forget(c.Image) // it may be the reason
 		w.doubtMachine()
 		w.containerEvent(c.Name, v1.EventTypeWarning, "Failed", "Error: %v", err)
@@ -139,7 +139,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 
 	w.tellLayer(w.inheritLayer(call, pod, sandbox, c.Name, id))
 	began := time.Now()
-	if err := rt.StartContainer(call, id); err != nil && ctx.Err() != nil {
+	if err := w.a.plugins.failed(pod.UID, created, rt.StartContainer(call, id)); err != nil && ctx.Err() != nil {
 		return false, &waiting{plan.StartFailed, err.Error(), 0} // the pod has to end, or the daemon: nothing failed
 	} else if errors.Is(err, context.DeadlineExceeded) {
 		// It may start yet: the engine will tell, and until then this attempt has not ended.

@@ -85,7 +85,7 @@ func (w *worker) step() {
 	st := w.report(now, result.Done)
 	if result.Done && !w.ending.halt.Resumes {
 		w.a.ledger.release(w.uid)
-		w.a.plugins.Release(w.uid)
+		w.a.plugins.release(w.uid)
 	}
 	pod, gone := w.pod, w.gone
 	remove := result.Done && w.ending.halt.Remove

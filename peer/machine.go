@@ -219,6 +219,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 		FileTools:     pods.FileTools,
 		PluginDir:     filepath.Join(cfg.DataDir, "kubelet"),
 		Workloads:     p.volumes.Client.AppsV1(),
+		Devices:       p.volumes.Client.ResourceV1(),
 	})
 	if err != nil {
 		return err

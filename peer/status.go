@@ -130,11 +130,11 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 	})
 }
 
-// deviceProblems are those of device plugins, and of pods that lack a device.
+// deviceProblems are those of device plugins and DRA drivers, and of pods that lack a device.
 func (p *Peer) deviceProblems() (all []admin.Problem) {
 	p.agent.DeviceFaults(func(id, what, do string) {
 		problem := admin.OnPeer(p.id.Name(), id, admin.Warning, what, do)
-		if strings.HasPrefix(id, "device-plugin/") {
+		if strings.HasPrefix(id, "device-plugin/") || strings.HasPrefix(id, "dra-driver/") {
 			problem.Early = admin.Remark // plugins register again after each restart
 		}
 		all = append(all, problem)

@@ -10,6 +10,8 @@ import (
 	"k8s.io/component-helpers/resource"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	schedulerutil "k8s.io/kubernetes/pkg/scheduler/util"
+
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
 )
 
 // Site is nodes with their pods, in which moves can be tried. It changes none of the objects that it is given.
@@ -19,6 +21,7 @@ type Site struct {
 	pods  map[string][]*corev1.Pod // by node
 	// requests caches what pods ask for; the sites of [Site.Without] share it.
 	requests map[*corev1.Pod]corev1.ResourceList
+	devices  Devices // may be nil
 }
 
 // NewSite has the pods that are bound to these nodes, without those that have ended or are being deleted.
@@ -43,7 +46,7 @@ func (s *Site) Pods(node string) []*corev1.Pod { return s.pods[node] }
 
 // Without returns a copy of the site as it is after that machine has died: its node is unreachable, and its pods are gone.
 func (s *Site) Without(node string) *Site {
-	rest := &Site{nodes: maps.Clone(s.nodes), pods: maps.Clone(s.pods), requests: s.requests}
+	rest := &Site{nodes: maps.Clone(s.nodes), pods: maps.Clone(s.pods), requests: s.requests, devices: s.devices}
 	delete(rest.pods, node)
 	if was := s.nodes[node]; was != nil {
 		lost := *was
@@ -55,6 +58,9 @@ func (s *Site) Without(node string) *Site {
 
 // Move puts the pod on a node, and takes it from the one where it was. It does not check that it fits.
 func (s *Site) Move(pod *corev1.Pod, to string) {
+	if after, err := s.allocate(pod, s.nodes[to]); err == nil { // else it does not fit, and takes no device
+		s.devices = after
+	}
 	for node, pods := range s.pods {
 		if i := slices.IndexFunc(pods, func(other *corev1.Pod) bool { return same(pod, other) }); i >= 0 {
 			s.pods[node] = slices.Concat(pods[:i], pods[i+1:])
@@ -78,7 +84,8 @@ func (s *Site) Fits(pod *corev1.Pod, name string) error {
 			return err
 		}
 	}
-	return nil
+	_, err := s.allocate(pod, node)
+	return err
 }
 
 func same(a, b *corev1.Pod) bool { return a.Namespace == b.Namespace && a.Name == b.Name }
@@ -106,7 +113,7 @@ func (s *Site) room(pod *corev1.Pod, node *corev1.Node) error {
 		for _, other := range others {
 			free.Sub(s.requestsOf(other)[name])
 		}
-		if !want.IsZero() && free.Cmp(want) < 0 {
+		if !want.IsZero() && free.Cmp(want) < 0 && !deviceclaims.Backs(pod, name) {
 			return fmt.Errorf("has too little %s", name)
 		}
 	}

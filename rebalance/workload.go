@@ -15,6 +15,7 @@ import (
 	deploymentutil "k8s.io/kubernetes/pkg/controller/deployment/util"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
 	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
@@ -148,6 +149,8 @@ func fixed(pod *corev1.Pod, w *workload) string {
 		return fmt.Sprintf(`the annotation %s is "off"`, Annotation)
 	case slices.ContainsFunc(pod.Spec.Containers, func(c corev1.Container) bool { return podoptions.StateOf(pod, c.Name).Stays }):
 		return "it has a container that has ended, and is not to run again"
+	case deviceclaims.Any(pod): // a successor is bound without the scheduler, which alone allocates
+		return "it has the devices of a ResourceClaim"
 	case pod.Annotations[safeToEvict] == "false":
 		return fmt.Sprintf(`the annotation %s is "false"`, safeToEvict)
 	}

@@ -7,9 +7,7 @@
 // and pods start where their volumes are ([place]). Pods with options keep off
 // peers that are too old for them ([version]).
 //
-// Kinds of resource.k8s.io are not served by our API,
-// and the scheduler cannot be built without them any more: it sees them as
-// empty ([emptyResources]). Finished pods are hidden from it ([withoutFinished]).
+// Finished pods are hidden from it ([withoutFinished]).
 //
 // It exists only while pods wait for a peer ([demand]): idle, it would wake three times a second.
 //

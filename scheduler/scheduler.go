@@ -103,8 +103,8 @@ func scheduleWith(
 	if err != nil {
 		return err
 	}
-	resources := newEmptyResources(withoutFinished{view})
-	sched, err := scheduler.New(ctx, client, resources, nil, profile.NewRecorderFactory(broadcaster),
+	view = withoutFinished{view}
+	sched, err := scheduler.New(ctx, client, view, nil, profile.NewRecorderFactory(broadcaster),
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
 			localityName: newLocality, destinationName: newDestination, versionName: newVersion, layersName: newLayers,
@@ -117,12 +117,11 @@ func scheduleWith(
 	if err != nil {
 		return fmt.Errorf("build scheduler: %w", err)
 	}
-	hastenBinding(sched, resources)
+	hastenBinding(sched, view)
 	stopped := loopEnd(sched)
-	defer resources.wait()
 	defer cancel()
-	resources.Start(ctx.Done())
-	if err := sync(ctx, resources, sched); err != nil {
+	view.Start(ctx.Done())
+	if err := sync(ctx, view, sched); err != nil {
 		if ctx.Err() != nil {
 			return nil
 		}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/pflag"
 	storagev1 "k8s.io/api/storage/v1"
-	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/admission/initializer"
 	"k8s.io/apiserver/pkg/admission/plugin/namespace/lifecycle"
@@ -183,7 +182,7 @@ func New(cfg Config) (admission.Interface, error) {
 		resourcequota.PluginName,
 	}
 
-	quotas, err := quotainstall.NewQuotaConfigurationForAdmission(cfg.Informers, servedForQuota{})
+	quotas, err := quotainstall.NewQuotaConfigurationForAdmission(cfg.Informers, nil)
 	if err != nil {
 		return nil, fmt.Errorf("build quota evaluators: %w", err)
 	}
@@ -220,20 +219,4 @@ func (q quotaInitializer) Initialize(p admission.Interface) {
 	if w, ok := p.(initializer.WantsQuotaConfiguration); ok {
 		w.SetQuotaConfiguration(q.Configuration)
 	}
-}
-
-// servedForQuota keeps the evaluators from asking for informers of kinds that are not served.
-type servedForQuota struct{}
-
-func (servedForQuota) AnyResourceForGroupEnabled(group string) bool {
-	return group != "resource.k8s.io"
-}
-func (s servedForQuota) ResourceEnabled(r schema.GroupVersionResource) bool {
-	return s.AnyResourceForGroupEnabled(r.Group)
-}
-func (s servedForQuota) ResourceExplicitlyEnabled(r schema.GroupVersionResource) bool {
-	return s.AnyResourceForGroupEnabled(r.Group)
-}
-func (s servedForQuota) VersionExplicitlyEnabled(v schema.GroupVersion) bool {
-	return s.AnyResourceForGroupEnabled(v.Group)
 }

@@ -10,6 +10,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/rundigitalplatform/rookery/backup"
@@ -35,13 +36,18 @@ func awaiting(kv *raftstore.KV, volumes []backup.Volume, peer string) (*raftstor
 	}
 	volume.Await(pv, peer)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, restore.ArchiveAnnotation, volumes[i].Sum)
+	return replaced(kv, pv, v1.SchemeGroupVersion)
+}
+
+// replaced is a key with another object as its value.
+func replaced(kv *raftstore.KV, obj runtime.Object, version schema.GroupVersion) (*raftstore.KV, error) {
 	proto, ok := runtime.SerializerInfoForMediaType(scheme.Codecs.SupportedMediaTypes(), runtime.ContentTypeProtobuf)
 	if !ok {
 		return nil, errors.New("there is no serializer for protobuf")
 	}
 	var out bytes.Buffer
-	if err := scheme.Codecs.EncoderForVersion(proto.Serializer, v1.SchemeGroupVersion).Encode(pv, &out); err != nil {
-		return nil, fmt.Errorf("restore volume %s: %w", name, err)
+	if err := scheme.Codecs.EncoderForVersion(proto.Serializer, version).Encode(obj, &out); err != nil {
+		return nil, fmt.Errorf("restore %s: %w", kv.Key, err)
 	}
 	return &raftstore.KV{Key: kv.Key, Value: out.Bytes(), CreateRevision: kv.CreateRevision, ModRevision: kv.ModRevision},
 		nil

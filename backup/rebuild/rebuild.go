@@ -106,6 +106,9 @@ func Restore(dir string, keysTo keyring.File, name string, addrs []netip.Addr, b
 		if kv, err = withoutCheckpoints(kv); kv == nil || err != nil {
 			return nil, err
 		}
+		if kv, err = withoutDevices(kv); kv == nil || err != nil {
+			return nil, err
+		}
 		if kv, err = awaiting(kv, b.Volumes, name); err != nil {
 			return nil, err
 		}

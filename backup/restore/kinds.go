@@ -57,6 +57,8 @@ func derived(obj *unstructured.Unstructured, all []*unstructured.Unstructured) b
 		})
 	case kindClaim: // that of an ephemeral volume, or of a restore
 		return owner != nil && owner.Kind == kindPod || claims.Staging(obj.GetName())
+	case "ResourceClaim.resource.k8s.io": // that of a template
+		return owner != nil && owner.Kind == kindPod
 	case kindPod:
 		return owner != nil || obj.GetDeletionTimestamp() != nil
 	case kindJob, "ReplicaSet.apps", "ControllerRevision.apps", "EndpointSlice.discovery.k8s.io":

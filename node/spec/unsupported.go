@@ -19,9 +19,6 @@ func Refused(pod *v1.Pod) []string {
 	if s.OS != nil && s.OS.Name != "" && s.OS.Name != v1.Linux {
 		refuse("spec.os.name: %s is not supported: peers run Linux", s.OS.Name)
 	}
-	if len(s.ResourceClaims) > 0 {
-		refuse("spec.resourceClaims is not supported")
-	}
 	for _, c := range Containers(pod) {
 		if len(c.VolumeDevices) > 0 {
 			refuse("container %s: volumeDevices is not supported", c.Name)

@@ -28,6 +28,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
@@ -113,7 +114,18 @@ func (r *Reader) list(ctx context.Context, o *status.Objects) error {
 		listed(ctx, &o.Jobs, batch.Jobs("").List), listed(ctx, &o.CronJobs, batch.CronJobs("").List),
 		listed(ctx, &o.Autoscalers, r.client.AutoscalingV2().HorizontalPodAutoscalers("").List),
 		r.listOthers(ctx, o), r.listSources(o), r.listCheckpoints(ctx, o), r.getRebalancing(ctx, o), r.listUnfinishedProjects(ctx, o),
+		r.listDevices(ctx, o),
 	)
+}
+
+// listDevices asks the API only if a pod has ResourceClaims.
+func (r *Reader) listDevices(ctx context.Context, o *status.Objects) error {
+	pods, _ := r.api.Informers().Core().V1().Pods().Lister().List(labels.Everything()) // a cache cannot fail
+	devices, err := inventory.Read(ctx, r.client.ResourceV1(), pods)
+	if err == nil {
+		o.Devices = devices
+	}
+	return err
 }
 
 func (r *Reader) listSources(o *status.Objects) error {

@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -26,6 +27,10 @@ func (d *Departure) view(ctx context.Context) view {
 	v := view{
 		self: d.cfg.Name, nodes: d.others(), pods: d.pods(), surging: map[types.UID]bool{},
 		claims: core.PersistentVolumeClaims().Lister(), volumes: core.PersistentVolumes().Lister(),
+	}
+	var err error
+	if v.devices, err = inventory.Read(ctx, d.cfg.Client.ResourceV1(), v.pods); err != nil {
+		d.cfg.Log.Warn("pods with ResourceClaims are not handed over", "err", err)
 	}
 	for _, pod := range v.pods {
 		owner := metav1.GetControllerOf(pod)

@@ -31,6 +31,7 @@ type view struct {
 	pods    []*v1.Pod  // of all nodes
 	claims  corelisters.PersistentVolumeClaimLister
 	volumes corelisters.PersistentVolumeLister
+	devices placement.Devices  // may be nil
 	surging map[types.UID]bool // controllers that allow a pod to run beside its successor
 }
 
@@ -53,7 +54,7 @@ func plan(v view) []fate {
 	slices.SortFunc(fates, func(a, b fate) int {
 		return cmp.Or(cmp.Compare(priority(b.pod), priority(a.pod)), cmp.Compare(key(a.pod), key(b.pod)))
 	})
-	site := placement.NewSite(v.nodes, v.pods)
+	site := placement.NewSite(v.nodes, v.pods).WithDevices(v.devices)
 	for i := range fates {
 		if f := &fates[i]; f.stays == nil {
 			f.stays = v.place(site, f.pod)

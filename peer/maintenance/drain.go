@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
@@ -32,7 +33,7 @@ func (m *Routes) report(ctx context.Context, client kubernetes.Interface, name s
 	if request != nil && old != "" {
 		request.Accepted = false // whatever an earlier leader has done
 	}
-	r, err := drain.Read(ctx, client, node, request)
+	r, err := drain.ReadWith(ctx, client, node, request, inventory.Read)
 	r.OldLeader = old
 	return r, err
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/rebalance"
 )
 
@@ -55,6 +56,8 @@ type Objects struct {
 	Volumes      []*corev1.PersistentVolume
 	Sources      []*delivery.Source
 	Checkpoints  []*checkpoint.Checkpoint
+	// Devices are those of dynamic resource allocation; nil: no pod has a ResourceClaim.
+	Devices placement.Devices
 	// Others are objects that say by their conditions whether they work: Gateways, routes, VolumeSnapshots, APIServices.
 	Others []*unstructured.Unstructured
 	// UnfinishedProjects are the Compose projects whose last `up` has begun to write, and has not ended well.

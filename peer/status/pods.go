@@ -12,6 +12,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
 	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -147,6 +148,13 @@ func unreadyReason(pod *corev1.Pod) string {
 	if name := pod.Spec.SchedulerName; pod.Spec.NodeName == "" && name != "" && name != corev1.DefaultSchedulerName {
 		return "its scheduler " + name + " has given it no machine"
 	}
+	if refs, _ := deviceclaims.Of(pod); pod.Spec.NodeName == "" && len(refs) > 0 { // the scheduler skips it without a word
+		var names []string
+		for _, ref := range refs {
+			names = append(names, ref.Name)
+		}
+		return fmt.Sprintf(`ResourceClaim "%s" not found, or being deleted`, strings.Join(names, `" or "`))
+	}
 	for _, c := range pod.Status.Conditions {
 		if (c.Type == corev1.ContainersReady || c.Type == corev1.PodReady) && c.Status == corev1.ConditionFalse && c.Message != "" {
 			return "it is not ready: " + c.Message
@@ -170,6 +178,11 @@ func podCure(namespace, name, reason string) string {
 			"With `restart: unless-stopped` it restarts by itself", namespace, name, command("delete pod", pod))
 	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
 		do = fmt.Sprintf("read why it crashed: `rookery crashes -n %s %s`", namespace, name)
+	case strings.Contains(reason, "cannot allocate all claims") || strings.Contains(reason, "resourceclaim not available"):
+		do = "free a device, or start its DRA driver: `rookery get resourceslices` shows which machines have devices, " +
+			"and `rookery get resourceclaims -A` which claims are allocated"
+	case strings.Contains(reason, ": device class "):
+		do = "install the DRA driver with its DeviceClass, or correct deviceClassName; `rookery get deviceclasses` lists them"
 	case strings.Contains(reason, "Insufficient "):
 		do = "lower the pod's resource requests, or add a machine; `rookery describe nodes` shows what is allocated"
 	case strings.Contains(reason, `" not found`):

@@ -2,18 +2,21 @@ package status
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/component-helpers/resource"
 	corehelpers "k8s.io/component-helpers/scheduling/corev1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -50,7 +53,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 	}
 	exposed := Exposed(c.Pods)
 	slices.SortFunc(exposed, firstPlaced)
-	site, without := placement.NewSite(c.Nodes, c.Pods), map[string]*placement.Site{}
+	site, without := placement.NewSite(c.Nodes, c.Pods).WithDevices(c.Devices), map[string]*placement.Site{}
 	for _, pod := range exposed {
 		home := pod.Spec.NodeName
 		i := slices.IndexFunc(sets, func(w workload) bool { return w.owner() == ownerOf(pod) })
@@ -64,7 +67,7 @@ func (c comparison) survival(sets []workload) (all []admin.Problem) {
 		if tie := c.tie(pod, sets[i]); tie != "" {
 			p.Severity, p.What, p.Do = admin.Remark, tie, "unless that is intended, unpin it and use the storage class replicated"
 		} else if device := c.soleDevice(pod); device != "" {
-			p.Severity, p.What = admin.Remark, "no other machine has the device "+string(device)
+			p.Severity, p.What = admin.Remark, "no other machine has the device "+device
 			p.Do = "plug a spare into another machine, or move the device there when " + home + " fails"
 		} else if p.What, p.Do = c.refuge(without[home], pod); p.What == "" {
 			continue
@@ -85,15 +88,22 @@ func firstPlaced(a, b *corev1.Pod) int {
 		cmp.Compare(a.Namespace, b.Namespace), cmp.Compare(a.Name, b.Name))
 }
 
-// soleDevice is an extended resource of the pod that only its own machine has; empty: there is none.
-func (c comparison) soleDevice(pod *corev1.Pod) corev1.ResourceName {
+// soleDevice names one of the pod that only its own machine has; empty: there is none.
+func (c comparison) soleDevice(pod *corev1.Pod) string {
+	if deviceclaims.Any(pod) && c.Devices != nil && !slices.ContainsFunc(c.Nodes, func(n *corev1.Node) bool {
+		_, err := c.Devices.Allocate(pod, n, func(types.UID) bool { return false })
+		return n.Name != pod.Spec.NodeName && !errors.Is(err, deviceclaims.ErrNoDevice)
+	}) {
+		return "of its ResourceClaim"
+	}
 	requests := resource.PodRequests(pod, resource.PodResourcesOptions{})
 	for _, name := range slices.Sorted(maps.Keys(requests)) {
 		has := func(n *corev1.Node) bool {
 			return n.Name != pod.Spec.NodeName && !new(n.Status.Allocatable[name]).IsZero()
 		}
-		if strings.Contains(string(name), "/") && !new(requests[name]).IsZero() && !slices.ContainsFunc(c.Nodes, has) {
-			return name
+		if strings.Contains(string(name), "/") && !new(requests[name]).IsZero() && !deviceclaims.Backs(pod, name) &&
+			!slices.ContainsFunc(c.Nodes, has) {
+			return string(name)
 		}
 	}
 	return ""

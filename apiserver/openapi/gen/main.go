@@ -55,6 +55,7 @@ func served() map[string][]string {
 		"apis/storagemigration.k8s.io/v1":      nil,
 		"apis/networking.k8s.io/v1":            nil,
 		"apis/node.k8s.io/v1":                  nil,
+		"apis/resource.k8s.io/v1":              nil,
 		"apis/policy/v1":                       nil,
 		"apis/rbac.authorization.k8s.io/v1":    nil,
 		"apis/scheduling.k8s.io/v1":            nil,

@@ -11,6 +11,7 @@ import (
 	api "k8s.io/kubelet/pkg/apis/deviceplugin/v1beta1"
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
 
+	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 
@@ -28,6 +29,9 @@ func (m *Manager) requests(pod *v1.Pod, c *v1.Container) (all []request, err err
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, name := range slices.Sorted(maps.Keys(c.Resources.Limits)) {
+		if deviceclaims.Backs(pod, name) {
+			continue
+		}
 		if m.unreadable != nil && v1helper.IsExtendedResourceName(name) && !slices.Contains(m.cfg.Configured, name) {
 			return nil, m.unreadable
 		}

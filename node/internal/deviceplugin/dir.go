@@ -17,6 +17,9 @@ const (
 	kubeletDir  = "/var/lib/kubelet"
 	socketsDir  = "device-plugins"
 	registryDir = "plugins_registry"
+	driversDir  = "plugins"
+	// DriversPath has the sockets and the files of DRA drivers, as these see it.
+	DriversPath = kubeletDir + "/" + driversDir
 )
 
 // Dir has the directories that pods get in place of the kubelet's, which may belong to a real one on this machine.
@@ -24,6 +27,9 @@ const (
 type Dir string
 
 func (d Dir) join(name string) string { return path.Join(string(d), name) }
+
+// Drivers is where [DriversPath] really is.
+func (d Dir) Drivers() string { return d.join(driversDir) }
 
 // Used tells whether a daemon has served plugins here before.
 func (d Dir) Used() bool {
@@ -34,7 +40,7 @@ func (d Dir) Used() bool {
 // resolve is where a path of the machine, as a plugin knows it, really is.
 func (d Dir) resolve(hostPath string) string {
 	rest, below := strings.CutPrefix(path.Clean(hostPath), kubeletDir+"/")
-	if top, _, _ := strings.Cut(rest, "/"); d != "" && below && (top == socketsDir || top == registryDir) {
+	if top, _, _ := strings.Cut(rest, "/"); d != "" && below && (top == socketsDir || top == registryDir || top == driversDir) {
 		return d.join(rest)
 	}
 	return hostPath
@@ -83,6 +89,7 @@ func (d Dir) cover(c *v1.Container, volume string) (changed bool) {
 			c.VolumeMounts, changed = union(c.VolumeMounts, []v1.VolumeMount{
 				{Name: ownVolume, SubPath: socketsDir, MountPath: path.Join(m.MountPath, socketsDir)},
 				{Name: ownVolume, SubPath: registryDir, MountPath: path.Join(m.MountPath, registryDir)},
+				{Name: ownVolume, SubPath: driversDir, MountPath: path.Join(m.MountPath, driversDir)},
 			}, func(m v1.VolumeMount) string { return path.Clean(m.MountPath) }), true
 		}
 	}

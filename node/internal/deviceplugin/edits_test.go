@@ -44,7 +44,9 @@ func TestRedirect(t *testing.T) {
 		{"/device-plugins/kubelet.sock", "", "/d/device-plugins/kubelet.sock:/m"},
 		{"/plugins_registry", "", "/d/plugins_registry:/m"},
 		{"", "subPath: device-plugins", "/d/device-plugins:/m"},
-		{"", "", "/var/lib/kubelet:/m /d/device-plugins:/m/device-plugins /d/plugins_registry:/m/plugins_registry"},
+		{"", "", "/var/lib/kubelet:/m /d/device-plugins:/m/device-plugins /d/plugins_registry:/m/plugins_registry " +
+			"/d/plugins:/m/plugins"},
+		{"/plugins/a.com", "", "/d/plugins/a.com:/m"},
 		{"", "readOnly: true", ""},
 		{"", "mountPropagation: Bidirectional", ""},
 		{"/seccomp", "", ""},

@@ -1,7 +1,7 @@
-// Package deviceplugin is the kubelet's end of Kubernetes' device plugin API. A [Server] takes registrations; a
-// [Manager] follows the plugins' devices, allocates them to containers and keeps that on disk. Neither does anything
-// until a pod mounts the plugins' directory. Package node decides what becomes of a pod without its device. See
-// docs/design/devices.md.
+// Package deviceplugin is the kubelet's end of Kubernetes' device plugin API. A [Server] takes registrations, those
+// of DRA drivers too; a [Manager] follows the plugins' devices, allocates them to containers and keeps that on disk.
+// Neither does anything until a pod mounts the plugins' directory. Package node decides what becomes of a pod without
+// its device. See docs/design/devices.md.
 package deviceplugin
 
 import (

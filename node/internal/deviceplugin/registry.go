@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"strings"
 
@@ -13,6 +14,12 @@ import (
 	"google.golang.org/grpc"
 	registration "k8s.io/kubelet/pkg/apis/pluginregistration/v1"
 )
+
+// Drivers takes those of dynamic resource allocation. Package dra has it.
+type Drivers interface {
+	// Register accepts a driver, which is to be followed until follow returns. registered tells whether it still asks to be.
+	Register(name string, services []string, conn *grpc.ClientConn, registered func() bool) (follow func(context.Context), _ error)
+}
 
 // watchRegistry greets the plugins that register by putting a socket into a directory, now and later.
 func (s *Server) watchRegistry(dir string) error {
@@ -76,9 +83,16 @@ func (s *Server) greet(ctx context.Context, socket string) error {
 	if err != nil {
 		return err
 	}
-	refused := fmt.Errorf("a %.40q is not supported: Rookery takes only device plugins", info.Type)
-	if info.Type == registration.DevicePlugin {
-		refused = s.connect(ctx, info.Name, info.SupportedVersions, cmp.Or(s.Manager.cfg.Dir.resolve(info.Endpoint), socket))
+	var refused error
+	switch endpoint := cmp.Or(s.Manager.cfg.Dir.resolve(info.Endpoint), socket); info.Type {
+	case registration.DevicePlugin:
+		refused = s.connectPlugin(ctx, info.Name, info.SupportedVersions, endpoint)
+	case registration.DRAPlugin:
+		refused = s.connect(endpoint, func(conn *grpc.ClientConn) (func(context.Context), error) {
+			return s.Drivers.Register(info.Name, info.SupportedVersions, conn, unchanged(socket))
+		})
+	default:
+		refused = fmt.Errorf("a %.40q is not supported: Rookery takes only device plugins and DRA drivers", info.Type)
 	}
 	status := &registration.RegistrationStatus{PluginRegistered: refused == nil}
 	if refused != nil {
@@ -86,4 +100,13 @@ func (s *Server) greet(ctx context.Context, socket string) error {
 	}
 	_, err = client.NotifyRegistrationStatus(ctx, status)
 	return errors.Join(refused, err)
+}
+
+// unchanged returns what tells whether a path still is the file that it is now. A new one may get the same inode.
+func unchanged(path string) func() bool {
+	was, missing := os.Stat(path)
+	return func() bool {
+		is, err := os.Stat(path)
+		return missing == nil && err == nil && os.SameFile(was, is) && was.ModTime().Equal(is.ModTime())
+	}
 }

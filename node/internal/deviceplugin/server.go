@@ -23,6 +23,7 @@ import (
 type Server struct {
 	api.UnimplementedRegistrationServer
 	Manager *Manager
+	Drivers Drivers
 	// Label lets containers use a directory under SELinux.
 	Label func(dir string) error
 	// Go runs f with a context that ends with the daemon, which waits for f. If it has ended, f runs at once.
@@ -47,7 +48,7 @@ func (s *Server) Start() error {
 }
 
 func (s *Server) start(dir Dir) error {
-	for _, sub := range []string{dir.join(socketsDir), dir.join(registryDir)} {
+	for _, sub := range []string{dir.join(socketsDir), dir.join(registryDir), dir.Drivers()} {
 		if err := os.MkdirAll(sub, 0o750); err != nil {
 			return err
 		}
@@ -108,6 +109,7 @@ func shortened[T any](path string, f func(path string) (T, error)) (none T, err 
 
 func dial(socket string) (*grpc.ClientConn, error) {
 	return grpc.NewClient("passthrough:///localhost", grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithIdleTimeout(0), // a DRA driver counts as running while its connection is up
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) {
 			return shortened(socket, func(path string) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", path) })
 		}))
@@ -116,16 +118,23 @@ func dial(socket string) (*grpc.ClientConn, error) {
 // Register is what plugins call at kubelet.sock.
 func (s *Server) Register(ctx context.Context, r *api.RegisterRequest) (*api.Empty, error) {
 	socket := filepath.Join(s.Manager.cfg.Dir.join(socketsDir), filepath.Join("/", r.Endpoint))
-	return &api.Empty{}, s.connect(ctx, r.ResourceName, []string{r.Version}, socket)
+	return &api.Empty{}, s.connectPlugin(ctx, r.ResourceName, []string{r.Version}, socket)
 }
 
-// connect hands the plugin at a socket to the manager.
-func (s *Server) connect(ctx context.Context, name string, versions []string, socket string) error {
+// connectPlugin hands the device plugin at a socket to the manager.
+func (s *Server) connectPlugin(ctx context.Context, name string, versions []string, socket string) error {
+	return s.connect(socket, func(conn *grpc.ClientConn) (func(context.Context), error) {
+		return s.Manager.Register(ctx, v1.ResourceName(name), versions, api.NewDevicePluginClient(conn))
+	})
+}
+
+// connect keeps a connection to a socket for as long as what register returns runs.
+func (s *Server) connect(socket string, register func(*grpc.ClientConn) (follow func(context.Context), _ error)) error {
 	conn, err := dial(socket)
 	if err != nil {
 		return err
 	}
-	follow, err := s.Manager.Register(ctx, v1.ResourceName(name), versions, api.NewDevicePluginClient(conn))
+	follow, err := register(conn)
 	if err != nil {
 		return errors.Join(err, conn.Close())
 	}
