@@ -23,6 +23,7 @@ func ours() []controller {
 		{name: "checkpoints", user: "persistent-volume-binder", run: runCheckpoints},
 		{name: "snapshot-schedules", user: "persistent-volume-binder", run: runSchedules, rare: rare(claimsOf, classesOf), counts: hasSchedule},
 		{name: "volume-provisioner", user: "persistent-volume-binder", run: runProvisioner, rare: rare(claimsOf, volumesOf)},
+		{name: "nas-provisioner", user: "persistent-volume-binder", run: runShareProvisioner, rare: rare(classesOf, volumesOf), counts: isOfShare},
 		{name: "rollout", user: "deployment-controller", run: runUpdates, rare: rare(deploymentsOf, replicaSetsOf), counts: hasUpdate},
 		{name: "dependencies", user: "replicaset-controller", run: runGates, rare: rare(allPodsOf), counts: isGated},
 		{name: "checkpoint-gates", user: "replicaset-controller", run: runCheckpointGates, rare: rare(allPodsOf), counts: awaitsCheckpoint},

@@ -142,6 +142,7 @@ func New(cfg Config) (*Agent, error) {
 	a.mounts.UseLabel(cfg.Host.FileLabel)
 	a.mounts.UseListers(core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister())
 	a.objects = newObjects(cfg.Client, a.mounts.PodDir, cfg.Secrets)
+	a.mounts.UseSecrets(a.objects.unkeptSecret)
 	a.followed = newFollowed(cfg.Client, a.objects.news, a.filesChanged)
 	a.objects.read = a.followed.read
 	table, err := devices.New(cfg.Resources.Devices)

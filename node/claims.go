@@ -26,6 +26,9 @@ func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)
 	return known
 }
 
+// ShareFaults reports the NFS and SMB shares of this peer's pods that hang or fail. It has to be called regularly.
+func (a *Agent) ShareFaults(report func(share, what, do string)) { a.mounts.ShareFaults(report) }
+
 // claimUse is what a pod does with its claims.
 type claimUse uint8
 

@@ -93,6 +93,13 @@ func (p podObjects) Secret(namespace, name string) (*v1.Secret, error) {
 	})
 }
 
+// unkeptSecret reads a Secret of any namespace, and leaves no copy of it in memory or on disk.
+func (o *objects) unkeptSecret(ctx context.Context, namespace, name string) (*v1.Secret, error) {
+	return allowed(ctx, func() (*v1.Secret, error) {
+		return o.client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})
+	})
+}
+
 // PersistentVolume implements spec.Sources.
 func (p podObjects) PersistentVolume(namespace, name string) (*v1.PersistentVolumeClaim, *v1.PersistentVolume, error) {
 	claim, err := get(p, claimKind, namespace, name, func() (*v1.PersistentVolumeClaim, error) {

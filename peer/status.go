@@ -87,6 +87,16 @@ func unsavedData(p *Peer) func() []admin.Problem {
 	}
 }
 
+// shareProblems are those of the NFS and SMB shares that this peer's pods have mounted.
+func shareProblems(p *Peer) func() []admin.Problem {
+	return func() (all []admin.Problem) {
+		p.agent.ShareFaults(func(share, what, do string) {
+			all = append(all, admin.OnPeer(p.id.Name(), "share/"+strings.TrimLeft(share, "/"), admin.Critical, what, do))
+		})
+		return all
+	}
+}
+
 // ownConsole is the address of this peer's console; "": it has none.
 func ownConsole(all []apiserver.ConsolePeer) string {
 	for _, c := range all {
@@ -122,6 +132,7 @@ func (p *Peer) newSelfCheck() *selfcheck.Checker {
 		More: []func() []admin.Problem{
 			p.alerts.Problems, p.certs.Problems, p.imageUpdates.Problems, unfollowedSources(p), p.folders.Problems,
 			unsavedData(p), p.backupSite.Problems, p.deviceProblems,
+			shareProblems(p),
 		},
 		Unenforced: func() runtime.Unenforced { return runtime.UnenforcedBy(cfg.Engine) },
 		Firewall: func(ctx context.Context, pods netip.Prefix) network.Feature {

@@ -73,6 +73,7 @@ func (l *locality) PreFilter(
 			return nil, fwk.AsStatus(err)
 		}
 		p = place(pod, others, func(claim string) (location, bool) { return l.locate(claimref.Split(claim, pod.Namespace)) })
+		p.joinUsers(pod, others, l.onOneNode)
 	}
 	state.Write(placementKey, &p)
 	if p.wait == "" && p.only == "" && len(p.barred) == 0 {
@@ -187,7 +188,9 @@ func afterPodChange(_ klog.Logger, pod *corev1.Pod, oldObj, newObj any) (fwk.Que
 	holds := func(other *corev1.Pod) bool {
 		return other != nil && active(other) && claimref.Uses(other, "", claims...)
 	}
-	if holds(before) == holds(after) {
+	// A claim on a NAS is held until a terminating pod is gone.
+	freed := before != nil && !ended(before) && (after == nil || ended(after)) && claimref.Uses(before, "", claims...)
+	if holds(before) == holds(after) && !freed {
 		return fwk.QueueSkip, nil
 	}
 	return fwk.Queue, nil

@@ -16,7 +16,8 @@ func TestCheckClass(t *testing.T) {
 		{Driver, "copies", "3", false},
 		{Driver, "replicas", "2", false},
 		{"rookery.io/volumes", "copies", "1", false},
-		{"nfs.csi.k8s.io", "replicas", "2", true},
+		{"driver.longhorn.io", "replicas", "2", true},
+		{"nfs.csi.k8s.io", "server", "nas", false},
 	} {
 		class := &storagev1.StorageClass{Provisioner: tt.provisioner, Parameters: map[string]string{"kind": KindReplicated, tt.key: tt.value}}
 		if err := CheckClass(class); (err == nil) != tt.valid {

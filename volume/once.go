@@ -7,6 +7,7 @@ import (
 	"k8s.io/component-helpers/storage/ephemeral"
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/nas"
 )
 
 const (
@@ -18,7 +19,8 @@ const (
 
 // RunsOnce tells whether a pod must not run twice in the cluster, and may run elsewhere when its peer is cut
 // off. Such a pod needs a lease (package fence). These do: pods with a replicated volume, for it goes on
-// elsewhere, unless one of them waits, and so all do; and those of StatefulSets, unless they have data on that machine alone.
+// elsewhere, unless one of them waits, and so all do; those with a ReadWriteOnce claim on a NAS; and those of
+// StatefulSets, unless they have data on that machine alone.
 func RunsOnce(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes corelisters.PersistentVolumeLister) bool {
 	owner := metav1.GetControllerOf(pod)
 	once := owner != nil && owner.Kind == "StatefulSet" && pod.Annotations[FailoverAnnotation] != FailoverWait
@@ -39,7 +41,7 @@ func RunsOnce(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volum
 		case waits:
 			once = false
 		case err != nil:
-		case Kind(pv) == KindReplicated:
+		case Kind(pv) == KindReplicated, nas.Holds(pv) && nas.OneNode(pv.Spec.AccessModes):
 			moves = true
 		case Kind(pv) == KindLocal || pv.Spec.NodeAffinity != nil || pv.Spec.HostPath != nil || pv.Spec.Local != nil:
 			once = false

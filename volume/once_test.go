@@ -32,6 +32,11 @@ func TestRunsOnce(t *testing.T) {
 	add("waiting", wait, replicated)
 	add("path", nil, source(v1.PersistentVolumeSource{HostPath: &v1.HostPathVolumeSource{Path: "/x"}}))
 	add("nfs", nil, source(v1.PersistentVolumeSource{NFS: &v1.NFSVolumeSource{Server: "nas", Path: "/x"}}))
+	for name, mode := range map[string]v1.PersistentVolumeAccessMode{"once": v1.ReadWriteOnce, "many": v1.ReadWriteMany} {
+		share := source(v1.PersistentVolumeSource{CSI: &v1.CSIPersistentVolumeSource{Driver: "smb.rookery.io"}})
+		share.AccessModes = []v1.PersistentVolumeAccessMode{mode}
+		add(name, nil, share)
+	}
 	for _, tt := range []struct {
 		name, owner string
 		annotations map[string]string
@@ -41,6 +46,8 @@ func TestRunsOnce(t *testing.T) {
 		{"of nobody", "", nil, nil, false},
 		{"of a Deployment", "ReplicaSet", nil, []string{"nfs"}, false},
 		{"of a Deployment, with data that moves", "ReplicaSet", nil, []string{"nfs", "replicated"}, true},
+		{"of a Deployment, with a share for one node", "ReplicaSet", nil, []string{"once"}, true},
+		{"of a Deployment, with a share for many", "ReplicaSet", nil, []string{"many"}, false},
 		{"of a StatefulSet", "StatefulSet", nil, nil, true},
 		{"which would rather wait", "StatefulSet", wait, nil, false},
 		{"but whose data does not", "StatefulSet", wait, []string{"replicated"}, true},

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/duration"
+	"github.com/rundigitalplatform/rookery/internal/nas"
 )
 
 const (
@@ -89,6 +90,8 @@ func CheckClass(class *storagev1.StorageClass) error {
 	switch {
 	case class.Provisioner == Driver:
 		return possible(&v1.PersistentVolumeClaim{}, class)
+	case nas.Drives(class.Provisioner) || nas.Instead(class.Provisioner) != "":
+		return nas.CheckClass(class)
 	case strings.Contains(strings.ToLower(class.Provisioner), "rookery"):
 		return fmt.Errorf("StorageClass %s has the provisioner %q, and Rookery's is %s", class.Name, class.Provisioner, Driver)
 	}

@@ -132,6 +132,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerMergeWarnings(plugins)
 	registerSizeLimit(plugins, cfg.Client)
 	registerBorrowedClaims(plugins, cfg.Client)
+	registerPodShares(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
@@ -178,6 +179,7 @@ func New(cfg Config) (admission.Interface, error) {
 		holdersName,
 		sizeLimitName,
 		borrowedClaimsName,
+		podSharesName,
 		validatingpolicy.PluginName,
 		validatingwebhook.PluginName,
 		resourcequota.PluginName,

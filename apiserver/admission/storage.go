@@ -11,6 +11,8 @@ import (
 	"k8s.io/kubernetes/pkg/apis/apps"
 	"k8s.io/kubernetes/pkg/apis/core"
 	"k8s.io/kubernetes/pkg/apis/storage"
+
+	"github.com/rundigitalplatform/rookery/internal/nas"
 )
 
 // storageWarningsName tells who creates a StorageClass or a CSIDriver that its claims will get no volume, and who
@@ -41,8 +43,7 @@ func (p storageWarnings) Validate(ctx context.Context, a admission.Attributes, _
 	case *storage.StorageClass:
 		p.warnOfClass(ctx, o)
 	case *storage.CSIDriver:
-		warning.AddWarning(ctx, "", "Rookery runs no CSI drivers, so this one's volumes cannot be mounted: use the StorageClass "+
-			"replicated, or local for data that stays on one machine; for a NAS, a volume of the type nfs")
+		warning.AddWarning(ctx, "", "Rookery runs no CSI drivers, so this one's volumes cannot be mounted: "+insteadOf(o.Name))
 	case *core.PersistentVolumeClaim:
 		warnOfSize(ctx, "spec", o)
 	case *apps.StatefulSet:
@@ -51,6 +52,15 @@ func (p storageWarnings) Validate(ctx context.Context, a admission.Attributes, _
 		}
 	}
 	return nil
+}
+
+// insteadOf says what to use in place of a CSI driver.
+func insteadOf(driver string) string {
+	if own := nas.Instead(driver); own != "" {
+		return "use a StorageClass with the provisioner " + own + ", which takes the same parameters"
+	}
+	return "use the StorageClass replicated, or local for data that stays on one machine; for a NAS, a StorageClass " +
+		"with the provisioner " + nas.NFS + " or " + nas.SMB
 }
 
 func (p storageWarnings) warnOfClass(ctx context.Context, c *storage.StorageClass) {

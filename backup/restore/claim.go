@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/nas"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -177,6 +178,12 @@ func (p *planner) formerVolume(ctx context.Context, s *Step, old *v1.PersistentV
 			ObjectMeta: metav1.ObjectMeta{Name: old.Name, Labels: old.Labels, Annotations: old.Annotations}}
 		s.Note = "with PersistentVolume " + old.Name + ", whose files are outside of the cluster"
 		return s.bind(&volumeStep{name: pv.Name, create: pv})
+	case now == nil && nas.Holds(old) && s.Action != Keep && !p.request.EmptyVolumes:
+		pv := &v1.PersistentVolume{Spec: *old.Spec.DeepCopy(),
+			ObjectMeta: metav1.ObjectMeta{Name: old.Name, Labels: old.Labels, Annotations: old.Annotations}}
+		pv.Spec.PersistentVolumeReclaimPolicy = v1.PersistentVolumeReclaimRetain // another cluster may still use it
+		s.Note = "with PersistentVolume " + old.Name + ", whose files are on a NAS: if its directory was archived there, rename it back"
+		return s.bind(&volumeStep{name: pv.Name, create: pv})
 	}
 	if s.Action == Keep {
 		return nil
@@ -184,6 +191,10 @@ func (p *planner) formerVolume(ctx context.Context, s *Step, old *v1.PersistentV
 	if volume.AwaitsImport(old) {
 		s.Note = "it had no files yet, and waits for an import"
 		return nil
+	}
+	if nas.Holds(old) && !p.request.EmptyVolumes {
+		return &obstacle{fmt.Errorf("the files of claim %s are on a NAS, and in no backup: restore it under its own name "+
+			"when its PersistentVolume %s is gone, or create it empty with --empty-volumes", s.old.GetName(), old.Name)}
 	}
 	return p.withoutFiles(s, whyNoFiles(saved))
 }

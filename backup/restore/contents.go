@@ -49,6 +49,8 @@ type Contents struct {
 	Files map[string]archive.Contents
 	// Unsaved are the claims with a volume of the cluster's own that was not to be in the backup, as NAMESPACE/NAME.
 	Unsaved []string
+	// OnShares are the claims whose files are on an NFS or SMB share, and so in no backup, as NAMESPACE/NAME.
+	OnShares []string
 
 	budget     *budget
 	namespaces []string
@@ -172,6 +174,7 @@ func (c *Contents) judgeVolumes(broken map[string]error) {
 		}
 	}
 	slices.Sort(c.Unsaved)
+	c.OnShares = c.volumes.onShares()
 }
 
 // saved is the volume of that name that was to be in the backup; nil: none was.

@@ -3,6 +3,7 @@ package restore
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -10,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
+	"github.com/rundigitalplatform/rookery/internal/nas"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -32,6 +34,17 @@ func (all persistentVolumes) claims() map[string]string {
 			claims[name] = ref.Namespace + "/" + ref.Name
 		}
 	}
+	return claims
+}
+
+// onShares are the claims that are bound to a directory of a NAS, as NAMESPACE/NAME.
+func (all persistentVolumes) onShares() (claims []string) {
+	for _, pv := range all {
+		if ref := pv.Spec.ClaimRef; ref != nil && pv.Status.Phase == v1.VolumeBound && (pv.Spec.NFS != nil || nas.Holds(pv)) {
+			claims = append(claims, ref.Namespace+"/"+ref.Name)
+		}
+	}
+	slices.Sort(claims)
 	return claims
 }
 

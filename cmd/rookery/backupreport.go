@@ -25,6 +25,7 @@ type backupProof struct {
 	SecretsDecrypted int                    `json:"secretsDecrypted"`
 	LockedSecrets    []string               `json:"lockedSecrets,omitempty"`
 	UnsavedClaims    []string               `json:"unsavedClaims,omitempty"`
+	ClaimsOnShares   []string               `json:"claimsOnShares,omitempty"`
 	Claims           map[string]provedClaim `json:"claims,omitempty"`
 }
 
@@ -42,7 +43,8 @@ func reportOn(b *backup.Backup) backupReport {
 func reportOnProof(c *restore.Contents, flaw error) backupReport {
 	r := reportOn(c.Backup)
 	r.Proof = &backupProof{Whole: flaw == nil, StateUnchecked: c.StateUnchecked, Objects: c.Objects,
-		SecretsDecrypted: c.Secrets, LockedSecrets: c.Locked, UnsavedClaims: c.Unsaved, Claims: map[string]provedClaim{}}
+		SecretsDecrypted: c.Secrets, LockedSecrets: c.Locked, UnsavedClaims: c.Unsaved, ClaimsOnShares: c.OnShares,
+		Claims: map[string]provedClaim{}}
 	if flaw != nil {
 		r.Proof.Error = flaw.Error()
 	}

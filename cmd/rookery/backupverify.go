@@ -117,4 +117,8 @@ func describeProof(c *restore.Contents, out io.Writer) {
 		fmt.Fprintf(out, "Not in the backup: the files of %s. `rookery backup save --volumes` saves them.\n",
 			strings.Join(c.Unsaved, ", "))
 	}
+	if len(c.OnShares) > 0 {
+		fmt.Fprintf(out, "Not in the backup: the files of %s, which are on a NAS. Back them up there.\n",
+			strings.Join(c.OnShares, ", "))
+	}
 }

@@ -165,8 +165,8 @@ func (o *Original) findVolume(ctx context.Context, name string) error {
 	case err != nil:
 		return err
 	case v.Driver != "local" || v.Options["device"] != "": // its directory is empty while nothing has it mounted
-		return fmt.Errorf("the volume %s has its files elsewhere (driver %s, %v): give it driver_opts in the Compose file, "+
-			"or mount its directory by an absolute path", name, v.Driver, v.Options)
+		return fmt.Errorf("the volume %s has its files elsewhere (driver %s, device %q): give it driver_opts in the Compose "+
+			"file, or mount its directory by an absolute path", name, v.Driver, v.Options["device"]) // o may have a password
 	default:
 		o.volumes[name] = v.Mountpoint
 	}

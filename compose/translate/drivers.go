@@ -29,10 +29,12 @@ func (m *mounting) mountByOptions(u user, key string, opts types.Options, users,
 		m.mountBound(u, dir, all)
 	case kind == "nfs" || kind == "nfs4":
 		m.mountNFS(u, key, opts)
+	case kind == "cifs" || kind == "smb3":
+		m.mountSMB(u, key, opts)
 	case kind == "tmpfs" || kind == "ramfs":
 		m.mountSharedMemory(u, key, options, users)
 	default:
-		m.refuse(key, "only NFS, tmpfs and a bind of an absolute path can be mounted, and this has the type %q. "+
+		m.refuse(key, "only NFS, SMB (cifs), tmpfs and a bind of an absolute path can be mounted, and this has the type %q. "+
 			"Mount it on the machines, in /etc/fstab, and give the service that absolute path", kind)
 	}
 }

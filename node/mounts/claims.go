@@ -11,6 +11,7 @@ import (
 	"k8s.io/component-helpers/storage/ephemeral"
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/nas"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -93,8 +94,15 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 			return fmt.Errorf("PersistentVolume %s: %w: create it on this machine", pv.Name, err)
 		}
 		return m.link(ctx, pod, v, pv.Spec.Local.Path, true)
-	case pv.Spec.NFS != nil:
-		return m.nfs(ctx, m.volumeDir(pod.UID, v.Name), pv.Spec.NFS, pv.Spec.MountOptions)
+	case pv.Spec.NFS != nil, nas.Holds(pv):
+		share, err := nas.Of(pv)
+		if err != nil {
+			return err
+		}
+		return m.share(ctx, pod, v, share)
+	case pv.Spec.CSI != nil && nas.Instead(pv.Spec.CSI.Driver) != "":
+		return fmt.Errorf("PersistentVolume %s has the driver %s, and Rookery runs no CSI drivers: create it again with %s",
+			pv.Name, pv.Spec.CSI.Driver, nas.Instead(pv.Spec.CSI.Driver))
 	}
 	return fmt.Errorf("PersistentVolume %s is of a kind that is not supported; use a StorageClass of %s, hostPath, local or nfs", pv.Name, volume.Driver)
 }

@@ -39,7 +39,7 @@ func (m *Manager) Disk(ctx context.Context, pod *v1.Pod) (Disk, error) {
 				return out, err
 			}
 			out.EmptyDirs[v.Name] = u
-		} else if _, claim := claimref.Of(pod, v); claim != "" || v.NFS != nil {
+		} else if _, claim := claimref.Of(pod, v); claim != "" || v.NFS != nil || v.CSI != nil {
 			elsewhere[v.Name] = true // a look at it would wait for a server that is gone
 		}
 	}

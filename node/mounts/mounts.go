@@ -1,6 +1,7 @@
 package mounts
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -97,6 +98,10 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 	v := Find(pod, vm.Name)
 	if v == nil {
 		return runtime.Mount{}, fmt.Errorf("the pod has no such volume")
+	}
+	// Neither this daemon nor the engine must get stuck in a share.
+	if err := m.shares.Check(context.Background(), m.volumeDir(pod.UID, v.Name)); err != nil {
+		return runtime.Mount{}, err
 	}
 	out := runtime.Mount{Source: m.source(pod, v), Target: vm.MountPath, ReadOnly: vm.ReadOnly}
 	switch {

@@ -37,6 +37,9 @@ func (m *Manager) Seed(ctx context.Context, pod *v1.Pod, container string, image
 }
 
 func (m *Manager) seed(ctx context.Context, pod *v1.Pod, v *v1.Volume, path string, image func() (string, error)) error {
+	if err := m.shares.Check(ctx, m.volumeDir(pod.UID, v.Name)); err != nil {
+		return err
+	}
 	dir := m.source(pod, v)
 	if v.HostPath != nil {
 		dir = v.HostPath.Path

@@ -13,6 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
+
+	"github.com/rundigitalplatform/rookery/internal/nas"
 )
 
 // What a container shall have of a volume, and not all of it, is mounted here first: by
@@ -160,8 +162,8 @@ func unmountBelow(dir string) error {
 	slices.Reverse(points)
 	for _, p := range points {
 		// Lazily: a process that outlived its container must not keep the pod from going.
-		if err := unix.Unmount(p, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW); err != nil && !errors.Is(err, unix.EINVAL) {
-			return fmt.Errorf("unmount %s: %w", p, err)
+		if err := nas.Detach(p); err != nil {
+			return err
 		}
 	}
 	if points, err = mountsBelow(dir); err == nil && len(points) > 0 {

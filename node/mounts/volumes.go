@@ -21,6 +21,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/nas"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -44,6 +45,7 @@ type Manager struct {
 
 	seeding sync.Map // of the directories that are being filled from an image; see hold
 	paths   hostPaths
+	shares  nas.Mounter
 
 	mu     sync.Mutex
 	issued map[tokenKey]issuedToken
@@ -115,7 +117,13 @@ func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options 
 	case volume.ClaimName(pod, v) != "", claimref.Borrowed(v) != "":
 		return time.Time{}, m.claimed(ctx, pod, v, src)
 	case v.NFS != nil:
-		return time.Time{}, m.nfs(ctx, m.volumeDir(pod.UID, v.Name), v.NFS, options.MountOptions)
+		return time.Time{}, m.share(ctx, pod, v, nas.OfNFS(v.NFS, options.MountOptions))
+	case v.CSI != nil && v.CSI.Driver == nas.SMB:
+		share, err := nas.OfPod(pod.Namespace, v.CSI)
+		if err != nil {
+			return time.Time{}, err
+		}
+		return time.Time{}, m.share(ctx, pod, v, share)
 	}
 	return time.Time{}, fmt.Errorf("this kind of volume is not supported; use persistentVolumeClaim, ephemeral, emptyDir, hostPath, nfs, configMap, secret, downwardAPI, projected or image")
 }
@@ -134,8 +142,12 @@ func (m *Manager) Cleanup(uid types.UID) error {
 		}
 	}
 	m.mu.Unlock()
+	m.shares.Forget(m.PodDir(uid))
 	if err := unmountBelow(m.PodDir(uid)); err != nil {
 		return err // removing would empty what is mounted
+	}
+	if err := m.removeMountPoints(uid); err != nil {
+		return err
 	}
 	if err := os.RemoveAll(m.PodDir(uid)); err != nil {
 		return fmt.Errorf("remove pod directory: %w", err)

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/nas"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -59,13 +60,17 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 // unprovisioned says of a waiting claim that it has been left to another provisioner than the cluster's own.
 func unprovisioned(claim *corev1.PersistentVolumeClaim) []admin.Problem {
 	provisioner := claim.Annotations["volume.kubernetes.io/storage-provisioner"] // the binder sets it
-	if provisioner == "" || provisioner == volume.Driver {
+	if provisioner == "" || provisioner == volume.Driver || nas.Drives(provisioner) {
 		return nil
 	}
 	name := claim.Namespace + "/" + claim.Name
+	do := "install that provisioner; or create the claim again with a class whose provisioner is " + volume.Driver
+	if own := nas.Instead(provisioner); own != "" {
+		do = "create the class again with the provisioner " + own + ", which takes the same parameters"
+	}
 	return []admin.Problem{{
 		ID: "claim/" + name, Patience: settleTime,
 		What: fmt.Sprintf("claim %s has no volume: the provisioner %s of its StorageClass has made none", name, provisioner),
-		Do:   "install that provisioner; or create the claim again with a class whose provisioner is " + volume.Driver,
+		Do:   do,
 	}}
 }
