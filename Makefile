@@ -27,7 +27,7 @@ UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./netwo
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 LABS        = $(addprefix ./test/,faults e2e volumes halfdead engine delivery release compose restore hidden manual pressure witness \
-  restarts baddays families problems $(if $(SHORT),,gateway operators devices packages))
+  restarts baddays families problems $(if $(SHORT),,gateway operators devices nas packages))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
@@ -287,7 +287,12 @@ bin/guest: bin/.inputs/runtime/runtimetest/guestcmd
 # Every test in full: each network with each IP family, long walks, hundreds of kills; then fuzzing. It takes hours.
 soak: deps-soak build
 	$(MAKE) unit-race
-	$(MAKE) in-process lab-test console-test system-test kills month vm-test fuzz SHORT=
+	$(MAKE) in-process lab-test console-test system-test kills month nas-test vm-test fuzz SHORT=
+
+# The kernel's NFS and SMB clients against Debian's servers, in User-mode Linux (docs/lab.md).
+.PHONY: nas-test
+nas-test: deps-soak
+	go test -vet=off -count=1 -timeout 20m -v -exec '$(CURDIR)/test/nas/boot.sh' -run '$(or $(RUN),Kernel)' ./test/nas
 
 # Debian 13 on its own kernel in QEMU, one machine after the other (docs/lab.md). RUN=TestSELinux runs that one alone.
 .PHONY: vm-test

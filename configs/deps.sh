@@ -42,6 +42,18 @@ if [ ${#extra[@]} -gt 0 ] && [ "$(id -u)" = 0 ]; then
   rmdir --ignore-fail-on-non-empty --parents $settings
 fi
 
+# For test/nas. The servers run only inside User-mode Linux: their units are masked first, or they would start here.
+if [ "${2:-}" = soak ] && [ "$(id -u)" = 0 ]; then
+  nas=()
+  for p in user-mode-linux kmod bindfs cifs-utils samba nfs-kernel-server; do installed "$p" || nas+=("$p"); done
+  mask() { echo "masking $*"; mkdir -p /etc/systemd/system; for unit; do ln -sf /dev/null "/etc/systemd/system/$unit.service"; done; }
+  installed samba || mask smbd nmbd samba-ad-dc
+  installed nfs-kernel-server || mask nfs-server
+  [ ${#nas[@]} = 0 ] ||
+    { apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${nas[@]}" >/dev/null; } ||
+    echo "${nas[*]} cannot be installed: the tests of NFS and SMB will fail" >&2
+fi
+
 # A test signs in to a host of its own. An SSH server that was installed would let others in, too.
 if [ -n "${2:-}" ] && [ ! -e bin/sshd ]; then
   scratch=$(mktemp -d)

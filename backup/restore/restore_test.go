@@ -228,6 +228,18 @@ func TestRetainedVolumeIsBoundAgain(t *testing.T) {
 	}
 }
 
+func TestAClaimOnANASGetsItsDirectoryAgain(t *testing.T) {
+	from, s := saved(t, false), newSite(t)
+	old := from.volumes["old"]
+	old.Spec.CSI.Driver, old.Spec.PersistentVolumeReclaimPolicy, old.Status.Phase = "nfs.rookery.io", "Delete", "Bound"
+	plan, err := s.restore(from, Request{Claim: "data"})
+	must(t, err)
+	pv, err := s.Client.CoreV1().PersistentVolumes().Get(t.Context(), "old", metav1.GetOptions{})
+	if err != nil || pv.Spec.PersistentVolumeReclaimPolicy != "Retain" || !slices.Equal(from.volumes.onShares(), []string{"shop/data"}) {
+		t.Errorf("%v, %v, after\n%s", pv, err, rendered(plan))
+	}
+}
+
 func TestRefusals(t *testing.T) {
 	locked := saved(t, true)
 	locked.Locked = []string{"other/x", "shop/token"}

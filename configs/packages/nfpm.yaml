@@ -31,7 +31,7 @@ scripts:
 overrides:
   deb:
     depends: [podman, "runc | crun", conmon, catatonit, nftables, iproute2]
-    recommends: [btrfs-progs, nfs-common, restic]
+    recommends: [btrfs-progs, nfs-common, cifs-utils, restic]
   rpm:
     depends: [podman, conmon, catatonit, nftables, iproute]
-    recommends: [nfs-utils, restic]
+    recommends: [nfs-utils, cifs-utils, restic]

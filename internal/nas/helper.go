@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"time"
+	"unicode"
 
 	v1 "k8s.io/api/core/v1"
 
@@ -64,6 +65,11 @@ func (s Share) arguments(dir string, l login) []string {
 			options = append(options, "domain="+l.domain)
 		}
 	}
+	// The kernel reads the login in its default character set, which may be Latin-1.
+	foreign := strings.ContainsFunc(l.user+l.domain+l.password+s.String(), func(c rune) bool { return c > unicode.MaxASCII })
+	if s.Driver == SMB && foreign && !s.has("iocharset") {
+		options = append(options, "iocharset=utf8")
+	}
 	return []string{s.String(), dir, "-n", "-o", strings.Join(options, ",")}
 }
 
@@ -102,13 +108,15 @@ const checkServer = "check that the server is on, and that this machine reaches 
 
 // cure says what to do about a helper's failure. Its exit code is the same for all, so only its words tell.
 func (s Share) cure(said string) string {
-	says := func(any ...string) bool {
-		return slices.ContainsFunc(any, func(words string) bool { return strings.Contains(strings.ToLower(said), words) })
+	says := func(oneOf ...string) bool {
+		return slices.ContainsFunc(oneOf, func(words string) bool { return strings.Contains(strings.ToLower(said), words) })
 	}
 	switch program, _ := s.helper(); {
 	case says("no such device", "not supported by the system", "unknown filesystem"):
 		return fmt.Sprintf("this machine's kernel lacks the module %s: install the kernel's modules, "+
 			"and reboot if the kernel was upgraded", strings.TrimPrefix(program, "mount."))
+	case says("error(79)"):
+		return "this machine's kernel lacks the module of the iocharset, such as nls_utf8: install the kernel's modules"
 	case says("no such file") && s.Dir != "":
 		return fmt.Sprintf("check that the NAS has mounted its disk, and that %s exists and has the directory %s. "+
 			"If that is lost, put it back: it is never replaced by an empty one", s.Root(), s.Dir)

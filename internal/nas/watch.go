@@ -71,7 +71,15 @@ func (w *watch) ask(dir string, u *use) func() error {
 }
 
 func statfs(dir string) error {
-	err := unix.Statfs(dir, new(unix.Statfs_t))
+	var system unix.Statfs_t
+	err := unix.Statfs(dir, &system)
+	if err == nil && system.Type == unix.NFS_SUPER_MAGIC { // a server answers for a deleted directory while it caches that
+		var stat unix.Statx_t
+		err = unix.Statx(unix.AT_FDCWD, dir, unix.AT_STATX_FORCE_SYNC, unix.STATX_NLINK, &stat)
+		if err == nil && stat.Nlink == 0 {
+			return unix.ESTALE
+		}
+	}
 	if errors.Is(err, unix.EACCES) || errors.Is(err, unix.EINTR) { // root may be squashed; a signal says nothing
 		return nil
 	}

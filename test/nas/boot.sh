@@ -22,7 +22,10 @@ mount -t sysfs sys /sys
 for dir in /run /mnt /var/lib/samba /var/lib/nfs /var/log /var/cache/samba; do mount -t tmpfs tmpfs $dir; done
 mkdir -p /mnt/{lib/modules,tmp,nfs,smb} /var/lib/samba/private /var/lib/nfs/v4recovery /var/log/samba /run/samba
 ln -s "/usr/lib/uml/modules/$(uname -r)" /mnt/lib/modules/
-modprobe -d /mnt -a ipv6 nfsd nfsv3 nfsv4 cifs nls_utf8 cmac ccm gcm sha512 hmac ecb
+printf '#!/bin/sh\nexec /sbin/modprobe -d /mnt "$@"\n' >/mnt/modprobe
+chmod +x /mnt/modprobe
+echo /mnt/modprobe >/proc/sys/kernel/modprobe
+/mnt/modprobe -a ipv6 nfsd nfsv4 cifs
 ip link set lo up
 
 mount -t tmpfs tmpfs /mnt/nfs

@@ -2,7 +2,6 @@ package nas
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -35,15 +34,15 @@ func (s site) shows(line string, want ...string) {
 func (s site) nas() string { return filepath.Join(s.HostDir("h1"), "..", "nas") }
 
 // has waits until the NAS has so many files that match.
-func (s site) has(n int, pattern string) (found []string) {
+func (s site) has(n int, pattern string) {
 	s.t.Helper()
-	labtest.Eventually(s.t, 3*labtest.Patience, func() (err error) {
-		if found, err = filepath.Glob(filepath.Join(s.nas(), pattern)); len(found) != n {
+	labtest.Eventually(s.t, 3*labtest.Patience, func() error {
+		found, err := filepath.Glob(filepath.Join(s.nas(), pattern))
+		if len(found) != n {
 			return fmt.Errorf("the NAS has %v, want %d of %s", found, n, pattern)
 		}
 		return err
 	})
-	return found
 }
 
 func (s site) deploy(name, class, mode, spread string) {
@@ -159,8 +158,6 @@ func (s site) delete() {
 	s.has(3, "export/archived-default-web-pvc-*/on-h?")
 	s.shows("status", "has failed: the leader cannot clear away its directory")
 	s.sh("h1", `rookery -n kube-system patch secret nas -p '{"stringData":{"password":"a,b \"ü\""}}'`)
-	if _, err := os.Stat(s.has(3, "media/archived-default-films-pvc-*/on-h?")[0]); err != nil {
-		s.t.Error(err)
-	}
+	s.has(3, "media/archived-default-films-pvc-*/on-h?")
 	s.sh("h1", "rookery delete deployment,pvc db; rookery wait --for delete pv --all --timeout 2m")
 }
