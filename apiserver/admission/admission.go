@@ -133,6 +133,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerMergeWarnings(plugins)
 	registerSizeLimit(plugins, cfg.Client)
 	registerBorrowedClaims(plugins, cfg.Client)
+	registerPodShares(plugins, cfg.Client)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
@@ -179,6 +180,7 @@ func New(cfg Config) (admission.Interface, error) {
 		holdersName,
 		sizeLimitName,
 		borrowedClaimsName,
+		podSharesName,
 		validatingpolicy.PluginName,
 		validatingwebhook.PluginName,
 		resourcequota.PluginName,
