@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/controller/volume/common"
 
 	"github.com/rundigitalplatform/rookery/test/poll"
@@ -51,6 +52,20 @@ func TestTermsAddIndexesAtOnce(t *testing.T) {
 	controllers.Wait()
 	if _, err := podsOn(allPodsOf(f).GetIndexer(), "h1"); err != nil {
 		t.Error(err)
+	}
+}
+
+// The controller of ResourceClaims finds those that it has just made in this way.
+func TestAMutationCacheFindsATermsIndex(t *testing.T) {
+	f, start, _ := testFactory(t)
+	pods := allPodsOf(NewTerm(f, start)).GetIndexer()
+	if err := pods.AddIndexers(cache.Indexers{"x": cache.MetaNamespaceIndexFunc}); err != nil {
+		t.Fatal(err)
+	}
+	mutations := cache.NewIntegerResourceVersionMutationCache(klog.Background(), pods, pods, time.Hour, true)
+	mutations.Mutation(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "new", ResourceVersion: "1"}})
+	if found, err := mutations.ByIndex("x", "a"); len(found) != 1 {
+		t.Errorf("found %v: %v", found, err)
 	}
 }
 

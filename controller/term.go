@@ -199,15 +199,18 @@ func (i *termInformer) AddIndexers(indexers cache.Indexers) error {
 
 // GetIndexer returns the shared cache, wrapped.
 func (i *termInformer) GetIndexer() cache.Indexer {
-	return termIndexer{i.SharedIndexInformer.GetIndexer()}
+	return termIndexer{i.SharedIndexInformer.GetIndexer(), cache.Indexers{}}
 }
 
 // termIndexer lets controllers add indexes to a cache while others do so too.
-type termIndexer struct{ cache.Indexer }
+type termIndexer struct {
+	cache.Indexer
+	added cache.Indexers // by the constructor of the controller that holds this value
+}
 
-// GetIndexers names none. The cache would return its own map without its lock, and reading that while an index is added
-// ends the process. Kubernetes' controllers ask only to see whether they have to add theirs, which does no harm here.
-func (termIndexer) GetIndexers() cache.Indexers { return nil }
+// GetIndexers names only those that were added through i, which a mutation cache calls. The cache would return its own
+// map without its lock, and reading that while another controller adds an index ends the process.
+func (i termIndexer) GetIndexers() cache.Indexers { return i.added }
 
 // AddIndexers adds those that are not there yet. Indexes stay when the term ends: they
 // are functions of the object alone, and the next term wants the same ones.
@@ -218,6 +221,7 @@ func (i termIndexer) AddIndexers(indexers cache.Indexers) error {
 				return err
 			}
 		}
+		i.added[name] = index
 	}
 	return nil
 }
