@@ -22,11 +22,8 @@ import (
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
-var (
-	// kindRow and leftOutRow are the rows of the tables in docs/reference/kinds.md.
-	kindRow    = regexp.MustCompile("^\\| `([a-z0-9./]+)` \\| ([A-Za-z]+) \\| `([a-z]+)` \\| (.+) \\| .+ \\|$")
-	leftOutRow = regexp.MustCompile("^\\| `([a-z0-9./]+ [A-Za-z]+)` \\| (.+) \\|$")
-)
+// kindRow is a row of the tables in docs/reference/kinds.md.
+var kindRow = regexp.MustCompile("^\\| `([a-z0-9./]+)` \\| ([A-Za-z]+) \\| `([a-z]+)` \\| (.+) \\| .+ \\|$")
 
 // page returns the rows of docs/reference/kinds.md that match, as their parts.
 func page(t *testing.T, row *regexp.Regexp) [][]string {
@@ -84,32 +81,14 @@ func TestPageOfKinds(t *testing.T) {
 var noResource = regexp.MustCompile(`List$|Options$|^(admission|imagepolicy)\.k8s\.io/|^apidiscovery\.k8s\.io/|` +
 	`^v1 (PodStatusResult|RangeAllocation|SerializedReference|Status|APIGroup|APIVersions|WatchEvent)$|/v1 WatchEvent$|/v2 WatchEvent$`)
 
-// Every stable kind of Kubernetes is served, or it is said why not.
 func TestEveryStableKindIsServed(t *testing.T) {
 	p := start(t, raftstore.NewMemory())
 	served := servedKinds(t, p)
-	notServed := map[string]string{}
-	for _, row := range page(t, leftOutRow) {
-		notServed[row[0]] = row[1]
-	}
 	stable := regexp.MustCompile(`^v[0-9]+$`)
-	wanted := map[string]bool{}
 	for gvk := range scheme.Scheme.AllKnownTypes() {
 		name := strings.TrimPrefix(gvk.GroupVersion().String()+" "+gvk.Kind, "/")
-		if stable.MatchString(gvk.Version) && !noResource.MatchString(name) {
-			wanted[name] = true
-		}
-	}
-	for name := range wanted {
-		if why := notServed[name]; !served[name] && why == "" {
-			t.Errorf("%s is stable and neither served nor left out for a reason", name)
-		} else if served[name] && why != "" {
-			t.Errorf("%s is served and also left out: %s", name, why)
-		}
-	}
-	for _, name := range slices.Sorted(maps.Keys(notServed)) {
-		if !wanted[name] {
-			t.Errorf("%s is left out and does not exist", name)
+		if stable.MatchString(gvk.Version) && !noResource.MatchString(name) && !served[name] {
+			t.Errorf("%s is stable and not served", name)
 		}
 	}
 }

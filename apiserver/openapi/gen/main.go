@@ -1,6 +1,6 @@
 // Command gen writes the documents that package openapi embeds: for each group
 // version served, the document that the k8s.io/kubernetes module publishes,
-// without the resources and schemas that are not served, as compressed JSON and
+// without the schemas that nothing in it refers to, as compressed JSON and
 // as compressed gnostic protobuf. It is run by go generate in apiserver/openapi
 // and needs the module's source.
 package main
@@ -15,7 +15,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	openapi_v3 "github.com/google/gnostic-models/openapiv3"
@@ -34,32 +33,32 @@ func main() {
 	}
 }
 
-// served is each group version with the resources of it that are not served.
-func served() map[string][]string {
-	return map[string][]string{
-		"api/v1":                               nil,
-		"apis/admissionregistration.k8s.io/v1": nil,
-		"apis/apiextensions.k8s.io/v1":         nil,
-		"apis/apiregistration.k8s.io/v1":       nil,
-		"apis/apps/v1":                         nil,
-		"apis/authentication.k8s.io/v1":        nil,
-		"apis/authorization.k8s.io/v1":         nil,
-		"apis/autoscaling/v1":                  nil,
-		"apis/autoscaling/v2":                  nil,
-		"apis/batch/v1":                        nil,
-		"apis/certificates.k8s.io/v1":          nil,
-		"apis/coordination.k8s.io/v1":          nil,
-		"apis/discovery.k8s.io/v1":             nil,
-		"apis/events.k8s.io/v1":                nil,
-		"apis/flowcontrol.apiserver.k8s.io/v1": nil,
-		"apis/storagemigration.k8s.io/v1":      nil,
-		"apis/networking.k8s.io/v1":            nil,
-		"apis/node.k8s.io/v1":                  nil,
-		"apis/resource.k8s.io/v1":              nil,
-		"apis/policy/v1":                       nil,
-		"apis/rbac.authorization.k8s.io/v1":    nil,
-		"apis/scheduling.k8s.io/v1":            nil,
-		"apis/storage.k8s.io/v1":               nil,
+// served are the paths of the group versions.
+func served() []string {
+	return []string{
+		"api/v1",
+		"apis/admissionregistration.k8s.io/v1",
+		"apis/apiextensions.k8s.io/v1",
+		"apis/apiregistration.k8s.io/v1",
+		"apis/apps/v1",
+		"apis/authentication.k8s.io/v1",
+		"apis/authorization.k8s.io/v1",
+		"apis/autoscaling/v1",
+		"apis/autoscaling/v2",
+		"apis/batch/v1",
+		"apis/certificates.k8s.io/v1",
+		"apis/coordination.k8s.io/v1",
+		"apis/discovery.k8s.io/v1",
+		"apis/events.k8s.io/v1",
+		"apis/flowcontrol.apiserver.k8s.io/v1",
+		"apis/storagemigration.k8s.io/v1",
+		"apis/networking.k8s.io/v1",
+		"apis/node.k8s.io/v1",
+		"apis/resource.k8s.io/v1",
+		"apis/policy/v1",
+		"apis/rbac.authorization.k8s.io/v1",
+		"apis/scheduling.k8s.io/v1",
+		"apis/storage.k8s.io/v1",
 	}
 }
 
@@ -75,8 +74,8 @@ func run(out string) error {
 	if err := os.MkdirAll(out, 0o755); err != nil {
 		return err
 	}
-	for gv, without := range served() {
-		if err := convert(filepath.Join(source, "v3"), out, gv, without); err != nil {
+	for _, gv := range served() {
+		if err := convert(filepath.Join(source, "v3"), out, gv); err != nil {
 			return fmt.Errorf("convert %s: %w", gv, err)
 		}
 	}
@@ -89,12 +88,12 @@ func run(out string) error {
 	return nil
 }
 
-func convert(source, out, gv string, without []string) error {
+func convert(source, out, gv string) error {
 	doc, err := read(source, gv)
 	if err != nil {
 		return err
 	}
-	cut(doc, without)
+	cut(doc)
 	return writeDocument(out, gv, doc)
 }
 
@@ -112,7 +111,7 @@ func convertMetrics(source, out string) error {
 	}
 	doc["paths"] = paths
 	maps.Copy(schemas, more)
-	cut(doc, nil)
+	cut(doc)
 	return writeDocument(out, metricsPath, doc)
 }
 
@@ -145,18 +144,9 @@ func writeDocument(out, gv string, doc map[string]any) error {
 	return writeCompressed(base+".pb.gz", binary)
 }
 
-// cut removes the paths of resources and then the schemas nothing refers to any more.
-func cut(doc map[string]any, without []string) {
-	paths := doc["paths"].(map[string]any)
-	for p := range paths {
-		for _, part := range strings.Split(p, "/") {
-			if slices.Contains(without, part) {
-				delete(paths, p)
-				break
-			}
-		}
-	}
-	keepUsed(paths, doc["components"].(map[string]any)["schemas"].(map[string]any), "#/components/schemas/")
+// cut removes the schemas that nothing refers to.
+func cut(doc map[string]any) {
+	keepUsed(doc["paths"].(map[string]any), doc["components"].(map[string]any)["schemas"].(map[string]any), "#/components/schemas/")
 }
 
 // keepUsed removes the schemas that nothing in paths refers to, directly or not.

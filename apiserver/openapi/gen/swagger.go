@@ -23,14 +23,13 @@ func swagger(source, out string) error {
 	if err := json.Unmarshal(raw, &doc); err != nil {
 		return err
 	}
-	paths, definitions, without := doc["paths"].(map[string]any), doc["definitions"].(map[string]any), served()
+	paths, definitions := doc["paths"].(map[string]any), doc["definitions"].(map[string]any)
 	metrics, kinds, err := describeMetrics(paths, definitions, "#/definitions/")
 	if err != nil {
 		return err
 	}
 	for p := range paths {
-		parts := strings.Split(strings.Trim(p, "/"), "/")
-		if !isServed(parts, without) {
+		if !slices.ContainsFunc(served(), func(gv string) bool { return strings.HasPrefix(p, "/"+gv+"/") }) {
 			delete(paths, p)
 		}
 	}
@@ -56,17 +55,4 @@ func swagger(source, out string) error {
 		return err
 	}
 	return writeCompressed(filepath.Join(out, "v2", "swagger.pb.gz"), binary)
-}
-
-// isServed looks at a path's parts: api/v1/… or apis/GROUP/VERSION/….
-func isServed(parts []string, served map[string][]string) bool {
-	depth := 2
-	if parts[0] == "apis" {
-		depth = 3
-	}
-	if len(parts) < depth {
-		return false
-	}
-	without, ok := served[strings.Join(parts[:depth], "/")]
-	return ok && !slices.ContainsFunc(parts[depth:], func(p string) bool { return slices.Contains(without, p) })
 }
