@@ -27,7 +27,7 @@ UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./netwo
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 LABS        = $(addprefix ./test/,faults e2e volumes halfdead engine delivery release compose restore hidden manual pressure witness \
-  restarts baddays families problems $(if $(SHORT),,gateway operators devices nas packages))
+  restarts baddays families problems $(if $(SHORT),,gateway operators devices nas pools packages))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour

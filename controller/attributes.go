@@ -110,6 +110,10 @@ func (m modifier) apply(pv *corev1.PersistentVolume, name string) (corev1.Persis
 	if err := volume.SetAttributes(pv, class); err != nil {
 		return corev1.PersistentVolumeClaimModifyVolumeInfeasible, err
 	}
+	if pool := volume.Pool(pv); class.Parameters["pool"] == pool && volume.InPool(pv) != pool {
+		return corev1.PersistentVolumeClaimModifyVolumeInProgress,
+			fmt.Errorf("the files are not in pool %s yet: `rookery pools` shows their move", pool)
+	}
 	return "", nil
 }
 
@@ -123,6 +127,9 @@ func reportModification(claim *corev1.PersistentVolumeClaim, state corev1.Persis
 	now := corev1.PersistentVolumeClaimCondition{
 		Type: corev1.PersistentVolumeClaimVolumeModifyVolumeError, Status: corev1.ConditionTrue, Reason: string(state),
 	}
+	if state == corev1.PersistentVolumeClaimModifyVolumeInProgress {
+		now.Type = corev1.PersistentVolumeClaimVolumeModifyingVolume
+	}
 	status.ModifyVolumeStatus = nil
 	if why != nil {
 		now.Message = why.Error()
@@ -131,7 +138,8 @@ func reportModification(claim *corev1.PersistentVolumeClaim, state corev1.Persis
 		status.CurrentVolumeAttributesClassName = &name
 	}
 	status.Conditions = slices.DeleteFunc(status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
-		return c.Type == now.Type && c.Message != now.Message
+		return c.Message != now.Message && (c.Type == corev1.PersistentVolumeClaimVolumeModifyVolumeError ||
+			c.Type == corev1.PersistentVolumeClaimVolumeModifyingVolume)
 	})
 	if why != nil && !slices.ContainsFunc(status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool { return c.Type == now.Type }) {
 		now.LastTransitionTime = metav1.Now()

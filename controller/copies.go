@@ -48,7 +48,7 @@ func VolumePeers(nodes []*corev1.Node, members map[string]Member, settled bool, 
 		}
 		peer := peers[n.Name]
 		peer.Dead = member && n.Annotations[fence.Annotation] != "" && (m.Liveness == Dead || m.Liveness == Unknown && settled)
-		peer.Cordoned = n.Spec.Unschedulable
+		peer.Cordoned, peer.Pools = n.Spec.Unschedulable, volume.PoolsOf(n)
 		for _, c := range n.Status.Conditions {
 			if c.Type == corev1.NodeReady {
 				peer.Ready = peer.Alive && c.Status == corev1.ConditionTrue

@@ -96,8 +96,8 @@ func (p *provisioner) giveBack(ctx context.Context, claim *corev1.PersistentVolu
 	}
 	data, bound := kept.Items[i], claim.DeepCopy()
 	bound.Spec.VolumeName = data.Name
-	pv := volume.Found{Name: data.Name, Peer: data.Peers[0], Snapshot: data.Snapshot, Local: data.Kind == volume.KindLocal}.
-		Volume(bound, class)
+	pv := volume.Found{Name: data.Name, Peer: data.Peers[0], Snapshot: data.Snapshot, Local: data.Kind == volume.KindLocal,
+		Pool: data.Pool}.Volume(bound, class)
 	pv.Spec.PersistentVolumeReclaimPolicy = empty.Spec.PersistentVolumeReclaimPolicy
 	if data.Size > pv.Spec.Capacity.Storage().Value() { // it had grown
 		pv.Spec.Capacity[corev1.ResourceStorage] = *resource.NewQuantity(data.Size, resource.BinarySI)

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 const (
@@ -120,7 +121,11 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 	if err != nil {
 		return err
 	}
-	node, err := p.home(claim, class)
+	pool, err := p.pool(ctx, claim, class)
+	if err != nil {
+		return err
+	}
+	node, err := p.home(claim, class, pool)
 	if err != nil || node == "" {
 		return err
 	}
@@ -144,6 +149,7 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 	if done, err := p.setAttributes(ctx, claim, pv); !done {
 		return err
 	}
+	volume.SetPool(pv, pool)
 	if origin == nil && claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
 		volume.AwaitImport(pv)
 	} else if origin == nil {
@@ -197,9 +203,20 @@ func (p *provisioner) refuse(claim *corev1.PersistentVolumeClaim, why error) {
 	}
 }
 
+// pool is the one in which a claim's volume is made.
+func (p *provisioner) pool(ctx context.Context, claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) (string, error) {
+	if name := attributesClassOf(claim); name != "" {
+		attributes, err := p.client.StorageV1().VolumeAttributesClasses().Get(ctx, name, metav1.GetOptions{})
+		if !apierrors.IsNotFound(err) { // else the modifier says so
+			return volume.PoolFor(claim, class, attributes), err
+		}
+	}
+	return volume.PoolFor(claim, class, nil), nil
+}
+
 // home is the node that gets a claim's volume; "": it is not known yet. A class that does not wait for
-// the first pod leaves the choice to us: the Ready node with the fewest volumes.
-func (p *provisioner) home(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) (string, error) {
+// the first pod leaves the choice to us: the Ready node with the pool and the fewest volumes.
+func (p *provisioner) home(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass, pool string) (string, error) {
 	if node := claim.Annotations[selectedNodeKey]; node != "" {
 		return node, nil
 	}
@@ -208,6 +225,12 @@ func (p *provisioner) home(claim *corev1.PersistentVolumeClaim, class *storagev1
 	}
 	nodes, err1 := p.nodes.List(labels.Everything())
 	volumes, err2 := p.volumes.List(labels.Everything())
+	if pool != volume.DefaultPool {
+		nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return volume.PoolsOf(n).State(pool) != lifecycle.PoolReady })
+		if len(nodes) == 0 {
+			p.refuse(claim, fmt.Errorf("no peer has the pool %s: add it with `rookery pools add`", pool))
+		}
+	}
 	return roomiest(nodes, volumes), errors.Join(err1, err2)
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -69,6 +70,7 @@ type work struct {
 	pins      map[pin]time.Duration    // until when
 	noRoom    map[string]time.Duration // by volume: until when its snapshots are refused
 	spared    time.Duration            // when kept data was last deleted to make room
+	moving    string                   // the volume of [Copier.Hold]
 }
 
 func newWork() work {
@@ -170,7 +172,9 @@ func (c *Copier) start(ctx context.Context, a lifecycle.Action) {
 		c.work.give(slotsOf(a))
 		if err == nil && a.Event.Snapshot != "" { // a primary fails over only without its files
 			for _, r := range a.Records {
-				c.state.lost[r.Claim] = c.now()
+				if c.away(r.Name) == nil {
+					c.state.lost[r.Claim] = c.now()
+				}
 			}
 		}
 		if ctx.Err() == nil {
@@ -245,7 +249,9 @@ func (c *Copier) change(ctx context.Context, from records, a lifecycle.Action, l
 	if a.Kind == lifecycle.Snapshot && !a.Final {
 		select {
 		case c.turns <- struct{}{}:
-			defer func() { <-c.turns }()
+			next := sync.OnceFunc(func() { <-c.turns })
+			defer next()
+			defer time.AfterFunc(lifecycle.Every, next).Stop() // its disk may hang, and others do not
 		case <-ctx.Done():
 			return ctx.Err()
 		}

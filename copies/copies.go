@@ -70,6 +70,8 @@ type Config struct {
 	Ledger string
 	// Freeze freezes the pods that use a volume, for a [Copier.Capture] with other peers. nil: there is none.
 	Freeze func(ctx context.Context, name string) (thaw func() error, any bool, err error)
+	// Pools are the disks behind Store and Local; nil: there is one. [Copier.PoolsChanged] is to be called when they change.
+	Pools Pools
 }
 
 // User is a pod that uses claims.

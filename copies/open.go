@@ -74,6 +74,8 @@ func (c *Copier) admit(name string) (done bool, err error) {
 		return true, err
 	case here && c.state.broken != nil:
 		return true, c.state.broken
+	case here && c.away(name) != nil:
+		return true, c.away(name)
 	case err != nil && c.failing(name) != nil:
 		return true, fmt.Errorf("%w: %w", err, c.failing(name))
 	case err != nil:
@@ -148,6 +150,6 @@ func (c *Copier) moved(name, to string) (bool, error) {
 			return true, f.err
 		}
 	}
-	err := cmp.Or(c.state.broken, c.failing(name))
+	err := cmp.Or(c.state.broken, c.away(name), c.failing(name))
 	return err != nil, err
 }

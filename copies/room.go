@@ -76,6 +76,14 @@ func (c *Copier) receiveWithin(ctx context.Context, store volume.Snapshotter, na
 	if s, is := store.(interface{ Sync() error }); is {
 		in.flush = s.Sync
 	}
+	if pools := c.cfg.Pools; pools != nil {
+		in.flush = func() error { return pools.Sync(name) }
+		in.spare = func() (int64, int64, error) {
+			room, err := pools.Room(name)
+			headroom := lifecycle.Headroom(all.sorted, c.cfg.Peer)
+			return room - headroom, headroom, err
+		}
+	}
 	got, err := store.Receive(ctx, name, bufio.NewReaderSize(in, 256<<10))
 	c.mu.Lock()
 	defer c.mu.Unlock()

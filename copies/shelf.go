@@ -20,10 +20,11 @@ import (
 type shelf struct {
 	opening sync.Mutex // held while the store is opened
 
-	mu     sync.Mutex
-	ledger *ledger.Ledger
-	store  volume.Snapshotter
-	listed time.Time // when the stores were last asked for all that they have
+	mu      sync.Mutex
+	ledger  *ledger.Ledger
+	store   volume.Snapshotter
+	listed  time.Time // when the stores were last asked for all that they have
+	changes int       // of the pools
 }
 
 func (c *Copier) ledger() (l *ledger.Ledger, err error) {
@@ -150,7 +151,7 @@ func (c *Copier) scan(all records) error {
 // list names all that the stores have, if it is time for that; nil: it is not.
 func (c *Copier) list() (names []string, err error) {
 	c.shelf.mu.Lock()
-	store, due := c.shelf.store, time.Since(c.shelf.listed) > relist
+	store, changes, due := c.shelf.store, c.shelf.changes, time.Since(c.shelf.listed) > relist
 	c.shelf.mu.Unlock()
 	if !due {
 		return nil, nil
@@ -168,7 +169,7 @@ func (c *Copier) list() (names []string, err error) {
 	}
 	c.shelf.mu.Lock()
 	defer c.shelf.mu.Unlock()
-	if c.shelf.store == store {
+	if c.shelf.store == store && c.shelf.changes == changes {
 		c.shelf.listed = time.Now()
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, readPrefix) }), nil
@@ -189,7 +190,7 @@ func (c *Copier) rescan(name string, s *stored) (err error) {
 		c.work.give(slots)
 	}
 	if s != nil {
-		c.state.looked[name] = look{version: s.Version, stale: !free || err != nil}
+		c.state.looked[name] = look{version: s.Version, stale: !free && c.work.moving != name || err != nil}
 	}
 	return err
 }
@@ -199,7 +200,9 @@ func (c *Copier) refresh(names ...string) error {
 	found := make([]lifecycle.Local, len(names))
 	for i, name := range names {
 		var err error
-		if found[i], err = c.find(name); err != nil {
+		if found[i], err = c.find(name); errors.Is(err, volume.ErrPoolAway) {
+			found[i] = lifecycle.Local{}
+		} else if found[i].Pool = c.poolOf(name); err != nil {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.state.looked[name] = look{stale: true}

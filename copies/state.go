@@ -1,6 +1,7 @@
 package copies
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -180,13 +181,16 @@ type Inventory struct {
 	// Damage is what scrubs have found within the last day, by volume. Unscrubbed is why the last one has failed.
 	Damage     map[string]inventory.Damage `json:"damage,omitempty"`
 	Unscrubbed string                      `json:"unscrubbed,omitempty"`
+	// Pools are its disks. Earlier versions list none.
+	Pools []inventory.Pool `json:"pools,omitempty"`
 }
 
 // Data is what a peer has under a name.
 type Data struct {
 	lifecycle.Entry
-	Files bool  `json:"files,omitempty"`
-	Bytes int64 `json:"bytes,omitempty"` // that it takes; 0: that is not known
+	Files bool   `json:"files,omitempty"`
+	Bytes int64  `json:"bytes,omitempty"` // that it takes; 0: that is not known
+	Pool  string `json:"pool,omitempty"`  // that has it; "": the default one
 }
 
 // full is the room below which a store is, in bytes.
@@ -215,7 +219,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 				l.Kept = new(*l.Kept)
 				l.Kept.Age += v.Now - since
 			}
-			inv.Data[name] = Data{Entry: l.Entry, Files: l.Files}
+			inv.Data[name] = Data{Entry: l.Entry, Files: l.Files, Pool: l.Pool}
 		}
 		for _, r := range v.Records {
 			if r.Primary() == v.Self && !r.Local {
@@ -231,6 +235,9 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		return nil
 	})
 	inv.Damage, inv.Unscrubbed = c.scrubs.findings()
+	if err == nil && c.cfg.Pools != nil {
+		inv.Pools = c.describePools(inv.Data)
+	}
 	if err == nil && c.opened() != nil {
 		room, unread := c.cfg.Room()
 		inv.Full = unread == nil && room < full
@@ -254,8 +261,8 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 // health is that of a volume whose primary this is. Called with mu.
 func (c *Copier) health(v *lifecycle.View, name string) lifecycle.Health {
 	h := lifecycle.Health{Lost: lifecycle.Lost(v, name), Copies: map[string]string{}}
-	if c.state.broken != nil {
-		h.Broken = c.state.broken.Error()
+	if err := cmp.Or(c.state.broken, c.away(name)); err != nil {
+		h.Broken = err.Error()
 	}
 	if err := c.failing(name); err != nil {
 		h.Failing = err.Error()

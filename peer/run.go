@@ -116,6 +116,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("agent", p.agent.Run)
 	g.start("volumes", p.volumes.Keeper.Run)
 	g.start("copies of volumes", p.volumes.Copier.Run)
+	g.start("pools", p.volumes.RunPools)
 	g.start("snapshots", p.volumes.RunSnapshots)
 	g.start("events of volumes", p.volumes.RunEvents)
 	g.start("peers of volumes", p.volumes.RunPeers)

@@ -41,6 +41,7 @@ type placement struct {
 	only, why string
 	// barred are the nodes that cannot get one of the volumes of the pod, with why.
 	barred map[string]string
+	pools  []poolNeed
 	// volumes are those of the pod's group, and nodes are where its other pods are.
 	volumes []location
 	nodes   []string

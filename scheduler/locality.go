@@ -30,11 +30,12 @@ const (
 // locality is the plugin that keeps pods which share a replicated volume on one node, and has pods start where their
 // volumes are, or at least a copy. It gathers the facts; [place] decides.
 type locality struct {
-	snapshot fwk.SharedLister
-	pods     corelisters.PodLister
-	claims   corelisters.PersistentVolumeClaimLister
-	volumes  corelisters.PersistentVolumeLister
-	classes  storagelisters.StorageClassLister
+	snapshot   fwk.SharedLister
+	pods       corelisters.PodLister
+	claims     corelisters.PersistentVolumeClaimLister
+	volumes    corelisters.PersistentVolumeLister
+	classes    storagelisters.StorageClassLister
+	attributes storagelisters.VolumeAttributesClassLister
 }
 
 var _ interface {
@@ -47,11 +48,12 @@ var _ interface {
 func newLocality(_ context.Context, _ runtime.Object, h fwk.Handle) (fwk.Plugin, error) {
 	core := h.SharedInformerFactory().Core().V1()
 	return &locality{
-		snapshot: h.SnapshotSharedLister(),
-		pods:     core.Pods().Lister(),
-		claims:   core.PersistentVolumeClaims().Lister(),
-		volumes:  core.PersistentVolumes().Lister(),
-		classes:  h.SharedInformerFactory().Storage().V1().StorageClasses().Lister(),
+		snapshot:   h.SnapshotSharedLister(),
+		pods:       core.Pods().Lister(),
+		claims:     core.PersistentVolumeClaims().Lister(),
+		volumes:    core.PersistentVolumes().Lister(),
+		classes:    h.SharedInformerFactory().Storage().V1().StorageClasses().Lister(),
+		attributes: h.SharedInformerFactory().Storage().V1().VolumeAttributesClasses().Lister(),
 	}, nil
 }
 
@@ -74,9 +76,14 @@ func (l *locality) PreFilter(
 		}
 		p = place(pod, others, func(claim string) (location, bool) { return l.locate(claimref.Split(claim, pod.Namespace)) })
 		p.joinUsers(pod, others, l.onOneNode)
+		for _, claim := range claimref.All(pod, pod.Namespace) {
+			if need, is := l.poolNeed(claimref.Split(claim, pod.Namespace)); is {
+				p.pools = append(p.pools, need)
+			}
+		}
 	}
 	state.Write(placementKey, &p)
-	if p.wait == "" && p.only == "" && len(p.barred) == 0 {
+	if p.wait == "" && p.only == "" && len(p.barred)+len(p.pools) == 0 {
 		return nil, fwk.NewStatus(fwk.Skip)
 	}
 	return nil, nil
@@ -143,6 +150,11 @@ func (*locality) Filter(_ context.Context, state fwk.CycleState, _ *corev1.Pod, 
 	if err != nil {
 		return fwk.AsStatus(err)
 	}
+	for _, need := range p.pools {
+		if why := need.refusal(node.Node()); why != "" {
+			return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
+		}
+	}
 	if why := p.refusal(node.Node().Name); why != "" {
 		return fwk.NewStatus(fwk.UnschedulableAndUnresolvable, why)
 	}
@@ -174,7 +186,7 @@ func (*locality) EventsToRegister(context.Context) ([]fwk.ClusterEventWithHint, 
 	return []fwk.ClusterEventWithHint{
 		{Event: fwk.ClusterEvent{Resource: fwk.AssignedPod, ActionType: fwk.All}, QueueingHintFn: afterPodChange},
 		{Event: fwk.ClusterEvent{Resource: fwk.PersistentVolume, ActionType: fwk.All}, QueueingHintFn: afterVolumeChange},
-		{Event: fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add | fwk.Delete}},
+		{Event: fwk.ClusterEvent{Resource: fwk.Node, ActionType: fwk.Add | fwk.Delete | fwk.UpdateNodeAnnotation}},
 	}, nil
 }
 
@@ -203,6 +215,7 @@ func afterVolumeChange(_ klog.Logger, _ *corev1.Pod, oldObj, newObj any) (fwk.Qu
 		return fwk.Queue, err
 	}
 	if before != nil && after != nil && volume.Home(before) == volume.Home(after) &&
+		before.Annotations[volume.PoolAnnotation] == after.Annotations[volume.PoolAnnotation] &&
 		before.Annotations[volume.TargetAnnotation] == after.Annotations[volume.TargetAnnotation] &&
 		before.Annotations[volume.StateAnnotation] == after.Annotations[volume.StateAnnotation] {
 		return fwk.QueueSkip, nil

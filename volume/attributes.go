@@ -15,7 +15,8 @@ import (
 // The attributes of a volume are the parameters of its StorageClass. Its source cannot change, so those that are changed
 // later, as by a VolumeAttributesClass, are annotations, which take precedence.
 const (
-	// PoolAnnotation of a PersistentVolume names the pool in which each peer is to have its files.
+	// PoolAnnotation of a PersistentVolume names the pool in which each peer is to have its files. That of a
+	// claim chooses the pool of its new volume.
 	PoolAnnotation = "rookery.io/volume-pool"
 	// DefaultPool is the pool in the data directory, which every peer has.
 	DefaultPool = "default"

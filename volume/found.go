@@ -20,6 +20,7 @@ type Found struct {
 	Local, Retain bool
 	// Clone names a new volume that begins with the snapshot, which stays. "": the data itself becomes the volume.
 	Clone string
+	Pool  string // that has the data; "": that is not known
 }
 
 func (f Found) kind() string {
@@ -56,14 +57,17 @@ func (f Found) Volume(claim *v1.PersistentVolumeClaim, class *storagev1.StorageC
 	}
 	pv := newVolume(claim.Spec.VolumeName, claim, *claim.Spec.StorageClassName, reclaim)
 	pv.Annotations[MadeAnnotation] = "true"
+	pool := cmp.Or(f.Pool, PoolFor(claim, class, nil))
 	if f.Local {
 		pv.Spec.NodeAffinity = only(f.Peer)
+		SetPool(pv, pool)
 		return pv
 	}
 	pv.Spec.CSI.VolumeAttributes = map[string]string{kindParameter: KindReplicated}
 	if class != nil && class.Parameters[kindParameter] == KindReplicated {
 		pv.Spec.CSI.VolumeAttributes = class.Parameters
 	}
+	SetPool(pv, pool)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, HomeAnnotation, f.Peer)
 	if pv.Name == f.Name {
 		annotate(&pv.ObjectMeta, FromAnnotation, f.Snapshot)

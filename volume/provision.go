@@ -51,6 +51,8 @@ func Provision(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, n
 	pv := newVolume("pvc-"+string(claim.UID), claim, class.Name, reclaim)
 	if class.Parameters[kindParameter] == KindReplicated {
 		pv.Spec.CSI.VolumeAttributes = class.Parameters
+	}
+	if SetPool(pv, PoolFor(claim, class, nil)); Kind(pv) == KindReplicated {
 		pv.Annotations[HomeAnnotation] = node
 		if origin != nil {
 			pv.Annotations[SourceAnnotation] = strings.TrimSuffix(Name(origin.Volume)+"/"+origin.Snapshot, "/")
@@ -130,6 +132,10 @@ func possible(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) er
 // checkParameter says what is wrong with a parameter of a class, for volumes of a kind.
 func checkParameter(class, kind, key, value string) error {
 	switch {
+	case key == poolParameter:
+		if err := ValidPool(value); err != nil {
+			return fmt.Errorf("%s: %w", class, err)
+		}
 	case kind != KindReplicated || key != copiesParameter && key != everyParameter:
 		return fmt.Errorf("%s has the parameter %q, which volumes of the kind %s do not support", class, key, kind)
 	case key == copiesParameter && value != "1" && value != "2":

@@ -39,6 +39,7 @@ func RecordOf(pv *v1.PersistentVolume, claim *v1.PersistentVolumeClaim) lifecycl
 	notes := pv.Annotations
 	r := lifecycle.Record{
 		Name: Name(pv), Version: pv.ResourceVersion, Copies: Copies(pv), Wanted: Wanted(pv), Every: Every(pv),
+		Pool: named(Pool(pv)),
 		Made: notes[MadeAnnotation] != "", Awaiting: notes[AwaitsAnnotation] != "", Ending: Ends(pv),
 		Importing: AwaitsImport(pv), Abandoned: Abandoned(pv),
 		Target: notes[TargetAnnotation], Promote: notes[PromoteAnnotation], Unattended: notes[UnattendedAnnotation],
@@ -131,6 +132,7 @@ func RecordOfContent(content *snapshotv1.VolumeSnapshotContent) (r lifecycle.Rec
 func WriteContent(content *snapshotv1.VolumeSnapshotContent, r lifecycle.Record) {
 	writePlaces(&content.ObjectMeta, r)
 	annotate(&content.ObjectMeta, WantedAnnotation, strconv.Itoa(r.Wanted))
+	annotate(&content.ObjectMeta, PoolAnnotation, r.Pool)
 	annotate(&content.ObjectMeta, SizeAnnotation, strconv.FormatInt(r.Size, 10))
 }
 

@@ -70,7 +70,7 @@ func rootCommand() *cobra.Command {
 	group("Health and troubleshooting", statusCommand(), problemsCommand(), alertsCommand(), usageCommand(),
 		crashesCommand(), netCommand(), reportCommand())
 	group("Applications", composeCommand(), syncCommand(), helmCommand())
-	group("Data and images", volumesCommand(), operationsCommand(), backupCommand(), recoverCommand(), imageCommand())
+	group("Data and images", volumesCommand(), poolsCommand(), operationsCommand(), backupCommand(), recoverCommand(), imageCommand())
 	group("Access and keys", kubeconfigCommand(), consoleCommand(), usersCommand(), sessionsCommand(),
 		lanCACommand(), rotateCommand())
 	group("Other verbs", kubectlCommand(), versionCommand(), completionCommand(), manCommand(), help)

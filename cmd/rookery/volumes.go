@@ -97,8 +97,12 @@ func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
 				copies[len(copies)-1] += " (outdated)"
 			}
 		}
+		peer := orDash(v.Peer)
+		if v.Pool != "" {
+			peer += " (pool " + cli.Printable(v.Pool) + ")"
+		}
 		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", orDash(v.Claim), v.Name, v.Kind,
-			volumeSize(v), orDash(v.Peer), orDash(strings.Join(copies, ", ")))
+			volumeSize(v), peer, orDash(strings.Join(copies, ", ")))
 	}
 	for _, v := range all {
 		if v.Waits != "" {

@@ -46,6 +46,9 @@ func (f Filler) checkRoom(ctx context.Context, plan *compose.Plan, sizes []int64
 func kindOf(plan *compose.Plan, name string) string {
 	for _, object := range plan.Objects {
 		if claim, is := object.(*v1.PersistentVolumeClaim); is && claim.Name == name && claim.Spec.StorageClassName != nil {
+			if claim.Annotations[volume.PoolAnnotation] != "" {
+				return "" // peers tell only the room of their default pool
+			}
 			return *claim.Spec.StorageClassName
 		}
 	}

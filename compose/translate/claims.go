@@ -22,6 +22,8 @@ type claimExtension struct {
 	// Class names a StorageClass. Local stands for the class "local".
 	Class string `json:"class"`
 	Local bool   `json:"local"`
+	// Pool names the pool of a new volume, in place of that of its class.
+	Pool string `json:"pool"`
 }
 
 const (
@@ -57,6 +59,12 @@ func (m *mounting) addClaim(key, name, kind, source string, wishes claimExtensio
 	claim.Spec.AccessModes = []v1.PersistentVolumeAccessMode{v1.ReadWriteOnce}
 	claim.Spec.StorageClassName = new(cmp.Or(wishes.Class, volume.KindReplicated))
 	claim.Spec.Resources.Requests = v1.ResourceList{v1.ResourceStorage: m.size(key, cmp.Or(wishes.Size, nominalSize))}
+	if wishes.Pool != "" {
+		if err := volume.ValidPool(wishes.Pool); err != nil {
+			m.refuse(key+".pool", "%v", err)
+		}
+		claim.Annotations[volume.PoolAnnotation] = wishes.Pool
+	}
 	if old := m.site.Claims[name]; old != nil {
 		m.keepImmutable(key, claim, old, wishes)
 		if imported, has := old.Annotations[volume.ImportAnnotation]; has { // by `adopt`
@@ -91,6 +99,10 @@ func (m *mounting) keepImmutable(key string, claim, old *v1.PersistentVolumeClai
 			"it, delete it, and import the archive into a new claim", []any{old.Name, *class, *claim.Spec.StorageClassName})
 	}
 	claim.Spec.StorageClassName, claim.Spec.AccessModes = old.Spec.StorageClassName, old.Spec.AccessModes
+	if old.Status.Phase == v1.ClaimBound && old.Annotations[volume.PoolAnnotation] != wishes.Pool {
+		m.warn(key+".pool", "the pool is chosen when a volume is made. To move that of claim %s: "+
+			"`rookery volumes move %s/%[1]s --pool %[3]s`", old.Name, old.Namespace, cmp.Or(wishes.Pool, volume.DefaultPool))
+	}
 	has, wanted := old.Spec.Resources.Requests.Storage(), claim.Spec.Resources.Requests.Storage()
 	if wishes.Size != "" && has.Cmp(*wanted) > 0 {
 		m.warn(key+".size", "the limit is %s, because the claim %s has asked for that and cannot shrink", has, old.Name)

@@ -104,6 +104,7 @@ func (s *Server) Handler() http.Handler {
 	s.handleGossipKey(mux)
 	s.handleAlerts(mux)
 	s.handleKept(mux)
+	s.handlePools(mux)
 	s.handleRestic(mux)
 	s.handleSite(mux)
 	if s.Problems != nil {

@@ -29,6 +29,9 @@ type Volumes struct {
 	Costs func(ctx context.Context, volume string) (Promotion, error)
 	// Scrub has all peers read their volumes and copies, and waits for them.
 	Scrub func(context.Context) []inventory.Scrub
+	// Pools lists the pools of all peers, and ChangePool adds one to this peer or has it removed.
+	Pools      func(context.Context) ([]inventory.Pool, error)
+	ChangePool func(name string, how PoolChange) error
 	// Home is the peer that has the files of a volume.
 	Home func(ctx context.Context, volume string) (string, error)
 	// Read writes a tar archive of the files that this peer has, Fill unpacks one into an empty volume.

@@ -23,6 +23,7 @@ import (
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/node/spec"
+	"github.com/rundigitalplatform/rookery/peer/internal/pools"
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 )
@@ -96,7 +97,7 @@ func EndPods(ctx context.Context, cfg Config) error {
 			return fmt.Errorf("take the pod network away: %w", err)
 		}
 	}
-	return unmount(dir)
+	return errors.Join(unmount(dir), pools.Unmount(filepath.Join(dir, "volumes")))
 }
 
 // dir is the data directory as the kernel names it where it says what is mounted there.

@@ -48,7 +48,7 @@ func (t *site) kept() []admin.Kept {
 		best := holders[0]
 		k := admin.Kept{
 			ID: best.Kept.ID, Reason: best.Kept.Reason, Since: best.Kept.Since, Left: best.Kept.Life - best.Kept.Age, Bytes: best.Bytes,
-			Name: name, Snapshot: best.Head.Snapshot, Kind: volume.KindReplicated,
+			Name: name, Snapshot: best.Head.Snapshot, Kind: volume.KindReplicated, Pool: best.Pool,
 		}
 		if best.Files && best.Writable {
 			k.Snapshot = "" // the files may have more

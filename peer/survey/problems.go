@@ -43,7 +43,7 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 			ID: "cluster/volumes", What: "the state of the volumes is unknown: " + err.Error(), Do: admin.ReadLog("the leader"),
 		}}
 	}
-	if len(t.Records)+len(missing) == 0 {
+	if len(t.Records)+len(missing) == 0 && !t.hasPools() {
 		return nil
 	}
 	s.ask(ctx, t, false)
@@ -63,7 +63,8 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		}
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return slices.Concat(t.damage(), t.endangered(), t.unanswered(), t.disks(), t.diverged(kept), t.orphans(kept), all)
+	return slices.Concat(t.damage(), t.endangered(), t.unanswered(), t.disks(), t.poolProblems(), t.diverged(kept),
+		t.orphans(kept), all)
 }
 
 // missingClaims are those that unscheduled pods name, and that do not exist.

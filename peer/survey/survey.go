@@ -171,6 +171,7 @@ func (s Survey) Volumes(ctx context.Context) ([]admin.Volume, error) {
 			Name: pv.Name, Kind: volume.Kind(pv), Bytes: r.Size, Peer: r.Primary(), Claim: r.Claim, Importing: r.Importing,
 			Used: primary.Data[r.Name].Bytes, MaxLag: primary.Bounds[r.Name], Copies: s.copies(ctx, t, pv, r), Unfenced: r.Pinned,
 			Restoring: r.Awaiting && !r.Importing, Unsettled: unsettled(r, checkpoints), Damaged: primary.Data[r.Name].Damaged,
+			Pool: pv.Annotations[volume.InPoolAnnotation],
 		}
 		if risk := risks[r.Name]; risk.Waits {
 			v.Waits = risk.What

@@ -12,6 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/eviction"
+	"github.com/rundigitalplatform/rookery/peer/internal/pools"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/freeze"
@@ -65,15 +66,17 @@ func (v *Volumes) roomOf(dir string) (int64, error) {
 	return btrfs.Room(dir, reserve)
 }
 
-// openReplicated opens the store that this machine has. If it has none it gets one: on btrfs where that can be had.
-func (v *Volumes) openReplicated(dir string) (volume.Snapshotter, error) {
-	pods, err := freeze.Open(freeze.Config{
-		File: filepath.Join(dir, "frozen"), Volumes: v.Survey.PVs, Sandboxes: v.cfg.Agent.Sandboxes, Freezer: v.cfg.Freezer,
-	})
-	if err != nil {
-		return nil, err
+// openReplicated opens the store that a pool has. If it has none it gets one: on btrfs where that can be had.
+func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
+	if dir == filepath.Join(v.cfg.Dir, "replicated") { // the default pool's comes before any snapshot
+		pods, err := freeze.Open(freeze.Config{
+			File: filepath.Join(dir, "frozen"), Volumes: v.Survey.PVs, Sandboxes: v.cfg.Agent.Sandboxes, Freezer: v.cfg.Freezer,
+		})
+		if err != nil {
+			return nil, err
+		}
+		v.frozen.Store(pods)
 	}
-	v.frozen.Store(pods)
 	if !plain.Used(dir) {
 		if err := os.MkdirAll(dir, 0o700); err != nil { // it may be on a disk of its own
 			return nil, err
@@ -107,5 +110,5 @@ func (v *Volumes) Opened(pv *v1.PersistentVolume) (store volume.Store, walks boo
 	if volume.Kind(pv) == volume.KindReplicated {
 		return v.Copier.Opened()
 	}
-	return v.local, true
+	return v.pools.Local(), true
 }

@@ -10,7 +10,6 @@ import (
 	"maps"
 	"net/http"
 	"net/url"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -39,7 +38,6 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 	"github.com/rundigitalplatform/rookery/runtime/podman"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/directory"
 	"github.com/rundigitalplatform/rookery/volume/files"
 	"github.com/rundigitalplatform/rookery/volume/freeze"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -117,12 +115,12 @@ type Volumes struct {
 
 	cfg    Config
 	log    *slog.Logger
-	local  *directory.Store
+	pools  *pooling
 	events record.EventBroadcaster
 	frozen atomic.Pointer[freeze.Pods] // nil until the replicated store is opened
 }
 
-// New makes the parts; none touches the disk before it runs.
+// New makes the parts; none changes the disk before it runs.
 func New(cfg Config) (*Volumes, error) {
 	client, err := kubernetes.NewForConfig(cfg.API.ClientConfig(user, "system:masters"))
 	if err != nil {
@@ -130,7 +128,10 @@ func New(cfg Config) (*Volumes, error) {
 	}
 	v := &Volumes{
 		Client: client, cfg: cfg, log: cfg.Log.With("component", "volume"),
-		local: directory.New(filepath.Join(cfg.Dir, "local")), events: record.NewBroadcaster(),
+		events: record.NewBroadcaster(),
+	}
+	if v.pools, err = newPooling(v); err != nil {
+		return nil, err
 	}
 	v.events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
 	config := cfg.API.ClientConfig(user, "system:masters")
@@ -143,7 +144,8 @@ func New(cfg Config) (*Volumes, error) {
 	core, classes := cfg.API.Informers().Core().V1(), cfg.API.Informers().Storage().V1().StorageClasses().Lister()
 	pvs, claims := core.PersistentVolumes(), core.PersistentVolumeClaims()
 	v.Files = files.New(files.Config{
-		Self: cfg.Self, Client: client, Cached: pvs.Lister(), Local: v.local, Replicated: v.Copier, Agent: cfg.Agent,
+		Self: cfg.Self, Client: client, Cached: pvs.Lister(), Local: v.pools.Local(), Replicated: v.Copier, Agent: cfg.Agent,
+		Use: v.pools.Use,
 	})
 	v.Mounts = mounts.New(mounts.Config{
 		Self: cfg.Self, Client: client, Snapshots: kept, Claims: claims.Lister(), Volumes: pvs.Lister(), Copier: v.Copier,
@@ -171,11 +173,12 @@ func (v *Volumes) newCopier(kept snapshots.Interface) *copies.Copier {
 	return copies.New(copies.Config{
 		Peer: v.cfg.Self, Client: v.Client, Snapshots: kept, Current: v.cfg.Sync, Log: v.log,
 		Volumes: core.PersistentVolumes(), Claims: core.PersistentVolumeClaims(),
-		Dir: replicated, Ledger: filepath.Join(v.cfg.Dir, "ledger.json"), Local: v.local, Freeze: v.freeze,
+		Dir: replicated, Ledger: filepath.Join(v.cfg.Dir, "ledger.json"), Local: v.pools.Local(), Freeze: v.freeze,
+		Pools: v.pools,
 		Users: v.claimUsers, Unleased: v.cfg.Unleased, Peers: v.cfg.Peers, Do: v.send, Limit: v.cfg.CopyLimit,
 
-		Store:     func() (volume.Snapshotter, error) { return v.openReplicated(replicated) },
-		Used:      func() bool { _, err := os.Stat(replicated); return err == nil },
+		Store:     func() (volume.Snapshotter, error) { return v.pools.Replicated() },
+		Used:      v.pools.Used,
 		Room:      func() (int64, error) { return v.roomOf(replicated) },
 		LocalRoom: func() (int64, error) { return v.roomOf(filepath.Join(v.cfg.Dir, "local")) },
 		Events:    v.events.NewRecorder(scheme.Scheme, v1.EventSource{Component: volume.Driver, Host: v.cfg.Self}),
@@ -237,6 +240,7 @@ func (v *Volumes) Admin() admin.Volumes {
 	return admin.Volumes{
 		List: v.Survey.Volumes, Kept: v.Survey.Kept, Discard: v.Survey.Discard, Costs: v.Survey.Costs,
 		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v, Scrub: v.scrub, Mount: v.Mounts,
+		Pools: v.Survey.Pools, ChangePool: v.pools.change,
 	}
 }
 

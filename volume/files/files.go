@@ -33,7 +33,7 @@ type Agent interface {
 	VolumeChanged(pv *v1.PersistentVolume)
 }
 
-// Config is what [Volumes] need; all of it is required.
+// Config is what [Volumes] need; all but Use is required.
 type Config struct {
 	Self       string
 	Client     kubernetes.Interface
@@ -41,6 +41,8 @@ type Config struct {
 	Local      volume.Store
 	Replicated Replicated
 	Agent      Agent
+	// Use keeps the files of a volume where they are until done is called, and fails while they are being moved.
+	Use func(name string) (done func(), err error)
 }
 
 // Volumes are the PersistentVolumes of this machine, of either kind. Its methods may be called concurrently.
@@ -96,6 +98,14 @@ func (v *Volumes) Withheld(pv *v1.PersistentVolume) error {
 	return nil
 }
 
+// Use is [Config.Use], for whoever but a pod works with a volume's directory.
+func (v *Volumes) Use(pv *v1.PersistentVolume) (done func(), err error) {
+	if v.cfg.Use == nil {
+		return func() {}, nil
+	}
+	return v.cfg.Use(volume.Name(pv))
+}
+
 // Settle completes an import into a volume's directory that lacked only its last step, and fails if it lacks more.
 func (v *Volumes) Settle(dir string) error { return settle(dir) }
 
@@ -104,6 +114,11 @@ func (v *Volumes) Open(ctx context.Context, pv *v1.PersistentVolume) (string, er
 	if err := v.Withheld(pv); err != nil { // before it is moved: a copy of nothing is worse than none
 		return "", err
 	}
+	done, err := v.Use(pv)
+	if err != nil {
+		return "", err
+	}
+	done() // a move that begins from now on ends the pod
 	path, err := v.open(ctx, pv)
 	if err != nil {
 		return "", err
@@ -152,6 +167,11 @@ func (v *Volumes) Visit(ctx context.Context, name string, read func(dir string, 
 		return err
 	}
 	if volume.Kind(pv) != volume.KindReplicated {
+		done, err := v.Use(pv)
+		if err != nil {
+			return err
+		}
+		defer done()
 		path, err := v.cfg.Local.Path(volume.Name(pv))
 		if err == nil {
 			err = settle(path)

@@ -66,6 +66,11 @@ func (v *Volumes) Fill(ctx context.Context, name string, r io.Reader) error {
 	if err != nil {
 		return err
 	}
+	release, err := v.Use(pv)
+	if err != nil {
+		return err
+	}
+	defer release()
 	done, ok := v.fills.begin(claimOf(pv))
 	if !ok {
 		return errors.New("another archive is being unpacked into it")
@@ -107,6 +112,11 @@ func (v *Volumes) FillWith(ctx context.Context, name string, write func(dir stri
 	if pv.Annotations[volume.AwaitsAnnotation] == "" {
 		return errors.New("the volume is not waiting for an import, and its files are never overwritten")
 	}
+	release, err := v.Use(pv)
+	if err != nil {
+		return err
+	}
+	defer release()
 	done, ok := v.fills.begin(claimOf(pv))
 	if !ok {
 		return errors.New("it is being filled already")

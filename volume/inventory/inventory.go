@@ -15,6 +15,8 @@ type Volume struct {
 	Kind  string `json:"kind"`            // "local" or "replicated"
 	Bytes int64  `json:"bytes"`           // that it has room for; 0: it has no size limit
 	Peer  string `json:"peer"`            // that has its files
+	// Pool is the one in which that peer has them; "": the default one.
+	Pool string `json:"pool,omitempty"`
 	// Copies are on other peers.
 	Copies []Copy `json:"copies,omitempty"`
 	// Used is how many of its bytes it takes; 0: that is not known.
@@ -85,6 +87,7 @@ type Kept struct {
 	Kind     string `json:"kind"`               // "local", "replicated" or "snapshot"
 	Size     int64  `json:"size"`               // of its volume
 	Manifest string `json:"manifest,omitempty"` // of its claim, as JSON
+	Pool     string `json:"pool,omitempty"`     // in which the first peer has it; "": the default one
 }
 
 // AsOf is the time of the data, by the clock of the peer that had it, in this machine's time zone.
@@ -133,4 +136,29 @@ type Damage struct {
 	Claim    string `json:"claim"`              // NAMESPACE/NAME, also of a VolumeSnapshot
 	Files    string `json:"files"`              // for people
 	Unmended string `json:"unmended,omitempty"` // why; "": they are mended
+}
+
+// Pool is a directory in which a peer keeps volumes.
+type Pool struct {
+	Peer string `json:"peer"`
+	Name string `json:"name"` // "": the peer does not say which it has, and Fault is why
+	Dir  string `json:"dir,omitempty"`
+	// Size and Used are those of its disk, in bytes. Room is how many more replicated volumes may take.
+	Size int64 `json:"size"`
+	Used int64 `json:"used"`
+	Room int64 `json:"room"`
+	// Data are the volumes, copies, snapshots and kept data in it: by their claims, as far as those are known.
+	Data      []string   `json:"data"`
+	Fault     string     `json:"fault,omitempty"`     // why it cannot be used; "": it can
+	Successor string     `json:"successor,omitempty"` // the pool into which it is being emptied
+	Stuck     string     `json:"stuck,omitempty"`     // why it is not removed, or not tidied after a move
+	Moves     []PoolMove `json:"moves,omitempty"`     // out of it
+}
+
+// PoolMove is data that is to go to another pool of its peer.
+type PoolMove struct {
+	Name  string `json:"name"`            // in the stores
+	Claim string `json:"claim,omitempty"` // NAMESPACE/NAME
+	To    string `json:"to"`
+	Stuck string `json:"stuck,omitempty"` // why the last attempt has failed
 }

@@ -87,7 +87,9 @@ func (k *Keeper) apply(ctx context.Context) error {
 		if err == nil {
 			err = k.do(ctx, next(pv, claim), pv.DeepCopy(), claim)
 		}
-		if err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) { // else it has changed, and comes again
+		if errors.Is(err, volume.ErrPoolAway) { // status names the pool
+			k.loop.Within(lastRetry / 10)
+		} else if err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) { // else it has changed, and comes again
 			errs = append(errs, fmt.Errorf("volume %s: %w", pv.Name, err))
 		}
 	}

@@ -85,7 +85,7 @@ func (p *planner) leftovers() {
 		case l.Kept == nil || l.Kept.Life < 0 || p.needed(name):
 		case l.Kept.Age >= l.Kept.Life:
 			p.do(Action{Kind: Discard, Volumes: []string{name}})
-		case l.Kept.Reason == Deleted && (l.About.Local && p.Short.Local || !l.About.Local && p.Short.Replicated):
+		case l.Kept.Reason == Deleted && l.Pool == "" && (l.About.Local && p.Short.Local || !l.About.Local && p.Short.Replicated):
 			if oldest == "" || l.Kept.Age > p.Local[oldest].Kept.Age {
 				oldest = name
 			}

@@ -70,7 +70,9 @@ func among(some, all []string) []string {
 func (p *planner) placed(g group, load map[string]int) (peers []string, chosen bool) {
 	wanted, size := g.wanted(), int64(0)
 	for _, r := range g {
-		size += p.needs(r)
+		if r.Pool == "" { // the room of other pools is not known
+			size += p.needs(r)
+		}
 	}
 	rank := func(is bool) int {
 		if is {
@@ -80,7 +82,7 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 	}
 	peers = slices.DeleteFunc(g.copies(), func(name string) bool {
 		peer, member := p.Peers[name]
-		return !member || peer.Absent || g.cramped(name)
+		return !member || peer.Absent || g.cramped(name) || p.unsuited(g, name)
 	})
 	slices.SortStableFunc(peers, func(x, y string) int {
 		return cmp.Or(rank(g.inSync(y))-rank(g.inSync(x)), rank(p.Peers[y].Alive)-rank(p.Peers[x].Alive),
@@ -90,7 +92,8 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 		return peers[:wanted], true
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Peers)), func(name string) bool {
-		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name) || g.cramped(name)
+		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name) || g.cramped(name) ||
+			p.unsuited(g, name)
 	})
 	more := min(wanted-len(peers), len(others))
 	if more < len(others) && p.Room == nil {
@@ -103,7 +106,8 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 		return 0
 	}
 	slices.SortStableFunc(others, func(x, y string) int {
-		return cmp.Or(cmp.Compare(lacks(x), lacks(y)), rank(p.Peers[x].Cordoned)-rank(p.Peers[y].Cordoned), load[x]-load[y])
+		return cmp.Or(rank(p.lacksPool(g, x) != "")-rank(p.lacksPool(g, y) != ""), cmp.Compare(lacks(x), lacks(y)),
+			rank(p.Peers[x].Cordoned)-rank(p.Peers[y].Cordoned), load[x]-load[y])
 	})
 	return append(peers, others[:more]...), true
 }

@@ -73,7 +73,7 @@ func (p *planner) create(r *Record) {
 	case head.Snapshot != "":
 		made := *r
 		if r.Frozen && from != nil {
-			made.Copies, made.Wanted, made.Size = from.Copies, from.Wanted, from.Size
+			made.Copies, made.Wanted, made.Size, made.Pool = from.Copies, from.Wanted, from.Size, from.Pool
 		}
 		p.promote(group{&made}, promotion{to: p.Self, from: []Position{head}})
 	case r.Source.Name == "" || slices.Contains(p.Local[r.Source.Name].Snapshots, r.Source.Snapshot):

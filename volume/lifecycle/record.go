@@ -91,6 +91,7 @@ type Record struct {
 	State
 	Copies []string // peers that have a copy, or are to get one
 	Wanted int      // how many
+	Pool   string   // in which peers are to have it; "": the default one
 	// Abandoned are peers on which a fill was begun that has not counted.
 	Abandoned []string
 

@@ -220,8 +220,8 @@ func (p *planner) refusing(g group, r *Record) (peers []string) {
 	for peer, ack := range p.Memory.get(r.Name).Acks {
 		peers = with(peers, peer, ack.Failed-ack.Failing >= refusingAfter && p.Now-ack.Failed < refusingFor)
 	}
-	for peer := range p.Peers {
-		if p.shuns(g, peer) {
+	for peer, is := range p.Peers {
+		if p.shuns(g, peer) || peer != p.Self && !is.Witness && p.unsuited(g, peer) && !g.inSync(peer) {
 			peers = with(peers, peer, true)
 		}
 	}

@@ -161,6 +161,10 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 		do = "no other peer has room for it: free space on the disk of " + strings.Join(cramped, " or ") + ", delete files of the " +
 			"volume, snapshots or what `rookery volumes kept` lists, or add a peer with a larger disk"
 	}
+	if pool := p.poolless(g); pool != "" {
+		why = append(why, "too few peers have the pool "+pool)
+		do = "add that pool to another peer with `rookery pools add`, or run `rookery volumes move " + r.Claim + " --pool POOL`"
+	}
 	switch text := strings.Join(why, "; "); {
 	case good == 0 && machines > 0 && text == "":
 		return Risk{What: "has no copy: no other peer is ready for one",

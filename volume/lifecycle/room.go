@@ -30,26 +30,27 @@ func Headroom(records []Record, peer string) int64 {
 
 // lacksRoom tells whether this peer is among a volume's [State.Cramped].
 func (p *planner) lacksRoom(r *Record) bool {
-	refused := p.Memory.get(r.Name).NoRoom
-	return r.Primary() != p.Self && (p.Crowded && p.Local[r.Name].exists() || refused > 0 && p.Now-refused < crampedFor)
+	l, refused := p.Local[r.Name], p.Memory.get(r.Name).NoRoom
+	return r.Primary() != p.Self && (p.Crowded && l.Pool == "" && l.exists() || refused > 0 && p.Now-refused < crampedFor)
 }
 
 func (g group) cramped(peer string) bool {
 	return g.any(func(r *Record) bool { return slices.Contains(r.Cramped, peer) })
 }
 
-// withCramped adds peers without room to those that are to have copies. One keeps its copy until the others are complete,
-// and while that may be needed to mend the primary. If there are too few others, it is tried all the same.
+// withCramped adds peers without room, or without the pool, to those that are to have copies. One keeps its copy until the others are complete,
+// and while that may be needed to mend the primary. If there are too few others, one without room is tried all the same.
 func (p *planner) withCramped(g group, want []string) []string {
 	complete := slices.DeleteFunc(among(want, p.undamaged(g)), func(peer string) bool { return !g.inSync(peer) })
 	needed := len(complete) < g.wanted() || g.damaged(g[0].Primary())
 	for _, name := range g.copies() {
-		if peer, member := p.Peers[name]; needed && member && !peer.Absent && g.cramped(name) {
+		if peer, member := p.Peers[name]; needed && member && !peer.Absent && (g.cramped(name) || p.unsuited(g, name)) {
 			want = append(want, name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Peers)) {
-		if len(want) < g.wanted() && p.Peers[name].Ready && name != g[0].Primary() && !slices.Contains(want, name) {
+		if len(want) < g.wanted() && p.Peers[name].Ready && name != g[0].Primary() && !slices.Contains(want, name) &&
+			!p.unsuited(g, name) {
 			want = append(want, name)
 		}
 	}

@@ -48,6 +48,7 @@ type Peer struct {
 	Cordoned bool // it takes no new ones
 	Absent   bool // it has not been ready for so long that its copies are given to others
 	Yielding bool // it counts as dead although it runs, and lets its lease expire
+	Pools    Pools
 }
 
 // Pod is a user of volumes.
@@ -75,6 +76,7 @@ type Local struct {
 	Entry
 	Files     bool
 	Snapshots []string // sorted
+	Pool      string   // that has it; "": the default one, of which alone [View.Short] and [View.Crowded] speak
 }
 
 func (l Local) exists() bool { return l.Files || len(l.Snapshots) > 0 }

@@ -16,6 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // Plan is what a move takes along. Both lists are empty if all is on the other peer already.
@@ -50,8 +51,25 @@ func (m *Move) check(ctx context.Context) (claims.Group, error) {
 	if len(volumes)+len(pods) == 0 {
 		return g, nil
 	}
-	return g, errors.Join(g.Busy(m.To), m.checkTarget(ctx), m.checkSources(ctx, volumes), g.CanMove(m.To),
+	return g, errors.Join(g.Busy(m.To), m.checkTarget(ctx), cmp.Or(m.checkPools(ctx, volumes), m.checkSources(ctx, volumes)),
+		g.CanMove(m.To),
 		m.checkAffinity(ctx, pods), claims.EvictableTogether(ctx, m.API, pods))
+}
+
+// checkPools refuses a target on which the pool of a volume is not ready, unless it has a copy in another one.
+func (m *Move) checkPools(ctx context.Context, volumes []claims.Claimed) error {
+	node, err := claims.ReadyNode(ctx, m.API, m.To)
+	if err != nil {
+		return nil // checkTarget says it
+	}
+	for _, v := range volumes {
+		r := volume.RecordOf(v.PV, nil)
+		if volume.PoolsOf(node).State(r.Pool) != lifecycle.PoolReady && !slices.Contains(r.InSync, m.To) {
+			return fmt.Errorf("the volume of claim %s needs the pool %s, which %s does not have or cannot use: "+
+				"see `rookery pools`", v.Claim, r.Pool, m.To)
+		}
+	}
+	return nil
 }
 
 // checkAffinity refuses a target that a pod excludes. Those of another project would go there, and leave it waiting.

@@ -109,6 +109,11 @@ func (s *Server) openClaim(ctx context.Context, pv *v1.PersistentVolume, g *gran
 	if err := s.lease(ctx, pv.Spec.ClaimRef, g); err != nil {
 		return err
 	}
+	release, err := s.cfg.Files.Use(pv)
+	if err != nil {
+		return err
+	}
+	g.undo = append(g.undo, func() error { release(); return nil })
 	if volume.Kind(pv) != volume.KindReplicated {
 		dir, err := s.cfg.Files.Open(ctx, pv)
 		g.dir = dir

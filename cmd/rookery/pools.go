@@ -1,0 +1,265 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"text/tabwriter"
+	"time"
+
+	"github.com/docker/go-units"
+	"github.com/spf13/cobra"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+func poolsCommand() *cobra.Command {
+	c := &cobra.Command{Use: "pools", Aliases: []string{"pool"}, Short: "List the disks on which the peers keep volumes",
+		Args: cobra.NoArgs,
+		Long: `Lists the pools of all peers. SIZE and USED are those of a pool's disk, ROOM is what its volumes may still take, ` +
+			`and DATA counts its volumes, copies, snapshots and kept data. The pool "default" is in the data directory.`,
+		Example: `  rookery pools
+  rookery pools add big pi1 /mnt/big`}
+	output := cli.OutputFlag(c)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		client, err := dial()
+		if err != nil {
+			return err
+		}
+		all, err := client.Pools(c.Context())
+		if err != nil {
+			return fmt.Errorf("list pools: %w", err)
+		}
+		return output.Print(c.OutOrStdout(), all, func() error { return printPools(c.OutOrStdout(), all) })
+	}
+	cli.AddList(c)
+	c.AddCommand(poolsAddCommand(), poolsRemoveCommand())
+	return c
+}
+
+func printPools(out io.Writer, all []inventory.Pool) error {
+	w, notes := tabwriter.NewWriter(out, 0, 8, 3, ' ', 0), ""
+	fmt.Fprintln(w, "PEER\tPOOL\tSTATE\tSIZE\tUSED\tROOM\tDATA\tDIRECTORY")
+	for _, p := range all {
+		state, sizes := "ready", "-\t-\t-"
+		switch {
+		case p.Name == "":
+			fmt.Fprintf(w, "%s\t-\tunknown\t%s\t-\t-\n", p.Peer, sizes)
+			notes += fmt.Sprintf("\n%s does not list its pools: %s", p.Peer, cli.Printable(p.Fault))
+			continue
+		case p.Fault != "":
+			state = "failed"
+		case p.Successor != "":
+			state = "leaving"
+		}
+		if size := func(bytes int64) string { return units.BytesSize(float64(bytes)) }; p.Size > 0 {
+			sizes = size(p.Size) + "\t" + size(p.Used) + "\t" + size(p.Room)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", p.Peer, p.Name, state, sizes, len(p.Data), cli.Printable(p.Dir))
+		if why := cmp.Or(p.Fault, p.Stuck); why != "" {
+			notes += fmt.Sprintf("\nPool %s of %s: %s", p.Name, p.Peer, cli.Printable(why))
+		}
+		for _, m := range p.Moves {
+			notes += "\n" + describeMove(p, m)
+		}
+	}
+	if notes != "" {
+		fmt.Fprintln(w, notes)
+	}
+	return w.Flush()
+}
+
+func describeMove(from inventory.Pool, m inventory.PoolMove) string {
+	what := cmp.Or(m.Claim, m.Name)
+	if m.Stuck != "" {
+		return fmt.Sprintf("%s cannot move to pool %s on %s: %s", what, m.To, from.Peer, cli.Printable(m.Stuck))
+	}
+	return fmt.Sprintf("%s is moving from pool %s to %s on %s.", what, from.Name, m.To, from.Peer)
+}
+
+func poolsAddCommand() *cobra.Command {
+	return &cobra.Command{Use: "add NAME PEER DIRECTORY", Short: "Give a peer a pool on another disk", Args: cobra.ExactArgs(3),
+		Long: `Makes a directory of a peer a pool. Mount its disk first, and list it in /etc/fstab with nofail. Give the pool the ` +
+			`same name on each peer that is to have its volumes or their copies. A directory that has been a pool of that ` +
+			`name is taken over with its volumes. For a pool that is being removed, this ends the removal.`,
+		Example: `  rookery pools add big pi1 /mnt/big`,
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			name, peer := args[0], peerArgument(args[1])
+			if args[2] == "" {
+				return errors.New("the directory is empty: write its absolute path")
+			}
+			if err := changePool(c.Context(), client, peer, name, admin.PoolChange{Dir: args[2]}); err != nil {
+				return fmt.Errorf("add pool %s to %s: %w", name, peer, err)
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s has the pool %s.\n", peer, name)
+			return err
+		}}
+}
+
+// changePool first finds out whether the peer knows of pools.
+func changePool(ctx context.Context, client *admin.Client, peer, name string, how admin.PoolChange) error {
+	all, err := client.Pools(ctx)
+	if err = cmp.Or(volume.ValidPool(name), err); err == nil {
+		_, err = poolOf(all, peer, volume.DefaultPool)
+	}
+	if err != nil {
+		return err
+	}
+	return client.ChangePool(ctx, peer, name, how)
+}
+
+var errNoPool = errors.New("`rookery pools` lists them, and `rookery pools add` adds one")
+
+func poolOf(all []inventory.Pool, peer, name string) (inventory.Pool, error) {
+	if !slices.ContainsFunc(all, func(p inventory.Pool) bool { return p.Peer == peer }) {
+		return inventory.Pool{}, fmt.Errorf("there is no peer %s with volumes: `rookery peers` lists them", peer)
+	}
+	for _, p := range all {
+		if p.Peer == peer && p.Name == "" {
+			return p, fmt.Errorf("%s does not list its pools: %s", peer, cli.Printable(p.Fault))
+		} else if p.Peer == peer && p.Name == name {
+			return p, nil
+		}
+	}
+	return inventory.Pool{}, fmt.Errorf("%s has no pool %s: %w", peer, name, errNoPool)
+}
+
+func poolsRemoveCommand() *cobra.Command {
+	c := &cobra.Command{Use: "remove NAME PEER", Aliases: []string{"rm"}, Short: "Empty a pool of a peer, and remove it",
+		Args: cobra.ExactArgs(2),
+		Long: `Moves all data of a pool into another pool of the same peer, and then removes it, so that its disk can be ` +
+			`unmounted. Pods whose volumes move are restarted. The peer goes on by itself if the command is interrupted or ` +
+			`reports an obstacle; "rookery pools add" ends that. The volumes still ask for the pool, and return if it is added again.`,
+		Example: `  rookery pools remove big pi1 --to bigger
+  rookery pools remove big pi1 --force`}
+	var how admin.PoolChange
+	c.Flags().StringVar(&how.Successor, "to", volume.DefaultPool, "the pool that gets the data")
+	c.Flags().BoolVar(&how.Force, "force", false, "give up the data of a pool whose disk is missing or has failed")
+	yes := c.Flags().BoolP("yes", "y", false, "with --force: do not ask")
+	c.MarkFlagsMutuallyExclusive("to", "force")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		client, err := dial()
+		if err != nil {
+			return err
+		}
+		name, peer := args[0], peerArgument(args[1])
+		if how.Force {
+			question := fmt.Sprintf("What is only in pool %s of %s will be lost to the cluster. Give it up?", name, peer)
+			if err := cli.Confirm(c, *yes, question); err != nil {
+				return err
+			}
+		}
+		if err := changePool(c.Context(), client, peer, name, how); err != nil {
+			return fmt.Errorf("remove pool %s from %s: %w", name, peer, err)
+		}
+		err = followMoves(c, client, func(all []inventory.Pool) (left []inventory.Pool, done bool, err error) {
+			p, err := poolOf(all, peer, name)
+			if errors.Is(err, errNoPool) {
+				return nil, true, nil
+			} else if why := cmp.Or(p.Fault, p.Stuck); err == nil && why != "" {
+				err = errors.New(cli.Printable(why))
+			} else if err == nil && p.Successor == "" {
+				return nil, true, errors.New("somebody has ended the removal")
+			}
+			return []inventory.Pool{p}, false, err
+		})
+		if err == nil {
+			_, err = fmt.Fprintf(c.OutOrStdout(), "Pool %s is removed from %s.\n", name, peer)
+		}
+		return err
+	}
+	return c
+}
+
+// followMoves shows the moves of the pools that look picks, until that is done or fails, or all of them are stuck.
+func followMoves(c *cobra.Command, client *admin.Client,
+	look func(all []inventory.Pool) (left []inventory.Pool, done bool, err error)) error {
+	for told := map[string]bool{}; ; {
+		all, err := client.Pools(c.Context())
+		var left []inventory.Pool
+		if done := false; err == nil {
+			if left, done, err = look(all); done {
+				return err
+			}
+		}
+		var stuck error
+		moving := false
+		for _, p := range left {
+			for _, m := range p.Moves {
+				if text := describeMove(p, m); m.Stuck != "" {
+					stuck = errors.Join(stuck, errors.New(text))
+				} else if moving = true; !told[text] {
+					told[text] = true
+					fmt.Fprintln(c.OutOrStdout(), text)
+				}
+			}
+		}
+		if err == nil && !moving {
+			err = stuck
+		}
+		if err = cmp.Or(err, claims.Pause(c.Context(), time.Second)); err != nil {
+			return fmt.Errorf("%w\nThe request stands, and is tried again by itself: `rookery pools` shows it", err)
+		}
+	}
+}
+
+// moveToPool has the volume of a claim ask for a pool, and waits until all peers that answer have moved it.
+func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) error {
+	ctx := c.Context()
+	client, err := dialVolumes()
+	if err != nil {
+		return err
+	}
+	pv, err := claims.Volume(ctx, client.api, namespace, claim)
+	if err != nil {
+		return err
+	} else if volume.Name(pv) == "" {
+		return fmt.Errorf("the volume of claim %s is not on the peers' disks, so it has no pool", claim)
+	}
+	all, err := client.Pools(ctx)
+	if err != nil {
+		return fmt.Errorf("list pools: %w", err)
+	}
+	if p, err := poolOf(all, volume.Home(pv), pool); err != nil {
+		return err
+	} else if p.Fault != "" || p.Successor != "" {
+		return fmt.Errorf("pool %s of %s takes no volumes: %s", pool, p.Peer, cmp.Or(cli.Printable(p.Fault), "it is being removed"))
+	}
+	_, err = claims.Annotate(ctx, client.api, pv.Name, func(*v1.PersistentVolume) (claims.Annotations, error) {
+		return claims.Annotations{volume.PoolAnnotation: &pool}, nil
+	})
+	if err != nil || !wait {
+		return err
+	}
+	err = followMoves(c, client.Client, func(all []inventory.Pool) (left []inventory.Pool, done bool, err error) {
+		if pv, err = claims.Volume(ctx, client.api, namespace, claim); err != nil {
+			return nil, false, err
+		} else if volume.Pool(pv) != pool {
+			return nil, true, fmt.Errorf("somebody has asked for pool %s meanwhile", volume.Pool(pv))
+		}
+		for _, p := range all {
+			p.Moves = slices.DeleteFunc(p.Moves, func(m inventory.PoolMove) bool { return m.Name != volume.Name(pv) || m.To != pool })
+			if len(p.Moves) > 0 {
+				left = append(left, p)
+			}
+		}
+		_, err = poolOf(all, volume.Home(pv), pool)
+		return left, len(left) == 0 && volume.InPool(pv) == pool, err
+	})
+	if err == nil {
+		_, err = fmt.Fprintf(c.OutOrStdout(), "The volume of claim %s is in pool %s.\n", claim, pool)
+	}
+	return err
+}

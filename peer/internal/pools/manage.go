@@ -1,0 +1,208 @@
+package pools
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+// Add makes a directory a pool, or ends the removal of the pool that it is. If it has been a pool of that name before,
+// its volumes are taken over.
+func (s *Set) Add(name, dir string) error {
+	s.managing.Lock()
+	defer s.managing.Unlock()
+	defer s.cfg.Changed()
+	if err := volume.ValidPool(name); err != nil {
+		return err
+	}
+	for _, d := range s.all() {
+		switch {
+		case d.name == name && d.dir == dir && d.id != "":
+			if err := d.usable(); err != nil {
+				return fmt.Errorf("%w. To replace its disk, first remove it with --force", err)
+			}
+			return s.change(func(x index) error { x.Pools[name] = entry{Dir: dir, ID: d.id}; return nil })
+		case d.name == name:
+			return fmt.Errorf("pool %s exists, in %s: choose another name", name, d.dir)
+		case strings.HasPrefix(dir+"/", d.dir+"/") || strings.HasPrefix(d.dir, dir+"/"):
+			return fmt.Errorf("%s overlaps with pool %s in %s: choose another directory", dir, d.name, d.dir)
+		}
+	}
+	d := newDisk(s.cfg, name, entry{Dir: dir, ID: rand.Text()})
+	if _, err := s.all()[0].open(false); err != nil {
+		return err
+	}
+	found, err := d.claim()
+	for _, volume := range found {
+		if err == nil && (s.current().Homes[volume] != "" || s.all()[0].has(volume)) {
+			err = fmt.Errorf("%s has an old copy of %s, which this peer has in pool %s: "+
+				"use another directory, or empty this one", dir, volume, s.Of(volume))
+		}
+	}
+	if err != nil {
+		return err
+	}
+	err = s.change(func(x index) error {
+		x.Pools[name] = entry{Dir: dir, ID: d.id}
+		for _, volume := range found {
+			x.Homes[volume] = name
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	select {
+	case s.added <- struct{}{}:
+	default:
+	}
+	return s.disk(name).usable()
+}
+
+// Remove has a pool emptied into another one by [Set.Pending], and then removed by [Set.Tidy].
+func (s *Set) Remove(name, successor string) error {
+	s.managing.Lock()
+	defer s.managing.Unlock()
+	defer s.cfg.Changed()
+	d, err := s.removable(name)
+	if err != nil {
+		return err
+	}
+	if err := d.usable(); err != nil {
+		return fmt.Errorf("%w. Bring it back, so that it can be emptied; --force gives its data up", err)
+	}
+	if name == successor {
+		return fmt.Errorf("pool %s cannot be emptied into itself: name another one with --to", name)
+	}
+	if _, err := s.accepting(successor); err != nil {
+		return err
+	}
+	return s.change(func(x index) error { x.Pools[name] = entry{d.dir, d.id, successor}; return nil })
+}
+
+// Abandon removes a pool whose disk cannot be used, and leaves that as it is. Its volumes are lost to this peer.
+func (s *Set) Abandon(name string) error {
+	s.managing.Lock()
+	defer s.managing.Unlock()
+	defer s.cfg.Changed()
+	d, err := s.removable(name)
+	if err != nil {
+		return err
+	}
+	if !errors.Is(d.usable(), volume.ErrPoolAway) {
+		return fmt.Errorf("the disk of pool %s works: leave out --force, so that its volumes are moved", name)
+	}
+	return s.change(func(x index) error {
+		delete(x.Pools, name)
+		for _, pools := range []map[string]string{x.Homes, x.Strays} {
+			maps.DeleteFunc(pools, func(_, pool string) bool { return pool == name })
+		}
+		return nil
+	})
+}
+
+func (s *Set) removable(name string) (*disk, error) {
+	for other, e := range s.current().Pools {
+		if e.Successor == name && name != volume.DefaultPool && s.disk(name).failure() == nil {
+			return nil, fmt.Errorf("pool %s is being emptied into pool %s: wait for that", other, name)
+		}
+	}
+	switch d := s.disk(name); {
+	case d == nil:
+		return nil, noPool(name)
+	case d.id == "":
+		return nil, errors.New("the default pool is the data directory, and cannot be removed")
+	default:
+		return d, nil
+	}
+}
+
+// dissolve removes a pool that has been emptied. Nothing in it is deleted unless its stores are empty.
+func (s *Set) dissolve(d *disk) error {
+	s.managing.Lock()
+	defer s.managing.Unlock()
+	x := s.current()
+	if x.Pools[d.name].Successor == "" || len(x.in(d.name)) > 0 || slices.Contains(slices.Collect(maps.Values(x.Strays)), d.name) {
+		return nil
+	}
+	left, err := d.volumes()
+	if len(left) > 0 {
+		err = fmt.Errorf("%s has data that is not this peer's, which is never deleted: move %s away", d.dir, strings.Join(left, ", "))
+	}
+	if err == nil {
+		err = d.erase()
+	}
+	if err == nil {
+		err = s.change(func(x index) error { delete(x.Pools, d.name); return nil })
+	}
+	if err != nil {
+		return fmt.Errorf("remove pool %s: %w", d.name, err)
+	}
+	s.cfg.Changed()
+	s.cfg.Log.Info("a pool is removed", "pool", d.name, "dir", d.dir)
+	return os.Remove(filepath.Join(d.dir, markerFile))
+}
+
+// States are those of all pools but the default one, as in [lifecycle.Pools]. It waits for their first check.
+func (s *Set) States() map[string]string {
+	states := map[string]string{}
+	for _, d := range s.all()[1:] {
+		switch {
+		case d.await() != nil:
+			states[d.name] = lifecycle.PoolFailed
+		case s.current().Pools[d.name].Successor != "":
+			states[d.name] = lifecycle.PoolLeaving
+		default:
+			states[d.name] = lifecycle.PoolReady
+		}
+	}
+	return states
+}
+
+// List describes the pools, the default one first. Data has the names in the stores, but for the default pool.
+func (s *Set) List() (all []inventory.Pool) {
+	for _, d := range s.all() {
+		x := s.current()
+		p := inventory.Pool{Name: d.name, Dir: d.dir, Successor: x.Pools[d.name].Successor, Data: x.in(d.name)}
+		if away, is := errors.AsType[awayError](d.failure()); is {
+			p.Fault = away.cause.Error()
+		} else if err := s.measure(d, &p); err != nil {
+			s.cfg.Log.Warn("it is not known how full a pool is", "pool", d.name, "err", err)
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
+	var fs unix.Statfs_t
+	if err = unix.Statfs(d.dir, &fs); errors.Is(err, unix.ENOENT) { // there has never been a volume
+		err = unix.Statfs(filepath.Dir(d.dir), &fs)
+	}
+	if err != nil {
+		return err
+	}
+	p.Size, p.Used = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Blocks-fs.Bfree)*int64(fs.Bsize)
+	p.Room, err = s.cfg.Room(d.replicatedDir())
+	return err
+}
+
+// Unmount unmounts the images of the pools that the index in a directory names. No daemon may run.
+func Unmount(dir string) error {
+	x, err := readIndex(dir)
+	for name, e := range x.Pools {
+		err = errors.Join(err, newDisk(Config{}, name, e).release(0))
+	}
+	return err
+}

@@ -1,0 +1,188 @@
+package pools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/volume"
+)
+
+// Move is that of a volume's data between two pools of this peer.
+type Move struct{ Name, From, To string }
+
+// Users are those who have a volume's files.
+type Users interface {
+	// Stop ends the pods that have the files. No further pod gets them until the move is over.
+	Stop(ctx context.Context) error
+	// Hold calls do while nothing else changes the volume.
+	Hold(ctx context.Context, do func() error) error
+}
+
+// ErrBusy is that a move has to wait, and has changed nothing.
+var ErrBusy = errors.New("the volume is in use")
+
+// busyFor is how long a move waits for a reader or a transfer: longer than an increment takes.
+const busyFor = 20 * time.Second
+
+// Use keeps the files of a volume where they are until done is called. It fails while they are being moved.
+func (s *Set) Use(name string) (done func(), err error) { return s.readers.enter(name) }
+
+// Pending are the moves that are due. asking are the PersistentVolumes that ask for another pool than the default one.
+func (s *Set) Pending(asking []string) (all []Move) {
+	x := s.current()
+	names := slices.Concat(asking, slices.Collect(maps.Keys(x.Homes)))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		from := x.home(name)
+		to := x.Pools[from].Successor
+		if pool, must := s.cfg.Wanted(name); must && s.disk(pool) != nil && x.Pools[pool].Successor == "" {
+			to = pool
+		}
+		switch d := s.home(name); {
+		case to == "" || to == from:
+		case d.id == "" && !d.has(name):
+		case strings.HasPrefix(name, "read-") && (d.failure() != nil || d.has(name)): // its reader deletes it
+		default:
+			all = append(all, Move{name, from, to})
+		}
+	}
+	return all
+}
+
+// Unsettled tells whether a pool is being emptied.
+func (s *Set) Unsettled() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Values(s.current().Pools)), func(e entry) bool { return e.Successor != "" })
+}
+
+// HasFiles tells whether this peer may have files of a volume, and not only snapshots.
+func (s *Set) HasFiles(name string) bool {
+	d := s.home(name)
+	_, err := d.local.Path(name)
+	if store := d.opened(); store != nil && errors.Is(err, volume.ErrMissing) {
+		_, err = store.Path(name)
+	}
+	return !errors.Is(err, volume.ErrMissing)
+}
+
+// Tidy deletes what moves have left behind, and removes the pools that have been emptied. Only one of Tidy and
+// [Set.Move] may run at a time.
+func (s *Set) Tidy(ctx context.Context) (failed map[string]error) {
+	failed = map[string]error{}
+	for name, pool := range s.current().Strays {
+		if err := s.dropStray(ctx, name); err != nil && !errors.Is(err, volume.ErrPoolAway) {
+			failed[pool] = err
+		}
+	}
+	for _, d := range s.all()[1:] {
+		if err := s.dissolve(d); err != nil {
+			failed[d.name] = err
+		}
+	}
+	return failed
+}
+
+// dropStray deletes the copy of a volume that does not count, if there is one.
+func (s *Set) dropStray(ctx context.Context, name string) error {
+	d := s.disk(s.current().Strays[name])
+	if d == nil {
+		return nil
+	}
+	if d != s.home(name) { // else it was deleted, and has been placed there since
+		err := d.usable()
+		var store Store
+		if err == nil {
+			store, err = d.open(false)
+		}
+		if store != nil {
+			err = store.Remove(ctx, name)
+		}
+		if err == nil {
+			err = errors.Join(d.local.Remove(ctx, name), syncDisk(d.dir))
+		}
+		if err != nil {
+			return fmt.Errorf("delete the second copy of %s from pool %s: %w", name, d.name, err)
+		}
+	}
+	return s.change(func(x index) error { delete(x.Strays, name); return nil })
+}
+
+// Move moves a volume with its snapshots, and gives it a size. Most of a replicated one is copied before its users are
+// stopped. The source is not changed before the index names the target, so a move can be cut off anywhere.
+func (s *Set) Move(ctx context.Context, m Move, size int64, users Users) (err error) {
+	from := s.home(m.Name)
+	to, err := s.accepting(m.To)
+	if err == nil {
+		err = errors.Join(from.usable(), s.dropStray(ctx, m.Name))
+	}
+	if err == nil {
+		_, err = from.open(false)
+	}
+	if err != nil || from == to {
+		return err
+	}
+	c := copier{name: m.Name, size: size, from: from, to: to}
+	defer func() { err = errors.Join(err, c.tidy(context.WithoutCancel(ctx))) }()
+	if !s.readers.idle(ctx, m.Name, 0) {
+		return fmt.Errorf("%w: it is being read or is mounted", ErrBusy)
+	}
+	if err := c.prepare(ctx, users); err != nil {
+		return err
+	}
+	s.readers.close(m.Name)
+	defer s.readers.close("")
+	if !s.readers.idle(ctx, m.Name, busyFor) || !s.writers.idle(ctx, m.Name, busyFor) {
+		return errors.New("the volume is being read, or copied from or to another peer")
+	}
+	if err := users.Stop(ctx); err != nil {
+		return err
+	}
+	return users.Hold(ctx, func() error {
+		s.writers.close(m.Name)
+		defer s.writers.close("")
+		if !s.writers.idle(ctx, m.Name, busyFor) {
+			return errors.New("the volume is being copied from or to another peer")
+		}
+		return s.switchOver(ctx, &c)
+	})
+}
+
+// switchOver completes the copy, and makes it the volume. Nothing else uses that.
+func (s *Set) switchOver(ctx context.Context, c *copier) error {
+	if err := s.change(func(x index) error { x.Strays[c.name] = c.to.name; return nil }); err != nil {
+		return err
+	}
+	if err := errors.Join(c.from.usable(), c.to.usable()); err != nil {
+		return err
+	}
+	if err := c.complete(ctx); err != nil {
+		return err
+	}
+	if err := errors.Join(syncDisk(c.to.dir), c.from.usable(), c.to.usable()); err != nil {
+		return err
+	}
+	return s.change(func(x index) error {
+		if _, there := x.Pools[c.to.name]; !there && c.to.id != "" {
+			return noPool(c.to.name)
+		}
+		x.Homes[c.name], x.Strays[c.name] = c.to.name, c.from.name
+		return nil
+	})
+}
+
+// syncDisk makes all durable that was written to the file system of a directory.
+func syncDisk(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return unix.Syncfs(int(f.Fd()))
+}

@@ -1,0 +1,176 @@
+// Package pools tests pools on real peers, whose second disks are loop devices.
+package pools
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/rundigitalplatform/rookery/test/lab"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
+)
+
+// site has three peers. h1 and h2 get the pool big.
+type site struct {
+	*lab.Lab
+	t *testing.T
+}
+
+// sh runs a line in which $D is the mount point of the host's second disk.
+func (s site) sh(host, line string) string {
+	s.t.Helper()
+	out, err := s.Run(s.t.Context(), host, "sh", "-ec", "D="+s.HostDir(host)+"/big; "+line)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return strings.TrimSpace(out)
+}
+
+// until repeats a line until it prints a text.
+func (s site) until(host, line, want string) {
+	s.t.Helper()
+	labtest.Eventually(s.t, labtest.Patience, func() error {
+		if out := s.sh(host, "("+line+") 2>&1 || true"); !strings.Contains(out, want) {
+			return fmt.Errorf("on %s, %s printed %q, want %q", host, line, out, want)
+		}
+		return nil
+	})
+}
+
+func (s site) must(err error) {
+	s.t.Helper()
+	if err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func (s site) deploy(name, class string) {
+	s.sh("h3", fmt.Sprintf("sed 's/NAME/%s/g; s/CLASS/%s/' testdata/app.yaml | rookery apply -f -", name, class))
+}
+
+// pv is the command that prints a field of a claim's PersistentVolume.
+func pv(claim, field string) string {
+	return fmt.Sprintf("rookery get pv $(rookery get pvc %s -o jsonpath={.spec.volumeName}) -o jsonpath='{.metadata.%s}'", claim, field)
+}
+
+func note(claim, key string) string { return pv(claim, `annotations.rookery\.io/volume-`+key) }
+
+func (s site) write(name, text string) {
+	s.t.Helper()
+	s.until("h3", fmt.Sprintf("rookery exec deploy/%s -- sh -c 'echo %s >/data/file; sync /data/file; cat /data/file'", name, text), text)
+}
+
+func (s site) reads(name, text string) {
+	s.t.Helper()
+	s.until("h3", "rookery exec deploy/"+name+" -- cat /data/file", text)
+}
+
+// copied waits until a peer's second disk has a text in a snapshot, and its copy counts.
+func (s site) copied(host, claim, text string) {
+	s.t.Helper()
+	s.until(host, "cat $D/replicated/pool/$("+pv(claim, "name")+")/2*/file", text)
+	s.until("h3", note(claim, "state"), `"inSync":["`+host)
+}
+
+func TestPools(t *testing.T) {
+	labtest.Soak(t)
+	l := labtest.Start(t, "pools", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "off"}})
+	for _, step := range []struct {
+		name string
+		run  func(site)
+	}{
+		{"add", site.add}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
+		{"compose", site.compose}, {"remove", site.remove},
+	} {
+		if !t.Run(step.name, func(t *testing.T) { step.run(site{l, t}) }) {
+			t.Fatal(site{l, t}.sh("h3", "rookery get pods,pv,events -A -o wide; rookery pools; rookery volumes; rookery status"))
+		}
+	}
+}
+
+func (s site) add() {
+	s.sh("h3", "rookery apply -f testdata/classes.yaml; rookery cordon h2 h3")
+	s.deploy("photos", "big")
+	s.until("h3", "rookery describe pods", "have no pool big, which claim photos needs")
+	for _, host := range []string{"h1", "h2"} {
+		s.until(host, "mkdir -p $D; rookery pools add big "+host+" $D", "mount the other disk there first")
+		s.sh(host, "truncate -s 2G $D.img; mkfs.ext4 -q $D.img; mount -o loop $D.img $D")
+		s.sh("h3", "rookery pools add big "+host+" "+s.HostDir(host)+"/big")
+	}
+	s.deploy("cache", "big-local")
+	s.deploy("db", "replicated")
+	for _, name := range []string{"photos", "cache", "db"} {
+		s.write(name, "first")
+	}
+	s.sh("h1", "rookery uncordon h2 h3; grep -q first $D/local/*/data/file; grep -q first $D/replicated/pool/*/files/file")
+	s.copied("h2", "photos", "first")
+	s.until("h3", "rookery volumes move photos h3", "needs the pool big")
+}
+
+// move kills the daemon during the move of a replicated volume, and moves a local one there and back.
+func (s site) move() {
+	s.until("h3", "rookery exec deploy/db -- sh -c 'head -c 60000000 /dev/urandom >/data/bulk; cd /data; md5sum bulk >sum; echo ok'", "ok")
+	s.write("db", "second")
+	s.sh("h3", `rookery patch pvc db -p '{"spec":{"volumeAttributesClassName":"big"}}'`)
+	s.sh("h1", "timeout 120 sh -c \"until [ -e $D/replicated/pool/read-moving ]; do sleep 0.02; done\"")
+	s.must(s.Kill(s.t.Context(), "h1"))
+	s.must(s.Start(s.t.Context(), "h1"))
+	s.until("h3", "rookery get pvc db -o jsonpath={.status.currentVolumeAttributesClassName}", "big")
+	s.until("h3", "rookery exec deploy/db -- sh -c 'cd /data; md5sum -c sum'", "OK")
+	s.reads("db", "second")
+	s.copied("h2", "db", "second")
+	s.sh("h3", "rookery volumes move db --pool default --timeout 4m")
+	s.reads("db", "second")
+	s.sh("h1", "rookery volumes move cache --pool default --timeout 4m")
+	s.until("h1", "ls $D/local | wc -l", "0")
+	s.reads("cache", "first")
+	s.sh("h1", "rookery volumes move cache --pool big --timeout 4m")
+	s.reads("cache", "first")
+}
+
+// missing has h1 lose power, and boot without its second disk.
+func (s site) missing() {
+	s.write("photos", "second")
+	s.copied("h2", "photos", "second")
+	s.must(s.Crash(s.t.Context(), "h1"))
+	s.must(s.Start(s.t.Context(), "h1"))
+	s.until("h3", "rookery status", "pool big of peer h1 cannot be used: its disk is not mounted")
+	s.until("h3", note("photos", "home"), "h2")
+	s.reads("photos", "second")
+	s.reads("db", "second")
+	if written := s.sh("h1", "ls -A $D"); written != "" {
+		s.t.Errorf("below the bare mount point is %s", written)
+	}
+	s.sh("h1", "mount -o loop $D.img $D")
+	s.reads("cache", "first")
+	s.write("photos", "third")
+	s.copied("h1", "photos", "third")
+}
+
+// failing has the second disk of h2 die under a pod.
+func (s site) failing() {
+	s.sh("h2", "mount -o remount,abort $D")
+	s.until("h3", "rookery status", "pool big of peer h2 cannot be used")
+	s.until("h3", note("photos", "home"), "h1")
+	s.reads("photos", "third")
+	s.sh("h3", "rookery wait --for condition=Ready node/h2")
+	s.until("h3", "rookery pools remove big h2", "--force gives its data up")
+	s.until("h2", "umount $D && mount -o loop $D.img $D && echo back", "back")
+	s.write("photos", "fourth")
+	s.copied("h2", "photos", "fourth")
+}
+
+func (s site) compose() {
+	s.sh("h3", "rookery compose -f testdata/compose.yaml up -d --wait")
+	s.until("h3", "rookery volumes -n tv", "(pool big)")
+}
+
+func (s site) remove() {
+	s.sh("h3", "rookery pools remove big h1")
+	if left := s.sh("h1", "ls -A $D; umount $D"); left != "lost+found" {
+		s.t.Errorf("the disk still has %s", left)
+	}
+	s.reads("photos", "fourth")
+	s.reads("cache", "first")
+	s.until("h3", "rookery status", "asks for pool big, which its peer h1 does not have")
+}

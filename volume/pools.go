@@ -1,0 +1,68 @@
+package volume
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+
+	v1 "k8s.io/api/core/v1"
+	storagev1 "k8s.io/api/storage/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+const (
+	// InPoolAnnotation of a PersistentVolume names the pool in which its home has the files, unless that is the default one.
+	InPoolAnnotation = "rookery.io/volume-in-pool"
+	// PoolsAnnotation of a Node has its [lifecycle.Pools].
+	PoolsAnnotation = "rookery.io/pools"
+)
+
+// ErrPoolAway is that the disk of a pool is missing or failing. Unlike [ErrMissing], the data may come back.
+var ErrPoolAway = errors.New("its pool cannot be used")
+
+// ValidPool says what is wrong with the name of a pool.
+func ValidPool(name string) error {
+	if len(validation.IsDNS1123Label(name)) > 0 {
+		return fmt.Errorf("%q is not the name of a pool: use lower-case letters, digits and dashes", name)
+	}
+	return nil
+}
+
+// PoolsOf are the pools of a node.
+func PoolsOf(node *v1.Node) lifecycle.Pools {
+	return lifecycle.Pools(node.Annotations[PoolsAnnotation])
+}
+
+// InPool is the pool in which the home of a PersistentVolume has its files.
+func InPool(pv *v1.PersistentVolume) string {
+	return cmp.Or(pv.Annotations[InPoolAnnotation], DefaultPool)
+}
+
+// PoolFor is the pool in which the new volume of a claim is made. Either class may be nil.
+func PoolFor(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass, attributes *storagev1.VolumeAttributesClass) string {
+	pool := claim.Annotations[PoolAnnotation]
+	if attributes != nil {
+		pool = cmp.Or(attributes.Parameters[poolParameter], pool)
+	}
+	if class != nil {
+		pool = cmp.Or(pool, class.Parameters[poolParameter])
+	}
+	return cmp.Or(pool, DefaultPool)
+}
+
+// SetPool has a PersistentVolume ask for a pool.
+func SetPool(pv *v1.PersistentVolume, pool string) {
+	if Pool(pv) != pool {
+		annotate(&pv.ObjectMeta, PoolAnnotation, pool)
+	}
+}
+
+// named is "" for the default pool, as package lifecycle has it.
+func named(pool string) string {
+	if pool == DefaultPool {
+		return ""
+	}
+	return pool
+}
