@@ -22,7 +22,6 @@ import (
 	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 const (
@@ -226,7 +225,7 @@ func (p *provisioner) home(claim *corev1.PersistentVolumeClaim, class *storagev1
 	nodes, err1 := p.nodes.List(labels.Everything())
 	volumes, err2 := p.volumes.List(labels.Everything())
 	if pool != volume.DefaultPool {
-		nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return volume.PoolsOf(n).State(pool) != lifecycle.PoolReady })
+		nodes = slices.DeleteFunc(nodes, func(n *corev1.Node) bool { return !volume.Takes(n, pool) })
 		if len(nodes) == 0 {
 			p.refuse(claim, fmt.Errorf("no peer has the pool %s: add it with `rookery pools add`", pool))
 		}

@@ -35,6 +35,11 @@ func PoolsOf(node *v1.Node) lifecycle.Pools {
 	return lifecycle.Pools(node.Annotations[PoolsAnnotation])
 }
 
+// Takes tells whether a node has a pool, and that is ready for new data.
+func Takes(node *v1.Node, pool string) bool {
+	return PoolsOf(node).State(named(pool)) == lifecycle.PoolReady
+}
+
 // InPool is the pool in which the home of a PersistentVolume has its files.
 func InPool(pv *v1.PersistentVolume) string {
 	return cmp.Or(pv.Annotations[InPoolAnnotation], DefaultPool)

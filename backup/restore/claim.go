@@ -123,19 +123,28 @@ func (p *planner) liveVolume(ctx context.Context, name string) (*v1.PersistentVo
 
 // newVolume plans a volume like old, which waits for the files in the backup.
 func (p *planner) newVolume(s *Step, old *v1.PersistentVolume, saved *backup.Volume, name string) error {
-	home := p.request.Peer
-	switch {
-	case home != "":
-	case slices.Contains(p.peers, volume.Home(old)):
-		home = volume.Home(old)
-	case len(p.peers) > 0:
-		home = p.peers[0]
-	default:
-		return errors.New("no peer takes pods, so none can get a volume: `rookery status` says why")
-	}
 	if old.Spec.CSI == nil {
 		return &obstacle{fmt.Errorf("the backup is damaged: volume %s has files, and is not managed by Rookery",
 			old.Name)}
+	}
+	home, pool := p.request.Peer, volume.Pool(old)
+	suited := slices.DeleteFunc(slices.Clone(p.peers), func(peer string) bool {
+		return home != "" && peer != home ||
+			slices.ContainsFunc(p.nodes, func(n v1.Node) bool { return n.Name == peer && !volume.Takes(&n, pool) })
+	})
+	if len(suited) == 0 && len(p.peers) > 0 { // its disk may be why it is restored
+		p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("claim %s was in the pool %s, which its peer does not have "+
+			"or cannot use: it is restored into the default pool, unless you first run `rookery pools add`", s.Name, pool))
+		suited, pool = p.peers, volume.DefaultPool
+	}
+	switch {
+	case home != "":
+	case slices.Contains(suited, volume.Home(old)):
+		home = volume.Home(old)
+	case len(suited) > 0:
+		home = suited[0]
+	default:
+		return errors.New("no peer takes pods, so none can get a volume: `rookery status` says why")
 	}
 	claim := &v1.PersistentVolumeClaim{}
 	if err := runtime.DefaultUnstructuredConverter.FromUnstructured(s.object.Object, claim); err != nil {
@@ -153,6 +162,7 @@ func (p *planner) newVolume(s *Step, old *v1.PersistentVolume, saved *backup.Vol
 		return &obstacle{fmt.Errorf("make a volume for claim %s: %w", s.Name, err)}
 	}
 	pv.Name, pv.Spec.CSI.VolumeHandle, pv.Labels = name, name, old.Labels
+	volume.SetPool(pv, pool)
 	volume.Await(pv, home)
 	metav1.SetMetaDataAnnotation(&pv.ObjectMeta, ArchiveAnnotation, saved.Sum)
 	s.Note = fmt.Sprintf("%s of files, in a new volume on %s", size(saved), home)

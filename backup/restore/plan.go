@@ -162,6 +162,7 @@ type planner struct {
 	request Request
 	plan    *Plan
 	peers   []string // that take pods
+	nodes   []v1.Node
 }
 
 func (p *planner) step(ctx context.Context, old *unstructured.Unstructured) (Step, error) {
@@ -249,6 +250,7 @@ func (p *planner) findPeers(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("list peers: %w", err)
 	}
+	p.nodes = nodes.Items
 	for _, node := range nodes.Items {
 		if !node.Spec.Unschedulable && slices.ContainsFunc(node.Status.Conditions, func(c v1.NodeCondition) bool {
 			return c.Type == v1.NodeReady && c.Status == v1.ConditionTrue

@@ -10,6 +10,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
 	v1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
@@ -33,8 +34,36 @@ func (f Filler) peerFor(ctx context.Context, plan *compose.Plan, claim string) (
 	if err != nil {
 		return "", fmt.Errorf("list volumes: %w", err)
 	}
+	pool, err := f.poolOf(ctx, plan, claim, volumes.Items)
+	if err != nil {
+		return "", err
+	}
+	suited := slices.DeleteFunc(nodes.Items, func(n v1.Node) bool { return !volume.Takes(&n, pool) })
+	if len(suited) == 0 && pool != volume.DefaultPool {
+		return "", fmt.Errorf("claim %s needs the pool %s, which no peer has or can use: see `rookery pools`", claim, pool)
+	}
 	pods := usersOf(plan, claim)
-	return choose(nodes.Items, pods, cmp.Or(homeOf(volumes.Items, pods), self))
+	return choose(suited, pods, cmp.Or(homeOf(volumes.Items, pods), self))
+}
+
+// poolOf is the pool that the volume of a claim asks for, or will.
+func (f Filler) poolOf(ctx context.Context, plan *compose.Plan, name string, volumes []v1.PersistentVolume) (string, error) {
+	for i := range volumes {
+		pv, ref := &volumes[i], volumes[i].Spec.ClaimRef
+		if volume.Name(pv) != "" && pv.Status.Phase == v1.VolumeBound && ref != nil && ref.Namespace == plan.Namespace && ref.Name == name {
+			return volume.Pool(pv), nil
+		}
+	}
+	for _, object := range plan.Objects {
+		if claim, is := object.(*v1.PersistentVolumeClaim); is && claim.Name == name && claim.Spec.StorageClassName != nil {
+			class, err := f.API.StorageV1().StorageClasses().Get(ctx, *claim.Spec.StorageClassName, metav1.GetOptions{})
+			if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // a peer without the pool refuses the files
+				class, err = nil, nil
+			}
+			return volume.PoolFor(claim, class, nil), err
+		}
+	}
+	return volume.DefaultPool, nil
 }
 
 // homeOf returns a peer that has data of the pods already, that of a local volume first; "": none has. Their volumes

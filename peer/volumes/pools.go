@@ -30,7 +30,7 @@ import (
 )
 
 // pooling is this peer's pools with what the cluster has to do with them: it publishes their states, has volumes moved
-// to the pools that they ask for, and ends the pods of those that have to fail over.
+// to the pools that they ask for, and ends the pods of those whose pool is away.
 type pooling struct {
 	*pools.Set
 	v       *Volumes
@@ -157,18 +157,14 @@ func unless(value, none string) *string {
 	return &value
 }
 
-// evacuate deletes the pods of a replicated volume whose pool is away, if it can go on elsewhere: it fails over only
-// when they have ended.
+// evacuate deletes the pods of a volume whose pool is away. It fails over only when they have ended, and they would keep
+// the old mount when the disk is back. Where no copy takes over, a pod that waits or has no controller is left alone.
 func (p *pooling) evacuate(ctx context.Context, pv *v1.PersistentVolume) (err error) {
 	r := volume.RecordOf(pv, volume.ClaimOf(pv, p.v.Survey.Claims))
-	peers := p.v.cfg.Peers()
-	automatic := !r.Wait && !r.Pinned && slices.ContainsFunc(r.InSync, func(peer string) bool { return peers[peer].Alive })
-	if r.Local || r.Primary() == p.v.cfg.Self && !automatic && r.Promote == "" {
-		return nil
-	}
+	leaves := r.Primary() != p.v.cfg.Self || r.Promote != "" || !r.Wait && !r.Pinned && len(r.InSync) > 0
 	pods, _ := p.users(r.Claim)
 	for _, pod := range pods {
-		if pod.DeletionTimestamp == nil {
+		if pod.DeletionTimestamp == nil && (leaves || pod.Status.Phase == v1.PodRunning && metav1.GetControllerOf(pod) != nil) {
 			p.v.log.Warn("a pod is deleted, because the pool of its volume cannot be used", "pod", pod.Name, "claim", r.Claim)
 			err = errors.Join(err, claims.Stop(ctx, p.v.Client, pod, claims.Stopping{Delete: true}))
 		}

@@ -118,7 +118,7 @@ func (v *Volumes) Open(ctx context.Context, pv *v1.PersistentVolume) (string, er
 	if err != nil {
 		return "", err
 	}
-	done() // a move that begins from now on ends the pod
+	defer done() // a move that begins later ends the pod
 	path, err := v.open(ctx, pv)
 	if err != nil {
 		return "", err

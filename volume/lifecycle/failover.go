@@ -73,7 +73,7 @@ func (p *planner) reassign(r *Record) {
 		return
 	case from == nil:
 		for name, peer := range p.Peers {
-			able = with(able, name, peer.Ready && !peer.Cordoned)
+			able = with(able, name, peer.Ready && !peer.Cordoned && !p.unsuited(group{r}, name))
 		}
 	case from.Frozen:
 		able = append([]string{from.Primary()}, from.Copies...)

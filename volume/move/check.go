@@ -16,7 +16,6 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/claims"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // Plan is what a move takes along. Both lists are empty if all is on the other peer already.
@@ -64,7 +63,7 @@ func (m *Move) checkPools(ctx context.Context, volumes []claims.Claimed) error {
 	}
 	for _, v := range volumes {
 		r := volume.RecordOf(v.PV, nil)
-		if volume.PoolsOf(node).State(r.Pool) != lifecycle.PoolReady && !slices.Contains(r.InSync, m.To) {
+		if !volume.Takes(node, volume.Pool(v.PV)) && !slices.Contains(r.InSync, m.To) {
 			return fmt.Errorf("the volume of claim %s needs the pool %s, which %s does not have or cannot use: "+
 				"see `rookery pools`", v.Claim, r.Pool, m.To)
 		}

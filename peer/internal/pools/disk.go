@@ -201,7 +201,7 @@ func (d *disk) release(flags int) error {
 		return err
 	}
 	err := unix.Unmount(top, flags|unix.UMOUNT_NOFOLLOW)
-	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.EPERM) {
+	if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 		return fmt.Errorf("unmount %s: %w; `fuser -vm %[1]s` shows who uses it", top, err)
 	}
 	return nil

@@ -130,7 +130,7 @@ func (s *Set) Move(ctx context.Context, m Move, size int64, users Users) (err er
 	}
 	c := copier{name: m.Name, size: size, from: from, to: to}
 	defer func() { err = errors.Join(err, c.tidy(context.WithoutCancel(ctx))) }()
-	if !s.readers.idle(ctx, m.Name, 0) {
+	if !s.readers.idle(ctx, m.Name, time.Second) {
 		return fmt.Errorf("%w: it is being read or is mounted", ErrBusy)
 	}
 	if err := c.prepare(ctx, users); err != nil {

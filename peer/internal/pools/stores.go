@@ -82,7 +82,7 @@ func (s *Set) list(list func(*disk) ([]string, error)) (all []string, err error)
 		if err != nil && d.id == "" {
 			return nil, err
 		} else if err != nil && !errors.Is(err, volume.ErrPoolAway) { // else it would stop the volumes of all pools
-			d.setFault(err)
+			s.cfg.Log.Warn("the volumes of a pool are not listed", "pool", d.name, "err", err)
 		}
 		all = append(all, slices.DeleteFunc(names, func(name string) bool { return s.home(name) != d })...)
 	}

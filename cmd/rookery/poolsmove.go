@@ -1,0 +1,99 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+// followMoves shows the moves of the pools that look picks, until that is done or fails, or all of them are stuck.
+func followMoves(c *cobra.Command, client *admin.Client,
+	look func(all []inventory.Pool) (left []inventory.Pool, done bool, err error)) error {
+	for told := map[string]bool{}; ; {
+		all, err := client.Pools(c.Context())
+		var left []inventory.Pool
+		if done := false; err == nil {
+			if left, done, err = look(all); done {
+				return err
+			}
+		}
+		var stuck error
+		moving := false
+		for _, p := range left {
+			for _, m := range p.Moves {
+				if text := describeMove(p, m); m.Stuck != "" {
+					stuck = errors.Join(stuck, errors.New(text))
+				} else if moving = true; !told[text] {
+					told[text] = true
+					fmt.Fprintln(c.OutOrStdout(), text)
+				}
+			}
+		}
+		if err == nil && !moving {
+			err = stuck
+		}
+		if err = cmp.Or(err, claims.Pause(c.Context(), time.Second)); err != nil {
+			return fmt.Errorf("%w\nThe request stands, and is tried again by itself: `rookery pools` shows it", err)
+		}
+	}
+}
+
+// moveToPool has the volume of a claim ask for a pool, and waits until all peers that answer have moved it.
+func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) error {
+	ctx := c.Context()
+	client, err := dialVolumes()
+	if err != nil {
+		return err
+	}
+	pv, err := claims.Volume(ctx, client.api, namespace, claim)
+	if err != nil {
+		return err
+	} else if volume.Name(pv) == "" {
+		return fmt.Errorf("the volume of claim %s is not on the peers' disks, so it has no pool", claim)
+	}
+	all, err := client.Pools(ctx)
+	if err != nil {
+		return fmt.Errorf("list pools: %w", err)
+	}
+	if p, err := poolOf(all, volume.Home(pv), pool); err != nil {
+		return err
+	} else if p.Fault != "" || p.Successor != "" {
+		return fmt.Errorf("pool %s of %s takes no volumes: %s", pool, p.Peer, cmp.Or(cli.Printable(p.Fault), "it is being removed"))
+	}
+	_, err = claims.Annotate(ctx, client.api, pv.Name, func(*v1.PersistentVolume) (claims.Annotations, error) {
+		return claims.Annotations{volume.PoolAnnotation: &pool}, nil
+	})
+	if err != nil || !wait {
+		return err
+	}
+	err = followMoves(c, client.Client, func(all []inventory.Pool) (left []inventory.Pool, done bool, err error) {
+		if pv, err = claims.Volume(ctx, client.api, namespace, claim); err != nil {
+			return nil, false, err
+		} else if volume.Pool(pv) != pool {
+			return nil, true, fmt.Errorf("somebody has asked for pool %s meanwhile", volume.Pool(pv))
+		}
+		for _, p := range all {
+			p.Moves = slices.DeleteFunc(p.Moves, func(m inventory.PoolMove) bool { return m.Name != volume.Name(pv) || m.To != pool })
+			if len(p.Moves) > 0 {
+				left = append(left, p)
+			}
+		}
+		_, err = poolOf(all, volume.Home(pv), pool)
+		return left, len(left) == 0 && volume.InPool(pv) == pool, err
+	})
+	if err == nil {
+		_, err = fmt.Fprintf(c.OutOrStdout(), "The volume of claim %s is in pool %s.\n", claim, pool)
+	}
+	return err
+}
