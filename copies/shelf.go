@@ -179,6 +179,12 @@ func (c *Copier) list() (names []string, err error) {
 func (c *Copier) rescan(name string, s *stored) (err error) {
 	slots := diskSlots(name)
 	c.mu.Lock()
+	if c.away(name) != nil { // also while an action hangs on its disk: the lease of all pods must not wait for that
+		defer c.mu.Unlock()
+		delete(c.state.local, name)
+		c.state.looked[name] = look{} // it is looked at again with each plan
+		return nil
+	}
 	free := c.work.take(slots)
 	c.mu.Unlock()
 	if free {

@@ -66,7 +66,9 @@ func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) erro
 	if err != nil {
 		return fmt.Errorf("list pools: %w", err)
 	}
-	if p, err := poolOf(all, volume.Home(pv), pool); err != nil {
+	if p, err := poolOf(all, volume.Home(pv), pool); errors.Is(err, errNoPool) && volume.Kind(pv) == volume.KindReplicated {
+		return fmt.Errorf("%w. Or first move the volume to a peer that has it", err)
+	} else if err != nil {
 		return err
 	} else if p.Fault != "" || p.Successor != "" {
 		return fmt.Errorf("pool %s of %s takes no volumes: %s", pool, p.Peer, cmp.Or(cli.Printable(p.Fault), "it is being removed"))
