@@ -44,19 +44,21 @@ func (s *Set) Add(name, dir string) error {
 		return err
 	}
 	found, err := d.claim()
-	for _, volume := range found {
-		if err == nil && (s.current().Homes[volume] != "" || s.all()[0].has(volume)) {
-			err = fmt.Errorf("%s has an old copy of %s, which this peer has in pool %s: "+
-				"use another directory, or empty this one", dir, volume, s.Of(volume))
-		}
-	}
 	if err != nil {
 		return err
 	}
 	err = s.change(func(x index) error {
 		x.Pools[name] = entry{Dir: dir, ID: d.id}
-		for _, volume := range found {
-			x.Homes[volume] = name
+		for _, data := range found {
+			switch home := s.home(data); {
+			case home.id == "" && !home.has(data):
+				x.Homes[data] = name
+			case strings.HasPrefix(data, volume.ContentPrefix) && home.failure() == nil && home.has(data): // it never changes
+				x.Strays[data] = name
+			default:
+				return fmt.Errorf("%s has an old copy of %s, which this peer has in pool %s: "+
+					"use another directory, or empty this one", dir, data, home.name)
+			}
 		}
 		return nil
 	})
@@ -104,6 +106,11 @@ func (s *Set) Abandon(name string) error {
 		return fmt.Errorf("the disk of pool %s works: leave out --force, so that its volumes are moved", name)
 	}
 	return s.change(func(x index) error {
+		for data, pool := range x.Strays {
+			if pool == volume.DefaultPool && x.Homes[data] == name { // it would pass for the volume
+				return fmt.Errorf("what a move has left of %s is not deleted from the default pool yet: try again", data)
+			}
+		}
 		delete(x.Pools, name)
 		for _, pools := range []map[string]string{x.Homes, x.Strays} {
 			maps.DeleteFunc(pools, func(_, pool string) bool { return pool == name })

@@ -307,3 +307,18 @@ func TestARemovedPoolIsEmptiedAndAnOldOneIsTakenOver(t *testing.T) {
 		t.Error("a volume is made without its pool")
 	}
 }
+
+func TestGivingAPoolUpDoesNotReviveAnOldCopy(t *testing.T) {
+	p := newPeer(t)
+	p.write(p.Local(), "cache", "old")
+	must(t, p.Move(t.Context(), Move{"cache", volume.DefaultPool, "big"}, 0, users{p: p}))
+	must(t, os.Rename(p.path("big"), p.path("..", "away")))
+	if p.Abandon("big") == nil {
+		t.Fatal("it is given up while the default pool has the copy from before the move")
+	}
+	p.settle(users{})
+	must(t, p.Abandon("big"))
+	if path, err := p.Local().Path("cache"); !errors.Is(err, volume.ErrMissing) {
+		t.Errorf("it is at %q: %v", path, err)
+	}
+}
