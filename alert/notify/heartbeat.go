@@ -31,7 +31,7 @@ func (h *Heartbeat) beat(ctx context.Context, secret Secret, m Message) *Failure
 	if h.Method == http.MethodPost {
 		return h.post(ctx, secret, m, chatText(m.title()))
 	}
-	return h.call(ctx, secret, request{method: http.MethodGet, query: m.query()})
+	return h.call(ctx, secret, request{method: http.MethodGet, query: m.query(), mayEcho: true})
 }
 
 // query has as many Sources and problems as fit. The counts are always whole.

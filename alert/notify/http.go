@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"net/url"
@@ -35,6 +36,7 @@ type request struct {
 	path     []string // segments that follow those of the URL
 	hasToken bool     // it is in the request already, and is not sent as a bearer token
 	check    string   // what the user should look at if the request is refused
+	mayEcho  bool     // any server may be behind it, so the answer may repeat the request and is not shown
 }
 
 type object = map[string]any
@@ -108,11 +110,28 @@ func (e *endpoint) call(ctx context.Context, secret Secret, r request) *Failure 
 		}
 		return lookup.failure(err, false)
 	}
-	defer resp.Body.Close() // unread: it may repeat the request
+	defer resp.Body.Close()
 	if resp.StatusCode/100 == 2 {
 		return nil
 	}
-	return refusal(resp, cmp.Or(r.check, "the url"))
+	f := refusal(resp, cmp.Or(r.check, "the url"))
+	if r.mayEcho {
+		return f
+	}
+	if reason := reasonIn(resp.Body); reason != "" {
+		f.Text += fmt.Sprintf(" (it says: %s)", Line(lookup.failure(errors.New(reason), true).Text, 150))
+	}
+	return f
+}
+
+// reasonIn is why Telegram, Gotify, Pushover, Matrix or Discord has refused a request; "": it does not say.
+func reasonIn(answer io.Reader) string {
+	var a struct {
+		Description, ErrorDescription, Error, Message string
+		Errors                                        []string
+	}
+	_ = json.NewDecoder(io.LimitReader(answer, 4096)).Decode(&a) // a field of another type leaves the rest readable
+	return cmp.Or(a.Description, a.ErrorDescription, strings.Join(a.Errors, "; "), a.Error, a.Message)
 }
 
 func (e *endpoint) request(ctx context.Context, lookup *resolver, r request) (*http.Request, error) {

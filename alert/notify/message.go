@@ -109,7 +109,7 @@ func label(e plan.Event) string {
 func (m Message) body(prefix string, most int, escape func(string) string) string {
 	link := strings.TrimSuffix("\n"+m.Link, "\n")
 	if m.Kind == KindTest {
-		return escape(prefix+"Alerts reach you. `rookery alerts test` has sent this from "+m.Sender+".") + link
+		return escape(prefix+"Alerts reach you. This test was sent by "+m.Sender+".") + link
 	}
 	more := func(n int) string { return escape(fmt.Sprintf("… and %d more; see `rookery status`.\n", n)) }
 	end := escape(fmt.Sprintf("Problems now: %d critical, %d warning. Sent by %s.", m.Critical, m.Warning, m.Sender)) + link

@@ -41,5 +41,7 @@ func (e *endpoint) post(ctx context.Context, secret Secret, m Message, text stri
 		Message
 		Text string `json:"text"`
 	}{m, text}
-	return e.call(ctx, secret, request{method: http.MethodPost, json: body, check: "that it takes the JSON of docs/guides/alerts.md"})
+	return e.call(ctx, secret, request{
+		method: http.MethodPost, json: body, mayEcho: true, check: "that it takes the JSON of docs/guides/alerts.md",
+	})
 }

@@ -100,6 +100,20 @@ func TestWhatAnAnswerAdvises(t *testing.T) {
 	}
 }
 
+func TestAServiceSaysWhyItRefuses(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error_code": 400, "errors": {}, "description": "chat not found\nby 1:hunter2"}`, http.StatusBadRequest)
+	}))
+	defer server.Close()
+	for kind, says := range map[string]bool{"telegram: {chat: '1', ": true, "webhook: {": false} {
+		s := parse(t, "receivers: [{name: a, %surl: '%s', token: {secretKey: token}}}]", kind, server.URL)
+		f := s.Send(t.Context(), "a", Secret{"token": []byte("1:hunter2")}, message())
+		if f == nil || strings.Contains(f.Text, "chat not found by (hidden)") != says || strings.Contains(f.Text, "hunter2") {
+			t.Errorf("%s: %v", kind, f)
+		}
+	}
+}
+
 func TestPastedAddresses(t *testing.T) {
 	paths := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) { paths <- r.URL.Path }))
