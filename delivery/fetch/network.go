@@ -99,7 +99,7 @@ func explainNetwork(err error) error {
 		return errDownloadLimit
 	case errors.As(err, &authority):
 		return fmt.Errorf("the server's certificate is signed by an unknown CA: "+
-			"put that CA into the Secret as %s (`rookery sync set --ca-file`)", delivery.SecretCA)
+			"give the Source that CA: in the console's form, by --ca-file of `rookery sync`, or in its Secret as %s", delivery.SecretCA)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		return errors.New("the server's certificate has expired or is not valid yet: check it, and this machine's clock")
 	case errors.As(err, &plain), errors.Is(err, http.ErrSchemeMismatch):

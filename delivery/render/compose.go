@@ -42,6 +42,9 @@ func (u *unit) buildProject(ctx context.Context) error {
 	if err != nil && !strings.Contains(err.Error(), u.file) {
 		err = fmt.Errorf("%s: %w", u.file, err)
 	}
+	if missing, is := errors.AsType[*template.MissingRequiredError](err); is {
+		err = fmt.Errorf("%w. Give the Source the variable %s: its variables stand in for a .env", err, missing.Variable)
+	}
 	if err != nil && len(u.warnings) > 0 { // a variable that is not set is often the cause
 		return fmt.Errorf("%w\n%s", err, strings.Join(abridged(u.warnings, "warnings"), "\n"))
 	} else if err != nil {

@@ -68,6 +68,7 @@ func TestCompose(t *testing.T) {
 			options: Options{Variables: map[string]string{"A": "p$w'd #", "B": "1", "C": "1", "COMPOSE_PROFILES": "x"}},
 			files:   files{c: service("env_file: [.env, b.env], environment: {C: own}"), "b.env": "B=later"},
 			has:     []string{`"environment":{"A":"p$w'd #","B":"later","C":"own"}`}, warning: "has B from the files"},
+		{name: "a required variable", files: files{c: service("user: '${A:?}'")}, fails: "Give the Source the variable A"},
 		{name: "neither .env nor variables", files: files{c: service("env_file: .env")}, fails: "to the Source as variables"},
 		{name: "another missing env file", files: files{c: service("env_file: a.env")}, fails: "a.env is not among the files"},
 		{name: "an optional env file", files: files{c: service("env_file: [{path: .env, required: false}]")}, items: "project/site"},

@@ -19,3 +19,8 @@ test("a .env file is read whole or not at all", () => {
     .toEqual([["A", "1"], ["B", 'two\nlines "q"\n'], ["C", "a # b"], ["D", ""], ["E", "x=y#z"]]);
   expect(() => readEnv("A=1\n\nwhat\n")).toThrow("line 3");
 });
+
+test("a .env file refers to its earlier lines, as in Compose", () => {
+  const lines = ["PORT=80", "A=nas:${PORT}/$PORT", 'B="$$argon2id$$v \\$PORT"', "C='$$ $PORT'", "D=${NONE:-x}${PORT:-y}", "E=pa$word"];
+  expect(readEnv(lines.join("\n")).map(({ value }) => value)).toEqual(["80", "nas:80/80", "$argon2id$v $PORT", "$$ $PORT", "x80", "pa$word"]);
+});

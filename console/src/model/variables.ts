@@ -23,16 +23,28 @@ export function expansionOf(value: string): string | false {
 
 const line = /\s*(?:#.*|(?:export +)?([\w.-]+)[ \t]*=(?:[ \t]*(?:"((?:[^"\\]|\\.)*)"|'([^']*)')[ \t]*(?:#.*)?|(.*)))?(?:\n|$)/y;
 
+const inValue = /\\([n"\\$])|\$(\$)|\$(\w+)|\$\{(\w+)(?::-([^${}]*))?\}/g;
+
+/** A value as Compose reads it. Only a reference to no earlier line stays text, where Compose would cut a password short. */
+const expanded = (value: string, quoted: boolean, earlier: Map<string, string>) =>
+  value.replace(inValue, (all: string, ...[escape, dollar, bare, braced, otherwise]: (string | undefined)[]) => {
+    if (escape) return !quoted ? all : escape === "n" ? "\n" : escape;
+    const known = earlier.get(bare ?? braced ?? "");
+    return dollar ?? (known === "" ? otherwise ?? "" : known ?? otherwise ?? all);
+  });
+
 /** The variables in the text of a .env file. It throws at a line that is none. */
 export function readEnv(written: string): { name: string; value: string }[] {
-  const text = written.replace(/\r\n?/g, "\n"), found = [];
+  const text = written.replace(/\r\n?/g, "\n"), found = [], earlier = new Map<string, string>();
   for (let at = 0; at < text.length; at = line.lastIndex) {
     line.lastIndex = at;
     const match = line.exec(text);
     if (!match) throw new Error(`Nothing was pasted, because line ${text.slice(0, at).split("\n").length} is not NAME=value.`);
     const [, name, double, single, bare = ""] = match;
-    const unescaped = double?.replace(/\\([n"\\$])/g, (_, c: string) => (c === "n" ? "\n" : c));
-    if (name) found.push({ name, value: unescaped ?? single ?? bare.replace(/\s+#.*/, "").trim() });
+    if (!name) continue;
+    const value = single ?? expanded(double ?? bare.replace(/\s+#.*/, "").trim(), double !== undefined, earlier);
+    found.push({ name, value });
+    earlier.set(name, value);
   }
   return found;
 }

@@ -52,6 +52,8 @@ export function ReceiverDialog({ replacesFile, site, start, onClose }: Props) {
   const field = <K extends keyof Draft>(key: K) => ({
     value: draft[key], onValue: (value: Draft[K]) => { setDraft((was) => ({ ...was, [key]: value })); },
   });
+  // A phone adds spaces, which would fail a pattern unseen.
+  const word = (key: "url" | "room") => ({ ...field(key), onValue: (text: string) => { field(key).onValue(text.trim()); } });
   const run = async () => {
     await saveReceiver(draft);
     toast(`It is ${editing ? "saved" : "added"}. Send a test to see that it works.`);
@@ -66,7 +68,7 @@ export function ReceiverDialog({ replacesFile, site, start, onClose }: Props) {
       {!editing && kind !== "heartbeat" && (
         <TextField label="Name" required pattern="[a-z0-9][a-z0-9\-]{0,62}"
           hint="Lower-case letters, digits and dashes." value={draft.name}
-          onValue={(name) => { field("name").onValue(name.toLowerCase()); }} />
+          onValue={(name) => { field("name").onValue(name.trim().toLowerCase()); }} />
       )}
       {kind === "mail" ? (
         <>
@@ -79,7 +81,7 @@ export function ReceiverDialog({ replacesFile, site, start, onClose }: Props) {
         </>
       ) : (
         <>
-          <TextField label="URL" type="url" required={!editing} pattern="https?://.+" {...addresses[kind]} {...field("url")} />
+          <TextField label="URL" type="url" required={!editing} pattern="https?://.+" {...addresses[kind]} {...word("url")} />
           {kind !== "discord" && (
             <TextField label={tokens[kind] ?? "Bearer token (optional)"} required={!editing && kind in tokens} type="password"
               {...field("token")} />
@@ -90,7 +92,7 @@ export function ReceiverDialog({ replacesFile, site, start, onClose }: Props) {
           {kind === "matrix" && (
             <TextField label="Room ID" required={!editing} pattern="!.+" placeholder="!abc:example.com"
               hint={"It begins with !, not #: see the room's settings, Advanced. The token's user has to be a member. " +
-                "Messages are not end-to-end encrypted."} {...field("room")} />
+                "Messages are not end-to-end encrypted."} {...word("room")} />
           )}
         </>
       )}

@@ -40,8 +40,8 @@ export function GitReview({ asked, request, proposal, findings, onBack }: Review
   const buttons = (
     <div class="row end project-buttons">
       <Button icon={ArrowLeft} onClick={onBack}>Back</Button>
-      <Button submit look={refused ? undefined : proposal.site ? "danger" : "primary"} disabled={!rights.may("create", kinds.sources)}>
-        {refused ? "Add it anyway" : namespace === site ? "Deploy with all rights" : "Deploy"}
+      <Button submit look={proposal.site ? "danger" : refused ? undefined : "primary"} disabled={!rights.may("create", kinds.sources)}>
+        {refused ? "Add it anyway" : "Deploy"}{namespace === site && " with all rights"}
       </Button>
     </div>
   );

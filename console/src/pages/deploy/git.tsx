@@ -8,7 +8,7 @@ import { useRights } from "../../api/rights";
 import { useHold } from "../../frame/place";
 import { Button } from "../../ui/button";
 import { confirmThen } from "../../ui/confirm";
-import { Form, Segments, SelectField, TextField } from "../../ui/form";
+import { Form, LinesField, Segments, SelectField, TextField } from "../../ui/form";
 import { Command } from "../../ui/marks";
 import { Note } from "../../ui/notes";
 import { Card } from "../../ui/page";
@@ -118,12 +118,14 @@ function Login({ form, set }: Fields) {
     );
   }
   return (
-    <Section title="Login" about="Only for a private repository. It is kept in a Secret.">
+    <Section title="Login" about="Only for a private repository or server. It is kept in a Secret.">
       <div class="deploy-fields">
         <TextField label="User name" value={form.username} onValue={set("username")} />
         <TextField label="Password or access token" type="password" required={form.username !== ""} value={form.password}
           onValue={set("password")} />
       </div>
+      <LinesField label="Certificate of the server's CA" placeholder="only if it is your own: -----BEGIN CERTIFICATE-----"
+        value={form.ca} onValue={set("ca")} />
       {form.password !== "" && form.address.trim().startsWith("http://") && (
         <Note tone="warn">By http://, the password travels unencrypted.</Note>
       )}

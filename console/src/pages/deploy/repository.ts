@@ -11,12 +11,13 @@ export interface Repository {
   path: string;
   username: string;
   password: string;
+  ca: string;
   account: string;
   variables: Variable[];
 }
 
 export const blank: Repository = {
-  address: "", refKind: "branch", ref: "", path: "", username: "", password: "", account: "", variables: [],
+  address: "", refKind: "branch", ref: "", path: "", username: "", password: "", ca: "", account: "", variables: [],
 };
 
 export const isSSH = (address: string) => /^(ssh:\/\/|[^\s/@:]+@[^\s/]+:)/.test(address.trim());
@@ -57,7 +58,7 @@ export type Keys = Partial<Record<"known_hosts" | "identity" | "identity.pub", s
 export function requestOf(form: Repository, name: string, keys: Keys) {
   const [url = "", branch = ""] = form.address.trim().split("#"); // as `rookery sync list` prints it
   const ref = form.ref.trim() ? { [form.refKind]: form.ref.trim() } : { branch };
-  const login = isSSH(url) ? keys : { username: form.username.trim(), password: form.password.trim() };
+  const login = isSSH(url) ? keys : { username: form.username.trim(), password: form.password.trim(), "ca.crt": form.ca.trim() };
   return {
     name,
     spec: {

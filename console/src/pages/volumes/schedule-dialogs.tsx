@@ -58,9 +58,9 @@ function Edit({ schedule: was, close }: Closing & { schedule: Schedule }) {
           <TextField label="Region (optional)" {...field("region")} />
         </>
       ) : (
-        <TextField label="Folder" required mono {...field("folder")} {...(draft.kind === "disk"
-          ? { placeholder: "/mnt/usb/rookery", hint: "On a disk that is mounted on that machine." }
-          : { placeholder: "/mnt/nas/rookery", hint: "On a share that every machine has mounted at this path." })} />
+        <TextField label="Folder" required mono pattern="\s*/.*" {...field("folder")} {...(draft.kind === "disk"
+          ? { placeholder: "/mnt/usb/rookery", hint: "An absolute path, on a disk that is mounted on that machine." }
+          : { placeholder: "/mnt/nas/rookery", hint: "An absolute path, at which every machine has mounted the share." })} />
       )}
       <SelectField label="Every" options={[...intervals].map((n) => [String(n), interval(n)] as const)} {...field("every")} />
       <TextField label="Backups to keep" type="number" inputMode="numeric" min={1} required {...field("keep")} />
