@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/types"
+	utilruntime "k8s.io/apimachinery/pkg/util/runtime"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
@@ -21,6 +22,7 @@ import (
 
 // A certificate is issued, is not renewed in time, expires, and its renewal is denied.
 func TestLifeOfACertificate(t *testing.T) {
+	utilruntime.ErrorHandlers = nil // one of them sleeps until the real time, which is decades away in a bubble
 	synctest.Test(t, func(t *testing.T) {
 		ctx, events, answers := t.Context(), record.NewFakeRecorder(10), make(chan types.UID, 10)
 		client := fake.NewClientset(&v1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}},
