@@ -80,14 +80,15 @@ var annexes = map[string][]string{
 
 // shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.
 var shared = map[string][]string{
-	"internal/accounts":           {"raftstore"},
-	"internal/claims":             {"volume"},
-	"internal/filetools":          {"volume"},
-	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
-	"internal/operation/runner":   {"raftstore"},
-	"internal/restorepoint":       {"checkpoint", "volume"},
-	"internal/scrub":              {"volume"},
-	"internal/rewind":             {"volume"},
+	"internal/accounts":               {"raftstore"},
+	"internal/claims":                 {"volume"},
+	"internal/deviceclaims/inventory": {"placement"},
+	"internal/filetools":              {"volume"},
+	"internal/operation/requests":     {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
+	"internal/operation/runner":       {"raftstore"},
+	"internal/restorepoint":           {"checkpoint", "volume"},
+	"internal/scrub":                  {"volume"},
+	"internal/rewind":                 {"volume"},
 }
 
 // leaves are rooms that import no other, and that every room may import.

@@ -90,8 +90,8 @@ func (o *onceRead) Authorize(ctx context.Context, a authorizer.Attributes) (auth
 	return o.Authorizer.Authorize(ctx, a)
 }
 
-// feed keeps the graph of which objects the pods of each peer refer to. Devices and
-// pod certificates are not served, so nothing of them is in it.
+// feed keeps the graph of which objects the pods of each peer refer to. ResourceSlices and
+// PodCertificateRequests are not in it: a peer asks for those only by a field selector, which needs no graph.
 func feed(graph *node.Graph, factory informers.SharedInformerFactory) {
 	core := factory.Core().V1()
 	node.AddGraphEventHandlers(graph, core.Nodes(), core.Pods(), core.PersistentVolumes(), factory.Storage().V1().VolumeAttachments(), nil, nil)

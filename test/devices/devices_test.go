@@ -1,5 +1,5 @@
 // Package devices runs generic-device-plugin, and Kubernetes' sample device plugin and DRA test driver, unmodified, on
-// real peers. Only `make soak` runs it.
+// real peers, and a signer of pod certificates. Only `make soak` runs it.
 package devices
 
 import (
