@@ -88,7 +88,7 @@ func (a *Alerter) ownTroubles(s settings) (all []plan.Problem) {
 }
 
 func (s Status) failing() (all []plan.Problem) {
-	const cure = "check the uplink and the settings, then run `rookery alerts test`"
+	const cure = "check the receiver's settings, and the uplink if it does not answer; then run `rookery alerts test`"
 	for _, o := range s.Receivers {
 		what := fmt.Sprintf("alerts do not reach the receiver %s (%d waiting)", o.Name, o.Waiting)
 		if o.Refused > 0 {

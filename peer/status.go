@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/component-base/metrics/legacyregistry"
 
@@ -59,6 +60,7 @@ func (p *Peer) composeStatus() error {
 			Fenced:   func() bool { return p.holder.Lost() && p.holder.Err() != nil },
 			Unrouted: p.routes.Unrouted, Refusals: p.api.Refusals, Faults: p.faults.List, Served: p.proxy.Served,
 			SelfChecks: p.newSelfCheck().Problems, Unreached: p.prober.Unreached, FencedPod: fencedPod(p),
+			NeedsLease: func(pod *corev1.Pod) bool { return p.holder.Applies(pod) },
 			Volumes: func(ctx context.Context) []admin.Problem {
 				return append(p.volumes.Survey.Problems(ctx), p.operations.routes.Problems()...)
 			},

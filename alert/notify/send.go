@@ -42,6 +42,6 @@ func (e *endpoint) post(ctx context.Context, secret Secret, m Message, text stri
 		Text string `json:"text"`
 	}{m, text}
 	return e.call(ctx, secret, request{
-		method: http.MethodPost, json: body, mayEcho: true, check: "that it takes the JSON of docs/guides/alerts.md",
+		method: http.MethodPost, json: body, mayEcho: true, check: "that it takes JSON, as the guide to alerts shows it",
 	})
 }

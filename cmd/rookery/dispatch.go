@@ -38,7 +38,11 @@ func dispatch(ctx context.Context, root *cobra.Command, args []string) error {
 	case args[at] == composeVerb:
 		return runCompose(slices.Concat(args[:at], args[at+1:]))
 	case isDeliveryVerb(args[at]):
-		return runDelivery(args[at], slices.Concat(args[:at], args[at+1:]))
+		end := at + 1
+		if end < len(args) && !strings.HasPrefix(args[end], "-") { // only its own verb knows which flags have a value
+			end++
+		}
+		return runDelivery(args[at], slices.Concat(args[at+1:end], args[:at], args[end:]))
 	case slices.Contains(ourVerbs(root), args[at]):
 		c, rest, err := root.Find(args[at:])
 		if err != nil {

@@ -89,7 +89,7 @@ func takeNow(ctx context.Context, client *checkpoint.Client, ref checkpoint.Ref)
 	return ctx.Err()
 }
 
-const withoutCheckpoint = "Correct that or wait for it, and run `up` again. " +
+const withoutCheckpoint = "Correct that, or wait if a machine has just failed, and try again. " +
 	"To update without a checkpoint, give each service with volumes `deploy: {labels: {" +
 	checkpoint.OptOutAnnotation + ": \"off\"}}`"
 

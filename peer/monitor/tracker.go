@@ -123,6 +123,9 @@ func (t tracker) note(p admin.Problem, s sight) {
 func (t tracker) blame(s sight) {
 	for peer := range s.peers {
 		of := admin.PeerID(peer, "")
+		if quorum, fenced := t[admin.QuorumID], t[of+"fenced"]; quorum != nil && quorum.Story != "" && fenced != nil {
+			fenced.Cause = quorum.ID
+		}
 		if unfit := t[of+admin.Unfit]; unfit != nil && unfit.Story != "" {
 			own := []string{of + "fenced", of + "node", of + "report", "alerts/file/" + peer}
 			for id, e := range t {

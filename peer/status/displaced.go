@@ -20,6 +20,7 @@ const (
 	running  = "running"
 	starting = "not ready"
 	stranded = "still on a failed machine" // where it may run or not
+	fenced   = "stopped until the quorum is back, so as not to run twice"
 	stopped  = "not running"
 )
 
@@ -70,7 +71,7 @@ func (in incident) application(of owner, before, now []*corev1.Pod) application 
 	was := slices.ContainsFunc(before, there)
 	a.displaced = slices.ContainsFunc(before, func(pod *corev1.Pod) bool { return there(pod) && podutil.IsPodReady(pod) }) ||
 		slices.ContainsFunc(now, there)
-	order := []string{stopped, stranded, starting, running}
+	order := []string{stopped, fenced, stranded, starting, running}
 	for _, pod := range now {
 		state := in.stateOf(pod)
 		if slices.Index(order, state) > slices.Index(order, a.state) {
@@ -95,6 +96,8 @@ func (in incident) stateOf(pod *corev1.Pod) string {
 		return stopped
 	case slices.ContainsFunc(in.peers, failed):
 		return stranded
+	case in.fenced != nil && in.fenced(pod):
+		return fenced
 	case podutil.IsPodReady(pod):
 		return running
 	}

@@ -137,6 +137,7 @@ type incident struct {
 	peers  []admin.PeerInfo
 	now    Objects
 	before Snapshot
+	fenced func(*corev1.Pod) bool // nil: no pod is stopped for the lack of a quorum
 }
 
 // outcome is the sentence about the applications.
@@ -159,7 +160,7 @@ func outcome(apps []application) string {
 	default:
 		clauses = []string{fmt.Sprintf("%d of %d applications %s", run, len(apps), plural(run, "runs", "run"))}
 	}
-	for _, state := range []string{stopped, stranded, starting} {
+	for _, state := range []string{stopped, fenced, stranded, starting} {
 		if some := with(func(a application) bool { return a.state == state }); len(some) > 0 {
 			clauses = append(clauses, names(some)+plural(len(some), " is ", " are ")+state)
 		}
@@ -251,6 +252,24 @@ func (in incident) consequences(apps []application) map[string]bool {
 		}
 	}
 	return ids
+}
+
+// Standstill gives the problem of the lost quorum its Story, from the objects as they last were. needsLease tells of a
+// pod that it is stopped without a quorum.
+func Standstill(found []admin.Problem, s admin.Status, o Objects, needsLease func(*corev1.Pod) bool) {
+	at := slices.IndexFunc(found, func(p admin.Problem) bool { return p.ID == admin.QuorumID })
+	if at < 0 || len(s.Missing) == 0 || LeftBehind(s) != "" {
+		return
+	}
+	peers := slices.Clone(s.Peers)
+	for i, peer := range peers {
+		if slices.Contains(s.Missing, peer.Name) { // gossip may not have missed it yet
+			peers[i].State = admin.Dead
+		}
+	}
+	apps := incident{peer: admin.PeerInfo{Name: s.Missing[0]}, peers: peers, now: o, fenced: needsLease}.applications()
+	found[at].Story = fmt.Sprintf("%s %s not answer, so there is no quorum and nothing can be changed.%s",
+		few(s.Missing), plural(len(s.Missing), "does", "do"), outcome(apps))
 }
 
 // WithoutQuorum puts the problems whose cure is a failover under the lost quorum, which has to be cured first.

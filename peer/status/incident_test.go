@@ -113,6 +113,17 @@ func TestIncidents(t *testing.T) {
 	}
 }
 
+func TestStandstill(t *testing.T) {
+	s := admin.Status{Peers: peersOf("h1:voter:away h2:voter h3:voter"), Missing: []string{"h1", "h3"}}
+	found := Facts{Status: s}.quorum()
+	Standstill(found, s, placed(t, "blog@h3 notes@h2 web@h2"), func(pod *corev1.Pod) bool { return pod.UID != "web@h2" })
+	const want = "h1 and h3 do not answer, so there is no quorum and nothing can be changed. 1 of 3 applications runs; " +
+		"notes is stopped until the quorum is back, so as not to run twice; blog is still on a failed machine."
+	if found[0].Story != want {
+		t.Error(found[0].Story)
+	}
+}
+
 func TestEnding(t *testing.T) {
 	for id, want := range map[string]string{
 		"peer/h1/away": "h1 is back after 4 min.", "peer/h1/unfit": "h1 works again after 4 min.",

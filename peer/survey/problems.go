@@ -135,6 +135,9 @@ func (t *site) endangered() (all []admin.Problem) {
 		}
 		if risk, is := risks[r.Name]; is && r.Frozen {
 			key := admin.Problem{What: risk.What, Do: risk.Do}
+			if primary, member := t.Peers[r.Primary()]; member && !primary.Alive {
+				key.Cause = admin.PeerID(r.Primary(), admin.Away)
+			}
 			snapshots[key] = append(snapshots[key], r.Claim)
 			if risk.Alone {
 				alone[key] = r.Primary()
@@ -186,7 +189,7 @@ func (t *site) endangered() (all []admin.Problem) {
 		}
 		all = append(all, admin.Problem{
 			ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do,
-			Object: admin.ObjectOf("VolumeSnapshot", snapshots[key][0]), LostWith: alone[key],
+			Object: admin.ObjectOf("VolumeSnapshot", snapshots[key][0]), LostWith: alone[key], Cause: key.Cause,
 		})
 	}
 	return all

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
@@ -49,11 +50,11 @@ func TestPodCertificates(t *testing.T) {
 		s.check(s.Crash(t.Context(), host))
 	}
 	s.check(s.Start(t.Context(), "h2"))
-	s.identity("h2", func(bundle string) bool { return bundle == second })
+	s.identity("h2", func(bundle string) bool { return strings.HasSuffix(bundle, second) }) // after a warning
 
 	s.check(s.Crash(t.Context(), "h2"))
 	for _, host := range []string{"h1", "h3"} {
 		s.check(s.Start(t.Context(), host))
 	}
-	s.identity("h1", func(bundle string) bool { return bundle != second })
+	s.identity("h1", func(bundle string) bool { return !strings.HasSuffix(bundle, second) })
 }

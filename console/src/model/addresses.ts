@@ -8,6 +8,8 @@ export interface Address {
   /** An http or https URL; absent if a browser cannot open it. */
   link?: string;
   via: "Ingress" | "HTTPRoute" | "LoadBalancer" | "NodePort" | "cluster";
+  /** The container's port, where its Service has several. */
+  to?: number | string;
 }
 
 export interface Ways {
@@ -66,11 +68,12 @@ export const notWeb = new Set([22, 25, 53, 143, 445, 465, 587, 993, 1883, 3306, 
 function ofService({ spec, status }: Service, peer: string): Address[] {
   const balancers = (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname = "" }) => (ip?.includes(":") ? `[${ip}]` : ip ?? hostname));
   const hosts = spec?.loadBalancerClass === "rookery/peers" ? [peer] : balancers;
-  return (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = "TCP", targetPort, name, appProtocol }) => {
+  return (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = "TCP", targetPort, name, appProtocol }, _, all) => {
     const secure = [port, targetPort].some((p) => p === 443 || p === 8443) || [name, appProtocol].includes("https");
+    const to = all.length > 1 ? targetPort : undefined;
     const at = (via: Address["via"], text: string): Address => {
-      if (protocol !== "TCP") return { via, text: `${text}/${protocol.toLowerCase()}` };
-      return notWeb.has(port) || notWeb.has(Number(targetPort)) ? { via, text } : web(via, secure, text);
+      if (protocol !== "TCP") return { via, to, text: `${text}/${protocol.toLowerCase()}` };
+      return notWeb.has(port) || notWeb.has(Number(targetPort)) ? { via, to, text } : { ...web(via, secure, text), to };
     };
     if (hosts.length > 0) return hosts.map((host) => at("LoadBalancer", `${host}:${port}`));
     return nodePort ? [at("NodePort", `${peer}:${nodePort}`)] : [];

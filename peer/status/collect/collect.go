@@ -86,6 +86,7 @@ type Parts struct {
 	Ping       func(context.Context) error // of Podman
 	Fenced     func() bool
 	FencedPod  func(namespace, name string) bool // nil: none is
+	NeedsLease func(*corev1.Pod) bool            // nil: no pod does
 	Unrouted   func() string
 	Unreached  func() []string // by the probes of the pod network; nil: none
 	Refusals   func() apiserver.Refusals

@@ -129,6 +129,9 @@ func (c *Collector) Shared(ctx context.Context, heard func() monitor.Heard) ([]a
 		found = status.Incidents(found, f.Status.Peers, objects, c.working.WithCopies(h.Copies))
 	} else if !quorum {
 		status.WithoutQuorum(found)
+		if err == nil {
+			status.Standstill(found, f.Status, objects, c.cfg.Parts.NeedsLease)
+		}
 	}
 	return found, quorum
 }

@@ -31,7 +31,7 @@ export function Addresses({ app }: { app: Application }) {
               <span class="app-icon"><Icon size={16} aria-hidden /></span>
               <div class="app-item">
                 <AddressLink address={address} />
-                <span class="soft small">{ways[address.via]}</span>
+                <span class="soft small">{ways[address.via]}{address.to && `, to port ${address.to}`}</span>
               </div>
               <CopyButton text={address.link ?? address.text} label={`Copy ${address.text}`} />
             </li>

@@ -90,6 +90,6 @@ test("each port is opened only in its own way", () => {
 test("several volumes are named after their directories", () => {
   expect(made({ volumes: volumes("/a/b", "", "/data", "/a-b") }).map((object) => object.metadata?.name))
     .toEqual(["web-a-b", "web-data", "web-a-b--3", "web"]);
-  const rows = volumes("/a", "", "/a/", "b");
-  expect(rows.map((row) => !!volumeError(row, rows))).toEqual([false, false, true, true]);
+  const rows = volumes("/a", "", "/a/", "b", "/srv:/data", "/data ");
+  expect(rows.map((row) => !!volumeError(row, rows))).toEqual([false, false, true, true, true, true]);
 });

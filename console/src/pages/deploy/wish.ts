@@ -55,7 +55,9 @@ export function volumesOf(wish: Wish) {
 
 export function volumeError(row: Volume, all: Volume[]): string | false {
   const directory = ({ path }: Volume) => path.replace(/\/+$/, "");
-  if (!row.path.startsWith("/")) return row.path !== "" && "It begins with /.";
+  if (row.path.includes(":")) return "Write only the directory in the container: of Docker's -v /srv/wiki:/data, that is /data.";
+  if (row.path !== row.path.trim()) return "Remove the space around it.";
+  if (!row.path.startsWith("/")) return row.path !== "" && "Write an absolute path in the container, such as /data.";
   return all.find((other) => other.path !== "" && directory(other) === directory(row)) !== row && "This directory is there twice.";
 }
 

@@ -1,15 +1,19 @@
 // The restore points of a claim, a workload, a namespace or the site.
 
-import { History } from "lucide-preact";
+import { FileText, History } from "lucide-preact";
 import { useState } from "preact/hooks";
 import { url } from "../../api/client";
+import * as kinds from "../../api/kinds";
 import { usePoll } from "../../api/poll";
+import { useRights } from "../../api/rights";
 import { useScoped } from "../../api/scoped";
 import { moment } from "../../model/format";
+import { ButtonLink } from "../../ui/button";
 import { Ago, Badge } from "../../ui/marks";
 import { Await, Empty, Note, Prose } from "../../ui/notes";
 import { Card } from "../../ui/page";
 import { Filter, matches, Name, Table } from "../../ui/table";
+import { pageOf } from "./files-api";
 import { split } from "./model";
 import { RestoreButton } from "./restore";
 import { Tasks } from "./tasks";
@@ -78,9 +82,16 @@ function PointTable({ points, namespace, of }: Scope & { points: Point[] }) {
             { title: "Reason", cell: (p) => above(p.reason, split(p.name)[1]) },
             { title: "Claims", cell: (p) => above(p.claims.join(", "), !namespace && p.namespace) },
             { title: "Place", cell: (p) => p.places?.join(", ") },
-            { title: "", cell: (p) => <RestoreButton point={p} of={of} /> },
+            { title: "", cell: (p) => <div class="row end"><FilesButton point={p} /><RestoreButton point={p} of={of} /></div> },
           ]} />
       </Card>
     </>
   );
+}
+
+/** Opens a snapshot, so that one file can be got back without a restore. */
+function FilesButton({ point: { kind, namespace, name, claims: [claim = ""] } }: { point: Point }) {
+  const { may } = useRights(namespace), href = pageOf({ namespace, claim, snapshot: split(name)[1], path: "" });
+  return kind === "snapshot" && may("create", kinds.pods) && may("create", kinds.claims) &&
+    <ButtonLink small icon={FileText} label={`Files of ${name}`} href={href}>Files</ButtonLink>;
 }
