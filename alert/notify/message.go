@@ -154,7 +154,9 @@ func wording(e plan.Event) string {
 	if lasts(e) {
 		return cmp.Or(e.Problem.Story, e.Problem.What)
 	}
-	if e.State == plan.Ended && strings.HasPrefix(e.Problem.ID, "source/") { // its error was told, and may contain a cure
+	// Their errors were told, may contain a cure, and would read as if the application had ended.
+	kind, _, _ := strings.Cut(e.Problem.ID, "/")
+	if e.State == plan.Ended && slices.Contains([]string{"source", "deployment", "statefulset", "daemonset"}, kind) {
 		headline, _, _ := strings.Cut(e.Problem.What, ": ")
 		return "“" + headline + "” no longer applies"
 	}

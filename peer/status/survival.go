@@ -179,7 +179,7 @@ func (c comparison) refuge(site *placement.Site, pod *corev1.Pod) (why, do strin
 	some := func(all []string) string { return strings.Join(all[:min(len(all), 3)], "; ") }
 	if len(lacking) > 0 {
 		return "no other machine with room has its image (" + some(lacking) + ")",
-			"load the image on all peers with `rookery image load FILE`; `rookery image list` shows which have it"
+			"unless it is being copied, load the image on all peers with `rookery image load FILE`; `rookery image list` shows which have it"
 	}
 	return "no other machine has room for it (" + some(full) + ")",
 		"lower the resource requests of this or other workloads, or uncordon or add a machine"

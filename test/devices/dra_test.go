@@ -88,7 +88,8 @@ func (s site) restartDriver() {
 	}
 	s.sh("h1", "rookery delete pods --all") // all three devices are unprepared, and prepared for others
 	s.claimed("h2")
-	s.until("h2", "test $(ls "+specs+" | wc -l) = 3")
+	// The specs do not tell: this driver forgets at its start which it has written.
+	s.until("h2", "test $(grep -o '\"uid\"' "+s.pluginDir("h2")+"/claims.json | wc -l) = 3")
 }
 
 func (s site) claimsOnAnIsland() {

@@ -71,7 +71,7 @@ function NoUsers() {
 function NoNamespace() {
   return (
     <Empty title="You have no rights in any namespace">
-      An administrator can give you some: <code>rookery -n NAMESPACE create rolebinding NAME --clusterrole edit --user YOU</code>
+      An administrator can grant you a role: on the page Users, or with a RoleBinding.
     </Empty>
   );
 }

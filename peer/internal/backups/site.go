@@ -132,8 +132,13 @@ type mounted struct {
 	point string
 }
 
+// List, with which each backup begins, creates the directory on a new disk that is mounted in the place of the old one.
 func (m mounted) List(ctx context.Context) ([]blobstore.File, error) {
-	if _, err := mountpoint.Of(string(m.Directory), m.point); err != nil {
+	point, err := mountpoint.Of(string(m.Directory), m.point)
+	if err == nil && point == m.point {
+		_, err = prepare(string(m.Directory), point, "")
+	}
+	if err != nil {
 		return nil, err
 	}
 	return m.Directory.List(ctx)

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -188,6 +189,21 @@ func TestTheScheduleGoesBeforeTheConfiguration(t *testing.T) {
 	}
 	if s, err = w.on("h1").ResetBackupSchedule(t.Context()); err != nil || s.Site || s.To != own.To {
 		t.Errorf("%+v, %v", s, err)
+	}
+}
+
+func TestANewDiskGetsTheDirectory(t *testing.T) {
+	disk, err := os.MkdirTemp("/dev/shm", "disk")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer os.RemoveAll(disk)
+	for point, made := range map[string]bool{"/dev/shm": true, disk: false, "": false} { // nothing is mounted at disk
+		dir := filepath.Join(disk, strconv.Itoa(len(point)))
+		_, err := mounted{blobstore.Directory(dir), point}.List(t.Context())
+		if _, missing := os.Stat(dir); (err == nil) != made || (missing == nil) != made {
+			t.Errorf("set up on %q: %v, %v", point, err, missing)
+		}
 	}
 }
 

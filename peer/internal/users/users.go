@@ -111,6 +111,10 @@ func (a asked) setPassword(to accountwire.NewPassword) error {
 func (a asked) grant(role accountwire.Role) error { return a.roles.grant(a.Context(), a.name, role) }
 
 func (a asked) revoke(role accountwire.Role) error {
+	// So that no site is left without an administrator who can sign in.
+	if caller.User(a.Request).GetName() == accounts.Prefix+a.name && role == (accountwire.Role{Name: "cluster-admin"}) {
+		return caller.Errorf(http.StatusConflict, "you cannot revoke your own role cluster-admin: ask another administrator")
+	}
 	had, err := a.roles.revoke(a.Context(), a.name, &role)
 	if err == nil && !had {
 		return caller.Errorf(http.StatusNotFound, "%s does not have the role %s: `rookery users` lists the roles", a.name, role)

@@ -53,6 +53,7 @@ func TestUsersAndTheirRoles(t *testing.T) {
 		{"GET", "", "", 200, "[]\n"},
 		{"POST", "", add("ann", view), 200, ""},
 		{"DELETE", "/ann", "", 409, "yourself"},
+		{"POST", "/ann/revoke", `{"name":"cluster-admin"}`, 409, "your own"},
 	} {
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequestWithContext(ann, step.method, accountwire.UsersPath+step.path, strings.NewReader(step.body)))

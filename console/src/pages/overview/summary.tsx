@@ -27,7 +27,8 @@ export function Summary({ status, problems, applications }: Props) {
   return (
     <section class="card summary" aria-label="Summary">
       {stories.length > 0 ? <Stories stories={stories} tone={tone} />
-        : status?.survival ? <Verdict status={status} survival={status.survival} /> : <Health problems={problems} tone={tone} />}
+        : status?.survival && (tone !== "bad" || !status.survival.survives) // no green shield above what is broken
+          ? <Verdict status={status} survival={status.survival} /> : <Health problems={problems} tone={tone} />}
       <div class="summary-numbers">
         {status && <Share href="#/machines" label="Machines" some={alive} all={status.peers} are="online" short="bad" />}
         <Share href="#/apps" label="Applications" some={healthy} all={active} are="healthy" short="warn" />

@@ -20,7 +20,7 @@ function inWords({ before, after }: Change): string[] {
 export function Updated({ outcome: { changes = [], pulls }, action }: { outcome: Outcome; action: ComponentChildren }) {
   const lines = changes.flatMap(inWords);
   return (
-    <Note tone="good" title={lines.length > 0 ? "Updated" : "Nothing has changed"} action={action}>
+    <Note tone="idle" title={lines.length > 0 ? "Updated" : "Nothing has changed"} action={action}>
       <ul class="project-findings plain">{lines.map((line) => <li key={line}>{line}</li>)}</ul>
       {lines.length === 0 && "No newer image was found."}
       <details><summary>Output of the pull</summary><p class="project-findings small">{pulls}</p></details>
