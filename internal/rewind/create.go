@@ -36,6 +36,14 @@ func (item Item) clones() bool {
 		slices.Contains([]string{lifecycle.Diverged, lifecycle.Replaced, lifecycle.Deleted}, data.Reason)
 }
 
+// holder is the peer on which a new claim gets the item's data. Any that has a snapshot can give it.
+func (r Restorer) holder(item Item) string {
+	if data := item.From; data.Kind == KindSnapshot && data.ID == "" {
+		return data.Peers[max(slices.IndexFunc(data.Peers, r.Alive), 0)]
+	}
+	return item.From.Peers[0]
+}
+
 // createTime is how long a new claim may take to get its data, which is not copied for that.
 const createTime = 2 * time.Minute
 
@@ -48,7 +56,7 @@ func (r Restorer) create(ctx context.Context, item Item) error {
 	defer cancel()
 	data := item.From
 	found := volume.Found{
-		Name: data.Name, Peer: data.Peers[0], Snapshot: data.Snapshot, Manifest: data.Manifest,
+		Name: data.Name, Peer: r.holder(item), Snapshot: data.Snapshot, Manifest: data.Manifest,
 		Retain: data.Reason == lifecycle.Retained, Local: data.Kind == volume.KindLocal,
 		Size: cmp.Or(data.Size, max(2*data.Bytes, 1<<30)),
 	}

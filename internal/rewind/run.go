@@ -44,7 +44,7 @@ func (r Restorer) Run(ctx context.Context, p Plan) error {
 			if err := r.create(ctx, item); err != nil {
 				return fmt.Errorf("create claim %s: %w", item.Claim, err)
 			}
-			fmt.Fprintf(r.Out, "Claim %s has the data now, on %s.\n", item.Claim, item.From.Peers[0])
+			fmt.Fprintf(r.Out, "Claim %s has the data now, on %s.\n", item.Claim, r.holder(item))
 		}
 	}
 	for _, id := range p.Discard {

@@ -20,6 +20,7 @@ func Mountable(v *View, name string) error {
 	without.Pods = slices.DeleteFunc(slices.Clone(v.Pods), func(pod Pod) bool { return pod.Name == Mount })
 	p := newPlanner(&without)
 	switch g := p.groupOf(name); {
+	case p.hasFrozenCopy(g[0]) && !g[0].Ending && !p.Stopping:
 	case g.any(func(r *Record) bool { return r.Ending || r.Restore.Name != "" || r.Promote != "" }) || !p.whole(g):
 		return Openable(v, name)
 	case p.Stopping || p.user(g) == nil && p.destination(g) != "":

@@ -39,3 +39,19 @@ func TestMountsGiveWay(t *testing.T) {
 		}
 	}
 }
+
+func TestACopyOfASnapshotCanBeRead(t *testing.T) {
+	for head, readable := range map[string]bool{"s": true, "older": false, "": false} {
+		for _, frozen := range []bool{true, false} {
+			state := State{History: []Epoch{{Number: 1, Primary: "h1", From: Position{Snapshot: "s"}}}}
+			v := &View{
+				Self: "h2", Memory: Memories{}, Local: map[string]Local{"a": {Entry: Entry{Head: Position{Snapshot: head}}}},
+				Records: []Record{{Name: "a", Made: true, State: state}}, Peers: map[string]Peer{"h1": {}, "h2": {Alive: true}},
+			}
+			v.Records[0].Frozen = frozen
+			if err := Mountable(v, "a"); (err == nil) != (readable && frozen) {
+				t.Errorf("with the head %q, frozen %t: %v", head, frozen, err)
+			}
+		}
+	}
+}

@@ -79,12 +79,19 @@ func Readable(v *View, name string) error {
 	switch r := p.record(name); {
 	case r == nil || !r.Made:
 		return errors.New("it is being made")
+	case p.hasFrozenCopy(r):
 	case r.Primary() != p.Self:
 		return &Elsewhere{Primary: r.Primary()}
 	case !p.whole(group{r}):
 		return errors.New("its files on this peer are lost or cannot be used: see `rookery status`")
 	}
 	return nil
+}
+
+// hasFrozenCopy tells whether this peer has a user's snapshot without being its primary. Each copy of one is all of it.
+func (p *planner) hasFrozenCopy(r *Record) bool {
+	head := p.Local[r.Name].Head.Snapshot
+	return r.Frozen && r.Primary() != p.Self && head != "" && head == r.Epoch().From.Snapshot
 }
 
 // UserOf names a pod of this peer that keeps a volume here; "": there is none.

@@ -83,10 +83,16 @@ func (s *Server) findSnapshot(ctx context.Context, namespace, name string) (*v1.
 	if err != nil {
 		return nil, err
 	}
-	if pv := volume.OfContent(content); pv != nil {
-		return pv, nil
+	pv := volume.OfContent(content)
+	if pv == nil {
+		return nil, errForeign
 	}
-	return nil, errForeign
+	// A snapshot keeps its home for ten minutes after that has died. A copy is read meanwhile.
+	peers, holders := s.cfg.Peers(), append([]string{volume.Home(pv)}, volume.Copies(pv)...)
+	if i := slices.IndexFunc(holders, func(peer string) bool { return peers[peer].Alive }); i > 0 {
+		pv.Annotations[volume.HomeAnnotation] = holders[i]
+	}
+	return pv, nil
 }
 
 func (s *Server) openSnapshot(ctx context.Context, pv *v1.PersistentVolume, g *grant) error {

@@ -44,6 +44,7 @@ type Config struct {
 	Volumes   corelisters.PersistentVolumeLister
 	Copier    *copies.Copier
 	Files     *files.Volumes
+	Peers     func() map[string]lifecycle.Peer
 	Lease     func() Lease
 	Program   func() (path string, err error) // cmd/mount
 	Endpoint  func(ctx context.Context, peer string) (*url.URL, http.RoundTripper, error)
