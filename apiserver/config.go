@@ -55,6 +55,8 @@ type Config struct {
 	ConsolePeers func() []ConsolePeer
 	// Leader names the leader, or is "" while this peer knows none. It must not block. nil: there always is one.
 	Leader func() string
+	// Faulty tells whether this peer has a fault by which it may lack the cluster's state. It must not block. nil: never.
+	Faulty func() bool
 	// Fenced tells whether this peer has stopped a pod for lack of a lease. It must not block. nil: it never has.
 	Fenced func(namespace, name string) bool
 

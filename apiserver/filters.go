@@ -33,6 +33,7 @@ func (s *Server) filter(h http.Handler, authn authenticator.Request, authz autho
 	h = s.withMaxInFlight(h)
 	h = s.withAudit(h)
 	h = s.withSessionLifetime(h)
+	h = s.withCurrentSessions(h)
 	h = filters.WithAuthentication(h, authn, s.unauthorized(), authenticator.Audiences{authentication.Issuer}, nil)
 	h = s.withLinkCodes(h)
 	h = filters.WithRequestDeadline(h, nil, nil, longRunning, s.codecs, s.cfg.RequestTimeout)

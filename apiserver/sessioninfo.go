@@ -26,6 +26,8 @@ type ConsolePeer struct {
 	Self, Alive bool
 	// OtherVersion says that it runs another version than this peer.
 	OtherVersion bool
+	// Faulty says that it has found a fault of its own, and so may lack the cluster's state.
+	Faulty bool
 }
 
 // SessionInfo answers GET of [SessionPath]: what a page has to know of whoever asks.

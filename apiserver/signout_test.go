@@ -231,6 +231,34 @@ func TestSignOutSaysWhatItCouldNotDo(t *testing.T) {
 	b.session(http.MethodGet, token, http.StatusUnauthorized, nil)
 }
 
+// behind takes writes, and never has the leader's state.
+type behind struct {
+	raftstore.Store
+	now atomic.Bool
+}
+
+func (b *behind) Sync(ctx context.Context) error {
+	if b.now.Load() {
+		return context.DeadlineExceeded
+	}
+	return b.Store.Sync(ctx)
+}
+
+func TestASessionChangesNothingThroughAPeerThatIsBehind(t *testing.T) {
+	t.Parallel()
+	store := &behind{Store: raftstore.NewMemory()}
+	p := start(t, store, func(c *apiserver.Config) { c.Faulty = func() bool { return true } })
+	b, token := tab{t, p.listen(t).Host}, p.sessionToken(t, authentication.Session, time.Hour, "ann")
+	for _, refused := range []bool{false, true} {
+		store.now.Store(refused)
+		answer := b.open(http.MethodDelete, "/api/v1/namespaces/default/configmaps/a", token)
+		if (answer.StatusCode == http.StatusServiceUnavailable) != refused {
+			t.Errorf("behind: %t; %s", refused, answer.Status)
+		}
+		b.session(http.MethodGet, token, http.StatusOK, nil)
+	}
+}
+
 func TestSessionInfo(t *testing.T) {
 	t.Parallel()
 	p := start(t, raftstore.NewMemory(), func(c *apiserver.Config) {

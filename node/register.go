@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync"
 	"time"
 
@@ -230,6 +231,11 @@ func (r *registrar) ensure(ctx context.Context) error {
 		return nil
 	}
 	_, _, err = nodeutil.PatchNodeStatus(r.cfg.Client.CoreV1(), types.NodeName(r.cfg.Name), have, want)
+	if err != nil { // the library's error begins with the whole patch
+		if _, cause, found := strings.Cut(err.Error(), fmt.Sprintf(" for node %q: ", r.cfg.Name)); found {
+			return fmt.Errorf("patch status: %s", cause)
+		}
+	}
 	return err
 }
 

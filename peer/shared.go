@@ -65,6 +65,7 @@ func (p *Peer) composeAPI() (err error) {
 		ServiceCIDRs: serviceCIDRs, NodePorts: cfg.Ports.Node, APIPort: int(cfg.Ports.API),
 		Kubelet: p.remote.Endpoint, KubeletPort: int(cfg.Ports.Kubelet), ConsolePath: console.Path,
 		ConsolePeers: p.roster.Consoles, Leader: p.store.Leader, Fenced: fencedPod(p),
+		Faulty:            func() bool { return p.roster.Faulty(id.Name()) },
 		TolerationSeconds: int64(cfg.EvictAfter.Seconds()), Components: p.components(),
 		IngressProblems: cfg.Ingress.ACME.Problems, SettingsProblem: alert.Check, AttributesProblem: volume.CheckAttributes,
 		ValueProblem: valueProblem, ClassProblem: volume.CheckClass, ImagePins: p.imageUpdates.Pin,

@@ -21,6 +21,8 @@ type Problem struct {
 	Story string `json:"story,omitempty"`
 	// Moved is how many applications the story says have moved.
 	Moved int `json:"moved,omitempty"`
+	// Displaced is how many applications were on a peer that has failed without notice.
+	Displaced int `json:"displaced,omitempty"`
 	// Cause is the ID of the problem with a Story from which this one follows.
 	Cause string `json:"cause,omitempty"`
 	// Ends is the ID of the problem whose end this remark tells.

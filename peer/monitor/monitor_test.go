@@ -368,6 +368,17 @@ func TestARestartMakesAWarningCriticalOnlyIfItLasts(t *testing.T) {
 	}
 }
 
+func TestAFailureThatEndsDuringItsFailoverIsTold(t *testing.T) {
+	for displaced, told := range []bool{false, true} {
+		found, tr := []admin.Problem{{ID: "peer/a/away", Displaced: displaced, Patience: 2 * time.Minute}}, tracker{}
+		tr.see(sight{found: found})
+		tr.see(sight{now: time.Minute, found: found})
+		if got := tr.see(sight{now: 90 * time.Second, wall: time.Now()}); slices.ContainsFunc(got, raised) != told {
+			t.Errorf("%d applications: %+v", displaced, got)
+		}
+	}
+}
+
 func TestAConsequenceWaitsForItsCause(t *testing.T) {
 	found, tr := []admin.Problem{{ID: "peer/a/unfit", Story: "a is ill.", Patience: 2 * time.Minute}, {ID: "peer/a/fenced"}}, tracker{}
 	for i := range 3 {

@@ -73,6 +73,8 @@ func (t tracker) see(s sight) (all []admin.Problem) {
 		}
 	}
 	for id, e := range t {
+		// A failure that has hit applications is told, also if it ends while its alert waits for the outcome.
+		e.raised = e.raised || !found[id] && e.Displaced > 0 && e.last-e.first >= defaultPatience
 		switch {
 		case found[id]:
 		case e.Ends != "" && s.now-e.first < endingTime && !found[e.Ends] && !found[admin.PeerID(e.Object.Name, admin.Away)]:
@@ -114,7 +116,7 @@ func (t tracker) note(p admin.Problem, s sight) {
 	} else if e.raised && e.Severity == admin.Warning && p.Early != "" && s.now-e.mild < p.Patience {
 		p.Severity = admin.Warning // what is usual while pods start, as after an undo, needs its patience here too
 	}
-	p.Since = e.Since
+	p.Since, p.Displaced = e.Since, max(p.Displaced, e.Displaced)
 	e.Problem, e.last = p, s.now
 	e.raised = e.raised && p.Severity != admin.Remark
 }

@@ -20,6 +20,7 @@ func (ro *Roster) Consoles() (all []apiserver.ConsolePeer) {
 		self := r.Name == ro.cfg.Self
 		peer := apiserver.ConsolePeer{
 			Name: r.Name, Self: self, Alive: self || ro.cfg.Alive(r.Name), OtherVersion: !self && r.Version != ro.cfg.Version,
+			Faulty: ro.Faulty(r.Name),
 		}
 		at := ro.cfg.Addresses(r.Name)
 		if len(at) == 0 { // gossip has not met it

@@ -62,11 +62,17 @@ func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before 
 			continue
 		}
 		in := incident{peer: peer, peers: peers, now: o, before: before[peer.Name]}
-		apps := in.applications()
+		apps, announced := in.applications(), found[at].Patience == rebootTime
+		if announced {
+			opening += " It has stopped in order."
+		}
 		found[at].Story = opening + outcome(apps) + in.outlook()
 		for _, app := range apps {
 			if len(app.movedTo) > 0 {
 				found[at].Moved++
+			}
+			if app.displaced && !announced {
+				found[at].Displaced++
 			}
 			if app.displaced && app.state == starting { // the alert waits for the outcome of a failover
 				found[at].Patience = max(found[at].Patience, busyTime)
@@ -104,7 +110,7 @@ func Ending(p admin.Problem, peers []admin.PeerInfo) admin.Problem {
 	remark := func(id, what string) admin.Problem {
 		return admin.Problem{
 			ID: id, Severity: admin.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
-			Do: "nothing; `rookery problems` lists what happened",
+			Do: "nothing: that was at " + p.Ended.UTC().Format("15:04 UTC") + "; `rookery problems` lists what happened",
 		}
 	}
 	if p.ID == admin.QuorumID {

@@ -46,7 +46,10 @@ func (f Facts) peers() (all []admin.Problem) {
 		switch peer.State {
 		case admin.Dead, admin.Left:
 			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
-			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Status.Quorum {
+			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Announced[peer.Name] {
+				away.Do = "switch it on again, or run `systemctl start rookery` there"
+			}
+			if f.Status.Quorum {
 				away.Do += "; if it is gone for good: `rookery peers remove " + peer.Name + "`"
 			}
 			all = append(all, away)

@@ -192,6 +192,8 @@ export function Running({ wish, set }: Fields) {
       </div>
       <TextField label="Arguments" mono placeholder="those of the image" value={wish.args} onValue={set("args")}
         error={lineError(wish.args)} hint="What follows the image in docker run." />
+      <CheckField label="Update it when its tag gets a new image" value={wish.follows} onValue={set("follows")}
+        hint="The registry is asked once a day. Otherwise it keeps its image until you change the tag." />
     </Section>
   );
 }

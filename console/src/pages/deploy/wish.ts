@@ -33,13 +33,15 @@ export interface Wish {
   replicas: string;
   mebibytes: string;
   args: string;
+  /** It is updated when its tag gets a new image. */
+  follows: boolean;
 }
 
 export const noVolume: Volume = { path: "", gibibytes: "1" };
 
 export const blank: Wish = {
   image: "", username: "", password: "", name: "", ports: [noPort], variables: [], volumes: [noVolume],
-  replicas: "1", mebibytes: "", args: "",
+  replicas: "1", mebibytes: "", args: "", follows: false,
 };
 
 const portsOf = (wish: Wish) => wish.ports.filter(({ port }) => port !== "");
@@ -94,7 +96,10 @@ export function objectsOf(wish: Wish, namespace: string): Made[] {
       spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: `${Number(volume.gibibytes)}Gi` } } },
     })),
     ...networkOf(name, portsOf(wish), metadata),
-    { apiVersion: "apps/v1", kind: "Deployment", metadata: metadata(), spec: deploymentOf(wish) },
+    {
+      apiVersion: "apps/v1", kind: "Deployment", spec: deploymentOf(wish),
+      metadata: { ...metadata(), ...(wish.follows && { annotations: { "rookery.io/image-updates": "always" } }) },
+    },
   ];
   return made.filter((object) => object !== false);
 }
@@ -135,6 +140,7 @@ function containerOf(wish: Wish): Container {
     : { name: v.name, value: literal(v.value) }));
   return {
     name, image: image.trim(),
+    imagePullPolicy: "IfNotPresent", // as in Docker: a restart or a failover is no update, also of the tag latest
     ...(args.length > 0 && { args: args.map(literal) }),
     ...(env.length > 0 && { env }),
     ...(ports.length > 0 && { ports }),

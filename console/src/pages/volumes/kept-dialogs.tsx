@@ -20,7 +20,8 @@ export const asOf = (kept: Kept) => kept.at ?? kept.since;
 
 /** `all` has the data that was kept together with it. */
 export function restoreKept(kept: Kept, all: Kept[]) {
-  const [namespace] = split(kept.claim), claims = all.filter(({ id }) => id === kept.id).map(nameOf);
+  const [namespace] = split(kept.claim);
+  const claims = [...new Set([kept, ...all.filter(({ id }) => id === kept.id)].map(nameOf))]; // the first is proposed
   if (namespace && kept.kind !== "snapshot") restorePoint({ point: { namespace, name: `kept/${kept.id}`, claims } });
   else openDialog((close) => <RestoreUnclaimed kept={kept} close={close} />);
 }
