@@ -154,9 +154,7 @@ func wording(e plan.Event) string {
 	if lasts(e) {
 		return cmp.Or(e.Problem.Story, e.Problem.What)
 	}
-	// Their errors were told, may contain a cure, and would read as if the application had ended.
-	kind, _, _ := strings.Cut(e.Problem.ID, "/")
-	if e.State == plan.Ended && slices.Contains([]string{"source", "deployment", "statefulset", "daemonset"}, kind) {
+	if e.State == plan.Ended && e.Ending == "" { // its details were told, and would read as a new complaint
 		headline, _, _ := strings.Cut(e.Problem.What, ": ")
 		return "“" + headline + "” no longer applies"
 	}

@@ -104,8 +104,8 @@ func openingOf(peer admin.PeerInfo) (id, text string) {
 	return "", ""
 }
 
-// Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and unless
-// the peer is there: its problems also end when it is removed.
+// Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and while
+// the peer is neither well nor removed.
 func Ending(p admin.Problem, peers []admin.PeerInfo) admin.Problem {
 	remark := func(id, what string) admin.Problem {
 		return admin.Problem{
@@ -115,6 +115,11 @@ func Ending(p admin.Problem, peers []admin.PeerInfo) admin.Problem {
 	}
 	if p.ID == admin.QuorumID {
 		return remark("cluster/back", "The quorum is back")
+	}
+	name, _, _ := strings.Cut(strings.TrimPrefix(p.ID, "peer/"), "/")
+	if p.ID == admin.PeerID(name, admin.Away) && len(peers) > 0 &&
+		!slices.ContainsFunc(peers, func(peer admin.PeerInfo) bool { return peer.Name == name }) {
+		return remark(admin.PeerID(name, "removed"), name+" has been removed from the cluster")
 	}
 	for _, peer := range peers {
 		switch {

@@ -127,7 +127,8 @@ func TestStandstill(t *testing.T) {
 func TestEnding(t *testing.T) {
 	for id, want := range map[string]string{
 		"peer/h1/away": "h1 is back after 4 min.", "peer/h1/unfit": "h1 works again after 4 min.",
-		admin.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/removed/away": "", "peer/h1/dns": "",
+		admin.QuorumID: "The quorum is back after 4 min.", "peer/h2/unfit": "", "peer/h2/away": "", "peer/h1/dns": "",
+		"peer/h9/away": "h9 has been removed from the cluster after 4 min.",
 	} {
 		p := admin.Problem{ID: id, Since: noon, Ended: noon.Add(250 * time.Second)}
 		if got := Ending(p, peersOf("h1:leader h2:voter:away")).What; got != want {
