@@ -102,7 +102,7 @@ func (s site) compose() {
 }
 
 func (s site) backup() {
-	s.shows("backup save --volumes "+filepath.Join(s.t.TempDir(), "backup"), "default/films, default/web, which are on a NAS")
+	s.shows("backup save --volumes "+s.t.TempDir(), "default/films, default/web, which are on a NAS")
 }
 
 // hang stops the FUSE servers of h2, which has a PID namespace of its own.
