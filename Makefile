@@ -337,6 +337,7 @@ check: deps-go check-console
 	cd test/operators/certmanager && go mod tidy -diff
 	cd test/operators/cnpg && go mod tidy -diff
 	cd test/devices/generic && go mod tidy -diff
+	cd test/devices/dra && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
 	GOARCH=arm GOARM=7 go build -o /dev/null ./cmd/rookery ./cmd/kubectl ./cmd/delivery ./cmd/witness ./cmd/guard ./cmd/wireguard ./cmd/dockersocket ./cmd/filetools ./cmd/mount ./cmd/internal/passkey # numbers of 32 bits
