@@ -62,11 +62,17 @@ func Incidents(found []admin.Problem, peers []admin.PeerInfo, o Objects, before 
 			continue
 		}
 		in := incident{peer: peer, peers: peers, now: o, before: before[peer.Name]}
-		apps := in.applications()
+		apps, announced := in.applications(), found[at].Patience == rebootTime
+		if announced {
+			opening += " It has stopped in order."
+		}
 		found[at].Story = opening + outcome(apps) + in.outlook()
 		for _, app := range apps {
 			if len(app.movedTo) > 0 {
 				found[at].Moved++
+			}
+			if app.displaced && !announced {
+				found[at].Displaced++
 			}
 			if app.displaced && app.state == starting { // the alert waits for the outcome of a failover
 				found[at].Patience = max(found[at].Patience, busyTime)
@@ -98,17 +104,22 @@ func openingOf(peer admin.PeerInfo) (id, text string) {
 	return "", ""
 }
 
-// Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and unless
-// the peer is there: its problems also end when it is removed.
+// Ending is the remark that closes the story of a problem which has ended. It is zero for other problems, and while
+// the peer is neither well nor removed.
 func Ending(p admin.Problem, peers []admin.PeerInfo) admin.Problem {
 	remark := func(id, what string) admin.Problem {
 		return admin.Problem{
 			ID: id, Severity: admin.Remark, Ends: p.ID, What: what + " after " + roughly(p.Ended.Sub(p.Since)) + ".",
-			Do: "nothing; `rookery problems` lists what happened",
+			Do: "nothing: that was at " + p.Ended.UTC().Format("15:04 UTC") + "; `rookery problems` lists what happened",
 		}
 	}
 	if p.ID == admin.QuorumID {
 		return remark("cluster/back", "The quorum is back")
+	}
+	name, _, _ := strings.Cut(strings.TrimPrefix(p.ID, "peer/"), "/")
+	if p.ID == admin.PeerID(name, admin.Away) && len(peers) > 0 &&
+		!slices.ContainsFunc(peers, func(peer admin.PeerInfo) bool { return peer.Name == name }) {
+		return remark(admin.PeerID(name, "removed"), name+" has been removed from the cluster")
 	}
 	for _, peer := range peers {
 		switch {
@@ -137,6 +148,7 @@ type incident struct {
 	peers  []admin.PeerInfo
 	now    Objects
 	before Snapshot
+	fenced func(*corev1.Pod) bool // nil: no pod is stopped for the lack of a quorum
 }
 
 // outcome is the sentence about the applications.
@@ -159,7 +171,7 @@ func outcome(apps []application) string {
 	default:
 		clauses = []string{fmt.Sprintf("%d of %d applications %s", run, len(apps), plural(run, "runs", "run"))}
 	}
-	for _, state := range []string{stopped, stranded, starting} {
+	for _, state := range []string{stopped, fenced, stranded, starting} {
 		if some := with(func(a application) bool { return a.state == state }); len(some) > 0 {
 			clauses = append(clauses, names(some)+plural(len(some), " is ", " are ")+state)
 		}
@@ -251,6 +263,24 @@ func (in incident) consequences(apps []application) map[string]bool {
 		}
 	}
 	return ids
+}
+
+// Standstill gives the problem of the lost quorum its Story, from the objects as they last were. needsLease tells of a
+// pod that it is stopped without a quorum.
+func Standstill(found []admin.Problem, s admin.Status, o Objects, needsLease func(*corev1.Pod) bool) {
+	at := slices.IndexFunc(found, func(p admin.Problem) bool { return p.ID == admin.QuorumID })
+	if at < 0 || len(s.Missing) == 0 || LeftBehind(s) != "" {
+		return
+	}
+	peers := slices.Clone(s.Peers)
+	for i, peer := range peers {
+		if slices.Contains(s.Missing, peer.Name) { // gossip may not have missed it yet
+			peers[i].State = admin.Dead
+		}
+	}
+	apps := incident{peer: admin.PeerInfo{Name: s.Missing[0]}, peers: peers, now: o, fenced: needsLease}.applications()
+	found[at].Story = fmt.Sprintf("%s %s not answer, so there is no quorum and nothing can be changed.%s",
+		few(s.Missing), plural(len(s.Missing), "does", "do"), outcome(apps))
 }
 
 // WithoutQuorum puts the problems whose cure is a failover under the lost quorum, which has to be cured first.

@@ -17,7 +17,7 @@ func (f Facts) quorum() []admin.Problem {
 	}
 	p := admin.Problem{
 		ID: admin.QuorumID, Severity: admin.Critical, Patience: electionTime,
-		What: "there is no quorum: the peers keep their pods, but nothing can be changed",
+		What: "there is no quorum: nothing can be changed, and pods that must not run twice are stopped",
 		Do: "start or reconnect the missing peers; the cluster recovers when a majority is back. " +
 			"If they are lost for good: `rookery recover`. If the cluster was restored from a backup meanwhile, do neither: " +
 			"stop the old cluster's peers. If the machines have new addresses and are not on one LAN: " +
@@ -46,7 +46,10 @@ func (f Facts) peers() (all []admin.Problem) {
 		switch peer.State {
 		case admin.Dead, admin.Left:
 			away.What = fmt.Sprintf("peer %s (%s) does not answer", peer.Name, peer.Address)
-			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Status.Quorum {
+			if away.Do = "check its power, cable and `systemctl status rookery`"; f.Announced[peer.Name] {
+				away.Do = "switch it on again, or run `systemctl start rookery` there"
+			}
+			if f.Status.Quorum {
 				away.Do += "; if it is gone for good: `rookery peers remove " + peer.Name + "`"
 			}
 			all = append(all, away)

@@ -33,13 +33,15 @@ export interface Wish {
   replicas: string;
   mebibytes: string;
   args: string;
+  /** It is updated when its tag gets a new image. */
+  follows: boolean;
 }
 
 export const noVolume: Volume = { path: "", gibibytes: "1" };
 
 export const blank: Wish = {
   image: "", username: "", password: "", name: "", ports: [noPort], variables: [], volumes: [noVolume],
-  replicas: "1", mebibytes: "", args: "",
+  replicas: "1", mebibytes: "", args: "", follows: false,
 };
 
 const portsOf = (wish: Wish) => wish.ports.filter(({ port }) => port !== "");
@@ -55,7 +57,9 @@ export function volumesOf(wish: Wish) {
 
 export function volumeError(row: Volume, all: Volume[]): string | false {
   const directory = ({ path }: Volume) => path.replace(/\/+$/, "");
-  if (!row.path.startsWith("/")) return row.path !== "" && "It begins with /.";
+  if (row.path.includes(":")) return "Write only the directory in the container: of Docker's -v /srv/wiki:/data, that is /data.";
+  if (row.path !== row.path.trim()) return "Remove the space around it.";
+  if (!row.path.startsWith("/")) return row.path !== "" && "Write an absolute path in the container, such as /data.";
   return all.find((other) => other.path !== "" && directory(other) === directory(row)) !== row && "This directory is there twice.";
 }
 
@@ -92,7 +96,10 @@ export function objectsOf(wish: Wish, namespace: string): Made[] {
       spec: { accessModes: ["ReadWriteOnce"], resources: { requests: { storage: `${Number(volume.gibibytes)}Gi` } } },
     })),
     ...networkOf(name, portsOf(wish), metadata),
-    { apiVersion: "apps/v1", kind: "Deployment", metadata: metadata(), spec: deploymentOf(wish) },
+    {
+      apiVersion: "apps/v1", kind: "Deployment", spec: deploymentOf(wish),
+      metadata: { ...metadata(), ...(wish.follows && { annotations: { "rookery.io/image-updates": "always" } }) },
+    },
   ];
   return made.filter((object) => object !== false);
 }
@@ -133,6 +140,7 @@ function containerOf(wish: Wish): Container {
     : { name: v.name, value: literal(v.value) }));
   return {
     name, image: image.trim(),
+    imagePullPolicy: "IfNotPresent", // as in Docker: a restart or a failover is no update, also of the tag latest
     ...(args.length > 0 && { args: args.map(literal) }),
     ...(env.length > 0 && { env }),
     ...(ports.length > 0 && { ports }),
