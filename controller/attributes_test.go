@@ -81,4 +81,19 @@ func TestVolumeAttributes(t *testing.T) {
 		_, err := classes.Get(ctx, "gold", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	})
+
+	class("big", "pool", "big")
+	name("big")
+	var claim *corev1.PersistentVolumeClaim
+	c.eventually("the move is in progress", func() bool {
+		claim, err = claims.Get(ctx, "data", metav1.GetOptions{})
+		must(t, err)
+		m := claim.Status.ModifyVolumeStatus
+		return m != nil && m.Status == corev1.PersistentVolumeClaimModifyVolumeInProgress
+	})
+	becomes("slow 1 1m0s")
+	arrived := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"big"}}}`, volume.InPoolAnnotation)
+	_, err = c.admin.CoreV1().PersistentVolumes().Patch(ctx, claim.Spec.VolumeName, types.MergePatchType, arrived, metav1.PatchOptions{})
+	must(t, err)
+	becomes("big 1 1m0s")
 }

@@ -120,11 +120,7 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 	if err != nil {
 		return err
 	}
-	pool, err := p.pool(ctx, claim, class)
-	if err != nil {
-		return err
-	}
-	node, err := p.home(claim, class, pool)
+	node, err := p.home(ctx, claim, class)
 	if err != nil || node == "" {
 		return err
 	}
@@ -148,7 +144,6 @@ func (p *provisioner) provision(ctx context.Context, claim *corev1.PersistentVol
 	if done, err := p.setAttributes(ctx, claim, pv); !done {
 		return err
 	}
-	volume.SetPool(pv, pool)
 	if origin == nil && claim.Annotations[volume.ImportAnnotation] == volume.ImportFirst {
 		volume.AwaitImport(pv)
 	} else if origin == nil {
@@ -206,7 +201,7 @@ func (p *provisioner) refuse(claim *corev1.PersistentVolumeClaim, why error) {
 func (p *provisioner) pool(ctx context.Context, claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) (string, error) {
 	if name := attributesClassOf(claim); name != "" {
 		attributes, err := p.client.StorageV1().VolumeAttributesClasses().Get(ctx, name, metav1.GetOptions{})
-		if !apierrors.IsNotFound(err) { // else the modifier says so
+		if !apierrors.IsNotFound(err) { // else setAttributes says so
 			return volume.PoolFor(claim, class, attributes), err
 		}
 	}
@@ -215,12 +210,16 @@ func (p *provisioner) pool(ctx context.Context, claim *corev1.PersistentVolumeCl
 
 // home is the node that gets a claim's volume; "": it is not known yet. A class that does not wait for
 // the first pod leaves the choice to us: the Ready node with the pool and the fewest volumes.
-func (p *provisioner) home(claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass, pool string) (string, error) {
+func (p *provisioner) home(ctx context.Context, claim *corev1.PersistentVolumeClaim, class *storagev1.StorageClass) (string, error) {
 	if node := claim.Annotations[selectedNodeKey]; node != "" {
 		return node, nil
 	}
 	if class.VolumeBindingMode != nil && *class.VolumeBindingMode == storagev1.VolumeBindingWaitForFirstConsumer {
 		return "", nil
+	}
+	pool, err := p.pool(ctx, claim, class)
+	if err != nil {
+		return "", err
 	}
 	nodes, err1 := p.nodes.List(labels.Everything())
 	volumes, err2 := p.volumes.List(labels.Everything())

@@ -56,7 +56,7 @@ func acts() []string {
 		"users add,users password,users grant,users revoke,users remove,sessions revoke,"+
 		"help,kubectl,token revoke,peers add,peers remove,net use,rotate secrets,rotate ca,rotate lan-ca,rotate gossip,"+
 		"volumes move,volumes export,volumes import,volumes mount,volumes promote,volumes restore,volumes discard,"+
-		"operations wait,operations cancel,bundle apply,bundle keygen,bundle trust,bundle distrust,"+
+		"pools add,pools remove,operations wait,operations cancel,bundle apply,bundle keygen,bundle trust,bundle distrust,"+
 		"backup save,backup restore,backup keys", ",")
 }
 
@@ -199,7 +199,7 @@ func checkReports(t *testing.T, c *cobra.Command, path []string) {
 			t.Error("it has no -o json|yaml; if it reports nothing, add it to acts")
 		}
 	}
-	lists := []string{"peers", "token", "image", "problems", "alerts", "crashes", "volumes", "volumes kept", "backup"}
+	lists := []string{"peers", "token", "image", "problems", "alerts", "crashes", "volumes", "volumes kept", "pools", "backup"}
 	if slices.Contains(lists, name) {
 		if list, _, err := c.Find([]string{"ls"}); err != nil || list.Name() != "list" {
 			t.Error("it has no list and ls")

@@ -290,6 +290,7 @@ func TestStorageRefusals(t *testing.T) {
 		{fmt.Sprintf(named, "{external: true}"), "volumes.vol.external", "has no claim vol"},
 		{fmt.Sprintf(named, "{driver: rclone}"), "volumes.vol.driver", "no volume plugins"},
 		{fmt.Sprintf(named, "{driver_opts: {type: ceph, device: //nas/a}}"), "volumes.vol.driver_opts", "/etc/fstab"},
+		{fmt.Sprintf(named, "{x-rookery: {pool: /mnt/big}}"), "volumes.vol.x-rookery.pool", "not the name of a pool"},
 		{fmt.Sprintf(named, "{x-rookery: {size: 10}}"), "volumes.vol.x-rookery.size", "a number and a unit"},
 		{"services: {a: {image: x, deploy: {mode: global}, volumes: [./data:/d]}}", "services.a.volumes", "global service"},
 		{"services: {a: {image: x, volumes_from: ['container:other']}}", "services.a.volumes_from", "not a service"},

@@ -137,7 +137,12 @@ func (l local) Used(name string) (int64, error) {
 }
 
 func (l local) Remove(ctx context.Context, name string) error {
-	return l.set.remove(name, func(d *disk) error { return d.local.Remove(ctx, name) })
+	return l.set.remove(name, func(d *disk) error {
+		if err := d.local.Remove(ctx, name); err != nil || d.id == "" {
+			return err
+		}
+		return syncDisk(d.dir) // before the index forgets it
+	})
 }
 
 func (l local) List() ([]string, error) {
