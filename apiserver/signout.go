@@ -54,7 +54,7 @@ func (s *Server) revoke(ctx context.Context, session signout.Session, expires ti
 			"The session has ended on this peer only (%v). This peer tells the others as soon as it can. "+
 				"If it is restarted before that, the session stays valid until %s.", err, until)}, nil
 	}
-	return SessionEnded{Warning: stillAccepted(s.consolePeers())}, nil
+	return SessionEnded{Warning: s.StillAccepted()}, nil
 }
 
 // catchUpTime is how long a faulty peer may take to prove that it has the cluster's state.
@@ -84,10 +84,10 @@ func hasSession(u user.Info) bool {
 	return has
 }
 
-// stillAccepted words which peers may not act on the record of an ended session; "" if all do.
-func stillAccepted(peers []ConsolePeer) string {
+// StillAccepted words which peers may not have heard that a session has ended; "" if all have.
+func (s *Server) StillAccepted() string {
 	var warnings []string
-	for _, p := range peers {
+	for _, p := range s.consolePeers() {
 		switch {
 		case !p.Alive:
 			warnings = append(warnings, fmt.Sprintf(

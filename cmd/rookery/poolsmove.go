@@ -70,7 +70,7 @@ func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) erro
 		return fmt.Errorf("%w. Or first move the volume to a peer that has it", err)
 	} else if err != nil {
 		return err
-	} else if p.Fault != "" || p.Successor != "" {
+	} else if (p.Fault != "" || p.Successor != "") && volume.InPool(pv) != pool { // a move can always be called off
 		return fmt.Errorf("pool %s of %s takes no volumes: %s", pool, p.Peer, cmp.Or(cli.Printable(p.Fault), "it is being removed"))
 	}
 	_, err = claims.Annotate(ctx, client.api, pv.Name, func(*v1.PersistentVolume) (claims.Annotations, error) {

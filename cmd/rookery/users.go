@@ -119,8 +119,12 @@ func callUsers(c *cobra.Command, method, path string, body, into any) error {
 
 // changeUser sends a request, and prints done if it succeeds.
 func changeUser(c *cobra.Command, method, path string, body any, done string) error {
-	if err := callUsers(c, method, path, body, nil); err != nil {
+	var changed accountwire.Changed
+	if err := callUsers(c, method, path, body, &changed); err != nil {
 		return err
+	}
+	if changed.Warning != "" {
+		fmt.Fprintln(c.ErrOrStderr(), changed.Warning)
 	}
 	_, err := fmt.Fprintln(c.OutOrStdout(), done)
 	return err

@@ -50,3 +50,9 @@ type Device struct {
 	Expires  time.Time `json:"expires"`
 	Current  bool      `json:"current,omitempty"` // it is the one that asks
 }
+
+// Changed answers a change of a user.
+type Changed struct {
+	// Warning names the peers that may still accept what was taken away.
+	Warning string `json:"warning,omitempty"`
+}

@@ -8,7 +8,7 @@ export interface Address {
   /** An http or https URL; absent if a browser cannot open it. */
   link?: string;
   via: "Ingress" | "HTTPRoute" | "LoadBalancer" | "NodePort" | "cluster";
-  /** The container's port, where its Service has several. */
+  /** The container's port, where there may be several. */
   to?: number | string;
 }
 
@@ -31,7 +31,7 @@ export function addressBook({ services, ingresses, routes, host }: Ways) {
     });
     const all = [
       ...own.flatMap((service) => named.get(`${namespace}/${service.metadata.name}`) ?? []).map((n) => n.address),
-      ...own.flatMap((service) => ofService(service, host)),
+      ...own.flatMap((service) => ofService(service, host, own.length > 1)),
       ...own.map(inside),
     ];
     return { services: own, addresses: [...new Map(all.map((address) => [address.text, address])).values()] };
@@ -65,12 +65,12 @@ function ofRoute({ metadata, spec }: HTTPRoute, peer: string) {
 /** Ports of protocols that no browser speaks: SSH, mail, DNS, MQTT and the usual databases. */
 export const notWeb = new Set([22, 25, 53, 143, 445, 465, 587, 993, 1883, 3306, 5432, 5672, 6379, 8883, 27017]);
 
-function ofService({ spec, status }: Service, peer: string): Address[] {
+function ofService({ spec, status }: Service, peer: string, several: boolean): Address[] {
   const balancers = (status?.loadBalancer?.ingress ?? []).map(({ ip, hostname = "" }) => (ip?.includes(":") ? `[${ip}]` : ip ?? hostname));
   const hosts = spec?.loadBalancerClass === "rookery/peers" ? [peer] : balancers;
   return (spec?.ports ?? []).flatMap(({ port, nodePort, protocol = "TCP", targetPort, name, appProtocol }, _, all) => {
     const secure = [port, targetPort].some((p) => p === 443 || p === 8443) || [name, appProtocol].includes("https");
-    const to = all.length > 1 ? targetPort : undefined;
+    const to = several || all.length > 1 ? targetPort : undefined;
     const at = (via: Address["via"], text: string): Address => {
       if (protocol !== "TCP") return { via, to, text: `${text}/${protocol.toLowerCase()}` };
       return notWeb.has(port) || notWeb.has(Number(targetPort)) ? { via, to, text } : { ...web(via, secure, text), to };

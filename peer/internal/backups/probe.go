@@ -136,7 +136,9 @@ func prepare(dir, was, tried string) (point string, err error) {
 	if point, err = mountpoint.Of(dir, was); err != nil {
 		return "", err
 	}
-	if _, err = os.Stat(dir); errors.Is(err, fs.ErrNotExist) && (point != "/" || filepath.Join(dir, "..") == filepath.Clean(tried)) {
+	if _, err = os.Stat(dir + "/."); errors.Is(err, unix.ENOTDIR) {
+		return "", fmt.Errorf("%s is not a directory: name another", dir)
+	} else if errors.Is(err, fs.ErrNotExist) && (point != "/" || filepath.Join(dir, "..") == filepath.Clean(tried)) {
 		err = os.Mkdir(dir, 0o700)
 	}
 	return point, err

@@ -24,15 +24,21 @@ type asked struct {
 	roles roles
 }
 
-// Register adds the routes to mux.
-func Register(mux *http.ServeMux, as *caller.Caller, users *accounts.Users) {
+// Register adds the routes to mux. stillAccepted words which peers may not hear of what is taken from a user.
+func Register(mux *http.ServeMux, as *caller.Caller, users *accounts.Users, stillAccepted func() string) {
+	taking := func(answer func(asked) (any, error)) func(asked) (any, error) {
+		return func(a asked) (any, error) {
+			_, err := answer(a)
+			return accountwire.Changed{Warning: stillAccepted()}, err
+		}
+	}
 	for pattern, answer := range map[string]func(asked) (any, error){
 		"GET /rookery/v1/users":                 asked.list,
 		"POST /rookery/v1/users":                change(asked.add),
-		"DELETE /rookery/v1/users/{name}":       change(asked.remove),
-		"PUT /rookery/v1/users/{name}/password": change(asked.setPassword),
+		"DELETE /rookery/v1/users/{name}":       taking(change(asked.remove)),
+		"PUT /rookery/v1/users/{name}/password": taking(change(asked.setPassword)),
 		"POST /rookery/v1/users/{name}/grant":   change(asked.grant),
-		"POST /rookery/v1/users/{name}/revoke":  change(asked.revoke),
+		"POST /rookery/v1/users/{name}/revoke":  taking(change(asked.revoke)),
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			var v any

@@ -20,7 +20,7 @@ import (
 func TestUsersAndTheirRoles(t *testing.T) {
 	api, client := apitest.Start(t)
 	mux, bindings := http.NewServeMux(), client.RbacV1().RoleBindings("default")
-	Register(mux, caller.New(api), api.Users())
+	Register(mux, caller.New(api), api.Users(), func() string { return "" })
 	_, err := bindings.Create(t.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "team"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "view"},
 		Subjects: []rbacv1.Subject{{Kind: "User", Name: "local:bob"}, {Kind: "User", Name: "bob"}},

@@ -1,7 +1,7 @@
 // What changes a local user.
 
 import { useState } from "preact/hooks";
-import { post, read, remove, url } from "../../api/client";
+import { post, read, url } from "../../api/client";
 import { peerTime } from "../../api/clock";
 import { endOfSession, localName, signInByPassword, user } from "../../api/session";
 import { confirmThen, openDialog } from "../../ui/confirm";
@@ -42,6 +42,12 @@ function AddUser({ first, close }: { first: boolean; close: () => void }) {
   );
 }
 
+/** Takes something from a user, and says which machines may not have heard of it. */
+async function take(path: string, method: string, body?: unknown) {
+  const { warning } = await read<{ warning?: string }>(path, { method, body });
+  if (warning) toast(warning, "warn");
+}
+
 export function changePassword(name: string) {
   openDialog((close) => <ChangePassword name={name} close={close} />);
 }
@@ -52,7 +58,7 @@ function ChangePassword({ name, close }: { name: string; close: () => void }) {
   const run = async () => {
     const remember = (endOfSession() ?? 0) - peerTime() > 13 * 3600 * 1000; // as it was
     if (own) await signInByPassword({ name, password: current, newPassword: password(), remember });
-    else await read(url`/rookery/v1/users/${name}/password`, { method: "PUT", body: { password: password() } });
+    else await take(url`/rookery/v1/users/${name}/password`, "PUT", { password: password() });
     toast("The password is changed.");
   };
   return (
@@ -80,7 +86,7 @@ export function revoke(name: string, role: Role) {
   confirmThen({
     title: `Revoke a role of ${name}?`, action: "Revoke", danger: true,
     body: `${name === localName() ? "You lose" : `${name} loses`} the role “${roleText(role)}”. Only an administrator can give it back.`,
-    run: () => post(url`/rookery/v1/users/${name}/revoke`, role),
+    run: () => take(url`/rookery/v1/users/${name}/revoke`, "POST", role),
   });
 }
 
@@ -88,7 +94,7 @@ export function removeUser(name: string) {
   confirmThen({
     title: `Remove ${name}?`, action: "Remove", danger: true,
     body: `${name} loses all roles, and is signed out on all devices. What they have deployed stays.`,
-    run: () => remove(url`/rookery/v1/users/${name}`),
+    run: () => take(url`/rookery/v1/users/${name}`, "DELETE"),
   });
 }
 

@@ -58,7 +58,8 @@ function Edit({ schedule: was, close }: Closing & { schedule: Schedule }) {
           <TextField label="Region (optional)" {...field("region")} />
         </>
       ) : (
-        <TextField label="Folder" required mono pattern="\s*/.*" {...field("folder")} {...(draft.kind === "disk"
+        <TextField label="Folder" required mono {...field("folder")}
+          error={/^\s*[^\s/]/.test(draft.folder) && "Begin it with a slash."} {...(draft.kind === "disk"
           ? { placeholder: "/mnt/usb/rookery", hint: "An absolute path, on a disk that is mounted on that machine." }
           : { placeholder: "/mnt/nas/rookery", hint: "An absolute path, at which every machine has mounted the share." })} />
       )}
