@@ -112,7 +112,7 @@ func (m modifier) apply(pv *corev1.PersistentVolume, name string) (corev1.Persis
 	}
 	if pool := volume.Pool(pv); class.Parameters["pool"] == pool && volume.InPool(pv) != pool {
 		return corev1.PersistentVolumeClaimModifyVolumeInProgress,
-			fmt.Errorf("the files are not in pool %s yet: `rookery pools` shows their move", pool)
+			fmt.Errorf("the files are not in pool %s yet: `rookery pools` shows their move, if their peer has that pool", pool)
 	}
 	return "", nil
 }

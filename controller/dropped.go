@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,7 +98,7 @@ func (p *provisioner) giveBack(ctx context.Context, claim *corev1.PersistentVolu
 	data, bound := kept.Items[i], claim.DeepCopy()
 	bound.Spec.VolumeName = data.Name
 	pv := volume.Found{Name: data.Name, Peer: data.Peers[0], Snapshot: data.Snapshot, Local: data.Kind == volume.KindLocal,
-		Pool: data.Pool}.Volume(bound, class)
+		Pool: cmp.Or(data.Pool, volume.DefaultPool)}.Volume(bound, class)
 	pv.Spec.PersistentVolumeReclaimPolicy = empty.Spec.PersistentVolumeReclaimPolicy
 	if data.Size > pv.Spec.Capacity.Storage().Value() { // it had grown
 		pv.Spec.Capacity[corev1.ResourceStorage] = *resource.NewQuantity(data.Size, resource.BinarySI)

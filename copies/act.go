@@ -170,11 +170,10 @@ func (c *Copier) start(ctx context.Context, a lifecycle.Action) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.work.give(slotsOf(a))
-		if err == nil && a.Event.Snapshot != "" { // a primary fails over only without its files
+		away := slices.ContainsFunc(a.Records, func(r lifecycle.Record) bool { return c.away(r.Name) != nil })
+		if err == nil && a.Event.Snapshot != "" && !away { // a primary fails over only without its files, or their pool
 			for _, r := range a.Records {
-				if c.away(r.Name) == nil {
-					c.state.lost[r.Claim] = c.now()
-				}
+				c.state.lost[r.Claim] = c.now()
 			}
 		}
 		if ctx.Err() == nil {

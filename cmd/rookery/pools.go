@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"text/tabwriter"
 
 	"github.com/docker/go-units"
@@ -38,7 +39,7 @@ func poolsCommand() *cobra.Command {
 		return output.Print(c.OutOrStdout(), all, func() error { return printPools(c.OutOrStdout(), all) })
 	}
 	cli.AddList(c)
-	c.AddCommand(poolsAddCommand(), poolsRemoveCommand())
+	c.AddCommand(poolsAddCommand(), poolsRenameCommand(), poolsRemoveCommand())
 	return c
 }
 
@@ -105,6 +106,28 @@ func poolsAddCommand() *cobra.Command {
 		}}
 }
 
+func poolsRenameCommand() *cobra.Command {
+	return &cobra.Command{Use: "rename NAME PEER NEW-NAME", Short: "Give a pool of a peer another name", Args: cobra.ExactArgs(3),
+		Long: `Renames a pool, as after its disk has taken the place of another. No data moves and no pod restarts. ` +
+			`Volumes and StorageClasses still ask for the names that they asked for.`,
+		Example: `  rookery pools rename new pi1 big`,
+		RunE: func(c *cobra.Command, args []string) error {
+			client, err := dial()
+			if err != nil {
+				return err
+			}
+			name, peer := args[0], peerArgument(args[1])
+			if err = volume.ValidPool(args[2]); err == nil {
+				err = changePool(c.Context(), client, peer, name, admin.PoolChange{Name: args[2]})
+			}
+			if err != nil {
+				return fmt.Errorf("rename pool %s of %s: %w", name, peer, err)
+			}
+			_, err = fmt.Fprintf(c.OutOrStdout(), "%s has the pool %s.\n", peer, args[2])
+			return err
+		}}
+}
+
 // changePool first finds out whether the peer knows of pools.
 func changePool(ctx context.Context, client *admin.Client, peer, name string, how admin.PoolChange) error {
 	all, err := client.Pools(ctx)
@@ -153,8 +176,7 @@ func poolsRemoveCommand() *cobra.Command {
 		}
 		name, peer := args[0], peerArgument(args[1])
 		if how.Force {
-			question := fmt.Sprintf("What is only in pool %s of %s will be lost to the cluster. Give it up?", name, peer)
-			if err := cli.Confirm(c, *yes, question); err != nil {
+			if err := confirmLoss(c, client, peer, name, *yes); err != nil {
 				return err
 			}
 		}
@@ -178,4 +200,20 @@ func poolsRemoveCommand() *cobra.Command {
 		return err
 	}
 	return c
+}
+
+// confirmLoss names the data of a pool, and asks whether it is to be given up.
+func confirmLoss(c *cobra.Command, client *admin.Client, peer, name string, yes bool) error {
+	all, err := client.Pools(c.Context())
+	if err != nil {
+		return fmt.Errorf("list pools: %w", err)
+	}
+	p, err := poolOf(all, peer, name)
+	if err != nil {
+		return err
+	}
+	if len(p.Data) > 0 {
+		fmt.Fprintf(c.ErrOrStderr(), "Pool %s of %s has data of %s.\n", name, peer, cli.Printable(strings.Join(p.Data, ", ")))
+	}
+	return cli.Confirm(c, yes, "Local volumes in it, and all else without a copy elsewhere, will be lost to the cluster. Give it up?")
 }

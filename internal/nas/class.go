@@ -89,7 +89,7 @@ func Provision(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) (
 }
 
 func order(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) (*Order, error) {
-	given, name := class.Parameters, "pvc-"+string(claim.UID)
+	given, name := canonical(class), "pvc-"+string(claim.UID)
 	others := []string{onDeleteKey, modeKey, uidKey, gidKey}
 	if class.Provisioner == SMB {
 		others = []string{onDeleteKey, nodeSecretKey + "-name", nodeSecretKey + "-namespace",
@@ -140,6 +140,23 @@ func order(claim *v1.PersistentVolumeClaim, class *storagev1.StorageClass) (*Ord
 		o.Volume.Annotations[deletionSecret+"-namespace"] = leader.Namespace
 	}
 	return o, nil
+}
+
+// canonical are the parameters of a class, whose names the CSI drivers take in any case. The Secret of csi-driver-nfs is
+// left out: it repeats the mount options for a deletion, and those of the volume serve here.
+func canonical(class *storagev1.StorageClass) map[string]string {
+	given := map[string]string{}
+	for key, value := range class.Parameters {
+		for _, known := range []string{serverKey, shareKey, sourceKey, subDirKey, onDeleteKey, modeKey, uidKey, gidKey} {
+			if strings.EqualFold(key, known) {
+				key = known
+			}
+		}
+		if class.Provisioner != NFS || !strings.HasPrefix(key, leaderSecretKey) {
+			given[key] = value
+		}
+	}
+	return given
 }
 
 // directory expands subDir. Each claim must get a directory that no claim of another namespace can get by its name.

@@ -97,7 +97,7 @@ func (s Saved) addSnapshots(all *points) {
 		}
 		data := inventory.Kept{
 			Kind: rewind.KindSnapshot, Claim: v.Namespace + "/" + *claim, Name: r.Name, Snapshot: r.Epoch().From.Snapshot,
-			Peers: append([]string{r.Primary()}, r.Copies...), Size: r.Size, Bytes: r.Size,
+			Peers: append([]string{r.Primary()}, r.Copies...), Size: r.Size, Bytes: r.Size, Pool: r.Pool,
 		}
 		for _, k := range s.Kept { // for a claim that has to be created again
 			if k.Claim == data.Claim {

@@ -58,7 +58,7 @@ func (r Restorer) create(ctx context.Context, item Item) error {
 	found := volume.Found{
 		Name: data.Name, Peer: r.holder(item), Snapshot: data.Snapshot, Manifest: data.Manifest,
 		Retain: data.Reason == lifecycle.Retained, Local: data.Kind == volume.KindLocal,
-		Size: cmp.Or(data.Size, max(2*data.Bytes, 1<<30)), Pool: data.Pool,
+		Size: cmp.Or(data.Size, max(2*data.Bytes, 1<<30)), Pool: cmp.Or(data.Pool, volume.DefaultPool),
 	}
 	if item.clones() {
 		found.Clone, found.Retain = "pvc-"+string(uuid.NewUUID()), false

@@ -9,9 +9,10 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
-// PoolChange adds a pool if it has a Dir, and else has it removed.
+// PoolChange adds a pool if it has a Dir, renames it if it has a Name, and else has it removed.
 type PoolChange struct {
 	Dir       string `json:"dir,omitempty"`
+	Name      string `json:"name,omitempty"`
 	Successor string `json:"successor,omitempty"` // the pool that gets its data; "": the default one
 	Force     bool   `json:"force,omitempty"`     // its disk is gone, and its data is given up
 }

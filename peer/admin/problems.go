@@ -23,7 +23,7 @@ type Problem struct {
 	Moved int `json:"moved,omitempty"`
 	// Displaced is how many applications were on a peer that has failed without notice.
 	Displaced int `json:"displaced,omitempty"`
-	// Cause is the ID of the problem with a Story from which this one follows.
+	// Cause is the ID of the problem from which this one follows.
 	Cause string `json:"cause,omitempty"`
 	// Ends is the ID of the problem whose end this remark tells.
 	Ends string `json:"ends,omitempty"`

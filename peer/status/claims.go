@@ -48,10 +48,12 @@ func Claims(claims []*corev1.PersistentVolumeClaim, now time.Time, events func(*
 		if ok {
 			what += ": " + last.Reason + ": " + last.Message
 		}
+		do := "check its storageClassName against `rookery get storageclasses`, and its events: "
+		if nas.Drives(claim.Annotations["volume.kubernetes.io/storage-provisioner"]) { // the message has the cure
+			do = "correct that, and it is tried again; `rookery peers` names the leader. Its events: "
+		}
 		all = append(all, admin.Problem{
-			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime,
-			What: what, Do: "check its storageClassName against `rookery get storageclasses`, " +
-				"and its events: " + command("describe pvc", claim),
+			ID: "claim/" + claim.Namespace + "/" + claim.Name, Patience: settleTime, What: what, Do: do + command("describe pvc", claim),
 		})
 	}
 	return all

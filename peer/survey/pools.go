@@ -47,10 +47,10 @@ func (t *site) hasPools() bool {
 	return false
 }
 
-// poolProblems are the pools that cannot be used or are full, and the data that is not in the pool that it should be in.
+// poolProblems are the pools that cannot be used or are full, and the moves between them that are stuck.
 func (t *site) poolProblems() (all []admin.Problem) {
 	for _, p := range t.pools() {
-		id, what := "volumes/"+p.Peer+"/pool/"+p.Name, "pool "+p.Name+" of peer "+p.Peer
+		id, what := poolID(p), "pool "+p.Name+" of peer "+p.Peer
 		switch {
 		case p.Name == "":
 		case p.Fault != "":
@@ -80,15 +80,47 @@ func (t *site) poolProblems() (all []admin.Problem) {
 			}
 		}
 	}
-	for _, r := range t.Records {
-		if peer, member := t.Peers[r.Primary()]; member && !r.Frozen && !r.Ending && peer.Pools.State(r.Pool) == "" {
-			all = append(all, admin.Problem{
-				ID: "volume/" + cmp.Or(r.Claim, r.Name) + "/pool", Object: claimObject(r.Claim), Patience: catchUp,
-				What: fmt.Sprintf("the volume of claim %s asks for pool %s, which its peer %s does not have", r.Claim, r.Pool, r.Primary()),
-				Do: fmt.Sprintf("`rookery pools add %s %s DIRECTORY`, or `rookery volumes move %s --pool default`",
-					r.Pool, r.Primary(), r.Claim),
-			})
+	return all
+}
+
+// underPools makes the problems of volumes that have data in a failed pool consequences of that.
+func (t *site) underPools(problems []admin.Problem) []admin.Problem {
+	for _, pool := range t.pools() {
+		for i, p := range problems {
+			if pool.Fault != "" && slices.Contains(pool.Data, strings.TrimPrefix(p.ID, "volume/")) {
+				problems[i].Cause = poolID(pool)
+			}
 		}
+	}
+	return problems
+}
+
+func poolID(p inventory.Pool) string { return "volumes/" + p.Peer + "/pool/" + p.Name }
+
+// misplaced are the volumes whose peer lacks their pool, and the local ones whose files are in none.
+func (t *site) misplaced() (all []admin.Problem) {
+	for _, r := range t.Records {
+		peer, member := t.Peers[r.Primary()]
+		inv := t.inventories[r.Primary()]
+		if !member || r.Frozen || r.Ending {
+			continue
+		}
+		p := admin.Problem{ID: "volume/" + cmp.Or(r.Claim, r.Name) + "/pool", Object: claimObject(r.Claim), Patience: catchUp}
+		failed := slices.ContainsFunc(inv.Pools, func(p inventory.Pool) bool { return p.Fault != "" && slices.Contains(p.Data, r.Claim) })
+		switch data := inv.Data[r.Name]; {
+		case r.Local && r.Made && !r.Awaiting && len(inv.Pools) > 0 && !failed && !data.Files:
+			p.Severity, p.Early, p.Patience = admin.Critical, admin.Hidden, 0
+			p.What = fmt.Sprintf("the local volume of claim %s has lost its files: no pool of %s has them", r.Claim, r.Primary())
+			p.Do = "if their disk still works, add it again with `rookery pools add`; " +
+				"else delete the claim, and restore it from a backup or create it empty"
+		case peer.Pools.State(r.Pool) == "":
+			p.What = fmt.Sprintf("the volume of claim %s asks for pool %s, which its peer %s does not have", r.Claim, r.Pool, r.Primary())
+			p.Do = fmt.Sprintf("`rookery pools add %s %s DIRECTORY`; or leave it where it is: `rookery volumes move %s --pool %s`",
+				r.Pool, r.Primary(), r.Claim, cmp.Or(data.Pool, volume.DefaultPool))
+		default:
+			continue
+		}
+		all = append(all, p)
 	}
 	return all
 }

@@ -63,8 +63,8 @@ func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
 		}
 	}
 	slices.SortFunc(all, func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) })
-	return slices.Concat(t.damage(), t.endangered(), t.unanswered(), t.disks(), t.poolProblems(), t.diverged(kept),
-		t.orphans(kept), all)
+	return slices.Concat(t.damage(), t.underPools(t.endangered()), t.unanswered(), t.disks(), t.poolProblems(), t.misplaced(),
+		t.diverged(kept), t.orphans(kept), all)
 }
 
 // missingClaims are those that unscheduled pods name, and that do not exist.
@@ -136,8 +136,10 @@ func (t *site) endangered() (all []admin.Problem) {
 		}
 		if risk, is := risks[r.Name]; is && r.Frozen {
 			key := admin.Problem{What: risk.What, Do: risk.Do}
-			if primary, member := t.Peers[r.Primary()]; member && !primary.Alive {
-				key.Cause = admin.PeerID(r.Primary(), admin.Away)
+			for _, holder := range append([]string{r.Primary()}, r.Copies...) {
+				if peer, member := t.Peers[holder]; member && !peer.Alive && key.Cause == "" {
+					key.Cause = admin.PeerID(holder, admin.Away)
+				}
 			}
 			snapshots[key] = append(snapshots[key], r.Claim)
 			if risk.Alone {

@@ -194,6 +194,8 @@ func (p *pooling) change(name string, how admin.PoolChange) error {
 			return err
 		}
 		return p.Add(name, dir)
+	case how.Name != "":
+		return p.Rename(name, how.Name)
 	case how.Force:
 		return p.Abandon(name)
 	}

@@ -80,7 +80,7 @@ func TestPools(t *testing.T) {
 		run  func(site)
 	}{
 		{"add", site.add}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
-		{"compose", site.compose}, {"remove", site.remove},
+		{"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(site{l, t}) }) {
 			t.Fatal(site{l, t}.sh("h3", "rookery get pods,pv,events -A -o wide; rookery pools; rookery volumes; rookery status"))
@@ -163,6 +163,23 @@ func (s site) failing() {
 func (s site) compose() {
 	s.sh("h3", "rookery compose -f testdata/compose.yaml up -d --wait")
 	s.until("h3", "rookery volumes -n tv", "(pool big)")
+}
+
+// replace moves the pool of h2 to a new disk.
+func (s site) replace() {
+	s.sh("h2", "truncate -s 2G $D.new.img; mkfs.ext4 -q $D.new.img; mkdir $D.new; mount -o loop $D.new.img $D.new")
+	s.sh("h2", "rookery pools add new h2 $D.new; rookery pools remove big h2 --to new; rookery pools rename new h2 big; umount $D")
+	s.write("photos", "fifth")
+	s.until("h2", "cat $D.new/replicated/pool/$("+pv("photos", "name")+")/2*/file", "fifth")
+	s.write("photos", "fourth")
+}
+
+func (s site) giveUp() {
+	s.deploy("lost", "big-local")
+	s.write("lost", "first")
+	s.sh("h2", "mount -o remount,abort $D.new")
+	s.until("h3", "rookery pools remove big h2 --force --yes", "is removed")
+	s.until("h3", "rookery status", "the local volume of claim default/lost has lost its files")
 }
 
 func (s site) remove() {

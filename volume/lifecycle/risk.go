@@ -132,13 +132,13 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 		}
 	}
 	good := 0
-	var why []string
+	var why, away []string
 	for _, peer := range g.copies() {
 		switch {
 		case p.Peers[peer].Yielding:
 			why = append(why, peer+" cannot do its work")
 		case !p.Peers[peer].Alive:
-			why = append(why, peer+" is away")
+			why, away = append(why, peer+" is away"), append(away, peer)
 		case g.cramped(peer) && !g.inSync(peer):
 			why = append(why, peer+" has no room for its copy")
 		case h.Copies[peer] != "" && (r.Frozen || r.Unwatched || !g.inSync(peer)):
@@ -154,6 +154,9 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 	}
 	do := "check that the copy's peer is up and has free disk space; a large copy takes time, " +
 		"and `rookery volumes` shows its progress"
+	if len(away) > 0 && len(away) == len(why) {
+		do = "bring " + strings.Join(away, " and ") + " back; else another peer, if there is one, gets a copy within ten minutes"
+	}
 	cramped := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.cramped(peer) })
 	if len(cramped) > 0 && len(g.copies())-len(cramped) >= g.wanted() {
 		do = "wait while the copy moves to another peer: `rookery volumes` shows its progress"
@@ -162,8 +165,8 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 			"volume, snapshots or what `rookery volumes kept` lists, or add a peer with a larger disk"
 	}
 	if pool := p.poolless(g); pool != "" {
-		why = append(why, "too few peers have the pool "+pool)
-		do = "add that pool to another peer with `rookery pools add`, or run `rookery volumes move " + r.Claim + " --pool POOL`"
+		why = append(why, "too few peers have the pool "+pool+", which it or another volume of its pods is in")
+		do = "mount that pool's disk where it has failed, or add it to another peer; `rookery pools` shows which have it"
 	}
 	switch text := strings.Join(why, "; "); {
 	case good == 0 && machines > 0 && text == "":

@@ -88,7 +88,7 @@ func (d *disk) identify() error {
 		return fmt.Errorf("its disk is not mounted: there is no %s", filepath.Join(d.dir, markerFile))
 	case err != nil:
 		return fmt.Errorf("read its marker: %w", err)
-	case m != marker{d.name, d.id}:
+	case m.ID != d.id: // not its name, which lags behind a renaming
 		return fmt.Errorf("another disk is mounted for %s, with another pool called %s", d.dir, m.Name)
 	}
 	return nil
@@ -111,11 +111,15 @@ func (d *disk) claim() (found []string, err error) {
 			return nil, fmt.Errorf("%s exists, and a pool needs that name: use an empty directory", filepath.Join(d.dir, name))
 		}
 	}
+	return nil, d.writeMarker()
+}
+
+func (d *disk) writeMarker() error {
 	data, err := json.Marshal(marker{d.name, d.id})
 	if err != nil {
-		return nil, err
+		return err
 	}
-	return nil, durable.Replace(filepath.Join(d.dir, markerFile), data)
+	return durable.Replace(filepath.Join(d.dir, markerFile), data)
 }
 
 // volumes names all that the stores have.
@@ -159,6 +163,11 @@ func (d *disk) open(create bool) (Store, error) {
 	}
 	d.opening.Lock()
 	defer d.opening.Unlock()
+	select {
+	case <-d.removed: // or renamed, and then another disk has its store
+		return nil, noPool(d.name)
+	default:
+	}
 	_, err := os.Stat(d.replicatedDir())
 	isNew := errors.Is(err, fs.ErrNotExist)
 	if store := d.opened(); store != nil || isNew && !create {

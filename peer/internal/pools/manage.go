@@ -18,7 +18,7 @@ import (
 )
 
 // Add makes a directory a pool, or ends the removal of the pool that it is. If it has been a pool of that name before,
-// its volumes are taken over.
+// its volumes are taken over; so a pool whose disk is mounted elsewhere gets its new directory.
 func (s *Set) Add(name, dir string) error {
 	s.managing.Lock()
 	defer s.managing.Unlock()
@@ -33,8 +33,14 @@ func (s *Set) Add(name, dir string) error {
 				return fmt.Errorf("%w. To replace its disk, first remove it with --force", err)
 			}
 			return s.change(func(x index) error { x.Pools[name] = entry{Dir: dir, ID: d.id}; return nil })
+		case d.name == name && d.failure() != nil && newDisk(s.cfg, name, entry{Dir: dir, ID: d.id}).identify() == nil:
+			if err := s.change(func(x index) error { x.Pools[name] = entry{Dir: dir, ID: d.id}; return nil }); err != nil {
+				return err
+			}
+			return s.takeUp(name)
 		case d.name == name:
-			return fmt.Errorf("pool %s exists, in %s: choose another name", name, d.dir)
+			return fmt.Errorf("pool %s exists, in %s: choose another name. To replace its disk, then empty it into "+
+				"the new pool with `rookery pools remove --to`, and run `rookery pools rename`", name, d.dir)
 		case strings.HasPrefix(dir+"/", d.dir+"/") || strings.HasPrefix(d.dir, dir+"/"):
 			return fmt.Errorf("%s overlaps with pool %s in %s: choose another directory", dir, d.name, d.dir)
 		}
@@ -65,11 +71,53 @@ func (s *Set) Add(name, dir string) error {
 	if err != nil {
 		return err
 	}
+	return s.takeUp(name)
+}
+
+// takeUp has a pool that is new to the index watched, and waits for its first check.
+func (s *Set) takeUp(name string) error {
 	select {
 	case s.added <- struct{}{}:
 	default:
 	}
 	return s.disk(name).usable()
+}
+
+// Rename gives a pool another name. Its data stays where it is, and so do the pods that use it.
+func (s *Set) Rename(name, to string) error {
+	s.managing.Lock()
+	defer s.managing.Unlock()
+	defer s.cfg.Changed()
+	d := s.disk(name)
+	switch {
+	case d == nil:
+		return noPool(name)
+	case d.id == "":
+		return errors.New("the default pool cannot be renamed")
+	case s.disk(to) != nil:
+		return fmt.Errorf("pool %s exists: first remove it, or choose another name", to)
+	case s.Unsettled():
+		return errors.New("a pool of this peer is being emptied: wait for that")
+	}
+	if err := errors.Join(volume.ValidPool(to), d.usable()); err != nil {
+		return err
+	}
+	err := s.change(func(x index) error {
+		x.Pools[to] = x.Pools[name]
+		delete(x.Pools, name)
+		for _, pools := range []map[string]string{x.Homes, x.Strays} {
+			for data, pool := range pools {
+				if pool == name {
+					pools[data] = to
+				}
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.shut(), s.takeUp(to), s.disk(to).writeMarker())
 }
 
 // Remove has a pool emptied into another one by [Set.Pending], and then removed by [Set.Tidy].

@@ -169,8 +169,10 @@ func (s *Set) switchOver(ctx context.Context, c *copier) error {
 		return err
 	}
 	return s.change(func(x index) error {
-		if _, there := x.Pools[c.to.name]; !there && c.to.id != "" {
-			return noPool(c.to.name)
+		for _, d := range []*disk{c.from, c.to} {
+			if x.Pools[d.name].ID != d.id { // it was given up or renamed meanwhile
+				return noPool(d.name)
+			}
 		}
 		x.Homes[c.name], x.Strays[c.name] = c.to.name, c.from.name
 		return nil

@@ -165,8 +165,8 @@ func (s *Set) change(edit func(x index) error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.index = x
-	for name := range was.Pools {
-		if _, stays := x.Pools[name]; !stays {
+	for name, e := range was.Pools {
+		if x.Pools[name].Dir != e.Dir {
 			close(s.disks[name].removed)
 			delete(s.disks, name)
 		}

@@ -308,6 +308,39 @@ func TestARemovedPoolIsEmptiedAndAnOldOneIsTakenOver(t *testing.T) {
 	}
 }
 
+func TestARenamedPoolKeepsItsData(t *testing.T) {
+	p := newPeer(t)
+	p.wanted.Store("db", "big")
+	p.write(p.store, "db", "text")
+	before, err := p.store.Path("db")
+	must(t, err)
+	if p.Rename("big", volume.DefaultPool) == nil || p.Rename(volume.DefaultPool, "ssd") == nil || p.Rename("big", "No") == nil {
+		t.Fatal("a wrong name is taken")
+	}
+	must(t, p.Rename("big", "large"))
+	for range 2 {
+		if after, err := p.store.Path("db"); after != before || p.Of("db") != "large" || p.disk("big") != nil {
+			t.Errorf("it is at %s in %s: %v", after, p.Of("db"), err)
+		}
+		p.start()
+	}
+}
+
+func TestADiskMayComeBackAtAnotherPath(t *testing.T) {
+	p := newPeer(t)
+	p.wanted.Store("db", "big")
+	p.write(p.store, "db", "text")
+	must(t, os.Rename(p.path("big"), p.path("elsewhere")))
+	p.start()
+	if _, err := p.store.Path("db"); !errors.Is(err, volume.ErrPoolAway) || p.Add("big", t.TempDir()) == nil {
+		t.Fatalf("an empty directory is taken for it: %v", err)
+	}
+	must(t, p.Add("big", p.path("elsewhere")))
+	if path, err := p.store.Path("db"); !strings.HasPrefix(path, p.path("elsewhere")) {
+		t.Errorf("it is at %s: %v", path, err)
+	}
+}
+
 func TestGivingAPoolUpDoesNotReviveAnOldCopy(t *testing.T) {
 	p := newPeer(t)
 	p.write(p.Local(), "cache", "old")
