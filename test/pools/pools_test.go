@@ -10,7 +10,7 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
-// site has three peers. h1 and h2 get the pool big.
+// site has three peers. h1 and h2 get the pool big, h2 without btrfs.
 type site struct {
 	*lab.Lab
 	t *testing.T
@@ -68,7 +68,7 @@ func (s site) reads(name, text string) {
 // copied waits until a peer's second disk has a text in a snapshot, and its copy counts.
 func (s site) copied(host, claim, text string) {
 	s.t.Helper()
-	s.until(host, "cat $D/replicated/pool/$("+pv(claim, "name")+")/2*/file", text)
+	s.until(host, "cat $D/replicated/p*/$("+pv(claim, "name")+")/2*/file", text)
 	s.until("h3", note(claim, "state"), `"inSync":["`+host)
 }
 
@@ -96,6 +96,9 @@ func (s site) add() {
 		s.until(host, "mkdir -p $D; rookery pools add big "+host+" $D", "mount the other disk there first")
 		s.sh(host, "truncate -s 2G $D.img; mkfs.ext4 -q $D.img; mount -o loop $D.img $D")
 		s.sh("h3", "rookery pools add big "+host+" "+s.HostDir(host)+"/big")
+	}
+	for _, dir := range []string{s.VolumeDir("h2"), "$D/replicated"} { // a peer stays with the store that it finds
+		s.sh("h2", fmt.Sprintf("mkdir -p %s.new/plain; mv -T %[1]s.new %[1]s", dir))
 	}
 	s.deploy("cache", "big-local")
 	s.deploy("db", "replicated")

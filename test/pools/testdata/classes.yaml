@@ -3,7 +3,7 @@ kind: StorageClass
 metadata: {name: big}
 provisioner: volumes.rookery.io
 volumeBindingMode: WaitForFirstConsumer
-parameters: {kind: replicated, pool: big}
+parameters: {kind: replicated, pool: big, every: 10s}
 ---
 apiVersion: storage.k8s.io/v1
 kind: StorageClass
