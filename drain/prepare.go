@@ -76,6 +76,9 @@ func (s Scope) plan(g group, state State) (to, why string) {
 		if err := volume.Restoring(pv); err != nil {
 			return "", err.Error()
 		}
+		if why := s.lacksPool(pv, state.Nodes); why != "" {
+			return "", why
+		}
 	}
 	takers := s.takers(g, state)
 	if len(takers) == 0 {

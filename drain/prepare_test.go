@@ -31,6 +31,7 @@ func TestPrepare(t *testing.T) {
 		"caught up":        {func(s *site) { note(s, volume.TargetAnnotation, "h3") }, "h3", ""},
 		"refused": {func(s *site) { note(s, volume.TargetAnnotation, "h3"); state(s, `,"refusing":["h3"]`) },
 			"h2", "copied to h2"},
+		"no pool":   {func(s *site) { state(s, ""); note(s, volume.PoolAnnotation, "big") }, "", "no other node has the pool big"},
 		"a restore": {func(s *site) { note(s, volume.RestoreAnnotation, "h3/kept/1/") }, "", "shop/data is being restored"},
 	} {
 		s := newSite()

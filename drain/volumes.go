@@ -103,6 +103,8 @@ func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 			"or fail over to a copy with `rookery peers remove %s` if it is gone for good", home, home)
 	case !s.DryRun && !state.Nodes[at].Spec.Unschedulable:
 		return Stuck, fmt.Sprintf("%s is not cordoned any more: drain it again", home)
+	case s.lacksPool(pv, state.Nodes) != "":
+		return Stuck, s.lacksPool(pv, state.Nodes)
 	case user != nil:
 		return Stuck, fmt.Sprintf("pod %s uses it and stays on the node: remove the pod from there (for a DaemonSet, "+
 			"with a nodeSelector), and drain again", user.Name)
@@ -110,6 +112,18 @@ func (s Scope) judge(pv *v1.PersistentVolume, state State) (Outlook, string) {
 		return Stuck, "no other node is Ready and schedulable: uncordon, start or add one, and drain again" + s.IfAlone
 	}
 	return Leaves, ""
+}
+
+// lacksPool says that the nodes which could take over cannot get a volume for lack of its pool; "": that is not so.
+func (s Scope) lacksPool(pv *v1.PersistentVolume, nodes []v1.Node) string {
+	r := volume.RecordOf(pv, nil)
+	suits := func(n v1.Node) bool {
+		return s.takesOver(n) && (slices.Contains(r.InSync, n.Name) || volume.Takes(&n, r.Pool) && !slices.Contains(r.Refusing, n.Name))
+	}
+	if r.Pool == "" || slices.ContainsFunc(nodes, suits) || !slices.ContainsFunc(nodes, s.takesOver) {
+		return ""
+	}
+	return fmt.Sprintf("no other node has the pool %s with room for claim %s: see `rookery pools`, and drain again", r.Pool, r.Claim)
 }
 
 func (s Scope) takesOver(n v1.Node) bool {

@@ -66,6 +66,10 @@ func (w *worker) findImage(ctx context.Context, pod *v1.Pod, container, ref stri
 	usable := present && w.a.images.Allowed(ref, image.ID, logins)
 	if !present && policy != v1.PullAlways { // a copy may lack the name
 		image, usable = w.lastImage(ctx, r)
+	} else if policy != v1.PullAlways && pod.Annotations[keepImageAnnotation] == "true" {
+		if last, here := w.lastImage(ctx, r); here {
+			image, usable = last, true
+		}
 	}
 	if usable && policy != v1.PullAlways {
 		w.containerEvent(container, v1.EventTypeNormal, "Pulled", "Container image %q already present on machine and can be accessed by the pod", ref)

@@ -321,3 +321,28 @@ func TestMachineLoginDoesNotMakeAProjectsImagePublic(t *testing.T) {
 		})
 	}
 }
+
+func TestAWorkloadKeepsItsImageIfItSaysSo(t *testing.T) {
+	for keeps, images := range map[string]int{"true": 1, "false": 2} {
+		inWorld(t, func(w *world) {
+			ran := map[string]bool{}
+			for i, name := range []string{"a", "b"} {
+				if _, err := w.agent.LoadImage(context.Background(), randomImage(t, "reg.test/team/app:1", 1000<<i, nil)); err != nil {
+					t.Fatal(err)
+				}
+				w.create(strings.Replace(app(name, "IfNotPresent"), "metadata: {", `metadata: {annotations: {rookery.io/keep-image: "`+
+					keeps+`"}, ownerReferences: [{kind: ReplicaSet, name: app, controller: true}], `, 1))
+				w.expect(name, "Running ready=True web:running")
+				w.sleep(10 * time.Second)
+				pod, err := w.client.CoreV1().Pods("default").Get(context.Background(), name, metav1.GetOptions{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				ran[pod.Status.ContainerStatuses[0].ImageID] = true
+			}
+			if len(ran) != images {
+				t.Errorf("keep-image %s: its pods ran %v", keeps, ran)
+			}
+		})
+	}
+}

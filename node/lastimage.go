@@ -40,6 +40,9 @@ func (w *worker) loaded(r request) bool {
 	return r.present.ID != "" && !w.a.images.Pulled(r.present.ID)
 }
 
+// keepImageAnnotation of a pod has it start with the image that its workload last ran, also if its tag has another.
+const keepImageAnnotation = "rookery.io/keep-image"
+
 // lastImage is the local image that the pod, or else its workload, last ran, if the pod may use it. One that is named by
 // its digest can be no other.
 func (w *worker) lastImage(ctx context.Context, r request) (runtime.Image, bool) {

@@ -66,8 +66,8 @@ func (t *site) poolProblems() (all []admin.Problem) {
 		case p.Stuck != "":
 			all = append(all, admin.Problem{ID: id, Patience: catchUp, What: what + " is not cleared: " + p.Stuck,
 				Do: "it is retried automatically; if this lasts, " + admin.ReadLog(p.Peer)})
-		case p.Name != volume.DefaultPool && p.Size > 0 && p.Room < poolFull:
-			all = append(all, admin.Problem{ID: id, What: what + " has no room left: writes to its volumes and copies to it fail",
+		case p.Name != volume.DefaultPool && p.Size > 0 && min(p.Room, p.Free) < poolFull:
+			all = append(all, admin.Problem{ID: id, What: what + " is full: writes to its volumes and copies to it may fail",
 				Do: "free space on its disk, delete snapshots or kept data, or run `rookery volumes move CLAIM --pool POOL`"})
 		}
 		for _, m := range p.Moves {

@@ -143,9 +143,10 @@ type Pool struct {
 	Peer string `json:"peer"`
 	Name string `json:"name"` // "": the peer does not say which it has, and Fault is why
 	Dir  string `json:"dir,omitempty"`
-	// Size and Used are those of its disk, in bytes. Room is how many more replicated volumes may take.
+	// Size, Used and Free are those of its disk, in bytes, as df has them. Room is how many more replicated volumes may take.
 	Size int64 `json:"size"`
 	Used int64 `json:"used"`
+	Free int64 `json:"free"`
 	Room int64 `json:"room"`
 	// Data are the volumes, copies, snapshots and kept data in it: by their claims, as far as those are known.
 	Data      []string   `json:"data"`

@@ -164,6 +164,9 @@ func (p *planner) exposed(g group, r *Record, h Health) Risk {
 		do = "no other peer has room for it: free space on the disk of " + strings.Join(cramped, " or ") + ", delete files of the " +
 			"volume, snapshots or what `rookery volumes kept` lists, or add a peer with a larger disk"
 	}
+	if r.Pool != "" && len(cramped) > 0 {
+		do += ". It is in the pool " + r.Pool + ": `rookery pools` shows which peers have that, and its room"
+	}
 	if pool := p.poolless(g); pool != "" {
 		why = append(why, "too few peers have the pool "+pool+", which it or another volume of its pods is in")
 		do = "mount that pool's disk where it has failed, or add it to another peer; `rookery pools` shows which have it"

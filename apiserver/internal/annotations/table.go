@@ -77,6 +77,7 @@ func userKeys() []key {
 		label("rookery.io/version", "Service").oneOf("new", "stable").copied("Endpoints", "EndpointSlice"),
 		annotation(rebalance, "Deployment", "StatefulSet", "Pod").oneOf("on", "off"),
 		annotation("rookery.io/image-updates", "Deployment", "StatefulSet", "DaemonSet"),
+		annotation("rookery.io/keep-image", "Pod").oneOf("true", "false"),
 		annotation("rookery.io/options", "Pod"),
 		annotation("rookery.io/failover", claim, "Pod"),
 		annotation("rookery.io/max-lag", claim),

@@ -249,6 +249,7 @@ func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 		return err
 	}
 	p.Size, p.Used = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Blocks-fs.Bfree)*int64(fs.Bsize)
+	p.Free = int64(fs.Bavail) * int64(fs.Bsize)
 	p.Room, err = s.cfg.Room(d.replicatedDir())
 	return err
 }

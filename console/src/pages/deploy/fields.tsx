@@ -193,7 +193,7 @@ export function Running({ wish, set }: Fields) {
       <TextField label="Arguments" mono placeholder="those of the image" value={wish.args} onValue={set("args")}
         error={lineError(wish.args)} hint="What follows the image in docker run." />
       <CheckField label="Update it when its tag gets a new image" value={wish.follows} onValue={set("follows")}
-        hint="The registry is asked once a day. Otherwise a restart pulls nothing. If another application pulls that tag, it gets that image too: a tag with a version avoids this." />
+        hint="The registry is asked once a day. Otherwise it keeps its image until you change the tag." />
     </Section>
   );
 }

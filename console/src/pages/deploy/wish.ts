@@ -118,7 +118,7 @@ function deploymentOf(wish: Wish): Deployment["spec"] {
     selector: { matchLabels: { app: name } },
     ...(volumes.length > 0 && { strategy: { type: "Recreate" } }), // never two writers
     template: {
-      metadata: { labels: { app: name } },
+      metadata: { labels: { app: name }, annotations: { "rookery.io/keep-image": "true" } },
       spec: {
         enableServiceLinks: false, // a Service called redis would set REDIS_PORT=tcp://…, which images take for their own
         containers: [containerOf(wish)],
