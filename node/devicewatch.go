@@ -179,6 +179,7 @@ func (d *deviceWatch) volumesFollow(site *placement.Site, pod *v1.Pod, node *v1.
 		pv, err := core.PersistentVolumes().Lister().Get(claim.Spec.VolumeName)
 		shares := func(other *v1.Pod) bool { return other.UID != pod.UID && claimref.Uses(other, "", ref) }
 		return err != nil || pv.Spec.HostPath != nil || storagehelpers.CheckNodeAffinity(pv, node.Labels) != nil ||
-			volume.Kind(pv) == volume.KindReplicated && slices.ContainsFunc(site.Pods(d.a.cfg.Name), shares)
+			volume.Kind(pv) == volume.KindReplicated &&
+				(slices.ContainsFunc(site.Pods(d.a.cfg.Name), shares) || !volume.Takes(node, volume.Pool(pv)))
 	})
 }

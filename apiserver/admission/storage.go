@@ -16,8 +16,7 @@ import (
 )
 
 // storageWarningsName tells who creates a StorageClass or a CSIDriver that its claims will get no volume, and who
-// creates a claim that its size lacks the unit. It refuses nothing. A class's parameters cannot be changed later, so
-// updates are not looked at.
+// creates a claim that its size lacks the unit, or changes its pool too late. It refuses nothing.
 const storageWarningsName = "StorageWarnings"
 
 // leastSize is the size in bytes below which one without a unit is taken for a slip: a block of a file system.
@@ -32,13 +31,17 @@ type storageWarnings struct {
 
 func registerStorageWarnings(plugins *admission.Plugins, cfg Config) {
 	plugins.Register(storageWarningsName, func(io.Reader) (admission.Interface, error) {
-		return storageWarnings{admission.NewHandler(admission.Create), cfg.ClassProblem, cfg.AttributesProblem}, nil
+		return storageWarnings{admission.NewHandler(admission.Create, admission.Update), cfg.ClassProblem, cfg.AttributesProblem}, nil
 	})
 }
 
 // Validate implements admission.ValidationInterface.
 func (p storageWarnings) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
 	if isController(a.GetUserInfo()) {
+		return nil
+	}
+	if a.GetOperation() == admission.Update { // a class's parameters cannot be changed
+		warnOfPool(ctx, a)
 		return nil
 	}
 	switch o := a.GetObject().(type) {
@@ -56,6 +59,18 @@ func (p storageWarnings) Validate(ctx context.Context, a admission.Attributes, _
 		}
 	}
 	return nil
+}
+
+// poolKey is the PoolAnnotation of package volume.
+const poolKey = "rookery.io/volume-pool"
+
+func warnOfPool(ctx context.Context, a admission.Attributes) {
+	claim, is := a.GetObject().(*core.PersistentVolumeClaim)
+	if old, was := a.GetOldObject().(*core.PersistentVolumeClaim); is && was && old.Spec.VolumeName != "" &&
+		claim.Annotations[poolKey] != old.Annotations[poolKey] {
+		warning.AddWarning(ctx, "", poolKey+" counts only when a claim gets its volume. To move that, "+
+			"use a VolumeAttributesClass or `rookery volumes move --pool`")
+	}
 }
 
 // insteadOf says what to use in place of a CSI driver.

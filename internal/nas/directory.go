@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
@@ -20,20 +21,17 @@ const workTime = 2 * mountTime
 // Make makes the directory of an order, and notes in its volume whether that is the claim's own. all are the
 // cluster's PersistentVolumes. It may be repeated.
 func (m *Mounter) Make(ctx context.Context, o *Order, all []*v1.PersistentVolume) error {
-	var known []string
-	for pv, s := range neighbours(o.Volume, all) {
+	others := neighbours(o.Volume, all)
+	for pv, s := range others {
 		// The data of a retained volume is for the next claim of that name. That is what such a subDir is for.
 		retained := pv.Status.Phase == v1.VolumeReleased && !Doomed(pv)
 		if o.share.overlaps(s) && !retained {
 			return fmt.Errorf("%s still belongs to PersistentVolume %s: wait until that is gone, or delete it", s, pv.Name)
 		}
-		if s.Root().String() == o.share.Root().String() && s.Dir != "" && pv.Status.Phase == v1.VolumeBound {
-			known = append(known, s.Dir)
-		}
 	}
 	var created bool
 	err := m.within(ctx, &m.making, o.share.Root(), func(root *os.Root) (err error) {
-		if err := hasAny(root, known); err != nil {
+		if err := hasAny(root, o.share.boundDirs(others)); err != nil {
 			return err
 		}
 		created, err = o.make(root)
@@ -43,6 +41,17 @@ func (m *Mounter) Make(ctx context.Context, o *Order, all []*v1.PersistentVolume
 		o.Volume.Spec.CSI.VolumeAttributes[createdKey] = "true"
 	}
 	return err
+}
+
+// boundDirs are the directories that other claims have on the same share.
+func (s Share) boundDirs(others map[*v1.PersistentVolume]Share) (dirs []string) {
+	for pv, theirs := range others {
+		if theirs.Root().String() == s.Root().String() && theirs.Dir != "" && pv.Status.Phase == v1.VolumeBound {
+			dirs = append(dirs, theirs.Dir)
+		}
+	}
+	slices.Sort(dirs) // so that a message stays the same
+	return dirs
 }
 
 // hasAny fails if a share has none of the directories that it should have. What is made there would be hidden when
@@ -115,7 +124,8 @@ func (m *Mounter) Retire(ctx context.Context, pv *v1.PersistentVolume, all []*v1
 	case attributes[createdKey] != "true" || path.Clean(s.Dir) == ".":
 		return fmt.Sprintf("%s is kept: it was there before its claim", s), nil
 	}
-	for other, theirs := range neighbours(pv, all) {
+	others := neighbours(pv, all)
+	for other, theirs := range others {
 		if s.overlaps(theirs) {
 			return fmt.Sprintf("%s is kept: PersistentVolume %s uses it", s, other.Name), nil
 		}
@@ -127,7 +137,7 @@ func (m *Mounter) Retire(ctx context.Context, pv *v1.PersistentVolume, all []*v1
 	err = m.within(ctx, &m.retiring, s.Root(), func(root *os.Root) error {
 		if _, err := root.Lstat(s.Dir); errors.Is(err, fs.ErrNotExist) {
 			done = fmt.Sprintf("%s is not there any more", s)
-			return nil
+			return hasAny(root, s.boundDirs(others))
 		}
 		if attributes[onDeleteKey] == remove {
 			done = fmt.Sprintf("%s is deleted", s)

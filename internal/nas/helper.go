@@ -53,7 +53,8 @@ func (s Share) helper() (program, pkg string) {
 func (s Share) arguments(dir string, l login) []string {
 	// Some are for mount(8) alone. With bg, mount.nfs would report success before anything is mounted.
 	options := slices.DeleteFunc(strings.Split(strings.Join(s.Options, ","), ","), func(option string) bool {
-		return slices.Contains([]string{"", "defaults", "_netdev", "nofail", "bg"}, option) || option == "guest" && l.user != ""
+		return slices.Contains([]string{"", "defaults", "_netdev", "nofail", "bg"}, option) || strings.HasPrefix(option, "x-") ||
+			option == "guest" && l.user != ""
 	})
 	switch {
 	case s.Driver == NFS && !s.has("retry"):

@@ -120,7 +120,7 @@ func OfPod(namespace string, v *v1.CSIVolumeSource) (Share, error) {
 		return Share{}, err
 	}
 	allowed := regexp.MustCompile(`^(` +
-		`r[ow]|soft|hard|a?sync|nosuid|nodev|noexec|defaults|_netdev|nofail|guest|seal|sign|mfsymlinks|nocase|nodfs|` +
+		`x-.*|r[ow]|soft|hard|a?sync|nosuid|nodev|noexec|defaults|_netdev|nofail|guest|seal|sign|mfsymlinks|nocase|nodfs|` +
 		`ignorecase|dynperm|nohandlecache|nolease|nosharesock|nostrictsync|rwpidforward|forcemandatorylock|noblocksend|` +
 		`(no)?(brl|perm|serverino|unix|posix|acl|user_xattr|forceuid|forcegid|mapchars|mapposix|intr|atime|diratime|` +
 		`relatime|persistenthandles|resilienthandles)|` +

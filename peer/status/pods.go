@@ -3,6 +3,7 @@ package status
 import (
 	"cmp"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -183,6 +184,8 @@ func podCure(namespace, name, reason string) string {
 			"and `rookery get resourceclaims -A` which claims are allocated"
 	case strings.Contains(reason, ": device class "):
 		do = "install the DRA driver with its DeviceClass, or correct deviceClassName; `rookery get deviceclasses` lists them"
+	case regexp.MustCompile(`Insufficient \S+/`).MatchString(reason):
+		do = "check the name of the device's resource, and that its plugin runs and has a free one; `rookery describe nodes` lists them"
 	case strings.Contains(reason, "Insufficient "):
 		do = "lower the pod's resource requests, or add a machine; `rookery describe nodes` shows what is allocated"
 	case strings.Contains(reason, `" not found`):

@@ -12,6 +12,7 @@ import (
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 // Pools lists the pools of all peers.
@@ -95,6 +96,16 @@ func (t *site) underPools(problems []admin.Problem) []admin.Problem {
 	return problems
 }
 
+// failedPool names the pool in which a peer has data of a volume, if that cannot be used.
+func (t *site) failedPool(peer string, r lifecycle.Record) string {
+	for _, p := range t.inventories[peer].Pools {
+		if p.Fault != "" && slices.Contains(p.Data, cmp.Or(r.Claim, r.Name)) {
+			return p.Name
+		}
+	}
+	return ""
+}
+
 func poolID(p inventory.Pool) string { return "volumes/" + p.Peer + "/pool/" + p.Name }
 
 // misplaced are the volumes whose peer lacks their pool, and the local ones whose files are in none.
@@ -106,9 +117,8 @@ func (t *site) misplaced() (all []admin.Problem) {
 			continue
 		}
 		p := admin.Problem{ID: "volume/" + cmp.Or(r.Claim, r.Name) + "/pool", Object: claimObject(r.Claim), Patience: catchUp}
-		failed := slices.ContainsFunc(inv.Pools, func(p inventory.Pool) bool { return p.Fault != "" && slices.Contains(p.Data, r.Claim) })
 		switch data := inv.Data[r.Name]; {
-		case r.Local && r.Made && !r.Awaiting && len(inv.Pools) > 0 && !failed && !data.Files:
+		case r.Local && r.Made && !r.Awaiting && len(inv.Pools) > 0 && t.failedPool(r.Primary(), r) == "" && !data.Files:
 			p.Severity, p.Early, p.Patience = admin.Critical, admin.Hidden, 0
 			p.What = fmt.Sprintf("the local volume of claim %s has lost its files: no pool of %s has them", r.Claim, r.Primary())
 			p.Do = "if their disk still works, add it again with `rookery pools add`; " +

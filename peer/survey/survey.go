@@ -215,6 +215,8 @@ func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r 
 		case i >= 0 && !legacy()[i].At.IsZero():
 			c.At = &legacy()[i].At
 		case i >= 0:
+		case t.failedPool(peer, r) != "":
+			c.Unknown = "its pool " + t.failedPool(peer, r) + " cannot be used"
 		case known && (t.silent[peer] != nil || head.Snapshot != ""):
 			c.At = new(time.Now().Add(-lag))
 		case t.silent[peer] != nil:

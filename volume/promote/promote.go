@@ -81,7 +81,7 @@ func chooseCopies(costs inventory.Promotion, peer string) (chosen []inventory.Co
 				peer, v.Claim)
 		default:
 			return nil, fmt.Errorf("no peer that answers has a copy of %s. Bring %s or a peer with a copy back, "+
-				"look at `rookery volumes kept`, or restore the claim from a backup", v.Claim, costs.Peer)
+				"mount any disk that `rookery pools` lists as failed, look at `rookery volumes kept`, or restore the claim from a backup", v.Claim, costs.Peer)
 		}
 	}
 	return chosen, nil
