@@ -182,6 +182,7 @@ func (c *Copier) rescan(name string, s *stored) (err error) {
 	if c.away(name) != nil { // also while an action hangs on its disk: the lease of all pods must not wait for that
 		defer c.mu.Unlock()
 		delete(c.state.local, name)
+		c.state.unplugged[name] = true
 		c.state.looked[name] = look{} // it is looked at again with each plan
 		return nil
 	}
@@ -203,11 +204,11 @@ func (c *Copier) rescan(name string, s *stored) (err error) {
 
 // refresh notes what the disk has of volumes, which the caller holds.
 func (c *Copier) refresh(names ...string) error {
-	found := make([]lifecycle.Local, len(names))
+	found, away := make([]lifecycle.Local, len(names)), make([]bool, len(names))
 	for i, name := range names {
 		var err error
 		if found[i], err = c.find(name); errors.Is(err, volume.ErrPoolAway) {
-			found[i] = lifecycle.Local{}
+			found[i], away[i] = lifecycle.Local{}, true
 		} else if found[i].Pool = c.poolOf(name); err != nil {
 			c.mu.Lock()
 			defer c.mu.Unlock()
@@ -219,6 +220,13 @@ func (c *Copier) refresh(names ...string) error {
 	defer c.mu.Unlock()
 	for i, name := range names {
 		l := found[i]
+		if away[i] {
+			c.state.unplugged[name] = true
+		} else if c.state.unplugged[name] { // the disk may be an older image of itself, as at the start of the process
+			delete(c.state.unplugged, name)
+			delete(c.state.memory, name)
+			delete(c.state.local, name)
+		}
 		if _, known := c.state.local[name]; !known && len(l.Snapshots) > 0 && c.state.memory[name] == nil {
 			c.state.memory.Of(name).Began = l.Snapshots[len(l.Snapshots)-1]
 		}

@@ -19,12 +19,14 @@ type state struct {
 	planned bool               // at least once
 	synced  bool               // see [Copier.synchronize]
 
-	local   map[string]lifecycle.Local
-	looked  map[string]look // by volume
-	broken  error           // why the store cannot be opened
-	every   time.Duration   // how often it likes to take snapshots
-	memory  lifecycle.Memories
-	reports map[string]report // by peer
+	local  map[string]lifecycle.Local
+	looked map[string]look // by volume
+	// unplugged are the volumes whose pool was away when they were last looked for.
+	unplugged map[string]bool
+	broken    error         // why the store cannot be opened
+	every     time.Duration // how often it likes to take snapshots
+	memory    lifecycle.Memories
+	reports   map[string]report // by peer
 
 	lost     map[string]time.Duration // claims whose files have gone from this peer, and when that was seen
 	opening  map[string]int           // calls of Open, by volume
@@ -34,7 +36,8 @@ type state struct {
 
 func newState() state {
 	return state{
-		local: map[string]lifecycle.Local{}, looked: map[string]look{}, memory: lifecycle.Memories{}, mounts: map[string]int{},
+		local: map[string]lifecycle.Local{}, looked: map[string]look{}, unplugged: map[string]bool{},
+		memory: lifecycle.Memories{}, mounts: map[string]int{},
 		reports: map[string]report{}, opening: map[string]int{}, ending: map[string]*stored{}, lost: map[string]time.Duration{},
 	}
 }

@@ -101,7 +101,7 @@ func Name(pv *v1.PersistentVolume) string {
 
 // Home is the peer that has the files; "" if the PersistentVolume is not ours.
 func Home(pv *v1.PersistentVolume) string {
-	if Kind(pv) == KindReplicated || Name(pv) != "" && pv.Annotations[AwaitsAnnotation] != "" {
+	if Kind(pv) == KindReplicated || Name(pv) != "" && (pv.Annotations[AwaitsAnnotation] != "" || pv.Spec.NodeAffinity == nil) {
 		return pv.Annotations[HomeAnnotation]
 	}
 	if Name(pv) == "" || pv.Spec.NodeAffinity == nil || pv.Spec.NodeAffinity.Required == nil {

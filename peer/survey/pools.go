@@ -84,6 +84,20 @@ func (t *site) poolProblems() (all []admin.Problem) {
 	return all
 }
 
+// transplanted is the risk of a local volume whose disk has been moved from a dead peer to another one; else it is zero.
+func (t *site) transplanted(r lifecycle.Record) lifecycle.Risk {
+	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
+		if d := t.inventories[peer].Data[r.Name]; r.Local && !r.Ending && !t.Peers[r.Primary()].Alive && d.Files && d.Pool != "" {
+			return lifecycle.Risk{
+				What: fmt.Sprintf("is local to %s, and its files are in pool %s of %s now", r.Primary(), d.Pool, peer),
+				Do: fmt.Sprintf("to use them there, remove the peer %s and delete the claim. The files are then kept: "+
+					"`rookery volumes kept` has their ID, and `rookery volumes restore ID` creates the claim again", r.Primary()),
+			}
+		}
+	}
+	return lifecycle.Risk{}
+}
+
 // underPools makes the problems of volumes that have data in a failed pool consequences of that.
 func (t *site) underPools(problems []admin.Problem) []admin.Problem {
 	for _, pool := range t.pools() {

@@ -134,7 +134,9 @@ func (t *site) endangered() (all []admin.Problem) {
 		if claims.Staging(r.Claim) { // its operation tells of it
 			continue
 		}
-		if risk, is := risks[r.Name]; is && r.Frozen {
+		if risk := t.transplanted(r); risk.What != "" {
+			all = append(all, admin.Problem{ID: id, Object: object, What: what + " " + risk.What, Do: risk.Do})
+		} else if risk, is := risks[r.Name]; is && r.Frozen {
 			key := admin.Problem{What: risk.What, Do: risk.Do}
 			for _, holder := range append([]string{r.Primary()}, r.Copies...) {
 				if peer, member := t.Peers[holder]; member && !peer.Alive && key.Cause == "" {

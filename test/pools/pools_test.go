@@ -80,7 +80,7 @@ func TestPools(t *testing.T) {
 		run  func(site)
 	}{
 		{"add", site.add}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
-		{"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
+		{"old image", site.oldImage}, {"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
 	} {
 		if !t.Run(step.name, func(t *testing.T) { step.run(site{l, t}) }) {
 			t.Fatal(site{l, t}.sh("h3", "rookery get pods,pv,events -A -o wide; rookery pools; rookery volumes; rookery status"))
@@ -161,6 +161,23 @@ func (s site) failing() {
 	s.until("h2", "umount $D && mount -o loop $D.img $D && echo back", "back")
 	s.write("photos", "fourth")
 	s.copied("h2", "photos", "fourth")
+}
+
+// oldImage puts an older image of the primary's disk in its place, under the running daemon. What it lacks is not lost.
+func (s site) oldImage() {
+	s.until("h3", note("photos", "home"), "h1")
+	s.sh("h1", "fsfreeze -f $D; cp --sparse=always $D.img $D.old; fsfreeze -u $D")
+	s.write("photos", "newest")
+	s.copied("h2", "photos", "newest")
+	s.sh("h1", "rookery cordon h1; umount -l $D; mount -o loop $D.old $D")
+	s.until("h3", "rookery get pods -l app=photos --field-selector status.phase=Running -o wide", " h2 ")
+	if s.sh("h3", "rookery exec deploy/photos -- cat /data/file") != "newest" { // the old image has come before a failover
+		s.sh("h3", "rookery volumes restore --yes $(rookery volumes kept | grep default/photos | tail -1 | cut -d' ' -f1)")
+	}
+	s.reads("photos", "newest")
+	s.sh("h3", "rookery uncordon h1")
+	s.write("photos", "fourth")
+	s.copied("h1", "photos", "fourth")
 }
 
 func (s site) compose() {

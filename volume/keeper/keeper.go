@@ -136,6 +136,9 @@ func (k *Keeper) do(ctx context.Context, s step, pv *v1.PersistentVolume, claim 
 		if err := store.Create(ctx, name, volume.Size(pv)); err != nil {
 			return err
 		}
+		if pv.Spec.NodeAffinity == nil { // a person has said that it keeps the files that are there, and awaits none
+			volume.Filled(pv)
+		}
 		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, volume.MadeAnnotation, "true")
 	case remove:
 		if err := store.Remove(ctx, name); err != nil {

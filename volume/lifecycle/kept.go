@@ -63,6 +63,8 @@ func (p *planner) end(r *Record) {
 		kept := &Kept{Reason: Deleted, Life: about.KeepDeleted}
 		if about.Retain {
 			kept = &Kept{Reason: Retained, Life: -1}
+		} else if r.Local && l.Pool != "" && r.Primary() != p.Self { // its disk was moved here, and the claim seemed lost
+			kept = &Kept{Reason: Orphaned, Life: -1}
 		}
 		p.do(Action{Kind: Note, Volumes: []string{r.Name}, About: about, Kept: kept})
 	case r.Primary() == p.Self && (r.Local || !p.Broken):

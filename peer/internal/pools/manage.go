@@ -62,8 +62,10 @@ func (s *Set) Add(name, dir string) error {
 			case strings.HasPrefix(data, volume.ContentPrefix) && home.failure() == nil && home.has(data): // it never changes
 				x.Strays[data] = name
 			default:
-				return fmt.Errorf("%s has an old copy of %s, which this peer has in pool %s: "+
-					"use another directory, or empty this one", dir, data, home.name)
+				return fmt.Errorf("%s has data of the volume %s, which this peer also has in pool %s. Either may be the newer, so "+
+					"nothing is changed. To go on with the disk's, delete that volume's claim (`rookery volumes -A` names it), "+
+					"discard what `rookery volumes kept` then lists of it, and add the pool again; or add the disk to a peer that "+
+					"does not have that volume", dir, data, home.name)
 			}
 		}
 		return nil
