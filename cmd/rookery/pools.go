@@ -213,7 +213,7 @@ func confirmLoss(c *cobra.Command, client *admin.Client, peer, name string, yes 
 		return err
 	}
 	if len(p.Data) > 0 {
-		fmt.Fprintf(c.ErrOrStderr(), "Pool %s of %s has data of %s.\n", name, peer, cli.Printable(strings.Join(p.Data, ", ")))
+		fmt.Fprintf(c.ErrOrStderr(), "Pool %s of %s has data of %s.\n", name, peer, cli.Printable(strings.Join(slices.Compact(p.Data), ", ")))
 	}
 	return cli.Confirm(c, yes, "Local volumes in it, and all else without a copy elsewhere, will be lost to the cluster. Give it up?")
 }

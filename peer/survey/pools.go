@@ -61,7 +61,7 @@ func (t *site) poolProblems() (all []admin.Problem) {
 					"If the disk is gone for good: `rookery pools remove %s %s --force`", p.Dir, p.Name, p.Peer),
 			}
 			if len(p.Data) > 0 {
-				problem.Severity, problem.What = admin.Critical, problem.What+". It has data of "+strings.Join(p.Data, ", ")
+				problem.Severity, problem.What = admin.Critical, problem.What+". It has data of "+strings.Join(slices.Compact(slices.Clone(p.Data)), ", ")
 			}
 			all = append(all, problem)
 		case p.Stuck != "":
@@ -90,7 +90,7 @@ func (t *site) transplanted(r lifecycle.Record) lifecycle.Risk {
 		if d := t.inventories[peer].Data[r.Name]; r.Local && !r.Ending && !t.Peers[r.Primary()].Alive && d.Files && d.Pool != "" {
 			return lifecycle.Risk{
 				What: fmt.Sprintf("is local to %s, and its files are in pool %s of %s now", r.Primary(), d.Pool, peer),
-				Do: fmt.Sprintf("to use them there, remove the peer %s and delete the claim. The files are then kept: "+
+				Do: fmt.Sprintf("to use them there, delete the claim once %s is removed from the cluster. The files are then kept: "+
 					"`rookery volumes kept` has their ID, and `rookery volumes restore ID` creates the claim again", r.Primary()),
 			}
 		}

@@ -64,8 +64,8 @@ func (s *Set) Add(name, dir string) error {
 			default:
 				return fmt.Errorf("%s has data of the volume %s, which this peer also has in pool %s. Either may be the newer, so "+
 					"nothing is changed. To go on with the disk's, delete that volume's claim (`rookery volumes -A` names it), "+
-					"discard what `rookery volumes kept` then lists of it, and add the pool again; or add the disk to a peer that "+
-					"does not have that volume", dir, data, home.name)
+					"discard what `rookery volumes kept` then lists of it, add the pool again, and restore what is kept then. "+
+					"To have both, add the disk to a peer that does not have that volume", dir, data, home.name)
 			}
 		}
 		return nil
