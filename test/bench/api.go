@@ -3,15 +3,14 @@ package main
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -51,7 +50,7 @@ func measureAPI(ctx context.Context, b *bench) ([]figure, error) {
 		return fmt.Sprintf("kube-apiserver %.0f", rate)
 	}
 	return []figure{
-		{name: "api/creates", value: one.Creates, unit: "1/s", yardstick: beside(kube.Creates), budget: 1.5 * kube.Creates, atLeast: true},
+		{name: "api/creates", value: one.Creates, unit: "1/s", yardstick: beside(kube.Creates), budget: 2 * kube.Creates, atLeast: true},
 		{name: "api/gets", value: one.Gets, unit: "1/s", yardstick: beside(kube.Gets), budget: 1.5 * kube.Gets, atLeast: true},
 		{name: "api/get+update", value: one.Updates, unit: "1/s", yardstick: beside(kube.Updates)},
 		{name: "api/creates-3-peers", value: three.Creates, unit: "1/s", yardstick: "-"},
@@ -153,20 +152,26 @@ func apiClient(ctx context.Context, args []string) error {
 	return nil
 }
 
-// rate runs do by 16 clients for some seconds and returns how often a second, and how often in all.
+// rate runs do by 16 clients for five rounds. It returns how often a second in the median round, and how often in all.
 func rate(do func(n int64) error) (perSecond float64, total int64, err error) {
-	const clients, length = 16, 5 * time.Second
+	const clients, rounds, length = 16, 5, 2 * time.Second
 	var n atomic.Int64
-	var all sync.WaitGroup
-	failures := make([]error, clients)
-	began := time.Now()
-	for c := range clients {
-		all.Go(func() {
-			for time.Since(began) < length && failures[c] == nil {
-				failures[c] = do(n.Add(1) - 1)
-			}
-		})
+	var each []float64
+	for range rounds {
+		var all errgroup.Group
+		began, before := time.Now(), n.Load()
+		for range clients {
+			all.Go(func() (err error) {
+				for time.Since(began) < length && err == nil {
+					err = do(n.Add(1) - 1)
+				}
+				return err
+			})
+		}
+		if err := all.Wait(); err != nil {
+			return 0, 0, err
+		}
+		each = append(each, float64(n.Load()-before)/time.Since(began).Seconds())
 	}
-	all.Wait()
-	return float64(n.Load()) / time.Since(began).Seconds(), n.Load(), errors.Join(failures...)
+	return median(each), n.Load(), nil
 }

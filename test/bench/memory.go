@@ -26,16 +26,17 @@ const (
 	restAfterWork = 200 * time.Second
 )
 
+// statefulSet takes further fields of its spec, and of its container.
 const statefulSet = `{"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "fenced", "namespace": "hello"},
-"spec": {"replicas": 3, "podManagementPolicy": "Parallel", "selector": {"matchLabels": {"app": "fenced"}}, "template": {
+"spec": {%s"replicas": 3, "podManagementPolicy": "Parallel", "selector": {"matchLabels": {"app": "fenced"}}, "template": {
   "metadata": {"labels": {"app": "fenced"}},
-  "spec": {"containers": [{"name": "hello", "image": "localhost/hello:1", "args": ["serve"]}],
+  "spec": {"containers": [{%s"name": "hello", "image": "localhost/hello:1", "args": ["serve"]}],
     "affinity": {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [
       {"topologyKey": "kubernetes.io/hostname", "labelSelector": {"matchLabels": {"app": "fenced"}}}]}}}}}}`
 
-// measureMemory is the memory of the leader's machine with ten idle pods: on a new cluster, after the leader before
-// it has crashed, and after a busy period. BENCH_BUSY is the length of that; BENCH_PROFILES names a directory for the
-// daemon's heap profiles.
+// measureMemory is the memory of the leader's machine with ten idle pods: on a new cluster, with a Source, volumes and a
+// checkpoint, after the leader before it has crashed, and after a busy period. BENCH_BUSY is the length of that;
+// BENCH_PROFILES names a directory for the daemon's heap profiles.
 func measureMemory(ctx context.Context, b *bench) (figures []figure, err error) {
 	busy, err := time.ParseDuration(cmp.Or(os.Getenv("BENCH_BUSY"), "15m"))
 	if err != nil {
@@ -49,6 +50,7 @@ func measureMemory(ctx context.Context, b *bench) (figures []figure, err error) 
 			rest time.Duration
 		}{
 			{"new", own.applyTenEach, lab.CalmDown},
+			{"source", own.followWithVolumes, restAfterWork},
 			{"failover", own.crashLeader, restAfterWork},
 			{"busy", func(ctx context.Context) error { return own.keepBusy(ctx, busy) }, restAfterWork},
 		} {
@@ -73,7 +75,34 @@ func (b *bench) applyTenEach(ctx context.Context) error {
 	if err := errors.Join(b.applySample(ctx), b.scale(ctx, 3*samplePods)); err != nil {
 		return err
 	}
-	_, err := b.lab.Run(ctx, "h1", "sh", "-c", `echo "$0" | rookery apply -f -`, statefulSet)
+	_, err := b.lab.Run(ctx, "h1", "sh", "-c", `echo "$0" | rookery apply -f -`, fmt.Sprintf(statefulSet, "", ""))
+	return err
+}
+
+// followWithVolumes replaces the StatefulSet by one with replicated volumes. A Source applies it and updates it once,
+// which leaves a checkpoint.
+func (b *bench) followWithVolumes(ctx context.Context) error {
+	const claims = `"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": {"storageClassName": "replicated",
+  "accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "20Mi"}}}}], `
+	const container = `"volumeMounts": [{"name": "data", "mountPath": "/data"}], "env": [{"name": "VERSION", "value": "%d"}], `
+	if _, err := b.lab.Run(ctx, "h1", "rookery", "-n", "hello", "delete", "statefulset/fenced", "--cascade=foreground"); err != nil {
+		return err
+	}
+	f, err := b.follow(ctx, time.Minute)
+	if err != nil {
+		return err
+	}
+	for version := range 2 {
+		manifest := fmt.Sprintf(statefulSet, claims, fmt.Sprintf(container, version))
+		commit, err := f.repo.Push("main", map[string]string{"fenced.yaml": manifest})
+		if err := errors.Join(err, f.apply(ctx, f.source), f.reach(ctx, commit)); err != nil {
+			return err
+		}
+	}
+	taken, err := b.lab.Run(ctx, "h1", "rookery", "-n", "hello", "get", "checkpoints", "-o", "jsonpath={..takenAt}")
+	if err == nil && taken == "" {
+		err = errors.New("the update has left no checkpoint")
+	}
 	return err
 }
 

@@ -172,27 +172,29 @@ func (t *tally) add(name, unit string, of proxy, value float64) {
 
 // figures are the medians of the first proxy, beside those of the others. A ratio is the median of the rounds' ratios.
 func (t *tally) figures(all []proxy) (out []figure) {
-	middle := func(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
 	for _, f := range t.rows {
 		ours := t.values[[2]string{f.name, all[0].name}]
 		var others []string
 		var ratios []figure
 		for _, other := range all[1:] {
 			theirs := slices.Clone(t.values[[2]string{f.name, other.name}])
-			others = append(others, fmt.Sprintf("%s %.5g", other.name, middle(theirs)))
+			others = append(others, fmt.Sprintf("%s %.5g", other.name, median(theirs)))
+			if other.name == "Traefik" && strings.HasSuffix(f.name, "p99") {
+				f.budget = median(theirs)
+			}
 			if f.unit != "1/s" {
 				continue
 			}
 			for i := range theirs {
 				theirs[i] = ours[i] / theirs[i]
 			}
-			ratio := figure{name: f.name + "-to-" + strings.ToLower(other.name), value: middle(theirs), unit: "x", yardstick: other.name, atLeast: true}
+			ratio := figure{name: f.name + "-to-" + strings.ToLower(other.name), value: median(theirs), unit: "x", yardstick: other.name, atLeast: true}
 			if other.name == "Traefik" {
 				ratio.budget = proxyLead
 			}
 			ratios = append(ratios, ratio)
 		}
-		f.value, f.yardstick = middle(ours), strings.Join(others, ", ")
+		f.value, f.yardstick = median(ours), strings.Join(others, ", ")
 		out = append(append(out, f), ratios...)
 	}
 	return out

@@ -39,8 +39,24 @@ spec:
 // following is a peer that follows a repository.
 type following struct {
 	*bench
-	git  *gitserver.Server
-	repo *gitserver.Repository
+	git    *gitserver.Server
+	repo   *gitserver.Repository
+	source string // its manifest
+}
+
+// follow serves an empty repository. Its Source is not applied yet.
+func (b *bench) follow(ctx context.Context, interval time.Duration) (f following, err error) {
+	f.bench = b
+	if f.git, err = gitserver.Start(ctx, b.lab); err != nil {
+		return f, err
+	}
+	if f.repo, err = f.git.Create(syncName); err != nil {
+		return f, err
+	}
+	f.source, err = f.git.Source(syncName, delivery.Spec{
+		Origin: delivery.Origin{Git: &delivery.Git{URL: f.repo.HTTPS}}, Interval: metav1.Duration{Duration: interval},
+	})
+	return f, err
 }
 
 // measureSync is what following a Git repository costs one peer with an audit log, and how soon a push starts a pod.
@@ -49,11 +65,8 @@ func measureSync(ctx context.Context, b *bench) (figures []figure, err error) {
 		if err := l.Form(ctx, []string{"--audit-log", filepath.Join(l.HostDir("h1"), "audit.log")}, b.say, true); err != nil {
 			return err
 		}
-		f := following{bench: &bench{bin: b.bin, lab: l, say: b.say}}
-		if f.git, err = gitserver.Start(ctx, l); err != nil {
-			return err
-		}
-		if f.repo, err = f.git.Create(syncName); err != nil {
+		f, err := (&bench{bin: b.bin, lab: l, say: b.say}).follow(ctx, syncInterval)
+		if err != nil {
 			return err
 		}
 		if figures, err = f.atRest(ctx); err != nil {
@@ -84,13 +97,7 @@ func (f following) apply(ctx context.Context, manifest string, flags ...string) 
 // atRest compares a peer that follows the Deployment with one to which it was applied by hand.
 func (f following) atRest(ctx context.Context) ([]figure, error) {
 	first := fmt.Sprintf(syncManifest, 0)
-	source, err := f.git.Source(syncName, delivery.Spec{
-		Origin: delivery.Origin{Git: &delivery.Git{URL: f.repo.HTTPS}}, Interval: metav1.Duration{Duration: syncInterval},
-	})
-	if err != nil {
-		return nil, err
-	}
-	allButTheSource := source[:strings.LastIndex(source, "---")]
+	allButTheSource := f.source[:strings.LastIndex(f.source, "---")]
 	if err := errors.Join(f.apply(ctx, allButTheSource), f.apply(ctx, first, "--server-side", "-n", syncName)); err != nil {
 		return nil, err
 	}
@@ -99,7 +106,7 @@ func (f following) atRest(ctx context.Context) ([]figure, error) {
 		return nil, err
 	}
 	commit, err := f.repo.Push("main", map[string]string{"web.yaml": first})
-	if err := errors.Join(err, f.apply(ctx, source), f.reach(ctx, commit)); err != nil {
+	if err := errors.Join(err, f.apply(ctx, f.source), f.reach(ctx, commit)); err != nil {
 		return nil, err
 	}
 	after, err := f.anonymous(ctx)
