@@ -27,6 +27,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/allocation"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/customresources"
+	"github.com/rundigitalplatform/rookery/apiserver/internal/fanout"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/links"
 	"github.com/rundigitalplatform/rookery/apiserver/signin"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
@@ -92,7 +93,7 @@ func New(cfg Config) (*Server, error) {
 		return nil, fmt.Errorf("build the api's own client: %w", err)
 	}
 	s.client = client
-	s.factory = informers.NewSharedInformerFactory(client, 0)
+	s.factory = &fanout.Factory{SharedInformerFactory: informers.NewSharedInformerFactory(client, 0)}
 	if err := s.build(); err != nil {
 		return nil, err
 	}

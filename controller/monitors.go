@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/util/wait"
@@ -32,6 +33,15 @@ type lazyInformer struct {
 	cache.SharedIndexInformer
 	env  *env
 	kind schema.GroupResource
+
+	collector cache.ResourceEventHandler
+}
+
+// AddEventHandlerWithResyncPeriod is called once, before Run, by the collector, which uses neither result. The handler is
+// registered with the first object: that allocates its buffer.
+func (i *lazyInformer) AddEventHandlerWithResyncPeriod(h cache.ResourceEventHandler, _ time.Duration) (cache.ResourceEventHandlerRegistration, error) {
+	i.collector = h
+	return i, nil
 }
 
 func (i *lazyInformer) Informer() cache.SharedIndexInformer { return i }
@@ -47,6 +57,10 @@ func (i *lazyInformer) RunWithContext(ctx context.Context) {
 	}
 	if err != nil {
 		i.env.logger.Warn("a kind is watched that may have no objects", "kind", i.kind, "err", err)
+	}
+	if _, err := i.AddEventHandler(i.collector); err != nil {
+		i.env.logger.Error("the garbage of a kind is not collected", "kind", i.kind, "err", err)
+		return
 	}
 	i.SharedIndexInformer.RunWithContext(ctx)
 }
