@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/metadata"
 	"k8s.io/client-go/util/flowcontrol"
 	"k8s.io/klog/v2"
 	"k8s.io/kubernetes/pkg/controller/certificates/rootcacertpublisher"
@@ -15,7 +13,6 @@ import (
 	"k8s.io/kubernetes/pkg/controller/daemon"
 	"k8s.io/kubernetes/pkg/controller/endpointslice"
 	"k8s.io/kubernetes/pkg/controller/job"
-	"k8s.io/kubernetes/pkg/controller/namespace"
 	"k8s.io/kubernetes/pkg/controller/replicaset"
 	"k8s.io/kubernetes/pkg/controller/replication"
 	"k8s.io/kubernetes/pkg/controller/serviceaccount"
@@ -32,8 +29,6 @@ const (
 	// endpointBatch gathers the changes of a Service's pods into one write. Traffic
 	// leaves dead peers by gossip, so this delays only additions.
 	endpointBatch = 50 * time.Millisecond
-	// namespaceResync is upstream's default.
-	namespaceResync = 5 * time.Minute
 )
 
 // stock are Kubernetes' own controllers. Each is made as
@@ -120,18 +115,6 @@ func runTTLAfterFinished(ctx context.Context, e *env) error {
 func runEndpointSlice(ctx context.Context, e *env) error {
 	c := endpointslice.NewController(ctx, e.Core().V1().Pods(), e.Core().V1().Services(), e.Core().V1().Nodes(), e.Discovery().V1().EndpointSlices(),
 		endpointsPerSlice, seenSlices{e.client, e.Discovery().V1().EndpointSlices().Lister()}, endpointBatch)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
-}
-
-func runNamespace(ctx context.Context, e *env) error {
-	objects, err := metadata.NewForConfig(e.config)
-	if err != nil {
-		return fmt.Errorf("make metadata client: %w", err)
-	}
-	c := namespace.NewNamespaceController(ctx, e.client, objects, e.client.Discovery().ServerPreferredNamespacedResources,
-		e.Core().V1().Namespaces(), namespaceResync, corev1.FinalizerKubernetes)
 	e.Start(ctx.Done())
 	c.Run(ctx, workers)
 	return nil
