@@ -44,14 +44,14 @@ func newUpdates(e *env) updates {
 	return updates{e.Apps().V1().Deployments().Lister(), e.Apps().V1().ReplicaSets().Lister(), e.Core().V1().PersistentVolumeClaims().Lister()}
 }
 
-// way is how a Deployment is updated. The error is why not as its annotations say; then it is a rolling update.
+// way is how a Deployment is updated. The error is why not as its annotations say; then it follows its spec.strategy.
 func (u updates) way(d *appsv1.Deployment) (rollout.Way, error) {
 	w, err := rollout.ParseWay(d.Annotations)
-	if err == nil && len(w.Steps) > 0 {
-		err = rollout.Possible(d, func(claim string) bool { return u.oneWriter(d.Namespace, claim) })
+	if err != nil || len(w.Steps) == 0 {
+		return w, err
 	}
-	if err != nil {
-		return rollout.Way{}, err
+	if err := rollout.Possible(d, func(claim string) bool { return u.oneWriter(d.Namespace, claim) }); err != nil {
+		return rollout.Way{Undo: w.Undo}, err
 	}
 	return w, nil
 }
@@ -76,7 +76,7 @@ func (u updates) of(d *appsv1.Deployment) ([]*appsv1.ReplicaSet, error) {
 
 // state is what the functions of package rollout need to know beside the Deployment.
 func (u updates) state(d *appsv1.Deployment) ([]*appsv1.ReplicaSet, rollout.Way, error) {
-	way, _ := u.way(d) // runUpdates tells the error; then it is a rolling update
+	way, _ := u.way(d) // runUpdates tells the error
 	sets, err := u.of(d)
 	return sets, way, err
 }

@@ -145,6 +145,16 @@ func TestUpdates(t *testing.T) {
 		c.release("web", "8", "", `"rookery.io/update":"canary 5%, ","rookery.io/undo":null`)
 		c.becomes("a rolling update, and an event", func(v map[string]version) bool { return v["8"].ready == 4 && c.told("UpdateNotPossible") })
 	})
+	t.Run("not possible, and undone", func(t *testing.T) {
+		c.t = t
+		recreate := []byte(`{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}`)
+		if _, err := c.admin.AppsV1().Deployments("default").Patch(t.Context(), "web", types.MergePatchType, recreate, metav1.PatchOptions{}); err != nil {
+			t.Fatal(err)
+		}
+		c.release("web", "9", "CrashLoopBackOff", `"rookery.io/update":"canary 5%","rookery.io/undo":"auto"`)
+		c.says("web", corev1.ConditionFalse, "has crashed 3 times")
+		c.becomes("the old version is back", func(v map[string]version) bool { return v["8"].ready == 4 && v["9"].pods == 0 })
+	})
 }
 
 // says waits until the condition Progressing has these words.

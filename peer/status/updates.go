@@ -14,7 +14,7 @@ func (c comparison) strategies() (all []admin.Problem) {
 	for _, d := range c.Deployments {
 		if _, err := rollout.ParseWay(d.Annotations); err != nil && d.DeletionTimestamp == nil {
 			all = append(all, c.about("Deployment", d, admin.Problem{
-				ID: "update", What: reasoned("gets rolling updates only", err.Error()),
+				ID: "update", What: reasoned("is updated by its spec.strategy only", err.Error()),
 				Do: "correct the annotation: " + command("edit deployment", d),
 			}))
 		}
