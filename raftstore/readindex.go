@@ -19,6 +19,7 @@ type reads struct {
 	wg      sync.WaitGroup
 	// confirming is [Config.Confirming].
 	confirming func(term uint64)
+	asking     sync.Map // by raft.ServerID, a channel with an element for each question under way
 
 	mu      sync.Mutex
 	next    *readRound
@@ -79,13 +80,32 @@ func (r *reads) verify() (uint64, error) {
 	}
 	r.confirming(lead.term) // this peer counts, too
 	index := rf.CommitIndex()
+	round, over := context.WithCancel(lead.ctx)
+	defer over()
 	confirmed := majority(rf.GetConfiguration().Configuration(), r.self, lead.ctx.Done(), func(to raft.Server, answers chan<- bool) {
-		r.wg.Go(func() { answers <- r.follows(to, lead.term) })
+		r.wg.Go(func() { answers <- r.ask(round, to, lead.term) })
 	})
 	if !confirmed || rf.CurrentTerm() != lead.term {
 		return 0, errNotProposed
 	}
 	return index, nil
+}
+
+// maxQuestions is how many one server is asked at a time. A round does not wait for the minority, so without a bound each
+// would open another connection to a slow or lost server. With two, one that hangs does not delay the next round.
+const maxQuestions = 2
+
+// ask is follows within that bound. It returns false if the round is over before its turn.
+func (r *reads) ask(round context.Context, to raft.Server, term uint64) bool {
+	known, _ := r.asking.LoadOrStore(to.ID, make(chan struct{}, maxQuestions))
+	slots := known.(chan struct{})
+	select {
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
+		return r.follows(to, term)
+	case <-round.Done():
+		return false
+	}
 }
 
 // majority tells whether more than half of the voters, self among them, answer yes. ask must not block, and sends one

@@ -1,8 +1,11 @@
 package raftstore
 
 import (
+	"context"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hashicorp/raft"
 )
@@ -68,4 +71,28 @@ func TestBound(t *testing.T) {
 			t.Errorf("%s: %d entries, committed to %d; want %d, %d", tt.name, len(args.Entries), args.LeaderCommitIndex, tt.entries, tt.confirms)
 		}
 	}
+}
+
+func TestASilentServerIsNotAskedByEveryRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var asked atomic.Int32
+		answer := make(chan bool)
+		r := &reads{follows: func(to raft.Server, _ uint64) bool { return to.ID == "quick" || asked.Add(1) > maxQuestions || <-answer }}
+		for range 100 {
+			round, over := context.WithCancel(t.Context())
+			go r.ask(round, raft.Server{ID: "silent"}, 1)
+			if synctest.Wait(); !r.ask(round, raft.Server{ID: "quick"}, 1) {
+				t.Error("the other server is not asked")
+			}
+			over()
+		}
+		// A round that needs it asks anew: an answer to an earlier question proves nothing.
+		last := make(chan bool)
+		go func() { last <- r.ask(t.Context(), raft.Server{ID: "silent"}, 1) }()
+		synctest.Wait()
+		close(answer)
+		if follows := <-last; !follows || asked.Load() != maxQuestions+1 {
+			t.Errorf("follows: %v, after %d questions", follows, asked.Load())
+		}
+	})
 }

@@ -26,7 +26,7 @@ var _ raft.StreamLayer = (*streamLayer)(nil)
 func newRaftTransport(cfg *Config, rf func() *raft.Raft, refusal func(any) error, stalled func() bool) raftTransport {
 	t := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:  &streamLayer{Listener: cfg.Transport.Listener(ProtocolRaft), name: cfg.Name, transport: cfg.Transport},
-		MaxPool: 4, // one each for heartbeats, entries, readers and the nudger
+		MaxPool: 3 + maxQuestions, // and one each for heartbeats, entries and the nudger
 		// No pipeline: it sends one request for each write, or each CommitTimeout, however far a follower is behind.
 		MaxRPCsInFlight: 1,
 		Timeout:         rpcTimeout,
