@@ -2,79 +2,63 @@ package memory
 
 import (
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
 const (
-	// leastPercent and mostPercent bound GOGC; the latter is Go's default.
-	leastPercent, mostPercent = 25, 100
-	// affordable is the share of a core that the collector may take to keep the heap below what Go's default allows.
-	affordable = 0.1
-	// mostCredit is how much of that can be saved up, in seconds: enough for a start, or for becoming the leader. Most of
-	// what stays for good is allocated then.
-	mostCredit = 1.0
+	// leastPercent and mostPercent bound GOGC. At the former the collector takes up to a third of the daemon's time.
+	leastPercent, mostPercent = 25, 200
+	// lightLoad and heavyLoad are the shares of a core between which GOGC rises from the one to the other.
+	lightLoad, heavyLoad = 0.3, 0.7
+	// credit is the processor time that load may take before it counts: enough for a start, or for becoming the leader.
+	// Most of what stays for good is allocated then.
+	credit = 4 * time.Second
 )
 
-// pacer keeps GOGC as low as is affordable, on a slow machine as on a fast one. Headroom costs more than itself: what
-// outlives some work is scattered over all of it, and a page with one live object cannot be given back.
+// pacer keeps GOGC low unless the daemon is under lasting load, on a slow machine as on a fast one. Headroom costs more
+// than itself: what outlives some work is scattered over all of it, and a page with one live object cannot be given back.
 type pacer struct {
-	percent int     // 0: not set yet
-	debt    float64 // processor time of the collector beyond what is affordable, in seconds
-	last    times   // as of the last collection
+	percent int           // 0: not set yet
+	loaded  time.Duration // processor time of the cycles above lightLoad, since work was last over
+	last    times         // as of the last collection
 }
 
 // adjust is called after each collection.
 func (p *pacer) adjust() {
 	now, was := readTimes(), p.percent
 	if now.forced != p.last.forced { // it was Tidy's: work is over
-		p.percent, p.debt = leastPercent, 0
+		p.percent, p.loaded = leastPercent, 0
 	} else {
-		p.charge(now.collectingSince(p.last), max(now.wall.Sub(p.last.wall), time.Millisecond).Seconds())
+		p.charge(now.cpu-p.last.cpu, max(now.wall.Sub(p.last.wall), time.Millisecond))
 	}
 	if p.last = now; p.percent != was {
 		debug.SetGCPercent(p.percent)
 	}
 }
 
-// charge sets the percent after a cycle of so many seconds, of which the collector has spent some.
-func (p *pacer) charge(spent, elapsed float64) {
-	p.debt = min(max(p.debt+spent-affordable*elapsed, 0), 2*mostCredit)
-	if p.debt < mostCredit {
-		p.percent = leastPercent
+// charge sets the percent after a cycle in which the process has used so much processor time.
+func (p *pacer) charge(used, elapsed time.Duration) {
+	p.percent = leastPercent
+	load := used.Seconds() / elapsed.Seconds()
+	if load <= lightLoad {
 		return
 	}
-	// The collector's work is inversely proportional to GOGC.
-	p.percent = int(min(max(float64(p.percent)*spent/elapsed/affordable, leastPercent), mostPercent))
+	if p.loaded += used; p.loaded > credit {
+		p.percent += int((mostPercent - leastPercent) * min((load-lightLoad)/(heavyLoad-lightLoad), 1))
+	}
 }
 
-// times are counters of this process; the floats are seconds.
+// times are counters of this process.
 type times struct {
-	wall          time.Time
-	cpu           float64 // by the kernel
-	collect, user float64 // by the runtime, which also counts while a thread waits for a processor
-	forced        uint64  // collections that were asked for
+	wall   time.Time
+	cpu    time.Duration // by the kernel: the runtime also counts while a thread waits for a processor
+	forced uint64        // collections that were asked for
 }
 
 func readTimes() times {
-	s := []metrics.Sample{{Name: "/cpu/classes/gc/total:cpu-seconds"}, {Name: "/cpu/classes/user:cpu-seconds"}}
-	metrics.Read(s)
-	t := times{wall: time.Now(), collect: s[0].Value.Float64(), user: s[1].Value.Float64()}
-	t.forced, t.cpu = read("/gc/cycles/forced:gc-cycles"), t.collect+t.user
 	var cpu unix.Timespec
-	if unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &cpu) == nil { // else the runtime's estimate has to do
-		t.cpu = time.Duration(cpu.Nano()).Seconds()
-	}
-	return t
-}
-
-// collectingSince is the collector's part of the processor time.
-func (t times) collectingSince(before times) float64 {
-	collect := t.collect - before.collect
-	if collect <= 0 {
-		return 0
-	}
-	return (t.cpu - before.cpu) * collect / (collect + max(t.user-before.user, 0))
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &cpu) // every Linux has this clock
+	return times{time.Now(), time.Duration(cpu.Nano()), read("/gc/cycles/forced:gc-cycles")}
 }
