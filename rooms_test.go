@@ -68,7 +68,6 @@ var annexes = map[string][]string{
 	"backup/save":        {"blobstore", "keyring", "volume"},                                    // stores the files of volumes, and checks the keys
 	"backup/schedule":    {"blobstore", "raftstore"},                                            // where backups go; the record of how that went
 	"backup/take":        {"cluster", "keyring", "volume"},                                      // identity, keys and volumes are in a backup
-	"checkpoint/undo":    {"delivery"},                                                          // a Source applies its revision again
 	"delivery/supervise": {"raftstore"},                                                         // reads Sources without an informer
 	"fence/lease":        {"cluster", "raftstore", "runtime", "volume"},                         // who leads; which pods need a lease
 	"keyring/exchange":   {"cluster"},                                                           // which peers may have the keys

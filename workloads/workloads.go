@@ -14,6 +14,9 @@ import (
 // object. Whoever writes templates leaves it as it is.
 const ImageDigestsAnnotation = "rookery.io/image-digests"
 
+// SourceLabel names the Source that applies a workload.
+const SourceLabel = "delivery.rookery.io/source"
+
 // Of is the kind and name of a pod's Deployment, else of its controller, else "Pod" and its own name. A Deployment
 // shows in the name of its ReplicaSet, which ends in the pod's template hash. Whether a Job is a CronJob's does not
 // show in the pod, and is left to the caller.

@@ -12,10 +12,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/health"
 	"github.com/rundigitalplatform/rookery/rollout/reload"
+	"github.com/rundigitalplatform/rookery/workloads"
 )
 
 // Preview says what an undo to a Checkpoint does, or fails if the old version could not run afterwards.
@@ -94,7 +94,7 @@ func managers(workload metav1.Object) (notes []string) {
 	if release := workload.GetAnnotations()["meta.helm.sh/release-name"]; release != "" {
 		notes = append(notes, fmt.Sprintf("the rest of the Helm release stays: run `helm rollback %s` afterwards", release))
 	}
-	if source := workload.GetLabels()[delivery.SourceLabel]; source != "" {
+	if source := workload.GetLabels()[workloads.SourceLabel]; source != "" {
 		notes = append(notes, "the Source "+source+" applies its own revision again, unless it is on hold or deleted")
 	} else if workload.GetAnnotations()[composeServices] != "" {
 		notes = append(notes, "the Compose file stays as it is, and brings the new version again when it is applied")
