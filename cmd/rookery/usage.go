@@ -26,7 +26,7 @@ func usageCommand() *cobra.Command {
 		ValidArgs: []string{admin.UsageOfNodes, admin.UsageOfWorkloads, admin.UsageOfVolumes},
 		Long: `Shows what nodes, workloads and claims use now, and their mean, peak and course over the last day.
 A workload is the sum of its pods on all peers. Each peer takes a sample a minute and keeps them in
-memory: a daemon that restarts begins anew.`,
+memory. One other peer mirrors them: they are lost if both daemons restart.`,
 		Example: "  rookery usage\n  rookery usage workloads -n shop --since 6h",
 	}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
