@@ -64,8 +64,12 @@ bin/.inputs/%: always | deps-go
 
 PACKED  := $(foreach p,kubectl delivery witness trial guard wireguard internal/dockersocket internal/filetools internal/mount internal/passkey,cmd/rookery/$p/$(notdir $p).zst)
 
+# The same for the version: a commit or a tag changes it, and none of those files.
+bin/.version: always
+	@mkdir -p $(@D) && cmp -s - $@ <<<'$(VERSION)' || echo '$(VERSION)' >$@
+
 bin/.inputs/cmd/rookery: $(PACKED) console/dist/index.html.gz
-bin/rookery: bin/.inputs/cmd/rookery
+bin/rookery: bin/.inputs/cmd/rookery bin/.version
 	$(GO) build -ldflags '$(STAMP)' -o $@ ./cmd/rookery
 	ln -sf rookery bin/kubectl
 
