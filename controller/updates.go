@@ -139,7 +139,8 @@ func (u *updater) update(ctx context.Context, d *appsv1.Deployment, now time.Tim
 		delete(u.told, key)
 	} else if u.told[key] != wrong.Error() {
 		u.told[key] = wrong.Error()
-		u.events.Eventf(d, corev1.EventTypeWarning, "UpdateNotPossible", "Using a rolling update instead: %v", wrong)
+		u.events.Eventf(d, corev1.EventTypeWarning, "UpdateNotPossible", "Using the strategy %s instead: %v",
+			d.Spec.Strategy.Type, wrong)
 	}
 	sets, err := u.of(d)
 	if err != nil {
