@@ -45,12 +45,13 @@ GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
 
 NFPM       := github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
 ARCHS      ?= amd64 arm64 arm
+PACKAGES   := bin/packages
 FOR        ?= 10m
 KILLS      ?= 200
 # Where make check learns of vulnerabilities. Empty: there is no way there.
 VULNDB     ?= https://vuln.go.dev
 
-.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test console-test system-test soak kills month check bench fuzz packages npm clean
+.PHONY: build up down deps deps-test deps-soak deps-go test in-process unit race unit-race lab-test console-test system-test soak kills month check bench fuzz packages release npm clean
 
 build: deps-go bin/rookery bin/lab bin/hello.tar bin/busybox.tar
 
@@ -365,7 +366,19 @@ bench: build
 
 # Packages for Debian and its kin, for RPM systems, and plain archives, in bin/packages. ARCHS=amd64 makes those of one only.
 packages: deps-go bin/nfpm bin/rookery bin/lab
-	for arch in $(ARCHS); do GOGC=300 configs/packages/build.sh $$arch '$(VERSION)' '$(STAMP)' || exit 1; done
+	for arch in $(ARCHS); do GOGC=300 configs/packages/build.sh $$arch '$(VERSION)' '$(STAMP)' $(PACKAGES) || exit 1; done
+
+# The same of a clean commit, in bin/release, with checksums that KEY signs. The key is tried before the long build.
+release: deps-go
+	@[ -f "$$KEY" ] || { echo 'give the secret key: make release KEY=/path/to/key (`minisign -G` makes one)' >&2; exit 1; }
+	@changes=$$(git status --porcelain --untracked-files=normal) && [ -z "$$changes" ] || \
+	  { printf '%s\n' 'a release is made of a commit: commit or remove these changes' "$$changes" >&2; exit 1; }
+	@[ "$$(go env GOVERSION)" = go$(GO_VERSION) ] || { echo 'a release needs Go $(GO_VERSION): set GOTOOLCHAIN=go$(GO_VERSION)' >&2; exit 1; }
+	minisign -S -s "$$KEY" -m /dev/null -x /dev/null
+	rm -rf bin/release
+	$(MAKE) packages PACKAGES=bin/release
+	cd bin/release && sha256sum rookery* | LC_ALL=C sort -k2 >SHA256SUMS
+	minisign -S -s "$$KEY" -m bin/release/SHA256SUMS -t 'rookery $(VERSION)'
 
 bin/nfpm:
 	GOBIN=$(CURDIR)/bin go install $(NFPM)

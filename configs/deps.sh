@@ -7,7 +7,7 @@ set -euo pipefail
 version=$1
 export PATH=$PATH:/usr/local/go/bin
 
-packages=(podman runc conmon catatonit nftables btrfs-progs iproute2 busybox-static dnsutils zstd gcc libc6-dev make git gnupg openssh-client ca-certificates curl procps util-linux dbus-daemon)
+packages=(podman runc conmon catatonit nftables btrfs-progs iproute2 busybox-static dnsutils zstd jq gcc libc6-dev make git gnupg openssh-client ca-certificates curl procps util-linux dbus-daemon)
 installed() { dpkg-query -W -f '${db:Status-Abbrev}' "$1" 2>/dev/null | grep -q '^ii'; }
 missing=()
 for p in "${packages[@]}"; do

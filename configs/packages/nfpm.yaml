@@ -15,10 +15,7 @@ contents:
   - {src: "${STAGE}/rookery.service", dst: /usr/lib/systemd/system/rookery.service, expand: true, file_info: {mode: 0644}}
   - {src: configs/podman-log.conf, dst: /usr/lib/systemd/system/podman.service.d/10-rookery.conf, file_info: {mode: 0644}}
   - {src: configs/rookery.yaml, dst: /etc/rookery/config.yaml, type: "config|noreplace", file_info: {mode: 0600}}
-  - {src: configs/samples/hello.yaml, dst: /usr/share/doc/rookery/hello.yaml, file_info: {mode: 0644}}
-  - {src: "${STAGE}/hello.tar.gz", dst: /usr/share/doc/rookery/hello.tar.gz, expand: true, file_info: {mode: 0644}}
-  - {src: LICENSE, dst: /usr/share/doc/rookery/LICENSE, file_info: {mode: 0644}}
-  - {src: CHANGELOG.md, dst: /usr/share/doc/rookery/CHANGELOG.md, file_info: {mode: 0644}}
+  - {src: "${STAGE}/doc/", dst: /usr/share/doc/rookery/, type: tree, expand: true}
   - {src: "${STAGE}/man/", dst: /usr/share/man/man8/, type: tree, expand: true}
   - {src: "${STAGE}/completion.bash", dst: /usr/share/bash-completion/completions/rookery, expand: true, file_info: {mode: 0644}}
   - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_rookery, expand: true, file_info: {mode: 0644}, packager: deb}
@@ -28,6 +25,8 @@ scripts:
   postinstall: configs/packages/postinstall.sh
   preremove: configs/packages/preremove.sh
   postremove: configs/packages/postremove.sh
+rpm:
+  buildhost: localhost # the default differs between machines
 overrides:
   deb:
     depends: [podman, "runc | crun", conmon, catatonit, nftables, iproute2]
