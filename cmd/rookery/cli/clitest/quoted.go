@@ -27,11 +27,21 @@ var (
 // placeholder stands for what is filled into a message at run time.
 const placeholder = "X"
 
-// Quoted calls check with the arguments of every `rookery …` in a string of the Go source below dir, tests aside.
+// Quoted calls check with the arguments of every `rookery …` in a string of the Go source below dir, tests aside, and
+// with every verb and flag of earlier releases. dir is the top of the checkout.
 func Quoted(t *testing.T, dir string, check func(args []string) error) {
 	t.Helper()
+	released, err := os.ReadFile(filepath.Join(dir, "test/release/testdata/verbs.txt"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(released)) {
+		if err := check(strings.Fields(line)); err != nil {
+			t.Errorf("%v, which a release had", err)
+		}
+	}
 	count := 0
-	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
