@@ -24,13 +24,20 @@ const (
 )
 
 // TestUpdateFromLastRelease updates one peer after the other, under requests, API writes and writes to replicated
-// volumes. The volumes move to a peer of the earlier program while versions are mixed.
+// volumes. The volumes move to a peer of the earlier program while versions are mixed. The long form has [applications] too.
 func TestUpdateFromLastRelease(t *testing.T) {
 	c := earlierCluster(t, build(t, last))
 	settle(t, c)
 	before := inventory(t, c.On(t, "h1"))
+	var apps *applications
+	if !testing.Short() {
+		apps = deploy(t, c)
+	}
 	busy := openAccount(t, c, "busy")
 	order := append(followers(t, c), c.Leader(t))
+	if apps != nil { // the leader second, so that either program may lead peers of the other
+		order[1], order[2] = order[2], order[1]
+	}
 	busy.move(t, order[1])
 	for i, name := range order {
 		update(t, c, name, "")
@@ -38,6 +45,12 @@ func TestUpdateFromLastRelease(t *testing.T) {
 		if i == 1 {
 			busy.move(t, order[2])
 		}
+		if apps != nil && i < 2 {
+			apps.update(t, order[2*i]) // by today's command, then by the earlier one
+		}
+	}
+	if apps != nil {
+		apps.restore(t)
 	}
 	busy.copied(t)
 	busy.stop(t)
