@@ -114,8 +114,9 @@ func (c *cluster) quota(t *testing.T) {
 		_, err := c.admin.CoreV1().ConfigMaps("small").Create(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}}, metav1.CreateOptions{})
 		return err
 	}
-	must(t, create("a"))
-	must(t, create("b"))
+	for _, name := range []string{"a", "b"} { // admission gives up if the controller writes the quota meanwhile, as upstream
+		c.eventually("within the quota is admitted", func() bool { return create(name) == nil })
+	}
 	// The controller's first count may be of a moment ago, as upstream: what it let through is taken back.
 	c.eventually("above the quota is refused", func() bool {
 		err := create("c")
