@@ -11,7 +11,7 @@ const (
 	// leastPercent and mostPercent bound GOGC. At the former the collector takes up to a third of the daemon's time.
 	leastPercent, mostPercent = 25, 200
 	// lightLoad and heavyLoad are the shares of a core between which GOGC rises from the one to the other.
-	lightLoad, heavyLoad = 0.3, 0.7
+	lightLoad, heavyLoad = 0.5, 0.7
 	// credit is the processor time that load may take before it counts: enough for a start, or for becoming the leader.
 	// Most of what stays for good is allocated then.
 	credit = 4 * time.Second

@@ -20,7 +20,7 @@ func TestHeadroomFollowsTheLoad(t *testing.T) {
 		{"light work", 1000, 100, 500, 25},
 		{"a short burst", 5, 150, 150, 25},
 		{"it goes on", 5, 150, 150, 200},
-		{"it abates", 1, 500, 1000, 112},
+		{"it abates", 1, 600, 1000, 112},
 		{"a pause", 1, 500, 6000, 25},
 		{"it is back", 1, 150, 150, 200},
 	} {
