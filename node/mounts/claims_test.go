@@ -2,6 +2,7 @@ package mounts
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -132,4 +133,17 @@ func TestFSGroupOfVolume(t *testing.T) {
 		t.Fatal(err)
 	}
 	expect(file, 2000, 0o660)
+
+	events, err := syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer syscall.Close(events)
+	_, err = syscall.InotifyAddWatch(events, filepath.Dir(file), syscall.IN_ATTRIB)
+	if err := errors.Join(err, giveTo(dir, 2000, nil)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := syscall.Read(events, make([]byte, 4096)); !errors.Is(err, syscall.EAGAIN) {
+		t.Errorf("files that were the group's already were changed: %v", err)
+	}
 }

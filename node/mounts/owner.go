@@ -42,9 +42,6 @@ func giveTo(path string, gid int, policy *v1.PodFSGroupChangePolicy) error {
 }
 
 func give(root *os.Root, name string, entry fs.DirEntry, gid int) error {
-	if err := root.Lchown(name, -1, gid); err != nil || entry.Type()&fs.ModeSymlink != 0 {
-		return err
-	}
 	info, err := entry.Info()
 	if err != nil {
 		return err
@@ -52,6 +49,13 @@ func give(root *os.Root, name string, entry fs.DirEntry, gid int) error {
 	more := fs.FileMode(groupFile)
 	if info.IsDir() {
 		more = groupDir
+	}
+	// A change to the same values would still have the file in the volume's next copy, and read for its next backup.
+	if int(info.Sys().(*syscall.Stat_t).Gid) == gid && info.Mode()&more == more {
+		return nil
+	}
+	if err := root.Lchown(name, -1, gid); err != nil || entry.Type()&fs.ModeSymlink != 0 {
+		return err
 	}
 	return root.Chmod(name, info.Mode()|more)
 }
