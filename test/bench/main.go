@@ -71,6 +71,8 @@ func groups() []group {
 		{"compose", measureCompose, false},
 		{"backup", measureBackup, false},
 		{"move", measureMove, false},
+		{"bigvolume", measureBigVolume, false},
+		{"pgbench", measurePgbench, false},
 		{"mount", measureMount, false},
 		{"sync", measureSync, false},
 		{"console", measureConsole, false},
@@ -98,6 +100,7 @@ type bench struct {
 
 	backupGB int // of the volume that is saved
 	moveMB   int // of the volume that is moved
+	bigMB    int // of the larger volume in bigvolume
 }
 
 // inLab gives use a lab of its own.
@@ -124,9 +127,11 @@ func run(ctx context.Context, args []string) error {
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
 	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, "+
 		"proxy, single, many, memory, compose, sync, console, backup, move, mount, idle, volumes, crd, network-service, "+
-		"network-overlay, network-dns, network-rules, updates, api, failover, halfdead, loss (or one way: loss-cut)")
+		"network-overlay, network-dns, network-rules, updates, api, failover, halfdead, bigvolume, pgbench, "+
+		"loss (or one way: loss-cut)")
 	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
 	moveMB := f.Int("move-mb", 2000, "size of the volume in the group move, in files of 20 kB; all three peers get it")
+	bigMB := f.Int("bigvolume-mb", 10000, "size of the volume in the group bigvolume, in files of 20 kB; two peers get it")
 	if err := f.Parse(args); err != nil {
 		return err
 	}
@@ -139,7 +144,8 @@ func run(ctx context.Context, args []string) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	b := &bench{bin: *bin, backupGB: *backupGB, moveMB: *moveMB, say: func(s string) { fmt.Fprintln(os.Stderr, "#", s) }}
+	b := &bench{bin: *bin, backupGB: *backupGB, moveMB: *moveMB, bigMB: *bigMB,
+		say: func(s string) { fmt.Fprintln(os.Stderr, "#", s) }}
 	defer func() {
 		if err := lab.Down(context.Background(), dir+"/lab"); err != nil {
 			fmt.Fprintln(os.Stderr, "bench: end lab:", err)

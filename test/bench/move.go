@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,8 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/test/lab"
-	"github.com/rundigitalplatform/rookery/volume/inventory"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // movedPod writes the kernel's uptime, which all hosts of a lab share, ten times a second to a replicated
@@ -43,26 +45,26 @@ spec:
 `
 
 // fillMoved makes so many directories of 10 MB, each with 500 files that cannot be compressed.
-const fillMoved = `cd /data; for i in $(seq %d); do mkdir $i
-for j in $(seq 500); do dd if=/dev/urandom of=$i/$j bs=20000 count=1 status=none; done; done; sync`
+const fillMoved = `cd /data; mkdir 1
+for j in $(seq 500); do dd if=/dev/urandom of=1/$j bs=20000 count=1 status=none; done
+for i in $(seq 2 %d); do cp -r 1 $i; done; sync -f .`
+
+// countMoved fails unless there are so many files.
+const countMoved = `[ $(find /data/*/ -type f | wc -l) = %d ]`
 
 // measureMove moves a volume of many files to the peer that has no copy of it, while its pod writes.
 func measureMove(ctx context.Context, b *bench) (all []figure, err error) {
 	err = b.inLab(ctx, lab.Options{Peers: 3}, func(l *lab.Lab) error {
-		manifest, dirs := filepath.Join(l.Dir, "moved.yaml"), max(b.moveMB/10, 1)
-		if err := os.WriteFile(manifest, fmt.Appendf(nil, movedPod, dirs*15+200), 0o600); err != nil {
+		dirs := max(b.moveMB/10, 1)
+		if err := startMoved(ctx, l, dirs); err != nil {
 			return err
 		}
-		if _, err := l.Run(ctx, "h1", "rookery", "apply", "-f", manifest); err != nil {
-			return err
-		}
-		if _, err := inMoved(ctx, l, fmt.Sprintf(fillMoved, dirs)); err != nil {
-			return err
-		}
-		to, err := b.peerWithoutCopy(ctx, l)
+		v, err := awaitCopy(ctx, l)
 		if err != nil {
 			return err
 		}
+		has := func(name string) bool { return name == v.Peer || name == v.Copies[0].Peer }
+		to := slices.DeleteFunc([]string{"h1", "h2", "h3"}, has)[0]
 		if _, err := inMoved(ctx, l, ": >/data/beats; sleep 1"); err != nil {
 			return err
 		}
@@ -71,7 +73,7 @@ func measureMove(ctx context.Context, b *bench) (all []figure, err error) {
 			return err
 		}
 		took := time.Since(began)
-		beats, err := inMoved(ctx, l, fmt.Sprintf("sleep 1; cat /data/beats; [ $(find /data/*/ -type f | wc -l) = %d ]", dirs*500))
+		beats, err := inMoved(ctx, l, fmt.Sprintf("sleep 1; cat /data/beats; "+countMoved, dirs*500))
 		if err != nil {
 			return err
 		}
@@ -83,6 +85,19 @@ func measureMove(ctx context.Context, b *bench) (all []figure, err error) {
 	return all, err
 }
 
+// startMoved starts the pod, and fills its volume.
+func startMoved(ctx context.Context, l *lab.Lab, dirs int) error {
+	manifest := filepath.Join(l.Dir, "moved.yaml")
+	if err := os.WriteFile(manifest, fmt.Appendf(nil, movedPod, dirs*15+200), 0o600); err != nil {
+		return err
+	}
+	if _, err := l.Run(ctx, "h1", "rookery", "apply", "-f", manifest); err != nil {
+		return err
+	}
+	_, err := inMoved(ctx, l, fmt.Sprintf(fillMoved, dirs))
+	return err
+}
+
 // inMoved runs a script in the pod, once that is ready.
 func inMoved(ctx context.Context, l *lab.Lab, script string) (string, error) {
 	if _, err := l.Run(ctx, "h1", "rookery", "rollout", "status", "deploy/moved", "--timeout=5m"); err != nil {
@@ -91,22 +106,23 @@ func inMoved(ctx context.Context, l *lab.Lab, script string) (string, error) {
 	return l.Run(ctx, "h1", "rookery", "exec", "deploy/moved", "--", "sh", "-ec", script)
 }
 
-// peerWithoutCopy waits until the copy of the only volume has all that was written so far, and returns the third peer.
-func (b *bench) peerWithoutCopy(ctx context.Context, l *lab.Lab) (peer string, err error) {
-	filled := time.Now()
-	err = b.until(ctx, 30*time.Minute, func() error {
-		var all []inventory.Volume
-		if err := l.JSON(ctx, &all, "h1", "rookery", "volumes", "--json"); err != nil {
-			return err
+// awaitCopy returns the only volume as soon as its copy has all that was written so far.
+func awaitCopy(ctx context.Context, l *lab.Lab) (v labtest.Volume, _ error) {
+	api, err := l.API()
+	if err != nil {
+		return v, err
+	}
+	for written := time.Now(); time.Since(written) < 30*time.Minute && backoff.Sleep(ctx, 100*time.Millisecond); {
+		var only [1]labtest.Volume
+		data, failed := api.Discovery().RESTClient().Get().AbsPath("/rookery/v1/volumes").DoRaw(ctx)
+		if err = errors.Join(failed, json.Unmarshal(data, &only)); err != nil {
+			continue
 		}
-		if len(all) != 1 || len(all[0].Copies) != 1 || all[0].Copies[0].At == nil || all[0].Copies[0].At.Before(filled) {
-			return errors.New("the volume's copy has not caught up")
+		if err = only[0].Copied(written); err == nil {
+			return only[0], nil
 		}
-		has := func(name string) bool { return name == all[0].Peer || name == all[0].Copies[0].Peer }
-		peer = slices.DeleteFunc([]string{"h1", "h2", "h3"}, has)[0]
-		return nil
-	})
-	return peer, err
+	}
+	return v, errors.Join(err, ctx.Err())
 }
 
 // longestGap is the largest difference between two numbers in a row.
