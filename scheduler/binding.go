@@ -5,6 +5,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/client-go/informers"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
@@ -46,12 +47,29 @@ func (b binder) BindPodVolumes(ctx context.Context, pod *corev1.Pod, volumes *vo
 		defer cancel()
 		early <- b.awaitBound(ctx, pod)
 	}()
-	err := b.SchedulerVolumeBinder.BindPodVolumes(ctx, pod, volumes)
+	err := b.bind(ctx, pod, volumes)
 	cancel()
 	if <-early {
 		return nil
 	}
 	return err
+}
+
+// bind tries again after a conflict. Pods that share a new claim all write their node into it, and those that come
+// second would wait up to two seconds for their next turn.
+func (b binder) bind(ctx context.Context, pod *corev1.Pod, volumes *volumebinding.PodVolumes) error {
+	for pause := 5 * time.Millisecond; ; pause *= 2 {
+		err := b.SchedulerVolumeBinder.BindPodVolumes(ctx, pod, volumes)
+		if !apierrors.IsConflict(err) || pause > 200*time.Millisecond || !backoff.Sleep(ctx, pause) {
+			return err
+		}
+		for _, p := range volumes.DynamicProvisions {
+			now, err := b.claims.PersistentVolumeClaims(p.PVC.Namespace).Get(p.PVC.Name)
+			if err == nil && now.Annotations[storagehelpers.AnnSelectedNode] == pod.Spec.NodeName {
+				p.PVC = now.DeepCopy()
+			}
+		}
+	}
 }
 
 // awaitBound returns true when the pod's claims are bound, and false when ctx ends.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
@@ -61,6 +62,36 @@ func TestAPodIsBoundAsSoonAsItsClaimIs(t *testing.T) {
 			err = b.BindPodVolumes(t.Context(), pod, nil)
 			if took := time.Since(began); !errors.Is(err, want) || want == nil && took > 100*time.Millisecond {
 				t.Errorf("with the volume on %s: %v after %s", home, err, took)
+			}
+		})
+	}
+}
+
+// versionedBinder can update only version 2 of a claim.
+type versionedBinder struct{ slowBinder }
+
+func (versionedBinder) BindPodVolumes(_ context.Context, _ *corev1.Pod, volumes *volumebinding.PodVolumes) error {
+	if claim := volumes.DynamicProvisions[0].PVC; claim.ResourceVersion != "2" {
+		return apierrors.NewConflict(corev1.Resource("persistentvolumeclaims"), claim.Name, errors.New("it was modified"))
+	}
+	return nil
+}
+
+func TestPodsShareANewClaim(t *testing.T) {
+	for selected, conflict := range map[string]bool{"h1": false, "h2": true} {
+		synctest.Test(t, func(t *testing.T) {
+			store := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
+			old := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "app", Name: "data"}}
+			now := old.DeepCopy()
+			now.ResourceVersion, now.Annotations = "2", map[string]string{storagehelpers.AnnSelectedNode: selected}
+			if err := store.Add(now); err != nil {
+				t.Fatal(err)
+			}
+			b := binder{versionedBinder{}, corelisters.NewPersistentVolumeClaimLister(store), nil, corelisters.NewNodeLister(store)}
+			err := b.BindPodVolumes(t.Context(), &corev1.Pod{Spec: corev1.PodSpec{NodeName: "h1"}},
+				&volumebinding.PodVolumes{DynamicProvisions: []*volumebinding.DynamicProvision{{PVC: old}}})
+			if (err != nil) != conflict {
+				t.Errorf("a pod on h1, after another one has selected %s: %v", selected, err)
 			}
 		})
 	}
