@@ -69,7 +69,7 @@ func measureCompose(ctx context.Context, b *bench) ([]figure, error) {
 	for _, interval := range checkIntervals() {
 		ours, theirs := median(ours[interval]), median(theirs[interval])
 		all = append(all, figure{
-			name: "compose/up/check-" + interval, value: ours / theirs, unit: "x", budget: 1.5,
+			name: "compose/up/check-" + interval, value: ours / theirs, unit: "x", budget: 1.2,
 			yardstick: fmt.Sprintf("%.2f s, Docker Compose %.2f s", ours, theirs),
 		})
 	}
