@@ -91,7 +91,7 @@ func (b binder) bound(pod *corev1.Pod) bool {
 	for _, ref := range claimref.All(pod, "") {
 		namespace, name := claimref.Split(ref, "")
 		claim, err := b.claims.PersistentVolumeClaims(namespace).Get(name)
-		if err != nil || claim.Annotations[storagehelpers.AnnBindCompleted] == "" {
+		if err != nil || claim.Status.Phase != corev1.ClaimBound { // that is written last, and the node asks for it
 			return false
 		}
 		pv, err := b.volumes.Get(claim.Spec.VolumeName)

@@ -48,8 +48,12 @@ func TestAPodIsBoundAsSoonAsItsClaimIs(t *testing.T) {
 			}
 			claim.Spec.VolumeName = pv.Name
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1", Labels: map[string]string{corev1.LabelHostname: "h1"}}}
+			if err := errors.Join(nodes.Add(node), volumes.Add(pv), claims.Add(claim.DeepCopy())); err != nil {
+				t.Fatal(err)
+			}
+			claim.Status.Phase = corev1.ClaimBound
 			time.AfterFunc(50*time.Millisecond, func() {
-				if err := errors.Join(nodes.Add(node), volumes.Add(pv), claims.Add(claim)); err != nil {
+				if err := claims.Update(claim); err != nil {
 					t.Error(err)
 				}
 			})
@@ -60,7 +64,8 @@ func TestAPodIsBoundAsSoonAsItsClaimIs(t *testing.T) {
 				corelisters.NewPersistentVolumeLister(volumes), corelisters.NewNodeLister(nodes)}
 			began := time.Now()
 			err = b.BindPodVolumes(t.Context(), pod, nil)
-			if took := time.Since(began); !errors.Is(err, want) || want == nil && took > 100*time.Millisecond {
+			took := time.Since(began)
+			if !errors.Is(err, want) || took < 50*time.Millisecond || want == nil && took > 100*time.Millisecond {
 				t.Errorf("with the volume on %s: %v after %s", home, err, took)
 			}
 		})
