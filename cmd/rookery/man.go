@@ -20,11 +20,6 @@ func manCommand() *cobra.Command {
 				return fmt.Errorf("write the manual pages: %w", err)
 			}
 			c.Root().DisableAutoGenTag = true
-			for each := range cli.All(c.Root()) {
-				if name := each.Flag("name"); name != nil && name.DefValue != "" {
-					name.DefValue = "HOSTNAME" // not that of the machine which builds the package
-				}
-			}
 			if err := doc.GenManTree(c.Root(), &doc.GenManHeader{Section: "8", Source: "Rookery", Manual: "Rookery"}, args[0]); err != nil {
 				return fmt.Errorf("write the manual pages: %w", err)
 			}
