@@ -53,7 +53,7 @@ func command() *cobra.Command {
 		peerVerb(&dir, "poweroff", "Stop a host in order, as systemd would", (*lab.Lab).Poweroff),
 		peerVerb(&dir, "reboot", "Stop a host in order, and start it again", (*lab.Lab).Reboot),
 		peerVerb(&dir, "start", "Start a peer's daemon again", func(l *lab.Lab, ctx context.Context, host string) error {
-			return l.Start(ctx, host, l.Flags...)
+			return l.Start(ctx, host)
 		}),
 		&cobra.Command{Use: "supervise", Hidden: true, Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error {
 			return lab.Supervise(c.Context(), dir, slog.New(slog.NewTextHandler(os.Stderr, nil)))

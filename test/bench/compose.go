@@ -144,7 +144,7 @@ func (p composeProject) timePowerLosses(ctx context.Context) (seconds []float64,
 			}
 		}
 		seconds = append(seconds, time.Since(began).Seconds())
-		if err := errors.Join(err, p.in.Start(ctx, lost, p.in.Flags...), p.answer(ctx, lost, want)); err != nil {
+		if err := errors.Join(err, p.in.Start(ctx, lost), p.answer(ctx, lost, want)); err != nil {
 			return nil, err
 		}
 	}

@@ -148,7 +148,7 @@ func faults(t *testing.T) func(routine) {
 		t.Logf("seed %d: %s is away for %v after %s", seed, host, away, kind.name)
 		err := kind.strike(t.Context(), host)
 		time.Sleep(away)
-		if err := errors.Join(err, cluster.Start(t.Context(), host, cluster.Flags...)); err != nil {
+		if err := errors.Join(err, cluster.Start(t.Context(), host)); err != nil {
 			t.Fatal(err)
 		}
 		cluster.AllReady(t, labtest.Patience)

@@ -58,7 +58,7 @@ func TestSurvivesItsMachine(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := cluster.Start(t.Context(), "h2", cluster.Flags...); err != nil {
+		if err := cluster.Start(t.Context(), "h2"); err != nil {
 			t.Fatal(err)
 		}
 		cluster.AllReady(t, labtest.Patience)

@@ -85,7 +85,7 @@ func TestSharedFolderMovesAndFailsOver(t *testing.T) {
 		t.Fatal(err)
 	}
 	start := sync.OnceFunc(func() {
-		if err := cluster.Start(context.Background(), "h3", cluster.Flags...); err != nil {
+		if err := cluster.Start(context.Background(), "h3"); err != nil {
 			t.Error(err)
 		}
 	})

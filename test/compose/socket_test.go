@@ -128,7 +128,7 @@ func TestDockerSocket(t *testing.T) {
 	// Streams outlast the daemon.
 	start := func(stopped error) {
 		t.Helper()
-		if err := errors.Join(stopped, cluster.Start(t.Context(), "h2", cluster.Flags...)); err != nil {
+		if err := errors.Join(stopped, cluster.Start(t.Context(), "h2")); err != nil {
 			t.Fatal(err)
 		}
 		cluster.AllReady(t, labtest.Patience)

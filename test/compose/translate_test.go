@@ -97,7 +97,7 @@ volumes: {data: {}}
 		t.Fatal(err)
 	}
 	defer func() {
-		if err := cluster.Start(t.Context(), "h3", cluster.Flags...); err != nil {
+		if err := cluster.Start(t.Context(), "h3"); err != nil {
 			t.Fatal(err)
 		}
 		cluster.AllReady(t, labtest.Patience)

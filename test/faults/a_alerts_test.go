@@ -106,12 +106,11 @@ func (r receivers) await(t *testing.T, problem string, states ...string) {
 			return fmt.Errorf("the webhook was told %v of %s, want %v; all events: %+v", got, problem, states, r.hook.Events())
 		}
 		for _, e := range r.hook.Events() {
-			label := strings.ToUpper(e.Problem.Severity)
-			if e.State == "ended" {
-				label = "ENDED"
+			label, says := strings.ToUpper(e.Problem.Severity), cmp.Or(e.Problem.Story, e.Problem.What)
+			if e.State == "ended" { // a peer that has restarted meanwhile knows no ending
+				label, says = "ENDED", cmp.Or(e.Ending, "“"+e.Problem.What)
 			}
 			// The words may count seconds; their beginning stays.
-			says := cmp.Or(e.Ending, e.Problem.Story, e.Problem.What)
 			if line := label + ": " + says[:min(len(says), 11)]; e.Problem.ID == problem && len(r.mail.Lines(line)) != 1 {
 				return fmt.Errorf("%d mails say %q: %+v", len(r.mail.Lines(line)), line, r.mail.Mails())
 			}

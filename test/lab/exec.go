@@ -145,8 +145,11 @@ func (l *Lab) Crash(ctx context.Context, host string) error {
 }
 
 // Start starts the peer's daemon, and the host under it if that was crashed,
-// with the given further flags of `rookery up`.
+// with the given further flags of `rookery up`; without any, with the lab's.
 func (l *Lab) Start(ctx context.Context, host string, flags ...string) error {
+	if len(flags) == 0 {
+		flags = l.Flags
+	}
 	_, err := l.ask(ctx, request{Verb: "start", Host: host, Args: flags})
 	return err
 }

@@ -63,7 +63,7 @@ func (l *Lab) powerCycle(ctx context.Context, host string, meanwhile ...func(con
 			return err
 		}
 	}
-	return l.Start(ctx, host, l.Flags...)
+	return l.Start(ctx, host)
 }
 
 // tie has `lab down` run when this process ends, however it ends: the kernel then closes its end of a pipe.

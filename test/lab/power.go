@@ -86,7 +86,7 @@ func (l *Lab) Reboot(ctx context.Context, host string) error {
 	if err := l.Poweroff(ctx, host); err != nil {
 		return err
 	}
-	return l.Start(ctx, host, l.Flags...)
+	return l.Start(ctx, host)
 }
 
 // Terminate ends a peer's daemon, if it runs, as `systemctl stop` does: by SIGTERM, and by signal 9 after 20 s.
