@@ -53,6 +53,9 @@ func measureBigVolume(ctx context.Context, b *bench) ([]figure, error) {
 // copyCosts are those of one incremental copy, with the budgets of their ratios.
 func (b *bench) copyCosts(ctx context.Context, l *lab.Lab, dirs int) ([]figure, error) {
 	v, err := awaitCopy(ctx, l)
+	if err == nil {
+		_, err = inMoved(ctx, l, ": >/data/beats")
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -74,13 +77,16 @@ func (b *bench) copyCosts(ctx context.Context, l *lab.Lab, dirs int) ([]figure, 
 			return nil, err
 		}
 		sent, cpu = append(sent, mbAfter-mb), append(cpu, secondsAfter-seconds)
+		b.say(fmt.Sprintf("copies of %d MB: %.2f MB, %.2f s, %.2f s of a core", dirs*10, sent, took, cpu))
 	}
-	b.say(fmt.Sprintf("copies of %d MB: %.2f MB, %.2f s, %.2f s of a core", dirs*10, sent, took, cpu))
+	beats, err := inMoved(ctx, l, "cat /data/beats")
+	gap, unread := longestGap(beats)
 	return []figure{
 		{name: "copy-bytes", value: median(sent), unit: "MB", budget: 1.2},
 		{name: "copy-time", value: median(took), unit: "s", budget: 2},
 		{name: "copy-cpu", value: mean(cpu), unit: "s", budget: 2}, // it comes in bursts
-	}, nil
+		{name: "pod-stalled", value: gap, unit: "s", budget: 2},
+	}, errors.Join(err, unread)
 }
 
 // spent is what a host has received so far, and the processor time of all daemons and of btrfs' own threads.
