@@ -26,6 +26,10 @@
 // is 10 ms for small volumes, and one to three seconds for a database of 100,000 pages that is changed
 // everywhere. So the time that Snapshot takes says how often to call it.
 //
+// Deleting a snapshot costs by what is there, not by what has changed: for the quotas, the kernel follows every extent
+// that it shares. With 500,000 files that takes 23 s of a core, and writers wait for 10 s of them. To delete several at
+// once costs more for each. A lower drop_subtree_threshold would avoid it, but no size holds then until the next count.
+//
 // # What pods can do
 //
 // Any process can make a subvolume inside its volume (systemd does in /var/lib). It has no limit. Snapshots have
