@@ -94,4 +94,15 @@ func (a *applications) restore(t *testing.T) {
 	a.sh(t, "h1", "rookery sync now followed --retry")
 	a.has(t, "followed", a.version)
 	a.update(t, "h1")
+	kept, err := a.c.Kept(t.Context(), "h1", "typed") // status reports the data of the deleted claims
+	if err != nil {
+		t.Fatal(err)
+	}
+	ids := map[string]bool{} // the claims of a group share one
+	for _, k := range kept {
+		ids[k.ID] = true
+	}
+	for id := range ids {
+		a.sh(t, "h1", "rookery volumes discard --yes "+id)
+	}
 }
