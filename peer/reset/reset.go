@@ -20,6 +20,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/fence"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node/podlogs"
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -69,6 +70,12 @@ func Run(ctx context.Context, cfg Config) error {
 	}
 	if err := btrfs.Clean(replicated(dir)); err != nil {
 		return fmt.Errorf("delete volumes: %w", err)
+	}
+	// Not recursively, since users' data is mounted there. What stays goes with the next boot.
+	run := folder.Machine(cfg.DataDir).RunDir()
+	left, _ := filepath.Glob(filepath.Join(run, "*"))
+	for _, path := range append(left, run) {
+		_ = os.Remove(path)
 	}
 	if err := empty(dir); err != nil || dir != filepath.Clean(cfg.DataDir) { // where a link leads to is the user's
 		return err
