@@ -77,7 +77,9 @@ func TestASilentServerIsNotAskedByEveryRound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
 		answer := make(chan bool)
-		r := &reads{follows: func(to raft.Server, _ uint64) bool { return to.ID == "quick" || asked.Add(1) > maxQuestions || <-answer }}
+		r := &reads{follows: func(to raft.Server, _ uint64) bool {
+			return to.ID == "quick" || asked.Add(1) > maxQuestions || <-answer
+		}}
 		for range 100 {
 			round, over := context.WithCancel(t.Context())
 			go r.ask(round, raft.Server{ID: "silent"}, 1)
