@@ -94,6 +94,7 @@ func (s *Storage) shared(ctx context.Context, kv *raftstore.KV) (runtime.Object,
 		return nil, err
 	}
 	if !d.gone {
+		formatQuantities(reflect.ValueOf(obj))
 		d.obj.Store(&remembered{obj, s.self}) // whoever asked last is who asks again
 	}
 	return obj, nil
