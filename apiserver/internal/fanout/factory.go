@@ -17,7 +17,7 @@ import (
 // Their handlers get no resyncs, and have to be removed. The group accessors, such as Core, return plain informers.
 type Factory struct {
 	informers.SharedInformerFactory
-	wrapped sync.Map // *informer by the one within
+	wrapped sync.Map // *informer by its store: client-go hands out one informer in ever new wrappers
 }
 
 // InformerFor implements [informers.SharedInformerFactory].
@@ -35,9 +35,9 @@ func (f *Factory) ForResource(resource schema.GroupVersionResource) (informers.G
 }
 
 func (f *Factory) wrap(plain cache.SharedIndexInformer) *informer {
-	i, ok := f.wrapped.Load(plain)
+	i, ok := f.wrapped.Load(plain.GetStore())
 	if !ok {
-		i, _ = f.wrapped.LoadOrStore(plain, &informer{SharedIndexInformer: plain})
+		i, _ = f.wrapped.LoadOrStore(plain.GetStore(), &informer{SharedIndexInformer: plain})
 	}
 	return i.(*informer)
 }

@@ -174,6 +174,10 @@ func TestIdleHandlersHaveNoGoroutine(t *testing.T) {
 		for range 100 {
 			w.informer = w.factory.InformerFor(&corev1.ConfigMap{}, nil)
 			w.current(w.add(false))
+			generic, err := w.factory.ForResource(corev1.SchemeGroupVersion.WithResource("configmaps"))
+			w.must(err)
+			w.informer = generic.Informer()
+			w.current(w.add(false))
 		}
 		if more := runtime.NumGoroutine() - before; more > 10 {
 			t.Errorf("%d more goroutines", more)
