@@ -79,7 +79,7 @@ func (b *bench) onePeer(ctx context.Context, self string) (ours, kube rates, err
 	return ours, kube, err
 }
 
-// startedUp is when a server has left its start behind: in its first half minute a daemon collects garbage more often.
+// startedUp is when a server has left the work of its start behind.
 const startedUp = 30 * time.Second
 
 // apiClient is the load itself, run inside a host of the lab.
