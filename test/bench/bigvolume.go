@@ -21,13 +21,20 @@ dd if=/dev/urandom of=$((RANDOM %% %d + 1))/$j bs=20000 count=1 conv=notrunc sta
 // bigRounds take twice the 30 s after which btrfs cleans up deleted snapshots.
 const bigRounds = 6
 
+// bigVolume is the group for a claim with these annotations.
+func bigVolume(name, annotations string) group {
+	return group{name: name, measure: func(ctx context.Context, b *bench) ([]figure, error) {
+		return b.measureBigVolume(ctx, name, annotations)
+	}}
+}
+
 // measureBigVolume makes the same changes to a volume of many files and to one of a tenth of them. A cost that follows
 // the changes has the ratio 1, and one that follows the size 10.
-func measureBigVolume(ctx context.Context, b *bench) ([]figure, error) {
+func (b *bench) measureBigVolume(ctx context.Context, name, annotations string) ([]figure, error) {
 	var costs [2][]figure
 	for i, dirs := range []int{max(b.bigMB/100, 1), max(b.bigMB/10, 1)} {
 		err := b.inLab(ctx, lab.Options{Peers: 3}, func(l *lab.Lab) (err error) {
-			if err := startMoved(ctx, l, dirs); err != nil {
+			if err := startMoved(ctx, l, dirs, annotations); err != nil {
 				return err
 			}
 			if costs[i], err = b.copyCosts(ctx, l, dirs); err != nil {
@@ -44,7 +51,7 @@ func measureBigVolume(ctx context.Context, b *bench) ([]figure, error) {
 	var all []figure
 	for i, big := range costs[1] {
 		tenth := costs[0][i].value
-		all = append(all, figure{name: "bigvolume/" + big.name, value: big.value / tenth, unit: "x", budget: big.budget,
+		all = append(all, figure{name: name + "/" + big.name, value: big.value / tenth, unit: "x", budget: big.budget,
 			yardstick: fmt.Sprintf("%.2f %s, a tenth %.2f", big.value, big.unit, tenth)})
 	}
 	return all, nil

@@ -71,7 +71,8 @@ func groups() []group {
 		{"compose", measureCompose, false},
 		{"backup", measureBackup, false},
 		{"move", measureMove, false},
-		{"bigvolume", measureBigVolume, false},
+		bigVolume("bigvolume", ""),
+		bigVolume("bigvolume-unlimited", "rookery.io/size-limit: none"),
 		{"pgbench", measurePgbench, false},
 		{"mount", measureMount, false},
 		{"sync", measureSync, false},
@@ -127,7 +128,7 @@ func run(ctx context.Context, args []string) error {
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
 	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, "+
 		"proxy, single, many, memory, compose, sync, console, backup, move, mount, idle, volumes, crd, network-service, "+
-		"network-overlay, network-dns, network-rules, updates, api, failover, halfdead, bigvolume, pgbench, "+
+		"network-overlay, network-dns, network-rules, updates, api, failover, halfdead, bigvolume, bigvolume-unlimited, pgbench, "+
 		"loss (or one way: loss-cut)")
 	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
 	moveMB := f.Int("move-mb", 2000, "size of the volume in the group move, in files of 20 kB; all three peers get it")

@@ -18,11 +18,11 @@ import (
 )
 
 // movedPod writes the kernel's uptime, which all hosts of a lab share, ten times a second to a replicated
-// volume of so many MB.
+// volume with these annotations, of so many MB.
 const movedPod = `
 apiVersion: v1
 kind: PersistentVolumeClaim
-metadata: {name: moved}
+metadata: {name: moved, annotations: {%s}}
 spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: %dM}}}
 ---
 apiVersion: apps/v1
@@ -56,7 +56,7 @@ const countMoved = `[ $(find /data/*/ -type f | wc -l) = %d ]`
 func measureMove(ctx context.Context, b *bench) (all []figure, err error) {
 	err = b.inLab(ctx, lab.Options{Peers: 3}, func(l *lab.Lab) error {
 		dirs := max(b.moveMB/10, 1)
-		if err := startMoved(ctx, l, dirs); err != nil {
+		if err := startMoved(ctx, l, dirs, ""); err != nil {
 			return err
 		}
 		v, err := awaitCopy(ctx, l)
@@ -86,9 +86,9 @@ func measureMove(ctx context.Context, b *bench) (all []figure, err error) {
 }
 
 // startMoved starts the pod, and fills its volume.
-func startMoved(ctx context.Context, l *lab.Lab, dirs int) error {
+func startMoved(ctx context.Context, l *lab.Lab, dirs int, annotations string) error {
 	manifest := filepath.Join(l.Dir, "moved.yaml")
-	if err := os.WriteFile(manifest, fmt.Appendf(nil, movedPod, dirs*15+200), 0o600); err != nil {
+	if err := os.WriteFile(manifest, fmt.Appendf(nil, movedPod, annotations, dirs*15+200), 0o600); err != nil {
 		return err
 	}
 	if _, err := l.Run(ctx, "h1", "rookery", "apply", "-f", manifest); err != nil {

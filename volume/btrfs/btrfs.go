@@ -28,7 +28,7 @@
 //
 // Deleting a snapshot costs by what is there, not by what has changed: for the quotas, the kernel follows every extent
 // that it shares. With 500,000 files that takes 23 s of a core, and writers wait for 10 s of them. To delete several at
-// once costs more for each. A lower drop_subtree_threshold would avoid it, but no size holds then until the next count.
+// once costs more for each. A large pool in which no volume has a size is spared that, and counts only now and then.
 //
 // # What pods can do
 //
@@ -43,6 +43,7 @@ package btrfs
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -87,6 +88,11 @@ type Store struct {
 	dryRun  time.Duration
 	refused sync.Map // names of the volumes of which the kernel could not make the last stream
 
+	gauge    *gauge     // of a pool, else nil
+	large    int64      // bytes of metadata from which a pool may be lazy
+	counted  tally      // at the last count; only keepCount uses it
+	laziness sync.Mutex // keeps a pool from becoming lazy just after a size was set
+
 	stop context.CancelFunc
 	done sync.WaitGroup
 }
@@ -104,6 +110,7 @@ func Open(cfg Config) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
 	s := &Store{
 		Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute, dryRun: dryRun,
+		large: largePool,
 	}
 	if err := os.MkdirAll(s.top, 0o700); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
@@ -112,22 +119,24 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}
-	if err := at(s.top, startQuota); err != nil {
+	s.image = p != nil
+	if s.sysfs, err = sysfs(s.top); err != nil {
+		return nil, fmt.Errorf("open the pool of volumes: %w", err)
+	}
+	if err := errors.Join(s.endLazy(), at(s.top, startQuota)); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: turn on quotas: %w", err)
 	}
 	if err := s.clean(); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: take away what was half done: %w", err)
 	}
-	if s.sysfs, err = sysfs(s.top); err != nil {
-		return nil, fmt.Errorf("open the pool of volumes: %w", err)
-	}
 	ctx, stop := context.WithCancel(context.Background())
-	s.stop, s.image = stop, p != nil
+	s.stop = stop
 	if p != nil {
 		if p.gauge, err = openGauge(s.top); err != nil {
 			stop()
 			return nil, fmt.Errorf("open the pool of volumes: %w", err)
 		}
+		s.gauge = p.gauge
 		s.done.Go(func() {
 			defer p.gauge.close()
 			p.watch(ctx)

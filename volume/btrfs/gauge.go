@@ -86,11 +86,19 @@ func (c *counters) open(dir string) error {
 func (c *counters) free() (free, pinned int64, err error) {
 	var n [5]int64
 	for i, f := range []*os.File{c.total, c.used, c.reserved, c.mayUse, c.pinned} {
-		var text [32]byte
-		size, _ := f.ReadAt(text[:], 0) // io.EOF always; what else there is gives no number
-		if n[i], err = strconv.ParseInt(strings.TrimSpace(string(text[:size])), 10, 64); err != nil {
-			return 0, 0, fmt.Errorf("read %s: %w", f.Name(), err)
+		if n[i], err = readCounter(f); err != nil {
+			return 0, 0, err
 		}
 	}
 	return n[0] - n[1] - n[2] - n[3], n[4], nil
+}
+
+func readCounter(f *os.File) (int64, error) {
+	var text [32]byte
+	size, _ := f.ReadAt(text[:], 0) // io.EOF always; what else there is gives no number
+	n, err := strconv.ParseInt(strings.TrimSpace(string(text[:size])), 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("read %s: %w", f.Name(), err)
+	}
+	return n, nil
 }

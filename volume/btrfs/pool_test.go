@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -196,60 +195,6 @@ func TestFullVolume(t *testing.T) {
 	made(t, s, "a", 10<<20)
 	if err := file(filepath.Join(path, "again"), 3<<20); err != nil {
 		t.Errorf("after it was given more room: %v", err)
-	}
-}
-
-// The kernel may lose count when a snapshot is deleted. It counts again, and sizes hold.
-func TestLostCount(t *testing.T) {
-	s, ctx := open(t, small(t)), t.Context()
-	kernel, err := sysfs(s.top)
-	if err != nil {
-		t.Fatal(err)
-	}
-	// From now on it does not count what it has to do with a deletion.
-	if err := os.WriteFile(filepath.Join(kernel, "qgroups", "drop_subtree_threshold"), []byte("0"), 0o600); err != nil {
-		t.Skipf("this kernel cannot be made to lose count: %v", err)
-	}
-	path := made(t, s, "a", 5<<20)
-	for i := range 100 { // enough for a tree of which snapshots have parts in common
-		if err := os.WriteFile(filepath.Join(path, strconv.Itoa(i)), nil, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	old, err := s.Snapshot(ctx, "a")
-	if err == nil {
-		err = s.Forget(ctx, "a", old.ID)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	commit := func() { // which also has the kernel delete now
-		const ioSync = 0x9408
-		if err := at(s.top, func(f *os.File) error { return ioctl(f, ioSync, new(int)) }); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		lost, err := os.ReadFile(filepath.Join(kernel, "qgroups", "inconsistent"))
-		if err != nil || time.Now().After(deadline) {
-			t.Fatalf("it has not lost count: %s, %v", lost, err)
-		}
-		commit()
-		if string(lost) == "1\n" {
-			break
-		}
-	}
-	for i := range 3 {
-		if err := file(filepath.Join(path, "large"+strconv.Itoa(i)), 3<<20); err != nil {
-			t.Fatalf("the test is pointless, the size holds: %v", err)
-		}
-		commit()
-	}
-	if err := s.count(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if err := file(filepath.Join(path, "more"), 1<<20); !errors.Is(err, unix.EDQUOT) {
-		t.Errorf("a write to a full volume: %v", err)
 	}
 }
 

@@ -1,12 +1,9 @@
 package btrfs
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"os"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -37,12 +34,17 @@ func recount(f *os.File) (lost bool, err error) {
 		lost = binary.LittleEndian.Uint64(data[16:])&inconsistent != 0
 	})
 	if err == nil && lost {
-		err = ioctl(f, ioRescan, new([8]uint64))
-	}
-	if errors.Is(err, unix.EINPROGRESS) {
-		err = nil
+		err = rescan(f)
 	}
 	return lost, err
+}
+
+// rescan makes the kernel begin to count again, unless it is counting.
+func rescan(f *os.File) error {
+	if err := ioctl(f, ioRescan, new([8]uint64)); !errors.Is(err, unix.EINPROGRESS) {
+		return err
+	}
+	return nil
 }
 
 // counting is whether the kernel counts again now.
@@ -50,54 +52,6 @@ func counting(f *os.File) (bool, error) {
 	var status struct{ flags, _, _, _, _, _, _, _ uint64 }
 	err := ioctl(f, ioRescanStatus, &status)
 	return status.flags != 0, err
-}
-
-const (
-	// countEvery is for how long sizes may not hold until that is noticed.
-	countEvery = time.Minute
-	// countShare of the time at most goes into counting, which reads what there is of metadata: one in so many.
-	countShare = 20
-)
-
-// watchCount has the kernel count again whenever it has lost count, until ctx ends. That can happen when a snapshot is deleted
-// (Linux 6.18). From then on volumes could have more than their size, and full ones would stay full.
-func (s *Store) watchCount(ctx context.Context) {
-	for wait, failed := countEvery, false; ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(wait):
-		}
-		began := time.Now()
-		err := s.count(ctx)
-		if err != nil && !failed && ctx.Err() == nil {
-			s.log.Error("the sizes of volumes may not hold", "err", err)
-		}
-		failed = err != nil
-		wait = max(countEvery, countShare*time.Since(began))
-	}
-}
-
-// count returns when the kernel knows what is in each volume.
-func (s *Store) count(ctx context.Context) error {
-	var lost bool
-	began := time.Now()
-	err := at(s.top, func(f *os.File) (err error) { lost, err = recount(f); return err })
-	for busy := lost; busy && err == nil; {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(100 * time.Millisecond):
-		}
-		err = at(s.top, func(f *os.File) (err error) { busy, err = counting(f); return err })
-	}
-	if err != nil {
-		return fmt.Errorf("count what is in the volumes: %w", err)
-	}
-	if lost {
-		s.log.Info("btrfs had lost count of what is in the volumes, and has counted again", "took", time.Since(began).Round(time.Millisecond))
-	}
-	return nil
 }
 
 // limit is how many bytes may be in a subvolume; 0: any number.
@@ -126,12 +80,18 @@ func unlimit(path string) error {
 
 // limitOf is what limit has set.
 func limitOf(f *os.File, id uint64) (size int64, err error) {
-	err = search(f, quotaTree, 0, groupLimit, func(group uint64, data []byte) {
-		if flags := binary.LittleEndian.Uint64(data); group == id && flags&limitRefers != 0 {
-			size = int64(binary.LittleEndian.Uint64(data[8:]))
+	sizes, err := limits(f)
+	return sizes[id], err
+}
+
+// limits are those of all subvolumes that have one, by their IDs.
+func limits(f *os.File) (map[uint64]int64, error) {
+	sizes := map[uint64]int64{}
+	return sizes, search(f, quotaTree, 0, groupLimit, func(group uint64, data []byte) {
+		if flags := binary.LittleEndian.Uint64(data); flags&limitRefers != 0 {
+			sizes[group] = int64(binary.LittleEndian.Uint64(data[8:]))
 		}
 	})
-	return size, err
 }
 
 // dropGroups deletes the groups of subvolumes that are no more: older kernels keep them for ever.

@@ -27,7 +27,10 @@ func (s *Store) Create(_ context.Context, name string, size int64) error {
 	if err != nil {
 		return err
 	}
-	if err := create(dir, size); err != nil {
+	if err = create(dir, size); err == nil && size > 0 {
+		err = s.endLazy()
+	}
+	if err != nil {
 		return fmt.Errorf("create volume %s: %w", name, err)
 	}
 	return nil

@@ -8,7 +8,8 @@ import (
 )
 
 // Used implements volume.Meter. It is what the quota group said at the last commit, so it counts whole extents and
-// metadata as the limit does. Nested subvolumes are added, because they count once the volume has moved.
+// metadata as the limit does. Nested subvolumes are added, because they count once the volume has moved. In a
+// lazy pool it is of the last count.
 func (s *Store) Used(name string) (bytes int64, err error) {
 	return shelf.Used(s.Shelf, name, referenced)
 }

@@ -1,0 +1,127 @@
+package btrfs
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+func counter(t *testing.T, cfg Config) (s *Store, ok func(error)) {
+	s = open(t, cfg)
+	if _, err := os.Stat(s.threshold()); err != nil {
+		t.Skipf("this kernel cannot be made to lose count: %v", err)
+	}
+	return s, func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// commitNow also has the kernel delete what it has put off.
+func commitNow(s *Store) error {
+	const ioSync = 0x9408
+	return at(s.top, func(f *os.File) error { return ioctl(f, ioSync, new(int)) })
+}
+
+// loseCount deletes a snapshot of volume a, and writes 9 MB that are not counted.
+func loseCount(t *testing.T, s *Store, ok func(error), path string) {
+	dir, err := os.MkdirTemp(path, "")
+	ok(err)
+	for i := range 100 { // enough for a tree of which snapshots have parts in common
+		ok(os.WriteFile(filepath.Join(dir, strconv.Itoa(i)), nil, 0o600))
+	}
+	old, err := s.Snapshot(t.Context(), "a")
+	ok(err)
+	ok(s.Forget(t.Context(), "a", old.ID))
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		lost, err := os.ReadFile(filepath.Join(s.sysfs, "qgroups", "inconsistent"))
+		if err != nil || time.Now().After(deadline) {
+			t.Fatalf("it has not lost count: %s, %v", lost, err)
+		}
+		ok(commitNow(s))
+		if string(lost) == "1\n" {
+			break
+		}
+	}
+	for i := range 3 {
+		ok(file(filepath.Join(dir, "large"+strconv.Itoa(i)), 3<<20))
+		ok(commitNow(s))
+	}
+}
+
+// The kernel may lose count when a snapshot is deleted. It counts again, and sizes hold.
+func TestLostCount(t *testing.T) {
+	s, ok := counter(t, small(t))
+	path := made(t, s, "a", 5<<20)
+	ok(os.WriteFile(s.threshold(), []byte(lazyThreshold), 0))
+	loseCount(t, s, ok, path)
+	ok(os.WriteFile(s.threshold(), []byte(usualThreshold), 0))
+	ok(s.keepCount(t.Context()))
+	if err := file(filepath.Join(path, "more"), 1<<20); !errors.Is(err, unix.EDQUOT) {
+		t.Errorf("a write to a full volume: %v", err)
+	}
+}
+
+func TestLazyPool(t *testing.T) {
+	cfg := small(t)
+	s, ok := counter(t, cfg)
+	isLazy := func(when string, want bool) {
+		t.Helper()
+		if lazy, err := s.lazy(); err != nil || lazy != want {
+			t.Fatalf("%s: lazy is %v: %v", when, lazy, err)
+		}
+	}
+	path := made(t, s, "a", 0)
+	ok(s.keepCount(t.Context()))
+	isLazy("small", false)
+	s.large = 0
+	ok(s.keepCount(t.Context()))
+	isLazy("large", true)
+
+	loseCount(t, s, ok, path)
+	ok(s.keepCount(t.Context()))
+	ok(commitNow(s))
+	if used, err := s.Used("a"); err != nil || used < 9<<20 {
+		t.Errorf("after it has grown, %d bytes are used: %v", used, err)
+	}
+	isLazy("after a count", true)
+
+	loseCount(t, s, ok, path)
+	made(t, s, "a", 15<<20)
+	isLazy("with a size", false)
+	for busy := true; busy; time.Sleep(10 * time.Millisecond) {
+		ok(at(s.top, func(f *os.File) (err error) { busy, err = counting(f); return err }))
+	}
+	if err := file(filepath.Join(path, "more"), 1<<20); !errors.Is(err, unix.EDQUOT) {
+		t.Errorf("a write to a full volume: %v", err)
+	}
+	ok(s.keepCount(t.Context()))
+	isLazy("a minute later", false)
+
+	made(t, s, "a", 0)
+	ok(s.keepCount(t.Context()))
+	isLazy("without the size", true)
+	ok(s.Close())
+	s = open(t, cfg)
+	isLazy("after a restart", false)
+}
+
+func TestOutdatedTally(t *testing.T) {
+	then := tally{1000, time.Now()}
+	for _, tt := range []struct {
+		bytes int64
+		after time.Duration
+		want  bool
+	}{{1050, time.Hour, false}, {950, time.Hour, false}, {1051, 0, true}, {949, 0, true}, {1000, lazyFor, true}} {
+		if got := then.outdated(tally{tt.bytes, then.at.Add(tt.after)}); got != tt.want {
+			t.Errorf("%+v: %v", tt, got)
+		}
+	}
+}
