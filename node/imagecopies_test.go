@@ -60,6 +60,7 @@ func TestCopiesOnPodman(t *testing.T) {
 	t.Run("the very image", s.veryImage)
 	t.Run("progress", s.progress)
 	t.Run("logins", s.logins)
+	t.Run("fetched ahead", s.prefetched)
 	t.Run("architectures", s.architectures)
 	t.Run("digests of an archive", s.digests)
 	t.Run("answers of a registry", s.answers)
@@ -104,11 +105,32 @@ func (s *copySite) progress(t *testing.T) {
 	}
 }
 
+func secretLogin() []credentialprovider.TrackedAuthConfig {
+	return []credentialprovider.TrackedAuthConfig{*credentialprovider.NewTrackedAuthConfig(&credentialprovider.AuthConfig{Username: "u", Password: "p"},
+		&credentialprovider.CredentialSource{Secret: &credentialprovider.SecretCoordinates{UID: "1", Namespace: "n", Name: "s"}})}
+}
+
+func (s *copySite) prefetched(t *testing.T) {
+	ctx, ref, login := t.Context(), s.at+"/ahead/app:1", secretLogin()
+	s.reg.Set("ahead/", registry.Rule{User: "u", Password: "p"})
+	must(s.reg.Push("ahead/app:1", randomImage(t, "x:1", 1000, nil)))(t)
+	id := must(s.a.Pull(ctx, ref, login))(t).ID
+	if _, err := s.b.TakeKept(ctx, ref, login); !errors.Is(err, runtime.ErrNotFound) {
+		t.Errorf("of an image that was only pulled: %v", err)
+	}
+	s.a.Keep(id, "shop", "1")
+	if _, err := s.b.TakeKept(ctx, ref, nil); !errors.Is(err, runtime.ErrNotFound) {
+		t.Errorf("without the login: %v", err)
+	}
+	if got := must(s.b.TakeKept(ctx, ref, login))(t); got.ID != id || s.b.Allowed(ref, id, nil) || !s.b.Allowed(ref, id, login) {
+		t.Errorf("got %s, want %s for the login alone", got.ID, id)
+	}
+}
+
 func (s *copySite) logins(t *testing.T) {
 	ctx, ref := t.Context(), s.at+"/secret/app:1"
 	s.reg.Set("secret/", registry.Rule{User: "u", Password: "p"})
-	login := []credentialprovider.TrackedAuthConfig{*credentialprovider.NewTrackedAuthConfig(&credentialprovider.AuthConfig{Username: "u", Password: "p"},
-		&credentialprovider.CredentialSource{Secret: &credentialprovider.SecretCoordinates{UID: "1", Namespace: "n", Name: "s"}})}
+	login := secretLogin()
 	digest := must(s.reg.Push("secret/app:1", randomImage(t, "x:1", 1000, nil)))(t)
 	id := must(s.a.Pull(ctx, ref, login))(t).ID
 	use := s.ran(t, ref, s.at+"/secret/app@"+digest)

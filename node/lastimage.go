@@ -102,13 +102,11 @@ func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (r
 	if w.loaded(r) && (w.a.images.Supersedes(r.Use, r.present.ID) || here && image.ID == r.present.ID || !here && !unreachable) {
 		return w.useLoaded(r, cause), nil
 	}
-	if unreachable && !here && !r.known && w.a.images.Kept(r.present.ID) && w.a.images.Allowed(r.Ref, r.present.ID, r.logins) {
-		w.containerEvent(r.container, v1.EventTypeWarning, "RegistryUnreachable",
-			"The registry of %q cannot be reached, so the image that was fetched ahead is used (%.19s): %v", r.Ref, r.present.ID, cause)
-		return r.present, nil
-	}
-	if !unreachable || !here && !r.known {
+	if !unreachable {
 		return runtime.Image{}, cause
+	}
+	if !here && !r.known {
+		return w.usePrefetched(ctx, r, cause)
 	}
 	if !here {
 		var err error
@@ -127,4 +125,19 @@ func (w *worker) withoutRegistry(ctx context.Context, r request, cause error) (r
 func (w *worker) useLoaded(r request, cause error) runtime.Image {
 	w.containerEvent(r.container, v1.EventTypeNormal, "Pulled", "Container image %q was loaded on this machine and is used, as it cannot be pulled: %v", r.Ref, cause)
 	return r.present
+}
+
+// usePrefetched is the image that this peer or another has fetched ahead for an update. Without one the error is cause.
+func (w *worker) usePrefetched(ctx context.Context, r request, cause error) (runtime.Image, error) {
+	image := r.present
+	if !w.a.images.Kept(image.ID) || !w.a.images.Allowed(r.Ref, image.ID, r.logins) {
+		taken, err := w.a.images.TakeKept(ctx, r.Ref, r.logins)
+		if err != nil { // a copy that failed is logged
+			return runtime.Image{}, cause
+		}
+		image = taken.Image
+	}
+	w.containerEvent(r.container, v1.EventTypeWarning, "RegistryUnreachable",
+		"The registry of %q cannot be reached, so the image that was fetched ahead is used (%.19s): %v", r.Ref, image.ID, cause)
+	return image, nil
 }

@@ -71,6 +71,12 @@ func (m *Manager) Kept(id string) bool {
 	return slices.Contains(m.book.keptImages(time.Now()), id)
 }
 
+// TakeKept fetches the image of that name that another peer keeps for an update, if pods with these logins may use it.
+// [runtime.ErrNotFound] if there is none.
+func (m *Manager) TakeKept(ctx context.Context, ref string, logins []credentialprovider.TrackedAuthConfig) (Pulled, error) {
+	return m.join(ctx, ref, logins, prefetched)
+}
+
 func (b *book) keepImage(id, owner, revision string, now time.Time) (changed bool) {
 	k, until := b.Kept[owner], now.Add(keepFor)
 	if k.Revision != revision {

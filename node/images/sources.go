@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -34,6 +35,8 @@ type Wanted struct {
 	Logins []Login `json:"logins,omitempty"`
 	// Loaded says that only an image will do that was loaded by hand.
 	Loaded bool `json:"loaded,omitempty"`
+	// Kept says that only an image will do that is kept for an update: see [Manager.Keep].
+	Kept bool `json:"kept,omitempty"`
 	// Ran says that only the image will do that a workload ran, by its [Run.Image], if one of Logins may use it.
 	Ran string `json:"ran,omitempty"`
 }
@@ -46,6 +49,7 @@ type Offer struct {
 	Loaded  bool     `json:"loaded,omitempty"`  // by hand: it is everybody's and stays
 	Login   int      `json:"login"`             // which of Wanted.Logins may use it; -1: everybody may
 	Ran     string   `json:"ran,omitempty"`     // Wanted.Ran, which it stands for
+	Kept    bool     `json:"kept,omitempty"`    // for an update
 }
 
 // Offer is what this peer has of what another one wants. [runtime.ErrNotFound] if it has nothing, or nothing for it.
@@ -75,7 +79,8 @@ func (m *Manager) Offer(ctx context.Context, w Wanted) (Offer, error) {
 			out.Name = name
 		}
 	}
-	if w.Loaded && !out.Loaded {
+	out.Kept = slices.Contains(m.book.keptImages(time.Now()), image.ID)
+	if w.Loaded && !out.Loaded || w.Kept && !out.Kept {
 		return Offer{}, runtime.ErrNotFound
 	}
 	if w.Digest != "" || m.book.allowed(ref, image.ID, nil) {
@@ -99,6 +104,7 @@ const (
 	shared                 // only another peer's will do
 	registered             // as newest, and never one that was loaded on another peer in its place
 	direct                 // only its registry's will do
+	prefetched             // only one that another peer keeps for an update will do
 )
 
 // got is an image that was fetched.
@@ -118,13 +124,14 @@ func (m *Manager) fetch(ctx context.Context, ref string, logins []credentialprov
 		image, login, err := m.try(ctx, ref, logins)
 		return got{Image: image, login: login}, err
 	}
+	onlyPeers := how == shared || how == prefetched
 	if m.cfg.Sources == nil || how == direct {
-		if how == shared {
+		if onlyPeers {
 			return got{}, runtime.ErrNotFound
 		}
 		return pull()
 	}
-	w := Wanted{Ref: ref}
+	w := Wanted{Ref: ref, Kept: how == prefetched}
 	for i := range logins {
 		w.Logins = append(w.Logins, loginOf(&logins[i]))
 	}
@@ -158,7 +165,7 @@ func (m *Manager) fetch(ctx context.Context, ref string, logins []credentialprov
 		}
 		return out, err
 	}
-	if out, err := taken(); err == nil || how == shared || ctx.Err() != nil {
+	if out, err := taken(); err == nil || onlyPeers || ctx.Err() != nil {
 		return out, err
 	}
 	key := w.Digest

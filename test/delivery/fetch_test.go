@@ -30,6 +30,10 @@ spec:
   template:
     metadata: {labels: {app: app}}
     spec:
+      affinity: # for the peer that fetches nothing ahead
+        nodeAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - {weight: 100, preference: {matchFields: [{key: metadata.name, operator: In, values: [h3]}]}}
       terminationGracePeriodSeconds: 0
       imagePullSecrets: [{name: login}]
       containers: [{name: c, image: "10.77.0.100:5000/private/app:latest", command: [/busybox, sleep, "3600"]}]

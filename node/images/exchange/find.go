@@ -34,9 +34,12 @@ func (x *Exchange) Find(ctx context.Context, w images.Wanted) (images.Found, err
 	return out, nil
 }
 
-// isWanted says whether an offer is what was asked for. A peer of an earlier version does not know [images.Wanted.Ran],
-// and offers whatever has the name.
+// isWanted says whether an offer is what was asked for. A peer of an earlier version does not know [images.Wanted.Ran]
+// or Kept, and offers whatever has the name.
 func isWanted(o images.Offer, w images.Wanted) bool {
+	if w.Kept {
+		return o.Kept
+	}
 	return w.Ran == "" || o.Ran == w.Ran || o.ID == w.Ran || slices.Contains(o.Digests, w.Ran)
 }
 
