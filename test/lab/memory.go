@@ -41,7 +41,7 @@ func (l *Lab) SetMemory(ctx context.Context, host string, to State) error {
 	if _, err := l.Run(ctx, host, "sh", "-ec", script, l.path(host, "run")); err != nil || l.MemoryGroups == "" {
 		return err
 	}
-	limit, _, events := l.memoryFiles(host)
+	limit, _, _ := l.memoryFiles(host)
 	if to == Exhausted {
 		return poll.Retry(ctx, 10*time.Second, 100*time.Millisecond, func() error { // version 1 refuses it if they have grown
 			bytes, err := workingSet(map[string]bool{l.memoryGroup(host): true})
@@ -54,10 +54,16 @@ func (l *Lab) SetMemory(ctx context.Context, host string, to State) error {
 	if err := l.liftMemoryLimit(host); err != nil {
 		return err
 	}
-	if kills, err := counter(events, "oom_kill "); err != nil || kills == 0 {
+	if kills, err := l.OOMKills(host); err != nil || kills == 0 {
 		return err
 	}
 	return l.powerCycle(ctx, host)
+}
+
+// OOMKills is how many processes of a host the kernel has killed for its limit.
+func (l *Lab) OOMKills(host string) (int64, error) {
+	_, _, events := l.memoryFiles(host)
+	return counter(events, "oom_kill ")
 }
 
 // memoryFiles are the file of a host's limit, the word for none, and the file that counts OOM kills.

@@ -34,6 +34,9 @@ type Fault struct {
 
 const rotten lab.State = "rotten"
 
+// gone is what status says of a peer without a daemon.
+const gone = `is down|does not answer`
+
 // Faults are all that there are.
 func Faults() []Fault {
 	const link = `reach|link|packets`
@@ -41,7 +44,7 @@ func Faults() []Fault {
 		{"disk", lab.ReadOnly, `read-only`},
 		{"disk", lab.Stalled, `disk.*does not answer|does not answer.*disk`},
 		{"disk", lab.Full, `full`},
-		{"disk", lab.Missing, `is down|does not answer`}, // the daemon refuses to start
+		{"disk", lab.Missing, gone}, // the daemon refuses to start
 		{"disk", rotten, `damaged`},
 		{"link", lab.Severed, link},
 		{"link", lab.OneWay, link},
@@ -95,6 +98,11 @@ func (f Fault) set(ctx context.Context, at Target, to lab.State) error {
 }
 
 // namedIn is whether a line of status has the host and the real cause.
-func (f Fault) namedIn(line, host string) bool {
-	return strings.Contains(line, host) && regexp.MustCompile(f.cause).MatchString(line)
+func (f Fault) namedIn(line string, at Target) bool {
+	cause := f.cause
+	// The lab's daemon lacks the OOMScoreAdjust of its unit, and nothing restarts it: it may die before it can tell.
+	if kills, err := at.Lab.OOMKills(at.Host); f.state == lab.Exhausted && err == nil && kills > 0 {
+		cause += "|" + gone
+	}
+	return strings.Contains(line, at.Host) && regexp.MustCompile(cause).MatchString(line)
 }

@@ -103,7 +103,7 @@ func (s *Site) watch(ctx context.Context, c *Client, f Fault, at Target, began t
 	o, healthy := &Outcome{}, third(at.Host, at.Other)
 	o.Unnamed = poll.Retry(ctx, within, time.Second, func() error {
 		out, err := s.cluster.Run(ctx, healthy, "rookery", "status")
-		if o.Line, _, _ = strings.Cut(out, "\n"); err == nil && !f.namedIn(o.Line, at.Host) {
+		if o.Line, _, _ = strings.Cut(out, "\n"); err == nil && !f.namedIn(o.Line, at) {
 			err = fmt.Errorf("status on %s begins with %q, want %s and %q", healthy, o.Line, at.Host, f.cause)
 		}
 		return err
