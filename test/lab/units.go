@@ -61,7 +61,7 @@ StandardError=inherit
 const tmpMount = `[Mount]
 What=/tmp
 Where=/tmp
-Options=bind
+Options=rbind
 `
 
 // rookeryService makes a daemon that a test installs as a unit the host's peer, as one that the lab starts.

@@ -166,7 +166,7 @@ func objectFaults(t *testing.T) []fault {
 		{id: "ingress/default/class/served", says: "nginx-2", manifest: ingress("class", "kubernetes", "ingressClassName: nginx-2")},
 		{id: "ingress/default/secret/served", says: "or the cluster's CA",
 			manifest: ingress("secret", "kubernetes", tls("secret")), cure: certificate(t, "secret", 80*day)},
-		{id: "ingress/default/login/served", says: "all requests are refused", manifest: ingress(
+		{id: "ingress/default/login/served", says: "nobody is let in", manifest: ingress(
 			"default/login annotations: {nginx.ingress.kubernetes.io/auth-type: basic, nginx.ingress.kubernetes.io/auth-secret: users}", "kubernetes", "")},
 		{id: "ingress/default/acme/served", says: "no certificate by ACME", manifest: ingress(annotated("acme", "ingress.rookery.io/acme", "true"), "kubernetes", tls("acme"))},
 		{id: "certificate/default/expired", says: "has expired",
