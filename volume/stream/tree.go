@@ -134,13 +134,17 @@ func change(fd int, c *command) error {
 	case cmdSetXattr:
 		return c.unlessProperty(unix.Setxattr(self, c.text(attrXattrName), c.attrs[attrXattrData], 0))
 	case cmdRemoveXattr:
-		return c.unlessProperty(unix.Removexattr(self, c.text(attrXattrName)))
+		err := unix.Removexattr(self, c.text(attrXattrName))
+		if errors.Is(err, unix.ENODATA) && c.text(attrXattrName) == "security.capability" {
+			return nil // a write or a new owner has taken it away
+		}
+		return c.unlessProperty(err)
 	case cmdTruncate:
 		return beneath.Regular(fd, os.O_RDWR, func(f *os.File) error { return f.Truncate(int64(c.number(attrSize))) })
 	case cmdChmod:
 		return unix.Chmod(self, uint32(c.number(attrMode)))
 	case cmdChown:
-		return unix.Fchownat(fd, "", int(c.number(attrUID)), int(c.number(attrGID)), unix.AT_EMPTY_PATH)
+		return chown(fd, int(c.number(attrUID)), int(c.number(attrGID)))
 	case cmdUtimes:
 		accessed, modified := c.attrs[attrAccessed], c.attrs[attrModified]
 		if len(accessed) != timeSize || len(modified) != timeSize {
@@ -149,6 +153,18 @@ func change(fd int, c *command) error {
 		return beneath.SetTimes(fd, timeOf(accessed), timeOf(modified))
 	}
 	return errors.New("it is not known")
+}
+
+// chown keeps the setuid and setgid bits, which a new owner takes away: the kernel sends a mode only if it has changed.
+func chown(fd, uid, gid int) error {
+	var was unix.Stat_t
+	if err := unix.Fstat(fd, &was); err != nil {
+		return err
+	}
+	if err := unix.Fchownat(fd, "", uid, gid, unix.AT_EMPTY_PATH); err != nil || was.Mode&(unix.S_ISUID|unix.S_ISGID) == 0 {
+		return err
+	}
+	return unix.Chmod(beneath.Self(fd), was.Mode&0o7777)
 }
 
 func timeOf(b []byte) time.Time {

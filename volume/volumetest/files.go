@@ -103,6 +103,17 @@ func fill(t *testing.T, dir string) {
 		os.Chown(at("random"), 1000, 2000), os.Lchown(at("link"), 1234, 70000), os.Chown(at("leaves/suid"), 7, 7), os.Chmod(at("suid"), 0o755|fs.ModeSetuid),
 		os.Chown(dir, 999, 999), os.Chmod(dir, 0o775|fs.ModeSetgid),
 		os.Chtimes(at("deep/er"), time.Time{}, time.Date(1999, 12, 31, 23, 59, 59, 123456789, time.UTC)))
+	for _, name := range []string{"keeps", "loses"} {
+		write(t, dir, name, "#!/bin/sh")
+		privilege(t, at(name))
+	}
+}
+
+// privilege gives a file all that a new owner takes away.
+func privilege(t *testing.T, path string) {
+	t.Helper()
+	netBind := [20]byte{1, 0, 0, 2, 0, 4}
+	must(t, unix.Chmod(path, 0o6755), unix.Setxattr(path, "security.capability", netBind[:], 0))
 }
 
 // change is what a stream of differences has to get right: names that change places, holes, and what is deleted.
@@ -113,6 +124,8 @@ func change(t *testing.T, dir string) {
 		unix.Renameat2(unix.AT_FDCWD, at("suid"), unix.AT_FDCWD, at("null"), unix.RENAME_EXCHANGE),
 		os.Remove(at("link")), os.Mkdir(at("link"), 0o700), os.Rename(at("empty"), at("link/empty")), os.Truncate(at("hole"), 4<<20),
 		unix.Removexattr(at("random"), "user.color"), unix.Setxattr(at("null"), "user.empty", []byte("not now"), 0), os.Chown(at("random"), 0, 0))
+	must(t, os.Chown(at("keeps"), 5, 5), os.Chown(at("loses"), 5, 5))
+	privilege(t, at("keeps"))
 	write(t, dir, "link/new", "and small")
 	f, err := os.OpenFile(at("random"), os.O_RDWR, 0)
 	must(t, err)
