@@ -181,7 +181,7 @@ func (t *site) endangered() (all []admin.Problem) {
 				Do: "delete files in it, or raise the claim's resources.requests.storage",
 			}
 			if r.Claim != "" && !r.Frozen {
-				full.Do = "delete files in it, or double its size: " + growCommand(object, 2*r.Size)
+				full.Do = "delete files in it, or grow it: " + growCommand(object, max(2, used/r.Size+1)*r.Size)
 				full.Cure = admin.Cure{Action: admin.CureGrow, Label: "Grow the volume"}
 			}
 			all = append(all, full)
@@ -190,7 +190,7 @@ func (t *site) endangered() (all []admin.Problem) {
 	for _, key := range slices.SortedFunc(maps.Keys(snapshots), func(a, b admin.Problem) int { return strings.Compare(a.What, b.What) }) {
 		what := "VolumeSnapshot " + snapshots[key][0]
 		if more := len(snapshots[key]) - 1; more > 0 {
-			what += fmt.Sprintf(", like %d others,", more)
+			what += fmt.Sprintf(", like %d more,", more)
 		}
 		all = append(all, admin.Problem{
 			ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do,

@@ -86,6 +86,12 @@ func TestLazyPool(t *testing.T) {
 	isLazy("large", true)
 
 	loseCount(t, s, ok, path)
+	if used, err := s.Used("a"); err != nil || used < 9<<20 {
+		t.Errorf("before a count, a few files use %d bytes: %v", used, err)
+	}
+	for i := range fewFiles {
+		ok(os.WriteFile(filepath.Join(path, "."+strconv.Itoa(i)), nil, 0o600))
+	}
 	ok(s.keepCount(t.Context()))
 	ok(commitNow(s))
 	if used, err := s.Used("a"); err != nil || used < 9<<20 {

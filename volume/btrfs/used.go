@@ -2,17 +2,32 @@ package btrfs
 
 import (
 	"encoding/binary"
+	"errors"
 	"os"
 
+	"github.com/rundigitalplatform/rookery/volume/beneath"
 	"github.com/rundigitalplatform/rookery/volume/shelf"
 )
 
 // Used implements volume.Meter. It is what the quota group said at the last commit, so it counts whole extents and
 // metadata as the limit does. Nested subvolumes are added, because they count once the volume has moved. In a
-// lazy pool it is of the last count.
+// lazy pool that is of the last count, so a volume of few files is measured by looking at them.
 func (s *Store) Used(name string) (bytes int64, err error) {
-	return shelf.Used(s.Shelf, name, referenced)
+	return shelf.Used(s.Shelf, name, func(path string) (int64, error) {
+		counted, err := referenced(path)
+		if lazy, unknown := s.lazy(); err != nil || !lazy {
+			return counted, errors.Join(err, unknown)
+		}
+		seen, err := beneath.AllocatedByFew(path, fewFiles)
+		if errors.Is(err, beneath.ErrMany) {
+			return max(counted, seen), nil
+		}
+		return seen, err
+	})
 }
+
+// fewFiles are looked at within milliseconds.
+const fewFiles = 1000
 
 // referenced is how many bytes a subvolume and those in it refer to.
 func referenced(path string) (bytes int64, err error) {
