@@ -71,11 +71,13 @@ func Run(ctx context.Context, cfg Config) error {
 	if err := btrfs.Clean(replicated(dir)); err != nil {
 		return fmt.Errorf("delete volumes: %w", err)
 	}
-	// Not recursively, since users' data is mounted there. What stays goes with the next boot.
+	// Not recursively, since users' data is mounted there.
 	run := folder.Machine(cfg.DataDir).RunDir()
 	left, _ := filepath.Glob(filepath.Join(run, "*"))
 	for _, path := range append(left, run) {
-		_ = os.Remove(path)
+		if err := os.Remove(path); err != nil && !errors.Is(err, unix.ENOENT) {
+			cfg.Log.Warn("this stays until the next boot", "err", err)
+		}
 	}
 	if err := empty(dir); err != nil || dir != filepath.Clean(cfg.DataDir) { // where a link leads to is the user's
 		return err
@@ -179,7 +181,9 @@ func unmount(dataDir string) error {
 	}
 	own, _ := sort(dataDir, mounts)
 	for _, at := range own {
-		if err := unix.Unmount(at, unix.UMOUNT_NOFOLLOW); err != nil {
+		// Below a bind mount, a mount and its propagated twin have one path, and go together.
+		err := unix.Unmount(at, unix.UMOUNT_NOFOLLOW)
+		if err != nil && !errors.Is(err, unix.EINVAL) && !errors.Is(err, unix.ENOENT) {
 			return fmt.Errorf("unmount %s: %w; `fuser -vm %s` shows who uses it", at, err, at)
 		}
 	}
