@@ -49,9 +49,9 @@ func Open(address string) (Store, error) {
 	case strings.Contains(address, "://"):
 		return nil, fmt.Errorf("%s is neither a directory nor s3://BUCKET/PREFIX", address)
 	}
-	if host, dir, remote := strings.Cut(address, ":/"); remote && !strings.Contains(host, "/") {
+	if host, _, remote := strings.Cut(address, ":/"); remote && !strings.Contains(host, "/") {
 		if _, err := os.Stat(address); err != nil {
-			return nil, fmt.Errorf("%s is not a local path: run this on %s, with the path /%s", address, host, dir)
+			return nil, fmt.Errorf("%s is not a local path: run this on %s, without the %q", address, host, host+":")
 		}
 	}
 	return Directory(address), nil

@@ -44,7 +44,8 @@ func keysOf(b *backup.Backup, more []keyring.Key) ([]keyring.Key, error) {
 }
 
 func isPeerError(dir string) error {
-	return fmt.Errorf("this machine is a peer of a cluster: stop rookery here, and move %s away", dir)
+	return fmt.Errorf("this machine is a peer of a cluster: use another, or run `rookery down --pods` here, "+
+		"and move %s away", dir)
 }
 
 // CanRestore is the error of [Restore] if dir is that of a peer, so that it can be told before a backup is read.

@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/uuid"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/nas"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -67,6 +68,10 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 		}
 		if flaw := saved.Flaw(); flaw != "" {
 			p.plan.Warnings = append(p.plan.Warnings, flaw)
+		}
+		if at := folder.StatusOf(s.old); at.Peer != "" && p.request.As == "" {
+			p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("claim %s was the live folder %q on %s, and comes back "+
+				"detached: run `rookery compose up -d --folders=live` in its project afterwards", s.Name, at.Path, at.Peer))
 		}
 		return p.newVolume(s, old, saved, name)
 	case now != nil && now.Annotations[volume.AwaitsAnnotation] != "" && (now.Name == was || filledFrom(now, saved)):

@@ -84,3 +84,19 @@ func TestVolumeOfADeletedClaimIsNotMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestPlanSaysHowToAttachALiveFolder(t *testing.T) {
+	from := saved(t, true)
+	for _, obj := range from.objects {
+		if obj.GetKind() == kindClaim {
+			obj.SetAnnotations(map[string]string{"rookery.io/folder": `{"peer":"one","path":"/srv/www","state":"attached"}`})
+		}
+	}
+	for request, want := range map[Request]bool{{Namespace: "shop"}: true, {Namespace: "shop", Claim: "data", As: "copy"}: false} {
+		plan, err := newSite(t).Plan(t.Context(), from, request)
+		must(t, err)
+		if got := strings.Join(plan.Warnings, "\n"); strings.Contains(got, `live folder "/srv/www" on one`) != want {
+			t.Errorf("%+v: %q", request, got)
+		}
+	}
+}

@@ -42,7 +42,7 @@ changed; --as restores a claim under another name. If it is cut off, run it agai
 
 For a cluster that is lost: this machine, which must not be a peer, becomes the first one of
 the same cluster. Then start rookery on it, and join the others as new peers. Peers of the lost
-cluster that come back are refused: delete their data directory, and join them, too.
+cluster that come back are refused: run 'rookery reset' there, and join them, too.
 Volumes whose files are in the backup wait for them, and their pods wait, too. When rookery runs,
 --volumes puts them back. If that is cut off, do it again: it goes on with what still waits.
 
