@@ -152,9 +152,10 @@ func objectFaults(t *testing.T) []fault {
 		{id: "horizontalpodautoscaler/default/blind", says: "does not scale", within: 3 * time.Minute, manifest: object("autoscaling/v2", "HorizontalPodAutoscaler", "blind",
 			"spec: {maxReplicas: 2, scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: none}}")},
 		{id: "deployment/default/tight/survival", says: "no other machine has room for it", within: 5 * time.Minute,
-			manifest: deployment("tight", sleeps+", resources: {limits: {example.com/tuner: 1}}", ""),
-			then:     runs(`rookery patch node h2 --subresource=status -p {"status":{"capacity":{"example.com/tuner":"1"}}}`),
-			mend:     runs(`rookery patch node h3 --subresource=status -p {"status":{"capacity":{"example.com/tuner":"1"}}}`, "rookery delete deployment tight")},
+			manifest: deployment("tight", sleeps+", resources: {limits: {example.com/tuner: 2}}", ""),
+			then: runs(`rookery patch node h3 --subresource=status -p {"status":{"capacity":{"example.com/tuner":"1"}}}`,
+				`rookery patch node h2 --subresource=status -p {"status":{"capacity":{"example.com/tuner":"2"}}}`),
+			mend: runs(`rookery patch node h3 --subresource=status -p {"status":{"capacity":{"example.com/tuner":"2"}}}`, "rookery delete deployment tight")},
 
 		// Addresses, routes and certificates
 		{id: "service/default/typo", says: "app=wbe", manifest: object("v1", "Service", "typo", "spec: {selector: {app: wbe}, ports: [{port: 80}]}")},
