@@ -16,6 +16,7 @@ contents:
   - {src: configs/podman-log.conf, dst: /usr/lib/systemd/system/podman.service.d/10-rookery.conf, file_info: {mode: 0644}}
   - {src: configs/rookery.yaml, dst: /etc/rookery/config.yaml, type: "config|noreplace", file_info: {mode: 0600}}
   - {src: "${STAGE}/doc/", dst: /usr/share/doc/rookery/, type: tree, expand: true}
+  - {src: LICENSE, dst: /usr/share/doc/rookery/copyright, file_info: {mode: 0644}, packager: deb}
   - {src: "${STAGE}/man/", dst: /usr/share/man/man8/, type: tree, expand: true}
   - {src: "${STAGE}/completion.bash", dst: /usr/share/bash-completion/completions/rookery, expand: true, file_info: {mode: 0644}}
   - {src: "${STAGE}/completion.zsh", dst: /usr/share/zsh/vendor-completions/_rookery, expand: true, file_info: {mode: 0644}, packager: deb}
