@@ -70,7 +70,7 @@ func decide(nodes []*corev1.Node, members map[string]Member, t tenure, now time.
 			// What a minority does not know of may well be a peer that the majority took in.
 			verdicts[node.Name] = verdict{remove: majority}
 		case member.Liveness == Alive:
-			verdicts[node.Name] = retaint(node, ofLiving(node, member, refuge), now)
+			verdicts[node.Name] = retaint(node, ofLiving(node, member, refuge, now), now)
 		case member.Liveness == Unknown && now.Sub(t.began) < t.settle, !majority:
 			// Wait and see.
 		case member.Liveness == Unknown: // it has been unreachable all the while, and that counts against tolerations
@@ -103,14 +103,27 @@ func mostVotersLive(members map[string]Member) bool {
 }
 
 // ofLiving are the taints of a node whose peer lives. Without a refuge, a node that is ready, it keeps its pods.
-func ofLiving(node *corev1.Node, m Member, refuge bool) []corev1.Taint {
+func ofLiving(node *corev1.Node, m Member, refuge bool, now time.Time) []corev1.Taint {
 	taints := wanted(node.Spec.Unschedulable, node.Status.Conditions)
 	closed := corev1.Taint{Key: corev1.TaintNodeNotReady, Effect: corev1.TaintEffectNoSchedule}
 	if m.Recovering && !slices.Contains(taints, closed) {
 		taints = append(taints, closed)
 	}
+	spared := m.Recovering || lostLately(node, now)
 	return slices.DeleteFunc(taints, func(t corev1.Taint) bool {
-		return (m.Recovering || !refuge && t.Key == corev1.TaintNodeNotReady) && t.Effect == corev1.TaintEffectNoExecute
+		return (spared || !refuge && t.Key == corev1.TaintNodeNotReady) && t.Effect == corev1.TaintEffectNoExecute
+	})
+}
+
+// restartTime is how long a daemon may take from its end until its agent reports again. A slow machine is back in
+// gossip long before. It counts from the first loss, so a daemon that keeps crashing gains no more.
+const restartTime = 20 * time.Second
+
+// lostLately tells whether a node became Unknown within restartTime, and still is.
+func lostLately(node *corev1.Node, now time.Time) bool {
+	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
+		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown &&
+			now.Sub(c.LastTransitionTime.Time).Abs() < restartTime
 	})
 }
 

@@ -146,6 +146,26 @@ func TestDecide(t *testing.T) {
 	}
 }
 
+// A daemon that is back in gossip has some time to report, but only once.
+func TestDecideDuringASlowRestart(t *testing.T) {
+	node, began := testNode(t, "b ready=True"), time.Unix(1000, 0)
+	for _, step := range []struct {
+		second time.Duration
+		is     Liveness
+		evicts bool
+	}{{0, Dead, true}, {2, Alive, false}, {9, Dead, true}, {11, Alive, false}, {19, Alive, false}, {20, Alive, true}, {21, Dead, true}, {22, Alive, true}} {
+		members := map[string]Member{"a": {Liveness: Alive}, "b": {Liveness: step.is}, "c": {Liveness: Alive}}
+		v := decide([]*corev1.Node{node}, members, tenure{}, began.Add(step.second*time.Second))["b"]
+		if v.conditions != nil {
+			node.Status.Conditions = v.conditions
+		}
+		node.Spec.Taints = v.taints
+		if got := fmt.Sprint(v.taints); strings.Contains(got, "NoExecute") != step.evicts || !strings.Contains(got, "NoSchedule") {
+			t.Errorf("in second %d: %s", step.second, got)
+		}
+	}
+}
+
 func TestSilenced(t *testing.T) {
 	pod := &corev1.Pod{Status: corev1.PodStatus{Conditions: []corev1.PodCondition{
 		{Type: corev1.PodScheduled, Status: corev1.ConditionTrue}, {Type: corev1.PodReady, Status: corev1.ConditionTrue}}}}

@@ -31,7 +31,7 @@ func (s site) identity(host string, wanted func(bundle string) bool) (bundle str
 // a reboot without a quorum, gets a new one when it can, and so does its replacement.
 func TestPodCertificates(t *testing.T) {
 	labtest.Soak(t)
-	s := site{labtest.Start(t, "certificates", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "off", "--evict-after", "30s"}}), t}
+	s := site{labtest.Start(t, "certificates", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "off"}}), t}
 	manifests, err := filepath.Abs("testdata/certificates.yaml")
 	s.check(err)
 	s.sh("h1", "rookery image load "+filepath.Join(s.Bin, "pod-signer.tar")+"; rookery apply -f "+manifests)

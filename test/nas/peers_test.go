@@ -52,7 +52,7 @@ func (s site) deploy(name, class, mode, spread string) {
 
 func TestPeers(t *testing.T) {
 	labtest.Soak(t)
-	l := labtest.Start(t, "nas", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "off", "--evict-after", "20s"}})
+	l := labtest.Start(t, "nas", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "off"}})
 	s := site{l, t}
 	s.sh("h1", "cd "+s.HostDir("h1")+"/..; mkdir -p nas/export nas/media")
 	for _, host := range l.Peers() {
