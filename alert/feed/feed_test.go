@@ -3,6 +3,7 @@ package feed
 import (
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,12 +21,12 @@ import (
 
 // alerter remembers what it was told.
 type alerter struct {
-	objects alert.Objects
-	woken   int
+	objects atomic.Pointer[alert.Objects]
+	woken   atomic.Int32
 }
 
-func (a *alerter) Configure(o alert.Objects) { a.objects = o }
-func (a *alerter) Changed()                  { a.woken++ }
+func (a *alerter) Configure(o alert.Objects) { a.objects.Store(&o) }
+func (a *alerter) Changed()                  { a.woken.Add(1) }
 
 // Secrets may lack their keys, which must not hold up receivers that need none.
 func TestSettingsArriveWithoutTheSecret(t *testing.T) {
@@ -51,13 +52,13 @@ func TestSettingsArriveWithoutTheSecret(t *testing.T) {
 		go Feed{Alerter: a, Client: client, Problems: problems}.Run(t.Context())
 		problems <- struct{}{}
 		synctest.Wait()
-		if o := a.objects; fmt.Sprint(o.ConfigMap) != "map[a:text b:bytes]" || !o.SecretUnread || a.woken != 1 {
-			t.Errorf("%+v, woken %d times", o, a.woken)
+		if o := a.objects.Load(); fmt.Sprint(o.ConfigMap) != "map[a:text b:bytes]" || !o.SecretUnread || a.woken.Load() != 1 {
+			t.Errorf("%+v, woken %d times", o, a.woken.Load())
 		}
 		close(unlocked)
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
-		if o := a.objects; o.SecretUnread || o.Secret != nil {
+		if o := a.objects.Load(); o.SecretUnread || o.Secret != nil {
 			t.Errorf("once it is known that there is no Secret: %+v", o)
 		}
 	})
