@@ -43,7 +43,6 @@ package btrfs
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -88,10 +87,11 @@ type Store struct {
 	dryRun  time.Duration
 	refused sync.Map // names of the volumes of which the kernel could not make the last stream
 
-	gauge    *gauge     // of a pool, else nil
-	large    int64      // bytes of metadata from which a pool may be lazy
-	counted  tally      // at the last count; only keepCount uses it
-	laziness sync.Mutex // keeps a pool from becoming lazy just after a size was set
+	gauge     *gauge     // of a pool, else nil
+	large     int64      // bytes of metadata from which a pool may be lazy
+	counted   tally      // at the last count; only keepCount uses it
+	lastCount sync.Map   // bytes by the name of a volume, for while the kernel counts
+	laziness  sync.Mutex // keeps a pool from becoming lazy just after a size was set
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -123,7 +123,7 @@ func Open(cfg Config) (*Store, error) {
 	if s.sysfs, err = sysfs(s.top); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}
-	if err := errors.Join(s.endLazy(), at(s.top, startQuota)); err != nil {
+	if err := at(s.top, startQuota); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: turn on quotas: %w", err)
 	}
 	if err := s.clean(); err != nil {
@@ -137,6 +137,9 @@ func Open(cfg Config) (*Store, error) {
 			return nil, fmt.Errorf("open the pool of volumes: %w", err)
 		}
 		s.gauge = p.gauge
+		if _, err := s.chooseLaziness(); err != nil { // it is tried again each minute
+			s.log.Error("the sizes of volumes may not hold", "err", err)
+		}
 		s.done.Go(func() {
 			defer p.gauge.close()
 			p.watch(ctx)

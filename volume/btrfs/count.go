@@ -19,6 +19,8 @@ const (
 	countEvery = time.Minute
 	// countShare of the time at most goes into counting, which reads what there is of metadata: one in so many.
 	countShare = 20
+	// countPatience ends the wait for a count that is cancelled again and again.
+	countPatience = 10 * time.Minute
 	// largePool is bytes of metadata: about 25,000 files.
 	largePool = 16 << 20
 	// A lazy pool is counted when its data has grown or shrunk by one part in lazyDrift, or after lazyFor.
@@ -56,40 +58,39 @@ func (s *Store) watchCount(ctx context.Context) {
 	}
 }
 
-// keepCount counts if that is due, and then makes the pool lazy if it may be.
+// keepCount counts if that is due.
 func (s *Store) keepCount(ctx context.Context) error {
-	if s.gauge == nil { // the file system is not ours alone
-		return s.count(ctx)
+	lazy, err := s.chooseLaziness()
+	if err != nil || !lazy {
+		return errors.Join(err, s.count(ctx))
 	}
 	data, err := readCounter(s.gauge.data.used)
-	if err != nil {
-		return err
+	if now := (tally{data, time.Now()}); err == nil && s.counted.outdated(now) {
+		if err = s.count(ctx); err == nil {
+			s.counted = now
+		}
 	}
-	now := tally{data, time.Now()}
-	if lazy, err := s.lazy(); err != nil || lazy && !s.counted.outdated(now) {
-		return err
-	}
-	if err := s.count(ctx); err != nil {
-		return err
-	}
-	s.counted = now
-	if metadata, err := readCounter(s.gauge.metadata.used); err != nil || metadata < s.large {
-		return err
-	}
-	return s.beginLazy()
+	return err
 }
 
-// count returns when the kernel knows what is in each volume.
+// count returns when the kernel knows what is in each volume. A snapshot that was deleted just before may cancel a
+// count, which then begins again.
 func (s *Store) count(ctx context.Context) error {
-	var lost bool
 	began := time.Now()
-	err := s.endLazy()
-	if err == nil {
-		err = at(s.top, func(f *os.File) (err error) { lost, err = recount(f); return err })
-	}
-	for busy := true; err == nil; {
-		if err = at(s.top, func(f *os.File) (err error) { busy, err = counting(f); return err }); !busy {
-			break
+	for waited := false; ; waited = true {
+		var lost bool
+		if err := at(s.top, func(f *os.File) (err error) { lost, err = recount(f); return err }); err != nil {
+			return fmt.Errorf("count what is in the volumes: %w", err)
+		}
+		took := time.Since(began).Round(time.Millisecond)
+		if !lost {
+			if waited {
+				s.log.Info("btrfs has counted again what is in the volumes", "took", took)
+			}
+			return nil
+		}
+		if took > countPatience {
+			return fmt.Errorf("btrfs has not counted what is in the volumes within %v", countPatience)
 		}
 		select {
 		case <-ctx.Done():
@@ -97,13 +98,24 @@ func (s *Store) count(ctx context.Context) error {
 		case <-time.After(100 * time.Millisecond):
 		}
 	}
-	if err != nil {
-		return fmt.Errorf("count what is in the volumes: %w", err)
+}
+
+// isLarge is false where the file system is not ours alone.
+func (s *Store) isLarge() (bool, error) {
+	if s.gauge == nil {
+		return false, nil
 	}
-	if lost {
-		s.log.Info("btrfs has counted again what is in the volumes", "took", time.Since(began).Round(time.Millisecond))
+	metadata, err := readCounter(s.gauge.metadata.used)
+	return err == nil && metadata >= s.large, err
+}
+
+// inLongCount is whether the kernel is counting a large pool.
+func (s *Store) inLongCount() (busy bool, err error) {
+	if large, err := s.isLarge(); !large {
+		return false, err
 	}
-	return nil
+	err = at(s.top, func(f *os.File) (err error) { busy, err = counting(f); return err })
+	return busy, err
 }
 
 // threshold is the file with the height of a shared subtree from which the kernel would rather lose count than follow
@@ -125,30 +137,22 @@ func (s *Store) lazy() (bool, error) {
 	return s.image && string(height) == lazyThreshold, err
 }
 
-// beginLazy does nothing if a volume has a size.
-func (s *Store) beginLazy() error {
+// chooseLaziness makes a pool lazy, or has the kernel begin to count it again. Call it after a size was set.
+func (s *Store) chooseLaziness() (lazy bool, err error) {
 	s.laziness.Lock()
 	defer s.laziness.Unlock()
-	if _, err := os.Stat(s.threshold()); errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if _, err := os.Stat(s.threshold()); !s.image || errors.Is(err, fs.ErrNotExist) {
+		return false, nil
 	}
-	return at(s.top, func(f *os.File) error {
-		if sizes, err := limits(f); err != nil || len(sizes) > 0 {
-			return err
-		}
-		return os.WriteFile(s.threshold(), []byte(lazyThreshold), 0)
-	})
-}
-
-// endLazy has the kernel of a lazy pool begin to count again, and keep count. Call it after a size was set.
-func (s *Store) endLazy() error {
-	s.laziness.Lock()
-	defer s.laziness.Unlock()
-	if lazy, err := s.lazy(); err != nil || !lazy {
-		return err
+	var sizes map[uint64]int64
+	was, unread := s.lazy()
+	large, unmeasured := s.isLarge()
+	err = errors.Join(unread, unmeasured, at(s.top, func(f *os.File) (err error) { sizes, err = limits(f); return err }))
+	switch lazy = large && len(sizes) == 0; {
+	case err != nil || lazy == was:
+		return was, err
+	case lazy:
+		return true, os.WriteFile(s.threshold(), []byte(lazyThreshold), 0)
 	}
-	if err := os.WriteFile(s.threshold(), []byte(usualThreshold), 0); err != nil {
-		return err
-	}
-	return at(s.top, rescan)
+	return false, errors.Join(os.WriteFile(s.threshold(), []byte(usualThreshold), 0), at(s.top, rescan))
 }

@@ -116,7 +116,32 @@ func TestLazyPool(t *testing.T) {
 	isLazy("without the size", true)
 	ok(s.Close())
 	s = open(t, cfg)
-	isLazy("after a restart", false)
+	isLazy("when it is opened, and is not large", false)
+}
+
+func TestDeletionsWaitForACount(t *testing.T) {
+	s, ok := counter(t, small(t))
+	path := made(t, s, "a", 0)
+	var taken []string
+	for i := range 3 {
+		ok(file(filepath.Join(path, strconv.Itoa(i)), 1<<20))
+		snapshot, err := s.Snapshot(t.Context(), "a")
+		ok(err)
+		taken = append(taken, filepath.Join(filepath.Dir(path), snapshot.ID))
+	}
+	ok(s.Retire(t.Context(), "a"))
+	for i, path := range taken[:2] {
+		ok(s.forgetSnapshot("a", path, true))
+		_, err := os.Stat(path + putOff)
+		ok(err)
+		if left, err := s.Snapshots("a"); err != nil || len(left) != 2-i {
+			t.Fatalf("%v are left: %v", left, err)
+		}
+	}
+	ok(s.forgetSnapshot("a", taken[2], true))
+	if left, err := os.ReadDir(filepath.Dir(path)); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("after the last one, %v are left: %v", left, err)
+	}
 }
 
 func TestOutdatedTally(t *testing.T) {

@@ -28,8 +28,11 @@ func startQuota(f *os.File) error {
 	return err
 }
 
-// recount makes the kernel begin to count again if it has lost count.
+// recount makes the kernel begin to count again if it has lost count. lost: it is counting now.
 func recount(f *os.File) (lost bool, err error) {
+	if busy, err := counting(f); err != nil || busy {
+		return busy, err
+	}
 	err = search(f, quotaTree, 0, groupStatus, func(_ uint64, data []byte) {
 		lost = binary.LittleEndian.Uint64(data[16:])&inconsistent != 0
 	})

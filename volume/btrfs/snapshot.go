@@ -53,7 +53,10 @@ func (s *Store) Retire(_ context.Context, name string) error {
 // Forget implements volume.Snapshotter.
 func (s *Store) Forget(_ context.Context, name, id string) error {
 	return shelf.Forget(s.Shelf, name, id, func(path string) error {
-		err := forget(path)
+		busy, err := s.inLongCount()
+		if err == nil {
+			err = s.forgetSnapshot(name, path, busy)
+		}
 		if err == nil {
 			err = forgetGrafts(filepath.Dir(path), id)
 		}
@@ -64,8 +67,27 @@ func (s *Store) Forget(_ context.Context, name, id string) error {
 	})
 }
 
+// putOff ends the name of a snapshot that is forgotten, and goes with the volume's next one or at the next [Open].
+const putOff = ".old" + half
+
+// forgetSnapshot puts the deletion off during a count, which deletions would cancel or hold up for ever.
+func (s *Store) forgetSnapshot(name, path string, counting bool) error {
+	if counting {
+		if latest, err := s.Latest(name); err == nil && latest != path && os.Rename(path, path+putOff) == nil {
+			return nil
+		}
+	}
+	return forget(path)
+}
+
 // forget deletes a subvolume of a volume, and the volume's directory after the last one.
 func forget(path string) error {
+	old, _ := fs.Glob(os.DirFS(filepath.Dir(path)), "*"+putOff) // the pattern is valid
+	for _, name := range old {
+		if err := deleteSubvolume(filepath.Join(filepath.Dir(path), name)); err != nil && !errors.Is(err, unix.EPERM) {
+			return err // one that is being sent waits for the next time
+		}
+	}
 	if err := deleteSubvolume(path); err != nil {
 		return err
 	}

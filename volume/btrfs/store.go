@@ -28,7 +28,7 @@ func (s *Store) Create(_ context.Context, name string, size int64) error {
 		return err
 	}
 	if err = create(dir, size); err == nil && size > 0 {
-		err = s.endLazy()
+		_, err = s.chooseLaziness()
 	}
 	if err != nil {
 		return fmt.Errorf("create volume %s: %w", name, err)
@@ -99,6 +99,7 @@ func (s *Store) Path(name string) (string, error) {
 // Remove implements volume.Store.
 func (s *Store) Remove(_ context.Context, name string) error {
 	s.refused.Delete(name)
+	s.lastCount.Delete(name)
 	return shelf.Remove(s.Shelf, name, deleteVolume)
 }
 

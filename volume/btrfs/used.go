@@ -14,7 +14,7 @@ import (
 // lazy pool that is of the last count, so a volume of few files is measured by looking at them.
 func (s *Store) Used(name string) (bytes int64, err error) {
 	return shelf.Used(s.Shelf, name, func(path string) (int64, error) {
-		counted, err := referenced(path)
+		counted, err := s.countOf(name, path)
 		if lazy, unknown := s.lazy(); err != nil || !lazy {
 			return counted, errors.Join(err, unknown)
 		}
@@ -24,6 +24,20 @@ func (s *Store) Used(name string) (bytes int64, err error) {
 		}
 		return seen, err
 	})
+}
+
+// countOf is the last figure while the kernel counts, because that begins at 0.
+func (s *Store) countOf(name, path string) (int64, error) {
+	bytes, err := referenced(path)
+	busy, unknown := s.inLongCount()
+	if err != nil || unknown != nil {
+		return 0, errors.Join(err, unknown)
+	}
+	if last, known := s.lastCount.Load(name); known && busy {
+		return last.(int64), nil
+	}
+	s.lastCount.Store(name, bytes)
+	return bytes, nil
 }
 
 // fewFiles are looked at within milliseconds.
