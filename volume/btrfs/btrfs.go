@@ -119,18 +119,17 @@ func Open(cfg Config) (*Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)
 	}
-	s.image = p != nil
-	if s.sysfs, err = sysfs(s.top); err != nil {
-		return nil, fmt.Errorf("open the pool of volumes: %w", err)
-	}
 	if err := at(s.top, startQuota); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: turn on quotas: %w", err)
 	}
 	if err := s.clean(); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: take away what was half done: %w", err)
 	}
+	if s.sysfs, err = sysfs(s.top); err != nil {
+		return nil, fmt.Errorf("open the pool of volumes: %w", err)
+	}
 	ctx, stop := context.WithCancel(context.Background())
-	s.stop = stop
+	s.stop, s.image = stop, p != nil
 	if p != nil {
 		if p.gauge, err = openGauge(s.top); err != nil {
 			stop()

@@ -84,8 +84,9 @@ func (s *Store) forgetSnapshot(name, path string, counting bool) error {
 func forget(path string) error {
 	old, _ := fs.Glob(os.DirFS(filepath.Dir(path)), "*"+putOff) // the pattern is valid
 	for _, name := range old {
+		// EPERM: it is being sent, and waits for the next time.
 		if err := deleteSubvolume(filepath.Join(filepath.Dir(path), name)); err != nil && !errors.Is(err, unix.EPERM) {
-			return err // one that is being sent waits for the next time
+			return err
 		}
 	}
 	if err := deleteSubvolume(path); err != nil {
