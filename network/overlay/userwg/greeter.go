@@ -41,6 +41,8 @@ type greeter struct {
 	end     context.CancelFunc
 	running sync.WaitGroup
 
+	responses responses
+
 	mu    sync.Mutex // not held while the device is asked
 	peers map[wgtypes.Key]*greeting
 	// awaited are endpoints of which somebody waits for the next packet that is sent there.
@@ -79,7 +81,7 @@ func newGreeter(t tun.Device, b conn.Bind, key wgtypes.Key, log *slog.Logger) (*
 	g := &greeter{own: key.PublicKey(), log: log, peers: map[wgtypes.Key]*greeting{}, awaited: map[string]chan struct{}{}}
 	g.ctx, g.end = context.WithCancel(context.Background())
 	g.dev = device.NewDevice(t, overheard{b, g}, &device.Logger{
-		Verbosef: func(string, ...any) {}, // a line for each packet of a handshake
+		Verbosef: oneHandshakeWorker,
 		Errorf: func(format string, args ...any) {
 			log.Debug("wireguard", "message", fmt.Sprintf(format, args...))
 		},
@@ -91,10 +93,26 @@ func newGreeter(t tun.Device, b conn.Bind, key wgtypes.Key, log *slog.Logger) (*
 	return g, nil
 }
 
-// overheard tells the greeter what is sent where.
+// overheard tells the greeter what is sent where, and that responses come.
 type overheard struct {
 	conn.Bind
 	g *greeter
+}
+
+func (b overheard) Open(port uint16) ([]conn.ReceiveFunc, uint16, error) {
+	fns, actual, err := b.Bind.Open(port)
+	for i, receive := range fns {
+		fns[i] = func(bufs [][]byte, sizes []int, eps []conn.Endpoint) (int, error) {
+			n, err := receive(bufs, sizes, eps)
+			for j, size := range sizes[:n] {
+				if size == device.MessageResponseSize && bufs[j][0] == device.MessageResponseType {
+					b.g.responses.arrive()
+				}
+			}
+			return n, err
+		}
+	}
+	return fns, actual, err
 }
 
 func (b overheard) Send(bufs [][]byte, ep conn.Endpoint) error {
@@ -156,10 +174,15 @@ func (g *greeter) repeat(peer wgtypes.Key) {
 		wait := g.word(peer)
 		had := g.sessions()[peer].agreed
 		for n := range maxTries {
-			if !pause(ctx, wait) || g.sendable(ctx, peer, n > 0) || ctx.Err() != nil {
-				return
+			for {
+				if !pause(ctx, wait) || g.sendable(ctx, peer, n > 0) || ctx.Err() != nil {
+					return
+				}
+				if wait = g.initiate(peer); wait == 0 {
+					break
+				}
+				wait += g.word(peer)
 			}
-			g.initiate(peer)
 			wait = firstPause << n
 			wait += rand.N(wait/4) + g.word(peer)<<n
 		}
@@ -247,15 +270,19 @@ func (g *greeter) word(peer wgtypes.Key) time.Duration {
 
 // initiate begins a handshake, although WireGuard has begun one in the last 5 s. What has been
 // agreed, or is being, takes no packets from here on; those of the other end are still read.
-func (g *greeter) initiate(peer wgtypes.Key) {
+// Just after a response it does nothing, and returns how long to wait.
+func (g *greeter) initiate(peer wgtypes.Key) time.Duration {
 	to := g.dev.LookupPeer(device.NoisePublicKey(peer))
 	if to == nil { // removed just now
-		return
+		return 0
 	}
-	to.ExpireCurrentKeypairs()
+	if wait := g.responses.whenHandled(to.ExpireCurrentKeypairs); wait > 0 {
+		return wait
+	}
 	if err := to.SendHandshakeInitiation(false); err != nil {
 		g.log.Debug("a handshake cannot be begun", "peer", to, "err", err)
 	}
+	return 0
 }
 
 // forget ends what is under way with a peer.

@@ -219,6 +219,13 @@ func (m *machine) ping(o *machine) {
 	m.tun.Outbound <- tuntest.Ping(o.net.Addr(), m.net.Addr())
 }
 
+// drain forgets what has arrived.
+func (m *machine) drain() {
+	for len(m.got) > 0 {
+		<-m.got
+	}
+}
+
 // bubble runs f in virtual time.
 func bubble(t *testing.T, delay time.Duration, f func(t *testing.T, l *lan)) {
 	t.Helper()
@@ -412,6 +419,65 @@ func TestCrossedHandshakes(t *testing.T) {
 			if crossed := l.sent(device.MessageInitiationType) - before; crossed < 3 {
 				t.Errorf("%d initiations: they have not crossed", crossed)
 			}
+			a.stop()
+			b.stop()
+		})
+	}
+}
+
+// both fails unless packets pass each way within a second.
+func (l *lan) both(a, b *machine) {
+	l.t.Helper()
+	for _, pair := range [][2]*machine{{a, b}, {b, a}} {
+		if took := pair[0].arrives(pair[1]); took > time.Second {
+			l.t.Errorf("what %s sent arrived after %s", pair[0].name, took)
+		}
+	}
+}
+
+// An end that was held up finds the other's initiation and the response to its own at once.
+func TestInitiationAndResponseAtOnce(t *testing.T) {
+	for range 300 {
+		bubble(t, time.Millisecond, func(t *testing.T, l *lan) {
+			a, b := l.machine(1), l.machine(2)
+			a.start()
+			b.start()
+			var held []byte
+			l.lose = func(from, to netip.AddrPort, m []byte) bool {
+				switch {
+				case from.Addr() == a.addr || l.carried[device.MessageResponseType] > 1:
+					return false
+				case m[0] == device.MessageInitiationType:
+					held = m
+					return true
+				case m[0] == device.MessageResponseType:
+					l.ends[to].in <- datagram{from, held}
+					l.ends[to].in <- datagram{from, m}
+					return true
+				}
+				return false
+			}
+			b.add(a)
+			b.ping(a)
+			synctest.Wait()
+			a.add(b)
+			a.ping(b)
+			time.Sleep(2 * time.Second)
+			a.drain()
+			b.drain()
+			l.both(a, b)
+			a.stop()
+			b.stop()
+		})
+	}
+}
+
+// A response comes just when its handshake is repeated.
+func TestResponseMeetsRepetition(t *testing.T) {
+	for range 300 {
+		bubble(t, firstPause/2, func(t *testing.T, l *lan) {
+			a, b := l.pair()
+			l.both(a, b)
 			a.stop()
 			b.stop()
 		})
