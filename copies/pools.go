@@ -90,6 +90,9 @@ func (c *Copier) describePools(data map[string]Data) []inventory.Pool {
 		}
 		slices.Sort(told)
 		all[i].Data = told
+		for j, name := range pool.Stalling {
+			pool.Stalling[j] = cmp.Or(c.ClaimOf(name), name)
+		}
 		for j, m := range pool.Moves {
 			pool.Moves[j].Claim = c.ClaimOf(m.Name)
 		}

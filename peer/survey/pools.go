@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -48,7 +49,7 @@ func (t *site) hasPools() bool {
 	return false
 }
 
-// poolProblems are the pools that cannot be used or are full, and the moves between them that are stuck.
+// poolProblems are the pools that cannot be used, are full or stall, and the moves between them that are stuck.
 func (t *site) poolProblems() (all []admin.Problem) {
 	for _, p := range t.pools() {
 		id, what := poolID(p), "pool "+p.Name+" of peer "+p.Peer
@@ -71,6 +72,7 @@ func (t *site) poolProblems() (all []admin.Problem) {
 			all = append(all, admin.Problem{ID: id, What: what + " is full: writes to its volumes and copies to it may fail",
 				Do: "free space on its disk, delete snapshots or kept data, or run `rookery volumes move CLAIM --pool POOL`"})
 		}
+		all = append(all, t.limitProblems(p, what)...)
 		for _, m := range p.Moves {
 			if m.Stuck != "" {
 				all = append(all, admin.Problem{
@@ -82,6 +84,37 @@ func (t *site) poolProblems() (all []admin.Problem) {
 		}
 	}
 	return all
+}
+
+// limitProblems are those of the size limits in a pool, which is called what.
+func (t *site) limitProblems(p inventory.Pool, what string) (all []admin.Problem) {
+	if p.Uncounted != "" {
+		all = append(all, admin.Problem{
+			ID: poolID(p) + "/uncounted", What: "the size limits in " + what + " may not hold: " + p.Uncounted,
+			Do: "it is retried automatically; if this lasts, see `journalctl -k` on " + p.Peer,
+		})
+	}
+	if len(p.Stalling) == 0 {
+		return all
+	}
+	var limited []string
+	for _, r := range t.Records {
+		if !r.Local && !r.Frozen && r.Size > 0 && r.Primary() == p.Peer && slices.Contains(p.Data, r.Claim) {
+			limited = append(limited, r.Claim)
+		}
+	}
+	do := "if this lasts, kept data there still has its limit: find it with `rookery volumes kept`, and discard it"
+	if len(limited) > 0 {
+		namespace, name := claimref.Split(limited[0], "")
+		do = fmt.Sprintf("lift the limit of %s, as by `rookery -n %s annotate pvc %s %s=%s`; or give the large volume "+
+			"a pool without limits: `rookery volumes move CLAIM --pool POOL`",
+			strings.Join(limited, ", "), namespace, name, volume.SizeLimitAnnotation, volume.NoSizeLimit)
+	}
+	return append(all, admin.Problem{
+		ID: poolID(p) + "/stalls", Patience: catchUp, Do: do,
+		What: fmt.Sprintf("writes to %s can stall for seconds after each copy: to enforce size limits, btrfs walks "+
+			"all files of %s", what, strings.Join(slices.Compact(slices.Sorted(slices.Values(p.Stalling))), ", ")),
+	})
 }
 
 // transplanted is the risk of a local volume whose disk has been moved from a dead peer to another one; else it is zero.

@@ -48,6 +48,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -87,11 +88,13 @@ type Store struct {
 	dryRun  time.Duration
 	refused sync.Map // names of the volumes of which the kernel could not make the last stream
 
-	gauge     *gauge     // of a pool, else nil
-	large     int64      // bytes of metadata from which a pool may be lazy
-	counted   tally      // at the last count; only keepCount uses it
-	lastCount sync.Map   // bytes by the name of a volume, for while the kernel counts
-	laziness  sync.Mutex // keeps a pool from becoming lazy just after a size was set
+	gauge     *gauge                // of a pool, else nil
+	large     int64                 // bytes of metadata from which a pool may be lazy
+	stalling  int64                 // bytes of a volume's metadata from which its pool stalls unless it is lazy
+	counted   tally                 // at the last count; only keepCount uses it
+	lastCount sync.Map              // bytes by the name of a volume, for while the kernel counts
+	laziness  sync.Mutex            // keeps a pool from becoming lazy just after a size was set
+	uncounted atomic.Pointer[error] // of the last keepCount
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -110,7 +113,7 @@ func Open(cfg Config) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
 	s := &Store{
 		Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute, dryRun: dryRun,
-		large: largePool,
+		large: largePool, stalling: largeVolume,
 	}
 	if err := os.MkdirAll(s.top, 0o700); err != nil {
 		return nil, fmt.Errorf("open the pool of volumes: %w", err)

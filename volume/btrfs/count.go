@@ -42,7 +42,7 @@ func (then tally) outdated(now tally) bool {
 // watchCount has the kernel count again when it has lost count, until ctx ends. That can happen in any pool when a
 // snapshot is deleted (Linux 6.18). From then on volumes could have more than their size, and full ones would stay full.
 func (s *Store) watchCount(ctx context.Context) {
-	for wait, failed := countEvery, false; ; {
+	for wait := countEvery; ; {
 		select {
 		case <-ctx.Done():
 			return
@@ -50,12 +50,20 @@ func (s *Store) watchCount(ctx context.Context) {
 		}
 		began := time.Now()
 		err := s.keepCount(ctx)
-		if err != nil && !failed && ctx.Err() == nil {
+		if err != nil && s.Uncounted() == nil && ctx.Err() == nil {
 			s.log.Error("the sizes of volumes may not hold", "err", err)
 		}
-		failed = err != nil
+		s.uncounted.Store(&err)
 		wait = max(countEvery, countShare*time.Since(began))
 	}
+}
+
+// Uncounted is why the last count has failed, so that sizes may not hold; nil: it has not.
+func (s *Store) Uncounted() error {
+	if err := s.uncounted.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // keepCount counts if that is due.
@@ -129,6 +137,11 @@ const (
 	usualThreshold = "3\n" // the default of newer kernels
 )
 
+func (s *Store) canBeLazy() bool {
+	_, err := os.Stat(s.threshold())
+	return s.image && !errors.Is(err, fs.ErrNotExist)
+}
+
 func (s *Store) lazy() (bool, error) {
 	height, err := os.ReadFile(s.threshold())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -141,7 +154,7 @@ func (s *Store) lazy() (bool, error) {
 func (s *Store) chooseLaziness() (lazy bool, err error) {
 	s.laziness.Lock()
 	defer s.laziness.Unlock()
-	if _, err := os.Stat(s.threshold()); !s.image || errors.Is(err, fs.ErrNotExist) {
+	if !s.canBeLazy() {
 		return false, nil
 	}
 	var sizes map[uint64]int64

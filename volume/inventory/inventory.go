@@ -154,6 +154,9 @@ type Pool struct {
 	Successor string     `json:"successor,omitempty"` // the pool into which it is being emptied
 	Stuck     string     `json:"stuck,omitempty"`     // why it is not removed, or not tidied after a move
 	Moves     []PoolMove `json:"moves,omitempty"`     // out of it
+	// Stalling is the data that has so many files that size limits make writers wait, named as in Data.
+	Stalling  []string `json:"stalling,omitempty"`
+	Uncounted string   `json:"uncounted,omitempty"` // why size limits may not hold
 }
 
 // PoolMove is data that is to go to another pool of its peer.
