@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -133,14 +134,17 @@ func fillVolumes(c *cobra.Command, o *restoreOptions, file restore.File, progres
 	}
 	all := slices.Contains(claims, peer.AllVolumes)
 	claims = slices.DeleteFunc(claims, func(claim string) bool { return claim == peer.AllVolumes })
+	const order = "--volumes is the last step for a lost cluster: first restore without it, and start rookery"
 	client, err := dialVolumes()
 	if err != nil {
-		return fmt.Errorf("%w\n--volumes is the last step for a lost cluster: first restore without it, and start rookery", err)
+		return fmt.Errorf("%w\n%s", err, order)
 	}
 	out := progress.around(c.OutOrStdout())
 	switch already, err := o.filler(client, file, out).Awaiting(c.Context(), client.api, claims, all); {
 	case errors.Is(err, restore.ErrNoneWaits) || errors.Is(err, restore.ErrNotWaiting):
 		return fmt.Errorf("%w\n%s", err, o.partHint())
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w\n%s", err, order)
 	case err != nil:
 		return err
 	case already:
