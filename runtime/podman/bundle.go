@@ -58,7 +58,16 @@ func (r *Runtime) bundled(ctx context.Context, id string, usual func(bundles) st
 	return text, err
 }
 
-// bundleDirs asks Podman where they are, once.
+// noteBundles learns where they are from one container. [Runtime.Info] does not answer while another one hangs.
+func (r *Runtime) noteBundles(c *inspection) {
+	kept, usual := strings.CutSuffix(c.StaticDir, "/"+c.ID+"/userdata")
+	running, too := strings.CutSuffix(c.ConmonPidFile, "/"+c.ID+"/userdata/conmon.pid")
+	if usual && too {
+		r.bundles.CompareAndSwap(nil, &bundles{kept: kept, running: running})
+	}
+}
+
+// bundleDirs asks Podman where they are, unless that is known.
 func (r *Runtime) bundleDirs(ctx context.Context) (bundles, error) {
 	if dirs := r.bundles.Load(); dirs != nil {
 		return *dirs, nil

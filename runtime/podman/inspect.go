@@ -62,6 +62,10 @@ func (r *Runtime) inspect(ctx context.Context, nameOrID string) (*inspection, er
 		}
 		defer resp.Body.Close()
 		out := &inspection{}
-		return out, resp.Process(out)
+		if err := resp.Process(out); err != nil {
+			return nil, err
+		}
+		r.noteBundles(out)
+		return out, nil
 	})
 }

@@ -73,6 +73,22 @@ func TestPrepareClearsUp(t *testing.T) {
 	}
 }
 
+// While a container hangs Podman does not describe itself, and images are read from its storage all the same.
+func TestStorageIsKnownFromAContainer(t *testing.T) {
+	requirePodman(t)
+	s := startService(t)
+	r, asked := newRuntime(t, s.socket, "a"), newRuntime(t, s.socket, "b")
+	box, err := r.RunSandbox(t.Context(), runtime.SandboxSpec{Name: "a"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.RemoveSandbox(t.Context(), box.ID)
+	want, err := asked.bundleDirs(t.Context())
+	if got := r.bundles.Load(); err != nil || got == nil || *got != want || r.described.Load() != nil {
+		t.Errorf("it has %+v, and has asked: %t; want %+v, %v", got, r.described.Load() != nil, want, err)
+	}
+}
+
 func TestUnavailable(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "none.sock")
 	r := newRuntime(t, socket, "a")
