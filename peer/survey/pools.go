@@ -88,10 +88,12 @@ func (t *site) poolProblems() (all []admin.Problem) {
 
 // limitProblems are those of the size limits in a pool, which is called what.
 func (t *site) limitProblems(p inventory.Pool, what string) (all []admin.Problem) {
-	if p.Uncounted != "" {
+	if p.Uncounted {
 		all = append(all, admin.Problem{
-			ID: poolID(p) + "/uncounted", What: "the size limits in " + what + " may not hold: " + p.Uncounted,
-			Do: "it is retried automatically; if this lasts, see `journalctl -k` on " + p.Peer,
+			ID: poolID(p) + "/uncounted", Patience: catchUp, Early: admin.Remark,
+			What: "until btrfs has counted the files in " + what + " again, size limits there do not hold, " +
+				"and a full volume stays full",
+			Do: "it is counted automatically; if this lasts, " + admin.ReadLog(p.Peer),
 		})
 	}
 	if len(p.Stalling) == 0 {
@@ -103,7 +105,7 @@ func (t *site) limitProblems(p inventory.Pool, what string) (all []admin.Problem
 			limited = append(limited, r.Claim)
 		}
 	}
-	do := "if this lasts, kept data there still has its limit: find it with `rookery volumes kept`, and discard it"
+	do := "kept data there still has its limit: find it with `rookery volumes kept`, and discard it"
 	if len(limited) > 0 {
 		namespace, name := claimref.Split(limited[0], "")
 		do = fmt.Sprintf("lift the limit of %s, as by `rookery -n %s annotate pvc %s %s=%s`; or give the large volume "+

@@ -38,6 +38,6 @@ func TestLimitProblems(t *testing.T) {
 	has("volumes/h1/pool/default/stalls", "files of a/photos. lift the limit of b/db, as by `rookery -n b annotate pvc db rookery.io/size-limit=none`")
 	s.Records = s.Records[:3]
 	has("rookery volumes kept")
-	pool.Stalling, pool.Uncounted = nil, "it took too long"
-	has("volumes/h1/pool/default/uncounted", "may not hold: it took too long")
+	pool.Stalling, pool.Uncounted = nil, true
+	has("volumes/h1/pool/default/uncounted", "size limits there do not hold")
 }

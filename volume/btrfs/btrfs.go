@@ -48,7 +48,6 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -88,13 +87,13 @@ type Store struct {
 	dryRun  time.Duration
 	refused sync.Map // names of the volumes of which the kernel could not make the last stream
 
-	gauge     *gauge                // of a pool, else nil
-	large     int64                 // bytes of metadata from which a pool may be lazy
-	stalling  int64                 // bytes of a volume's metadata from which its pool stalls unless it is lazy
-	counted   tally                 // at the last count; only keepCount uses it
-	lastCount sync.Map              // bytes by the name of a volume, for while the kernel counts
-	laziness  sync.Mutex            // keeps a pool from becoming lazy just after a size was set
-	uncounted atomic.Pointer[error] // of the last keepCount
+	gauge     *gauge     // of a pool, else nil
+	large     int64      // bytes of metadata from which a pool may be lazy
+	stalling  int64      // bytes of a volume's metadata from which its pool stalls unless it is lazy
+	counted   tally      // at the last count; only keepCount uses it
+	allowance allowance  // likewise
+	lastCount sync.Map   // bytes by the name of a volume, for while the kernel counts
+	laziness  sync.Mutex // keeps a pool from becoming lazy just after a size was set
 
 	stop context.CancelFunc
 	done sync.WaitGroup
@@ -139,7 +138,7 @@ func Open(cfg Config) (*Store, error) {
 			return nil, fmt.Errorf("open the pool of volumes: %w", err)
 		}
 		s.gauge = p.gauge
-		if _, err := s.chooseLaziness(); err != nil { // it is tried again each minute
+		if _, err := s.chooseLaziness(); err != nil { // watchCount tries again
 			s.log.Error("the sizes of volumes may not hold", "err", err)
 		}
 		s.done.Go(func() {

@@ -16,9 +16,12 @@ import (
 
 const (
 	// countEvery is for how long sizes may not hold until that is noticed.
-	countEvery = time.Minute
+	countEvery = 20 * time.Second
 	// countShare of the time at most goes into counting, which reads what there is of metadata: one in so many.
 	countShare = 20
+	// countsAhead of that share are made where sizes have to hold: the deletion of a snapshot from before a count
+	// may make it void just after its end.
+	countsAhead = 2
 	// countPatience ends the wait for a count that is cancelled again and again.
 	countPatience = 10 * time.Minute
 	// largePool is bytes of metadata: about 25,000 files.
@@ -39,46 +42,80 @@ func (then tally) outdated(now tally) bool {
 	return max(now.bytes-then.bytes, then.bytes-now.bytes) > then.bytes/lazyDrift || now.at.Sub(then.at) >= lazyFor
 }
 
+// allowance keeps counting to its share of the time.
+type allowance struct {
+	paidAt time.Time     // when the counts so far are within it
+	pause  time.Duration // that the longest of the unpaid ones asks for
+}
+
+func (a *allowance) charge(now time.Time, took time.Duration) {
+	if a.paidAt.Before(now) {
+		*a = allowance{paidAt: now}
+	}
+	a.paidAt, a.pause = a.paidAt.Add(countShare*took), max(a.pause, countShare*took)
+}
+
+// allows is whether to count now, if so many counts may still be unpaid.
+func (a *allowance) allows(now time.Time, unpaid int) bool {
+	return a.paidAt.Sub(now) <= time.Duration(unpaid)*a.pause
+}
+
 // watchCount has the kernel count again when it has lost count, until ctx ends. That can happen in any pool when a
 // snapshot is deleted (Linux 6.18). From then on volumes could have more than their size, and full ones would stay full.
 func (s *Store) watchCount(ctx context.Context) {
-	for wait := countEvery; ; {
+	for failed := false; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(wait):
+		case <-time.After(countEvery):
 		}
-		began := time.Now()
 		err := s.keepCount(ctx)
-		if err != nil && s.Uncounted() == nil && ctx.Err() == nil {
+		if err != nil && !failed && ctx.Err() == nil {
 			s.log.Error("the sizes of volumes may not hold", "err", err)
 		}
-		s.uncounted.Store(&err)
-		wait = max(countEvery, countShare*time.Since(began))
+		failed = err != nil
 	}
-}
-
-// Uncounted is why the last count has failed, so that sizes may not hold; nil: it has not.
-func (s *Store) Uncounted() error {
-	if err := s.uncounted.Load(); err != nil {
-		return *err
-	}
-	return nil
 }
 
 // keepCount counts if that is due.
 func (s *Store) keepCount(ctx context.Context) error {
 	lazy, err := s.chooseLaziness()
 	if err != nil || !lazy {
-		return errors.Join(err, s.count(ctx))
+		if s.allowance.allows(time.Now(), countsAhead) {
+			err = errors.Join(err, s.count(ctx))
+		}
+		return err
 	}
 	data, err := readCounter(s.gauge.data.used)
-	if now := (tally{data, time.Now()}); err == nil && s.counted.outdated(now) {
+	if now := (tally{data, time.Now()}); err == nil && s.counted.outdated(now) && s.allowance.allows(now.at, 0) {
 		if err = s.count(ctx); err == nil {
 			s.counted = now
 		}
 	}
 	return err
+}
+
+// Uncounted is whether volumes have sizes that do not hold, because the kernel has lost count or is counting.
+func (s *Store) Uncounted() (is bool, err error) {
+	if sized, err := s.hasSizes(); !sized {
+		return false, err
+	}
+	err = at(s.top, func(f *os.File) (err error) {
+		if is, err = counting(f); err == nil && !is {
+			is, err = lostCount(f)
+		}
+		return err
+	})
+	return is, err
+}
+
+func (s *Store) hasSizes() (has bool, err error) {
+	err = at(s.top, func(f *os.File) error {
+		sizes, err := limits(f)
+		has = err == nil && len(sizes) > 0
+		return err
+	})
+	return has, err
 }
 
 // count returns when the kernel knows what is in each volume. A snapshot that was deleted just before may cancel a
@@ -93,11 +130,13 @@ func (s *Store) count(ctx context.Context) error {
 		took := time.Since(began).Round(time.Millisecond)
 		if !lost {
 			if waited {
+				s.allowance.charge(time.Now(), took)
 				s.log.Info("btrfs has counted again what is in the volumes", "took", took)
 			}
 			return nil
 		}
 		if took > countPatience {
+			s.allowance.charge(time.Now(), took)
 			return fmt.Errorf("btrfs has not counted what is in the volumes within %v", countPatience)
 		}
 		select {
@@ -157,11 +196,11 @@ func (s *Store) chooseLaziness() (lazy bool, err error) {
 	if !s.canBeLazy() {
 		return false, nil
 	}
-	var sizes map[uint64]int64
 	was, unread := s.lazy()
 	large, unmeasured := s.isLarge()
-	err = errors.Join(unread, unmeasured, at(s.top, func(f *os.File) (err error) { sizes, err = limits(f); return err }))
-	switch lazy = large && len(sizes) == 0; {
+	sized, unknown := s.hasSizes()
+	err = errors.Join(unread, unmeasured, unknown)
+	switch lazy = large && !sized; {
 	case err != nil || lazy == was:
 		return was, err
 	case lazy:

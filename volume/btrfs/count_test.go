@@ -63,7 +63,13 @@ func TestLostCount(t *testing.T) {
 	ok(os.WriteFile(s.threshold(), []byte(lazyThreshold), 0))
 	loseCount(t, s, ok, path)
 	ok(os.WriteFile(s.threshold(), []byte(usualThreshold), 0))
-	ok(s.keepCount(t.Context()))
+	s.allowance.charge(time.Now(), time.Hour) // a long count has just ended
+	for _, want := range []bool{true, false} {
+		if is, err := s.Uncounted(); err != nil || is != want {
+			t.Errorf("uncounted is %t, want %t: %v", is, want, err)
+		}
+		ok(s.keepCount(t.Context()))
+	}
 	if err := file(filepath.Join(path, "more"), 1<<20); !errors.Is(err, unix.EDQUOT) {
 		t.Errorf("a write to a full volume: %v", err)
 	}
@@ -141,6 +147,26 @@ func TestDeletionsWaitForACount(t *testing.T) {
 	ok(s.forgetSnapshot("a", taken[2], true))
 	if left, err := os.ReadDir(filepath.Dir(path)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("after the last one, %v are left: %v", left, err)
+	}
+}
+
+func TestAllowance(t *testing.T) {
+	var a allowance
+	now := time.Now()
+	for _, tt := range []struct {
+		counts      int
+		pause       time.Duration
+		lazy, sized bool
+	}{
+		{0, 0, true, true}, {1, 0, false, true}, {1, 0, false, true}, {1, 0, false, false},
+		{0, countShare * time.Minute, false, true}, {0, 24 * time.Hour, true, true}, {3, 0, false, false},
+	} {
+		for range tt.counts {
+			a.charge(now, time.Minute)
+		}
+		if now = now.Add(tt.pause); a.allows(now, 0) != tt.lazy || a.allows(now, countsAhead) != tt.sized {
+			t.Errorf("%+v: %v are unpaid", tt, a.paidAt.Sub(now))
+		}
 	}
 }
 

@@ -33,12 +33,17 @@ func recount(f *os.File) (lost bool, err error) {
 	if busy, err := counting(f); err != nil || busy {
 		return busy, err
 	}
+	if lost, err = lostCount(f); err == nil && lost {
+		err = rescan(f)
+	}
+	return lost, err
+}
+
+// lostCount is whether the kernel said at the last commit that its count is wrong.
+func lostCount(f *os.File) (lost bool, err error) {
 	err = search(f, quotaTree, 0, groupStatus, func(_ uint64, data []byte) {
 		lost = binary.LittleEndian.Uint64(data[16:])&inconsistent != 0
 	})
-	if err == nil && lost {
-		err = rescan(f)
-	}
 	return lost, err
 }
 

@@ -19,7 +19,7 @@ func (s *Store) Stalling() (names []string, err error) {
 	if large, err := s.isLarge(); !large || !s.canBeLazy() {
 		return nil, err
 	}
-	if lazy, err := s.lazy(); lazy || err != nil {
+	if sized, err := s.hasSizes(); !sized {
 		return nil, err
 	}
 	all, err := s.List()

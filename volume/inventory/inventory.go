@@ -156,7 +156,7 @@ type Pool struct {
 	Moves     []PoolMove `json:"moves,omitempty"`     // out of it
 	// Stalling is the data that has so many files that size limits make writers wait, named as in Data.
 	Stalling  []string `json:"stalling,omitempty"`
-	Uncounted string   `json:"uncounted,omitempty"` // why size limits may not hold
+	Uncounted bool     `json:"uncounted,omitempty"` // size limits do not hold until btrfs has counted again
 }
 
 // PoolMove is data that is to go to another pool of its peer.

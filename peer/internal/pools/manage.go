@@ -257,8 +257,8 @@ func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 	if err != nil || !limits {
 		return err
 	}
-	if err := store.Uncounted(); err != nil {
-		p.Uncounted = err.Error()
+	if p.Uncounted, err = store.Uncounted(); err != nil {
+		return err
 	}
 	p.Stalling, err = store.Stalling()
 	return err
@@ -267,7 +267,7 @@ func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 // limiting is a [Store] that enforces sizes.
 type limiting interface {
 	Stalling() ([]string, error)
-	Uncounted() error
+	Uncounted() (bool, error)
 }
 
 // Unmount unmounts the images of the pools that the index in a directory names. No daemon may run.
