@@ -125,7 +125,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	resticDir := filepath.Join(cfg.DataDir, "restic")
 	p.backupSite = backups.New(backups.Config{
 		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do,
-		ResticDir: resticDir, OldLeader: leaderWithout(p, node.BackupsFeature),
+		ResticDir: resticDir, DataDir: cfg.DataDir, OldLeader: leaderWithout(p, node.BackupsFeature),
 	})
 	p.volumes, err = volumes.New(volumes.Config{
 		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),

@@ -80,6 +80,9 @@ func (s *Site) test(ctx context.Context, request probe, f *finding) error {
 	if request.Remove {
 		return store.Remove(ctx, request.prefix()+f.Peer)
 	}
+	if err := s.checkPlaces(p); err != nil {
+		return err
+	}
 	if err := write(ctx, store, request, f); err != nil || f.Missing {
 		return err
 	}

@@ -46,6 +46,7 @@ type Config struct {
 	// Do sends a request to another peer.
 	Do        func(peer string, r *http.Request) (*http.Response, error)
 	ResticDir string
+	DataDir   string // this peer's
 	// OldLeader names the leader if its version ignores the schedule.
 	OldLeader func() string
 }
