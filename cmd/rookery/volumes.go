@@ -96,6 +96,9 @@ func printVolumes(out io.Writer, all []admin.Volume, now time.Time) error {
 			if c.Outdated && c.At != nil {
 				copies[len(copies)-1] += " (outdated)"
 			}
+			if c.Outdated || c.At == nil {
+				copies[len(copies)-1] += sentTo(c.Peer, v)
+			}
 		}
 		peer := orDash(v.Peer)
 		if v.Pool != "" {
@@ -121,4 +124,16 @@ func volumeSize(v admin.Volume) string {
 		return units.BytesSize(float64(v.Used)) + " used"
 	}
 	return "unlimited"
+}
+
+// sentTo says how far the transfer of a volume to a peer is; "": there is none.
+func sentTo(peer string, v admin.Volume) string {
+	for _, t := range v.Transfers {
+		if sent := units.BytesSize(float64(t.Sent)); t.Peer == peer && t.Total > t.Sent {
+			return fmt.Sprintf(" (%s of about %s sent)", sent, units.BytesSize(float64(t.Total)))
+		} else if t.Peer == peer {
+			return " (" + sent + " sent)"
+		}
+	}
+	return ""
 }

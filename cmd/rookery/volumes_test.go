@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 func TestPrintVolumes(t *testing.T) {
@@ -17,11 +18,14 @@ func TestPrintVolumes(t *testing.T) {
 		{Name: "pvc-1", Claim: "shop/db", Kind: "replicated", Bytes: 5 << 30, Peer: "h1", Copies: []admin.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}}},
 		{Name: "pvc-2", Kind: "local", Bytes: 100 << 20, Peer: "h2"},
 		{Name: "pvc-3", Kind: "replicated", Bytes: 1 << 30, Peer: "h2", Copies: []admin.VolumeCopy{{Peer: "h4", At: &before, Away: true}}},
+		{Name: "pvc-4", Kind: "replicated", Bytes: 1 << 30, Peer: "h1", Copies: []admin.VolumeCopy{{Peer: "h2", At: &before}, {Peer: "h3"}},
+			Transfers: []inventory.Transfer{{Peer: "h2", Sent: 1}, {Peer: "h3", Sent: 1 << 20, Total: 5 << 20}}},
 	}, now)
 	want := `CLAIM     VOLUME   KIND         SIZE    PEER   COPIES
 shop/db   pvc-1    replicated   5Gi     h1     h2: 7s old, h3: not yet
 -         pvc-2    local        100Mi   h2     -
 -         pvc-3    replicated   1Gi     h2     h4: away
+-         pvc-4    replicated   1Gi     h1     h2: 7s old, h3: not yet (1MiB of about 5MiB sent)
 `
 	if err != nil || out.String() != want {
 		t.Errorf("have\n%swant\n%s%v", out.String(), want, err)
