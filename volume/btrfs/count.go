@@ -19,8 +19,7 @@ const (
 	countEvery = 20 * time.Second
 	// countShare of the time at most goes into counting, which reads what there is of metadata: one in so many.
 	countShare = 20
-	// countsAhead of that share are made where sizes have to hold: the deletion of a snapshot from before a count
-	// may make it void just after its end.
+	// countsAhead of that share are made where sizes have to hold: a count may be lost again just after its end.
 	countsAhead = 2
 	// countPatience ends the wait for a count that is cancelled again and again.
 	countPatience = 10 * time.Minute

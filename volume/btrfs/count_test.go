@@ -1,6 +1,7 @@
 package btrfs
 
 import (
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
@@ -147,6 +148,58 @@ func TestDeletionsWaitForACount(t *testing.T) {
 	ok(s.forgetSnapshot("a", taken[2], true))
 	if left, err := os.ReadDir(filepath.Dir(path)); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("after the last one, %v are left: %v", left, err)
+	}
+}
+
+func TestSnapshotDuringACount(t *testing.T) {
+	s, ok := counter(t, small(t))
+	path := made(t, s, "a", 50<<20)
+	for i := range 3000 { // so that counting takes a moment
+		ok(file(filepath.Join(path, strconv.Itoa(i)), 4096))
+	}
+	marked := func(id string) (is bool) {
+		t.Helper()
+		info, err := subvolume(filepath.Join(filepath.Dir(path), id))
+		ok(errors.Join(err, at(path, func(f *os.File) (err error) { is, err = isMarked(f, info.id); return err })))
+		return is
+	}
+	snapshot := func() string {
+		t.Helper()
+		ok(file(filepath.Join(path, rand.Text()), 1))
+		taken, err := s.Snapshot(t.Context(), "a")
+		ok(err)
+		return taken.ID
+	}
+	var during []string
+	for try := 0; len(during) < 3; try++ {
+		if try == 100 {
+			t.Fatal("each count was over before a snapshot")
+		}
+		ok(at(s.top, rescan))
+		id := snapshot()
+		if ok(s.count(t.Context())); !marked(id) {
+			ok(s.Forget(t.Context(), "a", id))
+			continue
+		}
+		during = append(during, id)
+		snapshot() // so that it is not the last
+		info, err := subvolume(filepath.Join(filepath.Dir(path), id))
+		ok(errors.Join(err, s.Forget(t.Context(), "a", id)))
+		for there := true; there; time.Sleep(10 * time.Millisecond) { // until the kernel has dropped it
+			there = false
+			ok(errors.Join(commitNow(s), at(s.top, func(f *os.File) error {
+				return search(f, rootTree, info.id, rootItem, func(uint64, []byte) { there = true })
+			})))
+		}
+		ok(errors.Join(commitNow(s), at(s.top, dropGroups), commitNow(s)))
+		if lost, err := s.Uncounted(); err != nil || lost {
+			t.Fatalf("the count is lost: %v", err)
+		}
+	}
+	id := snapshot()
+	ok(errors.Join(setMark(filepath.Join(filepath.Dir(path), id), true), s.Restore(t.Context(), "a", id)))
+	if marked(snapshot()) {
+		t.Error("a later snapshot has inherited the mark")
 	}
 }
 

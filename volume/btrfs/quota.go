@@ -15,7 +15,8 @@ const (
 	enableQuota  = 1
 	quotaOn      = 1 << 0 // of the status
 	inconsistent = 1 << 2
-	limitRefers  = 1
+	limitRefers  = 1 << 0 // of a group's limits
+	limitOwn     = 1 << 1
 	noLimit      = ^uint64(0)
 )
 
@@ -68,8 +69,11 @@ func limit(f *os.File, id uint64, size int64) error {
 	if size <= 0 {
 		most = noLimit
 	}
-	return ioctl(f, ioGroupLimit, &struct{ id, flags, refers, _, _, _ uint64 }{id: id, flags: limitRefers, refers: most})
+	return ioctl(f, ioGroupLimit, &limitArgs{id: id, flags: limitRefers, refers: most})
 }
+
+// limitArgs sets those of a group's limits that the flags name.
+type limitArgs struct{ id, flags, refers, own, _, _ uint64 }
 
 // unlimit takes away a subvolume's limit. It writes nothing if there is none.
 func unlimit(path string) error {

@@ -67,10 +67,15 @@ func copySubvolume(from, to string, flags uint64) error {
 
 // snapshotOf is copySubvolume for one that is open.
 func snapshotOf(f *os.File, to string, flags uint64) error {
+	before, err := counting(f)
+	if err != nil {
+		return err
+	}
 	if err := named(to, ioSnapCreate, volArgs{fd: int64(f.Fd()), flags: flags}); err != nil {
 		return err
 	}
-	return unlimit(to) // the kernel has given it the limit of its source
+	after, err := counting(f)
+	return errors.Join(err, setMark(to, before || after), unlimit(to)) // the kernel has given it its source's limits
 }
 
 // deleteSubvolume deletes one with all that is in it. The kernel frees its room later, in the background.
@@ -85,6 +90,7 @@ func deleteSubvolume(path string) error {
 	if err := at(filepath.Dir(path), func(f *os.File) error { return deleteInside(f, info.id) }); err != nil {
 		return err
 	}
+	_ = correctCount(path, info.id) // a full pool needs this deletion, and [Store.keepCount] finds a lost count
 	return named(path, ioSnapDestroy, volArgs{})
 }
 
