@@ -1,13 +1,13 @@
 package rebuild
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -20,16 +20,26 @@ const (
 
 // withoutCheckpoints is nil for a Checkpoint: its data is in no backup, and one that was being restored would hold its
 // pods for good. The garbage collector then deletes its VolumeSnapshots, so these lose the finalizer of a restore.
+// A live folder's own VolumeSnapshot has no data either, and is given to the garbage collector by an owner that is gone.
 func withoutCheckpoints(kv *raftstore.KV) (*raftstore.KV, error) {
 	if strings.HasPrefix(kv.Key, checkpoints) {
 		return nil, nil
 	}
-	if !strings.HasPrefix(kv.Key, volumeSnapshots) || !bytes.Contains(kv.Value, []byte(volume.RestoringFinalizer)) {
+	if !strings.HasPrefix(kv.Key, volumeSnapshots) {
 		return kv, nil
 	}
 	var snapshot unstructured.Unstructured
 	if err := snapshot.UnmarshalJSON(kv.Value); err != nil {
 		return nil, fmt.Errorf("restore %s: %w", kv.Key, err)
+	}
+	if snapshot.GetLabels()[folder.SnapshotLabel] != "" {
+		owners := snapshot.GetOwnerReferences()
+		for i := range owners {
+			owners[i].UID = "before-the-restore"
+		}
+		snapshot.SetOwnerReferences(owners)
+	} else if !slices.Contains(snapshot.GetFinalizers(), volume.RestoringFinalizer) {
+		return kv, nil
 	}
 	ofRestore := func(finalizer string) bool { return finalizer == volume.RestoringFinalizer }
 	snapshot.SetFinalizers(slices.DeleteFunc(snapshot.GetFinalizers(), ofRestore))

@@ -165,6 +165,7 @@ func TestNewerKept(t *testing.T) {
 	kept := inventory.KeptData{Unasked: map[string]string{"h3": "it is away"}, Items: []inventory.Kept{
 		{ID: "new", Claim: "shop/data", Since: hour},
 		{ID: "old", Claim: "shop/data", Since: made.Add(-time.Hour)},
+		{ID: "unchanged", Claim: "shop/data", Since: hour, Snapshot: "s", At: new(made.Add(-time.Hour))},
 		{ID: "snapshot", Claim: "shop/data", Since: hour, Kind: "snapshot"},
 		{ID: "elsewhere", Claim: "mail/data", Since: hour},
 		{ID: "exists", Claim: "shop/logs", Since: hour},

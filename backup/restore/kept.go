@@ -9,7 +9,7 @@ import (
 )
 
 // NewerKept narrows the data that the peers keep to what a person may want instead of the files of a backup made at a
-// time: that of the request's claims which is newer. Claims that the plan does not give the backup's files are left
+// time: that of the request's claims which may be newer, the newest first. Claims that the plan does not give the backup's files are left
 // out, and so are the peers that did not answer if it restores no claim. plan is nil if the restore is refused.
 func NewerKept(kept inventory.KeptData, made time.Time, r Request, plan *Plan) (newer inventory.KeptData) {
 	restored := func(claim string) bool {
@@ -20,12 +20,21 @@ func NewerKept(kept inventory.KeptData, made time.Time, r Request, plan *Plan) (
 	}
 	for _, k := range kept.Items {
 		claim, here := strings.CutPrefix(k.Claim, r.Namespace+"/")
-		if here && (r.Claim == "" || claim == r.Claim) && k.Kind != "snapshot" && !k.Since.Before(made) && restored(claim) {
+		if here && (r.Claim == "" || claim == r.Claim) && k.Kind != "snapshot" && !latest(k).Before(made) && restored(claim) {
 			newer.Items = append(newer.Items, k)
 		}
 	}
+	slices.SortStableFunc(newer.Items, func(a, b inventory.Kept) int { return latest(b).Compare(latest(a)) })
 	if restored("") {
 		newer.Unasked = kept.Unasked
 	}
 	return newer
+}
+
+// latest is when kept data may last have been written to.
+func latest(k inventory.Kept) time.Time {
+	if k.Snapshot != "" && k.At != nil {
+		return *k.At
+	}
+	return k.Since
 }

@@ -169,7 +169,7 @@ func TestDescribeNewerKept(t *testing.T) {
 	kept := admin.KeptData{Items: []admin.Kept{
 		{ID: "new", Claim: "shop/data", Reason: "deleted", Since: time.Now().Add(-time.Hour), Left: 23 * time.Hour},
 	}}
-	want := `NEWER DATA of claim shop/data is kept, for 23h more (deleted 1h ago). To get that instead of the backup's files:
+	want := `POSSIBLY NEWER DATA of claim shop/data is kept, for 23h more (deleted 1h ago). To get that instead of the backup's files:
   rookery volumes restore new
 Then run this command again for the other objects.
 

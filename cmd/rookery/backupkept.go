@@ -30,8 +30,8 @@ func describeNewerKept(kept admin.KeptData, r restore.Request) (text string) {
 		if k.Left >= 0 {
 			until = "for " + ago(k.Left) + " more"
 		}
-		text += fmt.Sprintf("NEWER DATA of claim %s is kept, %s (%s %s ago). To get that instead of the backup's files:\n"+
-			"  rookery volumes restore %s\n", k.Claim, until, k.Reason, ago(time.Since(k.Since)), k.ID)
+		text += fmt.Sprintf("POSSIBLY NEWER DATA of claim %s is kept, %s (%s %s ago). "+
+			"To get that instead of the backup's files:\n  rookery volumes restore %s\n", k.Claim, until, k.Reason, ago(time.Since(k.Since)), k.ID)
 	}
 	if text != "" && r.Claim == "" {
 		text += "Then run this command again for the other objects.\n"

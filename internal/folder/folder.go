@@ -18,6 +18,8 @@ const (
 	StatusAnnotation, RequestAnnotation = "rookery.io/folder", "rookery.io/folder-request"
 	// Finalizer keeps a claim until its folder has its data.
 	Finalizer = "rookery.io/folder"
+	// SnapshotLabel of the restore point before an import has its claim's UID.
+	SnapshotLabel = "rookery.io/folder-of"
 	// SourcePrefix begins the source of a folder's volume in the table of mounts.
 	SourcePrefix = "folder:"
 	// Notice is the file that stands in a directory's place while that is attached and nothing is mounted on it.

@@ -14,12 +14,12 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
 const (
-	// snapshotOf labels the restore points of a claim's imports with its UID. They are kept for snapshotLife.
-	snapshotOf   = "rookery.io/folder-of"
+	// snapshotLife is how long the restore point before an import is kept.
 	snapshotLife = 24 * time.Hour
 	// snapshotPatience is for a peer without btrfs, which copies the files.
 	snapshotPatience = 30 * time.Minute
@@ -77,7 +77,7 @@ func (w *worker) snapshot(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 	api := w.cfg.Snapshots.SnapshotV1().VolumeSnapshots(claim.Namespace)
 	taken, err := api.Create(ctx, &snapshotv1.VolumeSnapshot{
 		ObjectMeta: metav1.ObjectMeta{
-			GenerateName: claim.Name + "-before-up-", Labels: map[string]string{snapshotOf: string(claim.UID)},
+			GenerateName: claim.Name + "-before-up-", Labels: map[string]string{folder.SnapshotLabel: string(claim.UID)},
 			OwnerReferences: []metav1.OwnerReference{{APIVersion: "v1", Kind: "PersistentVolumeClaim", Name: claim.Name, UID: claim.UID}},
 		},
 		Spec: snapshotv1.VolumeSnapshotSpec{Source: snapshotv1.VolumeSnapshotSource{PersistentVolumeClaimName: &claim.Name}},
@@ -103,7 +103,7 @@ func (w *worker) expire(ctx context.Context) error {
 		return nil
 	}
 	api := w.cfg.Snapshots.SnapshotV1().VolumeSnapshots(r.Namespace)
-	all, err := api.List(ctx, metav1.ListOptions{LabelSelector: snapshotOf + "=" + string(r.UID)})
+	all, err := api.List(ctx, metav1.ListOptions{LabelSelector: folder.SnapshotLabel + "=" + string(r.UID)})
 	if err != nil {
 		return err
 	}
