@@ -169,3 +169,19 @@ func TestFolderHabitsWithFaults(t *testing.T) {
 	labtest.Soak(t)
 	sleepers(t, "habits-faults").practise(faults(t))
 }
+
+// What is emptied by mistake while a project is down can be had back, and a folder's remains say what to do.
+func TestMistakesWithFolders(t *testing.T) {
+	labtest.Soak(t)
+	r := sleepers(t, "mistakes")
+	r.habits = []habit{
+		{`c up -d --folders=live; app 'echo user >>/etc/app.conf'; c down; : >app.conf
+$COMPOSE up -d 2>&1 | grep -c 'previous data is kept as snapshot/'; app 'cat /etc/app.conf'`, "1"},
+		{`name=$(rookery -n mistakes get volumesnapshots -o jsonpath='{.items[*].metadata.name}')
+quietly rookery volumes restore "mistakes/${name%-before-up-*}" --from "snapshot/$name" --yes
+until grep -q user app.conf; do sleep 1; done; cat app.conf`, "open user"},
+		{`c down; mkdir left; touch left/ROOKERY-NOT-MOUNTED.txt; sed -i 's,./data/inbox,./left,' compose.yaml
+$COMPOSE up -d 2>&1 | grep -c 'rename it' || :; mv left left.old; c up -d; c down -v`, "1"},
+	}
+	r.practise(func(routine) {})
+}

@@ -2,6 +2,7 @@ package binds
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -93,6 +94,11 @@ func (d Decision) look(s Source) (Facts, error) {
 		}
 	}
 	facts, err := d.Disk.Look(s.Path)
+	known := slices.ContainsFunc(d.Entries, func(e folder.Entry) bool { return e.Path == facts.Path })
+	if errors.Is(err, errCovered) && !known {
+		return facts, errors.New("it is left from a live folder that this peer no longer has, and lacks the current " +
+			"files: rename it. The next `up` then takes those of its claim, if that exists or was restored")
+	}
 	if before := d.Site.Folders.Sources[s.Key]; facts.Missing && before.File && before.Sub == "" {
 		facts.File = true
 	}

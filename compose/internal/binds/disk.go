@@ -29,6 +29,8 @@ type Machine struct {
 	taken int64
 }
 
+var errCovered = errors.New("it is the mount point of a volume that is not mounted: see " + folder.Notice + " in it")
+
 // Look implements [Disk].
 func (m *Machine) Look(path string) (f Facts, err error) {
 	if f.Path, err = securejoin.SecureJoin("/", path); err != nil {
@@ -53,7 +55,7 @@ func (m *Machine) Look(path string) (f Facts, err error) {
 		return f, err
 	}
 	if _, err := os.Lstat(filepath.Join(f.Path, folder.Notice)); err == nil {
-		return f, fmt.Errorf("it is the mount point of a volume that is not mounted: see %s in it", folder.Notice)
+		return f, errCovered
 	}
 	f.OtherDisk = !folder.Contains(point, project) && !folder.Contains(point, data)
 	switch reserved := Reserved(f.Path, project, data); {

@@ -38,6 +38,8 @@ type Pair struct {
 	Keep func() (*os.File, error)
 	// Restored, if not nil, tells whether a volume that has gone back since the base was meant to.
 	Restored func(context.Context) (bool, error)
+	// Replacing, if not nil, is called with the hash of the volume's content before that is replaced and not kept.
+	Replacing func(ctx context.Context, hash string) error
 }
 
 // ErrBusy is that a side was written to while it was copied. That is no fault: call Await and Sync again.
@@ -74,6 +76,11 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 			return base, fmt.Errorf("keep the other version of %s: %w", p.Name, err)
 		}
 		base.Kept = loser.version.Hash
+	}
+	if way == push && !keep && p.Replacing != nil && volume.Size > 0 && volume.version.Hash != machine.version.Hash {
+		if err := p.Replacing(ctx, volume.version.Hash); err != nil {
+			return base, err
+		}
 	}
 	if loser.File, err = overwrite(ctx, *winner, *loser); err != nil {
 		if kept != "" && errors.Is(err, ErrBusy) {

@@ -250,6 +250,26 @@ func TestCopiesKeepInodeModeAndTime(t *testing.T) {
 	})
 }
 
+func TestReplacingComesFirst(t *testing.T) {
+	inRig(t, func(r *rig) {
+		refusal, calls := errors.New("no snapshot"), 0
+		r.pair.Replacing = func(context.Context, string) error { calls++; return refusal }
+		base := r.sync(Base{})
+		old := r.write(r.theirs)
+		if base = r.sync(base); calls > 0 {
+			t.Error("it was called although nothing in the volume was replaced")
+		}
+		edited := r.write(r.mine)
+		if _, err := r.pair.Sync(r.Context(), base); !errors.Is(err, refusal) || ends(r.theirs) != old {
+			t.Errorf("the volume has %s, and had %s: %v", ends(r.theirs), old, err)
+		}
+		refusal = nil
+		if r.sync(base); calls != 2 || ends(r.theirs) != edited {
+			t.Errorf("%d calls, and the volume has %s", calls, ends(r.theirs))
+		}
+	})
+}
+
 func TestAwait(t *testing.T) {
 	inRig(t, func(r *rig) {
 		for i, c := range []struct {

@@ -28,7 +28,8 @@ type place struct {
 
 const notice = `This directory shows the volume of the claim %s/%s while Rookery runs on this machine.
 Start Rookery to get at the files. "rookery compose down" makes it an ordinary directory again, and so
-does "rookery down --folders" for all of them, also without the cluster.
+does "rookery down --folders" for all of them, also without the cluster. If this machine's data directory
+was lost, rename this directory, restore the claim, and run "rookery compose up -d --folders=live".
 
 %s has the files as they were at the last "rookery compose up". They are not current.
 `

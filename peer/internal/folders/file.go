@@ -63,6 +63,9 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 		}
 		return history.RestoredSince(r.Epoch) || w.isForeign(claim), err
 	}
+	if r.Phase == ordinary && !history.Local {
+		pair.Replacing = func(ctx context.Context, hash string) error { return w.snapshotFile(ctx, claim, hash) }
+	}
 	for range tries {
 		if r.Base, err = pair.Sync(ctx, r.Base); !errors.Is(err, filesync.ErrBusy) {
 			break
@@ -76,6 +79,18 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 		r.Epoch = history.Epoch().Number
 	}
 	return errors.Join(err, r.save())
+}
+
+// snapshotFile makes one restore point of a file's content, however often its replacement fails.
+func (w *worker) snapshotFile(ctx context.Context, claim *v1.PersistentVolumeClaim, hash string) error {
+	if w.snapshotted == hash {
+		return nil
+	}
+	if err := w.snapshot(ctx, claim); err != nil {
+		return fmt.Errorf("take a snapshot first: %w", err)
+	}
+	w.snapshotted = hash
+	return nil
 }
 
 // history has the epochs of a claim's volume.

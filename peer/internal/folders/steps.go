@@ -26,7 +26,7 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		if err := w.syncFile(ctx, claim); err != nil {
 			return err
 		}
-		r.Fresh = false
+		r.Fresh, w.snapshotted = false, ""
 		return r.enter(covered)
 	}
 	ofClaim, ofPath, err := w.users(ctx, r)

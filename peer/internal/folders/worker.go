@@ -41,6 +41,8 @@ type worker struct {
 	attempts int            // at that, which have failed
 	waiting  bool           // for the pods of a claim that was deleted
 	ended    bool
+	// snapshotted is the hash of a single file's content that has a restore point, until the file is attached.
+	snapshotted string
 }
 
 // sight is a folder after a step.
