@@ -28,7 +28,7 @@ type DamagedError struct {
 func (e *DamagedError) Error() string {
 	return fmt.Sprintf("%s is damaged (%v). This peer fetches the state again when it starts and the others have a "+
 		"quorum without it: start them, or run `rookery recover` on an undamaged one. If there is none, "+
-		"run `rookery down --pods`, move the data directory away and run `rookery backup restore`", e.Path, e.Cause)
+		"run `rookery down --folders`, move the data directory away and run `rookery backup restore`", e.Path, e.Cause)
 }
 
 func (e *DamagedError) Unwrap() error { return e.Cause }

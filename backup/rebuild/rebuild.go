@@ -44,7 +44,7 @@ func keysOf(b *backup.Backup, more []keyring.Key) ([]keyring.Key, error) {
 }
 
 func isPeerError(dir string) error {
-	return fmt.Errorf("this machine is a peer of a cluster: use another, or run `rookery down --pods` here, "+
+	return fmt.Errorf("this machine is a peer of a cluster: use another, or run `rookery down --folders` here, "+
 		"and move %s away", dir)
 }
 

@@ -96,26 +96,32 @@ func (t *site) limitProblems(p inventory.Pool, what string) (all []admin.Problem
 			Do: "it is counted automatically; if this lasts, " + admin.ReadLog(p.Peer),
 		})
 	}
-	if len(p.Stalling) == 0 {
-		return all
-	}
-	var limited []string
+	var large, limited []string
 	for _, r := range t.Records {
-		if !r.Local && !r.Frozen && r.Size > 0 && r.Primary() == p.Peer && slices.Contains(p.Data, r.Claim) {
+		if r.Local || r.Frozen { // it is not copied again and again
+			continue
+		}
+		if slices.Contains(p.Stalling, r.Claim) {
+			large = append(large, r.Claim)
+		}
+		if r.Size > 0 && r.Primary() == p.Peer && slices.Contains(p.Data, r.Claim) {
 			limited = append(limited, r.Claim)
 		}
+	}
+	if len(large) == 0 {
+		return all
 	}
 	do := "kept data there still has its limit: find it with `rookery volumes kept`, and discard it"
 	if len(limited) > 0 {
 		namespace, name := claimref.Split(limited[0], "")
-		do = fmt.Sprintf("lift the limit of %s, as by `rookery -n %s annotate pvc %s %s=%s`; or give the large volume "+
-			"a pool without limits: `rookery volumes move CLAIM --pool POOL`",
+		do = fmt.Sprintf("lift the limit of %s, as by `rookery -n %s annotate pvc %s %s=%s`; or move the limited ones to "+
+			"another pool: `rookery volumes move CLAIM --pool POOL`",
 			strings.Join(limited, ", "), namespace, name, volume.SizeLimitAnnotation, volume.NoSizeLimit)
 	}
 	return append(all, admin.Problem{
 		ID: poolID(p) + "/stalls", Patience: catchUp, Do: do,
 		What: fmt.Sprintf("writes to %s can stall for seconds after each copy: to enforce size limits, btrfs walks "+
-			"all files of %s", what, strings.Join(slices.Compact(slices.Sorted(slices.Values(p.Stalling))), ", ")),
+			"all files of %s", what, strings.Join(large, ", ")),
 	})
 }
 

@@ -34,7 +34,9 @@ func TestLimitProblems(t *testing.T) {
 		}
 	}
 	has()
-	pool.Stalling = []string{"a/photos", "a/photos"}
+	pool.Stalling = []string{"a/a-snapshot", "read-moving"}
+	has()
+	pool.Stalling = append(pool.Stalling, "a/photos", "a/photos")
 	has("volumes/h1/pool/default/stalls", "files of a/photos. lift the limit of b/db, as by `rookery -n b annotate pvc db rookery.io/size-limit=none`")
 	s.Records = s.Records[:3]
 	has("rookery volumes kept")
