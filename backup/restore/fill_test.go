@@ -163,6 +163,7 @@ func TestSecretsKeysAsWindowsSavesThem(t *testing.T) {
 func TestNewerKept(t *testing.T) {
 	made, hour := time.Now().Add(-10*time.Hour), time.Now().Add(-time.Hour)
 	kept := inventory.KeptData{Unasked: map[string]string{"h3": "it is away"}, Items: []inventory.Kept{
+		{ID: "replaced", Claim: "shop/data", Since: hour.Add(-time.Minute)},
 		{ID: "new", Claim: "shop/data", Since: hour},
 		{ID: "old", Claim: "shop/data", Since: made.Add(-time.Hour)},
 		{ID: "unchanged", Claim: "shop/data", Since: hour, Snapshot: "s", At: new(made.Add(-time.Hour))},

@@ -9,8 +9,9 @@ import (
 )
 
 // NewerKept narrows the data that the peers keep to what a person may want instead of the files of a backup made at a
-// time: that of the request's claims which may be newer, the newest first. Claims that the plan does not give the backup's files are left
-// out, and so are the peers that did not answer if it restores no claim. plan is nil if the restore is refused.
+// time: the newest of each of the request's claims, if it may be newer. Claims that the plan does not give the backup's
+// files are left out, and so are the peers that did not answer if it restores no claim. plan is nil if the restore is
+// refused.
 func NewerKept(kept inventory.KeptData, made time.Time, r Request, plan *Plan) (newer inventory.KeptData) {
 	restored := func(claim string) bool {
 		return plan == nil || slices.ContainsFunc(plan.Steps, func(s Step) bool {
@@ -25,6 +26,11 @@ func NewerKept(kept inventory.KeptData, made time.Time, r Request, plan *Plan) (
 		}
 	}
 	slices.SortStableFunc(newer.Items, func(a, b inventory.Kept) int { return latest(b).Compare(latest(a)) })
+	offered := map[string]bool{}
+	newer.Items = slices.DeleteFunc(newer.Items, func(k inventory.Kept) (again bool) {
+		again, offered[k.Claim] = offered[k.Claim], true
+		return again
+	})
 	if restored("") {
 		newer.Unasked = kept.Unasked
 	}
