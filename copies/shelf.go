@@ -117,6 +117,7 @@ func (c *Copier) scan(all records) error {
 	}
 	open := c.opened() != nil
 	names, err := c.list()
+	defer c.dropParts(slices.Clone(names), all) // once it is known what else they have
 	c.mu.Lock()
 	if names != nil {
 		for name := range c.state.local {

@@ -21,6 +21,9 @@ func keepPart(dir, from string, p volume.Part) error {
 	return dropParts(dir, name)
 }
 
+// DropParts deletes what there is of snapshots that were cut off, and nothing else.
+func (s *Store) DropParts(name string) error { return shelf.Abandon(s.Shelf, name, deleteSubvolume) }
+
 // dropParts deletes all parts but one.
 func dropParts(dir, but string) error {
 	return shelf.DropParts(dir, but, deleteSubvolume)

@@ -139,6 +139,9 @@ func keepPart(dir, from string, p volume.Part) error {
 	return os.Rename(from, filepath.Join(dir, shelf.PartName(p)))
 }
 
+// DropParts deletes what there is of snapshots that were cut off, and nothing else.
+func (s *Store) DropParts(name string) error { return shelf.Abandon(s.Shelf, name, os.RemoveAll) }
+
 func dropParts(dir string) error {
 	return shelf.DropParts(dir, "", os.RemoveAll)
 }

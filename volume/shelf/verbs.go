@@ -175,6 +175,18 @@ func DropParts(dir, keep string, removeAll func(path string) error) error {
 	return err
 }
 
+// Abandon is [DropParts] for all parts of a volume, and deletes its directory if it has nothing else.
+func Abandon(s Shelf, name string, removeAll func(path string) error) error {
+	dir, err := s.At(name)
+	if err == nil {
+		err = errors.Join(DropParts(dir, "", removeAll), Prune(dir))
+	}
+	if err != nil {
+		return fmt.Errorf("delete the parts of volume %s: %w", name, err)
+	}
+	return nil
+}
+
 // Prune deletes the directory of a volume if it exists and is empty.
 func Prune(dir string) error {
 	if err := unix.Rmdir(dir); err != nil && !errors.Is(err, unix.ENOTEMPTY) && !errors.Is(err, unix.ENOENT) {

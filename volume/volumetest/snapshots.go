@@ -266,6 +266,13 @@ func continued(t *testing.T, s volume.Snapshotter, reopen func() volume.Snapshot
 	}
 	remove(t, s, "b")
 	cut()
+	if keeper, is := s.(interface{ DropParts(string) error }); is {
+		err := errors.Join(keeper.DropParts("a"), keeper.DropParts("b"), keeper.DropParts("b"))
+		if names, unread := s.List(); err != nil || unread != nil || !slices.Equal(names, []string{"a"}) {
+			t.Errorf("without parts there is %v: %v, %v", names, err, unread)
+		}
+		cut()
+	}
 	remove(t, s, "b")
 	if left, err := s.Part("b"); err != nil || left != nil {
 		t.Errorf("of a volume that was removed there is %+v, %v", left, err)

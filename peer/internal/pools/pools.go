@@ -29,6 +29,7 @@ type Store interface {
 	volume.GroupSnapshotter
 	volume.Meter
 	Find(name, id string) (string, error)
+	DropParts(name string) error
 }
 
 // Config is what a [Set] needs; all of it is required.

@@ -286,3 +286,7 @@ func (r replicated) Retire(ctx context.Context, name string) error {
 func (r replicated) Forget(ctx context.Context, name, id string) error {
 	return r.use(name, func(s Store) error { return s.Forget(ctx, name, id) })
 }
+
+func (r replicated) DropParts(name string) error {
+	return r.use(name, func(s Store) error { return s.DropParts(name) })
+}

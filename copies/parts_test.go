@@ -1,0 +1,36 @@
+package copies
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/shelf"
+)
+
+func TestAPartThatNobodyWantsGoes(t *testing.T) {
+	s := newSite(t, "plain-a", "plain-b")
+	s.begin("plain-a", "plain-b", "one")
+	s.copied("plain-b")
+	b := s.peer("plain-b")
+	part := func(name string) string {
+		path := filepath.Join(s.dirs["plain-b"], "plain", name, shelf.PartName(volume.Part{Snapshot: "1", Bytes: 1}))
+		s.must(os.MkdirAll(filepath.Join(path, "file"), 0o700))
+		return path
+	}
+	wanted, gone := part("data"), part("deleted")
+	b.shelf.mu.Lock()
+	b.shelf.listed = time.Time{}
+	b.shelf.mu.Unlock()
+	b.Changed()
+	s.eventually("that of a deleted volume is gone", func() bool {
+		_, err := os.Stat(filepath.Dir(gone))
+		return errors.Is(err, os.ErrNotExist)
+	})
+	if _, err := os.Stat(wanted); err != nil {
+		t.Error(err)
+	}
+}
