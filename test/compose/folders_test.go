@@ -170,7 +170,7 @@ func TestFolderHabitsWithFaults(t *testing.T) {
 	sleepers(t, "habits-faults").practise(faults(t))
 }
 
-// What is emptied by mistake while a project is down can be had back, and a folder's remains say what to do.
+// What is emptied by mistake while a project is down can be had back, `up` does not undo that, and a folder's remains say what to do.
 func TestMistakesWithFolders(t *testing.T) {
 	labtest.Soak(t)
 	r := sleepers(t, "mistakes")
@@ -180,6 +180,16 @@ $COMPOSE up -d 2>&1 | grep -c 'previous data is kept as snapshot/'; app 'cat /et
 		{`name=$(rookery -n mistakes get volumesnapshots -o jsonpath='{.items[*].metadata.name}')
 quietly rookery volumes restore "mistakes/${name%-before-up-*}" --from "snapshot/$name" --yes
 until grep -q user app.conf; do sleep 1; done; cat app.conf`, "open user"},
+		{`claim=$(rookery -n mistakes get pvc -o name | grep -o 'data-.*')
+echo "{apiVersion: snapshot.storage.k8s.io/v1, kind: VolumeSnapshot, metadata: {name: good},
+  spec: {source: {persistentVolumeClaimName: $claim}}}" | sed '1i ---' | quietly rookery -n mistakes apply -f -
+quietly rookery -n mistakes wait volumesnapshot/good --for=jsonpath='{.status.readyToUse}'=true --timeout=2m
+c down; rm data/first; echo bad >app.conf
+for name in $(rookery -n mistakes get volumesnapshots -o jsonpath='{.items[*].metadata.name}'); do
+  claim=$(rookery -n mistakes get volumesnapshot $name -o jsonpath='{.spec.source.persistentVolumeClaimName}')
+  quietly rookery volumes restore "mistakes/$claim" --from "snapshot/$name" --yes
+done
+c up -d; app 'cat /data/first /etc/app.conf'; cat app.conf.rookery-kept-*; ls data.rookery-kept-*`, "first open user bad inbox"},
 		{`c down; mkdir left; touch left/ROOKERY-NOT-MOUNTED.txt; sed -i 's,./data/inbox,./left,' compose.yaml
 $COMPOSE up -d 2>&1 | grep -c 'rename it' || :; mv left left.old; c up -d; c down -v`, "1"},
 	}

@@ -38,6 +38,8 @@ type Pair struct {
 	Keep func() (*os.File, error)
 	// Restored, if not nil, tells whether a volume that has gone back since the base was meant to.
 	Restored func(context.Context) (bool, error)
+	// VolumeWins: a whole file in the volume is not overwritten, and the machine's changes are kept beside it.
+	VolumeWins bool
 	// Replacing, if not nil, is called with the hash of the volume's content before that is replaced and not kept.
 	Replacing func(ctx context.Context, hash string) error
 }
@@ -63,6 +65,9 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 		}
 	}
 	way, keep := decide(base, machine, volume)
+	if way == push && p.VolumeWins && volume.version != (version{}) && !volume.Torn {
+		way, keep = pull, machine.version.Hash != volume.version.Hash && machine.version.Hash != base.Version.Hash
+	}
 	if way == equal {
 		return baseOf(machine.version, machine, volume), nil
 	}

@@ -270,6 +270,18 @@ func TestReplacingComesFirst(t *testing.T) {
 	})
 }
 
+func TestVolumeWins(t *testing.T) {
+	inRig(t, func(r *rig) {
+		base, good := r.sync(Base{}), ends(r.mine)
+		bad := r.write(r.mine)
+		r.pair.VolumeWins = true
+		r.sync(base)
+		if all := r.beside(); ends(r.mine) != good || ends(r.theirs) != good || len(all) != 2 || ends(all[1]) != bad {
+			t.Errorf("the machine has %s, and %v", ends(r.mine), all)
+		}
+	})
+}
+
 func TestAwait(t *testing.T) {
 	inRig(t, func(r *rig) {
 		for i, c := range []struct {

@@ -63,6 +63,7 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim) 
 		}
 		return history.RestoredSince(r.Epoch) || w.isForeign(claim), err
 	}
+	pair.VolumeWins = w.restoredWhileDown(history) && !r.Fresh
 	if r.Phase == ordinary && !history.Local {
 		pair.Replacing = func(ctx context.Context, hash string) error { return w.snapshotFile(ctx, claim, hash) }
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
@@ -40,14 +41,21 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 			return fmt.Errorf("%s is attached for project %s: take that down first", e.Path, e.Namespace)
 		}
 	}
-	// A failover since the release may have taken back writes that the directory has.
-	if history := volume.RecordOf(pv, claim); r.Phase == ordinary && ofClaim == "" && history.Epoch().Number != r.Epoch &&
-		!history.RestoredSince(r.Epoch) {
-		r.Files = ""
+	switch history := volume.RecordOf(pv, claim); {
+	case w.restoredWhileDown(history): // it counts as changed, even if it has what it had at the release
+		r.Volume = ""
+	case r.Phase == ordinary && ofClaim == "" && history.Epoch().Number != r.Epoch:
+		r.Files = "" // a failover since the release may have taken back writes that the directory has
 	}
 	return w.directory(func(d directory) error {
 		return d.attach(ctx, ofClaim != "", func(mirror func() error) error { return w.importInto(ctx, claim, mirror) })
 	})
+}
+
+// restoredWhileDown tells whether the volume was restored since the folder became an ordinary one. It then wins over
+// the folder's changes, which may be the very reason for the restore.
+func (w *worker) restoredWhileDown(history lifecycle.Record) bool {
+	return w.record.Phase == ordinary && history.RestoredSince(w.record.Epoch)
 }
 
 // release does nothing while a pod holds the folder. claim may be nil.
