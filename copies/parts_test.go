@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/shelf"
+	layout "github.com/rundigitalplatform/rookery/volume/shelf"
 )
 
 func TestAPartThatNobodyWantsGoes(t *testing.T) {
@@ -17,7 +17,7 @@ func TestAPartThatNobodyWantsGoes(t *testing.T) {
 	s.copied("plain-b")
 	b := s.peer("plain-b")
 	part := func(name string) string {
-		path := filepath.Join(s.dirs["plain-b"], "plain", name, shelf.PartName(volume.Part{Snapshot: "1", Bytes: 1}))
+		path := filepath.Join(s.dirs["plain-b"], "plain", name, layout.PartName(volume.Part{Snapshot: "1", Bytes: 1}))
 		s.must(os.MkdirAll(filepath.Join(path, "file"), 0o700))
 		return path
 	}
