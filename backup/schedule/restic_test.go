@@ -93,14 +93,18 @@ func TestSnapshotsGoWithTheirBackups(t *testing.T) {
 func TestBackupOfVolumesWaitsForAnUpdate(t *testing.T) {
 	s := newScheduler(t, &taker{})
 	s.cfg.Settings.Every, s.cfg.Updating = 24*time.Hour, func() (bool, error) { return true, nil }
-	if s.postpone() {
+	if s.postpone(t.Context()) {
 		t.Error("a backup without volumes waits")
 	}
 	s.cfg.Settings.Volumes = true
 	if next, err := s.backUp(t.Context()); next != updatePoll || err != nil {
 		t.Errorf("the next one is in %v: %v", next, err)
 	}
-	if s.postponed = time.Now().Add(-updatePatience); s.postpone() {
+	s.cfg.Updating = func() (bool, error) { return false, nil }
+	if s.cfg.Restoring = func(context.Context) (bool, error) { return true, nil }; !s.postpone(t.Context()) {
+		t.Error("it does not wait for the files of a restored cluster")
+	}
+	if s.postponed = time.Now().Add(-updatePatience); s.postpone(t.Context()) {
 		t.Error("it waits for ever")
 	}
 }

@@ -38,7 +38,7 @@ type Config struct {
 	Store    raftstore.Store // has the record
 	ReadBack ReadBack
 	Restic   Restic // is needed if the settings name a repository
-	// Restoring tells whether the files of a volume are still in a backup: then none is deleted.
+	// Restoring tells whether the files of a volume are still in a backup: then none is deleted, and the next waits.
 	Restoring func(context.Context) (bool, error)
 	// Updating tells whether a volume is in an update or a restore: a backup of volumes waits for that.
 	Updating func() (bool, error)
@@ -117,7 +117,7 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 		})
 		return left, err
 	}
-	if s.postpone() {
+	if s.postpone(ctx) {
 		return updatePoll, nil
 	}
 	surplus := s.makeRoom(ctx, store, names, own)
@@ -137,15 +137,19 @@ func (s *Scheduler) backUp(ctx context.Context) (next time.Duration, err error) 
 // A backup waits so long for an update, a Source's default timeout and an undo, and looks so often.
 const updatePatience, updatePoll = 15 * time.Minute, 10 * time.Second
 
-// postpone tells whether a backup of volumes has to wait. It would have the files that a failing version has ruined.
-func (s *Scheduler) postpone() bool {
+// postpone tells whether a backup of volumes has to wait. It would have the files that a failing version has ruined,
+// or lack those that a restored cluster still waits for.
+func (s *Scheduler) postpone(ctx context.Context) bool {
 	to := s.cfg.Settings
 	if s.cfg.Updating == nil || !to.SavesVolumes() {
 		return false
 	}
 	updating, err := s.cfg.Updating()
+	if !updating && err == nil && s.cfg.Restoring != nil {
+		updating, err = s.cfg.Restoring(ctx)
+	}
 	if err != nil {
-		s.cfg.Log.Warn("it is not known whether an update is under way", "component", "backup", "err", err)
+		s.cfg.Log.Warn("it is not known whether an update or a restore is under way", "component", "backup", "err", err)
 	}
 	if s.postponed.IsZero() {
 		s.postponed = time.Now()
