@@ -120,8 +120,8 @@ func (t *site) limitProblems(p inventory.Pool, what string) (all []admin.Problem
 	}
 	return append(all, admin.Problem{
 		ID: poolID(p) + "/stalls", Patience: catchUp, Do: do,
-		What: fmt.Sprintf("writes to %s can stall for seconds after each copy: to enforce size limits, btrfs walks "+
-			"all files of %s", what, strings.Join(large, ", ")),
+		What: fmt.Sprintf("writes to %s can stall after each copy, even until its disk counts as failed: to enforce "+
+			"size limits, btrfs walks all files of %s", what, strings.Join(large, ", ")),
 	})
 }
 
