@@ -59,6 +59,9 @@ func inventory(t *testing.T, api kubernetes.Interface) map[string]object {
 				if r.Name == "customresourcedefinitions" && strings.HasSuffix(name, ".rookery.io") {
 					delete(item, "spec") // each version brings its own
 				}
+				if item["aggregationRule"] != nil {
+					delete(item, "rules") // they follow from other roles, and a version may bring more of those
+				}
 				content, err := json.Marshal(item)
 				if err != nil {
 					t.Fatal(err)
