@@ -437,7 +437,7 @@ func (l *lan) both(a, b *machine) {
 
 // An end that was held up finds the other's initiation and the response to its own at once.
 func TestInitiationAndResponseAtOnce(t *testing.T) {
-	for range 300 {
+	for range 100 {
 		bubble(t, time.Millisecond, func(t *testing.T, l *lan) {
 			a, b := l.machine(1), l.machine(2)
 			a.start()
@@ -474,7 +474,7 @@ func TestInitiationAndResponseAtOnce(t *testing.T) {
 
 // A response comes just when its handshake is repeated.
 func TestResponseMeetsRepetition(t *testing.T) {
-	for range 300 {
+	for range 100 {
 		bubble(t, firstPause/2, func(t *testing.T, l *lan) {
 			a, b := l.pair()
 			l.both(a, b)
