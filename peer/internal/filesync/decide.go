@@ -36,8 +36,8 @@ const (
 	pull
 )
 
-// decide tells which way to copy, and whether what is overwritten has to be kept first.
-func decide(base Base, machine, volume side) (_ direction, keep bool) {
+// decide tells which way to copy, and whether what is overwritten has to be kept first. See [Pair.VolumeWins].
+func decide(base Base, machine, volume side, volumeWins bool) (_ direction, keep bool) {
 	known, differ := base.Version != version{}, machine.version.Hash != volume.version.Hash
 	switch {
 	case volume.version == version{}:
@@ -51,6 +51,8 @@ func decide(base Base, machine, volume side) (_ direction, keep bool) {
 		return pull, differ
 	case machine.version == base.Version && !base.wentBack(volume):
 		return pull, false
+	case volumeWins:
+		return pull, differ && machine.version.Hash != base.Version.Hash
 	}
 	return push, differ && volume.version.Hash != base.Version.Hash
 }

@@ -64,10 +64,7 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 			base.Modified, base.Stamp = volume.Modified.UnixNano(), volume.Stamp
 		}
 	}
-	way, keep := decide(base, machine, volume)
-	if way == push && p.VolumeWins && volume.version != (version{}) && !volume.Torn {
-		way, keep = pull, machine.version.Hash != volume.version.Hash && machine.version.Hash != base.Version.Hash
-	}
+	way, keep := decide(base, machine, volume, p.VolumeWins)
 	if way == equal {
 		return baseOf(machine.version, machine, volume), nil
 	}

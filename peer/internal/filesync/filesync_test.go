@@ -55,7 +55,7 @@ func TestDecide(t *testing.T) {
 		if s := parse(c.base); c.base != "" {
 			base = baseOf(s.version, s, s)
 		}
-		if way, keep := decide(base, parse(c.machine), parse(c.volume)); way != c.way || keep != c.keep {
+		if way, keep := decide(base, parse(c.machine), parse(c.volume), false); way != c.way || keep != c.keep {
 			t.Errorf("%+v: got %d, %t", c, way, keep)
 		}
 	}
