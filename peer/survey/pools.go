@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/copies"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -49,7 +48,7 @@ func (t *site) hasPools() bool {
 	return false
 }
 
-// poolProblems are the pools that cannot be used, are full or stall, and the moves between them that are stuck.
+// poolProblems are the pools that cannot be used, are full or have loose limits, and the moves between them that are stuck.
 func (t *site) poolProblems() (all []admin.Problem) {
 	for _, p := range t.pools() {
 		id, what := poolID(p), "pool "+p.Name+" of peer "+p.Peer
@@ -72,7 +71,7 @@ func (t *site) poolProblems() (all []admin.Problem) {
 			all = append(all, admin.Problem{ID: id, What: what + " is full: writes to its volumes and copies to it may fail",
 				Do: "free space on its disk, delete snapshots or kept data, or run `rookery volumes move CLAIM --pool POOL`"})
 		}
-		all = append(all, t.limitProblems(p, what)...)
+		all = append(all, limitProblems(p, what)...)
 		for _, m := range p.Moves {
 			if m.Stuck != "" {
 				all = append(all, admin.Problem{
@@ -87,42 +86,25 @@ func (t *site) poolProblems() (all []admin.Problem) {
 }
 
 // limitProblems are those of the size limits in a pool, which is called what.
-func (t *site) limitProblems(p inventory.Pool, what string) (all []admin.Problem) {
-	if p.Uncounted {
-		all = append(all, admin.Problem{
+func limitProblems(p inventory.Pool, what string) []admin.Problem {
+	switch {
+	case len(p.Stalling) > 0:
+		return []admin.Problem{{
+			ID: poolID(p) + "/stalls", Severity: admin.Remark,
+			What: fmt.Sprintf("size limits in %s are checked only now and then, because of the many files of %s: a volume "+
+				"can pass its limit, and a full one gets room again minutes after files are deleted",
+				what, strings.Join(slices.Compact(slices.Sorted(slices.Values(p.Stalling))), ", ")),
+			Do: "a claim that needs an exact limit belongs in another pool: `rookery volumes move CLAIM --pool POOL`",
+		}}
+	case p.Uncounted:
+		return []admin.Problem{{
 			ID: poolID(p) + "/uncounted", Patience: catchUp, Early: admin.Remark,
 			What: "until btrfs has counted the files in " + what + " again, size limits there do not hold, " +
 				"and a full volume stays full",
 			Do: "it is counted automatically; if this lasts, " + admin.ReadLog(p.Peer),
-		})
+		}}
 	}
-	var large, limited []string
-	for _, r := range t.Records {
-		if r.Local || r.Frozen { // it is not copied again and again
-			continue
-		}
-		if slices.Contains(p.Stalling, r.Claim) {
-			large = append(large, r.Claim)
-		}
-		if r.Size > 0 && r.Primary() == p.Peer && slices.Contains(p.Data, r.Claim) {
-			limited = append(limited, r.Claim)
-		}
-	}
-	if len(large) == 0 {
-		return all
-	}
-	do := "kept data there still has its limit: find it with `rookery volumes kept`, and discard it"
-	if len(limited) > 0 {
-		namespace, name := claimref.Split(limited[0], "")
-		do = fmt.Sprintf("lift the limit of %s, as by `rookery -n %s annotate pvc %s %s=%s`; or move the limited ones to "+
-			"another pool: `rookery volumes move CLAIM --pool POOL`",
-			strings.Join(limited, ", "), namespace, name, volume.SizeLimitAnnotation, volume.NoSizeLimit)
-	}
-	return append(all, admin.Problem{
-		ID: poolID(p) + "/stalls", Patience: catchUp, Do: do,
-		What: fmt.Sprintf("writes to %s can stall after each copy, even until its disk counts as failed: to enforce "+
-			"size limits, btrfs walks all files of %s", what, strings.Join(large, ", ")),
-	})
+	return nil
 }
 
 // transplanted is the risk of a local volume whose disk has been moved from a dead peer to another one; else it is zero.

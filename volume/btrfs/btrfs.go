@@ -89,7 +89,7 @@ type Store struct {
 
 	gauge     *gauge     // of a pool, else nil
 	large     int64      // bytes of metadata from which a pool may be lazy
-	stalling  int64      // bytes of a volume's metadata from which its pool stalls unless it is lazy
+	stalling  int64      // bytes of a volume's metadata from which its pool is lazy in spite of sizes
 	counted   tally      // at the last count; only keepCount uses it
 	allowance allowance  // likewise
 	lastCount sync.Map   // bytes by the name of a volume, for while the kernel counts

@@ -5,14 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"time"
 )
 
 // To keep count of what is in each volume, the kernel follows every extent of a snapshot that is deleted, and writers
-// wait meanwhile. A large pool in which no size has to hold is therefore lazy: the kernel loses count at the first
-// deletion, and counts again only now and then, for [Store.Used].
+// wait meanwhile. A large pool is therefore lazy if no size has to hold in it, or if that wait would take seconds: the
+// kernel loses count at the first deletion, and counts again only now and then. Sizes are held against the last count.
 
 const (
 	// countEvery is for how long sizes may not hold until that is noticed.
@@ -28,6 +29,8 @@ const (
 	// A lazy pool is counted when its data has grown or shrunk by one part in lazyDrift, or after lazyFor.
 	lazyDrift = 20
 	lazyFor   = 24 * time.Hour
+	// sizedFor takes the place of lazyFor where there are sizes: one volume may grow by what another shrinks.
+	sizedFor = time.Hour
 )
 
 // tally is how much data a pool had at a time.
@@ -38,8 +41,16 @@ type tally struct {
 
 // outdated is whether what was counted then tells too little about now.
 func (then tally) outdated(now tally) bool {
-	return max(now.bytes-then.bytes, then.bytes-now.bytes) > then.bytes/lazyDrift || now.at.Sub(then.at) >= lazyFor
+	return distance(then.bytes, now.bytes) > then.bytes/lazyDrift || now.at.Sub(then.at) >= lazyFor
 }
+
+// crossed is whether a volume may have become full since then, or have room again, if the nearest one was margin bytes
+// from its size.
+func (then tally) crossed(now tally, margin int64) bool {
+	return distance(then.bytes, now.bytes) > margin || now.at.Sub(then.at) >= sizedFor
+}
+
+func distance(a, b int64) int64 { return max(a-b, b-a) }
 
 // allowance keeps counting to its share of the time.
 type allowance struct {
@@ -85,13 +96,33 @@ func (s *Store) keepCount(ctx context.Context) error {
 		}
 		return err
 	}
-	data, err := readCounter(s.gauge.data.used)
-	if now := (tally{data, time.Now()}); err == nil && s.counted.outdated(now) && s.allowance.allows(now.at, 0) {
+	data, unread := readCounter(s.gauge.data.used)
+	margin, sized, unknown := s.margin()
+	if err := errors.Join(unread, unknown); err != nil {
+		return err
+	}
+	now := tally{data, time.Now()}
+	if s.counted.outdated(now) && s.allowance.allows(now.at, 0) ||
+		sized && s.counted.crossed(now, margin) && s.allowance.allows(now.at, countsAhead) {
 		if err = s.count(ctx); err == nil {
 			s.counted = now
 		}
 	}
 	return err
+}
+
+// margin is how near a volume was to its size at the last count, below it or above. sized: some volume has one.
+func (s *Store) margin() (bytes int64, sized bool, err error) {
+	bytes = math.MaxInt64
+	err = at(s.top, func(f *os.File) error {
+		sizes, unknown := limits(f)
+		counts, uncounted := groups(f)
+		for id, size := range sizes {
+			bytes, sized = min(bytes, distance(size, counts[id])), true
+		}
+		return errors.Join(unknown, uncounted)
+	})
+	return bytes, sized, err
 }
 
 // Uncounted is whether volumes have sizes that do not hold, because the kernel has lost count or is counting.
@@ -198,8 +229,10 @@ func (s *Store) chooseLaziness() (lazy bool, err error) {
 	was, unread := s.lazy()
 	large, unmeasured := s.isLarge()
 	sized, unknown := s.hasSizes()
-	err = errors.Join(unread, unmeasured, unknown)
-	switch lazy = large && !sized; {
+	if lazy, err = large && !sized, errors.Join(unread, unmeasured, unknown); large && sized && err == nil {
+		lazy, err = s.wouldStall()
+	}
+	switch {
 	case err != nil || lazy == was:
 		return was, err
 	case lazy:

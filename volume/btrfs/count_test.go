@@ -235,3 +235,16 @@ func TestOutdatedTally(t *testing.T) {
 		}
 	}
 }
+
+func TestCrossed(t *testing.T) {
+	then := tally{1000, time.Now()}
+	for _, tt := range []struct {
+		bytes int64
+		after time.Duration
+		want  bool
+	}{{1010, time.Minute, false}, {990, time.Minute, false}, {1011, 0, true}, {989, 0, true}, {1000, sizedFor, true}} {
+		if got := then.crossed(tally{tt.bytes, then.at.Add(tt.after)}, 10); got != tt.want {
+			t.Errorf("%+v: %v", tt, got)
+		}
+	}
+}

@@ -106,14 +106,22 @@ func limits(f *os.File) (map[uint64]int64, error) {
 	})
 }
 
+// groups is how many bytes each group refers to, by its ID.
+func groups(f *os.File) (map[uint64]int64, error) {
+	counts := map[uint64]int64{}
+	return counts, search(f, quotaTree, 0, groupInfo, func(id uint64, data []byte) {
+		counts[id] = int64(binary.LittleEndian.Uint64(data[8:]))
+	})
+}
+
 // dropGroups deletes the groups of subvolumes that are no more: older kernels keep them for ever.
 func dropGroups(f *os.File) error {
-	var groups []uint64
-	if err := search(f, quotaTree, 0, groupInfo, func(id uint64, _ []byte) { groups = append(groups, id) }); err != nil {
+	all, err := groups(f)
+	if err != nil {
 		return err
 	}
 	var errs []error
-	for _, id := range groups {
+	for id := range all {
 		there := id < firstInode || id>>48 != 0 // the top of the file system, or a group that somebody else has made
 		err := search(f, rootTree, id, rootItem, func(uint64, []byte) { there = true })
 		if err == nil && !there {

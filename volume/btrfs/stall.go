@@ -10,11 +10,24 @@ import (
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
-// largeVolume is bytes of metadata: about 200,000 files, with which writers wait for seconds.
-const largeVolume = 128 << 20
+// largeVolume is bytes of metadata: about 60,000 files, with which writers wait for a second or more.
+const largeVolume = 40 << 20
 
-// Stalling names the volumes that are so large that writers wait for seconds whenever one of their snapshots is
-// deleted. It names none unless that would end if no volume had a size. It writes nothing.
+// wouldStall is whether a subvolume is that large. A half-received one counts, and one that the kernel is still deleting.
+func (s *Store) wouldStall() (would bool, err error) {
+	err = at(s.top, func(f *os.File) error {
+		all, err := groups(f)
+		for id := range all {
+			bytes, unknown := treeSize(f, id)
+			would, err = would || bytes >= s.stalling, errors.Join(err, unknown)
+		}
+		return err
+	})
+	return would, err
+}
+
+// Stalling names the volumes that are so large that exact sizes would stall writers. In their pool, sizes are held
+// against the last count. It names none if no volume has a size. It writes nothing.
 func (s *Store) Stalling() (names []string, err error) {
 	if large, err := s.isLarge(); !large || !s.canBeLazy() {
 		return nil, err
@@ -40,7 +53,6 @@ func (s *Store) Stalling() (names []string, err error) {
 
 // metadataOf is the size of a volume's tree at the last commit.
 func (s *Store) metadataOf(name string) (bytes int64, err error) {
-	const bytesUsed = 192 // in struct btrfs_root_item
 	path, err := s.Latest(name)
 	if err != nil {
 		return 0, err
@@ -49,10 +61,15 @@ func (s *Store) metadataOf(name string) (bytes int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	err = at(s.top, func(f *os.File) error {
-		return search(f, rootTree, info.id, rootItem, func(_ uint64, data []byte) {
-			bytes = int64(binary.LittleEndian.Uint64(data[bytesUsed:]))
-		})
+	err = at(s.top, func(f *os.File) (err error) { bytes, err = treeSize(f, info.id); return err })
+	return bytes, err
+}
+
+// treeSize is 0 if there is no subvolume with that ID.
+func treeSize(f *os.File, id uint64) (bytes int64, err error) {
+	const bytesUsed = 192 // in struct btrfs_root_item
+	err = search(f, rootTree, id, rootItem, func(_ uint64, data []byte) {
+		bytes = int64(binary.LittleEndian.Uint64(data[bytesUsed:]))
 	})
 	return bytes, err
 }

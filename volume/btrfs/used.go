@@ -1,7 +1,6 @@
 package btrfs
 
 import (
-	"encoding/binary"
 	"errors"
 	"os"
 
@@ -50,19 +49,18 @@ func referenced(path string) (bytes int64, err error) {
 		return 0, err
 	}
 	err = at(path, func(f *os.File) error {
-		counts := map[uint64]bool{}
+		counts, err := groups(f)
+		if err != nil {
+			return err
+		}
 		for next := []uint64{info.id}; len(next) > 0; {
 			inside, err := subvolumesIn(f, next[0])
 			if err != nil {
 				return err
 			}
-			counts[next[0]], next = true, append(next[1:], inside...)
+			bytes, next = bytes+counts[next[0]], append(next[1:], inside...)
 		}
-		return search(f, quotaTree, 0, groupInfo, func(id uint64, data []byte) {
-			if counts[id] {
-				bytes += int64(binary.LittleEndian.Uint64(data[8:]))
-			}
-		})
+		return nil
 	})
 	return bytes, err
 }

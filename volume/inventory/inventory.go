@@ -154,7 +154,7 @@ type Pool struct {
 	Successor string     `json:"successor,omitempty"` // the pool into which it is being emptied
 	Stuck     string     `json:"stuck,omitempty"`     // why it is not removed, or not tidied after a move
 	Moves     []PoolMove `json:"moves,omitempty"`     // out of it
-	// Stalling is the data that has so many files that size limits make writers wait, named as in Data.
+	// Stalling is the data that has so many files that size limits hold only from count to count, named as in Data.
 	Stalling  []string `json:"stalling,omitempty"`
 	Uncounted bool     `json:"uncounted,omitempty"` // size limits do not hold until btrfs has counted again
 }
