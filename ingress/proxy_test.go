@@ -728,11 +728,18 @@ func must(t testing.TB, err error) {
 	}
 }
 
+// givenPorts are those of freePort: the kernel may offer one again before its first taker listens.
+var givenPorts sync.Map
+
 func freePort(t *testing.T) uint16 {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer l.Close()
-	return uint16(l.Addr().(*net.TCPAddr).Port)
+	port := uint16(l.Addr().(*net.TCPAddr).Port)
+	if _, given := givenPorts.LoadOrStore(port, true); given {
+		return freePort(t)
+	}
+	return port
 }
 
 type lockedBuffer struct {
