@@ -42,14 +42,17 @@ func (r *Runtime) download(ctx context.Context, name string, auth *runtime.Regis
 	}
 	defer response.Body.Close()
 	for lines := json.NewDecoder(response.Body); ; {
-		var line struct{ Status, Error, Message string }
+		var line struct {
+			Status, Error, Message string
+			ErrorDetail            struct{ Message string } // Podman 6 has only this
+		}
 		switch err := lines.Decode(&line); {
 		case err == io.EOF && response.StatusCode == http.StatusOK:
 			return nil
 		case err != nil:
 			return fmt.Errorf("read podman's answer (%s): %w", response.Status, err)
-		case line.Error != "":
-			return errors.New(line.Error)
+		case line.Error != "" || line.ErrorDetail.Message != "":
+			return errors.New(cmp.Or(line.Error, line.ErrorDetail.Message))
 		case line.Message != "": // newer versions give only the innermost cause of an early failure
 			return fmt.Errorf("pull image %s: %s", name, line.Message)
 		case line.Status != "Already exists":
