@@ -44,11 +44,12 @@ func (p *planner) destination(g group) string {
 // its heads, the epoch is sealed, and then the next one is written. It tells whether it has begun an epoch.
 //
 // A write may take effect long after it has failed. So a sealed epoch is never opened again: to go on here, this peer
-// begins another one too, and only one of the two can be written.
+// begins another one too, and only one of the two can be written. So it does before a claim that was made of kept data
+// leaves: the other peer may have kept a later head of the same epoch, and would refuse this one.
 func (p *planner) handOver(g group, to string) bool {
 	ended := g.only(p.is(sealed))
 	switch leaves := to != "" && !p.wanted(g); {
-	case !leaves && len(ended) > 0:
+	case len(ended) > 0 && (!leaves || ended.any(func(r *Record) bool { return r.Unwatched })):
 		p.promote(ended, p.planned(ended, p.Self))
 		return true
 	case !leaves || !p.exact(g) || !p.has(g, to) || p.heard(g, to) > recent:

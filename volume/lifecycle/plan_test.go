@@ -54,6 +54,20 @@ func TestHandoverThatWasCutOff(t *testing.T) {
 	}
 }
 
+// h2 may have kept a later head of epoch 1, and would never take that of h1 in its place.
+func TestClaimOfKeptDataBeginsAnEpochBeforeItMoves(t *testing.T) {
+	v := pair("h1")
+	for i, r := range v.Records {
+		l := v.Local[r.Name]
+		l.Writable, l.Files = false, false
+		v.Local[r.Name], v.Memory[r.Name].Acks = l, nil
+		v.Records[i].Unwatched, v.Records[i].Target = true, "h2"
+	}
+	if e := Plan(v)[0].Records[0].Epoch(); e.Number != 2 || e.Primary != "h1" {
+		t.Errorf("it writes %+v", e)
+	}
+}
+
 // The leader dies after the first record of a group, and the primary comes back.
 func TestFailoverThatWasCutOff(t *testing.T) {
 	leader := pair("")
