@@ -72,8 +72,8 @@ func Upgrade(m Machine, o Offer) ([]Step, error) {
 		return nil, err
 	}
 	restart := "rookery down; rookery up --detach"
-	if m.Systemd {
-		restart = "systemctl restart rookery"
+	if m.Systemd { // a peer that was started by hand would keep the service from starting
+		restart = "systemctl is-active -q rookery || rookery down; systemctl restart rookery"
 	}
 	return append(steps, Step{Does: "restarting the peer", Script: toTheEnd(restart)}), nil
 }
