@@ -33,6 +33,9 @@ func (r *Runtime) createContainer(ctx context.Context, sandboxID string, c runti
 	if err := r.identify(ctx, sandboxID, &c); err != nil {
 		return "", err
 	}
+	if err := r.giveHome(ctx, sandboxID, &c); err != nil {
+		return "", err
+	}
 	if err := r.shareMemory(ctx, in, &c); err != nil {
 		return "", err
 	}

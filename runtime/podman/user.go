@@ -2,6 +2,7 @@ package podman
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -76,8 +77,7 @@ func (r *Runtime) identify(ctx context.Context, sandboxID string, c *runtime.Con
 // doubtGroups tells whether Podman would look up the groups of a user other than root, and must not: Podman 6 may add the
 // group root to them. c then names its user, also if that is the image's.
 func (r *Runtime) doubtGroups(ctx context.Context, c *runtime.ContainerSpec) (bool, error) {
-	major, err := call(ctx, r.engine, func(ctx context.Context) (uint64, error) { return bindings.ServiceVersion(ctx).Major, nil })
-	if err != nil || major < 6 {
+	if major, err := r.majorVersion(ctx); err != nil || major < 6 {
 		return false, err
 	}
 	name := c.User
@@ -93,6 +93,34 @@ func (r *Runtime) doubtGroups(ctx context.Context, c *runtime.ContainerSpec) (bo
 	}
 	c.User = name
 	return true, nil
+}
+
+// giveHome sets HOME to / for a user whom the image does not list, and who is not added to it: Podman 6 leaves it empty.
+func (r *Runtime) giveHome(ctx context.Context, sandboxID string, c *runtime.ContainerSpec) error {
+	if !c.KeepPasswd || slices.ContainsFunc(c.Env, func(v runtime.EnvVar) bool { return v.Name == "HOME" }) ||
+		slices.ContainsFunc(c.Mounts, func(m runtime.Mount) bool { return m.Target == "/etc" || m.Target == "/etc/passwd" }) {
+		return nil
+	}
+	if major, err := r.majorVersion(ctx); err != nil || major < 6 {
+		return err
+	}
+	image, err := r.Image(ctx, c.Image)
+	if err != nil || slices.ContainsFunc(image.Env, func(v string) bool { return strings.HasPrefix(v, "HOME=") }) {
+		return err
+	}
+	of, err := r.accountsOf(ctx, sandboxID, c.Image)
+	if err != nil {
+		return fmt.Errorf("look up the home of its user: %w", err)
+	}
+	name, _, _ := strings.Cut(cmp.Or(c.User, image.User, "0"), ":")
+	if found, err := of.lookUp(name); err == nil && found.Home == "/" { // Podman refuses a name that is not there
+		c.Env = append(slices.Clip(c.Env), runtime.EnvVar{Name: "HOME", Value: "/"})
+	}
+	return nil
+}
+
+func (r *Runtime) majorVersion(ctx context.Context) (uint64, error) {
+	return call(ctx, r.engine, func(ctx context.Context) (uint64, error) { return bindings.ServiceVersion(ctx).Major, nil })
 }
 
 // forgetAccounts forgets those of images that are gone.
