@@ -67,6 +67,7 @@ func (l *Lab) mountRoot(host, root string) error {
 		{"sysfs", "/sys", "sysfs", 0, ""},
 		{"cgroup2", "/sys/fs/cgroup", "cgroup2", 0, ""},
 		{"tmpfs", "/run", "tmpfs", 0, "mode=755"},
+		{"tmpfs", "/var/tmp", "tmpfs", 0, "mode=1777"}, // Podman 6 builds in an overlay there, which cannot be on another
 		{"tmpfs", "/dev", "tmpfs", 0, "mode=755"},
 		{"tmpfs", "/dev/shm", "tmpfs", 0, "mode=1777"},
 		{"devpts", "/dev/pts", "devpts", 0, "newinstance,ptmxmode=0666,mode=620,gid=5"},
