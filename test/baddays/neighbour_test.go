@@ -169,7 +169,8 @@ func TestNeighbourSendsGarbage(t *testing.T) {
 		n.sends(300, "http/1.1", "6443", post("/rookery/v1/join", 1<<30, `{"name":"`)),
 		n.sends(1, "http/1.1", "6443", post("/api/v1/namespaces", 4<<20, noise(4<<20))),
 	)
-	if grown > 100 && !testing.Short() { // else the daemons collect little garbage
+	// Under load the heap may triple, up to the limit of 200 MB, of which a daemon at rest has 50.
+	if grown > 150 && !testing.Short() { // else the daemons collect little garbage
 		t.Errorf("the daemon has grown by %d MB", grown)
 	}
 }
