@@ -108,7 +108,9 @@ var (
 // machine or the daemon went down is taken away. One process at a time may have them open.
 //
 // It never puts a new pool in the place of one that is damaged: the error says what to do.
-func Open(cfg Config) (*Store, error) {
+func Open(cfg Config) (*Store, error) { return openStore(cfg, countEvery) }
+
+func openStore(cfg Config, countEvery time.Duration) (*Store, error) {
 	top := filepath.Join(cfg.Dir, "pool")
 	s := &Store{
 		Shelf: shelf.Shelf(top), log: cfg.Log, freeze: cfg.Freeze, top: top, keepEvery: time.Minute, dryRun: dryRun,
@@ -146,7 +148,7 @@ func Open(cfg Config) (*Store, error) {
 			p.watch(ctx)
 		})
 	}
-	s.done.Go(func() { s.watchCount(ctx) })
+	s.done.Go(func() { s.watchCount(ctx, countEvery) })
 	return s, nil
 }
 

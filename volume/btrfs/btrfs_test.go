@@ -25,7 +25,7 @@ func small(t *testing.T) Config {
 // open is a store that ends with the test.
 func open(t *testing.T, cfg Config) *Store {
 	t.Helper()
-	s, err := Open(cfg)
+	s, err := openStore(cfg, 24*time.Hour) // tests count by themselves
 	if err != nil {
 		t.Fatal(err)
 	}

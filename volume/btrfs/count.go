@@ -72,12 +72,12 @@ func (a *allowance) allows(now time.Time, unpaid int) bool {
 
 // watchCount has the kernel count again when it has lost count, until ctx ends. That can happen in any pool when a
 // snapshot is deleted (Linux 6.18). From then on volumes could have more than their size, and full ones would stay full.
-func (s *Store) watchCount(ctx context.Context) {
+func (s *Store) watchCount(ctx context.Context, every time.Duration) {
 	for failed := false; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(countEvery):
+		case <-time.After(every):
 		}
 		err := s.keepCount(ctx)
 		if err != nil && !failed && ctx.Err() == nil {
