@@ -63,35 +63,33 @@ func TestSizeInALazyPool(t *testing.T) {
 		t.Errorf("a write to a full volume: %v", err)
 	}
 
-	ok(emptied(t, s, path))
+	old, err := s.Snapshot(t.Context(), "many")
+	ok(err)
+	ok(s.Forget(t.Context(), "many", old.ID))
+	commitUntil(t, s, "lost count", s.Uncounted, true)
+	entries, err := os.ReadDir(path)
+	ok(err)
+	for _, entry := range entries {
+		ok(os.RemoveAll(filepath.Join(path, entry.Name())))
+	}
 	kept("emptied", true)
 	ok(file(filepath.Join(path, "more"), 1<<20))
 
 	ok(s.Remove(t.Context(), "many"))
-	for would := true; would; time.Sleep(10 * time.Millisecond) { // until the kernel has dropped it
-		var err error
-		would, err = s.wouldStall()
-		ok(errors.Join(err, commitNow(s)))
-	}
+	commitUntil(t, s, "dropped the volume", s.wouldStall, false)
 	kept("without the many", false)
 }
 
-// emptied deletes a volume's files while the kernel does not count.
-func emptied(t *testing.T, s *Store, path string) error {
-	old, err := s.Snapshot(t.Context(), "many")
-	if err != nil {
-		return err
-	}
-	for err = s.Forget(t.Context(), "many", old.ID); err == nil; time.Sleep(10 * time.Millisecond) {
-		var lost bool
-		if lost, err = s.Uncounted(); lost {
-			break
+// commitUntil waits for what the kernel does in the background.
+func commitUntil(t *testing.T, s *Store, what string, ask func() (bool, error), want bool) {
+	t.Helper()
+	for deadline := time.Now().Add(2 * time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		got, err := ask()
+		if err = errors.Join(err, commitNow(s)); err != nil || time.Now().After(deadline) {
+			t.Fatalf("the kernel has not %s: %v", what, err)
 		}
-		err = errors.Join(err, commitNow(s))
+		if got == want {
+			return
+		}
 	}
-	entries, unread := os.ReadDir(path)
-	for _, entry := range entries {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(path, entry.Name())))
-	}
-	return errors.Join(err, unread)
 }
