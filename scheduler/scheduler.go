@@ -108,6 +108,7 @@ func scheduleWith(
 		scheduler.WithProfiles(profiles...),
 		scheduler.WithFrameworkOutOfTreeRegistry(frameworkruntime.Registry{
 			localityName: newLocality, destinationName: newDestination, versionName: newVersion, layersName: newLayers,
+			taintedClaimsName: newTaintedClaims,
 		}),
 		scheduler.WithKubeConfig(restConfig),
 		scheduler.WithParallelism(parallelism),
@@ -188,7 +189,7 @@ func settings() ([]config.KubeSchedulerProfile, error) {
 		locality := config.Plugin{Name: localityName, Weight: localityWeight}
 		p.Plugins.MultiPoint.Enabled = slices.Insert(p.Plugins.MultiPoint.Enabled, 0, locality,
 			config.Plugin{Name: destinationName, Weight: destinationWeight}, config.Plugin{Name: versionName},
-			config.Plugin{Name: layersName, Weight: layersWeight})
+			config.Plugin{Name: layersName, Weight: layersWeight}, config.Plugin{Name: taintedClaimsName})
 		for _, plugin := range p.PluginConfig {
 			if args, ok := plugin.Args.(*config.PodTopologySpreadArgs); ok && plugin.Name == names.PodTopologySpread {
 				evenly(args)

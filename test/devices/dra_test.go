@@ -3,6 +3,7 @@ package devices
 import (
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/test/lab"
@@ -122,10 +123,15 @@ func (s site) claimsFailOver() {
 	s.until("h2", "grep -F '\"claims\":{}' "+s.pluginDir("h2")+"/claims.json")
 }
 
+// taintDevices wants one successor for the pod of the named claim, which must wait until that is allocated anew.
 func (s site) taintDevices() {
+	const evicted = "rookery get events --field-selector reason=DeviceTaintManagerEviction -o name | grep -o 'named-[^.]*' | sort -u"
 	s.sh("h1", `echo '{"apiVersion": "resource.k8s.io/v1", "kind": "DeviceTaintRule", "metadata": {"name": "broken"},
 		"spec": {"deviceSelector": {"pool": "h3"}, "taint": {"key": "broken", "effect": "NoExecute"}}}' | rookery apply -f -`)
 	s.claimed("h2")
+	if pods := strings.Fields(s.sh("h1", evicted)); len(pods) != 1 {
+		s.t.Errorf("%v were evicted, want one pod", pods)
+	}
 	s.shows("status", "no other machine has the device of its ResourceClaim")
 }
 
