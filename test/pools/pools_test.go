@@ -92,14 +92,11 @@ func (s site) add() {
 	s.sh("h3", "rookery apply -f testdata/classes.yaml; rookery cordon h2 h3")
 	s.deploy("photos", "big")
 	s.until("h3", "rookery describe pods", "have no pool big, which claim photos needs")
-	for _, host := range []string{"h1", "h2"} {
-		s.until(host, "mkdir -p $D; rookery pools add big "+host+" $D", "mount the other disk there first")
-		s.sh(host, "truncate -s 2G $D.img; mkfs.ext4 -q $D.img; mount -o loop $D.img $D")
-		s.sh("h3", "rookery pools add big "+host+" "+s.HostDir(host)+"/big")
-	}
+	s.addPool("h2")
 	for _, dir := range []string{s.VolumeDir("h2"), "$D/replicated"} { // a peer stays with the store that it finds
 		s.sh("h2", fmt.Sprintf("mkdir -p %s.new/plain; mv -T %[1]s.new %[1]s", dir))
 	}
+	s.addPool("h1") // only now, since photos then starts, and its copy makes the stores of h2
 	s.deploy("cache", "big-local")
 	s.deploy("db", "replicated")
 	for _, name := range []string{"photos", "cache", "db"} {
@@ -108,6 +105,12 @@ func (s site) add() {
 	s.sh("h1", "rookery uncordon h2 h3; grep -q first $D/local/*/data/file; grep -q first $D/replicated/pool/*/files/file")
 	s.copied("h2", "photos", "first")
 	s.until("h3", "rookery volumes move photos h3", "needs the pool big")
+}
+
+func (s site) addPool(host string) {
+	s.until(host, "mkdir -p $D; rookery pools add big "+host+" $D", "mount the other disk there first")
+	s.sh(host, "truncate -s 2G $D.img; mkfs.ext4 -q $D.img; mount -o loop $D.img $D")
+	s.sh("h3", "rookery pools add big "+host+" "+s.HostDir(host)+"/big")
 }
 
 // move kills the daemon during the move of a replicated volume, and moves a local one there and back.
