@@ -31,6 +31,7 @@ func TestExamples(t *testing.T) {
 		{"outdated", outdatedWaitsForAWord},
 		{"lost-disk", lostDiskGoesOnFromTheCopy},
 		{"wait-taken-back", waitTakenBackUnheard},
+		{"damaged-pool", copyLeavesADamagedPool},
 		{"refused", refusedMoveLeavesNoPodWaiting},
 		{"removed-peer", removedPeerGivesUpItsVolumes},
 	}...) {
@@ -162,6 +163,31 @@ func lostDiskGoesOnFromTheCopy(r *trial) {
 			r.lost("the pod did not go on from the copy: %s", loss)
 		}
 	}
+	r.clear()
+}
+
+// The copy on a peer whose pool no longer mounts is made again on another, without a person.
+func copyLeavesADamagedPool(r *trial) {
+	_, second, third := r.roles()
+	image := filepath.Join(r.VolumeDir(second), "pool.img")
+	r.takeAway(crash, second)
+	r.say("damage the pool of %s", second)
+	r.must(errors.Join(os.Remove(image), os.WriteFile(image, nil, 0o600)))
+	r.bringBack(second)
+	since := time.Now()
+	labtest.Eventually(r.t, patience, func() error {
+		all, err := r.volumes()
+		for _, v := range all {
+			if err = errors.Join(err, v.Copied(since)); err == nil && v.Copies[0].Peer != third {
+				err = fmt.Errorf("the copy of %s is on %s", v.Claim, v.Copies[0].Peer)
+			}
+		}
+		return err
+	})
+	labtest.Shows(r.t, r.Lab, time.Minute, "h1", "rookery status", image+" is damaged")
+	r.must(os.Remove(image))
+	r.settle(time.Now())
+	r.nothingLost()
 	r.clear()
 }
 

@@ -5,15 +5,18 @@ import (
 	"slices"
 )
 
-// confess records whether this peer's data of a group is damaged, and whether it has room for a copy.
+// confess records whether this peer's data of a group is damaged, and whether it can hold a copy.
 func (p *planner) confess(g group) {
-	if !p.Synced || p.Broken || g.any(func(r *Record) bool { return !r.joins() || r.Unwatched || p.joint[r.Name] }) {
+	if !p.Synced || g.any(func(r *Record) bool { return !r.joins() || r.Unwatched || p.joint[r.Name] }) {
 		return
 	}
 	for _, r := range g {
 		next, files := *r, p.Local[r.Name].Damaged
-		next.Damaged, next.Cramped = with(r.Damaged, p.Self, files != ""), with(r.Cramped, p.Self, p.lacksRoom(r))
-		if !sameSet(next.Damaged, r.Damaged) || !sameSet(next.Cramped, r.Cramped) {
+		next.Storeless = with(r.Storeless, p.Self, p.Broken && r.Primary() != p.Self)
+		if !p.Broken {
+			next.Damaged, next.Cramped = with(r.Damaged, p.Self, files != ""), with(r.Cramped, p.Self, p.lacksRoom(r))
+		}
+		if !sameSet(next.Damaged, r.Damaged) || !sameSet(next.Cramped, r.Cramped) || !sameSet(next.Storeless, r.Storeless) {
 			p.write(Event{}, next)
 		}
 	}

@@ -82,7 +82,7 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 	}
 	peers = slices.DeleteFunc(g.copies(), func(name string) bool {
 		peer, member := p.Peers[name]
-		return !member || peer.Absent || g.cramped(name) || p.unsuited(g, name)
+		return !member || peer.Absent || p.avoids(g, name)
 	})
 	slices.SortStableFunc(peers, func(x, y string) int {
 		return cmp.Or(rank(g.inSync(y))-rank(g.inSync(x)), rank(p.Peers[y].Alive)-rank(p.Peers[x].Alive),
@@ -92,8 +92,7 @@ func (p *planner) placed(g group, load map[string]int) (peers []string, chosen b
 		return peers[:wanted], true
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(p.Peers)), func(name string) bool {
-		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name) || g.cramped(name) ||
-			p.unsuited(g, name)
+		return !p.Peers[name].Ready || name == g[0].Primary() || slices.Contains(peers, name) || p.avoids(g, name)
 	})
 	more := min(wanted-len(peers), len(others))
 	if more < len(others) && p.Room == nil {

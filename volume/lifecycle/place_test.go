@@ -73,3 +73,28 @@ func TestTheTargetIsACopyUntilTheMoveIsCalledOff(t *testing.T) {
 		t.Errorf("after it, it writes %+v", r)
 	}
 }
+
+func TestACopyLeavesAStoreThatCannotBeOpened(t *testing.T) {
+	v := &View{Self: "h2", Synced: true, Broken: true, Room: map[string]int64{}, Peers: map[string]Peer{}}
+	for _, name := range []string{"h1", "h2", "h3"} {
+		v.Peers[name] = Peer{Alive: true, Ready: true}
+	}
+	v.Records = []Record{{Name: "data", Made: true, Wanted: 1, Copies: []string{"h2"},
+		State: State{History: []Epoch{{Number: 1, Primary: "h1"}}, Damaged: []string{"h2"}}}}
+	step := func(plan func(*View) []Action, storeless, copies string) {
+		t.Helper()
+		v.Records = only(t, plan(v), Write).Records
+		if r := v.Records[0]; strings.Join(r.Storeless, " ") != storeless || strings.Join(r.Copies, " ") != copies {
+			t.Fatalf("%v have no store and %v copies, want %q and %q", r.Storeless, r.Copies, storeless, copies)
+		}
+	}
+	step(Plan, "h2", "h2")
+	if len(v.Records[0].Damaged) == 0 {
+		t.Error("a peer that cannot see its files says that they are whole")
+	}
+	step(Place, "h2", "h3 h2")
+	v.Records[0].InSync = []string{"h3"}
+	step(Place, "h2", "h3")
+	v.Broken = false
+	step(Plan, "", "h3")
+}

@@ -38,10 +38,11 @@ type State struct {
 	Stopped []string `json:"stopped,omitempty"`
 	// Refusing are peers to which the volume cannot be sent, although they live. No pod is to wait for it there.
 	Refusing []string `json:"refusing,omitempty"`
-	// Damaged are the peers that have found damaged files in their data of the volume, and Cramped those that have no
-	// room for a copy of it. Each peer writes that of itself.
-	Damaged []string `json:"damaged,omitempty"`
-	Cramped []string `json:"cramped,omitempty"`
+	// Damaged are the peers that have found damaged files in their data of the volume, Cramped those that have no
+	// room for a copy of it, and Storeless those whose store cannot be opened. Each peer writes that of itself.
+	Damaged   []string `json:"damaged,omitempty"`
+	Cramped   []string `json:"cramped,omitempty"`
+	Storeless []string `json:"storeless,omitempty"`
 	// Group are the volumes that pods use together with this one, itself included, sorted; empty: it is alone.
 	Group []string `json:"group,omitempty"`
 	// Joint makes the promotion of a group atomic. It is in the record that is written first, and has what follows for

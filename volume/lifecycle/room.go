@@ -38,13 +38,18 @@ func (g group) cramped(peer string) bool {
 	return g.any(func(r *Record) bool { return slices.Contains(r.Cramped, peer) })
 }
 
-// withCramped adds peers without room, or without the pool, to those that are to have copies. One keeps its copy until the others are complete,
-// and while that may be needed to mend the primary. If there are too few others, one without room is tried all the same.
+// avoids tells whether a group's copy is better on another peer: this one lacks room, a working store or the pool.
+func (p *planner) avoids(g group, peer string) bool {
+	return g.cramped(peer) || p.unsuited(g, peer) || g.any(func(r *Record) bool { return slices.Contains(r.Storeless, peer) })
+}
+
+// withCramped adds avoided peers to those that are to have copies. One keeps its copy until the others are complete, and
+// while that may be needed to mend the primary. If there are too few others, one that has the pool is tried all the same.
 func (p *planner) withCramped(g group, want []string) []string {
 	complete := slices.DeleteFunc(among(want, p.undamaged(g)), func(peer string) bool { return !g.inSync(peer) })
 	needed := len(complete) < g.wanted() || g.damaged(g[0].Primary())
 	for _, name := range g.copies() {
-		if peer, member := p.Peers[name]; needed && member && !peer.Absent && (g.cramped(name) || p.unsuited(g, name)) {
+		if peer, member := p.Peers[name]; needed && member && !peer.Absent && p.avoids(g, name) {
 			want = append(want, name)
 		}
 	}
