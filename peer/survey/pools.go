@@ -92,9 +92,10 @@ func limitProblems(p inventory.Pool, what string) []admin.Problem {
 		return []admin.Problem{{
 			ID: poolID(p) + "/stalls", Severity: admin.Remark,
 			What: fmt.Sprintf("size limits in %s are checked only now and then, because of the many files of %s: a volume "+
-				"can pass its limit, and a full one gets room again minutes after files are deleted",
+				"can pass its limit, and a full one may stay full for a while after files are deleted",
 				what, strings.Join(slices.Compact(slices.Sorted(slices.Values(p.Stalling))), ", ")),
-			Do: "a claim that needs an exact limit belongs in another pool: `rookery volumes move CLAIM --pool POOL`",
+			Do: "a claim that needs an exact limit belongs in another pool: `rookery volumes move CLAIM --pool POOL`. " +
+				"The files of a deleted claim count until `rookery volumes discard`",
 		}}
 	case p.Uncounted:
 		return []admin.Problem{{

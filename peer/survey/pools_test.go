@@ -30,3 +30,11 @@ func TestLimitProblems(t *testing.T) {
 	pool.Stalling = []string{"a/photos", "a/mail", "a/photos"}
 	has("volumes/h1/pool/default/stalls remark", "files of a/mail, a/photos: a volume can pass its limit")
 }
+
+func TestTheSuggestedSizeIsNotNearlyFull(t *testing.T) {
+	for used, want := range map[int64]int64{108: 240, 120: 240, 215: 240, 217: 360, 320: 360, 350: 480} {
+		if got := roomy(120<<20, used<<20) >> 20; got != want {
+			t.Errorf("for %d MiB in 120: %d, want %d", used, got, want)
+		}
+	}
+}

@@ -176,12 +176,11 @@ func (t *site) endangered() (all []admin.Problem) {
 		if used := t.inventories[r.Primary()].Data[r.Name].Bytes; r.Size > 0 && !r.Ending && used/nearlyFull >= r.Size/100 {
 			full := admin.Problem{
 				ID: id + "/full", Object: object,
-				What: fmt.Sprintf("%s is %d %% full (`df` in its pod may show more free space)",
-					what, min(used/max(r.Size/100, 1), 100)),
+				What: fmt.Sprintf("%s is %d %% full (`df` in its pod may show more free space)", what, used/max(r.Size/100, 1)),
 				Do: "delete files in it, or raise the claim's resources.requests.storage",
 			}
 			if r.Claim != "" && !r.Frozen {
-				full.Do = "delete files in it, or grow it: " + growCommand(object, max(2, used/r.Size+1)*r.Size)
+				full.Do = "delete files in it, or grow it: " + growCommand(object, roomy(r.Size, used))
 				full.Cure = admin.Cure{Action: admin.CureGrow, Label: "Grow the volume"}
 			}
 			all = append(all, full)
@@ -306,6 +305,9 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 	}
 	return all
 }
+
+// roomy is the least multiple of a volume's size, twice at least, of which what it uses is not nearly all.
+func roomy(size, used int64) int64 { return max(2, used/nearlyFull*100/size+1) * size }
 
 // growCommand is the quoted command that sets the size of a claim, in bytes.
 func growCommand(claim admin.Object, size int64) string {
