@@ -47,11 +47,14 @@ func startClients(t *testing.T, seed int) *clients {
 	for i := range 3 {
 		c.names = append(c.names, fmt.Sprintf("order-%d-%d", seed, i))
 	}
+	t.Cleanup(c.running.Wait) // of a test that has failed before its check
 	for id, peer := range shared.Peers() {
 		c.running.Go(func() {
 			for n := 0; ; n++ {
 				select {
 				case <-c.stop:
+					return
+				case <-t.Context().Done():
 					return
 				case <-time.After(500 * time.Millisecond):
 				}

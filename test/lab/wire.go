@@ -166,26 +166,22 @@ table inet wall {
 `
 
 // Wall gives the host a firewall that lets nobody dial it. Connections that are open go on.
-func (l *Lab) Wall(ctx context.Context, host string) error {
-	if _, err := l.Host(host); err != nil {
-		return err
-	}
-	return inNetns(ctx, l.netns(host), wallRules, "nft", "-f", "-")
-}
+func (l *Lab) Wall(ctx context.Context, host string) error { return l.nft(ctx, host, wallRules) }
 
 // Unwall takes it away again.
 func (l *Lab) Unwall(ctx context.Context, host string) error {
+	return l.nft(ctx, host, "delete table inet wall")
+}
+
+// nft changes the rules of a host, which may have crashed. The machine's nft would crash on those that a newer one has made.
+func (l *Lab) nft(ctx context.Context, host, commands string) error {
 	if _, err := l.Host(host); err != nil {
 		return err
 	}
-	if l.Boots(host) { // to delete, nft reads the rules, and the machine's crashes on those of a newer one
-		out, err := l.Run(ctx, host, "nft", "delete", "table", "inet", "wall")
-		if err != nil {
-			return fmt.Errorf("%w: %s", err, out)
-		}
-		return nil
+	if l.Boots(host) {
+		return inNetns(ctx, l.netns(host), "", "chroot", l.systemRoot(), "/usr/sbin/nft", commands)
 	}
-	return inNetns(ctx, l.netns(host), "", "nft", "delete", "table", "inet", "wall")
+	return inNetns(ctx, l.netns(host), "", "nft", commands)
 }
 
 // oneWayRules lose all that a host sends, or all that is sent to it.
@@ -207,10 +203,7 @@ func (l *Lab) Deafen(ctx context.Context, host string) error {
 }
 
 func (l *Lab) oneWay(ctx context.Context, host, hook string, priority int, side string) error {
-	if _, err := l.Host(host); err != nil {
-		return err
-	}
-	return inNetns(ctx, l.netns(host), fmt.Sprintf(oneWayRules, hook, priority, side), "nft", "-f", "-")
+	return l.nft(ctx, host, fmt.Sprintf(oneWayRules, hook, priority, side))
 }
 
 // lossRules lose one packet in five, in either direction.
@@ -224,18 +217,12 @@ table inet oneway {
 
 // Spoil gives the host a cable that loses one packet in five.
 func (l *Lab) Spoil(ctx context.Context, host string) error {
-	if _, err := l.Host(host); err != nil {
-		return err
-	}
-	return inNetns(ctx, l.netns(host), lossRules, "nft", "-f", "-")
+	return l.nft(ctx, host, lossRules)
 }
 
 // BothWays ends Mute, Deafen and Spoil.
 func (l *Lab) BothWays(ctx context.Context, host string) error {
-	if _, err := l.Host(host); err != nil {
-		return err
-	}
-	return inNetns(ctx, l.netns(host), "table inet oneway\ndelete table inet oneway\n", "nft", "-f", "-")
+	return l.nft(ctx, host, "table inet oneway\ndelete table inet oneway\n")
 }
 
 // Throttle gives the host a line that brings it so many kbit a second. Packets wait for that, up to a delay.
