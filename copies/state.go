@@ -172,6 +172,8 @@ type Inventory struct {
 	// failover may lose.
 	Lags   map[string]map[string]time.Duration `json:"lags"`
 	Bounds map[string]time.Duration            `json:"bounds"`
+	// Broken is why its store cannot be opened.
+	Broken string `json:"broken,omitempty"`
 	// Full: its store has hardly any room left, whatever the sizes of the volumes allow.
 	Full bool `json:"full,omitempty"`
 	// Lost are the claims whose files have gone from this peer within the last day, sorted.
@@ -230,6 +232,9 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 			if v.Now-c.state.lost[claim] < 24*time.Hour {
 				inv.Lost = append(inv.Lost, claim)
 			}
+		}
+		if c.state.broken != nil {
+			inv.Broken = c.state.broken.Error()
 		}
 		inv.Sending, cheap = c.work.sendings(), v.Every == 0
 		return nil

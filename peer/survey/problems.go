@@ -224,9 +224,16 @@ func (t *site) unanswered() (all []admin.Problem) {
 	return all
 }
 
-// disks are the peers whose store is full, or has lost the files of volumes lately: nothing is kept of these.
+// disks are the peers whose store cannot be opened, is full, or has lost the files of volumes lately: nothing is kept of these.
 func (t *site) disks() (all []admin.Problem) {
 	for _, peer := range slices.Sorted(maps.Keys(t.inventories)) {
+		if why := t.inventories[peer].Broken; why != "" {
+			all = append(all, admin.Problem{
+				ID: "volumes/" + peer + "/broken", Patience: catchUp,
+				What: "peer " + peer + " cannot hold replicated volumes or copies: " + why,
+				Do:   "check its disk with `dmesg` and `rookery check`; it is tried again automatically",
+			})
+		}
 		if t.inventories[peer].Full {
 			all = append(all, admin.Problem{
 				ID: "volumes/" + peer + "/full", Severity: admin.Critical,
