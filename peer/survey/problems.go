@@ -177,7 +177,7 @@ func (t *site) endangered() (all []admin.Problem) {
 			full := admin.Problem{
 				ID: id + "/full", Object: object,
 				What: fmt.Sprintf("%s is %d %% full (`df` in its pod may show more free space)", what, used/max(r.Size/100, 1)),
-				Do: "delete files in it, or raise the claim's resources.requests.storage",
+				Do:   "delete files in it, or raise the claim's resources.requests.storage",
 			}
 			if r.Claim != "" && !r.Frozen {
 				full.Do = "delete files in it, or grow it: " + growCommand(object, roomy(r.Size, used))
