@@ -86,7 +86,7 @@ func measureMany(ctx context.Context, b *bench) ([]figure, error) {
 	if err := b.scale(ctx, 0); err != nil {
 		return nil, err
 	}
-	api, err := b.lab.API()
+	api, err := b.lab.Watcher(b.lab.Peers()[0].Name) // so many may take over a minute
 	if err != nil {
 		return nil, err
 	}
@@ -250,7 +250,7 @@ func (b *bench) startPods(ctx context.Context, api kubernetes.Interface, pods []
 			return time.Since(began), nil
 		}
 	}
-	return 0, fmt.Errorf("watch pods: it ended with %d of %d Ready", len(ready), len(pods))
+	return 0, fmt.Errorf("watch pods: it ended before all %d were Ready", len(pods))
 }
 
 // removePods deletes them and waits until they are gone.
