@@ -77,7 +77,7 @@ func (p *planner) recheck(m Move) (Move, error) {
 	if !open(p.nodes[m.To]) {
 		return m, fmt.Errorf("%s is cordoned or not ready", m.To)
 	}
-	if _, ok := p.evens(pod, m.To); !ok {
+	if !slices.ContainsFunc(p.appendOptions(nil, pod), func(o option) bool { return o.to == m.To }) {
 		return m, errNeedless
 	}
 	return p.move(pod, m.To)

@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/placement"
@@ -43,20 +42,12 @@ func Plan(f Facts, s State) (moves []Move, stays []Stay) {
 	return moves, stays
 }
 
-// slot is a ReplicaSet or StatefulSet on a node.
-type slot struct {
-	owner types.UID
-	node  string
-}
-
 // planner tries moves in a copy of the cluster.
 type planner struct {
 	*cluster
+	*shares
 	site  *placement.Site
-	load  map[string]int // pods that count, by node
-	own   map[slot]int
 	moved map[types.UID]bool
-	left  map[slot]bool // as [State.Left]
 	// refuses is a further rule about moves that are possible; may be nil.
 	refuses func(Move) error
 	// waiting are the nodes to which a move was refused for a reason that passes.
@@ -64,79 +55,22 @@ type planner struct {
 }
 
 func newPlanner(c *cluster, s State) *planner {
-	p := &planner{
-		cluster: c, site: placement.NewSite(c.Nodes, c.pods), load: map[string]int{}, own: map[slot]int{}, moved: map[types.UID]bool{},
-		left: map[slot]bool{}, waiting: map[string]bool{},
+	return &planner{
+		cluster: c, shares: sharesOf(c, s.Left), site: placement.NewSite(c.Nodes, c.pods), moved: map[types.UID]bool{}, waiting: map[string]bool{},
 	}
-	for node, owners := range s.Left {
-		for _, owner := range owners {
-			p.left[slot{owner, node}] = true
-		}
-	}
-	for _, pod := range c.pods {
-		if counts(pod) {
-			p.load[pod.Spec.NodeName]++
-			p.own[slot{ownerOf(pod), pod.Spec.NodeName}]++
-		}
-	}
-	return p
-}
-
-// counts tells whether a pod is part of a node's share. Those of DaemonSets are everywhere, and those of Jobs pass.
-func counts(pod *corev1.Pod) bool {
-	owner := metav1.GetControllerOfNoCopy(pod)
-	return owner == nil || owner.Kind != "DaemonSet" && owner.Kind != "Job"
 }
 
 func (p *planner) apply(m Move) {
 	p.site.Move(p.pod(m.UID), m.To)
-	p.moved[m.UID], p.left[slot{m.Owner, m.From}] = true, true
-	p.load[m.From]--
-	p.load[m.To]++
-	p.own[slot{m.Owner, m.From}]--
-	p.own[slot{m.Owner, m.To}]++
-}
-
-// option is a move that makes the cluster more even, whether it is possible or not.
-type option struct {
-	pod *corev1.Pod
-	to  string
-	// spread and load are how many more pods the source has than the target: of the pod's workload, and of all.
-	spread, load int
-}
-
-// evens tells whether a move spreads the pod's workload better, or as well and evens out the nodes. Either lowers a sum
-// of squares, the first without regard to the second: so moves come to an end, and no state returns.
-func (p *planner) evens(pod *corev1.Pod, to string) (option, bool) {
-	from := pod.Spec.NodeName
-	o := option{pod: pod, to: to, spread: 1, load: p.load[from] - p.load[to]}
-	if !open(p.nodes[from]) || !open(p.nodes[to]) || from == to || !counts(pod) {
-		return o, false
-	}
-	if owner := ownerOf(pod); owner != "" {
-		o.spread = p.own[slot{owner, from}] - p.own[slot{owner, to}]
-	}
-	memory := func(node string) int64 { return p.nodes[node].Status.Allocatable.Memory().Value() }
-	crowds := int64(p.load[to]+1)*memory(from) > int64(p.load[from])*memory(to) // a small machine has a small share
-	if o.spread != 1 || o.load <= 1 || crowds || p.left[slot{ownerOf(pod), to}] {
-		return o, o.spread > 1
-	}
-	for name, node := range p.nodes {
-		if owner := ownerOf(pod); owner != "" && open(node) && p.own[slot{owner, name}] > p.own[slot{owner, from}] {
-			return o, false // a pod from there would soon take its place
-		}
-	}
-	return o, true
+	p.shift(m)
+	p.moved[m.UID] = true
 }
 
 // options are sorted by what they gain, then by name.
 func (p *planner) options() (all []option) {
-	nodes := p.site.Nodes()
 	for _, pod := range p.pods {
-		for _, to := range nodes {
-			if o, ok := p.evens(pod, to); ok && !p.moved[pod.UID] {
-				all = append(all, o)
-			}
+		if !p.moved[pod.UID] {
+			all = p.appendOptions(all, pod)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b option) int { return cmp.Or(b.spread-a.spread, b.load-a.load) })

@@ -117,6 +117,10 @@ func (w *world) checkStep(dies bool) {
 
 // checkNoReturn checks that no pod was moved to a node from which one of its workload had been moved.
 func (w *world) checkNoReturn() {
+	type slot struct {
+		owner types.UID
+		node  string
+	}
 	left := map[slot]bool{}
 	for _, e := range w.moved {
 		if left[slot{e.Owner, e.From}] = true; left[slot{e.Owner, e.To}] {
