@@ -116,6 +116,9 @@ func (p *planner) keepers(workload string, pod *v1.Pod) (first, others []string)
 	}
 	volumes, usable := p.Volumes(pod), 0
 	for _, node := range p.suited[key] {
+		if len(volumes) == 0 && len(others) >= spread && usable >= minUsable {
+			break
+		}
 		reaches, holds := access(volumes, node)
 		switch {
 		case !reaches:
