@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	resourcev1 "k8s.io/api/resource/v1"
+	fwk "k8s.io/kube-scheduler/framework"
 	"sigs.k8s.io/yaml"
 )
 
@@ -40,6 +42,49 @@ allocation: {devices: {results: [{driver: a.com, pool: %s, device: %s, toleratio
 			t.Fatal(err)
 		}
 		if got := evicts(&site.Allocation, []*resourcev1.ResourceSlice{&site.Slice}, aMinuteLater); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+// oneDevice is a cluster with one claim and one slice.
+type oneDevice struct {
+	fwk.SharedDRAManager
+	fwk.ResourceClaimTracker
+	Pod   corev1.Pod
+	Claim resourcev1.ResourceClaim
+	Slice resourcev1.ResourceSlice
+}
+
+func (d *oneDevice) ResourceClaims() fwk.ResourceClaimTracker { return d }
+func (d *oneDevice) ResourceSlices() fwk.ResourceSliceLister  { return d }
+
+func (d *oneDevice) Get(_, _ string) (*resourcev1.ResourceClaim, error) { return &d.Claim, nil }
+
+func (d *oneDevice) ListWithDeviceTaintRules() ([]*resourcev1.ResourceSlice, error) {
+	return []*resourcev1.ResourceSlice{&d.Slice}, nil
+}
+
+func TestAPodWaitsUntilOthersHaveLeftATaintedClaim(t *testing.T) {
+	for name, c := range map[string]struct {
+		ref, device, users string
+		want               fwk.Code
+	}{
+		"another pod has it": {"resourceClaimName", "a", "{uid: old}", fwk.UnschedulableAndUnresolvable},
+		"both have it":       {"resourceClaimName", "a", "{uid: new}, {uid: old}", fwk.UnschedulableAndUnresolvable},
+		"only this one":      {"resourceClaimName", "a", "{uid: new}", fwk.Success},
+		"nobody":             {"resourceClaimName", "a", "", fwk.Success},
+		"a sound device":     {"resourceClaimName", "b", "{uid: old}", fwk.Success},
+		"from a template":    {"resourceClaimTemplateName", "a", "{uid: old}", fwk.Success},
+	} {
+		var d oneDevice
+		if err := yaml.UnmarshalStrict(fmt.Appendf(nil, `
+pod: {metadata: {uid: new}, spec: {resourceClaims: [{%s: gpu}]}}
+claim: {status: {allocation: {devices: {results: [{device: %s}]}}, reservedFor: [%s]}}
+slice: {spec: {devices: [{name: a, taints: [{effect: NoExecute}]}, {name: b}]}}`, c.ref, c.device, c.users), &d); err != nil {
+			t.Fatal(err)
+		}
+		if got := (taintedClaims{&d}).Filter(t.Context(), nil, &d.Pod, nil); got.Code() != c.want {
 			t.Errorf("%s: %v, want %v", name, got, c.want)
 		}
 	}
