@@ -52,7 +52,7 @@ func nodeScore(pod *corev1.Pod, node *corev1.Node) int64 {
 
 // podScore is the weight of the affinities, its own and those of others, that hold if the pod is on the node.
 func (s *Site) podScore(pod *corev1.Pod, node *corev1.Node) (score int64) {
-	for name, there := range s.nodes {
+	for other, there := range s.related(pod) {
 		weigh := func(owner, other *corev1.Pod) {
 			for _, w := range weightedTerms(owner) {
 				if together(node, there, w.PodAffinityTerm.TopologyKey) && matcher(owner, w.PodAffinityTerm)(other) {
@@ -60,10 +60,8 @@ func (s *Site) podScore(pod *corev1.Pod, node *corev1.Node) (score int64) {
 				}
 			}
 		}
-		for _, other := range s.others(pod, name) {
-			weigh(pod, other)
-			weigh(other, pod)
-		}
+		weigh(pod, other)
+		weigh(other, pod)
 	}
 	return score
 }

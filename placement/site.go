@@ -19,6 +19,8 @@ import (
 type Site struct {
 	nodes map[string]*corev1.Node
 	pods  map[string][]*corev1.Pod // by node
+	// affine are those of them with an affinity to other pods, or against them. Most nodes have no entry.
+	affine map[string][]*corev1.Pod
 	// requests caches what pods ask for; the sites of [Site.Without] share it.
 	requests map[*corev1.Pod]corev1.ResourceList
 	devices  Devices // may be nil
@@ -26,16 +28,27 @@ type Site struct {
 
 // NewSite has the pods that are bound to these nodes, without those that have ended or are being deleted.
 func NewSite(nodes []*corev1.Node, pods []*corev1.Pod) *Site {
-	s := &Site{nodes: map[string]*corev1.Node{}, pods: map[string][]*corev1.Pod{}, requests: map[*corev1.Pod]corev1.ResourceList{}}
+	s := &Site{
+		nodes: map[string]*corev1.Node{}, pods: map[string][]*corev1.Pod{}, affine: map[string][]*corev1.Pod{},
+		requests: map[*corev1.Pod]corev1.ResourceList{},
+	}
 	for _, node := range nodes {
 		s.nodes[node.Name] = node
 	}
 	for _, pod := range pods {
 		if s.nodes[pod.Spec.NodeName] != nil && pod.DeletionTimestamp == nil && !podutil.IsPodTerminal(pod) {
-			s.pods[pod.Spec.NodeName] = append(s.pods[pod.Spec.NodeName], pod)
+			s.put(pod, pod.Spec.NodeName)
 		}
 	}
 	return s
+}
+
+// put appends to no slice that another site has.
+func (s *Site) put(pod *corev1.Pod, node string) {
+	s.pods[node] = append(slices.Clip(s.pods[node]), pod)
+	if isAffine(pod) {
+		s.affine[node] = append(slices.Clip(s.affine[node]), pod)
+	}
 }
 
 // Nodes are the names of all nodes, sorted.
@@ -46,8 +59,9 @@ func (s *Site) Pods(node string) []*corev1.Pod { return s.pods[node] }
 
 // Without returns a copy of the site as it is after that machine has died: its node is unreachable, and its pods are gone.
 func (s *Site) Without(node string) *Site {
-	rest := &Site{nodes: maps.Clone(s.nodes), pods: maps.Clone(s.pods), requests: s.requests, devices: s.devices}
+	rest := &Site{nodes: maps.Clone(s.nodes), pods: maps.Clone(s.pods), affine: maps.Clone(s.affine), requests: s.requests, devices: s.devices}
 	delete(rest.pods, node)
+	delete(rest.affine, node)
 	if was := s.nodes[node]; was != nil {
 		lost := *was
 		lost.Spec.Taints = append(slices.Clone(was.Spec.Taints), corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoSchedule})
@@ -61,12 +75,14 @@ func (s *Site) Move(pod *corev1.Pod, to string) {
 	if after, err := s.allocate(pod, s.nodes[to]); err == nil { // else it does not fit, and takes no device
 		s.devices = after
 	}
-	for node, pods := range s.pods {
-		if i := slices.IndexFunc(pods, func(other *corev1.Pod) bool { return same(pod, other) }); i >= 0 {
-			s.pods[node] = slices.Concat(pods[:i], pods[i+1:])
+	for _, byNode := range []map[string][]*corev1.Pod{s.pods, s.affine} {
+		for node, pods := range byNode {
+			if i := slices.IndexFunc(pods, func(other *corev1.Pod) bool { return same(pod, other) }); i >= 0 {
+				byNode[node] = slices.Concat(pods[:i], pods[i+1:])
+			}
 		}
 	}
-	s.pods[to] = append(slices.Clip(s.pods[to]), pod)
+	s.put(pod, to)
 }
 
 // Fits says why the pod could not be put on the node now; nil if it could. The error reads as that of [Suits].

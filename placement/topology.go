@@ -2,6 +2,7 @@ package placement
 
 import (
 	"errors"
+	"iter"
 	"maps"
 	"slices"
 
@@ -48,6 +49,29 @@ func (s *Site) affinity(pod *corev1.Pod, node *corev1.Node) error {
 	return nil
 }
 
+func isAffine(pod *corev1.Pod) bool {
+	a := pod.Spec.Affinity
+	return a != nil && (a.PodAffinity != nil || a.PodAntiAffinity != nil)
+}
+
+// related yields the other pods, with their nodes, between which and this one there may be an affinity or an anti-affinity.
+func (s *Site) related(pod *corev1.Pod) iter.Seq2[*corev1.Pod, *corev1.Node] {
+	byNode := s.affine
+	if isAffine(pod) {
+		byNode = s.pods
+	}
+	return func(yield func(*corev1.Pod, *corev1.Node) bool) {
+		for name, pods := range byNode {
+			there := s.nodes[name]
+			for _, other := range pods {
+				if there != nil && !same(pod, other) && !yield(other, there) {
+					return
+				}
+			}
+		}
+	}
+}
+
 func repellent(pod *corev1.Pod) []corev1.PodAffinityTerm {
 	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil {
 		return nil
@@ -56,16 +80,14 @@ func repellent(pod *corev1.Pod) []corev1.PodAffinityTerm {
 }
 
 func (s *Site) antiAffinity(pod *corev1.Pod, node *corev1.Node) error {
-	for name, there := range s.nodes {
+	for other, there := range s.related(pod) {
 		repels := func(a, b *corev1.Pod) bool {
 			return slices.ContainsFunc(repellent(a), func(term corev1.PodAffinityTerm) bool {
 				return together(node, there, term.TopologyKey) && matcher(a, term)(b)
 			})
 		}
-		for _, other := range s.pods[name] {
-			if !same(pod, other) && (repels(pod, other) || repels(other, pod)) {
-				return errors.New("has a pod that it must not run beside")
-			}
+		if repels(pod, other) || repels(other, pod) {
+			return errors.New("has a pod that it must not run beside")
 		}
 	}
 	return nil

@@ -28,18 +28,19 @@ type Facts struct {
 type cluster struct {
 	Facts
 	nodes     map[string]*corev1.Node
+	byUID     map[types.UID]*corev1.Pod
 	workloads map[types.UID]*workload // by the UID of the pods' controller
 	// pods are the active ones by namespace and name, without those in surplus.
 	pods, surplus []*corev1.Pod
 }
 
 func index(f Facts) *cluster {
-	c := &cluster{Facts: f, nodes: map[string]*corev1.Node{}, workloads: workloadsOf(f)}
+	c := &cluster{Facts: f, nodes: map[string]*corev1.Node{}, byUID: map[types.UID]*corev1.Pod{}, workloads: workloadsOf(f)}
 	for _, node := range f.Nodes {
 		c.nodes[node.Name] = node
 	}
 	for _, pod := range f.Pods {
-		switch {
+		switch c.byUID[pod.UID] = pod; {
 		case !active(pod):
 		case Surplus(pod, f.Pods):
 			c.surplus = append(c.surplus, pod)
@@ -67,9 +68,7 @@ func find[T any](all []*T, matches func(*T) bool) *T {
 }
 
 // pod may be one that has ended; nil: it is gone.
-func (c *cluster) pod(uid types.UID) *corev1.Pod {
-	return find(c.Pods, func(pod *corev1.Pod) bool { return pod.UID == uid })
-}
+func (c *cluster) pod(uid types.UID) *corev1.Pod { return c.byUID[uid] }
 
 func (c *cluster) volume(name string) *corev1.PersistentVolume {
 	return find(c.Volumes, func(pv *corev1.PersistentVolume) bool { return pv.Name == name })
