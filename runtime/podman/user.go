@@ -77,7 +77,7 @@ func (r *Runtime) identify(ctx context.Context, sandboxID string, c *runtime.Con
 // doubtGroups tells whether Podman would look up the groups of a user other than root, and must not: Podman 6 may add the
 // group root to them. c then names its user, also if that is the image's.
 func (r *Runtime) doubtGroups(ctx context.Context, c *runtime.ContainerSpec) (bool, error) {
-	if major, err := r.majorVersion(ctx); err != nil || major < 6 {
+	if newer, err := r.since(ctx, 6, 0); err != nil || !newer {
 		return false, err
 	}
 	name := c.User
@@ -95,13 +95,14 @@ func (r *Runtime) doubtGroups(ctx context.Context, c *runtime.ContainerSpec) (bo
 	return true, nil
 }
 
-// giveHome sets HOME to / for a user whom the image does not list, and who is not added to it: Podman 6 leaves it empty.
+// giveHome sets HOME to / for a user whom the image does not list, and who is not added to it. Podman 4.3 does so
+// itself; 4.9 and later leave it empty.
 func (r *Runtime) giveHome(ctx context.Context, sandboxID string, c *runtime.ContainerSpec) error {
 	if !c.KeepPasswd || slices.ContainsFunc(c.Env, func(v runtime.EnvVar) bool { return v.Name == "HOME" }) ||
 		slices.ContainsFunc(c.Mounts, func(m runtime.Mount) bool { return m.Target == "/etc" || m.Target == "/etc/passwd" }) {
 		return nil
 	}
-	if major, err := r.majorVersion(ctx); err != nil || major < 6 {
+	if newer, err := r.since(ctx, 4, 4); err != nil || !newer {
 		return err
 	}
 	image, err := r.Image(ctx, c.Image)
@@ -119,8 +120,12 @@ func (r *Runtime) giveHome(ctx context.Context, sandboxID string, c *runtime.Con
 	return nil
 }
 
-func (r *Runtime) majorVersion(ctx context.Context) (uint64, error) {
-	return call(ctx, r.engine, func(ctx context.Context) (uint64, error) { return bindings.ServiceVersion(ctx).Major, nil })
+// since tells whether Podman has that version, or a later one.
+func (r *Runtime) since(ctx context.Context, major, minor uint64) (bool, error) {
+	return call(ctx, r.engine, func(ctx context.Context) (bool, error) {
+		v := bindings.ServiceVersion(ctx)
+		return v.Major > major || v.Major == major && v.Minor >= minor, nil
+	})
 }
 
 // forgetAccounts forgets those of images that are gone.

@@ -100,6 +100,7 @@ func testProcessOptions(t *testing.T, f *fixture) {
 	if env := read("/proc/self/environ"); strings.Contains(env, "container=") || strings.Contains(env, "TERM=") {
 		t.Errorf("the environment is %q", env)
 	}
+	f.wantMatch("environment", strings.ReplaceAll(read("/proc/1/environ"), "\x00", "\n"), `^HOME=/$`)
 	if passwd := read("/etc/passwd"); strings.Contains(passwd, "4321") {
 		t.Errorf("/etc/passwd is %q", passwd)
 	}
