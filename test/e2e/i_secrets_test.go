@@ -31,8 +31,8 @@ func TestSecretsAtRest(t *testing.T) {
 	for _, step := range []string{"true", "rookery rotate secrets"} {
 		sh("h3", step)
 		for _, h := range shared.Peers() {
-			// Memory is mounted below pods/.
-			out := sh(h.Name, "cd "+shared.HostDir(h.Name)+"/rookery; find . -xdev -type f -exec grep -ls "+word+" {} + || true")
+			// Memory is mounted below pods/. A pool has gigabytes, and only what other tests' pods have written.
+			out := sh(h.Name, "cd "+shared.HostDir(h.Name)+"/rookery; find . -xdev -type f ! -name pool.img -exec grep -ls "+word+" {} + || true")
 			if out = strings.TrimSpace(out); out != "" {
 				t.Errorf("after %q, the Secret is on the disk of %s: %s", step, h.Name, out)
 			}

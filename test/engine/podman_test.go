@@ -125,20 +125,22 @@ func TestRemovedBehindOurBack(t *testing.T) {
 	if now := shared.Identities(t, "removed")["side"]; now != side {
 		t.Errorf("the other container was %s, is %s", side, now)
 	}
-	restarted(t, "removed", "side", func(id string) { // with its conmon, so that Podman never hears of it
+	unheard := func(id string) { // with its conmon, so that Podman never hears of it
 		time.Sleep(3 * time.Second) // for a round of probes
 		pids, err := shared.Podman(t, "inspect -f {{.State.ConmonPid}},{{.State.Pid}} "+id)
 		if err != nil {
 			t.Fatal(err)
 		}
 		shared.Sh(t, "kill -9 "+strings.ReplaceAll(pids, ",", " "))
-	})
+	}
 	restarted(t, "removed", "side", func(string) { podmanMust(t, "pod rm -f -t 0 -a") })
 	shared.WaitReady(t, patience, "removed")
 	running := shared.Containers(t, "removed")
 	if len(running["web"]) != 1 || len(running["side"]) != 1 {
 		t.Errorf("containers are %v", running)
 	}
+	// Last, as Podman 5.4 fails the first removal of such a pod: the peer has to get past that.
+	restarted(t, "removed", "side", unheard)
 	shared.Clear(t)
 }
 
