@@ -182,7 +182,8 @@ func traces(t *testing.T) map[string][]string {
 		"control groups": controlGroups(t, append(pods, containers...)...),
 		"processes":      lines("sh", "-c", `for p in /proc/[0-9]*; do tr '\0' ' ' <$p/cmdline 2>/dev/null | grep -a -e conmon -e catatonit -e many- -e 'sleep 100000'; done; true`),
 		// The log of what was wanted grows, and so do the logs of programs; directories of caches come and go.
-		"files": lines("sh", "-c", `find `+dir+` /dev/shm -path '*/rookery/raft' -prune -o -path '*/merged' -prune -o -print`),
+		// On a busy machine the pods end so slowly that this enters the history of problems.
+		"files": lines("sh", "-c", `find `+dir+` /dev/shm -path '*/rookery/raft' -prune -o -path '*/merged' -prune -o ! -name problems.json -print`),
 	}
 	return all
 }
