@@ -64,3 +64,23 @@ func TestFits(t *testing.T) {
 		})
 	}
 }
+
+func TestAnAntiAffinityGoesWithItsPod(t *testing.T) {
+	const node = `{metadata: {name: %[1]s, labels: {host: %[1]s, zone: z}}, status: {allocatable: {pods: 10}}}`
+	nodes := []*corev1.Node{parse[corev1.Node](t, node, "a"), parse[corev1.Node](t, node, "b")}
+	repelling := func(key string) *corev1.Pod {
+		return parse[corev1.Pod](t, `{metadata: {name: db}, spec: {nodeName: a, affinity: {podAntiAffinity: {
+			requiredDuringSchedulingIgnoredDuringExecution: [{topologyKey: %s, labelSelector: {}}]}}}}`, key)
+	}
+	web := parse[corev1.Pod](t, `{metadata: {name: web}}`)
+
+	site := NewSite(nodes, []*corev1.Pod{repelling("host")})
+	site.Move(repelling("host"), "b")
+	if a, b := site.Fits(web, "a"), site.Fits(web, "b"); a != nil || b == nil {
+		t.Errorf("after its move to b: a %v, b %v", a, b)
+	}
+	site = NewSite(nodes, []*corev1.Pod{repelling("zone")})
+	if without, with := site.Without("a").Fits(web, "b"), site.Fits(web, "b"); without != nil || with == nil {
+		t.Errorf("b without its machine: %v; with it: %v", without, with)
+	}
+}
