@@ -10,6 +10,10 @@ import (
 	"k8s.io/apimachinery/pkg/util/rand"
 )
 
+// lookAhead is how many options are weighed before nodes that are not steady are left out: about a second's work. With
+// hundreds of new nodes, to plan for all of them takes many minutes.
+const lookAhead = 1_000_000
+
 // beginOwn begins the next move to a node that is steady and lacks its share. Nodes that are not steady yet are planned
 // for all the same, so that no pod goes to one node and soon after to the next.
 func (l *Leader) beginOwn(c *cluster, s State) Step {
@@ -32,6 +36,9 @@ func (l *Leader) beginOwn(c *cluster, s State) Step {
 		}
 		p.apply(m)
 		p.waiting[m.To] = true
+		if p.weighed > lookAhead {
+			p.keepTargets(due)
+		}
 	}
 	for name := range due {
 		l.nodes[name].served = !p.waiting[name]

@@ -2,6 +2,8 @@ package rebalance
 
 import (
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -157,5 +159,22 @@ func TestAWrongAnnotationIsToldOnce(t *testing.T) {
 	w.pass(time.Hour)
 	if w.expect("0,2,1+0", `is "false"`); len(w.events) != 1 {
 		t.Errorf("events: %q", w.events)
+	}
+}
+
+// The new nodes would take all that b has too many, after many minutes of planning.
+func TestHundredsOfNewNodesDoNotHoldUpASteadyOne(t *testing.T) {
+	w := newWorld(t)
+	w.deploy("web", strings.Repeat("b", 1000)+strings.Repeat("a", 50), "")
+	w.Nodes = w.Nodes[:2]
+	w.leader.Next(w.Facts, State{}, w.now)
+	for i := range 400 {
+		node := w.Nodes[0].DeepCopy()
+		node.Name = fmt.Sprint("new-", i)
+		w.Nodes = append(w.Nodes, node)
+	}
+	step := w.leader.Next(w.Facts, State{}, w.now.Add(steady))
+	if step.State == nil || step.State.Active.To != "a" {
+		t.Errorf("the step is %+v, want a move to a", step)
 	}
 }

@@ -52,6 +52,7 @@ type planner struct {
 	refuses func(Move) error
 	// waiting are the nodes to which a move was refused for a reason that passes.
 	waiting map[string]bool
+	weighed int // options so far, of all moves
 }
 
 func newPlanner(c *cluster, s State) *planner {
@@ -73,6 +74,7 @@ func (p *planner) options() (all []option) {
 			all = p.appendOptions(all, pod)
 		}
 	}
+	p.weighed += len(all)
 	slices.SortStableFunc(all, func(a, b option) int { return cmp.Or(b.spread-a.spread, b.load-a.load) })
 	return all
 }

@@ -22,9 +22,9 @@ type share struct {
 // shares tell which moves make the cluster more even. A plan asks that for each pod and node after each move, so they
 // hold all that the answer takes.
 type shares struct {
-	byName map[string]*share
-	sorted []*share
-	most   map[types.UID]int // the most pods that an owner has on one open node
+	byName  map[string]*share
+	targets []*share          // by name
+	most    map[types.UID]int // the most pods that an owner has on one open node
 }
 
 func sharesOf(c *cluster, left map[string][]types.UID) *shares {
@@ -34,7 +34,7 @@ func sharesOf(c *cluster, left map[string][]types.UID) *shares {
 			s.byName[name] = &share{node: name, memory: node.Status.Allocatable.Memory().Value(), own: map[types.UID]int{}, left: slices.Clip(left[name])}
 		}
 	}
-	s.sorted = slices.SortedFunc(maps.Values(s.byName), func(a, b *share) int { return cmp.Compare(a.node, b.node) })
+	s.targets = slices.SortedFunc(maps.Values(s.byName), func(a, b *share) int { return cmp.Compare(a.node, b.node) })
 	for _, pod := range c.pods {
 		if on, owner := s.byName[pod.Spec.NodeName], ownerOf(pod); on != nil && counts(pod) {
 			on.load++
@@ -51,6 +51,11 @@ func counts(pod *corev1.Pod) bool {
 	return owner == nil || owner.Kind != "DaemonSet" && owner.Kind != "Job"
 }
 
+// keepTargets leaves only options of moving to these nodes.
+func (s *shares) keepTargets(nodes map[string]bool) {
+	s.targets = slices.DeleteFunc(s.targets, func(to *share) bool { return !nodes[to.node] })
+}
+
 // shift takes a move as done.
 func (s *shares) shift(m Move) {
 	if from := s.byName[m.From]; from != nil {
@@ -63,7 +68,7 @@ func (s *shares) shift(m Move) {
 		to.own[m.Owner]++
 	}
 	s.most[m.Owner] = 0
-	for _, on := range s.sorted {
+	for _, on := range s.byName {
 		s.most[m.Owner] = max(s.most[m.Owner], on.own[m.Owner])
 	}
 }
@@ -88,7 +93,7 @@ func (s *shares) appendOptions(all []option, pod *corev1.Pod) []option {
 	if owner != "" {
 		own, outnumbered = from.own[owner], from.own[owner] < s.most[owner]
 	}
-	for _, to := range s.sorted {
+	for _, to := range s.targets {
 		o := option{pod: pod, to: to.node, spread: own, load: from.load - to.load}
 		crowds := int64(to.load+1)*from.memory > int64(from.load)*to.memory // a small machine has a small share
 		evens := o.load > 1 && !crowds && !outnumbered
