@@ -33,7 +33,7 @@ func digest(text string) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(
 
 // Problems are what a person has to know about volumes.
 func (s Survey) Problems(ctx context.Context) (all []admin.Problem) {
-	t, err := s.recorded()
+	t, err := s.recorded(ctx, s.cached)
 	var missing map[string]bool
 	if err == nil {
 		missing, err = s.missingClaims()

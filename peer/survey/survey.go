@@ -33,7 +33,7 @@ type Copier interface {
 	SnapshotRecords() []lifecycle.Record
 }
 
-// Survey is what it takes; all fields but Synced are required. Its methods may be called concurrently.
+// Survey is what it takes; its fields are required, unless they say what nil means. Its methods may be called concurrently.
 type Survey struct {
 	Copier Copier
 	Peers  func() map[string]lifecycle.Peer
@@ -42,6 +42,9 @@ type Survey struct {
 	Pods   corelisters.PodLister
 	// Synced tells whether the listers have been filled since the daemon's start; nil: they have.
 	Synced func() bool
+	// Latest lists the PersistentVolumes as the cluster has them. PVs may be behind: a peer that was away begins with
+	// what it knew then. nil: PVs is never behind.
+	Latest func(context.Context) ([]*v1.PersistentVolume, error)
 	// Checkpoints lists those of all namespaces; nil: there are none.
 	Checkpoints func() ([]*checkpoint.Checkpoint, error)
 	// CheckSchedule says why a claim gets no snapshots by its schedule.
@@ -61,9 +64,14 @@ var errAway = errors.New("it is away")
 // Peers may take so long to answer: less when status waits, more when they count bytes.
 const quick, patient = 3 * time.Second, 30 * time.Second
 
-// recorded is the site without what the peers say.
-func (s Survey) recorded() (*site, error) {
-	volumes, err1 := s.PVs.List(labels.Everything())
+// cached lists the PersistentVolumes as this peer has them, without waiting.
+func (s Survey) cached(context.Context) ([]*v1.PersistentVolume, error) {
+	return s.PVs.List(labels.Everything())
+}
+
+// recorded is the site of the volumes in list, without what the peers say.
+func (s Survey) recorded(ctx context.Context, list func(context.Context) ([]*v1.PersistentVolume, error)) (*site, error) {
+	volumes, err1 := list(ctx)
 	pods, err2 := s.Pods.List(labels.Everything())
 	if err := errors.Join(err1, err2); err != nil {
 		return nil, fmt.Errorf("list volumes and pods: %w", err)
@@ -126,7 +134,11 @@ func (s Survey) look(ctx context.Context, sizes bool) (*site, error) {
 	if err := s.awaitListers(ctx); err != nil {
 		return nil, err
 	}
-	t, err := s.recorded()
+	list := s.Latest
+	if list == nil {
+		list = s.cached
+	}
+	t, err := s.recorded(ctx, list)
 	if err == nil {
 		s.ask(ctx, t, sizes)
 	}

@@ -19,6 +19,7 @@ import (
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
 	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/kubernetes/scheme"
@@ -157,7 +158,7 @@ func New(cfg Config) (*Volumes, error) {
 	})
 	v.Survey = survey.Survey{
 		Copier: v.Copier, Peers: cfg.Peers, PVs: pvs.Lister(), Claims: claims.Lister(), Pods: core.Pods().Lister(),
-		Checkpoints: cfg.Checkpoints,
+		Checkpoints: cfg.Checkpoints, Latest: v.latest,
 		Synced: func() bool {
 			return pvs.Informer().HasSynced() && claims.Informer().HasSynced() && core.Pods().Informer().HasSynced()
 		},
@@ -166,6 +167,18 @@ func New(cfg Config) (*Volumes, error) {
 		},
 	}
 	return v, nil
+}
+
+// latest is Latest of [survey.Survey]. Without a quorum the API answers with what this peer has.
+func (v *Volumes) latest(ctx context.Context) (all []*v1.PersistentVolume, err error) {
+	list, err := v.Client.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for i := range list.Items {
+		all = append(all, &list.Items[i])
+	}
+	return all, nil
 }
 
 func (v *Volumes) newCopier(kept snapshots.Interface) *copies.Copier {
