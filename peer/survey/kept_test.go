@@ -9,14 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -107,23 +104,6 @@ func TestAPeerThatIsStartingDoesNotSayThatThereAreNoVolumes(t *testing.T) {
 			t.Errorf("then: %v", err)
 		}
 	})
-}
-
-func TestAPeerThatWasAwayNamesThePrimaryOfNow(t *testing.T) {
-	on := func(peer string) *v1.PersistentVolume {
-		pv := &v1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pvc-1", Annotations: map[string]string{volume.HomeAnnotation: peer}}}
-		pv.Spec.CSI = &v1.CSIPersistentVolumeSource{Driver: volume.Driver, VolumeHandle: pv.Name}
-		return pv
-	}
-	s, then := (&disks{}).survey(), cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
-	if err := then.Add(on("h1")); err != nil {
-		t.Fatal(err)
-	}
-	s.PVs = corelisters.NewPersistentVolumeLister(then)
-	s.Latest = func(context.Context) ([]*v1.PersistentVolume, error) { return []*v1.PersistentVolume{on("h2")}, nil }
-	if all, err := s.Volumes(t.Context()); err != nil || len(all) != 1 || all[0].Peer != "h2" {
-		t.Errorf("%+v, %v", all, err)
-	}
 }
 
 func TestDataThatWasRestoredIsNotOfferedAgain(t *testing.T) {

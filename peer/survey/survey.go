@@ -55,6 +55,7 @@ type Survey struct {
 type site struct {
 	lifecycle.View
 	volumes     []*v1.PersistentVolume // ours
+	asked       time.Time              // no inventory is older
 	inventories map[string]copies.Inventory
 	silent      map[string]error // why the other peers have given none
 }
@@ -94,7 +95,7 @@ func (s Survey) ask(ctx context.Context, t *site, sizes bool) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	t.inventories, t.silent = map[string]copies.Inventory{}, map[string]error{}
+	t.asked, t.inventories, t.silent = time.Now(), map[string]copies.Inventory{}, map[string]error{}
 	var asking sync.WaitGroup
 	var mu sync.Mutex
 	for name, peer := range t.Peers {
@@ -230,7 +231,7 @@ func (s Survey) copies(ctx context.Context, t *site, pv *v1.PersistentVolume, r 
 		case t.failedPool(peer, r) != "":
 			c.Unknown = "its pool " + t.failedPool(peer, r) + " cannot be used"
 		case known && (t.silent[peer] != nil || head.Snapshot != ""):
-			c.At = new(time.Now().Add(-lag))
+			c.At = new(t.asked.Add(-lag)) // not now: another peer may have kept the answer waiting
 		case t.silent[peer] != nil:
 			c.Unknown = t.silent[peer].Error()
 		case r.Usable(head):
