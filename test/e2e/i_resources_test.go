@@ -189,7 +189,7 @@ func TestResources(t *testing.T) {
 	check("the greedy container is named", `Container c was using `, "get", "pod", "hungry", "-o", fate)
 	check("an event", "Attempting to reclaim memory", "get", "events", "-A", "--field-selector", "reason=EvictionThresholdMet")
 	check("no pressure any more", "False KubeletHasSufficientMemory", "get", "node", "h1", "-o", `jsonpath={.status.conditions[?(@.type=="MemoryPressure")].status} {.status.conditions[?(@.type=="MemoryPressure")].reason}`)
-	check("who used less lives", "Running", "get", "pod", "within", "-o", "jsonpath={.status.phase}")
+	check("who used less lives", "Running : ", "get", "pod", "within", "-o", fate)
 	if out, err := run("rookery", "delete", "pod", "--all", "--wait=true", "--timeout=40s"); err != nil {
 		t.Error(err, out)
 	}

@@ -86,6 +86,9 @@ func appRuns(t *testing.T, via, not string) (peer string) {
 			return err
 		}
 		fields := strings.Fields(out[strings.LastIndexByte(out, '\n')+1:])
+		if len(fields) < 2 {
+			return fmt.Errorf("the pod has no peer yet: %s", out)
+		}
 		peer = fields[1]
 		out, err = shared.Run(t.Context(), via, "rookery", "-n", "uplink", "exec", fields[0], "--", "/busybox", "cat", "/version", "/data/version")
 		if err == nil && !strings.Contains(out, "newdata") {

@@ -73,6 +73,8 @@ func TestRotatedCA(t *testing.T) {
 			if err := l.Start(t.Context(), "h2"); err != nil {
 				t.Fatal(err)
 			}
+			// The Service may still lead to h2, which refuses connections until it listens.
+			labtest.Eventually(t, patience, func() error { return shows(l, "h2", "rookery get --raw /readyz", "ok") })
 		}
 	}
 
