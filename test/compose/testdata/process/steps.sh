@@ -6,7 +6,8 @@ for service in plain dressed locked capable included; do
 done
 inside dressed 'hostname; [ "$(cat /proc/1/comm)" = probe ] || echo "an init is process 1"
   df -k /dev/shm /scratch | awk "NR > 1 {print \$6, \$2}"; stat -c "%n %a" /scratch
-  echo $(ulimit -Sn) $(ulimit -Hn); grep processes /proc/self/limits | tr -s " "
+  awk "/open files/ {print \$4, \$5}" /proc/1/limits # not its own: runc before 1.1.13 sets that in a race at exec
+  grep processes /proc/self/limits | tr -s " "
   cat /proc/sys/net/core/somaxconn /proc/sys/net/ipv4/ip_forward
   awk "/printer|nas/ {print \$1, \$2}" /etc/hosts | sort'
 inside plain 'cat /proc/1/comm; ls /var/run/secrets/kubernetes.io'
