@@ -105,7 +105,10 @@ func mounted(dir string) (device string, err error) {
 
 // Detach unmounts lazily, whatever is mounted at dir. The call that ends the last mount of a share also takes leave of
 // the server, which takes minutes if that is gone. Detach does not wait for this, so nil does not prove that dir is free.
-func Detach(dir string) error {
+func Detach(dir string) error { return DetachWithin(dir, detachTime) }
+
+// DetachWithin is [Detach] that waits so long for the mount to end.
+func DetachWithin(dir string, wait time.Duration) error {
 	done := make(chan error, 1)
 	go func() { done <- unix.Unmount(dir, unix.MNT_DETACH|unix.UMOUNT_NOFOLLOW) }()
 	select {
@@ -113,7 +116,7 @@ func Detach(dir string) error {
 		if err != nil && !errors.Is(err, unix.EINVAL) { // it is not mounted
 			return fmt.Errorf("unmount %s: %w", dir, err)
 		}
-	case <-time.After(detachTime):
+	case <-time.After(wait):
 	}
 	return nil
 }

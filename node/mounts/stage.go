@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
@@ -161,19 +162,30 @@ func unmountBelow(dir string) error {
 	}
 	slices.Reverse(points)
 	for _, p := range points {
-		// Lazily: a process that outlived its container must not keep the pod from going.
-		if err := nas.Detach(p); err != nil {
+		if err := detach(p); err != nil {
 			return err
 		}
 	}
 	if points, err = mountsBelow(dir); err == nil && len(points) > 0 {
-		err = fmt.Errorf("unmount %s: still mounted", points[0])
+		err = fmt.Errorf("unmount %s: still mounted", points[0].Mountpoint)
 	}
 	return err
 }
 
-// mountsBelow lists mount points below dir, in the order of mounting.
-func mountsBelow(dir string) ([]string, error) {
+// freeTime is how long a tmpfs may take to give back its memory: seconds for each gigabyte on a busy machine.
+const freeTime = 20 * time.Second
+
+// detach unmounts lazily: a process that outlived its container must not keep the pod from going. It waits for memory to
+// be free, for which the next pod would otherwise be evicted.
+func detach(m *mountinfo.Info) error {
+	if m.FSType == "tmpfs" {
+		return nas.DetachWithin(m.Mountpoint, freeTime)
+	}
+	return nas.Detach(m.Mountpoint)
+}
+
+// mountsBelow lists the mounts below dir, in the order of mounting.
+func mountsBelow(dir string) ([]*mountinfo.Info, error) {
 	dir, err := filepath.EvalSymlinks(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -187,11 +199,7 @@ func mountsBelow(dir string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list mounts: %w", err)
 	}
-	var out []string
-	for _, m := range mounts {
-		out = append(out, m.Mountpoint)
-	}
-	return out, nil
+	return mounts, nil
 }
 
 // Recursive says whether a mount is read-only with all that is below, where the machine
