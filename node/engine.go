@@ -185,8 +185,9 @@ func (a *Agent) unanswered(ctx context.Context, question string, err error) {
 	}
 }
 
-// listAll is not asked while a pod is known that holds it up, nor again soon where none is: a
-// call that Podman was left with keeps a thread of it until then.
+// listAll is not asked while a pod is known that holds it up, nor again soon after two lists were late: a
+// call that Podman was left with keeps a thread of it until then. One may only have been slow, as after a boot, and
+// volumes stay on this peer until it has had a list.
 func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
 	for _, err := range a.Hanging() {
 		return nil, err
@@ -200,12 +201,17 @@ func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
 	call, cancel := context.WithTimeout(ctx, listTime)
 	defer cancel()
 	list, err := a.cfg.Runtime.List(call, nil)
-	if errors.Is(err, context.DeadlineExceeded) {
-		a.mu.Lock()
-		a.list.late, a.list.again = err, time.Now().Add(askAgain)
-		a.mu.Unlock()
+	if !errors.Is(err, context.DeadlineExceeded) {
+		a.forgetLate()
+		return list, err
 	}
-	return list, err
+	if again = time.Now(); late != nil {
+		again = again.Add(askAgain)
+	}
+	a.mu.Lock()
+	a.list.late, a.list.again = err, again
+	a.mu.Unlock()
+	return nil, err
 }
 
 // forgetLate has the next list made at once, for what held up the last one has changed or is

@@ -164,6 +164,27 @@ func TestHangingSandboxCostsLittle(t *testing.T) {
 	}
 }
 
+// Until the engine has told what runs, no volume leaves the peer.
+func TestASlowFirstListIsSoonRepeated(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stop()
+		s, err := w.machine.Runtime("test").RunSandbox(context.Background(), runtime.SandboxSpec{Name: "old"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		resume := w.machine.Stall(s.ID)
+		w.start()
+		known := func() bool { return w.agent.ClaimUsers(func(*v1.Pod, []string, bool) {}) }
+		if w.sleep(listTime + 5*time.Second); known() {
+			t.Error("the users of claims are known without a list")
+		}
+		resume()
+		if w.sleep(time.Minute); !known() {
+			t.Error("the users of claims are still not known")
+		}
+	})
+}
+
 // lateStorage is looked at in vain as long as the engine does not answer.
 type lateStorage struct {
 	w     *world
