@@ -13,7 +13,7 @@ import (
 // is NAMESPACE/NAME.
 func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)) (known bool) {
 	a.mu.Lock()
-	known = a.list.known && len(a.list.orphans) == 0
+	known = (a.list.known || a.list.accounted) && len(a.list.orphans) == 0
 	a.mu.Unlock()
 	for _, w := range a.allWorkers() {
 		w.mu.Lock()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"os"
+	"slices"
 	"time"
 
 	"k8s.io/apimachinery/pkg/labels"
@@ -187,9 +188,9 @@ func (a *Agent) unanswered(ctx context.Context, question string, err error) {
 
 // listAll is not asked while a pod is known that holds it up, nor again soon after two lists were late: a
 // call that Podman was left with keeps a thread of it until then. One may only have been slow, as after a boot, and
-// volumes stay on this peer until it has had a list.
+// volumes may have to stay on this peer until it has had a list.
 func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
-	for _, err := range a.Hanging() {
+	for _, err := range a.hangingPods() {
 		return nil, err
 	}
 	a.mu.Lock()
@@ -226,7 +227,13 @@ func (a *Agent) forgetLate() {
 // Those that are known follow the events; they are looked at when some may have been missed,
 // and every few minutes. Sandboxes without a pod are found when they can be listed.
 func (a *Agent) resyncApart(why error, renewed bool) {
+	uids, err := a.mounts.Pods()
+	if err != nil {
+		a.log.Warn("list pod directories", "err", err)
+	}
+	accounted := err == nil && !slices.ContainsFunc(uids, func(uid types.UID) bool { return !a.inUse(uid) })
 	a.mu.Lock()
+	a.list.accounted = accounted
 	news := !a.list.apart
 	all := news || renewed || time.Now().After(a.list.lookAgain)
 	a.list.apart = true
@@ -243,8 +250,18 @@ func (a *Agent) resyncApart(why error, renewed bool) {
 }
 
 // Hanging are the pods, by namespace and name, for which the engine did not answer in time
-// when it was last asked, with what it was asked.
+// when it was last asked, with what it was asked. If there is none, it may be the list of them all.
 func (a *Agent) Hanging() map[string]error {
+	pods := a.hangingPods()
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(pods) == 0 && a.list.apart && a.list.late != nil {
+		return map[string]error{"the list of all pods": a.list.late}
+	}
+	return pods
+}
+
+func (a *Agent) hangingPods() map[string]error {
 	var out map[string]error
 	for _, w := range a.allWorkers() {
 		w.mu.Lock()

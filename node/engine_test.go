@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/runtime"
 )
@@ -164,25 +165,35 @@ func TestHangingSandboxCostsLittle(t *testing.T) {
 	}
 }
 
-// Until the engine has told what runs, no volume leaves the peer.
-func TestASlowFirstListIsSoonRepeated(t *testing.T) {
-	inWorld(t, func(w *world) {
-		w.stop()
-		s, err := w.machine.Runtime("test").RunSandbox(context.Background(), runtime.SandboxSpec{Name: "old"})
-		if err != nil {
-			t.Fatal(err)
-		}
-		resume := w.machine.Stall(s.ID)
-		w.start()
-		known := func() bool { return w.agent.ClaimUsers(func(*v1.Pod, []string, bool) {}) }
-		if w.sleep(listTime + 5*time.Second); known() {
-			t.Error("the users of claims are known without a list")
-		}
-		resume()
-		if w.sleep(time.Minute); !known() {
-			t.Error("the users of claims are still not known")
-		}
-	})
+// Without a list of what runs, volumes stay on the peer only if a pod that is gone may still have one.
+func TestClaimUsersWhileTheFirstListHangs(t *testing.T) {
+	for name, gone := range map[string]bool{"a pod that is still wanted": false, "a pod that is gone": true} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.create(plainPod)
+				w.sleep(5 * time.Second)
+				w.stop()
+				if gone {
+					if err := w.client.CoreV1().Pods("default").Delete(t.Context(), "a", metav1.DeleteOptions{}); err != nil {
+						t.Fatal(err)
+					}
+				}
+				resume := w.machine.Stall(w.sandboxes()[0].ID)
+				w.start()
+				known := func() bool { return w.agent.ClaimUsers(func(*v1.Pod, []string, bool) {}) }
+				if w.sleep(listTime + 5*time.Second); known() == gone {
+					t.Errorf("the users of claims are known: %t", gone)
+				}
+				if len(w.agent.Hanging()) != 1 {
+					t.Errorf("hanging: %v", w.agent.Hanging())
+				}
+				resume()
+				if w.sleep(time.Minute); !known() || len(w.agent.Hanging()) != 0 {
+					t.Errorf("a minute after a slow list: known %t, hanging %v", known(), w.agent.Hanging())
+				}
+			})
+		})
+	}
 }
 
 // lateStorage is looked at in vain as long as the engine does not answer.
