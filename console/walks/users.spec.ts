@@ -39,11 +39,19 @@ test("from the first link to users, roles and devices, on a phone", { tag: "@soa
   await press(bob, "Menu");
   await bob.getByRole("link", { name: "Your account" }).click();
   await press(bob, "Change your password");
+  const heading = await bob.getByRole("heading", { name: "Your account", includeHidden: true }).elementHandle();
+  await bob.route("**/session/password", async (route) => { // the old token is refused before the new one arrives
+    const refused = bob.waitForResponse((answer) => answer.status() === 401);
+    const response = await route.fetch();
+    await refused;
+    await route.fulfill({ response });
+  }, { times: 1 });
   const changed = bob.waitForResponse("**/session/password");
   await submit(bob, "Change", { "Current password": password, ...twice("some other words") });
   expect((await changed).status()).toBe(200);
   await expect(bob.getByRole("dialog")).toBeHidden();
   await expect(bob.getByText("This device", { exact: true })).toBeVisible();
+  expect(await heading?.evaluate((shown) => shown.isConnected), "the page has stayed").toBe(true);
 
   await page.clock.setFixedTime(Date.now() + 29 * 24 * 3600_000);
   await page.reload();

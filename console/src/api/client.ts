@@ -1,7 +1,7 @@
 // Asks the API of this peer, with the token of whoever has signed in.
 
 import { setClock } from "./clock";
-import { token } from "./token";
+import { inTurn, token } from "./token";
 
 /** A request that has failed. `code` is the HTTP status, or 0 if the peer did not answer. */
 export class Failure extends Error {
@@ -47,7 +47,9 @@ export async function ask(path: string, options: Options = {}): Promise<Response
   });
   setClock(answer.headers.get("Date"), sent, Date.now());
   if (answer.ok) return answer;
-  if (answer.status === 401 && shown === token.peek()) token.value = null;
+  if (answer.status === 401 && shown && shown === token.peek()) {
+    await inTurn(() => { if (shown === token.peek()) token.value = null; }); // a new password's token may be on its way
+  }
   throw new Failure(answer.status, said(await answer.text()) || `${path}: status ${answer.status}`);
 }
 

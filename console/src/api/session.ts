@@ -4,7 +4,7 @@ import { batch, effect, signal } from "@preact/signals";
 import { moment } from "../model/format";
 import { failureOf, read } from "./client";
 import { peerTime, toPeerTime } from "./clock";
-import { holder, token } from "./token";
+import { holder, inTurn, token } from "./token";
 
 export interface User {
   name: string;
@@ -106,9 +106,11 @@ export async function signIn(shown: string): Promise<void> {
 export async function signInByPassword(
   body: { name: string; remember: boolean } & ({ password: string; newPassword?: string } | { passkey: unknown }),
 ) {
-  const begun = await read<{ token: string; warning?: string }>("/session/password", { method: "POST", token: null, body });
-  await signIn(begun.token);
-  if (begun.warning) notice.value = { tone: "warn", title: "This device is not remembered", text: begun.warning };
+  await inTurn(async () => {
+    const begun = await read<{ token: string; warning?: string }>("/session/password", { method: "POST", token: null, body });
+    await signIn(begun.token);
+    if (begun.warning) notice.value = { tone: "warn", title: "This device is not remembered", text: begun.warning };
+  });
 }
 
 /** The name of whoever has signed in, if that is a local user. */
