@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -200,6 +201,33 @@ func TestGarbage(t *testing.T) {
 	}
 	if len(finished) != 2 || finished[0].Name != fmt.Sprintf("done-%d", maxFinished+1) {
 		t.Errorf("finished: %d, want the 2 oldest", len(finished))
+	}
+}
+
+func TestHalfDeleted(t *testing.T) {
+	job := []string{batchv1.JobTrackingFinalizer}
+	for name, tt := range map[string]struct {
+		deleted    bool
+		grace      int64
+		node       string
+		finalizers []string
+		want       bool
+	}{
+		"waits for a peer":             {},
+		"between the two writes":       {deleted: true, want: true},
+		"so, by force on a peer":       {deleted: true, node: "a", want: true},
+		"in its grace period":          {deleted: true, grace: 30, node: "a"},
+		"kept by somebody's finalizer": {deleted: true, finalizers: []string{"example.com/keep"}},
+		"a Job's without a peer":       {deleted: true, finalizers: job, want: true},
+		"a Job's on a peer":            {deleted: true, finalizers: job, node: "a"},
+	} {
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Finalizers: tt.finalizers}, Spec: corev1.PodSpec{NodeName: tt.node}}
+		if tt.deleted {
+			pod.DeletionTimestamp, pod.DeletionGracePeriodSeconds = new(metav1.Now()), &tt.grace
+		}
+		if got := len(halfDeleted([]*corev1.Pod{pod})) == 1; got != tt.want {
+			t.Errorf("%s: %t", name, got)
+		}
 	}
 }
 

@@ -13,15 +13,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/utils/ptr"
 )
 
 // maxFinished is how many finished pods are kept to be looked at; upstream's
 // 12,500 would fill a small board's memory.
 const maxFinished = 500
 
-// runPodGarbage deletes the pods that no agent will: of nodes that are gone, and
-// finished ones beyond maxFinished. Upstream's controller for this links the
-// kubelet.
+// runPodGarbage deletes the pods that no agent will: of nodes that are gone, those that are [halfDeleted], and
+// finished ones beyond maxFinished. Upstream's controller for this links the kubelet.
 func runPodGarbage(ctx context.Context, e *env) error {
 	nodes, pods := e.Core().V1().Nodes(), e.Core().V1().Pods()
 	w := newWaker()
@@ -43,7 +43,9 @@ func runPodGarbage(ctx context.Context, e *env) error {
 			_, found, err := nodes.Informer().GetIndexer().GetByKey(node)
 			return err == nil && found
 		})
-		return errors.Join(e.deleteOrphans(ctx, orphans, w.wake), e.deletePods(ctx, finished, "too many finished pods"))
+		return errors.Join(e.deleteOrphans(ctx, orphans, w.wake),
+			e.deletePods(ctx, halfDeleted(all), "its deletion was not finished"),
+			e.deletePods(ctx, finished, "too many finished pods"))
 	})
 	return nil
 }
@@ -62,6 +64,20 @@ func garbage(pods []*corev1.Pod, exists func(node string) bool) (orphans, finish
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Namespace+"/"+a.Name, b.Namespace+"/"+b.Name))
 	})
 	return orphans, finished[:max(0, len(finished)-maxFinished)]
+}
+
+// halfDeleted picks the pods that would stay Terminating. A deletion without grace is two writes, and the peer may
+// fail between them. And a Job may wait for the end of a pod that has no agent to report it.
+func halfDeleted(pods []*corev1.Pod) (stuck []*corev1.Pod) {
+	for _, pod := range pods {
+		if pod.DeletionTimestamp == nil || ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > 0 {
+			continue
+		}
+		if len(pod.Finalizers) == 0 || pod.Spec.NodeName == "" && awaitedByJob(pod) {
+			stuck = append(stuck, pod)
+		}
+	}
+	return stuck
 }
 
 // deleteOrphans asks the API once more for each node: the informers of pods and of
