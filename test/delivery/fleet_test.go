@@ -26,7 +26,7 @@ func otherSite(t *testing.T, name string) (site, *gitserver.Server) {
 // commit that crash-loops.
 func TestThreeSites(t *testing.T) {
 	labtest.Soak(t)
-	cluster.Begin(t)
+	cluster.AllReady(t, labtest.Patience)
 	r := newRepository(t, "fleet", map[string]string{"notes.yaml": notes("1", "true"), "claim.yaml": notesClaim})
 	r.push("canary", map[string]string{"README.md": "the first ring"})
 	killed := newSite(t, "fleet")

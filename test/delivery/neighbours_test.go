@@ -172,7 +172,7 @@ func TestOnlyTheFailedApplicationGoesBack(t *testing.T) {
 // missing but within the bound of a failover. Ruined data stays only if a fault has left the leader in doubt.
 func TestNeighboursWalk(t *testing.T) {
 	labtest.Soak(t)
-	cluster.Begin(t)
+	cluster.AllReady(t, labtest.Patience)
 	seed, _ := strconv.ParseUint(os.Getenv("ROOKERY_SEED"), 10, 64)
 	random, n, ruined := rand.New(rand.NewPCG(seed, 0)), newNeighbours(t, "walk"), 0
 	pick := func(all ...string) string { return all[random.IntN(len(all))] }
