@@ -16,7 +16,8 @@ func TestLimitFollowsWhatIsNeeded(t *testing.T) {
 			}
 		}
 	}
-	afterEachCollection(adjustLimit)
+	t.Setenv("GOMEMLIMIT", "")
+	Limit(budget)
 	state := make([]byte, 2*budget)
 	comesTo(3*budget, 4*budget)
 	runtime.KeepAlive(state)

@@ -13,9 +13,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"os"
 	"path/filepath"
-	"runtime/debug"
 
 	"golang.org/x/sync/errgroup"
 
@@ -63,14 +61,12 @@ type witness struct {
 // Run is the life of a witness: it calls ready when it takes part in the cluster, and returns when ctx ends, or when something
 // that it cannot do without fails.
 func Run(ctx context.Context, cfg Config, log *slog.Logger, ready func()) error {
+	memory.Limit(memoryLimit)
 	program := &selfupdate.Program{Path: cfg.Program, Version: cfg.Version, Args: cfg.Args}
 	return program.Run(ctx, func(ctx context.Context) error { return run(ctx, cfg, program, log, ready) })
 }
 
 func run(ctx context.Context, cfg Config, program *selfupdate.Program, log *slog.Logger, ready func()) error {
-	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(memoryLimit)
-	}
 	w, err := compose(cfg, log)
 	if err != nil {
 		return err
