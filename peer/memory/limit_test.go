@@ -16,6 +16,12 @@ func TestLimitFollowsWhatIsNeeded(t *testing.T) {
 			}
 		}
 	}
+	debug.FreeOSMemory()
+	adjustLimit(1)
+	all := read("/memory/classes/total:bytes") - read("/memory/classes/heap/released:bytes", "/memory/classes/heap/free:bytes")
+	if room := debug.SetMemoryLimit(-1) - int64(all); room < 0 {
+		t.Errorf("a small process has %d bytes of room", room)
+	}
 	t.Setenv("GOMEMLIMIT", "")
 	Limit(budget)
 	state := make([]byte, 2*budget)
