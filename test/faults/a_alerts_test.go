@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -58,6 +59,9 @@ func TestAlerts(t *testing.T) {
 		crashHosts(t, "h1", "h2")
 		r.await(t, "cluster/quorum", "began")
 		if !testing.Short() { // the island boots cold, finds its settings, and repeats nothing
+			// A crash before both deliveries are on the disk may repeat them.
+			ledger := filepath.Join(shared.HostDir("h3"), "rookery", "alerts.json")
+			labtest.Shows(t, shared.Lab, patience, "h3", "cat "+ledger, `"told":{"hook":2,"office":2}`)
 			crashHosts(t, "h3")
 			startHosts(t, "h3")
 			labtest.Shows(t, shared.Lab, patience, "h3", "rookery alerts", "Sender    h3")
