@@ -26,7 +26,8 @@ const (
 // TestUpdateFromLastRelease updates one peer after the other, under requests, API writes and writes to replicated
 // volumes. The volumes move to a peer of the earlier program while versions are mixed. The long form has [applications] too.
 func TestUpdateFromLastRelease(t *testing.T) {
-	c := earlierCluster(t, build(t, last))
+	// As the manual says of slow peers: an earlier leader evicts from one that is back in gossip, but not yet ready.
+	c := earlierCluster(t, build(t, last), "evict-after: 1m")
 	settle(t, c)
 	before := inventory(t, c.On(t, "h1"))
 	var apps *applications

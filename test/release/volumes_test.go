@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -128,8 +129,8 @@ func keptOpens(t *testing.T, a *account, diverged ledger.Loss) {
 	a.has(t, "from-kept", diverged.Last().Line)
 }
 
-// earlierCluster is one of three peers with that program.
-func earlierCluster(t *testing.T, program string) *labtest.Cluster {
+// earlierCluster is one of three peers with that program, and these lines in their configuration.
+func earlierCluster(t *testing.T, program string, settings ...string) *labtest.Cluster {
 	t.Helper()
 	c := &labtest.Cluster{Lab: labtest.Start(t, "earlier", lab.Options{Peers: 3, Blank: true, VolumeDisks: true})}
 	labtest.NeedsControllers(t, c.Lab, "memory", "cpu") // earlier versions start no pod without
@@ -138,7 +139,7 @@ func earlierCluster(t *testing.T, program string) *labtest.Cluster {
 		dir := c.HostDir(h.Name)
 		config, err := os.ReadFile(filepath.Join(dir, "rookery.yaml"))
 		if err == nil {
-			config = fmt.Appendf(config, "pod-logs-dir: %[1]s/logs/pods\ntpm: %[1]s/tpm\n", dir)
+			config = fmt.Appendf(config, "pod-logs-dir: %[1]s/logs/pods\ntpm: %[1]s/tpm\n%s\n", dir, strings.Join(settings, "\n"))
 			err = errors.Join(os.WriteFile(filepath.Join(dir, "rookery.yaml"), config, 0o600), c.Install(h.Name, program))
 		}
 		if err != nil {
