@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"sync"
 
 	"github.com/spf13/pflag"
 	storagev1 "k8s.io/api/storage/v1"
@@ -194,6 +195,8 @@ func New(cfg Config) (admission.Interface, error) {
 	if err != nil {
 		return nil, fmt.Errorf("build admission configuration: %w", err)
 	}
+	tolerationFlags.Lock()
+	defer tolerationFlags.Unlock()
 	chain, err := plugins.NewFromPlugins(order, config, admission.PluginInitializers{
 		initializer.New(cfg.Client, nil, cfg.Informers, cfg.Authorizer, utilfeature.DefaultFeatureGate, compatibility.NewEffectiveVersionFromString(cfg.KubernetesVersion, "", ""), cfg.Life.Done(), nil),
 		quotaInitializer{quotas},
@@ -203,6 +206,9 @@ func New(cfg Config) (admission.Interface, error) {
 	}
 	return chain, nil
 }
+
+// tolerationFlags is held from [newTolerations] until its plugin is initialized: those flags are global to a process.
+var tolerationFlags sync.Mutex
 
 // newTolerations is the stock plugin with our seconds for a peer that is gone. One that
 // is there but not ready, as while its Podman is restarted, still runs its pods:
