@@ -19,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
+	"github.com/rundigitalplatform/rookery/internal/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -62,7 +63,7 @@ func startPatient(t *testing.T, id *identity.Identity, behind bool, patience tim
 	}
 	port := m.port.Addr().(*net.TCPAddr).AddrPort().Port()
 	cfg := MembersConfig{Name: id.Name(), Fingerprint: id.Fingerprint(), Key: id.GossipKey(), Dir: t.TempDir(), Links: m.port,
-		Bind: netip.AddrPortFrom(loopback, freePort(t)), Advertise: FixedAddress(advertised), Port: port, Log: testLog(t).With("at", id.Name())}
+		Bind: netip.AddrPortFrom(loopback, testport.Free(t)), Advertise: FixedAddress(advertised), Port: port, Log: testLog(t).With("at", id.Name())}
 	m.known = known{Name: id.Name(), API: netip.AddrPortFrom(advertised, port).String(), Gossip: netip.AddrPortFrom(advertised, cfg.Bind.Port()).String()}
 	var all []known
 	for _, s := range seeds {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/rundigitalplatform/rookery/internal/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -58,29 +58,11 @@ func (c cableTransport) DialAddressTimeout(a memberlist.Address, d time.Duration
 	return c.DialTimeout(a.Addr, d)
 }
 
-// freePort is free for TCP and for UDP, and none that the kernel gives to others' sockets meanwhile.
-func freePort(t *testing.T) uint16 {
-	t.Helper()
-	for {
-		port := 10000 + rand.IntN(20000)
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err != nil {
-			continue
-		}
-		p, err := net.ListenPacket("udp", l.Addr().String())
-		l.Close()
-		if err == nil {
-			p.Close()
-			return uint16(port)
-		}
-	}
-}
-
 func gossip(t *testing.T, name string, key byte, seeds ...*gossiper) *gossiper {
 	t.Helper()
 	loopback := netip.MustParseAddr("127.0.0.1")
 	cfg := MembersConfig{Name: name, Fingerprint: "key-" + name, Key: []byte(strings.Repeat(string(rune(key)), 32)), Dir: t.TempDir(),
-		Bind: netip.AddrPortFrom(loopback, freePort(t)), Advertise: FixedAddress(loopback),
+		Bind: netip.AddrPortFrom(loopback, testport.Free(t)), Advertise: FixedAddress(loopback),
 		Port: 6443, Version: "v0", Applied: func() uint64 { return 42 }, Log: testLog(t)}
 	var ks []known
 	for _, s := range seeds {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
+	"github.com/rundigitalplatform/rookery/internal/testport"
 )
 
 // A removed peer ends for good, but only on the word of a peer whose key it knows.
@@ -33,7 +34,7 @@ func TestRemovedPeerIsTold(t *testing.T) {
 			Recorded: func(_, _ string) bool { return recorded }, Resolve: func(string) []string { return []string{at} }})
 		must(err)
 		cfg := MembersConfig{Name: "b", Fingerprint: id.Fingerprint(), Key: id.GossipKey(), Dir: t.TempDir(), Log: testLog(t),
-			Bind: netip.AddrPortFrom(loopback, freePort(t)), Advertise: FixedAddress(loopback)}
+			Bind: netip.AddrPortFrom(loopback, testport.Free(t)), Advertise: FixedAddress(loopback)}
 		must(saveKnown(cfg.Dir, []known{{Name: "a", API: at, Gossip: at}}))
 		members, err := NewMembers(cfg)
 		must(err)

@@ -20,6 +20,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -376,10 +377,7 @@ func exchange(t testing.TB, network string, addr netip.AddrPort, req *dns.Msg) (
 
 func freeAddr(t testing.TB) netip.AddrPort {
 	t.Helper()
-	pc, err := net.ListenPacket("udp", "127.0.0.1:0")
-	must(t, err)
-	defer pc.Close()
-	return netip.MustParseAddrPort(pc.LocalAddr().String())
+	return netip.AddrPortFrom(netip.MustParseAddr("127.0.0.1"), testport.Free(t))
 }
 
 type lockedBuffer struct {

@@ -38,6 +38,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
+	"github.com/rundigitalplatform/rookery/internal/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -55,7 +56,7 @@ type world struct {
 
 func newWorld(t *testing.T, change func(*Config)) *world {
 	t.Helper()
-	w := &world{t: t, client: fake.NewSimpleClientset(), http: freePort(t), https: freePort(t), log: &lockedBuffer{}, access: &lockedBuffer{}, changed: make(chan struct{}, 1), authority: newAuthority(t)}
+	w := &world{t: t, client: fake.NewSimpleClientset(), http: testport.Free(t), https: testport.Free(t), log: &lockedBuffer{}, access: &lockedBuffer{}, changed: make(chan struct{}, 1), authority: newAuthority(t)}
 	w.dead.Store(ptr.To(""))
 	factory := informers.NewSharedInformerFactory(w.client, 0)
 	slices := factory.Discovery().V1().EndpointSlices()
@@ -426,7 +427,7 @@ func TestAfterTheLastIngress(t *testing.T) {
 }
 
 func TestBackendsThatFail(t *testing.T) {
-	gone := fmt.Sprintf("127.0.0.1:%d", freePort(t)) // nobody listens there
+	gone := fmt.Sprintf("127.0.0.1:%d", testport.Free(t)) // nobody listens there
 	slow := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		io.Copy(io.Discard, r.Body)
 		<-r.Context().Done()
@@ -726,20 +727,6 @@ func must(t testing.TB, err error) {
 	if err != nil {
 		t.Fatal(err)
 	}
-}
-
-// givenPorts are those of freePort: the kernel may offer one again before its first taker listens.
-var givenPorts sync.Map
-
-func freePort(t *testing.T) uint16 {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	port := uint16(l.Addr().(*net.TCPAddr).Port)
-	if _, given := givenPorts.LoadOrStore(port, true); given {
-		return freePort(t)
-	}
-	return port
 }
 
 type lockedBuffer struct {

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/ingress/acme/dns01"
+	"github.com/rundigitalplatform/rookery/internal/testport"
 	"github.com/rundigitalplatform/rookery/test/issuer"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
@@ -63,12 +64,12 @@ func newSite(t *testing.T) *site {
 	}
 	s.solver = &dns01.Solver{Provider: s, Domains: []string{"dns.test"}, Resolvers: []string{tcp.Addr().String()}}
 	s.pebble = issuer.New(t, issuer.Options{
-		Program: "../../bin/pebble", Host: "127.0.0.1", Port: freePort(t), Admin: freePort(t),
+		Program: "../../bin/pebble", Host: "127.0.0.1", Port: int(testport.Free(t)), Admin: int(testport.Free(t)),
 		HTTP: web.Listener.Addr().(*net.TCPAddr).Port, DNS: tcp.Addr().String(),
 	})
 	s.startIssuer()
 	s.newTerm()
-	t.Cleanup(func() { s.endTerm(); s.manager.Wait(); s.stopIssuer() })
+	t.Cleanup(func() { s.endTerm(); s.manager.Wait() })
 	return s
 }
 
@@ -84,17 +85,12 @@ func listenDNS(t *testing.T) (net.Listener, net.PacketConn) {
 	}
 }
 
-func freePort(t *testing.T) int {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
-}
-
 // startIssuer starts a Pebble that knows no account and no certificate.
 func (s *site) startIssuer() {
 	s.process = exec.Command(s.pebble.Command[0], s.pebble.Command[1:]...)
+	s.process.Stdout, s.process.Stderr = s.t.Output(), s.t.Output()
 	must(s.t, s.process.Start())
+	s.t.Cleanup(s.stopIssuer)
 	poll.Until(s.t, 2*time.Minute, "Pebble answers", func() bool {
 		resp, err := (&http.Client{Transport: s.pebble.Transport()}).Get(s.pebble.Directory)
 		return err == nil && resp.Body.Close() == nil
@@ -102,6 +98,9 @@ func (s *site) startIssuer() {
 }
 
 func (s *site) stopIssuer() {
+	if s.process.ProcessState != nil {
+		return
+	}
 	must(s.t, s.process.Process.Kill())
 	_ = s.process.Wait() // which says that it was killed
 }
