@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"text/tabwriter"
@@ -126,10 +127,11 @@ func run(ctx context.Context, args []string) error {
 	}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	bin := f.String("bin", "bin", "directory of the rookery and lab programs")
-	pattern := f.String("run", ".", "measure the groups that match: start, images, scale-objects, scale-members, pods, "+
-		"proxy, single, many, memory, compose, sync, console, backup, move, mount, idle, volumes, crd, network-service, "+
-		"network-overlay, network-dns, network-rules, updates, api, failover, halfdead, bigvolume, bigvolume-unlimited, pgbench, "+
-		"loss (or one way: loss-cut)")
+	var names []string
+	for _, g := range groups() {
+		names = append(names, g.name)
+	}
+	pattern := f.String("run", ".", "measure the groups that match: "+strings.Join(names, ", "))
 	backupGB := f.Int("backup-gb", 10, "size of the volume in the group backup; it takes twice as much of the disk")
 	moveMB := f.Int("move-mb", 2000, "size of the volume in the group move, in files of 20 kB; all three peers get it")
 	bigMB := f.Int("bigvolume-mb", 10000, "size of the volume in the group bigvolume, in files of 20 kB; two peers get it")
@@ -139,6 +141,9 @@ func run(ctx context.Context, args []string) error {
 	wanted, err := regexp.Compile(*pattern)
 	if err != nil {
 		return fmt.Errorf("-run: %w", err)
+	}
+	if !slices.ContainsFunc(names, wanted.MatchString) {
+		return fmt.Errorf("-run: %q matches no group: choose from %s", *pattern, strings.Join(names, ", "))
 	}
 	dir, err := os.MkdirTemp("", "rookery-bench-")
 	if err != nil {

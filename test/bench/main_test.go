@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // A run that missed a budget fails, and says which.
 func TestMissed(t *testing.T) {
@@ -15,5 +18,12 @@ func TestMissed(t *testing.T) {
 	err := missed(append(met, figure{name: "memory", value: 130, unit: "MB", budget: 128}, figure{name: "gets", value: 1, unit: "1/s", budget: 4293, atLeast: true}))
 	if want := "2 of 5 figures are over budget: memory is 130.00 MB, not <= 128; gets is 1.00 1/s, not >= 4293"; err == nil || err.Error() != want {
 		t.Errorf("have %v, want %s", err, want)
+	}
+}
+
+func TestAPatternThatMatchesNoGroupIsRefused(t *testing.T) {
+	err := run(t.Context(), []string{"-run", "^loss$"})
+	if err == nil || !strings.Contains(err.Error(), "matches no group") || !strings.Contains(err.Error(), "loss-cut") {
+		t.Errorf("have %v, want a refusal that names the groups", err)
 	}
 }
