@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/containers/podman/v4/libpod/define"
 	"github.com/containers/podman/v4/pkg/bindings"
+	"github.com/containers/podman/v4/pkg/bindings/pods"
+	"github.com/containers/podman/v4/pkg/domain/entities"
 	"github.com/containers/podman/v4/pkg/signal"
 )
 
@@ -68,4 +71,29 @@ func (r *Runtime) inspect(ctx context.Context, nameOrID string) (*inspection, er
 		r.noteBundles(out)
 		return out, nil
 	})
+}
+
+func (r *Runtime) inspectPod(ctx context.Context, nameOrID string) (*entities.PodInspectReport, error) {
+	return call(ctx, r.engine, func(ctx context.Context) (*entities.PodInspectReport, error) {
+		return pods.Inspect(ctx, nameOrID, nil)
+	})
+}
+
+// inspectContainers returns a pod's containers as a list would, at a cost that does not grow with the other pods.
+func (r *Runtime) inspectContainers(ctx context.Context, pod *entities.PodInspectReport) ([]entities.ListContainer, error) {
+	var all []entities.ListContainer
+	for _, member := range pod.Containers {
+		c, err := r.inspect(ctx, member.ID)
+		if err != nil || c.State == nil || c.Config == nil {
+			// It was removed meanwhile, or has lost its layer or its image. Only a list tells which.
+			return r.containersOf(ctx, "pod", pod.ID)
+		}
+		all = append(all, entities.ListContainer{
+			ID: c.ID, Pod: pod.ID, IsInfra: c.IsInfra, Labels: c.Config.Labels, Image: c.ImageName, ImageID: c.Image,
+			State: c.State.Status, Pid: c.State.Pid, ExitCode: c.State.ExitCode,
+			Created: c.Created, StartedAt: c.State.StartedAt.Unix(), ExitedAt: c.State.FinishedAt.Unix(),
+		})
+	}
+	slices.SortFunc(all, func(a, b entities.ListContainer) int { return a.Created.Compare(b.Created) })
+	return all, nil
 }

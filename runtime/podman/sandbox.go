@@ -187,9 +187,7 @@ func (r *Runtime) undo(ctx context.Context, pod string) {
 func (r *Runtime) undoUnknown(ctx context.Context, name string, began time.Time) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 	defer cancel()
-	pod, err := call(ctx, r.engine, func(ctx context.Context) (*entities.PodInspectReport, error) {
-		return pods.Inspect(ctx, name, nil)
-	})
+	pod, err := r.inspectPod(ctx, name)
 	if errors.Is(err, runtime.ErrNotFound) {
 		return
 	}
@@ -204,18 +202,19 @@ func (r *Runtime) undoUnknown(ctx context.Context, name string, began time.Time)
 // StopSandbox implements runtime.Runtime. It does not use Podman's own stop of a
 // pod: that does nothing when the infra container is dead.
 func (r *Runtime) StopSandbox(ctx context.Context, id string) error {
-	all, err := r.containersOf(ctx, "pod", id)
+	pod, err := r.inspectPod(ctx, id)
+	if errors.Is(err, runtime.ErrNotFound) {
+		return nil
+	}
 	if err != nil {
 		return fmt.Errorf("stop sandbox %s: %w", id, err)
 	}
-	infra := ""
+	infra := pod.InfraContainerID
 	group, groupCtx := errgroup.WithContext(ctx)
-	for _, c := range all {
-		if c.IsInfra {
-			infra = c.ID
-			continue
+	for _, c := range pod.Containers {
+		if c.ID != infra {
+			group.Go(func() error { return r.StopContainer(groupCtx, c.ID, 0) })
 		}
-		group.Go(func() error { return r.StopContainer(groupCtx, c.ID, 0) })
 	}
 	if err := group.Wait(); err != nil {
 		return fmt.Errorf("stop sandbox %s: %w", id, err)

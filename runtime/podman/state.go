@@ -66,16 +66,13 @@ func (r *Runtime) List(ctx context.Context, labels map[string]string) ([]runtime
 	return out, nil
 }
 
-// Inspect implements runtime.Runtime by an inspection of the pod, which costs
-// Podman an eighth of a list that is filtered to it, and a list of its containers.
+// Inspect implements runtime.Runtime by an inspection of the pod, and one of each container.
 func (r *Runtime) Inspect(ctx context.Context, id string) (runtime.Sandbox, error) {
-	pod, err := call(ctx, r.engine, func(ctx context.Context) (*entities.PodInspectReport, error) {
-		return pods.Inspect(ctx, id, nil)
-	})
+	pod, err := r.inspectPod(ctx, id)
 	if err != nil {
 		return runtime.Sandbox{}, fmt.Errorf("inspect sandbox %s: %w", id, err)
 	}
-	all, err := r.containersOf(ctx, "pod", pod.ID)
+	all, err := r.inspectContainers(ctx, pod)
 	if err != nil {
 		return runtime.Sandbox{}, fmt.Errorf("inspect sandbox %s: %w", id, err)
 	}
@@ -172,6 +169,7 @@ func (r *Runtime) fill(ctx context.Context, out []runtime.Sandbox, all []entitie
 	return byID, nil
 }
 
+// containersOf costs Podman the decoding of every container of the machine, whatever the filter.
 func (r *Runtime) containersOf(ctx context.Context, filter string, values ...string) ([]entities.ListContainer, error) {
 	return call(ctx, r.engine, func(ctx context.Context) ([]entities.ListContainer, error) {
 		return containers.List(ctx, new(containers.ListOptions).WithAll(true).WithFilters(map[string][]string{filter: values}))

@@ -3,6 +3,7 @@ package podman
 import (
 	"fmt"
 	"net/http"
+	"reflect"
 	"strings"
 	"testing"
 
@@ -48,6 +49,8 @@ func TestListWithAContainerThatCannotBeInspected(t *testing.T) {
 		switch _, path, _ := strings.Cut(req.URL.Path, "/libpod/"); path {
 		case "pods/json":
 			fmt.Fprint(w, `[{"Id": "f00d", "Name": "a"}]`)
+		case "pods/f00d/json":
+			fmt.Fprint(w, `{"Id": "f00d", "Name": "a", "Containers": [{"Id": "c"}]}`)
 		case "containers/json":
 			fmt.Fprintf(w, `[{"Id": "c", "Pod": "f00d", "State": "exited", "StartedAt": 1, "Labels": {%q: "web"}}]`, labelContainer)
 		case "containers/c/json":
@@ -60,5 +63,34 @@ func TestListWithAContainerThatCannotBeInspected(t *testing.T) {
 	}
 	if c := all[0].Containers[0]; c.State != runtime.Exited || c.ExitCode != lost || !strings.Contains(c.Error, "layer not known") {
 		t.Errorf("the container is %+v", c)
+	}
+	if alone, err := r.Inspect(t.Context(), "f00d"); err != nil || !reflect.DeepEqual(alone, all[0]) {
+		t.Errorf("inspected it is %+v, %v", alone, err)
+	}
+}
+
+// With a list for each pod, the time to empty a peer grows with the square of its pods.
+func TestOneSandboxNeedsNoList(t *testing.T) {
+	stopped := make(chan string, 2)
+	r := fakePodman(t, "5.4.2", func(w http.ResponseWriter, req *http.Request) {
+		switch _, path, _ := strings.Cut(req.URL.Path, "/libpod/"); path {
+		case "_ping":
+		case "pods/f00d/json":
+			fmt.Fprint(w, `{"Id": "f00d", "InfraContainerID": "i", "Containers": [{"Id": "i"}, {"Id": "c"}]}`)
+		case "containers/i/json":
+			fmt.Fprint(w, `{"Id": "i", "IsInfra": true, "State": {"Status": "running"}, "Config": {}}`)
+		case "containers/c/json":
+			fmt.Fprintf(w, `{"Id": "c", "State": {"Status": "exited", "ExitCode": 3}, "Config": {"Labels": {%q: "web"}}}`, labelContainer)
+		case "containers/c/stop", "containers/i/stop":
+			stopped <- path
+		default:
+			t.Errorf("podman is asked for %s", path)
+		}
+	})
+	if s, err := r.Inspect(t.Context(), "f00d"); err != nil || !s.Running || len(s.Containers) != 1 || s.Containers[0].ExitCode != 3 {
+		t.Errorf("the sandbox is %+v, %v", s, err)
+	}
+	if err := r.StopSandbox(t.Context(), "f00d"); err != nil || len(stopped) != 2 || <-stopped != "containers/c/stop" {
+		t.Errorf("the infra container is not stopped after the other: %v", err)
 	}
 }

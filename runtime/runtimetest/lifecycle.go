@@ -197,6 +197,9 @@ func testAdopt(t *testing.T, f *fixture) {
 	if labelled, err := next.List(f.ctx, map[string]string{"test": "yes"}); err != nil || !reflect.DeepEqual(labelled, list) {
 		t.Errorf("by its label there is %+v, %v", labelled, err)
 	}
+	if alone, err := next.Inspect(f.ctx, s.ID); err != nil || !reflect.DeepEqual(alone, list[0]) {
+		t.Errorf("inspected it is %+v, %v; listed %+v", alone, err, list[0])
+	}
 	if others, err := next.List(f.ctx, map[string]string{"test": "no"}); err != nil || len(others) != 0 {
 		t.Errorf("by another label there is %+v, %v", others, err)
 	}
