@@ -42,7 +42,8 @@ type processFinder interface {
 }
 
 // Unattended names a pod with a container that has ended, of which the engine has not told; "": there is none. It does
-// not ask the engine. Such containers are no longer ready.
+// not ask the engine. Such containers are no longer ready. One that was stopped because its pod is deleted needs no
+// restart, and counts only if the pod must not run twice: then a successor waits for it.
 func (a *Agent) Unattended() (pod string) {
 	finder, can := a.cfg.Runtime.(processFinder)
 	for _, w := range a.allWorkers() {
@@ -61,13 +62,17 @@ func (w *worker) unattended(finder processFinder) bool {
 		return false
 	}
 	lives := func(pid int) bool { return pid > 0 && !errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) }
+	unneeded := w.ending.halt.Remove && (w.a.cfg.Once == nil || !w.a.cfg.Once.Applies(w.pod))
 	return slices.ContainsFunc(s.Containers, func(c runtime.Container) bool {
-		if c.State != runtime.Running || lives(w.container(c.ID).pid) {
+		if c.State != runtime.Running {
+			return false
+		}
+		known := w.container(c.ID)
+		if unneeded && known.stopped || lives(known.pid) {
 			return false
 		}
 		pid, err := finder.Process(s, c.ID)
 		// In a virtual machine, as with Kata, a container never has a process that can be found.
-		known := w.container(c.ID)
 		gone := pid == 0 && (err == nil && known.pid != 0 || !lives(s.PID))
 		if gone && w.view.late == nil { // the engine has no event if conmon cannot fork, as in a fenced pod
 			w.markDirty()

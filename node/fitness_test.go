@@ -57,6 +57,41 @@ func TestAContainerThatEndsWithoutAnEventIsNoticed(t *testing.T) {
 	})
 }
 
+// A peer whose engine is busy with many deletions must not be judged unfit for them, and lose its other pods.
+func TestWhichDeletedPodsAreUnattended(t *testing.T) {
+	for _, tt := range []struct {
+		name, pod string
+		crashed   bool
+		want      string
+	}{
+		{"stopped for its deletion", "web", false, ""},
+		{"its successor waits", "db", false, "default/db"},
+		{"evicted because it was unattended", "web", true, "default/web"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.stop()
+				pid := 1 << 30
+				w.wrap = func(r runtime.Runtime) runtime.Runtime { return eventless{r, &pid} }
+				w.once = &permission{turn: 1, held: true, covers: true}
+				w.start()
+				w.create("metadata: {name: " + tt.pod + "}\nspec: {containers: [{name: web, image: 'localhost/hello:1'}]}")
+				w.sleep(time.Second)
+				w.agent.Unattended() // learns its process
+				defer w.machine.Stall("")()
+				if pid = 0; tt.crashed {
+					w.agent.Unattended()
+				}
+				w.delete(tt.pod, 30)
+				w.sleep(10 * time.Second)
+				if got := w.agent.Unattended(); got != tt.want {
+					t.Errorf("unattended is %q, want %q", got, tt.want)
+				}
+			})
+		})
+	}
+}
+
 // torn is an engine whose streams of events end at once.
 type torn struct{ runtime.Runtime }
 
