@@ -264,23 +264,24 @@ func (w *writer) remove(ctx context.Context, r *report) error {
 // answer to the last write, whichever is newer; asked for if that cannot be told.
 func (w *writer) base(ctx context.Context, r *report) (*v1.Pod, error) {
 	cached, err := w.pods.Pods(r.namespace).Get(r.name)
+	if err != nil || cached.UID != r.uid {
+		return cached, err // the informer once had it, so it is gone, and a peer is forbidden to ask for it
+	}
 	w.mu.Lock()
 	written := w.written[r.uid]
 	w.mu.Unlock()
-	if err == nil && cached.UID == r.uid {
-		if written == nil {
-			return cached, nil
-		}
-		have, err1 := strconv.ParseUint(cached.ResourceVersion, 10, 64)
-		sent, err2 := strconv.ParseUint(written.ResourceVersion, 10, 64)
-		if err1 == nil && err2 == nil {
-			if have >= sent {
-				return cached, nil
-			}
-			return written, nil
-		}
+	if written == nil {
+		return cached, nil
 	}
-	return w.client.CoreV1().Pods(r.namespace).Get(ctx, r.name, metav1.GetOptions{})
+	have, err1 := strconv.ParseUint(cached.ResourceVersion, 10, 64)
+	sent, err2 := strconv.ParseUint(written.ResourceVersion, 10, 64)
+	switch {
+	case err1 != nil || err2 != nil:
+		return w.client.CoreV1().Pods(r.namespace).Get(ctx, r.name, metav1.GetOptions{})
+	case have >= sent:
+		return cached, nil
+	}
+	return written, nil
 }
 
 // statusPatch is what changes old to new, with the UID as a precondition; nil: nothing.

@@ -11,7 +11,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	kruntime "k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/fake"
+	corelisters "k8s.io/client-go/listers/core/v1"
 	ktesting "k8s.io/client-go/testing"
+	"k8s.io/client-go/tools/cache"
 )
 
 // What pods say while they come up is held for longer the more of them do; that one is Ready is not held.
@@ -51,5 +53,21 @@ func TestFirstStatusKeepsThatOfOthers(t *testing.T) {
 	}
 	if len(client.Actions()) != 2 || len(answer.Status.Conditions) != 2 {
 		t.Errorf("after %d requests the conditions are %v", len(client.Actions()), answer.Status.Conditions)
+	}
+}
+
+// The API forbids a peer to read a pod that is gone, or its namesake on another peer.
+func TestStatusOfAPodThatIsGoneIsDropped(t *testing.T) {
+	pods := cache.NewIndexer(cache.MetaNamespaceKeyFunc, nil)
+	if err := pods.Add(&v1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "replaced", UID: "new"}}); err != nil {
+		t.Fatal(err)
+	}
+	client := fake.NewClientset()
+	w := &writer{client: client, pods: corelisters.NewPodLister(pods)}
+	for _, name := range []string{"gone", "replaced"} {
+		err := w.write(t.Context(), &report{namespace: "default", name: name, uid: "old", remove: true})
+		if err != nil || len(client.Actions()) != 0 {
+			t.Errorf("%s: %v, after the requests %v", name, err, client.Actions())
+		}
 	}
 }
