@@ -106,10 +106,11 @@ type list struct {
 	known     bool       // the engine told once what runs
 	apart     bool       // it cannot tell of all at once, for a sandbox hangs: each pod asks for its own
 	// While that is so:
-	lookAgain time.Time // when the pods that are known do
-	accounted bool      // each pod directory is a known pod's, so no sandbox without a pod has a volume
-	late      error     // how the last list of all took too long, where no pod is known that held it up; else nil
-	again     time.Time // when the next one is made, if late
+	lookAgain time.Time     // when the pods that are known do
+	accounted bool          // each pod directory is a known pod's, so no sandbox without a pod has a volume
+	late      error         // how the last list of all took too long, where no pod is known that held it up; else nil
+	again     time.Time     // when the next one is made, if late
+	pause     time.Duration // from the last one until then
 	orphans   map[string]bool
 }
 

@@ -186,9 +186,9 @@ func (a *Agent) unanswered(ctx context.Context, question string, err error) {
 	}
 }
 
-// listAll is not asked while a pod is known that holds it up, nor again soon after two lists were late: a
-// call that Podman was left with keeps a thread of it until then. One may only have been slow, as after a boot, and
-// volumes may have to stay on this peer until it has had a list.
+// listAll is not asked while a pod is known that holds it up, and ever more seldom while lists are late: a
+// call that Podman was left with keeps a thread of it until then. It may only have been busy, as after a boot or with
+// many deletions, and volumes may have to stay on this peer until it has had a list.
 func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
 	for _, err := range a.hangingPods() {
 		return nil, err
@@ -206,11 +206,9 @@ func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
 		a.forgetLate()
 		return list, err
 	}
-	if again = time.Now(); late != nil {
-		again = again.Add(askAgain)
-	}
 	a.mu.Lock()
-	a.list.late, a.list.again = err, again
+	a.list.pause = backoff.Next(a.list.pause, retryEngine, askAgain)
+	a.list.late, a.list.again = err, time.Now().Add(a.list.pause)
 	a.mu.Unlock()
 	return nil, err
 }
@@ -219,7 +217,7 @@ func (a *Agent) listAll(ctx context.Context) ([]runtime.Sandbox, error) {
 // known by now. It may be called with a worker's mu.
 func (a *Agent) forgetLate() {
 	a.mu.Lock()
-	a.list.late = nil
+	a.list.late, a.list.pause = nil, 0
 	a.mu.Unlock()
 }
 

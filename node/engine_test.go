@@ -165,6 +165,20 @@ func TestHangingSandboxCostsLittle(t *testing.T) {
 	}
 }
 
+func TestABusyEngineIsSoonListedAgain(t *testing.T) {
+	inWorld(t, func(w *world) {
+		e := w.behind()
+		e.set(func() { e.broken = context.DeadlineExceeded })
+		if w.sleep(3 * time.Minute); len(w.agent.Hanging()) != 1 {
+			t.Errorf("while it is busy, hanging: %v", w.agent.Hanging())
+		}
+		e.set(func() { e.broken = nil })
+		if w.sleep(time.Minute); len(w.agent.Hanging()) != 0 {
+			t.Errorf("a minute later, hanging: %v", w.agent.Hanging())
+		}
+	})
+}
+
 // Without a list of what runs, volumes stay on the peer only if a pod that is gone may still have one.
 func TestClaimUsersWhileTheFirstListHangs(t *testing.T) {
 	for name, gone := range map[string]bool{"a pod that is still wanted": false, "a pod that is gone": true} {
