@@ -127,6 +127,9 @@ func TestObjects(t *testing.T) {
 		}, "deployment/shop/web critical : has 0 of 1 pods ready: no such account"},
 		"for no known reason": {func(o *Objects) { o.Deployments[0].Spec.Replicas = new(int32(2)) },
 			"deployment/shop/web warning hidden: has 1 of 2 pods ready: the missing pods are not being created"},
+		"its old pod does not end": {func(o *Objects) {
+			o.Pods[0].DeletionTimestamp, o.Alive = new(ago(time.Minute)), func(peer string) bool { return peer != "a" }
+		}, "deployment/shop/web critical hidden: has 0 of 1 pods ready: pod web-1-x is stuck in Terminating on a"},
 		"in a rolling update": {func(o *Objects) { o.Deployments[0].Spec.Replicas, o.Deployments[0].Status.Replicas = new(int32(2)), 1 }, ""},
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{Type: "Progressing", Status: "False", Message: "taken back"}}

@@ -57,6 +57,16 @@ func (c comparison) terminating(of owner) bool {
 	})
 }
 
+// overdue names a pod of the owner that has outlasted its grace period on a peer, as a reason; "": there is none.
+func (c comparison) overdue(of owner) string {
+	for _, pod := range c.Pods {
+		if at := pod.DeletionTimestamp; at != nil && !at.After(c.Now) && pod.Spec.NodeName != "" && ownerOf(pod) == of {
+			return fmt.Sprintf("pod %s is stuck in Terminating on %s", pod.Name, pod.Spec.NodeName)
+		}
+	}
+	return ""
+}
+
 // stuck is the problem of the first of the pods that does not get on.
 func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 	for _, pod := range pods {

@@ -120,8 +120,8 @@ func (c comparison) compare(w workload) (p admin.Problem, is bool) {
 	case ready >= w.Wanted || w.updating() && ready > 0:
 		return p, false
 	case int(ready) == len(pods) && !c.terminating(w.owner()):
-		p = admin.Problem{What: reasoned(count, cmp.Or(c.warning(w.Object), "the missing pods are not being created")),
-			Early: admin.Hidden, Patience: settleTime}
+		why := cmp.Or(c.warning(w.Object), c.overdue(w.owner()), "the missing pods are not being created")
+		p = admin.Problem{What: reasoned(count, why), Early: admin.Hidden, Patience: settleTime}
 	case awaiting(pods...) != "":
 		p = admin.Problem{What: reasoned(count, awaiting(pods...)), Early: admin.Remark, Patience: longTime}
 	case initialising(pods) != "":
