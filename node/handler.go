@@ -75,7 +75,7 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 		return stream.Container{}, &stream.Error{Status: http.StatusNotFound, Message: fmt.Sprintf("container %q not found in pod %q", name, pod)}
 	}
 	actual := plan.Newest(w.view.sandbox, name)
-	if previous {
+	if previous && !w.isLastState(name, actual) {
 		if actual = plan.Previous(w.view.sandbox, name); actual == nil {
 			return stream.Container{}, &stream.Error{Status: http.StatusBadRequest,
 				Message: fmt.Sprintf("previous terminated container %q in pod %q not found", name, pod)}
@@ -102,6 +102,17 @@ func (s streams) Container(namespace, pod, name string, previous bool) (stream.C
 			return run, err
 		},
 	}, nil
+}
+
+// isLastState tells whether the status has an attempt as its lastState, which is what kubelet means by the previous
+// log. In a crash loop's backoff that is the newest one. Called with mu.
+func (w *worker) isLastState(name string, attempt *runtime.Container) bool {
+	if attempt == nil || w.reports.status == nil {
+		return false
+	}
+	s := oldStatus(&v1.Pod{Status: *w.reports.status}, name)
+	return s != nil && s.LastTerminationState.Terminated != nil &&
+		s.LastTerminationState.Terminated.ContainerID == "podman://"+attempt.ID
 }
 
 // waitingReason is what the status says. Called with mu.

@@ -52,6 +52,28 @@ func TestLogs(t *testing.T) {
 	})
 }
 
+func TestThePreviousLogIsThatOfTheLastState(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.script["web"] = func(ctx context.Context, _ memory.Process) int { backoff.Sleep(ctx, 5*time.Second); return 1 }
+		w.create(plainPod)
+		w.sleep(7 * time.Second)
+		waiting := map[bool]bool{}
+		for range 60 {
+			s := w.pod("a").Status.ContainerStatuses[0]
+			c, err := streams{w.agent}.Container("default", "a", "web", true)
+			if want := s.LastTerminationState.Terminated.ContainerID; err != nil || "podman://"+c.ID != want {
+				t.Errorf("in the state %s it is the log of %s, %v; want %s", &s.State, c.ID, err, want)
+				return
+			}
+			waiting[s.State.Waiting != nil] = true
+			w.sleep(time.Second)
+		}
+		if len(waiting) != 2 {
+			t.Error("it was not seen both running and in its backoff")
+		}
+	})
+}
+
 // A pod that was deleted by force ends while the next of its name runs already: that one is meant.
 func TestStreamsOfTheNewPod(t *testing.T) {
 	inWorld(t, func(w *world) {

@@ -54,7 +54,7 @@ func logsOf(pods []v1.Pod) []podLog {
 				continue // it has printed nothing
 			}
 			*into = append(*into, podLog{pod, c.Name, false})
-			if c.RestartCount > 0 {
+			if c.RestartCount > 0 && c.State.Waiting == nil { // in a backoff, the previous log is the same one
 				*into = append(*into, podLog{pod, c.Name, true})
 			}
 		}

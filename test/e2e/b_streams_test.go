@@ -149,8 +149,8 @@ func previous(t *testing.T) {
 		if !strings.HasPrefix(before, "attempt ") || strings.Count(before, "\n") != 1 {
 			t.Errorf("before %q", before)
 		}
-		if now := shared.Sh(t, "h3", "rookery -n hello logs crashing"); now == before { // as while the next attempt starts
-			return fmt.Errorf("before and now %q", now)
+		if now := shared.Sh(t, "h3", "rookery -n hello logs crashing"); now != before { // in its backoff both are the last crash
+			return fmt.Errorf("before %q, now %q", before, now)
 		}
 		return nil
 	})
