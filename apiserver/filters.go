@@ -84,7 +84,11 @@ func (s *Server) withPanicRecovery(h http.Handler) http.Handler {
 func (s *Server) withLifetime(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !s.enter() {
-			w.Header().Set("Retry-After", "1")
+			// A client in this process can reach no later server. Upstream's discovery calls have no context, and
+			// would each hold up the daemon's end by ten retries.
+			if r.Context().Value(identityKey{}) == nil {
+				w.Header().Set("Retry-After", "1")
+			}
 			s.fail(w, r, apierrors.NewServiceUnavailable("this peer is shutting down"))
 			return
 		}

@@ -1,0 +1,41 @@
+package apiserver_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"testing"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/rundigitalplatform/rookery/raftstore"
+)
+
+// A client on the network may reach the next daemon. One in this process would only hold up its end.
+func TestOnlyRemoteClientsRetryAtShutdown(t *testing.T) {
+	t.Parallel()
+	p := start(t, raftstore.NewMemory())
+	p.stop()
+
+	cfg := p.ClientConfig("controller", "system:masters")
+	sent := &countingTransport{RoundTripper: cfg.Transport}
+	cfg.Transport = sent
+	if _, err := client(t, cfg).Discovery().ServerGroups(); !apierrors.IsServiceUnavailable(err) || sent.requests != 1 {
+		t.Errorf("discovery in this process ends after %d requests with: %v", sent.requests, err)
+	}
+
+	remote := httptest.NewRecorder()
+	p.Handler().ServeHTTP(remote, httptest.NewRequest(http.MethodGet, "/api", nil))
+	if remote.Code != http.StatusServiceUnavailable || remote.Header().Get("Retry-After") == "" {
+		t.Errorf("a remote client gets %d with %v", remote.Code, remote.Header())
+	}
+}
+
+type countingTransport struct {
+	http.RoundTripper
+	requests int
+}
+
+func (c *countingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	c.requests++
+	return c.RoundTripper.RoundTrip(r)
+}
