@@ -16,7 +16,8 @@ func TailLogs(w io.Writer, dir string) {
 	if err != nil {
 		fmt.Fprintln(w, "--- logs of the lab:", err)
 	}
-	for _, path := range logs {
+	detached, _ := filepath.Glob(filepath.Join(dir, "*", "rookery", "rookery.log")) // it fails only as the first does
+	for _, path := range append(logs, detached...) {
 		data, err := os.ReadFile(path)
 		if err != nil {
 			fmt.Fprintln(w, "---", err)
