@@ -60,8 +60,12 @@ type Server struct {
 
 	refused refusals
 
-	life context.Context // ends when Run ends
+	life context.Context // ends when the shutdown begins
 	end  context.CancelFunc
+	// serving ends after the last request. Admission lives as long: a write would wait ten seconds for a quota
+	// evaluator that has stopped.
+	serving context.Context
+	drained context.CancelFunc
 
 	mu       sync.Mutex
 	running  bool
@@ -88,6 +92,7 @@ func New(cfg Config) (*Server, error) {
 		users:     accounts.New(cfg.Store, cfg.Passkey),
 	}
 	s.life, s.end = context.WithCancel(context.Background())
+	s.serving, s.drained = context.WithCancel(context.Background())
 	client, err := kubernetes.NewForConfig(s.ClientConfig("system:apiserver", user.SystemPrivilegedGroup))
 	if err != nil {
 		return nil, fmt.Errorf("build the api's own client: %w", err)
@@ -123,7 +128,7 @@ func (s *Server) build() error {
 		Objects: func() (dynamic.Interface, error) {
 			return dynamic.NewForConfig(s.ClientConfig("system:apiserver", "system:masters"))
 		},
-		Services: serviceResolver{s.client}, UnreachableSeconds: s.cfg.TolerationSeconds, KubernetesVersion: s.cfg.KubernetesVersion, Life: s.life,
+		Services: serviceResolver{s.client}, UnreachableSeconds: s.cfg.TolerationSeconds, KubernetesVersion: s.cfg.KubernetesVersion, Life: s.serving,
 		IngressProblems: s.cfg.IngressProblems, UpdateProblem: s.cfg.UpdateProblem, SettingsProblem: s.cfg.SettingsProblem,
 		OwnKinds: s.cfg.OwnKinds, Normalizers: s.cfg.Normalizers, AttributesProblem: s.cfg.AttributesProblem,
 		ValueProblem: s.cfg.ValueProblem, ClassProblem: s.cfg.ClassProblem, ImagePins: s.cfg.ImagePins,
@@ -268,6 +273,7 @@ func (s *Server) shutdown() {
 	s.closing, s.running, s.synced = true, false, false
 	s.mu.Unlock()
 	s.end()
+	defer s.drained()
 	s.factory.Shutdown()
 	done := make(chan struct{})
 	go func() { s.requests.Wait(); close(done) }()
