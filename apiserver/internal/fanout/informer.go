@@ -1,6 +1,7 @@
 package fanout
 
 import (
+	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -21,9 +22,13 @@ type informer struct {
 }
 
 func (i *informer) AddEventHandler(h cache.ResourceEventHandler) (registration, error) {
+	// Not under mu: an informer that stops holds its own locks until tell has returned.
+	if i.IsStopped() {
+		return nil, errors.New("the informer has stopped")
+	}
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if i.upstream == nil || i.IsStopped() { // which refuses
+	if i.upstream == nil {
 		upstream, err := i.SharedIndexInformer.AddEventHandler(i)
 		if err != nil {
 			return nil, err
