@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-logr/logr"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -18,7 +19,6 @@ import (
 	"k8s.io/kubernetes/pkg/scheduler"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config"
 	"k8s.io/kubernetes/pkg/scheduler/apis/config/latest"
-	"k8s.io/kubernetes/pkg/scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/framework/plugins/names"
 	frameworkruntime "k8s.io/kubernetes/pkg/scheduler/framework/runtime"
 	"k8s.io/kubernetes/pkg/scheduler/profile"
@@ -119,7 +119,6 @@ func scheduleWith(
 		return fmt.Errorf("build scheduler: %w", err)
 	}
 	hastenBinding(sched, view)
-	stopped := loopEnd(sched)
 	defer cancel()
 	view.Start(ctx.Done())
 	if err := sync(ctx, view, sched); err != nil {
@@ -129,12 +128,7 @@ func scheduleWith(
 		return err
 	}
 	log.Debug("scheduler runs")
-	sched.Run(ctx)
-	select {
-	case <-stopped:
-	case <-time.After(stopTimeout):
-		log.Warn("scheduling loop has not ended in time")
-	}
+	loop(ctx, sched, log)
 	return nil
 }
 
@@ -157,25 +151,28 @@ func sync(ctx context.Context, f informers.SharedInformerFactory, sched *schedul
 	return fmt.Errorf("wait for scheduler handlers: %w", context.Cause(ctx))
 }
 
-// loopEnd returns a channel that is closed when the scheduling loop has taken
-// notice of the end of its queue. The scheduler's own Run does not wait for it.
-func loopEnd(sched *scheduler.Scheduler) <-chan struct{} {
-	stopped := make(chan struct{})
-	next, closed := sched.NextEntity, false
-	sched.NextEntity = func(logger klog.Logger) (framework.QueuedEntityInfo, error) {
-		entity, err := next(logger)
-		select {
-		case <-sched.StopEverything:
-			// Only the one loop calls this, so closed needs no lock.
-			if (err != nil || entity == nil) && !closed {
-				closed = true
-				close(stopped)
-			}
-		default:
-		}
-		return entity, err
+// loop schedules until ctx ends. It does what the scheduler's own Run does, and also waits for the last cycle.
+func loop(ctx context.Context, sched *scheduler.Scheduler, log *slog.Logger) {
+	sched.SchedulingQueue.Run(klog.FromContext(ctx))
+	if calls := sched.APIDispatcher; calls != nil {
+		calls.Run(klog.FromContext(ctx))
+		defer calls.Close()
 	}
-	return stopped
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		wait.UntilWithContext(ctx, sched.ScheduleOne, 0)
+	}()
+	<-ctx.Done()
+	sched.SchedulingQueue.Close() // wakes a cycle that waits for a pod
+	select {
+	case <-stopped:
+	case <-time.After(stopTimeout):
+		log.Warn("scheduling loop has not ended in time")
+	}
+	if err := sched.Profiles.Close(); err != nil {
+		log.Warn("close the scheduler's plugins", "err", err)
+	}
 }
 
 // settings is the default profile with what differs here.
