@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"testing"
+	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -27,6 +28,7 @@ func TestAWriteInFlightCompletesAtShutdown(t *testing.T) {
 		go func() { p.stop(); close(stopped) }()
 		for range watch.ResultChan() { // ends when the shutdown begins
 		}
+		time.Sleep(100 * time.Millisecond) // a slow client: all that ends with the watches has ended
 		_, _ = io.WriteString(send, `{"name": "late"}}`)
 	}()
 	err = p.admin.CoreV1().RESTClient().Post().Namespace("default").Resource("serviceaccounts").
