@@ -261,6 +261,12 @@ func TestTermsLeakNothing(t *testing.T) {
 		name := fmt.Sprintf("web%d", i)
 		c.deploy("default", name, 3)
 		c.eventually("pods bound", func() bool { return c.even("default", name, 3, "a", "b", "c") })
+		// The garbage collector is the last to ask for shared informers. A shorter term would leave that to a later one.
+		must(t, c.admin.AppsV1().Deployments("default").Delete(t.Context(), name, metav1.DeleteOptions{}))
+		c.eventually("pods collected", func() bool {
+			pods, err := c.admin.CoreV1().Pods("default").List(t.Context(), metav1.ListOptions{})
+			return err == nil && len(pods.Items) == 0
+		})
 		stop()
 		// What upstream leaves to end by itself may take a moment.
 		n := goruntime.NumGoroutine()
