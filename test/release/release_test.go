@@ -75,7 +75,8 @@ func TestUpdateFromFirstRelease(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := c.Form(t.Context(), nil, func(s string) { t.Log("lab:", s) }, true); err != nil {
+		flags := []string{"--evict-after", "1m"} // as for the last release
+		if err := c.Form(t.Context(), flags, func(s string) { t.Log("lab:", s) }, true); err != nil {
 			t.Fatal(err)
 		}
 		settle(t, c)
