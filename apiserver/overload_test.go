@@ -39,8 +39,11 @@ func TestOverload(t *testing.T) {
 		t.Error(err)
 	}
 
-	events := 0
-	for ; events < 2000 && person("events", object) == nil; events++ {
+	events, began := 0, time.Now()
+	for person("events", object) == nil {
+		if events++; float64(events) > 1000+5*time.Since(began).Seconds() {
+			t.Fatalf("%d events were taken in %s", events, time.Since(began))
+		}
 	}
 	if r := p.Refusals(); events < 1000 || r.Events != 1 || r.Requests != 1 || r.User != "admin" {
 		t.Errorf("%d events were taken; refused are %+v", events, r)
