@@ -1,6 +1,7 @@
 // Package lobby bounds what strangers can cost a peer: it holds connections until they have shown who they are. When there are
-// too many, or they have sent too much, the address that takes most loses one, and gets no new ones for a second.
-// So a flood ends its own connections, and not those of others. The peer port, gossip's port and the kubelet's have a lobby each.
+// too many, or they have sent too much, the address that takes most loses one, and gets no new ones for a second. The same goes for
+// one that sends too fast. So a flood ends its own connections, and not those of others.
+// The peer port, gossip's port and the kubelet's have a lobby each.
 package lobby
 
 import (
@@ -20,6 +21,9 @@ import (
 // seat is what a connection counts as before it has sent anything, in bytes: a goroutine or two, and their buffers.
 const seat = 16 << 10
 
+// greeting is enough for a handshake and an ordinary request. These first bytes of a connection may come at any pace.
+const greeting = 16 << 10
+
 // barTime bounds the work of a flood, which would else take the processors from gossip: it fills the lobby once in this time.
 const barTime = time.Second
 
@@ -31,10 +35,13 @@ type Lobby struct {
 	guests []*guest // the oldest first
 	taken  int
 	barred map[netip.Addr]time.Time // since when
+	pace   pace
 }
 
 // New returns a lobby whose connections may have sent so many bytes together.
-func New(room int) *Lobby { return &Lobby{room: room, barred: map[netip.Addr]time.Time{}} }
+func New(room int) *Lobby {
+	return &Lobby{room: room, barred: map[netip.Addr]time.Time{}, pace: pace{}}
+}
 
 type guest struct {
 	net.Conn
@@ -42,6 +49,7 @@ type guest struct {
 	from   netip.Addr
 	left   atomic.Bool
 	taken  int    // guarded by lobby.mu
+	paced  int    // the part of taken that counts for the pace; guarded likewise
 	peeked []byte // for the next Read
 }
 
@@ -94,7 +102,7 @@ func Admit(conn net.Conn, known func() bool) {
 		conn = secure.NetConn()
 	}
 	if g, ok := conn.(*guest); ok && !g.left.Load() && known() {
-		g.leave()
+		g.admit()
 	}
 }
 
@@ -141,6 +149,14 @@ func (g *guest) leave() {
 	g.lobby.remove(g)
 }
 
+func (g *guest) admit() {
+	g.lobby.mu.Lock()
+	defer g.lobby.mu.Unlock()
+	g.lobby.pace.refund(g.from, g.paced)
+	g.paced = 0
+	g.lobby.remove(g)
+}
+
 func (g *guest) take(bytes int) {
 	l := g.lobby
 	var out []*guest
@@ -148,13 +164,15 @@ func (g *guest) take(bytes int) {
 	if !g.left.Load() {
 		g.taken += bytes
 		l.taken += bytes
+		if g.taken > seat+greeting {
+			g.paced += bytes
+			if !l.pace.add(g.from, bytes, l.room) {
+				out = append(out, l.expel(g))
+			}
+		}
 	}
 	for l.taken > l.room {
-		worst := l.greediest()
-		l.remove(worst)
-		maps.DeleteFunc(l.barred, func(_ netip.Addr, since time.Time) bool { return time.Since(since) > barTime })
-		l.barred[worst.from] = time.Now()
-		out = append(out, worst)
+		out = append(out, l.expel(l.greediest()))
 	}
 	l.mu.Unlock()
 	for _, g := range out {
@@ -162,13 +180,21 @@ func (g *guest) take(bytes int) {
 	}
 }
 
-// greediest is the oldest connection of the address that takes most. The caller holds mu, as for remove.
+// greediest is the oldest connection of the address that takes most. The caller holds mu, as for expel and remove.
 func (l *Lobby) greediest() *guest {
 	by := map[netip.Addr]int{}
 	for _, g := range l.guests {
 		by[g.from] += g.taken
 	}
 	return slices.MaxFunc(l.guests, func(a, b *guest) int { return by[a.from] - by[b.from] })
+}
+
+// expel bars the address of g, and returns g to be closed.
+func (l *Lobby) expel(g *guest) *guest {
+	l.remove(g)
+	maps.DeleteFunc(l.barred, func(_ netip.Addr, since time.Time) bool { return time.Since(since) > barTime })
+	l.barred[g.from] = time.Now()
+	return g
 }
 
 func (l *Lobby) remove(g *guest) {
