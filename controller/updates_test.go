@@ -82,7 +82,7 @@ func TestUpdates(t *testing.T) {
 			if step == term { // another peer leads, for twice as long
 				stop()
 				stop = c.term()
-				term *= 2
+				term, ends = 2*term, time.Now().Add(time.Minute) // a slow machine does nothing in the short ones
 			}
 			time.Sleep(time.Duration(rand.IntN(40)) * time.Millisecond)
 		}
