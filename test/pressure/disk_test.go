@@ -13,6 +13,9 @@ import (
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
+// noEviction lets pods stay on a full disk. Their eviction is what TestDiskPressure is about.
+const noEviction = "--eviction-hard=nodefs.available=0%,nodefs.inodesFree=0%,imagefs.available=0%"
+
 // onSmallDisk moves a directory of the host onto a file system of that size, while the
 // daemon does not run, and back at the end of the test.
 func onSmallDisk(t *testing.T, dir, size string) {
@@ -50,8 +53,7 @@ func fill(t *testing.T, dir string) {
 func TestFullDiskUnderTheState(t *testing.T) {
 	dir := shared.HostDir(labtest.PeerHost) + "/rookery"
 	onSmallDisk(t, dir, "256m")
-	// Sooner or later pods are evicted from a full disk: that is what TestDiskPressure is about.
-	withFlags(t, "--eviction-hard=nodefs.available=0%,nodefs.inodesFree=0%,imagefs.available=0%")
+	withFlags(t, noEviction)
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "full"))
 	shared.WaitReady(t, patience, "full")
 	ids := shared.Identities(t, "full")
@@ -98,6 +100,7 @@ func TestFullDiskUnderTheState(t *testing.T) {
 func TestFullDiskUnderThePods(t *testing.T) {
 	dir := shared.HostDir(labtest.PeerHost) + "/rookery/pods"
 	onSmallDisk(t, dir, "1m")
+	withFlags(t, noEviction)
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "roomy"))
 	shared.WaitReady(t, patience, "roomy")
 	ids := shared.Identities(t, "roomy")
