@@ -273,10 +273,17 @@ func TestAutomaticUndoWithData(t *testing.T) {
 func TestComposeUndoWithData(t *testing.T) {
 	labtest.Soak(t)
 	t.Parallel()
-	a, dir := inNamespace(t, "undo-project", "Deployment"), t.TempDir()
+	// All pods name the project's first claim: the neighbour's own, or the one that goes back.
+	for _, own := range []string{"cache", "spool"} {
+		t.Run(own, func(t *testing.T) { undoBesideNeighbour(t, own) })
+	}
+}
+
+func undoBesideNeighbour(t *testing.T, own string) {
+	a, dir := inNamespace(t, "undo-"+own, "Deployment"), t.TempDir()
 	up := func(migration, script string) {
 		writeFiles(t, dir, map[string]string{"compose.yaml": fmt.Sprintf(`
-name: undo-project
+name: %s
 services:
   migrate: {image: "localhost/busybox:1", command: [sh, -c, %q], volumes: ["data:/data"]}
   app:
@@ -288,19 +295,27 @@ services:
     deploy: {update_config: {failure_action: rollback}}
   neighbour: # fails over with the others, and goes on serving
     image: localhost/busybox:1
-    command: [sh, -c, 'trap "echo last >>/own/log; exit" TERM; sleep infinity & wait']
+    command: [sh, -c, 'trap "echo last >>/own/log; exit" TERM; echo first >>/own/log; sleep infinity & wait']
     restart: always
-    volumes: ["cache:/own"]
-volumes: {data: {}, cache: {}}
-`, migration, script)})
+    volumes: ["%[4]s:/own"]
+volumes: {data: {}, %[4]s: {}}
+`, a.namespace, migration, script, own)})
 		cluster.Must(t, "h1", "rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d")
 	}
 	up("true", firstVersion)
 	a.has("precious")
+	a.shows(a.line("exec deployment/neighbour -- cat /own/log"), "first")
 	up("echo ruined >/data/state", "sleep 1; exit 1")
-	a.shows(a.line("get checkpoints"), "Released", "compose undo-project")
+	a.shows(a.line("get checkpoints"), "Released", "compose "+a.namespace)
 	a.has("precious")
-	a.shows(a.line("exec deployment/neighbour -- cat /own/log"), "last")
+	// The neighbour restarts, unless the volumes' group has divided while no pod named both. It loses no line either way.
+	labtest.Eventually(t, labtest.Patience, func() error {
+		log, err := cluster.Run(t.Context(), "h1", "sh", "-c", a.line("exec deployment/neighbour -- cat /own/log"))
+		if log = strings.TrimSpace(log); err == nil && log != "first\nlast\nfirst" && (log != "first" || own != "cache") {
+			return fmt.Errorf("the neighbour's log is %q", log)
+		}
+		return err
+	})
 }
 
 // A migration reaches its database over the network, ruins it and fails. The application that waits for it never starts.
