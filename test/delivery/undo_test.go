@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -305,14 +307,20 @@ volumes: {data: {}, %[4]s: {}}
 	up("true", firstVersion)
 	a.has("precious")
 	a.shows(a.line("exec deployment/neighbour -- cat /own/log"), "first")
+	pods := func() string { return a.run("get", "pods", "-o", "name") }
+	neighbour := regexp.MustCompile(`pod/neighbour-\S+`).FindString(pods())
 	up("echo ruined >/data/state", "sleep 1; exit 1")
 	a.shows(a.line("get checkpoints"), "Released", "compose "+a.namespace)
 	a.has("precious")
 	// The neighbour restarts, unless the volumes' group has divided while no pod named both. It loses no line either way.
 	labtest.Eventually(t, labtest.Patience, func() error {
 		log, err := cluster.Run(t.Context(), "h1", "sh", "-c", a.line("exec deployment/neighbour -- cat /own/log"))
-		if log = strings.TrimSpace(log); err == nil && log != "first\nlast\nfirst" && (log != "first" || own != "cache") {
-			return fmt.Errorf("the neighbour's log is %q", log)
+		want := "first\nlast\nfirst"
+		if own == "cache" && slices.Contains(strings.Fields(pods()), neighbour) {
+			want = "first"
+		}
+		if err == nil && strings.TrimSpace(log) != want {
+			return fmt.Errorf("the neighbour's log is %q, not %q", log, want)
 		}
 		return err
 	})
