@@ -61,20 +61,20 @@ var rooms = map[string][]string{
 // annexes lists the packages that may import more rooms than their own room may. They run their room on a peer, or are
 // clients of a running cluster, so only peer and cmd import them.
 var annexes = map[string][]string{
-	"alert/feed":         {"follow"},                                                            // its settings are objects of the API
-	"backup/backuptest":  {"cluster", "volume"},                                                 // an identity and volumes to save
-	"backup/rebuild":     {"cluster", "keyring", "raftstore", "volume"},                         // writes all that a first peer has
-	"backup/restore":     {"blobstore", "cluster", "keyring", "raftstore", "sharing", "volume"}, // checks each part of a backup
-	"backup/save":        {"blobstore", "keyring", "volume"},                                    // stores the files of volumes, and checks the keys
-	"backup/schedule":    {"blobstore", "raftstore"},                                            // where backups go; the record of how that went
-	"backup/take":        {"cluster", "keyring", "volume"},                                      // identity, keys and volumes are in a backup
-	"delivery/supervise": {"raftstore"},                                                         // reads Sources without an informer
-	"fence/lease":        {"cluster", "raftstore", "runtime", "volume"},                         // who leads; which pods need a lease
-	"keyring/exchange":   {"cluster"},                                                           // which peers may have the keys
-	"network/routes":     {"cluster", "raftstore"},                                              // routes follow the peer records and gossip
-	"rollout/traffic":    {"balance", "follow"},                                                 // shares of connections, from ReplicaSets
-	"volume/freeze":      {"runtime"},                                                           // pods are frozen for a snapshot
-	"volume/transfer":    {"blobstore"},                                                         // archives are stored elsewhere
+	"alert/feed":         {"follow"},                                                                       // its settings are objects of the API
+	"backup/backuptest":  {"cluster", "volume"},                                                            // an identity and volumes to save
+	"backup/rebuild":     {"cluster", "keyring", "raftstore", "volume"},                                    // writes all that a first peer has
+	"backup/restore":     {"blobstore", "cluster", "keyring", "raftstore", "rollout", "sharing", "volume"}, // checks each part of a backup
+	"backup/save":        {"blobstore", "keyring", "volume"},                                               // stores the files of volumes, and checks the keys
+	"backup/schedule":    {"blobstore", "raftstore"},                                                       // where backups go; the record of how that went
+	"backup/take":        {"cluster", "keyring", "volume"},                                                 // identity, keys and volumes are in a backup
+	"delivery/supervise": {"raftstore"},                                                                    // reads Sources without an informer
+	"fence/lease":        {"cluster", "raftstore", "runtime", "volume"},                                    // who leads; which pods need a lease
+	"keyring/exchange":   {"cluster"},                                                                      // which peers may have the keys
+	"network/routes":     {"cluster", "raftstore"},                                                         // routes follow the peer records and gossip
+	"rollout/traffic":    {"balance", "follow"},                                                            // shares of connections, from ReplicaSets
+	"volume/freeze":      {"runtime"},                                                                      // pods are frozen for a snapshot
+	"volume/transfer":    {"blobstore"},                                                                    // archives are stored elsewhere
 }
 
 // shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.

@@ -10,6 +10,21 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
+// savedObjects is a backup of YAML objects, without their outer braces and with semicolons between them.
+func savedObjects(t *testing.T, objects string) *Contents {
+	from := saved(t, false)
+	from.objects = nil
+	for text := range strings.SplitSeq(objects, ";") {
+		value, err := yaml.YAMLToJSON([]byte("{" + text + "}"))
+		must(t, err)
+		obj, err := decode(value)
+		must(t, err)
+		obj.SetNamespace("shop")
+		from.objects = append(from.objects, obj)
+	}
+	return from
+}
+
 func TestWhatHadEndedDoesNotRunAgain(t *testing.T) {
 	const objects = `apiVersion: apps/v1, kind: Deployment, metadata: {name: seed, uid: d};
 apiVersion: apps/v1, kind: ReplicaSet, metadata: {name: seed-1, uid: s, ownerReferences: [{uid: d, controller: true}]};
@@ -19,16 +34,7 @@ apiVersion: v1, kind: Pod, metadata: {name: seed-1-ended, ownerReferences: [{uid
   status: {containerStatuses: [{name: c, state: {terminated: {}}}], conditions: [{type: %s, reason: %s}]};
 apiVersion: batch/v1, kind: Job, metadata: {name: migrate, labels: {compose.rookery.io/project: shop}},
   status: {completionTime: "2026-01-01T00:00:00Z", conditions: [{type: Complete, status: "True"}]}`
-	from := saved(t, false)
-	from.objects = nil
-	for text := range strings.SplitSeq(fmt.Sprintf(objects, podoptions.StateCondition("c"), podoptions.Exited), ";") {
-		value, err := yaml.YAMLToJSON([]byte("{" + text + "}"))
-		must(t, err)
-		obj, err := decode(value)
-		must(t, err)
-		obj.SetNamespace("shop")
-		from.objects = append(from.objects, obj)
-	}
+	from := savedObjects(t, fmt.Sprintf(objects, podoptions.StateCondition("c"), podoptions.Exited))
 	s := newSite(t)
 	plan, err := s.restore(from, Request{})
 	must(t, err)

@@ -113,7 +113,7 @@ func (c Cluster) Plan(ctx context.Context, from *Contents, r Request) (*Plan, er
 		if err == nil && step.Action == Create && kindOf(old) == "Deployment.apps" {
 			var first []Step
 			first, err = p.endedPods(ctx, old)
-			p.plan.Steps = append(p.plan.Steps, first...)
+			p.plan.Steps, err = append(p.plan.Steps, first...), errors.Join(err, p.stableTemplate(&step))
 		}
 		p.plan.Steps, errs = append(p.plan.Steps, step), append(errs, err)
 		if err != nil && !errors.As(err, new(*obstacle)) {

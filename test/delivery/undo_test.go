@@ -326,6 +326,47 @@ volumes: {data: {}, %[4]s: {}}
 	})
 }
 
+// The Deployment in the backup has the failed template. The next update removes what only the stable one had.
+func TestRestoreAfterUndo(t *testing.T) {
+	labtest.Soak(t)
+	t.Parallel()
+	a, dir := inNamespace(t, "undo-restored", "Deployment"), t.TempDir()
+	up := func(script, capability string) {
+		writeFiles(t, dir, map[string]string{"compose.yaml": fmt.Sprintf(`
+name: undo-restored
+services:
+  app:
+    image: localhost/busybox:1
+    command: [sh, -c, %q]
+    cap_add: [%s]
+    restart: always
+    volumes: ["data:/data"]
+    deploy: {update_config: {failure_action: rollback}}
+volumes: {data: {}}
+`, script, capability)})
+		cluster.Must(t, "h1", "rookery", "compose", "-f", filepath.Join(dir, "compose.yaml"), "up", "-d")
+	}
+	up(firstVersion, "SYS_NICE")
+	a.has("precious")
+	a.run("exec", "deployment/app", "--", "sh", "-c", "echo sold >/data/state")
+	up(ruinousVersion, "")
+	a.shows(a.line("get checkpoints"), "Released")
+	a.has("sold")
+	backups := t.TempDir()
+	cluster.Must(t, "h1", "rookery", "backup", "save", backups, "--volumes="+a.namespace+"/data")
+	a.run("delete", "namespace", a.namespace)
+	contains(t, cluster.Must(t, "h1", "sh", "-c", "rookery backup restore "+backups+"/rookery-* --yes --namespace "+a.namespace),
+		"its update had been undone")
+	a.has("sold")
+	contains(t, a.run("get", "deployment", "app", "-o", "jsonpath={.spec}"), "SYS_NICE")
+
+	up(migratedVersion, "")
+	a.has("migrated")
+	if spec := a.run("get", "deployment", "app", "-o", "jsonpath={.spec}"); strings.Contains(spec, "SYS_NICE") {
+		t.Errorf("the capability has stayed: %s", spec)
+	}
+}
+
 // A migration reaches its database over the network, ruins it and fails. The application that waits for it never starts.
 func TestLinkedDatabaseGoesBack(t *testing.T) {
 	t.Parallel()
