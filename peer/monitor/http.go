@@ -30,6 +30,8 @@ type question struct {
 	Settled  verdict  `json:"settled"`           // the stamp of the asker's last verdict with a quorum
 	// Copies are by primary. Every peer keeps them, because the judge may be what fails.
 	Copies map[string]status.CopyTimes `json:"copies,omitempty"`
+	// Running is how long the asker has run. Nobody asks the judge, so only this shows that it is back after a farewell.
+	Running time.Duration `json:"running,omitempty"`
 }
 
 type answer struct {
@@ -75,6 +77,9 @@ func handle[In any](m *Monitor, mux *http.ServeMux, request string, f func(conte
 
 func (m *Monitor) report(ctx context.Context, q question) any {
 	m.noteCopies(m.cfg.Site(), q.Copies)
+	if q.Verdict != nil {
+		m.noteRunning(q.Verdict.Judge, q.Running)
+	}
 	a := answer{Copies: m.ownCopies()}
 	if _, settled := m.verdicts(); settled.after(q.Settled) {
 		a.Settled = &settled

@@ -35,7 +35,7 @@ func (m *Monitor) judge(ctx context.Context, thorough bool) verdict {
 	if thorough {
 		m.began = time.Now()
 	}
-	site, q := m.cfg.Site(), question{Thorough: thorough, Settled: settled.stamp()}
+	site, q := m.cfg.Site(), question{Thorough: thorough, Settled: settled.stamp(), Running: time.Since(m.started)}
 	if current.Judge == m.cfg.Self && current.Quorum == (site.Leader != "") {
 		q.Verdict = &current
 	}
@@ -127,24 +127,31 @@ func (m *Monitor) ask(ctx context.Context, site Site, q question) map[string]rep
 	})
 }
 
-// heard sums up replies. A peer that has started since it said that it stops is back.
+// heard sums up replies.
 func (m *Monitor) heard(site Site, replies map[string]reply) Heard {
 	h := Heard{Lacks: map[string]map[string]string{}, Announced: map[string]bool{}, Digests: map[string]Digest{}}
 	copies := map[string]status.CopyTimes{}
 	for peer, r := range replies {
 		h.Lacks[peer], h.Digests[peer], copies[peer] = r.Lacks, r.Digest, r.Copies
+		m.noteRunning(peer, r.Running)
 	}
 	h.Copies = m.noteCopies(site, copies)
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	maps.DeleteFunc(m.announced, func(peer string, at time.Time) bool {
-		r := replies[peer]
-		return r.Running > 0 && r.Running < time.Since(at) || time.Since(at) > longestWait
-	})
+	maps.DeleteFunc(m.announced, func(_ string, at time.Time) bool { return time.Since(at) > longestWait })
 	for peer := range m.announced {
 		h.Announced[peer] = true
 	}
 	return h
+}
+
+// noteRunning forgets the farewell of a peer that has started since. 0: it has not said how long it runs.
+func (m *Monitor) noteRunning(peer string, running time.Duration) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if running > 0 && running < time.Since(m.announced[peer]) {
+		delete(m.announced, peer)
+	}
 }
 
 // Farewell tells the others that this peer stops on purpose, so that they give it the time of a reboot.

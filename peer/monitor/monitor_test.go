@@ -415,3 +415,20 @@ func TestHistoryKeepsTheFullestStory(t *testing.T) {
 		t.Errorf("%+v, %v", all, err)
 	}
 }
+
+// The next judge has heard the farewell, and has not asked that peer since.
+func TestACrashSoonAfterARestartIsRaised(t *testing.T) {
+	inWorld(t, func(w *world) {
+		elect := func(name string) { w.change(func() { w.leader, w.term = name, w.term+1 }) }
+		elect("b")
+		w.machines["a"].Farewell(w.t.Context())
+		w.crash("a")
+		w.pass(time.Second)
+		w.start("a")
+		elect("a")
+		w.pass(3 * time.Minute)
+		w.crash("a")
+		w.pass(35 * time.Second)
+		w.raised("peer/a/away")
+	})
+}
