@@ -138,8 +138,8 @@ func (p *Project) tellFolder(claim *v1.PersistentVolumeClaim, want folder.State,
 			"take what you need, and delete that", now.Path, kept)
 	}
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {
-		p.note("volumes", "the volume now has the changes of %s. Its previous data is kept as snapshot/%s for a day",
-			now.Path, now.Snapshot)
+		p.note("volumes", "the volume now has the changes of %s, with its deletions. Its previous data is kept as snapshot/%s for a day: "+
+			"if you miss files, `rookery volumes restore %s/%s --from snapshot/%[2]s`", now.Path, now.Snapshot, p.Namespace, claim.Name)
 	}
 	switch attach := want == folder.Attached; {
 	case now.Peer == "":

@@ -95,8 +95,12 @@ func (m *mounting) keepImmutable(key string, claim, old *v1.PersistentVolumeClai
 		if wishes.Class != "" {
 			severity = compose.Warning
 		}
-		m.find(severity, key, "the claim %s keeps its class %q, which cannot be changed. To get %s: `rookery volumes export` "+
-			"it, delete it, and import the archive into a new claim", []any{old.Name, *class, *claim.Spec.StorageClassName})
+		cure := "`rookery volumes export` it, delete it, and import the archive into a new claim"
+		if old.Status.Phase == v1.ClaimPending && old.Spec.VolumeName == "" {
+			cure = "it has no volume yet, so run `rookery -n " + old.Namespace + " delete pvc " + old.Name + "`, and `up` again"
+		}
+		m.find(severity, key, "the claim %s keeps its class %q, which cannot be changed. To get %s: %s",
+			[]any{old.Name, *class, *claim.Spec.StorageClassName, cure})
 	}
 	claim.Spec.StorageClassName, claim.Spec.AccessModes = old.Spec.StorageClassName, old.Spec.AccessModes
 	if old.Status.Phase == v1.ClaimBound && old.Annotations[volume.PoolAnnotation] != wishes.Pool {
