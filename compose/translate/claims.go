@@ -2,6 +2,7 @@ package translate
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -97,7 +98,7 @@ func (m *mounting) keepImmutable(key string, claim, old *v1.PersistentVolumeClai
 		}
 		cure := "`rookery volumes export` it, delete it, and import the archive into a new claim"
 		if old.Status.Phase == v1.ClaimPending && old.Spec.VolumeName == "" {
-			cure = "it has no volume yet, so run `rookery -n " + old.Namespace + " delete pvc " + old.Name + "`, and `up` again"
+			cure = fmt.Sprintf("it has no volume yet, so run `rookery -n %s delete pvc %s`, and `up` again", old.Namespace, old.Name)
 		}
 		m.find(severity, key, "the claim %s keeps its class %q, which cannot be changed. To get %s: %s",
 			[]any{old.Name, *class, *claim.Spec.StorageClassName, cure})
