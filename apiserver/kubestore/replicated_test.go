@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -76,14 +77,16 @@ func TestConformanceReplicated(t *testing.T) {
 	}
 }
 
-// Many update one object at once. The log gets what was written, and not each attempt.
+// Many update one object at once. The log gets what was written, and not each attempt, and the attempts do not grow with the square.
 func TestContendedUpdates(t *testing.T) {
-	const writers = 30
+	const writers = 100
 	h := newHarness(t, openReplicated, false)
 	var all sync.WaitGroup
+	var attempts atomic.Int64
 	for range writers {
 		all.Go(func() {
 			err := h.GuaranteedUpdate(h.ctx, "/pods/a/b", &example.Pod{}, true, nil, storage.SimpleUpdate(func(obj runtime.Object) (runtime.Object, error) {
+				attempts.Add(1)
 				obj.(*example.Pod).Generation++
 				return obj, nil
 			}), nil)
@@ -96,5 +99,8 @@ func TestContendedUpdates(t *testing.T) {
 	var pod example.Pod
 	if err := h.Get(h.ctx, "/pods/a/b", storage.GetOptions{}, &pod); err != nil || pod.Generation != writers || h.store.txns.Load() > 3*writers {
 		t.Errorf("%d updates in %d transactions: %v", pod.Generation, h.store.txns.Load(), err)
+	}
+	if attempts.Load() > 10*writers {
+		t.Errorf("%d updates took %d attempts", writers, attempts.Load())
 	}
 }

@@ -89,6 +89,7 @@ type Storage struct {
 
 	superseded supersededObjects
 	committing sync.Map // by key: a chan struct{} that is closed when its transaction has ended
+	retries    retryQueue
 
 	open  context.Context // ends with Close
 	close context.CancelFunc

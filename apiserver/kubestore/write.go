@@ -49,6 +49,7 @@ func (s *Storage) GuaranteedUpdate(ctx context.Context, key string, destination 
 	if err != nil {
 		return err
 	}
+	defer c.end()
 	c.ignoreNotFound = ignoreNotFound
 	for {
 		cur, err := c.load()
@@ -106,6 +107,7 @@ func (s *Storage) Delete(ctx context.Context, key string, out runtime.Object, pr
 	if err != nil {
 		return err
 	}
+	defer c.end()
 	c.wantCorrupt = opts.ExpectTransformOrDecodeError && unsafeDeletion()
 	for {
 		cur, err := c.load()
@@ -144,6 +146,7 @@ type change struct {
 
 	kv      *raftstore.KV // what the attempt starts from, nil if absent
 	current bool          // kv was the newest when it was read, not only the newest here
+	leave   func()        // ends its turn in the retry queue; nil before its first conflict
 
 	ignoreNotFound bool
 	wantCorrupt    bool // go on only if the object cannot be read
@@ -167,6 +170,13 @@ func (s *Storage) begin(ctx context.Context, key string, out runtime.Object) (*c
 	}
 	kv, _ := s.store.Get(key)
 	return &change{s: s, ctx: ctx, key: key, out: out, kv: kv}, nil
+}
+
+// end must be called after the last attempt.
+func (c *change) end() {
+	if c.leave != nil {
+		c.leave()
+	}
 }
 
 // empty is an object like out. An unstructured one says in which version it is to be read.
@@ -227,8 +237,30 @@ func (c *change) refuse(err error) (again bool, _ error) {
 }
 
 // commit writes op if the key still is as the attempt started from. If not, it
-// returns done == false and the next attempt starts from what was found instead.
+// returns done == false when the next attempt is due, which starts from what was found instead.
 func (c *change) commit(op raftstore.Op) (rev int64, done bool, err error) {
+	if rev, done, err = c.compareAndSwap(op); done || err != nil {
+		return rev, done, err
+	}
+	if c.leave == nil && c.kv != nil { // of a deleted object, this peer may still have an older state
+		c.leave = c.s.retries.wait(c.ctx, c.key)
+		c.advance()
+	}
+	return 0, false, readError(c.ctx.Err()) // nothing was written
+}
+
+// advance moves kv on if this peer has a newer one, and tells whether it has.
+func (c *change) advance() bool {
+	kv, _ := c.s.store.Get(c.key)
+	newer := kv != nil && (c.kv == nil || kv.ModRevision > c.kv.ModRevision)
+	if newer {
+		c.kv = kv
+	}
+	return newer
+}
+
+// compareAndSwap is commit without the wait for the next attempt.
+func (c *change) compareAndSwap(op raftstore.Op) (rev int64, done bool, err error) {
 	// Of all that start from one state only one can win, and each of the others would put its whole object into the log for nothing.
 	mine := make(chan struct{})
 	defer close(mine)
@@ -240,8 +272,7 @@ func (c *change) commit(op raftstore.Op) (rev int64, done bool, err error) {
 	if c.kv != nil {
 		op.If = c.kv.ModRevision
 	}
-	if kv, _ := c.s.store.Get(c.key); kv != nil && kv.ModRevision > op.If {
-		c.kv = kv
+	if c.advance() {
 		return 0, false, nil
 	}
 	res, err := c.s.store.Txn(c.ctx, raftstore.Txn{op})
