@@ -47,12 +47,13 @@ func govern(ctx context.Context) error {
 	}
 	defer runtime.SetDefaultGOMAXPROCS()
 	for resting := false; ctx.Err() == nil; {
-		began := time.Now()
+		began, used := time.Now(), processorTime()
 		if err := awaitWork(quantum); err != nil {
 			return err
 		}
 		was := resting
-		switch resting = rests(was, time.Since(began)); {
+		// In an overloaded process this goroutine gets to run late, when far more than a quantum is used.
+		switch resting = rests(was, processorTime()-used, time.Since(began)); {
 		case resting == was:
 		case resting:
 			runtime.GOMAXPROCS(1)
@@ -66,11 +67,18 @@ func govern(ctx context.Context) error {
 // quantum is the processor time after which the load is judged. A burst has all processors after two of them.
 const quantum = 25 * time.Millisecond
 
-// rests says whether a process is at rest that took so long to use a quantum: below 3 % of a core it begins to, and
+// rests says whether a process is at rest that took so long to use so much: below 3 % of a core it begins to, and
 // above 10 % it ceases to.
-func rests(resting bool, took time.Duration) bool {
-	load := quantum.Seconds() / took.Seconds()
+func rests(resting bool, used, took time.Duration) bool {
+	load := used.Seconds() / took.Seconds()
 	return load < 0.03 || resting && load <= 0.10
+}
+
+// processorTime is what this process has used since its start.
+func processorTime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_PROCESS_CPUTIME_ID, &t) // every Linux has this clock
+	return time.Duration(t.Nano())
 }
 
 // awaitWork blocks a thread until this process has used d more of processor time.

@@ -15,7 +15,7 @@ func TestRests(t *testing.T) {
 		percent       time.Duration // of a core
 		resting, want bool
 	}{{1, false, true}, {1, true, true}, {5, false, false}, {5, true, true}, {20, true, false}, {200, false, false}} {
-		if have := rests(tt.resting, quantum*100/tt.percent); have != tt.want {
+		if have := rests(tt.resting, time.Second*tt.percent/100, time.Second); have != tt.want {
 			t.Errorf("resting %t, then %d %% of a core: rests %t", tt.resting, tt.percent, have)
 		}
 	}
