@@ -19,7 +19,9 @@ const (
 // fairness. No user holds more than half of them, and those who wait are served in
 // turn, user by user, so that one who floods delays only itself.
 type turns struct {
-	share int // of one user
+	share       int // of one user
+	queueTime   time.Duration
+	queueLength int
 
 	mu      sync.Mutex
 	free    int
@@ -29,10 +31,13 @@ type turns struct {
 }
 
 func newTurns(slots int) *turns {
-	return &turns{share: max(1, slots/2), free: slots, running: map[string]int{}, waiting: map[string][]chan struct{}{}}
+	return &turns{
+		share: max(1, slots/2), queueTime: queueTime, queueLength: queueLength,
+		free: slots, running: map[string]int{}, waiting: map[string][]chan struct{}{},
+	}
 }
 
-// take waits for a slot. false: there is none within [queueTime], the queue is full,
+// take waits for a slot. false: there is none within its queueTime, the queue is full,
 // or ctx has ended. After true, give must be called.
 func (t *turns) take(ctx context.Context, user string) bool {
 	t.mu.Lock()
@@ -42,7 +47,7 @@ func (t *turns) take(ctx context.Context, user string) bool {
 		t.mu.Unlock()
 		return true
 	}
-	if len(t.waiting[user]) >= queueLength {
+	if len(t.waiting[user]) >= t.queueLength {
 		t.mu.Unlock()
 		return false
 	}
@@ -53,7 +58,7 @@ func (t *turns) take(ctx context.Context, user string) bool {
 	t.waiting[user] = append(t.waiting[user], turn)
 	t.mu.Unlock()
 
-	timeout := time.NewTimer(queueTime)
+	timeout := time.NewTimer(t.queueTime)
 	defer timeout.Stop()
 	select {
 	case <-turn:

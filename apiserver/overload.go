@@ -18,12 +18,15 @@ const (
 	// eventsPerSecond may clients create on a peer, after eventBurst at once. Every peer has each in its memory for an hour.
 	eventsPerSecond = 5
 	eventBurst      = 1000
+	// longDelay in the backlog is a sign of overload, and not of a burst.
+	longDelay = 3 * time.Second
 )
 
-// Refusals are the requests that were answered with 429 since the start.
+// Refusals are the requests that were answered with 429, or held back, since the start.
 type Refusals struct {
 	Requests uint64 // that found no place
 	Events   uint64 // that were too many
+	Delayed  uint64 // that waited for seconds
 	// Last is the time of the newest one, User and From whose it was.
 	Last       time.Time
 	User, From string
@@ -48,13 +51,13 @@ func (r *refusals) note(count *uint64, name, from string) {
 	r.Last, r.User, r.From = time.Now(), name, from
 }
 
-// withMaxInFlight bounds what a small machine does at once, and shares it among users; what finds no place in a second is
+// withMaxInFlight bounds what a small machine does at once, and shares it among users; what finds no place in time is
 // refused with 429. Components of this process always get through. Administrators have places of their own, shared by
 // connection: a script that has run away and the person who stops it have the same kubeconfig.
 func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 	reads, writes, admins := newTurns(s.cfg.MaxReads), newTurns(s.cfg.MaxWrites), newTurns(s.cfg.MaxWrites)
 	strangers, marked := newTurns(signInsAtOnce), newTurns(signInsAtOnce)
-	events := rate.NewLimiter(eventsPerSecond, eventBurst)
+	pressure, events := newBackpressure(), rate.NewLimiter(eventsPerSecond, eventBurst)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		info, ok := request.RequestInfoFrom(r.Context())
 		u, known := request.UserFrom(r.Context())
@@ -65,10 +68,6 @@ func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 		refuse := func(count *uint64, why string) {
 			s.refused.note(count, u.GetName(), r.RemoteAddr)
 			s.fail(w, r, apierrors.NewTooManyRequests(why+", please try again", 1))
-		}
-		if createsEvent(info) && u.GetName() != user.Anonymous && !events.Allow() {
-			refuse(&s.refused.Events, "this peer gets too many events")
-			return
 		}
 		slots, flow := writes, u.GetName()
 		switch {
@@ -82,8 +81,25 @@ func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 		case info.Verb == "get", info.Verb == "list":
 			slots = reads
 		}
+		const busy = "this peer is serving as many requests as it can"
+		if u.GetName() != user.Anonymous { // strangers fill no backlog, and use up no events
+			came := time.Now()
+			done, ok := pressure.admit(r, flow)
+			if !ok {
+				refuse(&s.refused.Requests, busy)
+				return
+			}
+			defer done()
+			if time.Since(came) > longDelay {
+				s.refused.note(&s.refused.Delayed, u.GetName(), r.RemoteAddr)
+			}
+			if createsEvent(info) && !events.Allow() {
+				refuse(&s.refused.Events, "this peer gets too many events")
+				return
+			}
+		}
 		if !slots.take(r.Context(), flow) {
-			refuse(&s.refused.Requests, "this peer is serving as many requests as it can")
+			refuse(&s.refused.Requests, busy)
 			return
 		}
 		defer slots.give(flow)

@@ -28,9 +28,9 @@ type Strain struct {
 
 // Refusals are as package apiserver counts them.
 type Refusals struct {
-	Requests, Events uint64
-	Last             time.Time
-	User, From       string
+	Requests, Events, Delayed uint64
+	Last                      time.Time
+	User, From                string
 }
 
 func (f Facts) damage() (all []admin.Problem) {
@@ -59,8 +59,8 @@ func (f Facts) load() (all []admin.Problem) {
 	if r := f.Strain.Refusals; !r.Last.IsZero() && f.Now.Sub(r.Last) < refusalsShown {
 		all = append(all, admin.Problem{
 			ID: admin.PeerID(f.Status.Peer, "load"), Patience: busyTime,
-			What: fmt.Sprintf("peer %s is overloaded: it has refused %d requests and %d events, the last from %q at %s",
-				f.Status.Peer, r.Requests, r.Events, r.User, r.From),
+			What: fmt.Sprintf("peer %s is overloaded: it has delayed %d requests, and refused %d requests and %d events, the last from %q at %s",
+				f.Status.Peer, r.Delayed, r.Requests, r.Events, r.User, r.From),
 			Do: "stop or slow down that client; other clients are still served",
 		})
 	}

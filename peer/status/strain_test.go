@@ -23,7 +23,7 @@ func TestStrain(t *testing.T) {
 		{strain: Strain{Mended: []string{"ca.crt"}, Running: 25 * time.Hour}},
 		{strain: Strain{Repair: &raftstore.Repair{Damage: torn, Fetched: true}}, want: "(torn), and the state was fetched"},
 		{strain: Strain{Repair: &raftstore.Repair{Damage: torn}}, want: "may be missing"},
-		{strain: Strain{Refusals: Refusals{Requests: 3, Last: now, User: "a\nb", From: "there"}}, want: `3 requests and 0 events, the last from "a\nb" at there`},
+		{strain: Strain{Refusals: Refusals{Requests: 3, Delayed: 7, Last: now, User: "a\nb", From: "there"}}, want: `delayed 7 requests, and refused 3 requests and 0 events, the last from "a\nb" at there`},
 		{strain: Strain{Refusals: Refusals{Requests: 3, Last: now.Add(-time.Hour)}}},
 		{behind: 100},
 		{behind: 5000, want: "peer b is 5000 log entries behind"},
