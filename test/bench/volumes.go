@@ -36,7 +36,7 @@ spec:
     spec: {storageClassName: replicated, accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Mi}}}
 `
 
-// measureVolumes watches for a minute what ten replicated volumes cost to which nobody writes: bytes that the
+// measureVolumes watches, for as long as [measureIdle], what ten replicated volumes cost to which nobody writes: bytes that the
 // daemons and the kernel wrote for them, and processor time.
 func measureVolumes(ctx context.Context, b *bench) (all []figure, err error) {
 	if err := b.scale(ctx, 0); err != nil {
@@ -85,7 +85,7 @@ func measureVolumes(ctx context.Context, b *bench) (all []figure, err error) {
 	if err != nil {
 		return nil, err
 	}
-	written, cpu, err := b.during(ctx, pids, time.Minute)
+	written, cpu, err := b.during(ctx, pids, 2*time.Minute)
 	if err != nil {
 		return nil, err
 	}
@@ -94,8 +94,8 @@ func measureVolumes(ctx context.Context, b *bench) (all []figure, err error) {
 		return nil, err
 	}
 	return []figure{
-		{name: "volumes/disk-writes", value: written, unit: "bytes/min", yardstick: "-", budget: 1},
-		{name: "volumes/pool-writes", value: float64(after - before), unit: "bytes/min", yardstick: "-", budget: 1},
+		{name: "volumes/disk-writes", value: written / 2, unit: "bytes/min", yardstick: "-", budget: 1},
+		{name: "volumes/pool-writes", value: float64(after-before) / 2, unit: "bytes/min", yardstick: "-", budget: 1},
 		{name: "volumes/cpu", value: cpu, unit: "% of a core", yardstick: "-", budget: 1},
 	}, nil
 }
