@@ -2,6 +2,7 @@ package apiserver
 
 import (
 	"net/http"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -14,6 +15,8 @@ func TestBackpressure(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBackpressure()
 		b.working.free, b.working.share = 4, 2
+		var calm atomic.Bool
+		b.congested = func() bool { return !calm.Load() }
 		var flood sync.WaitGroup
 		var admitted, refused atomic.Int32
 		for range backlogLength + 3 {
@@ -32,7 +35,7 @@ func TestBackpressure(t *testing.T) {
 			if synctest.Wait(); admitted.Load() != want || refused.Load() != 1 {
 				t.Errorf("%d are admitted and %d refused, want %d and 1", admitted.Load(), refused.Load(), want)
 			}
-			time.Sleep(workTime)
+			time.Sleep(mostWork)
 		}
 		for _, r := range []struct {
 			flow string
@@ -45,6 +48,12 @@ func TestBackpressure(t *testing.T) {
 			}
 			done()
 		}
+		synctest.Wait()
+		calm.Store(true)
+		time.Sleep(10 * leastWork)
+		if synctest.Wait(); admitted.Load() != 8+10*2 {
+			t.Errorf("with idle processors %d are admitted, want 28", admitted.Load())
+		}
 		if time.Sleep(backlogTime); admitted.Load()+refused.Load() != backlogLength+3 {
 			t.Errorf("some still wait: %d are admitted and %d refused", admitted.Load(), refused.Load())
 		}
@@ -52,4 +61,19 @@ func TestBackpressure(t *testing.T) {
 			t.Errorf("left over: %+v", b.working)
 		}
 	})
+}
+
+func TestCongestionIsSeen(t *testing.T) {
+	var end atomic.Bool
+	defer end.Store(true)
+	for range 10 * runtime.GOMAXPROCS(0) {
+		go func() {
+			for !end.Load() {
+				runtime.Gosched()
+			}
+		}()
+	}
+	if !congested() {
+		t.Error("ten goroutines for each processor are no congestion")
+	}
 }

@@ -66,7 +66,9 @@ func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 			return
 		}
 		refuse := func(count *uint64, why string) {
-			s.refused.note(count, u.GetName(), r.RemoteAddr)
+			if r.Context().Err() == nil { // else it is the client that gave up
+				s.refused.note(count, u.GetName(), r.RemoteAddr)
+			}
 			s.fail(w, r, apierrors.NewTooManyRequests(why+", please try again", 1))
 		}
 		slots, flow := writes, u.GetName()
@@ -85,14 +87,14 @@ func (s *Server) withMaxInFlight(h http.Handler) http.Handler {
 		if u.GetName() != user.Anonymous { // strangers fill no backlog, and use up no events
 			came := time.Now()
 			done, ok := pressure.admit(r, flow)
+			if time.Since(came) > longDelay {
+				s.refused.note(&s.refused.Delayed, u.GetName(), r.RemoteAddr)
+			}
 			if !ok {
 				refuse(&s.refused.Requests, busy)
 				return
 			}
 			defer done()
-			if time.Since(came) > longDelay {
-				s.refused.note(&s.refused.Delayed, u.GetName(), r.RemoteAddr)
-			}
 			if createsEvent(info) && !events.Allow() {
 				refuse(&s.refused.Events, "this peer gets too many events")
 				return

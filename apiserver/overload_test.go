@@ -1,6 +1,8 @@
 package apiserver_test
 
 import (
+	"context"
+	"errors"
 	"io"
 	"sync"
 	"testing"
@@ -18,29 +20,34 @@ func TestOverload(t *testing.T) {
 	t.Parallel()
 	p := start(t, raftstore.NewMemory(), func(c *apiserver.Config) { c.MaxWrites = 2 })
 	cfg := p.listen(t)
-	connect := func() func(resource string, body any) error {
+	connect := func() func(ctx context.Context, resource string, body any) error {
 		cfg.TLSClientConfig = p.ca.sign(t, time.Now().Add(time.Hour), "admin", "system:masters")
 		api := client(t, cfg).CoreV1().RESTClient()
-		return func(resource string, body any) error {
-			return api.Post().Namespace("default").Resource(resource).Body(body).MaxRetries(0).Do(t.Context()).Error()
+		return func(ctx context.Context, resource string, body any) error {
+			return api.Post().Namespace("default").Resource(resource).Body(body).MaxRetries(0).Do(ctx).Error()
 		}
 	}
 	script, person, object := connect(), connect(), []byte(`{"metadata": {"generateName": "x"}}`)
-	if err := script("configmaps", object); err != nil {
+	if err := script(t.Context(), "configmaps", object); err != nil {
 		t.Fatal(err)
 	}
 	endless, end := io.Pipe()
 	var waits sync.WaitGroup
 	defer waits.Wait()
 	defer end.Close()
-	waits.Go(func() { _ = script("configmaps", endless) }) // it only takes its share
-	poll.Until(t, patience, "the script is refused", func() bool { return apierrors.IsTooManyRequests(script("configmaps", object)) })
-	if err := person("configmaps", object); err != nil {
+	waits.Go(func() { _ = script(t.Context(), "configmaps", endless) }) // it only takes its share
+	poll.Until(t, patience, "the script is refused", func() bool { return apierrors.IsTooManyRequests(script(t.Context(), "configmaps", object)) })
+	hasty, giveUp := context.WithCancel(t.Context())
+	time.AfterFunc(50*time.Millisecond, giveUp)
+	if err := script(hasty, "configmaps", object); !errors.Is(err, context.Canceled) { // which is not counted
+		t.Errorf("a request that waits and is given up: %v", err)
+	}
+	if err := person(t.Context(), "configmaps", object); err != nil {
 		t.Error(err)
 	}
 
 	events, began := 0, time.Now()
-	for person("events", object) == nil {
+	for person(t.Context(), "events", object) == nil {
 		if events++; float64(events) > 1000+5*time.Since(began).Seconds() {
 			t.Fatalf("%d events were taken in %s", events, time.Since(began))
 		}
