@@ -23,6 +23,7 @@ const (
 	List   Op = "list" // the content is a Listing as JSON
 	Get    Op = "get"
 	Put    Op = "put"
+	Chown  Op = "chown" // sets the owner and the mode of Meta, and leaves the content alone
 	Mkdir  Op = "mkdir"
 	Delete Op = "delete" // a directory has to be empty
 )

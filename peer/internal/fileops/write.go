@@ -16,7 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
-// Write carries out Put, Mkdir or Delete durably, and describes the path afterwards. A file that exists is written in
+// Write carries out Put, Chown, Mkdir or Delete durably, and describes the path afterwards. A file that exists is written in
 // place, because containers bind single files by inode; if Body fails it is left Torn. Calls must not overlap.
 func Write(dir string, r Request) (File, error) {
 	d, err := beneath.Open(dir)
@@ -62,6 +62,8 @@ func (r Request) change(dir int, name string) error {
 		err = unix.Unlinkat(dir, name, unix.AT_REMOVEDIR)
 	case r.Op == Delete:
 		err = unix.Unlinkat(dir, name, 0)
+	case r.Op == Chown:
+		return on(at, name, func(fd int) error { return beneath.Regular(fd, os.O_RDONLY, r.chown) })
 	case r.Op == Mkdir:
 		if err = unix.Mkdirat(dir, name, 0o700); err == nil {
 			err = on(at, name, Meta{UID: parent.UID, GID: parent.GID, Mode: parent.Mode}.Apply)
@@ -76,6 +78,13 @@ func (r Request) change(dir int, name string) error {
 		return err
 	}
 	return durable.SyncDir(at)
+}
+
+func (r Request) chown(f *os.File) error {
+	if r.Meta == nil {
+		return unix.EINVAL
+	}
+	return cmp.Or(Meta{UID: r.Meta.UID, GID: r.Meta.GID, Mode: r.Meta.Mode}.Apply(int(f.Fd())), f.Sync())
 }
 
 // create gives the file its name when it is whole.

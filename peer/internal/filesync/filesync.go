@@ -47,13 +47,14 @@ type Pair struct {
 // ErrBusy is that a side was written to while it was copied. That is no fault: call Await and Sync again.
 var ErrBusy = fileops.ErrChanged
 
-// pullRate, in bytes a second, bounds what a file that changes all the time writes to the machine's disk.
-const pullRate = 256 << 10
-
 // Sync makes both sides equal. If neither has changed, it reads no content and returns base. The result replaces base
 // after an error too. After one other than [ErrBusy] the caller backs off: each try may copy the whole file.
 func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
-	machine, volume, err := p.look(ctx, base)
+	machine, err := p.sendAccess(ctx, &base)
+	if err != nil {
+		return base, err
+	}
+	volume, err := p.lookAtVolume(ctx, base)
 	if err != nil {
 		return base, err
 	}
@@ -73,7 +74,7 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 		winner, loser, overwrite = &volume, &machine, p.pull
 	}
 	kept := "" // at first, an empty file only holds a place
-	if keep && (loser.Size > 0 || base.Version != version{}) && base.Kept != loser.version.Hash {
+	if keep && (loser.Size > 0 || base.known()) && base.Kept != loser.version.Hash {
 		if kept, err = p.keep(ctx, *loser); err != nil {
 			return base, fmt.Errorf("keep the other version of %s: %w", p.Name, err)
 		}
@@ -95,6 +96,47 @@ func (p Pair) Sync(ctx context.Context, base Base) (Base, error) {
 		err = nil
 	}
 	return baseOf(winner.version, machine, volume), err
+}
+
+// sendAccess looks at the machine's file. If only its owner or mode has changed, the volume's file and base get just that
+// change: the content may be outdated.
+func (p Pair) sendAccess(ctx context.Context, base *Base) (side, error) {
+	machine, err := p.lookAtMachine(ctx, *base)
+	was, is := base.Version, machine.version
+	if err != nil || is == was || is.Hash != was.Hash || machine.Torn || p.VolumeWins {
+		return machine, err
+	}
+	f, err := p.Stat(ctx)
+	if err != nil || f.Kind == "" {
+		return machine, err
+	}
+	access := fileops.Meta{UID: merged(was.UID, is.UID, f.UID), GID: merged(was.GID, is.GID, f.GID), Mode: merged(was.Mode, is.Mode, f.Mode)}
+	if _, _, err := p.volume(ctx, fileops.Request{Op: fileops.Chown, Meta: &access}); err != nil {
+		return machine, fmt.Errorf("set the owner and mode of %s in claim %s: %w", p.Name, p.Claim, err)
+	}
+	base.Version, base.Machine, base.Volume = is, machine.ETag, ""
+	return machine, nil
+}
+
+// Yield is Sync for a volume that is ahead, without the copy: the volume gets a new owner or mode, and an edit is kept.
+func (p Pair) Yield(ctx context.Context, base Base) (Base, error) {
+	machine, err := p.sendAccess(ctx, &base)
+	if err != nil || machine.Torn {
+		return base, err
+	}
+	if hash := machine.version.Hash; hash != base.Version.Hash && hash != base.Kept && machine.Size > 0 {
+		if _, err := p.keep(ctx, machine); err != nil {
+			return base, fmt.Errorf("keep the other version of %s: %w", p.Name, err)
+		}
+	}
+	if !base.known() {
+		f, err := p.Stat(ctx)
+		if base.Stamp = f.Stamp; err != nil {
+			return base, err
+		}
+	}
+	base.Version, base.Machine, base.Volume = machine.version, machine.ETag, ""
+	return base, nil
 }
 
 func baseOf(v version, machine, volume side) Base {
@@ -186,7 +228,6 @@ func (p Pair) remove(name string) error {
 }
 
 // Await returns when ctx ends, or when a side may differ from base or cannot be asked, but never within half a second.
-// A change in the volume is reported 4 s later for each MiB of the file.
 func (p Pair) Await(ctx context.Context, base Base) {
 	if !backoff.Sleep(ctx, time.Second/2) {
 		return
@@ -209,11 +250,7 @@ func (p Pair) awaitVolume(ctx context.Context, etag string) {
 	for again := true; again; again = backoff.Sleep(ctx, time.Second/2) {
 		poll, cancel := context.WithTimeout(ctx, time.Minute+patience)
 		f, _, err := p.volume(poll, fileops.Request{Op: fileops.Wait, IfNoneMatch: etag})
-		if cancel(); err != nil { // Sync reports it, if it lasts
-			return
-		}
-		if f.ETag != etag || etag == "" {
-			backoff.Sleep(ctx, time.Duration(f.Size/pullRate)*time.Second)
+		if cancel(); err != nil || f.ETag != etag || etag == "" { // Sync reports an error that lasts
 			return
 		}
 	}

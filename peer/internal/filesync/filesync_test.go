@@ -35,14 +35,14 @@ func TestDecide(t *testing.T) {
 		{"a2", "a3", "a1", equal, false},
 		{"a2", "b3", "b4", equal, false},
 		{"a2", "b1", "a2", push, false},
-		{"a2", "a2+x", "a2", push, false},
+		{"a2", "a2+x", "b3", pull, false},
 		{"a2", "a2", "b3", pull, false},
 		{"a2", "a2", "a2+x", pull, false},
-		{"a2", "b3", "c4", push, true},
+		{"a2", "b3", "c4", pull, true},
 		{"a2", "b3", "a2+x", push, false},
 		{"a2", "a2", "", push, false},
 		{"a2", "a2", "b1", push, true},     // a failover
-		{"a2#2", "a2", "b3#1", push, true}, // and a write after it
+		{"a2#2", "a2", "b3#1", pull, true}, // and a write after it
 		{"a2", "a2", "b3 torn", push, true},
 		{"a2", "b3", "b3 torn", push, false},
 		{"", "a1", "a2", equal, false},
@@ -106,7 +106,7 @@ func (r *rig) File(ctx context.Context, req fileops.Request) (f fileops.File, _ 
 	switch r.before(&req); req.Op {
 	case fileops.Get:
 		return fileops.Read(dir, req)
-	case fileops.Put:
+	case fileops.Put, fileops.Chown:
 		if f, err = fileops.Write(dir, req); err == nil {
 			err = r.after()
 		}
@@ -291,7 +291,6 @@ func TestAwait(t *testing.T) {
 			{func() {}, time.Hour},
 			{func() { r.write(r.mine) }, time.Second / 2},
 			{func() { r.write(r.theirs) }, time.Second / 2},
-			{func() { check(os.Truncate(r.theirs, 500<<20)) }, 2000*time.Second + time.Second/2},
 		} {
 			base := r.sync(Base{})
 			ctx, cancel := context.WithTimeout(r.Context(), time.Minute+time.Hour)
@@ -327,4 +326,32 @@ func TestRestoresAndInterruptedPulls(t *testing.T) {
 		r.write(r.mine) // as a half-written file does, it differs from both
 		pulls(r.write(r.theirs), 2)
 	})
+}
+
+func TestAnOutdatedFileNeverReplacesWrites(t *testing.T) {
+	for _, first := range []func(Pair, context.Context, Base) (Base, error){Pair.Sync, Pair.Yield} {
+		inRig(t, func(r *rig) {
+			base := r.sync(Base{})
+			r.before = func(req *fileops.Request) {
+				if req.Op == fileops.Put {
+					r.Error("the volume's content is overwritten")
+				}
+			}
+			written := r.write(r.theirs)
+			check(errors.Join(os.Chmod(r.theirs, 0o600), os.Chown(r.mine, 1000, -1)))
+			base = must(first(r.pair, r.Context(), base))
+			if f := must(r.pair.Stat(r.Context())); f.UID != 1000 || f.Mode != 0o600 {
+				r.Errorf("the volume's file has %+v", f.Meta)
+			}
+			if base = r.sync(base); ends(r.mine) != written || len(r.beside()) != 1 {
+				r.Errorf("after chown the machine has %s, and %v", ends(r.mine), r.beside())
+			}
+
+			written, edited := r.write(r.theirs), r.write(r.mine)
+			r.sync(must(first(r.pair, r.Context(), base)))
+			if all := r.beside(); ends(r.mine) != written || len(all) != 2 || ends(all[1]) != edited {
+				r.Errorf("after an edit the machine has %s, and %v", ends(r.mine), all)
+			}
+		})
+	}
 }

@@ -58,32 +58,57 @@ type side struct {
 	at      place
 }
 
-// look reads only a side whose ETag is not that of base.
-func (p Pair) look(ctx context.Context, base Base) (machine, volume side, err error) {
-	machine, volume = side{at: p.machine, version: base.Version}, side{at: p.volume, version: base.Version}
+// Stat describes the volume's file.
+func (p Pair) Stat(ctx context.Context) (fileops.File, error) {
+	f, err := place(p.volume).stat(ctx)
+	if err != nil {
+		return f, fmt.Errorf("look at %s in claim %s: %w", p.Name, p.Claim, err)
+	}
+	return f, nil
+}
+
+// lookAtMachine reads the file only if its ETag is not that of base.
+func (p Pair) lookAtMachine(ctx context.Context, base Base) (machine side, err error) {
+	machine = side{at: p.machine, version: base.Version}
 	switch machine.File, err = machine.at.stat(ctx); {
 	case err != nil:
-		return machine, volume, fmt.Errorf("look at %s: %w", p.Name, err)
+		return machine, fmt.Errorf("look at %s: %w", p.Name, err)
 	case machine.Kind == "":
-		return machine, volume, fmt.Errorf("%s is missing: put it back, or get the service's copy with `rookery compose cp`", p.Name)
+		return machine, fmt.Errorf("%s is missing: put it back, or get the service's copy with `rookery compose cp`", p.Name)
 	case machine.Kind != fileops.Regular:
-		return machine, volume, fmt.Errorf("%s is not a regular file (%s): put one in its place", p.Name, machine.Kind)
+		return machine, fmt.Errorf("%s is not a regular file (%s): put one in its place", p.Name, machine.Kind)
 	}
 	machine.Torn = unix.Fstatat(int(p.Dir.Fd()), p.marker(), new(unix.Stat_t), unix.AT_SYMLINK_NOFOLLOW) == nil
-	if volume.File, err = volume.at.stat(ctx); volume.Kind == "" {
-		volume.version = version{}
-	} else if err == nil && volume.ETag != base.Volume {
-		err = volume.hash(ctx)
-	}
-	if err != nil {
-		return machine, volume, fmt.Errorf("read %s in claim %s: %w", p.Name, p.Claim, err)
-	}
 	if machine.ETag != base.Machine {
 		if err := machine.hash(ctx); err != nil {
-			return machine, volume, fmt.Errorf("read %s: %w", p.Name, err)
+			return machine, fmt.Errorf("read %s: %w", p.Name, err)
 		}
 	}
-	return machine, volume, nil
+	return machine, nil
+}
+
+// lookAtVolume does the same for the other side.
+func (p Pair) lookAtVolume(ctx context.Context, base Base) (volume side, err error) {
+	volume = side{at: p.volume}
+	if volume.File, err = p.Stat(ctx); err != nil || volume.Kind == "" {
+		return volume, err
+	}
+	if volume.version = base.Version; volume.ETag != base.Volume {
+		if err := volume.hash(ctx); err != nil {
+			return volume, fmt.Errorf("read %s in claim %s: %w", p.Name, p.Claim, err)
+		}
+	}
+	return volume, nil
+}
+
+// Equal tells whether both sides have the same content. One that is being written to has not.
+func (p Pair) Equal(ctx context.Context) (bool, error) {
+	machine, unread := p.lookAtMachine(ctx, Base{})
+	volume, err := p.lookAtVolume(ctx, Base{})
+	if err = cmp.Or(unread, err); errors.Is(err, ErrBusy) {
+		return false, nil
+	}
+	return machine.version.Hash == volume.version.Hash, err
 }
 
 // hash sets the version, which is zero after an error.

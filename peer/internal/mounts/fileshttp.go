@@ -55,7 +55,7 @@ func (s *Server) Register(mux *http.ServeMux, as *caller.Caller) {
 func methodOf(op fileops.Op) string {
 	return map[fileops.Op]string{
 		fileops.Stat: "GET", fileops.Wait: "GET", fileops.List: "GET", fileops.Get: "GET",
-		fileops.Put: "PUT", fileops.Mkdir: "POST", fileops.Delete: "DELETE",
+		fileops.Put: "PUT", fileops.Chown: "POST", fileops.Mkdir: "POST", fileops.Delete: "DELETE",
 	}[op]
 }
 
