@@ -59,6 +59,10 @@ func (d *dialer) dial() (io.ReadWriteCloser, error) {
 	if err != nil {
 		return nil, err
 	}
+	if query := req.URL.Query(); p.job.Peer != "" {
+		query.Set(mountwire.PeerParameter, p.job.Peer)
+		req.URL.RawQuery = query.Encode()
+	}
 	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {mountwire.Protocol}}
 	if p.job.Token != "" {
 		req.Header.Set("Authorization", "Bearer "+p.job.Token)

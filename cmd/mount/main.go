@@ -6,6 +6,7 @@
 //	mount keep                     mounts the jobs that arrive at the listening socket with descriptor 3
 //	mount mirror SINCE             makes the directory with descriptor 4 equal to that with 3
 //	mount fingerprint              prints a hash of the tree with descriptor 3
+//	mount difference               prints, quoted, the first path at which the trees with 3 and 4 differ
 package main
 
 import (
@@ -41,6 +42,11 @@ func main() {
 		var since int64
 		if since, err = strconv.ParseInt(args[1], 10, 64); err == nil {
 			err = mirror.Run(os.NewFile(3, "source"), os.NewFile(4, "target"), since)
+		}
+	case len(args) == 1 && args[0] == "difference":
+		var path string
+		if path, err = mirror.Difference(os.NewFile(3, "directory"), os.NewFile(4, "volume")); path != "" {
+			_, err = fmt.Printf("%q\n", path)
 		}
 	case len(args) == 1 && args[0] == "fingerprint":
 		var line string

@@ -13,6 +13,8 @@ import (
 const (
 	// Protocol is what the HTTP request is upgraded to.
 	Protocol = "rookery-mount/1"
+	// PeerParameter in its query has [Job.Peer].
+	PeerParameter = "folder-on"
 	// Beat is how often each end of a session shows that it lives.
 	Beat = time.Second
 
@@ -28,6 +30,8 @@ type Job struct {
 	Insecure      bool     // their certificates are not checked
 	CA, Cert, Key []byte   // PEM
 	Token         string
+	Peer          string // whose live folder this is; "": it is none
+	File          string // the one file of the volume that is mounted, on a file; "": all are
 
 	Source, Dir                      string // as in the table of mounts
 	ReadOnly, AllowOther, Foreground bool

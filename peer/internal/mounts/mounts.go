@@ -4,6 +4,7 @@
 package mounts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,6 +22,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/copies"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/files"
@@ -95,6 +97,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.URL.Query().Has("snapshot") {
 		find, open = s.findSnapshot, s.openSnapshot
 	}
+	if err := s.superseded(r); err != nil {
+		http.Error(w, err.Error(), http.StatusGone)
+		return
+	}
 	switch pv, err := find(r.Context(), r.PathValue("namespace"), r.PathValue("name")); {
 	case apierrors.IsNotFound(err) || errors.Is(err, errForeign):
 		http.Error(w, err.Error(), http.StatusGone)
@@ -109,6 +115,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		s.forward(w, r, volume.Home(pv))
 	}
+}
+
+// superseded is an error for the mount of a live folder whose project has moved to another peer. Its own daemon may not
+// run, and whoever tidies that machine would empty the volume.
+func (s *Server) superseded(r *http.Request) error {
+	peer := r.URL.Query().Get(mountwire.PeerParameter)
+	claim, err := s.cfg.Claims.PersistentVolumeClaims(r.PathValue("namespace")).Get(r.PathValue("name"))
+	if peer == "" || err != nil { // the grant tells of a missing claim
+		return nil
+	}
+	if now := folder.StatusOf(claim).Peer; now != "" && now != peer {
+		return fmt.Errorf("its folder is on %s now", now)
+	}
+	return nil
 }
 
 func (s *Server) forward(w http.ResponseWriter, r *http.Request, peer string) {
@@ -145,6 +165,8 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request, pv *v1.Persistent
 		if err := open(ctx, pv, g); err != nil {
 			return fmt.Errorf("volume %s: %w", pv.Name, err)
 		}
+		yields := g.yields
+		g.yields = func() error { return cmp.Or(s.superseded(r), yields()) }
 		return s.start(g)
 	})
 }

@@ -16,8 +16,9 @@ import (
 type file struct {
 	handle uint64
 	flags  uint32
-	whole  *answer // of its opening, if that has all its data
-	lost   bool    // a lock of it has ended with its session; guarded by the node's mu
+	whole  *answer  // of its opening, if that has all its data
+	opened *session // nil until it is
+	lost   bool     // a lock of it has ended with its session; guarded by the node's mu
 }
 
 func (n *node) newFile(flags uint32) *file { return &file{handle: n.link.handles.Add(1), flags: flags} }
@@ -37,12 +38,13 @@ func (n *node) opened(f *file, name string) uint32 {
 }
 
 func (n *node) Open(_ context.Context, flags uint32) (fs.FileHandle, uint32, syscall.Errno) {
-	f, before := n.newFile(flags), n.latest().Attr
+	f, before := n.newFile(flags), n.latest()
 	a, errno := n.ask(f, request{Op: opOpen})
 	if errno != 0 {
 		return nil, 0, errno
 	}
-	if a.Attr != before || a.Attr.Nlink > 1 { // the kernel would cut new data off at the old size
+	f.opened = a.session
+	if before == nil || a.Attr != before.Attr || a.Attr.Nlink > 1 { // the kernel would cut new data off at the old size
 		_ = n.NotifyContent(-1, 0) // it fails if nothing is cached
 	}
 	if uint64(len(a.data)) == a.Attr.Size {
@@ -102,7 +104,7 @@ func (n *node) Allocate(_ context.Context, f fs.FileHandle, offset, size uint64,
 }
 
 func (n *node) Fsync(_ context.Context, f fs.FileHandle, _ uint32) syscall.Errno {
-	if n.IsDir() {
+	if n.IsDir() && n.single == "" {
 		f = n.newFile(unix.O_RDONLY)
 		defer n.link.release(f.(*file))
 	}

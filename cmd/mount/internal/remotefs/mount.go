@@ -61,7 +61,11 @@ func (l *link) mount(job mountwire.Job, maxWrite int) (*fuse.Server, error) {
 	if job.ReadOnly {
 		options.Options, options.DirectMountFlags = append(options.Options, "ro"), unix.MS_RDONLY
 	}
-	server, err := fuse.NewServer(bridge{fs.NewNodeFS(&node{link: l}, options)}, job.Dir, &options.MountOptions)
+	var raw fuse.RawFileSystem = bridge{fs.NewNodeFS(&node{link: l, single: job.File}, options)}
+	if job.File != "" {
+		raw = singleFile{raw}
+	}
+	server, err := fuse.NewServer(raw, job.Dir, &options.MountOptions)
 	if err != nil {
 		return nil, fmt.Errorf("%w; this needs /dev/fuse, and root or the package fuse3", err)
 	}
@@ -72,6 +76,22 @@ func (l *link) mount(job mountwire.Job, maxWrite int) (*fuse.Server, error) {
 		}
 	}()
 	return server, nil
+}
+
+// singleFile makes a regular file of the root, which package fs reports as a directory.
+type singleFile struct{ fuse.RawFileSystem }
+
+func (s singleFile) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *fuse.AttrOut) fuse.Status {
+	return asRegular(s.RawFileSystem.GetAttr(cancel, in, out), out)
+}
+
+func (s singleFile) SetAttr(cancel <-chan struct{}, in *fuse.SetAttrIn, out *fuse.AttrOut) fuse.Status {
+	return asRegular(s.RawFileSystem.SetAttr(cancel, in, out), out)
+}
+
+func asRegular(status fuse.Status, out *fuse.AttrOut) fuse.Status {
+	out.Mode = out.Mode&^unix.S_IFMT | unix.S_IFREG
+	return status
 }
 
 // bridge passes on what package fs leaves out: the caller's umask, and whose locks a close ends.

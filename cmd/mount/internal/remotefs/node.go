@@ -16,6 +16,7 @@ import (
 type node struct {
 	fs.Inode
 	link    *link
+	single  string     // of a root: its path, if it is a file
 	locking sync.Mutex // is held while a lock is changed
 
 	mu      sync.Mutex
@@ -30,7 +31,7 @@ type seen struct {
 	asked
 }
 
-func (n *node) path(name string) string { return path.Join(n.Path(n.Root()), name) }
+func (n *node) path(name string) string { return path.Join(n.single, n.Path(n.Root()), name) }
 
 func (n *node) latest() *seen {
 	n.mu.Lock()
@@ -75,6 +76,9 @@ func (n *node) ask(handle fs.FileHandle, q request) (*answer, syscall.Errno) {
 	}
 	a, errno := n.link.call(func(s *session) *request {
 		if open && q.Op != opStat && n.lost(f) { // package fs lends any open file to a stat
+			return nil
+		}
+		if open && q.Op != opStat && n.single != "" && f.opened != nil && f.opened.tenure != s.tenure { // a root has no identity
 			return nil
 		}
 		q.Path, q.Expect = n.path(""), n.identity(s)
