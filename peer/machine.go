@@ -236,3 +236,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 	})
 	return nil
 }
+
+// SealFolders makes the live folders of a data directory unreadable where their volumes are not mounted. It comes before
+// all that can keep a daemon from starting.
+func SealFolders(dataDir string) error { return folders.Seal(folder.Machine(dataDir)) }

@@ -4,12 +4,15 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
 // runCompanion makes this process the fencing guard or userspace WireGuard, if the daemon has started it as one of
-// these two, which outlive it. Only with other arguments does it return.
+// these two, which outlive it, or what systemd runs before it to seal the live folders.
+// Only with other arguments does it return.
 func runCompanion(args []string) {
 	log := slog.New(slog.NewTextHandler(os.Stderr, nil))
 	var err error
@@ -18,6 +21,8 @@ func runCompanion(args []string) {
 		err = guard.Run(args[1], log)
 	case len(args) == 1 && args[0] == wireguard.Verb:
 		err = wireguard.Run(log)
+	case len(args) == 1 && args[0] == folder.SealVerb:
+		err = folder.SealAtBoot(os.Stdin, func() error { return daemon.Notify("READY=1") }, log)
 	default:
 		return
 	}

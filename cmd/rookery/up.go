@@ -87,6 +87,9 @@ func (o *upOptions) run(c *cobra.Command, allowed func() error) (err error) {
 	if err := o.cfg.read(c.Flags()); err != nil {
 		return err
 	}
+	if err := peer.SealFolders(o.cfg.DataDir); err != nil && !errors.Is(err, os.ErrPermission) { // a later step asks for root
+		fmt.Fprintln(c.ErrOrStderr(), "Warning:", err)
+	}
 	if !selfupdate.Resumed() { // else `init` or `join` has done its work before the update
 		if err := cmp.Or(o.cfg.checkDisks(), allowed()); err != nil { // before anything is written
 			return slowly(c.Context(), err, 0)

@@ -19,7 +19,21 @@ type Entry struct {
 	Path      string `json:"path"` // absolute, without symlinks
 	File      bool   `json:"file,omitempty"`
 	State     State  `json:"state,omitempty"` // in a list
+	// Wins, in [Machine.Register], says that the path is not the claim's present folder under another name.
+	Wins Side `json:"wins,omitempty"`
 }
+
+// Side is the one whose data goes on if a new folder and its volume differ. The other's is kept beside the folder.
+type Side string
+
+// The sides.
+const (
+	TheVolume Side = "volume"
+	TheFolder Side = "folder"
+)
+
+// Source is that of the folder's mounts in their table.
+func (e Entry) Source() string { return SourcePrefix + e.Namespace + "/" + e.Claim }
 
 // Machine is the daemon that has this data directory. Only root reaches it.
 type Machine string
@@ -39,9 +53,17 @@ func (m Machine) List(ctx context.Context) (all []Entry, err error) {
 }
 
 // Register makes a path the folder of a claim, in place of any other machine's. If that claim has never had files, the
-// folder's count; otherwise the volume's do. It creates a path that is missing, and is idempotent.
+// folder's count; otherwise the volume's do, unless e.Wins says not. It creates a path that is missing, and
+// is idempotent.
 func (m Machine) Register(ctx context.Context, e Entry) error {
 	return m.call(ctx, http.MethodPut, "/folders", e, nil)
+}
+
+// Compare returns, quoted, the name of a file whose content differs between a path and a claim; "": there is none.
+// It changes nothing.
+func (m Machine) Compare(ctx context.Context, e Entry) (difference string, err error) {
+	err = m.call(ctx, http.MethodPost, "/compare", e, &difference)
+	return difference, err
 }
 
 // Flush returns when the attached single files of a namespace are equal to those in their claims.

@@ -84,23 +84,32 @@ func (m *Manager) setStatus(claim *v1.PersistentVolumeClaim, r *record, answer f
 	}
 }
 
-// link saves a record, and makes it its claim's folder.
-func (m *Manager) link(ctx context.Context, r *record) error {
+// link saves a record, and makes it its claim's folder. wins is [folder.Entry.Wins].
+func (m *Manager) link(ctx context.Context, r *record, wins folder.Side) error {
 	claim, err := m.current(ctx, r.Namespace, r.Claim)
 	if err != nil || claim == nil {
 		return cmp.Or(err, errNoClaim)
 	}
-	if claim.UID != r.UID || m.isForeign(claim) && r.File {
+	if claim.UID != r.UID || (m.isForeign(claim) || wins != "") && (r.File || r.Phase == ordinary) {
 		r.estrange()
 		pv, err := m.volumeOf(ctx, claim)
 		if err != nil {
 			return err
 		}
 		r.UID, r.Fresh = claim.UID, pv == nil && claim.Spec.DataSourceRef == nil || pv != nil && volume.AwaitsImport(pv)
-		r.Base.Seeded = r.Fresh && r.File
+		if r.Wins = wins; pv != nil {
+			history := volume.RecordOf(pv, claim)
+			r.Epoch = history.Epoch().Number
+		}
+		r.Base.Seeded = r.File && (r.Fresh || wins == folder.TheFolder)
 	}
 	if err := cmp.Or(r.createMissing(), r.save()); err != nil {
 		return err
+	}
+	if m.isForeign(claim) && folder.StatusOf(claim).Path == r.Path {
+		if err := at(r, func(p place) error { return p.mark(m.cfg.Self) }); err != nil {
+			return fmt.Errorf("mark its directory: %w", err)
+		}
 	}
 	return m.change(ctx, claim, func(c *v1.PersistentVolumeClaim) { m.setStatus(c, r, nil) })
 }

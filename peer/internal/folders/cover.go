@@ -17,7 +17,8 @@ import (
 )
 
 // place is where a directory is. While that is attached, a cover has its name: a directory that only root can enter,
-// with the notice and the user's own directory in it. So without the mount nobody takes old files for current ones.
+// with the notice and the user's own directory in it. So even without a [folder.Seal], as in a copy of the disk,
+// nobody takes old files for current ones.
 //
 // The parent may be another user's: no symlink is followed. All methods can be repeated after a crash.
 type place struct {
@@ -111,9 +112,15 @@ func move(from *os.File, old string, to *os.File, name string) error {
 	return cmp.Or(to.Sync(), from.Sync())
 }
 
+// removeEmpty removes an empty directory, and tells whether nothing has the name then.
+func removeEmpty(dir *os.File, name string) bool {
+	err := unix.Unlinkat(fd(dir), name, unix.AT_REMOVEDIR)
+	return err == nil || err == unix.ENOENT
+}
+
 // keep moves what dir has under a name beside the folder, unless that is nothing or an empty directory.
 func (p place) keep(dir *os.File, name string) error {
-	if err := unix.Unlinkat(fd(dir), name, unix.AT_REMOVEDIR); err == nil || err == unix.ENOENT {
+	if removeEmpty(dir, name) {
 		return nil
 	}
 	kept, err := p.record.nextKept()
@@ -126,6 +133,18 @@ func (p place) keep(dir *os.File, name string) error {
 // keepFiles takes the user's own directory out of the cover, as a version that has lost a conflict.
 func (p place) keepFiles() error {
 	return p.in(p.name, func(cover *os.File) error { return p.keep(cover, p.hidden()) })
+}
+
+// keepCopy keeps the directory that fill makes, once that is whole.
+func (p place) keepCopy(fill func(*os.File) error) error {
+	name := p.hidden() + "-copy"
+	if err := unix.Mkdirat(fd(p.parent), name, 0o700); err != nil && err != unix.EEXIST {
+		return fmt.Errorf("make a directory beside it: %w", err)
+	}
+	if err := p.in(name, fill); err != nil {
+		return errors.Join(fmt.Errorf("keep the volume's files beside it: %w", err), os.RemoveAll(filepath.Join(beneath.Self(fd(p.parent)), name)))
+	}
+	return p.keep(p.parent, name)
 }
 
 // strays are what was written to a cover while nothing was mounted on it.

@@ -18,8 +18,9 @@ import (
 type volumeSide interface {
 	// open returns its files.
 	open() (*os.File, error)
-	// bind has the folder show them, and unbind ends that. Both are idempotent.
+	// bind has the folder show them, seal has it fail instead, and unbind ends either. All are idempotent.
 	bind() error
+	seal() error
 	unbind() error
 }
 
@@ -28,6 +29,8 @@ type trees interface {
 	fingerprint(ctx context.Context, dir *os.File) (string, error)
 	// mirror makes to equal to from. Files with one size and time are equal, unless they were touched after since.
 	mirror(ctx context.Context, from, to *os.File, since int64) error
+	// difference names a file whose content differs; "": there is none.
+	difference(ctx context.Context, a, b *os.File) (string, error)
 }
 
 // directory takes the steps for a folder that is one. After an error or a crash, either method may follow.
@@ -61,7 +64,7 @@ func alike(a, b string) bool {
 // the volume.
 func judge(r *record, files, volume string, used bool) verdict {
 	switch {
-	case alike(files, volume) && r.Files == "" && !r.Importing:
+	case alike(files, volume) && r.Files == "" && !r.Importing && r.Wins != folder.TheFolder:
 		return obsolete
 	case !used && (r.Importing || r.Fresh || alike(volume, r.Volume)):
 		return newer
@@ -99,6 +102,9 @@ func (d directory) attach(ctx context.Context, used bool, around importer) error
 		if err := d.cover(); err != nil {
 			return err
 		}
+		if err := d.volume.seal(); err != nil {
+			return err
+		}
 		found, err := d.send(ctx, used, around)
 		if err == nil && found == conflicting {
 			err = d.keepFiles()
@@ -106,7 +112,7 @@ func (d directory) attach(ctx context.Context, used bool, around importer) error
 		if err != nil {
 			return err
 		}
-		r.Fresh, r.Importing, r.Volume = false, false, ""
+		r.Fresh, r.Importing, r.Volume, r.Wins = false, false, "", ""
 		if err := r.enter(covered); err != nil {
 			return err
 		}
@@ -144,6 +150,15 @@ func (d directory) send(ctx context.Context, used bool, around importer) (found 
 			return err
 		}
 		theirs, err := d.trees.fingerprint(ctx, volume)
+		if err == nil && r.isStranger() {
+			if found, err = d.meet(ctx, files, volume, used); err != nil || found == conflicting {
+				return err
+			} else if found == obsolete {
+				r.Files, r.Volume = ours, theirs
+				return r.save()
+			}
+			r.Volume = theirs
+		}
 		if found = judge(r, ours, theirs, used); err != nil || found != newer && !alike(ours, theirs) {
 			return err
 		}
@@ -159,6 +174,17 @@ func (d directory) send(ctx context.Context, used bool, around importer) (found 
 		return r.save()
 	})
 	return found, err
+}
+
+// meet judges strangers by their contents, because a copy from another machine has other times and owners. If the
+// user has chosen the folder's files, the volume's are first kept beside them.
+func (d directory) meet(ctx context.Context, files, volume *os.File, used bool) (verdict, error) {
+	if at, err := d.trees.difference(ctx, files, volume); err != nil || at == "" {
+		return obsolete, err
+	} else if used || d.record.Wins != folder.TheFolder {
+		return conflicting, nil
+	}
+	return newer, d.keepCopy(func(to *os.File) error { return d.trees.mirror(ctx, volume, to, 0) })
 }
 
 // release makes the folder an ordinary one with the volume's files.
@@ -215,7 +241,7 @@ func (d directory) fetch(ctx context.Context) error {
 		if err := d.trees.mirror(ctx, volume, files, r.Equal); err != nil {
 			return fmt.Errorf("copy the volume's files into it: %w", err)
 		}
-		if err := d.volume.unbind(); err != nil {
+		if err := d.volume.seal(); err != nil {
 			return err
 		}
 		// Before the last copy: a file that is still open may change the volume later, and the next attach has to see that.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
@@ -50,10 +51,13 @@ type Config struct {
 type Manager struct {
 	cfg                       Config
 	claims, nodes, namespaces cache.SharedIndexInformer
-	keeper                    *keeper
+	directories, files        *keeper
 	running                   sync.WaitGroup
 
 	registering sync.Mutex // is held while a claim gets or loses its folder
+	comparing   sync.Mutex // while a volume is mounted for that
+	booting     sync.Mutex // while the unit is written
+	unitFailed  atomic.Pointer[error]
 
 	mu      sync.Mutex
 	workers map[string]*worker
@@ -67,7 +71,8 @@ func New(cfg Config) *Manager {
 		claims: cfg.Informers.PersistentVolumeClaims().Informer(), nodes: cfg.Informers.Nodes().Informer(),
 		namespaces: cfg.Informers.Namespaces().Informer(),
 	}
-	m.keeper = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll}
+	m.files = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll, files: true}
+	m.directories = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll}
 	return m
 }
 
@@ -181,6 +186,10 @@ func (m *Manager) Problems() (all []admin.Problem) {
 			"check the data directory and its disk, then run `systemctl restart rookery` on "+m.cfg.Self))
 	}
 	m.mu.Unlock()
+	if err := m.unitFailed.Load(); err != nil {
+		all = append(all, admin.OnPeer(m.cfg.Self, "folders/boot", admin.Warning, fmt.Sprint("cannot ", *err),
+			"make /etc/systemd/system writable; until then, start no backup of the folders before Rookery"))
+	}
 	for _, w := range m.all() {
 		seen := w.seen.Load()
 		id := "folder/" + seen.Namespace + "/" + seen.Claim

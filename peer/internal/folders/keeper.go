@@ -20,9 +20,10 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 )
 
-// keeper is the process of cmd/mount that serves the mounts of all folders. It outlives the daemon, and ends with its
-// last mount. Its methods may be called concurrently.
+// keeper is the process of cmd/mount that serves the mounts of all directories, or of all single files. It outlives the
+// daemon, and ends with its last mount. Its methods may be called concurrently.
 type keeper struct {
+	files   bool // they have a process of their own, because the other may be of a version that cannot mount them
 	machine folder.Machine
 	program program
 	died    func()
@@ -34,7 +35,12 @@ type keeper struct {
 // keeperPatience bounds an answer, for which the keeper asks no peer.
 const keeperPatience = 20 * time.Second
 
-func (k *keeper) socket() string { return filepath.Join(k.machine.RunDir(), "keeper.sock") }
+func (k *keeper) socket() string {
+	if k.files {
+		return filepath.Join(k.machine.RunDir(), "files.sock")
+	}
+	return filepath.Join(k.machine.RunDir(), "keeper.sock")
+}
 
 // mount has a job mounted, or gives a mounted one its servers and credentials.
 func (k *keeper) mount(job mountwire.Job) error {
@@ -46,8 +52,13 @@ func (k *keeper) mount(job mountwire.Job) error {
 			return fmt.Errorf("start the process for mounts: %w", err)
 		}
 	}
-	if err := unix.Mkdir(job.Dir, 0o700); err != nil && err != unix.EEXIST {
-		return errors.Join(&fs.PathError{Op: "mkdir", Path: job.Dir, Err: err}, conn.Close())
+	if k.files {
+		err = unix.Mknod(job.Dir, unix.S_IFREG|0o600, 0)
+	} else {
+		err = unix.Mkdir(job.Dir, 0o700)
+	}
+	if err != nil && err != unix.EEXIST {
+		return errors.Join(&fs.PathError{Op: "create", Path: job.Dir, Err: err}, conn.Close())
 	}
 	var refusal string
 	err = cmp.Or(conn.SetDeadline(time.Now().Add(keeperPatience)), json.NewEncoder(conn).Encode(job),
@@ -78,7 +89,7 @@ func (k *keeper) unwatch() {
 // start returns a connection to a new process. What an earlier one has left is dead.
 func (k *keeper) start() (net.Conn, error) {
 	path, err := k.program()
-	if err := cmp.Or(err, unstageAll(k.machine), os.RemoveAll(k.socket())); err != nil {
+	if err := cmp.Or(err, unstageAll(k.machine, k.files), os.RemoveAll(k.socket())); err != nil {
 		return nil, err
 	}
 	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: k.socket()})
@@ -113,7 +124,7 @@ func (k *keeper) unmount(dir string) error {
 	if err := unstage(dir); err != nil {
 		return err
 	}
-	left, err := staged(k.machine)
+	left, err := staged(k.machine, k.files)
 	if err == nil && len(left) == 0 {
 		k.unwatch()
 	}

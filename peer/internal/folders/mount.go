@@ -1,6 +1,7 @@
 package folders
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
@@ -16,53 +18,62 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 
-// mount is a folder's volume as the [keeper] has it: staged in the run directory, from where it is bound onto the folder.
-// It implements [volumeSide], and asks the file system nothing: that may take seconds to fail.
+// mount is a folder's volume as a [keeper] has it: staged in the run directory, from where it is bound onto the folder,
+// above its [folder.Seal]. It implements [volumeSide], and asks the file system nothing: that may take seconds to fail.
 type mount struct {
 	record  *record
 	machine folder.Machine
 	stage   func() error // idempotent
 }
 
-// source is that in the table of mounts.
-func (m mount) source() string {
-	return folder.SourcePrefix + m.record.Namespace + "/" + m.record.Claim
-}
+// fileSuffix ends the names in the run directory that are of single files.
+const fileSuffix = "_file"
 
-func (m mount) dir() string { return filepath.Join(m.machine.RunDir(), m.record.key()) }
+func (m mount) dir() string {
+	if m.record.File {
+		return filepath.Join(m.machine.RunDir(), m.record.key()+fileSuffix)
+	}
+	return filepath.Join(m.machine.RunDir(), m.record.key())
+}
 
 func (m mount) open() (*os.File, error) {
 	if err := m.stage(); err != nil {
 		return nil, err
 	}
-	fd, err := unix.Open(m.dir(), unix.O_PATH|unix.O_CLOEXEC, 0)
+	return openStaged(m.dir())
+}
+
+func openStaged(dir string) (*os.File, error) {
+	fd, err := unix.Open(dir, unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open its volume: %w", err)
 	}
-	return os.NewFile(uintptr(fd), m.dir()), nil
+	return os.NewFile(uintptr(fd), dir), nil
 }
 
-// points has the minor device number of each mount of the volume, by its path.
-func (m mount) points() (map[string]int, error) {
+// points has the uppermost mount of the volume or its seal at each path.
+func (m mount) points() (map[string]*mountinfo.Info, error) {
 	all, err := mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
-		return i.Source != m.source() || i.Root != "/", false
+		return i.Source != m.record.Source() || i.Root != "/", false
 	})
-	points := map[string]int{}
+	points := map[string]*mountinfo.Info{}
 	for _, info := range all {
-		points[info.Mountpoint] = info.Minor
+		if !slices.ContainsFunc(all, func(above *mountinfo.Info) bool { return above.Parent == info.ID }) {
+			points[info.Mountpoint] = info
+		}
 	}
 	return points, err
 }
 
 func (m mount) bind() error {
-	if err := m.stage(); err != nil {
+	if err := cmp.Or(folder.Seal(m.record.Entry), m.stage()); err != nil {
 		return err
 	}
 	points, err := m.points()
-	if minor, bound := points[m.record.Path]; err != nil || bound && minor == points[m.dir()] {
+	if top, staged := points[m.record.Path], points[m.dir()]; err != nil || top != nil && staged != nil && top.Minor == staged.Minor {
 		return err
 	}
-	if err := m.unbind(); err != nil { // that of a keeper that has died
+	if err := m.seal(); err != nil { // which takes away the mount of a keeper that has died
 		return err
 	}
 	parent, err := openParent(m.record.Path)
@@ -81,17 +92,31 @@ func (m mount) bind() error {
 	return nil
 }
 
-func (m mount) unbind() error {
-	points, err := m.points()
-	if _, bound := points[m.record.Path]; !bound {
-		return err
+func (m mount) seal() error {
+	return cmp.Or(m.detachAbove(folder.SealType), folder.Seal(m.record.Entry))
+}
+
+func (m mount) unbind() error { return m.detachAbove("") }
+
+// detachAbove takes the folder's mounts away until the uppermost has this type.
+func (m mount) detachAbove(fsType string) error {
+	for last := -1; ; {
+		points, err := m.points()
+		top := points[m.record.Path]
+		if top == nil || top.FSType == fsType {
+			return err
+		} else if top.ID == last {
+			return errors.New("another mount hides it: unmount that")
+		}
+		parent, err := openParent(m.record.Path)
+		if err != nil {
+			return err
+		}
+		last, err = top.ID, detach(filepath.Join(beneath.Self(fd(parent)), filepath.Base(m.record.Path)), 0)
+		if err := cmp.Or(err, parent.Close()); err != nil {
+			return err
+		}
 	}
-	parent, err := openParent(m.record.Path)
-	if err != nil {
-		return err
-	}
-	defer parent.Close()
-	return detach(filepath.Join(beneath.Self(fd(parent)), filepath.Base(m.record.Path)), 0)
 }
 
 // follow gives the record the path that its folder has now. A mount goes along when a directory above it is renamed.
@@ -102,15 +127,16 @@ func (m mount) follow() error {
 	}
 	for _, path := range slices.Sorted(maps.Keys(points)) {
 		there := *m.record
-		if there.Path = path; hasCover(&there) && !hasCover(m.record) {
+		if there.Path = path; path != m.dir() && hasCover(&there) && !hasCover(m.record) {
 			m.record.Path = path
 		}
 	}
 	return m.record.save()
 }
 
+// hasCover tells whether what a folder is mounted on is at its path.
 func hasCover(r *record) (is bool) {
-	return at(r, func(p place) error { is = p.isCovered(); return nil }) == nil && is
+	return at(r, func(p place) error { is = r.File && p.has(p.name) || p.isCovered(); return nil }) == nil && is
 }
 
 // detach leaves open files and working directories what they have. With MNT_FORCE they fail from then on.
@@ -122,8 +148,11 @@ func detach(path string, flags int) error {
 	return nil
 }
 
-func staged(m folder.Machine) ([]*mountinfo.Info, error) {
-	return mountinfo.GetMounts(mountinfo.PrefixFilter(m.RunDir()))
+// staged are the mounts of single files, or those of directories.
+func staged(m folder.Machine, files bool) ([]*mountinfo.Info, error) {
+	return mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
+		return filepath.Dir(i.Mountpoint) != m.RunDir() || strings.HasSuffix(i.Mountpoint, fileSuffix) != files, false
+	})
 }
 
 // unstage lets nobody go on writing to a volume that the folder no longer shows.
@@ -131,14 +160,14 @@ func unstage(dir string) error {
 	if err := detach(dir, unix.MNT_FORCE); err != nil {
 		return err
 	}
-	if err := unix.Rmdir(dir); err != nil && err != unix.ENOENT {
-		return &fs.PathError{Op: "rmdir", Path: dir, Err: err}
+	if err := os.Remove(dir); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return nil
 }
 
-func unstageAll(m folder.Machine) error {
-	all, err := staged(m)
+func unstageAll(m folder.Machine, files bool) error {
+	all, err := staged(m, files)
 	for _, info := range all {
 		err = errors.Join(err, unstage(info.Mountpoint))
 	}

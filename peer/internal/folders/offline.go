@@ -41,32 +41,37 @@ func (o Offline) Release(ctx context.Context) error {
 			fmt.Fprintf(o.Out, "%s has another version of %s.\n", printable.Text(kept), printable.Text(r.Path))
 		}
 	}
-	if failed != nil {
+	if failed = errors.Join(failed, updateBootUnit(o.Machine)); failed != nil {
 		return failed
 	}
-	return unstageAll(o.Machine)
+	return errors.Join(unstageAll(o.Machine, false), unstageAll(o.Machine, true))
 }
 
 func (o Offline) one(ctx context.Context, r *record) error {
-	if r.File {
-		return o.file(ctx, r)
-	}
 	m := mount{record: r, machine: o.Machine, stage: func() error { return nil }}
-	return cmp.Or(m.follow(), at(r, func(p place) error { return o.release(ctx, p, m) }))
+	if err := m.follow(); err != nil {
+		return err
+	} else if !r.File {
+		return at(r, func(p place) error { return o.release(ctx, p, m) })
+	}
+	if hasCover(r) {
+		if err := at(r, func(p place) error { return o.file(ctx, p) }); err != nil {
+			return err
+		}
+	}
+	r.Written = false
+	return cmp.Or(m.unbind(), r.save())
 }
 
 // file gives a single file what its service has written, as far as this machine has that.
-func (o Offline) file(ctx context.Context, r *record) error {
+func (o Offline) file(ctx context.Context, p place) error {
+	r := p.record
 	dir, _, err := o.Local(r.VolumeName)
-	if _, missing := os.Lstat(r.Path); err != nil || missing != nil {
+	if err != nil {
 		return err
 	}
 	if dir != "" {
-		pair, err := r.pair(storedFiles(dir))
-		if err != nil {
-			return err
-		}
-		defer pair.Dir.Close()
+		pair := p.pair(storedFiles(dir))
 		pair.Restored = func(context.Context) (bool, error) { return false, errOlder }
 		if r.Base, err = pair.Sync(ctx, r.Base); err != nil && !errors.Is(err, errOlder) {
 			return err
@@ -74,7 +79,7 @@ func (o Offline) file(ctx context.Context, r *record) error {
 	}
 	_, err = fmt.Fprintf(o.Out, "%s has this machine's newest version. If its service has failed over to another peer, "+
 		"`rookery compose cp` gets the version there.\n", printable.Text(r.Path))
-	return errors.Join(err, r.save())
+	return err
 }
 
 var errOlder = errors.New("the volume's file is the older one")
@@ -129,15 +134,6 @@ func answers(m mount) bool {
 	}
 	_, err := os.ReadDir(m.dir())
 	return err == nil
-}
-
-// abandon takes the cover away, and keeps the outdated files under another name.
-func (d directory) abandon() error {
-	d.record.estrange()
-	if err := d.keepFiles(); err != nil {
-		return err
-	}
-	return d.restore()
 }
 
 // onDisk is a mount whose files are read from this machine's store.

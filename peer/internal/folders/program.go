@@ -23,6 +23,10 @@ func (p program) mirror(ctx context.Context, from, to *os.File, since int64) err
 	return err
 }
 
+func (p program) difference(ctx context.Context, a, b *os.File) (string, error) {
+	return p.run(ctx, []*os.File{a, b}, "difference")
+}
+
 // run has the process end with this one: the next daemon must not find it at work.
 func (p program) run(ctx context.Context, dirs []*os.File, args ...string) (string, error) {
 	path, err := p()

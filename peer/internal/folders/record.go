@@ -50,6 +50,8 @@ type record struct {
 	// Base is that of a single file. Epoch is that of the volume when the folder last got its data.
 	Base  filesync.Base `json:"base,omitzero"`
 	Epoch int           `json:"epoch,omitempty"`
+	// Written: the single file has at some time been changed in its volume.
+	Written bool `json:"written,omitempty"`
 
 	Kept     []string `json:"kept,omitempty"`     // names beside the folder
 	Snapshot string   `json:"snapshot,omitempty"` // as in folder.Status
@@ -136,9 +138,19 @@ func (r *record) estrange() {
 	r.Files, r.Volume, r.Equal, r.Fresh, r.Importing, r.Base = "", "", 0, false, false, filesync.Base{}
 }
 
-// nextKept notes and returns a free name for a version that has lost a conflict.
+// isStranger tells whether the sides are not known to have ever been equal.
+func (r *record) isStranger() bool {
+	return r.Files == "" && r.Volume == "" && !r.Fresh && !r.Importing
+}
+
+// nameBeside returns a free name that says what a version is.
+func (r *record) nameBeside(what string) string {
+	return fmt.Sprintf("%.200s.rookery-%s-%s-%.4s", filepath.Base(r.Path), what, time.Now().Format("20060102"), strings.ToLower(rand.Text()))
+}
+
+// nextKept notes and returns the name for a version that has lost a conflict.
 func (r *record) nextKept() (string, error) {
-	name := fmt.Sprintf("%.200s.rookery-kept-%s-%.4s", filepath.Base(r.Path), time.Now().Format("20060102"), strings.ToLower(rand.Text()))
+	name := r.nameBeside("kept")
 	r.Kept = append(r.Kept, name)
 	return name, r.save()
 }
@@ -156,7 +168,7 @@ func (r *record) kept() (paths []string) {
 
 // createMissing makes an empty directory, as Docker does, or a file that is to get its claim's.
 func (r *record) createMissing() error {
-	if !r.File && r.Phase != ordinary {
+	if r.Phase != ordinary && (!r.File || hasCover(r)) {
 		return nil
 	} else if _, err := os.Lstat(r.Path); !errors.Is(err, fs.ErrNotExist) {
 		return err

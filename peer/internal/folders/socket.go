@@ -39,6 +39,14 @@ func (m *Manager) serve(ctx context.Context, listener net.Listener) {
 		}
 		caller.Reply(w, e, err)
 	})
+	mux.HandleFunc("POST /compare", func(w http.ResponseWriter, r *http.Request) {
+		var e folder.Entry
+		difference, err := "", json.NewDecoder(r.Body).Decode(&e)
+		if err == nil {
+			difference, err = m.compare(r.Context(), e)
+		}
+		caller.Reply(w, difference, err)
+	})
 	mux.HandleFunc("POST /flush/{namespace}", func(w http.ResponseWriter, r *http.Request) {
 		caller.Reply(w, struct{}{}, m.flush(ctx, r.PathValue("namespace")))
 	})
@@ -68,7 +76,8 @@ func (m *Manager) flush(ctx context.Context, namespace string) error {
 		claim, exists, _ := m.claims.GetStore().GetByKey(e.Namespace + "/" + e.Claim) // a cache has no errors
 		lent := exists && slices.Contains(claimref.Borrowers(claim.(metav1.Object)), namespace)
 		if (e.Namespace == namespace || lent) && e.File && e.State == folder.Attached {
-			group.Go(func() error { return w.step(ctx) })
+			w.flushed.Store(true)
+			group.Go(func() error { defer signal(w.wake); return w.step(ctx) })
 		}
 	}
 	return group.Wait()
@@ -84,7 +93,7 @@ func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 	if w == nil {
 		defer m.registering.Unlock()
 		r := newRecord(m.cfg.Machine, e)
-		err := m.link(ctx, r)
+		err := m.link(ctx, r, e.Wins)
 		if err == nil {
 			m.start(ctx, r)
 		}
@@ -99,12 +108,14 @@ func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 	case w.ended:
 		return m.register(ctx, e)
 	case r.Phase == ordinary || r.File:
-		r.Path = e.Path
+		if err := w.changePath(ctx, e); err != nil {
+			return err
+		}
 	case r.Phase == covered && !hasCover(r):
 		r.estrange()
 		r.Path, r.Phase = e.Path, ordinary
 	case r.Path != e.Path:
 		return caller.Errorf(http.StatusConflict, "its volume is mounted on %s: run `rookery compose down` first", r.Path)
 	}
-	return errors.Join(m.link(ctx, w.record), w.remount())
+	return errors.Join(m.link(ctx, w.record, e.Wins), w.remount())
 }

@@ -10,9 +10,11 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/mountwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -24,11 +26,7 @@ func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		return cmp.Or(err, errNoVolume)
 	}
 	if r.VolumeName = volume.Name(pv); r.File {
-		if err := w.syncFile(ctx, claim); err != nil {
-			return err
-		}
-		r.Fresh, w.snapshotted = false, ""
-		return r.enter(covered)
+		return w.withPair(func(pair filesync.Pair) error { return w.attachFile(ctx, claim, pair) })
 	}
 	ofClaim, ofPath, err := w.users(ctx, r)
 	if err != nil {
@@ -62,18 +60,20 @@ func (w *worker) restoredWhileDown(history lifecycle.Record) bool {
 func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (heldBy string, _ error) {
 	r := w.record
 	ofClaim, heldBy, err := w.users(ctx, r)
-	if claim != nil && !w.isForeign(claim) {
+	if claim != nil {
 		heldBy = cmp.Or(heldBy, ofClaim)
 	}
-	if r.File && claim != nil && err == nil {
-		if _, missing := os.Lstat(r.Path); missing == nil {
-			err = w.syncFile(ctx, claim)
+	if r.File && claim != nil && err == nil && hasCover(r) {
+		step := w.syncFile
+		if heldBy != "" {
+			step = w.followFile
 		}
+		err = w.withPair(func(pair filesync.Pair) error { return step(ctx, claim, pair) })
 	}
 	if err != nil || heldBy != "" {
 		return heldBy, err
 	} else if r.File {
-		return "", r.enter(ordinary)
+		return "", cmp.Or(w.mount().unbind(), r.enter(ordinary), w.unstage())
 	}
 	if claim != nil {
 		history, err := w.history(ctx, claim)
@@ -85,12 +85,12 @@ func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (
 	if err := w.directory(func(d directory) error { return d.release(ctx) }); err != nil {
 		return "", errors.Join(err, w.remount())
 	}
-	return "", w.keeper.unmount(w.mount().dir())
+	return "", w.unstage()
 }
 
 // end forgets a folder that is an ordinary one. claim may be nil.
 func (w *worker) end(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
-	err := w.keeper.unmount(w.mount().dir())
+	err := w.unstage()
 	if err == nil && claim != nil {
 		err = w.unlink(ctx, claim, w.cfg.Self)
 	}
@@ -105,36 +105,65 @@ func (w *worker) end(ctx context.Context, claim *v1.PersistentVolumeClaim) error
 	return err
 }
 
-// remount is for a directory that is attached: after a reboot, the keeper's death or somebody's umount.
+// remount is for a folder that is attached: after a reboot, the keeper's death or somebody's umount. A single file is
+// mounted only if it is sealed.
 func (w *worker) remount() error {
-	if w.record.Phase != covered || w.record.File {
+	r, m := w.record, w.mount()
+	if w.mounted = false; r.Phase != covered || !r.needsSeal() {
 		return nil
+	} else if !r.File {
+		return errors.Join(m.follow(), w.directory(directory.show))
 	}
-	return errors.Join(w.mount().follow(), w.directory(directory.show))
+	moved := m.follow()
+	points, err := m.points()
+	if w.mounted = points[r.Path] != nil; w.mounted {
+		err = m.bind()
+	}
+	return errors.Join(moved, err)
 }
 
 func (w *worker) directory(do func(directory) error) error {
 	return at(w.record, func(p place) error { return do(directory{p, program(w.cfg.Program), w.mount()}) })
 }
 
+func (w *worker) keeper() *keeper {
+	if w.record.File {
+		return w.files
+	}
+	return w.directories
+}
+
+func (w *worker) unstage() error { return w.keeper().unmount(w.mount().dir()) }
+
 func (w *worker) mount() mount {
 	m := mount{record: w.record, machine: w.cfg.Machine}
 	m.stage = func() error {
-		access, err := clientcmd.BuildConfigFromFlags("", w.cfg.Kubeconfig)
+		job, err := w.job(m.record.Entry, m.dir())
 		if err != nil {
-			return fmt.Errorf("read the credentials for its mount: %w", err)
+			return err
 		}
-		job := mountwire.Job{
-			Servers: []string{access.Host}, ServerName: access.ServerName, CA: access.CAData, Cert: access.CertData, Key: access.KeyData,
-			Route:  admin.Prefix + "mounts/" + m.record.Namespace + "/" + m.record.Claim,
-			Source: m.source(), Dir: m.dir(), AllowOther: true,
+		if job.Peer = w.cfg.Self; m.record.File {
+			job.File = compose.ClaimedFile
 		}
-		for _, other := range w.cfg.Members() {
-			if !other.Self && !other.Witness && other.APIAddr() != "" {
-				job.Servers = append(job.Servers, "https://"+other.APIAddr())
-			}
-		}
-		return w.keeper.mount(job)
+		return w.keeper().mount(job)
 	}
 	return m
+}
+
+// job mounts an entry's claim on dir.
+func (m *Manager) job(e folder.Entry, dir string) (mountwire.Job, error) {
+	access, err := clientcmd.BuildConfigFromFlags("", m.cfg.Kubeconfig)
+	if err != nil {
+		return mountwire.Job{}, fmt.Errorf("read the credentials for its mount: %w", err)
+	}
+	job := mountwire.Job{
+		Servers: []string{access.Host}, ServerName: access.ServerName, CA: access.CAData, Cert: access.CertData, Key: access.KeyData,
+		Route: admin.Prefix + "mounts/" + e.Namespace + "/" + e.Claim, Source: e.Source(), Dir: dir, AllowOther: true,
+	}
+	for _, other := range m.cfg.Members() {
+		if !other.Self && !other.Witness && other.APIAddr() != "" {
+			job.Servers = append(job.Servers, "https://"+other.APIAddr())
+		}
+	}
+	return job, nil
 }

@@ -83,10 +83,18 @@ func (w *world) names(dir string) (all []string) {
 
 func (w *world) open() (*os.File, error) { return os.Open(w.volume) }
 func (w *world) bind() error             { w.bound = true; return w.chance() }
+func (w *world) seal() error             { return w.unbind() }
 func (w *world) unbind() error           { w.bound = false; return w.chance() }
 
 func (w *world) fingerprint(_ context.Context, dir *os.File) (string, error) {
 	return fmt.Sprint("/", path.Join(w.names(beneath.Self(fd(dir)))...), " ", w.random.IntN(2)), w.chance()
+}
+
+func (w *world) difference(_ context.Context, a, b *os.File) (at string, _ error) {
+	if !slices.Equal(w.names(beneath.Self(fd(a))), w.names(beneath.Self(fd(b)))) {
+		at = "some file"
+	}
+	return at, w.chance()
 }
 
 func (w *world) mirror(_ context.Context, from, to *os.File, _ int64) error {
@@ -228,5 +236,24 @@ func TestNoSymlinkIsFollowed(t *testing.T) {
 		if err := at(w.record, func(p place) error { return w.attach(directory{p, w, w}) }); err == nil || len(w.names(w.volume)) > 0 {
 			t.Errorf("a link in the place of home%s: %v, and the volume has %v", link, err, w.names(w.volume))
 		}
+	}
+}
+
+// A folder of another machine meets a volume with other files, and any step may fail.
+func TestTheChosenSideWinsAndBothAreKept(t *testing.T) {
+	for seed := range uint64(80) {
+		w := newWorld(t, seed)
+		w.write(w.record.Path)
+		w.write(w.volume)
+		w.record.Fresh, w.record.Wins = false, []folder.Side{folder.TheFolder, folder.TheVolume}[seed%2]
+		for w.must(w.record.save()); w.do(w.attach) != nil; {
+			all, err := readRecords(w.machine)
+			w.must(err)
+			w.record = all[0]
+		}
+		if served := w.names(w.volume); !slices.Contains(served, w.written[seed%2]) || slices.Contains(served, w.written[1-seed%2]) {
+			t.Errorf("seed %d: the volume has %v", seed, served)
+		}
+		w.check(w.volume)
 	}
 }

@@ -1,6 +1,7 @@
 package folders
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
 )
 
 const (
@@ -33,6 +35,8 @@ type worker struct {
 	*Manager
 	wake chan struct{}
 	seen atomic.Pointer[sight]
+	// flushed: a verb waits for the next step.
+	flushed atomic.Bool
 
 	busy     sync.Mutex // guards the rest
 	record   *record
@@ -43,6 +47,8 @@ type worker struct {
 	ended    bool
 	// snapshotted is the hash of a single file's content that has a restore point, until the file is attached.
 	snapshotted string
+	lag
+	sealedAtBoot *string // the path that the unit has of this folder; nil: not known
 }
 
 // sight is a folder after a step.
@@ -59,24 +65,27 @@ func (w *worker) report(err error) {
 }
 
 func (w *worker) run(ctx context.Context) {
+	defer w.leave()
 	for ctx.Err() == nil {
 		err := w.step(ctx)
 		w.busy.Lock()
-		r, pause, ended := *w.record, tick.Next(look), w.ended
+		r, pause, ended, mounted := *w.record, tick.Next(look), w.ended, w.mounted
 		switch {
-		case err != nil && r.File:
+		case err != nil && (r.File || r.Phase == covered && !hasCover(&r)): // its disk may be mounted late
 			pause = backoff.Delay(w.failures, 200*time.Millisecond, 5*time.Second)
 		case err != nil: // a try may copy much
 			pause = backoff.Delay(w.failures, 200*time.Millisecond, 5*look)
 		case w.waiting:
 			pause = 2 * time.Second
+		case mounted:
+			pause = rest
 		}
 		if w.busy.Unlock(); ended {
 			return
 		}
 		resting, end := context.WithTimeout(ctx, pause)
 		var watching sync.WaitGroup
-		if err == nil && r.File && r.Phase == covered {
+		if err == nil && r.File && r.Phase == covered && !mounted {
 			watching.Go(func() { w.awaitFile(resting, &r); end() })
 		}
 		select {
@@ -85,6 +94,15 @@ func (w *worker) run(ctx context.Context) {
 		}
 		end()
 		watching.Wait()
+	}
+}
+
+// leave mounts a single file that its service writes to: nobody copies it while the daemon is stopped.
+func (w *worker) leave() {
+	w.busy.Lock()
+	defer w.busy.Unlock()
+	if err := w.mountFile(); err != nil {
+		w.cfg.Log.Warn("a mounted file may be outdated until the next start", "path", w.record.Path, "err", err)
 	}
 }
 
@@ -103,6 +121,7 @@ func (w *worker) step(ctx context.Context) error {
 	} else if w.failures == tries {
 		w.cfg.Log.Warn("a live folder is not as it should be", "path", w.record.Path, "err", err)
 	}
+	w.prepareBoot()
 	w.report(err)
 	return err
 }
@@ -150,6 +169,8 @@ func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
 	}
 	var heldBy string
 	switch {
+	case claim != nil && w.isForeign(claim) && claim.UID == r.UID:
+		failed = w.retire(ctx, claim)
 	case want == ordinary && w.hasMissed(claim):
 		if failed = w.attach(ctx, claim); failed == nil {
 			heldBy, failed = w.release(ctx, claim)
@@ -159,7 +180,8 @@ func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
 	case want != r.Phase:
 		heldBy, failed = w.release(ctx, claim)
 	case r.File && r.Phase == covered:
-		failed = w.syncFile(ctx, claim)
+		err := w.withPair(func(pair filesync.Pair) error { return w.followFile(ctx, claim, pair) })
+		failed = cmp.Or(err, failed)
 	}
 	if failed != nil {
 		w.attempts++
@@ -198,6 +220,7 @@ func (w *worker) hasMissed(claim *v1.PersistentVolumeClaim) bool {
 
 // publish saves the record, and has the claim say the same.
 func (w *worker) publish(ctx context.Context, claim *v1.PersistentVolumeClaim, answer func(*folder.Status)) error {
+	w.prepareBoot()
 	w.report(w.seen.Load().err)
 	return errors.Join(w.record.save(), w.change(ctx, claim, func(c *v1.PersistentVolumeClaim) {
 		if !w.isForeign(c) {
