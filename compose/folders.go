@@ -8,10 +8,20 @@ const (
 	CopiedFolders = "copy"
 )
 
+// What else `up` can be told when the live folders are not those beside its files.
+const (
+	// ImportedFolders is LiveFolders, in which the files here replace those of the volumes.
+	ImportedFolders = "import"
+	// RemoteFolders leaves the project's data where it is, and ignores what is here.
+	RemoteFolders = "remote"
+)
+
 // Folders is what was decided about a project's bind mounts. It is recorded, so that `up` makes the same plan elsewhere.
 type Folders struct {
 	Mode string `json:"mode,omitempty"` // "": as CopiedFolders
 	Peer string `json:"peer,omitempty"` // that has them
+	// Directory is the project's on that peer; "": an earlier version has not recorded it.
+	Directory string `json:"directory,omitempty"`
 	// Sources are by their relative or absolute path, as the files have it. Others are treated as in CopiedFolders.
 	Sources map[string]Folder `json:"sources,omitempty"`
 	// Common is [Plan.Common].

@@ -11,11 +11,13 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
+	"github.com/rundigitalplatform/rookery/compose/survey"
 	"github.com/rundigitalplatform/rookery/compose/translate"
 )
 
 // WarnOfEdits warns of the mounted files of these services, or of all, that were edited since the last `up`. In Docker
-// a restart or a SIGHUP is enough to have them read. Live files follow their links. Without a model it does nothing.
+// a restart or a SIGHUP is enough to have them read. Live files follow their links. An edit beside a live folder that is
+// somewhere else is an error. Without a model it does nothing.
 func (p *Project) WarnOfEdits(ctx context.Context, model *types.Project, services []string) error {
 	if model == nil {
 		return nil
@@ -28,7 +30,14 @@ func (p *Project) WarnOfEdits(ctx context.Context, model *types.Project, service
 	if err != nil {
 		return err
 	}
-	if err := p.followLinks(ctx, model, claims); err != nil {
+	folders, err := survey.Folders(ctx, p.api.CoreV1(), p.Namespace)
+	if err != nil {
+		return err
+	}
+	if err := p.refuseLostEdits(ctx, p.copiesBeside(model, folders, claims)); err != nil {
+		return err
+	}
+	if err := p.followLinks(ctx, model, folders, claims); err != nil {
 		return err
 	}
 	objects, err := Objects(model, translate.Translate(model, compose.Site{Files: os.DirFS("/"), Claims: claims}))

@@ -31,7 +31,7 @@ import (
 
 // decideFolders settles which bind mounts are live folders, once. It needs the site's claims and homes.
 func (u *upgrade) decideFolders(ctx context.Context) error {
-	site, asked := &u.survey.Site, u.options.Folders
+	site, asked := &u.survey.Site, modeOf(u.options.Folders)
 	here := u.client.DataDir != "" && slices.Contains(u.survey.Answering(), site.Local)
 	for _, claim := range site.Claims {
 		if peer := folder.StatusOf(claim).Peer; peer != "" && site.Folders.Mode == "" { // an earlier version has rewritten the record
@@ -50,7 +50,7 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 	elsewhere := len(site.Folders.Sources) > 0 && (!here || site.Folders.Peer != site.Local)
 	switch {
 	case asked == compose.LiveFolders && !here:
-		return errors.New("--folders=live needs root on the peer that has the project's directory")
+		return fmt.Errorf("--folders=%s needs root on the peer that has the project's directory", u.options.Folders)
 	case asked == compose.LiveFolders && outdated != "":
 		return fmt.Errorf("--folders=live needs this version on all peers: upgrade %s", outdated)
 	case asked == compose.CopiedFolders && len(site.Folders.Sources) > 0:
@@ -58,20 +58,40 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 			"To leave one on its machine, give its mount `x-rookery: {local: true}`, and run `down` and `up`")
 	case elsewhere && u.unedited:
 		return nil
-	case elsewhere && asked == "":
+	}
+	var err error
+	if site.Folders.Mode = mode; mode != compose.LiveFolders {
+		return nil
+	} else if here {
+		here, err = u.relocate(ctx, elsewhere)
+	} else if u.client.Unattended == nil && u.options.Folders != compose.RemoteFolders {
+		err = u.refuseUnsent(ctx)
+	}
+	if err == nil && !here && len(site.Folders.Sources) > 0 {
 		u.warn("volumes", "the services use the project's folders and mounted files on %s, not those beside these Compose "+
 			"files. To have them on another peer, run `up --folders=live` there as root", site.Folders.Peer)
-		return nil
 	}
-	if site.Folders.Mode = mode; mode != compose.LiveFolders || !here {
-		return nil
+	if err != nil || !here {
+		return err
 	}
 	sources, err := u.chooseFolders(ctx, binds.Sources(u.model, translate.OfMachine))
 	if err != nil {
 		return fmt.Errorf("look at the project's folders: %w", err)
 	}
 	site.Folders.Peer, site.Folders.Sources, site.Folders.Here = site.Local, sources, true
+	site.Folders.Directory = u.model.WorkingDir
 	return nil
+}
+
+// modeOf is the [compose.Folders.Mode] that [UpOptions.Folders] asks for.
+func modeOf(option string) string {
+	switch option {
+	case compose.ImportedFolders:
+		return compose.LiveFolders
+	case compose.RemoteFolders:
+		return ""
+	}
+	return option
 }
 
 // mayMountPaths tells whether the namespace's pods may have a hostPath, and so reach all files of a machine.
@@ -192,10 +212,12 @@ func (u *upgrade) registerFolders(ctx context.Context) error {
 			}
 		}
 	}
-	return each(filter(u.plan.Fills, func(f compose.Fill) bool { return f.Live }), func(_ int, f compose.Fill) error {
-		entry := folder.Entry{Namespace: u.Namespace, Claim: f.Claim, Path: f.Source, File: f.File}
-		if err := u.client.machine().Register(ctx, entry); err != nil {
-			return fmt.Errorf("make %s a live folder: %w", f.Source, err)
+	return each(u.folderEntries(), func(_ int, e folder.Entry) error {
+		if err := u.client.machine().Register(ctx, e); err != nil {
+			return fmt.Errorf("make %s a live folder: %w", e.Path, err)
+		}
+		if was := u.moving[e.Claim].live; was.Path != "" && was.State != folder.Orphaned {
+			u.note("volumes", "%s takes the place of %s:%s, which is renamed to *.rookery-outdated-*", e.Path, was.Peer, was.Path)
 		}
 		return nil
 	})
@@ -203,13 +225,10 @@ func (u *upgrade) registerFolders(ctx context.Context) error {
 
 // followLinks is for a restart, at which Docker resolves the symbolic links to a source anew. A single file of its own
 // follows them; of any other source it warns.
-func (p *Project) followLinks(ctx context.Context, model *types.Project, claims map[string]*v1.PersistentVolumeClaim) error {
-	if p.client.DataDir == "" || p.client.DryRun || p.record[recordDirectory] != model.WorkingDir {
+func (p *Project) followLinks(ctx context.Context, model *types.Project, folders compose.Folders,
+	claims map[string]*v1.PersistentVolumeClaim) (err error) {
+	if p.client.DataDir == "" || p.client.DryRun || folders.Peer != p.client.LocalPeer || p.foldersDirectory(folders) != model.WorkingDir {
 		return nil
-	}
-	folders, err := survey.Folders(ctx, p.api.CoreV1(), p.Namespace)
-	if err != nil || folders.Peer != p.client.LocalPeer {
-		return err
 	}
 	for _, s := range binds.Sources(model, translate.OfMachine) {
 		f := folders.Sources[s.Key]

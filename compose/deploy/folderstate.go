@@ -30,9 +30,19 @@ func (u *upgrade) attachFolders(ctx context.Context) error {
 		return err
 	}
 	defer u.FlushFiles(ctx)
-	return u.setFolders(ctx, folder.Attached, func(claim string) bool {
+	err := u.setFolders(ctx, folder.Attached, func(claim string) bool {
 		return slices.ContainsFunc(u.changes, func(c *change) bool { return c.key() == key{kindClaim, claim} })
 	})
+	if err != nil || len(u.moving) == 0 {
+		return err
+	}
+	claims, err := fill.Claims(ctx, u.api, u.Namespace) // those of a running project may have been attached unasked
+	for name, claim := range claims {
+		if t, moved := u.moving[name]; moved {
+			u.tellKept(t.live, folder.StatusOf(claim))
+		}
+	}
+	return err
 }
 
 // releaseFolders makes ordinary ones of the folders that no workload has any more, also those of other projects that
@@ -133,9 +143,10 @@ func (p *Project) awaitFolder(ctx context.Context, name string, request folder.R
 // tellFolder compares an answer with the claim from before the request. away: it is only the last status.
 func (p *Project) tellFolder(claim *v1.PersistentVolumeClaim, want folder.State, now folder.Status, away bool) error {
 	was := folder.StatusOf(claim)
-	for _, kept := range filter(now.Kept, func(path string) bool { return !slices.Contains(was.Kept, path) }) {
-		p.warn("volumes", "%s has what its service has. A version that differed is kept in %s: compare them (`diff -r`), "+
-			"take what you need, and delete that", now.Path, kept)
+	p.tellKept(was, now)
+	name := now.Path
+	if now.Peer != p.client.LocalPeer {
+		name = now.Peer + ":" + name
 	}
 	if now.Snapshot != was.Snapshot && now.Snapshot != "" && now.State == folder.Attached {
 		p.note("volumes", "the volume now has the changes of %s, with its deletions. Its previous data is kept as snapshot/%s for a day: "+
@@ -162,12 +173,19 @@ func (p *Project) tellFolder(claim *v1.PersistentVolumeClaim, want folder.State,
 	case now.HeldBy != "":
 		p.warn("volumes", "%s stays mounted from its volume until the project of the pod %s is down too", now.Path, now.HeldBy)
 	case attach:
-		p.progress("Folder", now.Path, "Attached")
+		p.progress("Folder", name, "Attached")
 	case now.State == folder.Attached:
 		p.note("volumes", "%s stays mounted from its volume until these projects are down too: %s", now.Path,
 			strings.Join(claimref.Borrowers(claim), ", "))
 	default:
-		p.progress("Folder", now.Path, "Released")
+		p.progress("Folder", name, "Released")
 	}
 	return nil
+}
+
+func (p *Project) tellKept(was, now folder.Status) {
+	for _, kept := range filter(now.Kept, func(path string) bool { return !slices.Contains(was.Kept, path) }) {
+		p.warn("volumes", "%s has what its service has. A version that differed is kept in %s: compare them (`diff -r`), "+
+			"take what you need, and delete that", now.Path, kept)
+	}
 }

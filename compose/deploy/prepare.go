@@ -47,6 +47,8 @@ type upgrade struct {
 	planned map[key]bool
 	// leaving are the workloads that are removed, and others those that are left alone.
 	leaving, others []*workload
+	// moving are the paths, by their claims, that take the place of other live folders.
+	moving map[string]twin
 	// armed are the Checkpoints of this update.
 	armed []checkpoint.Ref
 	// begun: a workload may have been written.
@@ -112,7 +114,6 @@ func translateForLater(model *types.Project, site compose.Site) *compose.Plan {
 
 // prepare reads the cluster, provides the images of these services, and makes the plan. Nothing of the project changes.
 func (p *Project) prepare(ctx context.Context, model *types.Project, services []string, o UpOptions) (*upgrade, error) {
-	p.warnOfNamesake(model)
 	u := &upgrade{Project: p, model: model, options: o}
 	both, asking := errgroup.WithContext(ctx)
 	both.Go(func() error { return u.look(asking) })
@@ -130,6 +131,9 @@ func (p *Project) prepare(ctx context.Context, model *types.Project, services []
 		return nil, err
 	}
 	if err := u.translate(ctx); err != nil {
+		return nil, err
+	}
+	if err := u.checkNamesake(ctx); err != nil {
 		return nil, err
 	}
 	for _, s := range u.plan.Services { // those that share their pods

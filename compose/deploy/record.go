@@ -22,6 +22,8 @@ const (
 	recordProject   = compose.RecordProjectKey
 	recordFiles     = "files" // one a line
 	recordDirectory = "directory"
+	recordPeer      = "peer"
+	recordServices  = "services" // with spaces between them
 )
 
 func newRecord(model *types.Project, namespace string) *v1.ConfigMap {
@@ -88,18 +90,6 @@ func (p *Project) checkNamespace(ctx context.Context, live inventory) (exists bo
 		}
 	}
 	return true, nil
-}
-
-// warnOfNamesake warns that the project was another directory's. Names are the whole cluster's, and not one machine's.
-func (p *Project) warnOfNamesake(model *types.Project) {
-	if p.edited != nil && *p.edited != "" { // these are the project's own files
-		return
-	}
-	if before := p.record[recordDirectory]; before != "" && before != p.client.directory(model) {
-		p.warn("", "project %s was last brought up from %s, and these files take over its services and volumes. "+
-			"If they are another project, delete no claim, and %s", p.Name, before,
-			p.moveCure("give that its own name with -p or `name:`"))
-	}
 }
 
 // moveCure says how a project gets another namespace. An [Edit] has no flags, and its name is that of its namespace.

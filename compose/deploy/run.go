@@ -31,6 +31,7 @@ type RunOptions struct {
 	NoDeps, RemoveOrphans bool
 	// Detach returns when the container has started. Otherwise Remove removes it when it has ended.
 	Detach, Remove bool
+	Folders        string // as in [UpOptions]
 	Images         ImageOptions
 	Streams        Streams
 	// Attach, if not nil, is called with the function that uses Streams, and may prepare a terminal for it.
@@ -44,7 +45,7 @@ func (p *Project) Run(ctx context.Context, model *types.Project, o RunOptions) (
 		return "", err
 	}
 	if dependencies := activeDependencies(model, o.Service); len(dependencies) > 0 && !o.NoDeps {
-		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, Images: o.Images}
+		up := UpOptions{Services: dependencies, RemoveOrphans: o.RemoveOrphans, Images: o.Images, Folders: o.Folders}
 		if err := p.Up(ctx, model, up); err != nil {
 			return "", err
 		}
@@ -106,7 +107,7 @@ func (p *Project) prepareRun(ctx context.Context, model *types.Project, o RunOpt
 	changed := *model
 	changed.Services = maps.Clone(model.Services)
 	changed.Services[o.Service.Name] = o.Service
-	u, err := p.prepare(ctx, &changed, []string{o.Service.Name}, UpOptions{Images: o.Images})
+	u, err := p.prepare(ctx, &changed, []string{o.Service.Name}, UpOptions{Images: o.Images, Folders: o.Folders})
 	if err != nil {
 		return nil, nil, err
 	}

@@ -51,6 +51,9 @@ func (u *upgrade) addChanges(objects []*object, chosen []*workload, needed func(
 		if u.planned[keyOf(o)] = true; !needed(o) {
 			continue
 		}
+		if keyOf(o) == (key{kindConfigMap, recordName}) {
+			u.noteOrigin(o)
+		}
 		c := &change{want: o, live: u.before.objects[keyOf(o)], running: u.before.workload(keyOf(o))}
 		c.planned = first(chosen, func(w *workload) bool { return w.key() == keyOf(o) })
 		// A claim that was restored has no labels, and a namespace may have been made for the project.

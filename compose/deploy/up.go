@@ -35,7 +35,8 @@ type UpOptions struct {
 	// earlier `up` are deleted.
 	Files *compose.Files
 	// Folders, if not "", changes the project's [compose.Folders.Mode]. Otherwise an absolute path that has data becomes a
-	// live folder only if Agrees, which may be nil, says so.
+	// live folder only if Agrees, which may be nil, says so. It may also be [compose.ImportedFolders] or
+	// [compose.RemoteFolders].
 	Folders string
 	Agrees  func(path string) bool
 	// Started, if not nil, is called when the containers have.

@@ -19,8 +19,9 @@ import (
 )
 
 func foldersFlag(f *pflag.FlagSet, mode *string) {
-	f.Var(choice{mode, []string{compose.LiveFolders, compose.CopiedFolders}}, "folders",
-		"live: replicate the bind mounts in place from now on, absolute paths too; copy: give a new project copies of them")
+	f.Var(choice{mode, []string{compose.LiveFolders, compose.CopiedFolders, compose.ImportedFolders, compose.RemoteFolders}}, "folders",
+		"live: replicate the bind mounts in place, here, absolute paths too; copy: give a new project copies of them; "+
+			"import: move a project here, with the files that are here; remote: use its data where that is")
 }
 
 // asker returns [deploy.UpOptions.Agrees]. One answer holds for all paths that follow if it is "all".

@@ -53,6 +53,7 @@ this machine's, and the container runs here, unless the files mount that path to
 	t.addFlags(f)
 	images.addFlags(f)
 	changes.addFlags(f)
+	foldersFlag(f, &o.Folders)
 	missingFlags(f, "use `up` for a container that others find by name", "use-aliases")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := incompatible(f, "service-ports", "publish"); err != nil {

@@ -97,7 +97,7 @@ func (d Decision) look(s Source) (Facts, error) {
 	known := slices.ContainsFunc(d.Entries, func(e folder.Entry) bool { return e.Path == facts.Path })
 	if errors.Is(err, errCovered) && !known {
 		return facts, errors.New("it is left from a live folder that this peer no longer has, and lacks the current " +
-			"files: rename it. The next `up` then takes those of its claim, if that exists or was restored")
+			"files: `umount` it if need be, and rename it. The next `up` then takes those of its claim, if that exists or was restored")
 	}
 	if before := d.Site.Folders.Sources[s.Key]; facts.Missing && before.File && before.Sub == "" {
 		facts.File = true

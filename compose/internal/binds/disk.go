@@ -29,7 +29,7 @@ type Machine struct {
 	taken int64
 }
 
-var errCovered = errors.New("it is the mount point of a volume that is not mounted: see " + folder.Notice + " in it")
+var errCovered = errors.New("it is the mount point of a volume that is not mounted: `rookery status` says why")
 
 // Look implements [Disk].
 func (m *Machine) Look(path string) (f Facts, err error) {
@@ -37,6 +37,9 @@ func (m *Machine) Look(path string) (f Facts, err error) {
 		return f, err
 	}
 	info, err := os.Stat(f.Path)
+	if errors.Is(err, unix.ENOTCONN) && isSealed(f.Path) {
+		return f, errCovered
+	}
 	if f.Missing = errors.Is(err, fs.ErrNotExist); err != nil && !f.Missing {
 		return f, err
 	}
@@ -69,6 +72,11 @@ func (m *Machine) Look(path string) (f Facts, err error) {
 		f.Stays = unmountable(f.Path, point, mounts)
 	}
 	return f, nil
+}
+
+func isSealed(path string) bool {
+	seals, _ := mountinfo.GetMounts(mountinfo.FSTypeFilter(folder.SealType)) // without them, the path's own error is told
+	return slices.ContainsFunc(seals, func(m *mountinfo.Info) bool { return m.Mountpoint == path })
 }
 
 // isEmpty is false for a directory that cannot be read, as on NFS with root_squash.
