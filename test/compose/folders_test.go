@@ -123,13 +123,19 @@ func keepOn(peer string) func(routine) {
 	}
 }
 
-// faults strikes the folders' machine or that of the services, for a moment or for longer than a failover takes. It
-// waits for replication first, so nothing may be lost. ROOKERY_SEED repeats a run.
-func faults(t *testing.T) func(routine) {
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("ROOKERY_SEED"), fmt.Sprint(rand.Uint32())), 10, 64)
+// seedOf is ROOKERY_SEED, if that is set.
+func seedOf(t *testing.T, otherwise uint32) uint64 {
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("ROOKERY_SEED"), fmt.Sprint(otherwise)), 10, 64)
 	if err != nil {
 		t.Fatal(err)
 	}
+	return seed
+}
+
+// faults strikes the folders' machine or that of the services, for a moment or for longer than a failover takes. It
+// waits for replication first, so nothing may be lost. ROOKERY_SEED repeats a run.
+func faults(t *testing.T) func(routine) {
+	seed := seedOf(t, rand.Uint32())
 	random := rand.New(rand.NewPCG(seed, 0))
 	kinds := []struct {
 		name   string

@@ -11,7 +11,6 @@ import (
 
 // TestSurvivesItsMachine is the README's promise. How long it takes is a row of `make bench`.
 func TestSurvivesItsMachine(t *testing.T) {
-	labtest.Soak(t) // with -short: TestDatabaseSurvivesItsMachine
 	archives, err := notes.Images(t.TempDir())
 	if err != nil {
 		t.Fatal(err)

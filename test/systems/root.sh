@@ -11,7 +11,7 @@ shift 2
 command -v mmdebstrap >/dev/null || apt-get install -y -qq --no-install-recommends mmdebstrap >/dev/null
 
 packages=(systemd-sysv dbus podman crun conmon catatonit nftables btrfs-progs # what a peer needs
-  iproute2 procps curl ca-certificates openssh-server busybox-static bind9-dnsutils zstd restic bindfs e2fsprogs postgresql-client aardvark-dns "$@") # what tests use
+  rsync iproute2 procps curl ca-certificates openssh-server busybox-static bind9-dnsutils zstd restic bindfs e2fsprogs postgresql-client aardvark-dns "$@") # what tests use
 
 # Podman 6 is in experimental until it moves to sid: apt takes the newer one. A mirror's lists of these two may be past their date.
 newest() {
