@@ -143,6 +143,7 @@ func New(cfg Config) (*Agent, error) {
 	a.api.synced = []cache.InformerSynced{a.api.informer.HasSynced, core.Services().Informer().HasSynced}
 	a.events = a.caster.NewRecorder(scheme.Scheme, v1.EventSource{Component: "kubelet", Host: cfg.Name})
 	a.mounts = mounts.New(cfg.Dir, tokens{cfg.Client}, cfg.Volumes)
+	a.mounts.UseDataDir(cfg.DataDir)
 	a.mounts.UseLabel(cfg.Host.FileLabel)
 	a.mounts.UseListers(core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister())
 	a.certs = podcerts.New(podcerts.Config{

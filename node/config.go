@@ -49,6 +49,8 @@ type Config struct {
 	Name string
 	// Dir is where pods' files are: DIR/UID.
 	Dir string
+	// DataDir is the peer's, where the hostPaths that containers write are noted; empty: their symlinks are followed.
+	DataDir string
 	// PluginDir has the sockets of device plugins and DRA drivers, and what they have allocated; empty: none can register.
 	PluginDir string
 	// Logs is where containers print to; empty: where the engine has it.

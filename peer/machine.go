@@ -206,7 +206,7 @@ func (p *Peer) composeAgent(self cluster.Peer) (err error) {
 	})
 	p.agent.Agent, err = node.New(node.Config{
 		Name: self.Name, Dir: filepath.Join(cfg.DataDir, "pods"), Logs: podlogs.Dir(pods.LogsDir), Logger: log,
-		Client: p.client, Informers: p.api.Informers(), Secrets: p.keys, PullSecrets: pullSecrets,
+		Client: p.client, Informers: p.api.Informers(), Secrets: p.keys, PullSecrets: pullSecrets, DataDir: cfg.DataDir,
 		Runtime: cfg.Engine, Sources: p.images, Storage: cfg.Storage, Images: pods.Images, Crashed: p.history.Crashed,
 		Volumes: p.volumes.Files, ClaimsChanged: p.volumes.Copier.Changed, Once: p.holder,
 		Network: p.network, RouteResolver: p.network.RouteResolver, ClusterDNS: settings.DNS, ClusterDomain: settings.Domain,

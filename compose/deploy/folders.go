@@ -10,7 +10,6 @@ import (
 	"math"
 	"os"
 	"path"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -129,12 +128,16 @@ func (u *upgrade) chooseFolders(ctx context.Context, sources []binds.Source) (ma
 	if err != nil {
 		return nil, err
 	}
+	dirs, err := binds.Exposed(u.model, u.client.DataDir)
+	if err != nil {
+		return nil, err
+	}
 	return binds.Decision{
 		Namespace: u.Namespace, Directory: u.model.WorkingDir, Site: site, Entries: entries, Pods: pods.Items,
 		Lendable: lendable, Outdated: u.survey.WithoutBorrowing(),
 		IsOriginal: translate.IsOfPath, Agreed: u.options.Folders == compose.LiveFolders, Agrees: u.options.Agrees,
 		Disk: &binds.Machine{
-			DataDir: u.client.DataDir, Directory: u.model.WorkingDir,
+			DataDir: u.client.DataDir, Directory: u.model.WorkingDir, Exposed: dirs,
 			Room: sync.OnceValues(func() (int64, error) { return u.roomForCopies(ctx) }),
 		},
 	}.Decide(sources)
@@ -230,13 +233,20 @@ func (p *Project) followLinks(ctx context.Context, model *types.Project, folders
 	if p.client.DataDir == "" || p.client.DryRun || folders.Peer != p.client.LocalPeer || p.foldersDirectory(folders) != model.WorkingDir {
 		return nil
 	}
+	dirs, err := binds.Exposed(model, p.client.DataDir)
+	if err != nil {
+		return err
+	}
 	for _, s := range binds.Sources(model, translate.OfMachine) {
 		f := folders.Sources[s.Key]
-		now, unresolved := filepath.EvalSymlinks(s.Path)
+		now, _, refused := dirs.Resolve(s.Path)
+		_, unresolved := os.Stat(now)
 		claim := first(slices.Collect(maps.Values(claims)), func(c *v1.PersistentVolumeClaim) bool {
 			return f.File && f.Top == s.Key && c.Annotations[compose.SourceAnnotation] == s.Key && folder.StatusOf(c).Peer == folders.Peer
 		})
 		switch {
+		case refused != nil:
+			p.warn("volumes", "%v", refused)
 		case unresolved != nil || f.Path == "" || f.Stays != "" && path.IsAbs(s.Key):
 		case claim == nil && now != path.Join(f.Path, f.Sub):
 			p.warn("volumes", "%s leads to %s now, and the services still have %s: run `down` and `up`", s.Path, now, path.Join(f.Path, f.Sub))

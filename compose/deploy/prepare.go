@@ -17,6 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
 	"github.com/rundigitalplatform/rookery/compose/images"
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 	"github.com/rundigitalplatform/rookery/compose/translate"
 )
@@ -60,9 +61,13 @@ type upgrade struct {
 // Survey asks the peers what a translation of the project has to know. It also pulls and builds, on request. The
 // client's Config may be nil here.
 func (c Client) Survey(ctx context.Context, model *types.Project, progress io.Writer) (*survey.Survey, error) {
+	dirs, err := binds.Exposed(model, c.DataDir)
+	if err != nil {
+		return nil, err
+	}
 	o := survey.Options{
 		Config: c.Config, Namespace: translate.Namespace(model.Name), Needs: translate.Needs(model),
-		Local: c.LocalPeer, Podman: c.Podman, Progress: progress,
+		Local: c.LocalPeer, Podman: c.Podman, Progress: progress, Files: dirs.Files(),
 	}
 	if u := c.Unattended; u != nil {
 		o.Peers, o.Unasked, o.Files, o.Login = u.Admin, u.Admin == nil, unpackedFiles{os.DirFS("/")}, u.Login
@@ -257,6 +262,9 @@ func (u *upgrade) beforeStart(ctx context.Context) error {
 	u.survey.Settle(u.plan.Homes)
 	u.survey.Site.Folders.Common = u.plan.Common
 	if err := u.survey.Save(ctx); err != nil {
+		return err
+	}
+	if err := u.exposeFolders(); err != nil {
 		return err
 	}
 	if u.options.BeforeStart != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/internal/exposed"
 )
 
 // maxCollected is the size of the largest mounted file that [Collect] takes.
@@ -24,8 +26,15 @@ const dotEnv = ".env"
 // Collect returns what a project is made from, to be stored with it: its Compose files, the variables that these use,
 // and the env files and small text files of its directory that its services get. No other variable of the process or of
 // .env is among them. It fails if a Compose file cannot be had, as one from standard input.
-func Collect(model *types.Project) (compose.Files, error) {
-	c := collector{dir: model.WorkingDir, files: compose.Files{Profiles: slices.Clone(model.Profiles)}}
+func Collect(model *types.Project) (compose.Files, error) { return Options{}.Collect(model) }
+
+// Collect is [Collect] for a project that was read with these options.
+func (o Options) Collect(model *types.Project) (compose.Files, error) {
+	dirs, err := binds.Exposed(model, o.DataDir)
+	if err != nil {
+		return compose.Files{}, err
+	}
+	c := collector{exposed: dirs, dir: model.WorkingDir, files: compose.Files{Profiles: slices.Clone(model.Profiles)}}
 	c.files.Profiles = slices.DeleteFunc(c.files.Profiles, func(name string) bool { return name == "" })
 	for _, path := range model.ComposeFiles {
 		name, inside := c.name(path)
@@ -57,8 +66,9 @@ func Collect(model *types.Project) (compose.Files, error) {
 }
 
 type collector struct {
-	dir   string
-	files compose.Files
+	dir     string
+	exposed exposed.Dirs
+	files   compose.Files
 }
 
 func (c *collector) name(path string) (name string, inside bool) {
@@ -76,7 +86,7 @@ func (c *collector) addText(name, path string) (err error) {
 	} else if !info.Mode().IsRegular() { // a pipe gives its text once
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	content, err := os.ReadFile(path)
+	content, err := confined(c.exposed, os.ReadFile)(path)
 	if err == nil {
 		collectWarnings(func() { content, err = plainText(path, content) }) // loading has told of them
 	}
@@ -103,7 +113,7 @@ func (c *collector) addMounted(path string) {
 	if !inside || c.has(name) || err != nil || !info.Mode().IsRegular() || info.Size() > maxCollected {
 		return
 	}
-	content, err := os.ReadFile(path)
+	content, err := confined(c.exposed, os.ReadFile)(path)
 	if err != nil || !utf8.Valid(content) || info.Mode()&0o004 == 0 ||
 		len(c.files.JSON())+6*len(content) > compose.MaxFiles { // JSON needs up to 6 bytes for one
 		return

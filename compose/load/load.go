@@ -44,6 +44,9 @@ type Options struct {
 	// They are for `config`, and the latter for verbs that only need the names in a project.
 	NoInterpolation, NoEnvFiles bool
 
+	// DataDir is that of the peer on this machine, for root. It tells which symlinks may be a container's. A project
+	// that needs one to leave that container's directory is refused, except with NoEnvFiles.
+	DataDir string
 	// DefaultName stands in for the directory's name, where neither the files nor a variable name the project.
 	DefaultName string
 	// ReadFile, if not nil, reads Files and the env files. What they include and extend is read by the library.
@@ -84,7 +87,8 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	if details.ConfigFiles, err = o.readFiles(found.ConfigPaths); err != nil {
 		return nil, err
 	}
-	model, options, err := merge(ctx, o, details)
+	included := &references{dirs: []string{details.WorkingDir}}
+	model, options, err := merge(ctx, o, details, included)
 	if err != nil {
 		return nil, err
 	}
@@ -106,6 +110,9 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	}
 	if o.NoEnvFiles {
 		return project, nil
+	}
+	if err := o.confine(project, included.files); err != nil {
+		return nil, err
 	}
 	return o.withEnvFiles(project)
 }
@@ -130,12 +137,13 @@ func discover(o Options) (*cli.ProjectOptions, error) {
 
 // merge makes one model of the files and of those that they include and extend, with absolute paths. It also returns
 // the library's options, which by then have the project's name.
-func merge(ctx context.Context, o Options, details types.ConfigDetails) (map[string]any, *loader.Options, error) {
+func merge(ctx context.Context, o Options, details types.ConfigDetails, included *references) (
+	map[string]any, *loader.Options, error) {
 	var options *loader.Options
 	model, err := loader.LoadModelWithContext(ctx, details, func(set *loader.Options) {
 		options = set
 		set.ResolvePaths, set.SkipResolveEnvironment, set.SkipInterpolation = false, true, o.NoInterpolation
-		set.ResourceLoaders = []loader.ResourceLoader{noRemotes{}}
+		set.ResourceLoaders = []loader.ResourceLoader{included}
 		if o.Substitute != nil {
 			set.Interpolate.Substitute = o.Substitute
 		}

@@ -43,6 +43,9 @@ func (m Machine) RunDir() string {
 	return fmt.Sprintf("/run/rookery-folders-%.4x", sha256.Sum256([]byte(m)))
 }
 
+// RecordsDir has a file NAME.json for each folder, which includes its [Entry].
+func (m Machine) RecordsDir() string { return filepath.Join(string(m), "folders") }
+
 // Socket is where the daemon answers.
 func (m Machine) Socket() string { return filepath.Join(m.RunDir(), "daemon.sock") }
 

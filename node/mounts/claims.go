@@ -79,7 +79,7 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		}
 		return m.link(ctx, pod, v, path, true)
 	case pv.Spec.HostPath != nil:
-		if err := m.paths.await(ctx, pv.Spec.HostPath.Path, touch); err != nil {
+		if err := m.reach(ctx, pv.Spec.HostPath.Path); err != nil {
 			return err
 		}
 		if err := hostPath(pv.Spec.HostPath); err != nil {
@@ -87,7 +87,7 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		}
 		return m.link(ctx, pod, v, pv.Spec.HostPath.Path, false)
 	case pv.Spec.Local != nil:
-		if err := m.paths.await(ctx, pv.Spec.Local.Path, touch); err != nil {
+		if err := m.reach(ctx, pv.Spec.Local.Path); err != nil {
 			return err
 		}
 		if _, err := os.Stat(pv.Spec.Local.Path); err != nil {

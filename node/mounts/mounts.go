@@ -142,14 +142,19 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 			return runtime.Mount{}, err
 		}
 	}
-	if sub == "" && !recursive && users == nil {
-		return out, nil
+	prepare := func(source string) error {
+		if sub == "" && !recursive && users == nil && source == out.Source {
+			return nil
+		}
+		out.Source = target
+		return m.stageMount(source, sub, target, v.Image == nil, staged{recursive, out.Propagation, users})
 	}
-	if err := m.stageMount(out.Source, sub, target, v.Image == nil, staged{recursive, out.Propagation, users}); err != nil {
-		return runtime.Mount{}, err
+	if v.HostPath == nil {
+		err = prepare(out.Source)
+	} else if err = m.withHostPath(out.Source, prepare); err == nil && !out.ReadOnly {
+		err = m.expose(filepath.Join(v.HostPath.Path, vm.SubPath))
 	}
-	out.Source = target
-	return out, nil
+	return out, err
 }
 
 // stageMount mounts sub, or all, of a volume at target; create: sub, where it is not there.

@@ -54,12 +54,19 @@ func (m *Manager) seed(ctx context.Context, pod *v1.Pod, v *v1.Volume, path stri
 		moving = store.Moving
 	}
 	fd := -1
-	err = archive.Seed(ctx, dir, func() (source string, err error) {
-		if fd, err = openInImage(image, path); fd < 0 {
-			return "", err
-		}
-		return beneath.Self(fd), nil
-	}, moving)
+	fill := func(dir string) error {
+		return archive.Seed(ctx, dir, func() (source string, err error) {
+			if fd, err = openInImage(image, path); fd < 0 {
+				return "", err
+			}
+			return beneath.Self(fd), nil
+		}, moving)
+	}
+	if v.HostPath != nil {
+		err = m.withHostPath(dir, fill)
+	} else {
+		err = fill(dir)
+	}
 	if fd < 0 {
 		return err
 	}

@@ -39,6 +39,8 @@ type Manager struct {
 	tokens Tokens
 	store  Store
 	label  string // see UseLabel
+	// See UseDataDir.
+	dataDir string
 	// See UseCertificates.
 	certificates Certificates
 	// See UseListers.
@@ -99,7 +101,7 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options podoptions.Volume, info spec.PodInfo,
 	src spec.Sources) (time.Time, error) {
 	if v.HostPath != nil {
-		if err := m.paths.await(ctx, v.HostPath.Path, touch); err != nil {
+		if err := m.reach(ctx, v.HostPath.Path); err != nil {
 			return time.Time{}, err
 		}
 	}

@@ -49,6 +49,11 @@ func TestSharedFolder(t *testing.T) {
 	owner.write("library/new", "edited\n")
 	borrower.must("up", "-d", "app")
 	contains(t, borrower.sh("app", "cat /films/new; stat -c %h /films/new"), "edited\n2")
+
+	borrower.sh("app", "ln -s .. /films/all")
+	borrower.write("compose.yaml", fmt.Sprintf(`services: {app: {image: "localhost/busybox:1", volumes: ["%s/films/all:/all"]}}`, library))
+	contains(t, cluster.Must(t, "h1", "sh", "-c", `cd "$0" && ! rookery compose -p "$1" up -d 2>&1`, borrower.dir, borrower.name),
+		"where a container may have made it")
 }
 
 func TestSharedFolderMovesAndFailsOver(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	"k8s.io/cli-runtime/pkg/genericiooptions"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/kubectl/handover"
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/compose/load"
@@ -87,6 +88,7 @@ func (s *session) completeServices(c *cobra.Command, args []string, _ string) ([
 
 // load reads the project, with the profiles of these services.
 func (s *session) load(ctx context.Context, services []string) (*types.Project, error) {
+	s.files.DataDir = os.Getenv(handover.DataDir)
 	o := s.files
 	o.Services, o.Environment, o.Stdin = services, os.Environ(), s.In
 	model, warnings, err := load.Project(ctx, o)
@@ -98,7 +100,7 @@ func (s *session) load(ctx context.Context, services []string) (*types.Project, 
 
 // collect returns the files that are stored with a project; none, with a warning, if they cannot be.
 func (s *session) collect(model *types.Project) *compose.Files {
-	files, err := load.Collect(model)
+	files, err := s.files.Collect(model)
 	if err != nil && !slices.Contains(model.ComposeFiles, "-") {
 		s.report().line(fmt.Sprintf("Warning: the console cannot show this project's files: %v", err))
 	}

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 
-	securejoin "github.com/cyphar/filepath-securejoin"
 	"github.com/docker/go-units"
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
+	"github.com/rundigitalplatform/rookery/internal/exposed"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 )
@@ -23,6 +23,7 @@ import (
 // Machine implements [Disk].
 type Machine struct {
 	DataDir, Directory string // the peer's, and the project's
+	Exposed            exposed.Dirs
 	// Room returns how many bytes fit into a volume here and into its copy elsewhere.
 	Room func() (int64, error)
 
@@ -33,7 +34,7 @@ var errCovered = errors.New("it is the mount point of a volume that is not mount
 
 // Look implements [Disk].
 func (m *Machine) Look(path string) (f Facts, err error) {
-	if f.Path, err = securejoin.SecureJoin("/", path); err != nil {
+	if f.Path, _, err = m.Exposed.Resolve(path); err != nil {
 		return f, err
 	}
 	info, err := os.Stat(f.Path)

@@ -67,7 +67,7 @@ func key(namespace, claim string) string { return namespace + "_" + claim }
 
 func (r *record) key() string { return key(r.Namespace, r.Claim) }
 
-func recordsDir(m folder.Machine) string { return filepath.Join(string(m), "folders") }
+func recordsDir(m folder.Machine) string { return m.RecordsDir() }
 
 func newRecord(m folder.Machine, e folder.Entry) *record {
 	return &record{Entry: e, file: filepath.Join(recordsDir(m), key(e.Namespace, e.Claim)+".json")}
