@@ -139,6 +139,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
 	registerOwnKinds(plugins, cfg.OwnKinds, cfg.Normalizers)
+	registerProjectRecords(plugins, cfg)
 	registerHolders(plugins, cfg)
 	podtopologylabels.Register(plugins)
 	podresize.Register(plugins)
@@ -178,6 +179,7 @@ func New(cfg Config) (admission.Interface, error) {
 		podresize.PluginName,
 		mutatingpolicy.PluginName,
 		mutatingwebhook.PluginName,
+		projectRecordsName,
 		holdersName,
 		sizeLimitName,
 		borrowedClaimsName,

@@ -172,7 +172,7 @@ func (p *holders) validateAddresses(ctx context.Context, a admission.Attributes,
 	if err != nil {
 		return err
 	}
-	h.administrator = !h.shared[metav1.NamespaceSystem] && p.isAdministrator(ctx, a)
+	h.administrator = !h.shared[metav1.NamespaceSystem] && p.cfg.isAdministrator(ctx, a)
 	if err := h.refuseFrontends(added, old); err != nil {
 		return admission.NewForbidden(a, err)
 	}
@@ -181,8 +181,8 @@ func (p *holders) validateAddresses(ctx context.Context, a admission.Attributes,
 
 // isAdministrator tells whether who writes could have kube-system share with the namespace, and so need not.
 // An error is a no.
-func (p *holders) isAdministrator(ctx context.Context, a admission.Attributes) bool {
-	decision, _, _ := p.cfg.Authorizer.Authorize(ctx, authorizer.AttributesRecord{
+func (c Config) isAdministrator(ctx context.Context, a admission.Attributes) bool {
+	decision, _, _ := c.Authorizer.Authorize(ctx, authorizer.AttributesRecord{
 		User: a.GetUserInfo(), Verb: "update", APIVersion: "v1", Resource: "namespaces", Name: metav1.NamespaceSystem, ResourceRequest: true,
 	})
 	return decision == authorizer.DecisionAllow

@@ -51,7 +51,7 @@ func (p *holders) validatePorts(ctx context.Context, a admission.Attributes, svc
 		return nil
 	}
 	// As for a peer's address in externalIPs. Who has a port also gets what the peers' own programs send to localhost.
-	if more := h.allowed.Lacks(added); len(more) > 0 && !h.shared[metav1.NamespaceSystem] && !p.isAdministrator(ctx, a) {
+	if more := h.allowed.Lacks(added); len(more) > 0 && !h.shared[metav1.NamespaceSystem] && !p.cfg.isAdministrator(ctx, a) {
 		return admission.NewForbidden(a, fmt.Errorf("only an administrator may open %s on the peers: use an Ingress "+
 			"(in a Compose file: x-rookery: {hosts: [NAME]}); or an administrator can allow it: "+
 			"`rookery annotate --overwrite namespace %s %s=%s`",
@@ -70,7 +70,7 @@ func (p *holders) validateAllowance(ctx context.Context, a admission.Attributes,
 	if old, ok := a.GetOldObject().(*core.Namespace); ok && old != nil {
 		had = allowanceOf(old.Annotations)
 	}
-	if more := had.Lacks(allowanceOf(namespace.Annotations)); len(more) > 0 && !p.isAdministrator(ctx, a) {
+	if more := had.Lacks(allowanceOf(namespace.Annotations)); len(more) > 0 && !p.cfg.isAdministrator(ctx, a) {
 		return admission.NewForbidden(a, fmt.Errorf("only an administrator may allow %s: ask one to set the annotation %s",
 			more, published.AllowAnnotation))
 	}

@@ -5,7 +5,6 @@ import (
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
-	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -111,14 +110,7 @@ func TestNamespacesOfOthersAreNotTakenOver(t *testing.T) {
 
 func TestUserOfOneNamespace(t *testing.T) {
 	t.Parallel()
-	createNamespace(t, "team", nil)
-	u := newUser(t, "team", "developer")
-	_, err := admin.RbacV1().RoleBindings("team").Create(t.Context(), &rbacv1.RoleBinding{
-		ObjectMeta: metav1.ObjectMeta{Name: "edit"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"},
-		Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "developer"}},
-	}, metav1.CreateOptions{})
-	u.must(err)
-	poll.NoError(t, patience, func() error { return u.down(DownOptions{}) }) // until the role is aggregated and bound
+	u, _ := newTenant(t, "team")
 	u.must(u.up(shop, UpOptions{}))
 	u.wantStates(shopIsUp)
 	if projects, err := u.client.Projects(t.Context(), "team"); err != nil || len(projects) != 1 {

@@ -1,0 +1,61 @@
+package admission
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"reflect"
+
+	"k8s.io/apiserver/pkg/admission"
+	"k8s.io/kubernetes/pkg/apis/core"
+)
+
+// projectRecordsName guards what `rookery compose` keeps in a project's namespace, and later acts on with an
+// administrator's rights. The tests of compose/deploy hold both sides to the same names.
+const projectRecordsName = "ProjectRecords"
+
+const siteRecord, siteKey = "compose-site", "site.json"
+
+type projectRecords struct {
+	*admission.Handler
+	cfg Config
+}
+
+func registerProjectRecords(plugins *admission.Plugins, cfg Config) {
+	plugins.Register(projectRecordsName, func(io.Reader) (admission.Interface, error) {
+		return projectRecords{admission.NewHandler(admission.Create, admission.Update), cfg}, nil
+	})
+}
+
+// Validate implements admission.ValidationInterface. Others than administrators may keep a project's live folders as
+// they are, or drop them, as by deleting the record.
+func (p projectRecords) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	record, is := a.GetObject().(*core.ConfigMap)
+	if !is || record.Name != siteRecord || p.cfg.isAdministrator(ctx, a) {
+		return nil
+	}
+	now, err := foldersOf(record)
+	old, _ := a.GetOldObject().(*core.ConfigMap)
+	was, _ := foldersOf(old) // what cannot be read allows nothing
+	none := len(now.Sources) == 0 && (now.Mode == "" || now.Mode == "copy" && was.Mode != "live")
+	if err == nil && (none || reflect.DeepEqual(now, was)) {
+		return nil
+	}
+	return admission.NewForbidden(a, errors.Join(err, errors.New("only an administrator may change a project's live "+
+		"folders: run `rookery compose up` as root on the peer that has them")))
+}
+
+// recordedFolders is what of compose.Folders leads to a machine's files.
+type recordedFolders struct {
+	Mode, Peer string
+	Sources    map[string]any
+}
+
+func foldersOf(record *core.ConfigMap) (_ recordedFolders, err error) {
+	var site struct{ Folders recordedFolders }
+	if record != nil && record.Data[siteKey] != "" {
+		err = json.Unmarshal([]byte(record.Data[siteKey]), &site)
+	}
+	return site.Folders, err
+}

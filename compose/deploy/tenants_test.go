@@ -1,0 +1,55 @@
+package deploy
+
+import (
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/survey"
+	"github.com/rundigitalplatform/rookery/test/poll"
+)
+
+// newTenant has the role edit in a new namespace.
+func newTenant(t *testing.T, namespace string) (*user, kubernetes.Interface) {
+	createNamespace(t, namespace, nil)
+	u := newUser(t, namespace, "tenant")
+	_, err := admin.RbacV1().RoleBindings(namespace).Create(t.Context(), &rbacv1.RoleBinding{
+		ObjectMeta: metav1.ObjectMeta{Name: "edit"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "edit"},
+		Subjects: []rbacv1.Subject{{Kind: rbacv1.UserKind, Name: "tenant"}},
+	}, metav1.CreateOptions{})
+	u.must(err)
+	poll.NoError(t, patience, func() error { return u.down(DownOptions{}) }) // until the role is aggregated and bound
+	return u, kubernetes.NewForConfigOrDie(u.client.Config)
+}
+
+func TestOnlyAnAdministratorRecordsLiveFolders(t *testing.T) {
+	t.Parallel()
+	u, tenant := newTenant(t, "tenant-site")
+	record := func(f compose.Folders) *v1.ConfigMap {
+		return &v1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Name: survey.RecordName}, Data: map[string]string{"site.json": `{"folders":` + jsonOf(f) + `}`},
+		}
+	}
+	live := compose.Folders{Mode: compose.LiveFolders}
+	_, err := tenant.CoreV1().ConfigMaps(u.name).Create(t.Context(), record(live), metav1.CreateOptions{})
+	u.fails(err, "only an administrator")
+	live.Sources = map[string]compose.Folder{"data": {Top: "data", Path: "/app/data"}}
+	_, err = admin.CoreV1().ConfigMaps(u.name).Create(t.Context(), record(live), metav1.CreateOptions{})
+	u.must(err)
+	update := func(f compose.Folders) error {
+		_, err := tenant.CoreV1().ConfigMaps(u.name).Update(t.Context(), record(f), metav1.UpdateOptions{})
+		return err
+	}
+	live.Common = "data"
+	u.must(update(live))
+	u.fails(update(compose.Folders{Mode: compose.CopiedFolders}), "only an administrator")
+	live.Sources["data"] = compose.Folder{Borrowed: "other/data", Path: "/app/data"}
+	u.fails(update(live), "only an administrator")
+	if got, err := survey.Folders(t.Context(), admin.CoreV1(), u.name); got.Sources["data"].Top != "data" {
+		t.Errorf("the record has %+v: %v", got, err)
+	}
+}
