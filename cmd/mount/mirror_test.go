@@ -58,7 +58,8 @@ func scramble(r *rand.Rand, dir string) {
 		case 6:
 			os.Lchown(path, r.IntN(2), r.IntN(2))
 		case 7:
-			unix.Chmod([]string{path, dir}[r.IntN(2)], r.Uint32N(0o10000))
+			unix.Chmod(path, r.Uint32N(0o2000))
+			unix.Chmod([]string{path + "/", dir}[r.IntN(2)], r.Uint32N(0o10000)) // only directories
 		case 8:
 			unix.Setxattr(path, fmt.Sprint("user.", r.IntN(2)), make([]byte, r.IntN(3)*400), 0)
 		case 9:
@@ -167,5 +168,26 @@ func TestMirrorReadsOnlyWhatHasChangedSince(t *testing.T) {
 	}
 	if full := fingerprint(t, to); full == empty {
 		t.Errorf("the fingerprints are %s and %s", empty, full)
+	}
+}
+
+func TestMirrorBringsNoPrivilegesToTheDisk(t *testing.T) {
+	t.Chdir(inMemory(t, t.TempDir()))
+	const capability, setID = "security.capability", 0o6755
+	netRaw := append([]byte{1, 0, 0, 2, 0, 0x20}, make([]byte, 14)...)
+	for path, text := range map[string]string{"from/new": "a", "from/own": "a", "to/own": "a", "from/changed": "b", "to/changed": "a"} {
+		must(t, cmp.Or(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o755), unix.Chmod(path, setID),
+			unix.Setxattr(path, capability, netRaw, 0), os.Chtimes(path, time.Time{}, time.Unix(1, 0))))
+	}
+	must(t, cmp.Or(unix.Mknod("from/null", unix.S_IFCHR|0o666, int(unix.Mkdev(1, 3))), unix.Mknod("from/whiteout", unix.S_IFCHR|0o600, 0)))
+	for range 2 {
+		must(t, mirror.Run(open(t, "from"), open(t, "to"), 0))
+		for name, want := range map[string]uint32{"new": 0o755, "changed": 0o755, "own": setID, "null": 0, "whiteout": 0o600} {
+			var stat unix.Stat_t
+			unix.Lstat("to/"+name, &stat)
+			if _, err := unix.Getxattr("to/"+name, capability, nil); stat.Mode&0o7777 != want || (err == nil) != (want == setID) {
+				t.Errorf("%s has the mode %o, want %o; its capabilities: %v", name, stat.Mode, want, err)
+			}
+		}
 	}
 }

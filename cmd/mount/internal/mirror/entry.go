@@ -22,6 +22,8 @@ type entry struct {
 	unix.Statx_t
 	fd   int
 	path string // from the root
+	// unprivileged: its copy gets no capabilities.
+	unprivileged bool
 }
 
 // inode identifies a file.

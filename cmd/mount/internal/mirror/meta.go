@@ -16,8 +16,8 @@ import (
 func sameAccess(a, b *entry) bool { return a.Uid == b.Uid && a.Gid == b.Gid && a.Mode == b.Mode }
 
 func sameMeta(from, to *entry) (bool, error) {
-	want, unread := remotefs.Xattrs(beneath.Self(from.fd))
-	have, err := remotefs.Xattrs(beneath.Self(to.fd))
+	want, unread := from.xattrs()
+	have, err := to.xattrs()
 	return sameAccess(from, to) && from.Mtime == to.Mtime && maps.Equal(want, have), cmp.Or(unread, err)
 }
 
@@ -32,7 +32,7 @@ func copyMeta(from, to *entry) error {
 			return os.NewSyscallError("chown", err)
 		}
 	}
-	if err := copyXattrs(beneath.Self(from.fd), beneath.Self(to.fd)); err != nil {
+	if err := copyXattrs(from, beneath.Self(to.fd)); err != nil {
 		return err
 	}
 	if !sameAccess(from, to) && to.kind() != unix.S_IFLNK {
@@ -51,8 +51,8 @@ func failed(err error) bool {
 	return err != nil && err != unix.EPERM && !errors.Is(err, errors.ErrUnsupported)
 }
 
-func copyXattrs(from, to string) error {
-	want, unread := remotefs.Xattrs(from)
+func copyXattrs(from *entry, to string) error {
+	want, unread := from.xattrs()
 	have, err := remotefs.Xattrs(to)
 	if err := cmp.Or(unread, err); err != nil {
 		return fmt.Errorf("read the extended attributes: %w", err)

@@ -32,6 +32,7 @@ type copied struct {
 
 // Run makes target equal to source and durable, like rsync -aHAXS --delete --numeric-ids without sockets. A file is
 // not read if its size and modification time agree and its source's ctime is before since, in Unix seconds.
+// A target that is no volume gets no new device, and no new setuid bit, setgid bit or capability on a regular file.
 // Run may be killed and repeated; until it succeeds, files of target may be missing or partly written.
 func Run(source, target *os.File, since int64) error {
 	before, err := tenures(source, target)
@@ -122,6 +123,11 @@ func (m *mirror) fill(from, to *entry) error {
 func (m *mirror) place(from, dir *entry, name string, exists bool) error {
 	if from.kind() == unix.S_IFSOCK {
 		return nil
+	}
+	if m.local {
+		if done, err := m.dropPrivileges(from, dir, name); done || err != nil {
+			return err
+		}
 	}
 	first, linked := m.copies[from.inode()]
 	if exists {
