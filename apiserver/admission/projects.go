@@ -1,12 +1,14 @@
 package admission
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"reflect"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/kubernetes/pkg/apis/core"
 )
@@ -15,7 +17,11 @@ import (
 // administrator's rights. The tests of compose/deploy hold both sides to the same names.
 const projectRecordsName = "ProjectRecords"
 
-const siteRecord, siteKey = "compose-site", "site.json"
+const (
+	siteRecord, siteKey   = "compose-site", "site.json"
+	filesRecord, filesKey = "compose-files", "files.json"
+	editedByKey           = "rookery.io/edited-by"
+)
 
 type projectRecords struct {
 	*admission.Handler
@@ -26,6 +32,23 @@ func registerProjectRecords(plugins *admission.Plugins, cfg Config) {
 	plugins.Register(projectRecordsName, func(io.Reader) (admission.Interface, error) {
 		return projectRecords{admission.NewHandler(admission.Create, admission.Update), cfg}, nil
 	})
+}
+
+// Admit implements admission.MutationInterface. It marks files that anybody but an administrator has changed, and only an
+// administrator removes that mark.
+func (p projectRecords) Admit(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
+	files, is := a.GetObject().(*core.Secret)
+	if !is || files.Name != filesRecord || p.cfg.isAdministrator(ctx, a) {
+		return nil
+	}
+	editor := a.GetUserInfo().GetName()
+	if old, _ := a.GetOldObject().(*core.Secret); old != nil && bytes.Equal(old.Data[filesKey], files.Data[filesKey]) {
+		editor = old.Annotations[editedByKey]
+	}
+	if delete(files.Annotations, editedByKey); editor != "" {
+		metav1.SetMetaDataAnnotation(&files.ObjectMeta, editedByKey, editor)
+	}
+	return nil
 }
 
 // Validate implements admission.ValidationInterface. Others than administrators may keep a project's live folders as

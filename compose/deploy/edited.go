@@ -60,7 +60,8 @@ func (p *Project) Apply(ctx context.Context, e Edit, wait Wait) error {
 	return u.applyEdit(ctx, e, wait)
 }
 
-// Stored returns the files of the last `up`, as an Edit without a Model.
+// Stored returns the files of the last `up`, as an Edit without a Model. They are for an administrator to apply unseen,
+// so it fails if anybody else has changed them.
 func (p *Project) Stored(ctx context.Context) (e Edit, _ error) {
 	secret, err := p.storedFiles(ctx)
 	if err != nil {
@@ -68,6 +69,9 @@ func (p *Project) Stored(ctx context.Context) (e Edit, _ error) {
 	} else if secret == nil {
 		return e, errors.New("the cluster does not have this project's files: paste them into the tab Compose file, " +
 			"or use `rookery compose` in the project's directory")
+	} else if editor := secret.Annotations[editedByAnnotation]; editor != "" {
+		return e, fmt.Errorf("the project's files were changed by %q, who is no administrator, and would be applied with "+
+			"your rights: review and apply them in the tab Compose file first", editor)
 	}
 	e.Base = string(secret.Data[compose.VersionKey])
 	if err := json.Unmarshal(secret.Data[compose.FilesKey], &e.Files); err != nil {
@@ -107,7 +111,8 @@ func (u *upgrade) applyEdit(ctx context.Context, e Edit, wait Wait) error {
 
 func (p *Project) rehearseEdit(ctx context.Context, e Edit, removeOrphans bool) (*upgrade, error) {
 	p.edited = &e.Base
-	if _, err := p.storedFiles(ctx); err != nil {
+	stored, err := p.storedFiles(ctx)
+	if err != nil {
 		return nil, err
 	}
 	if len(e.Model.Services) == 0 {
@@ -117,6 +122,11 @@ func (p *Project) rehearseEdit(ctx context.Context, e Edit, removeOrphans bool) 
 	u, err := p.rehearseAll(ctx, e.Model, removeOrphans)
 	if err != nil {
 		return nil, err
+	}
+	asAdministrator := len(u.survey.Answering()) > 0
+	if stored != nil && stored.Annotations[editedByAnnotation] != "" && asAdministrator && p.client.DryRun {
+		p.warn("", "%q, who is no administrator, has changed these files, and they are applied with your rights: "+
+			"check all changes to the objects, not only yours", stored.Annotations[editedByAnnotation])
 	}
 	return u, p.judge(append(u.missingFiles(), u.unbuilt()...))
 }

@@ -21,6 +21,10 @@ import (
 // version of `up` or `down` prunes it.
 const filesType v1.SecretType = "compose.rookery.io/files"
 
+// editedByAnnotation of that Secret names who has changed the files without being an administrator. Admission sets it, and
+// lets only an administrator remove it.
+const editedByAnnotation = "rookery.io/edited-by"
+
 // ErrEditedMeanwhile is the error for an edit of files that are no longer the stored ones. Nothing was changed.
 var ErrEditedMeanwhile = errors.New("somebody has changed the project's files since they were read: " +
 	"read them again, and repeat the edit")
@@ -89,8 +93,10 @@ func (u *upgrade) writeFiles(ctx context.Context, files compose.Files) error {
 	case secret == nil:
 		secret = &v1.Secret{ObjectMeta: metav1.ObjectMeta{Name: compose.FilesName}, Type: filesType, Data: data}
 		secret, err = secrets.Create(ctx, secret, metav1.CreateOptions{FieldManager: applier})
-	case changes || len(secret.Data) != len(data) || string(secret.Data[compose.VersionKey]) != files.Version():
+	case changes || len(secret.Data) != len(data) || string(secret.Data[compose.VersionKey]) != files.Version(),
+		secret.Annotations[editedByAnnotation] != "":
 		secret.Data = data
+		delete(secret.Annotations, editedByAnnotation)
 		secret, err = secrets.Update(ctx, secret, metav1.UpdateOptions{FieldManager: applier})
 	}
 	if err != nil {

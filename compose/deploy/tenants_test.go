@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -52,4 +53,29 @@ func TestOnlyAnAdministratorRecordsLiveFolders(t *testing.T) {
 	if got, err := survey.Folders(t.Context(), admin.CoreV1(), u.name); got.Sources["data"].Top != "data" {
 		t.Errorf("the record has %+v: %v", got, err)
 	}
+}
+
+func TestATenantsFilesAreNotAppliedUnseen(t *testing.T) {
+	t.Parallel()
+	_, tenant := newTenant(t, "tenant-files")
+	u := newEditor(t, "tenant-files")
+	stored := func(ctx context.Context, p *Project) error { _, err := p.Stored(ctx); return err }
+	write := func(text string) { // leaves the version, and tries to hide the change
+		secrets := tenant.CoreV1().Secrets(u.name)
+		secret, err := secrets.Get(t.Context(), compose.FilesName, metav1.GetOptions{})
+		u.must(err)
+		secret.Annotations, secret.Data[compose.FilesKey] = nil, filesOf(text).JSON()
+		_, err = secrets.Update(t.Context(), secret, metav1.UpdateOptions{})
+		u.must(err)
+	}
+	u.must(u.edit("", oneService))
+	write(oneService)
+	u.must(u.do(stored))
+	for range 2 {
+		write(twoServices)
+		u.fails(u.do(stored), `changed by "tenant"`)
+	}
+	u.must(u.edit(oneService, oneService))
+	u.wantStored(oneService, false)
+	u.must(u.do(stored))
 }
