@@ -45,6 +45,9 @@ type Fill struct {
 	ReadOnly bool
 	// Live: Source goes on showing the claim. File: it is no directory then.
 	Live, File bool
+	// Unnamed: the files mount only parts of Source, which is known from the claim. A tenant may have written that, so
+	// it is compared, and never copied.
+	Unnamed bool
 	// Owners, if not nil, changes the owners of the files to those that a rootless container saw.
 	Owners *Owners
 }

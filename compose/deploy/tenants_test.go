@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"os"
 	"testing"
 
 	v1 "k8s.io/api/core/v1"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/survey"
+	"github.com/rundigitalplatform/rookery/compose/translate"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -78,4 +80,23 @@ func TestATenantsFilesAreNotAppliedUnseen(t *testing.T) {
 	u.must(u.edit(oneService, oneService))
 	u.wantStored(oneService, false)
 	u.must(u.do(stored))
+}
+
+// claim creates the claim that a project with another file would have.
+func (u *user) claim(file string) {
+	for _, o := range translate.Translate(u.model(file), compose.Site{Files: os.DirFS("/")}).Objects {
+		if claim, is := o.(*v1.PersistentVolumeClaim); is {
+			_, err := admin.CoreV1().PersistentVolumeClaims(u.name).Create(u.t.Context(), claim, metav1.CreateOptions{})
+			u.must(err)
+		}
+	}
+}
+
+func TestAClaimGetsNoMoreThanTheFilesMount(t *testing.T) {
+	t.Parallel()
+	createNamespace(t, "tenant-claim", nil)
+	u := newUser(t, "tenant-claim")
+	u.claim("services: {web: {image: a, volumes: ['..:/all']}}")
+	u.fails(u.up("services: {web: {image: a, volumes: ['./data:/data']}}", UpOptions{}), "which the files do not mount")
+	u.wantNoWrites()
 }

@@ -94,6 +94,8 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 		return transfer.Transfer{API: f.API, Peers: f.Peers}.Provision(ctx, claim.Namespace, claim.Name)
 	case err != nil || !awaits:
 		return err
+	case fill.Unnamed:
+		return unnamed(plan, fill)
 	}
 	before, err := f.look(fill.Source)
 	if err != nil {
@@ -121,6 +123,11 @@ func (f Filler) fill(ctx context.Context, plan *compose.Plan, fill compose.Fill)
 			"stop that and copy it again: %s", fill.Source, again(claim))
 	}
 	return nil
+}
+
+func unnamed(plan *compose.Plan, fill compose.Fill) error {
+	return fmt.Errorf("the empty claim %s asks for a copy of %q, which the files do not mount: delete it with "+
+		"`rookery -n %s delete pvc %[1]s`", fill.Claim, fill.Source, plan.Namespace)
 }
 
 // filled tells whether a claim has got its files after all: from another `up`, or with an answer that was lost.

@@ -89,6 +89,9 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 			return f.changed(fill, claim), 0, err
 		}
 	}
+	if fill.Unnamed {
+		return refusal("%v", unnamed(plan, fill)), 0, nil
+	}
 	bytes, err = readable(ctx, fill.Source)
 	if err != nil {
 		return refusal("%s cannot be copied into its volume: %v. Run `up` as root", fill.Source, err), 0, ctx.Err()

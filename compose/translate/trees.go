@@ -70,7 +70,7 @@ func (u user) relative() string {
 // place makes relative paths comparable: ".." contains "data".
 func (m *mounting) place(relative string) string {
 	if path.IsAbs(relative) { // of a live folder
-		return relative
+		return path.Clean(relative)
 	}
 	return path.Join(m.project.WorkingDir, relative)
 }
@@ -195,7 +195,10 @@ func (m *mounting) noteNewTree(key string, tr *tree, missing bool) {
 func (m *mounting) claimTree(tr *tree, key, kind string, wishes claimExtension) {
 	if claim := m.addClaim(key, tr.claim, kind, tr.relative, wishes); claim != nil {
 		claim.Annotations[volume.ImportAnnotation] = volume.ImportFirst
-		m.plan.Fills = append(m.plan.Fills, compose.Fill{Claim: tr.claim, Source: tr.source, Path: key, ReadOnly: tr.readOnly()})
+		named := slices.ContainsFunc(tr.users, func(u user) bool { return m.place(u.relative()) == m.place(tr.relative) })
+		m.plan.Fills = append(m.plan.Fills, compose.Fill{
+			Claim: tr.claim, Source: tr.source, Path: key, ReadOnly: tr.readOnly(), Unnamed: !named,
+		})
 	}
 }
 

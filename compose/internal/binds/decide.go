@@ -49,6 +49,8 @@ type Decision struct {
 	// Agreed: all absolute paths may be taken over. Otherwise Agrees, unless it is nil, asks that of one.
 	Agreed bool
 	Agrees func(path string) bool
+
+	sources []Source
 }
 
 // Why a path stays that needs the user's word.
@@ -59,6 +61,7 @@ const (
 
 // Decide returns the next [compose.Folders.Sources].
 func (d Decision) Decide(sources []Source) (map[string]compose.Folder, error) {
+	d.sources = sources
 	var all []found
 	for _, s := range sources {
 		facts, err := d.look(s)
@@ -207,7 +210,8 @@ func (d Decision) inClaim(s found) (f compose.Folder, has bool) {
 		case entry.Path != "":
 		case !folder.Contains(there, s.Path):
 			copied = copied || folder.Contains(s.Path, there)
-		case has:
+		case !d.isGiven(top) && top == s.Key: // the user is asked, as for a new one
+		case has, !d.isGiven(top):
 			copied = true
 		default:
 			is, err := d.Disk.Look(there)
@@ -219,6 +223,17 @@ func (d Decision) inClaim(s found) (f compose.Folder, has bool) {
 		return compose.Folder{}, true
 	}
 	return f, has
+}
+
+// isGiven tells whether the source that a claim names may become its folder. A tenant can make a claim for any path, so
+// the record or the files have to name it too.
+func (d Decision) isGiven(top string) bool {
+	for _, f := range d.Site.Folders.Sources {
+		if f.Top == top && top != "" {
+			return true
+		}
+	}
+	return (d.Agreed || !path.IsAbs(top)) && slices.ContainsFunc(d.sources, func(s Source) bool { return s.Key == top })
 }
 
 // entry is zero unless the claim's folder is on this machine.

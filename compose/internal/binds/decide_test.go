@@ -95,6 +95,12 @@ func TestDecide(t *testing.T) {
 		{"and after down", "data data/db", "data+ data+db", withClaim("data/db", folder.Released)},
 		{"a copy has the data, whatever its size", "huge huge/a", "huge+ huge+a", withClaim("huge", "")},
 		{"a copy that cannot be mounted", ". data", "copy copy", withClaim(".", "")},
+		{"a claim asks for more than the files", "conf/public", "copy", withClaim("conf", "")},
+		{"a claim is no consent", "/srv/db", "stays", withClaim("/srv/db", "")},
+		{"the record has given it", "conf/public", "conf+public", func(d *Decision) {
+			withClaim("conf", "")(d)
+			d.Site.Folders.Sources = map[string]compose.Folder{"conf/public": {Top: "conf"}}
+		}},
 		{"a copy within", "data", "copy", withClaim("data/db", "")},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
