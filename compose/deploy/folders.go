@@ -36,6 +36,8 @@ func (u *upgrade) decideFolders(ctx context.Context) error {
 		if peer := folder.StatusOf(claim).Peer; peer != "" && site.Folders.Mode == "" { // an earlier version has rewritten the record
 			if site.Folders.Mode = compose.LiveFolders; asked == "" && (!here || peer != site.Local) {
 				return fmt.Errorf("the project's record has lost its live folders: run `up` as root on %s", peer)
+			} else if err := u.checkRegistered(ctx, claim.Name); asked == "" && err != nil {
+				return err
 			}
 		}
 	}
