@@ -146,6 +146,7 @@ func New(cfg Config) (*Agent, error) {
 	a.mounts.UseDataDir(cfg.DataDir)
 	a.mounts.UseLabel(cfg.Host.FileLabel)
 	a.mounts.UseListers(core.PersistentVolumeClaims().Lister(), core.PersistentVolumes().Lister())
+	a.mounts.UseNamespaces(core.Namespaces().Lister())
 	a.certs = podcerts.New(podcerts.Config{
 		Node: cfg.Name, Client: cfg.Client, Nodes: core.Nodes(), Events: a.events,
 		Answered: func(pod types.UID) { a.filesChanged([]types.UID{pod}) },

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -50,9 +51,26 @@ func (p borrowedClaims) Validate(ctx context.Context, a admission.Attributes, _ 
 		if err != nil && !apierrors.IsNotFound(err) {
 			return fmt.Errorf("read claim %s: %w", key, err)
 		}
-		if err := claimref.CheckLent(key, claim, a.GetNamespace()); err != nil {
+		to, err := p.client.CoreV1().Namespaces().Get(ctx, a.GetNamespace(), metav1.GetOptions{})
+		if err != nil {
+			return fmt.Errorf("read namespace %s: %w", a.GetNamespace(), err)
+		}
+		if err := claimref.CheckLent(key, claim, to, mountsOf(pod, v.Name)...); err != nil {
 			return admission.NewForbidden(a, err)
 		}
 	}
 	return nil
+}
+
+func mountsOf(pod *core.Pod, volume string) (all []corev1.VolumeMount) {
+	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
+		for _, m := range c.VolumeMounts {
+			if m.Name == volume {
+				all = append(all, corev1.VolumeMount{
+					MountPath: m.MountPath, SubPath: m.SubPath, SubPathExpr: m.SubPathExpr, ReadOnly: m.ReadOnly,
+				})
+			}
+		}
+	}
+	return all
 }

@@ -14,6 +14,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/internal/binds"
+	"github.com/rundigitalplatform/rookery/compose/translate"
 	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -63,7 +65,7 @@ func (u *upgrade) borrowFolders(ctx context.Context) error {
 			paths[f.Borrowed] = f.Path
 		}
 	}
-	if len(paths) > 0 && !u.mayMountPaths() { // the namespace's own users can edit the record
+	if len(paths) > 0 && !u.mayMountPaths() { // such a namespace is to get no path of a machine
 		return fmt.Errorf("the project shares a folder with another, which the Pod Security level %s of its namespace "+
 			"forbids: remove that level or the mount", u.survey.Site.PodSecurity)
 	}
@@ -72,7 +74,13 @@ func (u *upgrade) borrowFolders(ctx context.Context) error {
 
 func (u *upgrade) borrowFolder(ctx context.Context, ref, path string) error {
 	folders := u.survey.Site.Folders
-	claim, changed, err := u.lend(ctx, ref, true)
+	own, err := u.api.CoreV1().Namespaces().Get(ctx, u.Namespace, metav1.GetOptions{})
+	if apierrors.IsForbidden(err) { // this user lends nothing either
+		return nil
+	} else if err != nil {
+		return fmt.Errorf("read namespace %s: %w", u.Namespace, err)
+	}
+	claim, changed, err := u.lend(ctx, ref, &claimref.Grant{UID: own.UID, Paths: u.borrowedPaths(ref)})
 	if apierrors.IsForbidden(err) { // this user's `down` has not returned it either; otherwise admission refuses the pods
 		return nil
 	} else if err != nil {
@@ -91,6 +99,20 @@ func (u *upgrade) borrowFolder(ctx context.Context, ref, path string) error {
 		return nil
 	}
 	return u.lender(claim).askFolder(ctx, claim, folder.NewRequest(folder.RequestOf(claim).Wants()), folder.Attached)
+}
+
+// borrowedPaths is [claimref.Grant.Paths] for what the files mount of a claim, in any profile.
+func (u *upgrade) borrowedPaths(ref string) map[string]bool {
+	paths := map[string]bool{}
+	for _, s := range binds.Sources(u.model, translate.OfMachine) {
+		if f := u.survey.Site.Folders.Sources[s.Key]; f.Borrowed == ref {
+			if f.File {
+				f.Sub = compose.ClaimedFile
+			}
+			paths[f.Sub] = paths[f.Sub] || s.Written
+		}
+	}
+	return paths
 }
 
 // warnOfSuperseded names the project's own claims for parts of a borrowed folder. They are not deleted: one may have been
@@ -134,7 +156,7 @@ func (p *Project) returnFolders(ctx context.Context) error {
 		if slices.ContainsFunc(using, func(w *workload) bool { return w.hasFolder(ref, status.Path) }) {
 			return nil
 		}
-		claim, _, err := p.lend(ctx, ref, false)
+		claim, _, err := p.lend(ctx, ref, nil)
 		switch {
 		case err != nil || status.Peer == "":
 		case claim.DeletionTimestamp == nil && folder.RequestOf(claim).Wants() == folder.Attached:
@@ -149,20 +171,19 @@ func (p *Project) returnFolders(ctx context.Context) error {
 	})
 }
 
-// lend adds this project to the borrowers of a claim, or takes it out. It returns the claim as it is then.
-func (p *Project) lend(ctx context.Context, ref string, lent bool) (claim *v1.PersistentVolumeClaim, changed bool, err error) {
+// lend is [claimref.Lend] to this project. It returns the claim as it is then.
+func (p *Project) lend(ctx context.Context, ref string, grant *claimref.Grant) (
+	claim *v1.PersistentVolumeClaim, changed bool, err error) {
 	namespace, name := claimref.Split(ref, "")
 	api := p.api.CoreV1().PersistentVolumeClaims(namespace)
 	err = retry.RetryOnConflict(retry.DefaultBackoff, func() (err error) {
-		if claim, err = api.Get(ctx, name, metav1.GetOptions{}); err != nil || p.borrows(claim) == lent {
+		if claim, err = api.Get(ctx, name, metav1.GetOptions{}); err != nil {
 			return err
 		}
-		to := slices.DeleteFunc(claimref.Borrowers(claim), func(other string) bool { return other == p.Namespace })
-		if changed = true; lent {
-			to = append(to, p.Namespace)
-		}
-		if delete(claim.Annotations, claimref.LentAnnotation); len(to) > 0 {
-			metav1.SetMetaDataAnnotation(&claim.ObjectMeta, claimref.LentAnnotation, strings.Join(to, ","))
+		before := maps.Clone(claim.Annotations)
+		err = claimref.Lend(claim, p.Namespace, grant)
+		if changed = !maps.Equal(before, claim.Annotations); !changed {
+			return err
 		}
 		claim, err = api.Update(ctx, claim, metav1.UpdateOptions{})
 		return err

@@ -5,7 +5,6 @@
 package claimref
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -91,14 +90,4 @@ func Uses(pod *v1.Pod, from string, refs ...string) bool {
 // Borrowers are the namespaces in a claim's [LentAnnotation].
 func Borrowers(claim metav1.Object) []string {
 	return strings.Fields(strings.ReplaceAll(claim.GetAnnotations()[LentAnnotation], ",", " "))
-}
-
-// CheckLent is an error unless a namespace may borrow a claim, which is nil if there is none with that key. The error does
-// not tell whether it exists.
-func CheckLent(key string, claim *v1.PersistentVolumeClaim, to string) error {
-	if claim == nil || !slices.Contains(Borrowers(claim), to) {
-		return fmt.Errorf("no claim %s is lent to namespace %s: run `rookery compose up -d` as root on the peer that has "+
-			"the project's folders", key, to)
-	}
-	return nil
 }

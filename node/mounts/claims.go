@@ -33,12 +33,10 @@ func (m *Manager) bound(pod *v1.Pod, v *v1.Volume, src spec.Sources) (*v1.Persis
 	key := claimref.Borrowed(v)
 	if key == "" {
 		return src.PersistentVolume(pod.Namespace, volume.ClaimName(pod, v))
-	} else if m.claims == nil {
-		return nil, nil, errors.ErrUnsupported
 	}
 	namespace, name := claimref.Of(pod, v)
-	claim, _ := m.claims.PersistentVolumeClaims(namespace).Get(name) // nil: there is none
-	if err := claimref.CheckLent(key, claim, pod.Namespace); err != nil {
+	claim, err := m.borrowed(pod, v)
+	if err != nil {
 		return nil, nil, err
 	}
 	pv, err := m.volumes.Get(claim.Spec.VolumeName)
@@ -119,7 +117,7 @@ func (m *Manager) link(ctx context.Context, pod *v1.Pod, v *v1.Volume, path stri
 	if have == path {
 		return nil
 	}
-	if gid := fsGroup(pod); own && gid != nil {
+	if gid := fsGroup(pod); own && gid != nil && claimref.Borrowed(v) == "" { // a lender's files keep their group
 		if err := giveTo(path, int(*gid), pod.Spec.SecurityContext.FSGroupChangePolicy); err != nil {
 			return fmt.Errorf("give the volume to fsGroup %d: %w", *gid, err)
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"syscall"
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/internal/exposed"
@@ -26,5 +27,12 @@ func TestAHostPathFollowsNoContainersLink(t *testing.T) {
 		if setup, mount := start(path); !errors.As(setup, new(*exposed.LinkError)) || !errors.As(mount, new(*exposed.LinkError)) {
 			t.Errorf("%s: %v, and %v", path, setup, mount)
 		}
+	}
+}
+
+func TestABorrowedPartIsNoLink(t *testing.T) {
+	dir := t.TempDir()
+	if err := cmp.Or(os.Symlink(".", dir+"/part"), stageBorrowed(dir, "part/new", dir+"/target", staged{})); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("got %v", err)
 	}
 }

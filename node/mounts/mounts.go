@@ -11,6 +11,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/node/spec"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/runtime"
@@ -99,6 +100,11 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 	if v == nil {
 		return runtime.Mount{}, fmt.Errorf("the pod has no such volume")
 	}
+	if claimref.Borrowed(v) != "" { // admission does not see an ephemeral container's mounts
+		if _, err := m.borrowed(pod, v, *vm); err != nil {
+			return runtime.Mount{}, err
+		}
+	}
 	// Neither this daemon nor the engine must get stuck in a share.
 	if err := m.shares.Check(context.Background(), m.volumeDir(pod.UID, v.Name)); err != nil {
 		return runtime.Mount{}, err
@@ -143,11 +149,16 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 		}
 	}
 	prepare := func(source string) error {
-		if sub == "" && !recursive && users == nil && source == out.Source {
+		// A staged rshared mount would lack the mounts below it, and its container is privileged anyway.
+		if sub == "" && !recursive && users == nil && (source == out.Source || out.Propagation == "rshared") {
 			return nil
 		}
 		out.Source = target
-		return m.stageMount(source, sub, target, v.Image == nil, staged{recursive, out.Propagation, users})
+		how := staged{recursive, out.Propagation, users}
+		if claimref.Borrowed(v) != "" {
+			return stageBorrowed(source, sub, target, how)
+		}
+		return m.stageMount(source, sub, target, v.Image == nil, how)
 	}
 	if v.HostPath == nil {
 		err = prepare(out.Source)

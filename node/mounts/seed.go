@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
@@ -27,7 +28,7 @@ func (m *Manager) Seed(ctx context.Context, pod *v1.Pod, container string, image
 	}
 	for i := range pod.Spec.Volumes {
 		v := &pod.Spec.Volumes[i]
-		if path, wanted := options.Volume(v.Name).FromImage[container]; wanted {
+		if path, wanted := options.Volume(v.Name).FromImage[container]; wanted && claimref.Borrowed(v) == "" {
 			if err := m.seed(ctx, pod, v, path, image); err != nil {
 				return fmt.Errorf("fill volume %q from the image: %w", v.Name, err)
 			}

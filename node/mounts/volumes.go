@@ -46,6 +46,8 @@ type Manager struct {
 	// See UseListers.
 	claims  corelisters.PersistentVolumeClaimLister
 	volumes corelisters.PersistentVolumeLister
+	// See UseNamespaces.
+	namespaces corelisters.NamespaceLister
 
 	seeding sync.Map // of the directories that are being filled from an image; see hold
 	paths   hostPaths

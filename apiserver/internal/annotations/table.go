@@ -156,6 +156,7 @@ func managedKeys() []key {
 		annotation("rookery.io/folder-request", claim),
 		label("rookery.io/folder-of", "VolumeSnapshot"),
 		annotation("rookery.io/lent-to", claim),
+		annotation("rookery.io/lent-parts", claim),
 		label("compose.rookery.io/project"),
 		label("compose.rookery.io/service"),
 		annotation("compose.rookery.io/images", "Pod"),
