@@ -2,25 +2,28 @@ package admission
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"reflect"
+	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/kubernetes/pkg/apis/core"
 )
 
-// projectRecordsName guards what `rookery compose` keeps in a project's namespace, and later acts on with an
-// administrator's rights. The tests of compose/deploy hold both sides to the same names.
+// projectRecordsName guards what Compose and Helm keep in a namespace, and later act on with an administrator's rights.
+// The tests of compose/deploy and delivery/apply hold both sides to the same names.
 const projectRecordsName = "ProjectRecords"
 
 const (
-	siteRecord, siteKey   = "compose-site", "site.json"
-	filesRecord, filesKey = "compose-files", "files.json"
-	editedByKey           = "rookery.io/edited-by"
+	siteRecord, siteKey       = "compose-site", "site.json"
+	filesRecord, filesKey     = "compose-files", "files.json"
+	releasePrefix, releaseKey = "sh.helm.release.", "release"
+	editedByKey               = "rookery.io/edited-by"
 )
 
 type projectRecords struct {
@@ -34,21 +37,30 @@ func registerProjectRecords(plugins *admission.Plugins, cfg Config) {
 	})
 }
 
-// Admit implements admission.MutationInterface. It marks files that anybody but an administrator has changed, and only an
-// administrator removes that mark.
+// Admit implements admission.MutationInterface. It marks the files and releases that anybody but an administrator has
+// changed, and only an administrator removes that mark.
 func (p projectRecords) Admit(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {
-	files, is := a.GetObject().(*core.Secret)
-	if !is || files.Name != filesRecord || p.cfg.isAdministrator(ctx, a) {
+	secret, _ := a.GetObject().(*core.Secret)
+	if !isApplied(secret) || p.cfg.isAdministrator(ctx, a) {
 		return nil
 	}
 	editor := a.GetUserInfo().GetName()
-	if old, _ := a.GetOldObject().(*core.Secret); old != nil && bytes.Equal(old.Data[filesKey], files.Data[filesKey]) {
+	old, _ := a.GetOldObject().(*core.Secret)
+	same := func(key string) bool { return bytes.Equal(old.Data[key], secret.Data[key]) }
+	if isApplied(old) && same(filesKey) && same(releaseKey) {
 		editor = old.Annotations[editedByKey]
 	}
-	if delete(files.Annotations, editedByKey); editor != "" {
-		metav1.SetMetaDataAnnotation(&files.ObjectMeta, editedByKey, editor)
+	if delete(secret.Annotations, editedByKey); editor != "" {
+		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, editedByKey, editor)
 	}
 	return nil
+}
+
+// isApplied tells a Secret from which objects are made. Helm finds its own by name or by label, whatever their type. A name
+// may yet be generated, with a random end that can be a number.
+func isApplied(s *core.Secret) bool {
+	return s != nil && (s.Name == filesRecord || s.Labels["owner"] == "helm" ||
+		strings.HasPrefix(cmp.Or(s.Name, s.GenerateName), releasePrefix))
 }
 
 // Validate implements admission.ValidationInterface. Others than administrators may keep a project's live folders as

@@ -168,9 +168,9 @@ func TestOwners(t *testing.T) {
 
 func TestAnAccountHasOnlyItsRights(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, "tenant", "tenant")
+	s := newSite(t, "tenant", "system:serviceaccount:kube-system:tenant")
 	s.byHand(`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: tenant},
-  roleRef: {kind: ClusterRole, name: admin}, subjects: [{kind: User, name: tenant}]}`)
+  roleRef: {kind: ClusterRole, name: admin}, subjects: [{kind: ServiceAccount, namespace: kube-system, name: tenant}]}`)
 	v1 := s.manifests(workload("Deployment", "web", "web:1", ""), claim("name: data", "1Gi"),
 		"{apiVersion: v1, kind: Namespace, metadata: {name: tenant}}")
 	v1.Releases = s.chart("shop", "", map[string]string{"crds/none.yaml": "", "templates/a.yaml": configMap("name: a", "")}).Releases

@@ -85,7 +85,7 @@ func (h history) present() history {
 }
 
 func (p *pass) store(namespace string) *storage.Storage {
-	secrets := driver.NewSecrets(p.api.CoreV1().Secrets(namespace))
+	secrets := driver.NewSecrets(uneditedSecrets{p.api.CoreV1().Secrets(namespace), p.source.Namespace})
 	secrets.SetLogger(p.cfg.Log.Handler())
 	return storage.Init(secrets)
 }
