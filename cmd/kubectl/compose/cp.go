@@ -20,7 +20,7 @@ func cpCommand(s *session) *cobra.Command {
 	f := c.Flags()
 	f.IntVar(&o.Index, "index", 0, "the `number` of the replica (default: into all, out of the first)")
 	f.BoolVar(&o.All, "all", false, "also into the containers of run")
-	f.BoolVarP(&o.Owners, "archive", "a", false, "keep the owners of the files")
+	f.BoolVarP(&o.Owners, "archive", "a", false, "keep the owners of the files, setuid bits and devices")
 	missingFlags(f, "name the file that the link leads to", "follow-link,L")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		from, source := cutService(args[0])

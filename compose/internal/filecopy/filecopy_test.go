@@ -127,14 +127,16 @@ func TestNothingIsWrittenBesideTheTarget(t *testing.T) {
 	}
 }
 
-func TestAnotherOwnerGetsNoSetuidProgram(t *testing.T) {
+func TestACopyIsNoSetuidProgram(t *testing.T) {
 	dir := enter(t)
 	owner := &archive.Owner{UID: os.Geteuid(), GID: os.Getegid()}
-	if err := Out(t.Context(), shell(`tar --owner=4711 --mode=4755 "$@"`), dir+"src/a", "new", owner); err != nil {
-		t.Fatal(err)
-	}
-	if got := sh(t, "test -O new; stat -c %a new"); got != "755\n" {
-		t.Errorf("its mode is %s", got)
+	for _, id := range []string{"4711", "0"} {
+		if err := Out(t.Context(), shell("tar --owner="+id+` --mode=6755 "$@"`), dir+"src/a", "new", owner); err != nil {
+			t.Fatal(err)
+		}
+		if got := sh(t, "test -O new; stat -c %a new"); got != "755\n" {
+			t.Errorf("its mode is %s", got)
+		}
 	}
 }
 

@@ -30,6 +30,9 @@ func Out(ctx context.Context, c Container, source, destination string, owner *ar
 		return err
 	}
 	err = fetch(ctx, c, source, io.Discard, func(r io.Reader) error { return archive.Unpack(ctx, r, files, owner) })
+	if err == nil && owner != nil && os.Geteuid() == 0 {
+		err = filepath.WalkDir(files, dropPrivileges)
+	}
 	if err != nil {
 		return err
 	}
@@ -47,6 +50,18 @@ func Out(ctx context.Context, c Container, source, destination string, owner *ar
 		return err
 	}
 	return merge(got, target)
+}
+
+// dropPrivileges keeps root from unpacking what would give a container's user rights on this machine.
+func dropPrivileges(path string, entry fs.DirEntry, err error) error {
+	if err != nil {
+		return err
+	} else if entry.Type()&fs.ModeDevice != 0 {
+		return fmt.Errorf("%q is a device: add --archive if you trust the container", entry.Name())
+	} else if entry.Type().IsRegular() {
+		return os.Lchown(path, -1, -1) // the kernel takes a program's setuid and setgid bits and its capabilities
+	}
+	return nil
 }
 
 // resolve follows the links of a destination. within is the target if that is a directory, and else its parent.
