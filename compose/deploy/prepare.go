@@ -252,7 +252,7 @@ func (u *upgrade) filler() fill.Filler {
 	}
 	return fill.Filler{
 		API: u.api, Peers: u.client.Peers, Tell: u.tell, Directory: u.model.WorkingDir, Down: len(u.before.workloads) == 0,
-		Room: u.survey.Room,
+		Room: u.survey.Room, Files: u.survey.Site.Files,
 	}
 }
 

@@ -12,6 +12,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"path"
 
 	"github.com/docker/go-units"
 	"golang.org/x/sync/errgroup"
@@ -34,6 +37,9 @@ type Filler struct {
 	Down      bool
 	// Unpacked: the sources are unpacked anew for each run, so their owners and times mean nothing.
 	Unpacked bool
+	// Files, if not nil, is this machine's file system from its root. A source is opened there, and copied through that
+	// descriptor if it is an [*os.File].
+	Files fs.FS
 	// Room returns the bytes that a peer has free, by the kind of volume, as far as it says. nil: it is not checked.
 	Room func(ctx context.Context, peer string) (map[string]int64, error)
 	// Tell gets what a person should know of a copy: that it takes long, or may be torn. It is called concurrently.
@@ -149,13 +155,32 @@ func (f Filler) send(ctx context.Context, claim *v1.PersistentVolumeClaim, fill 
 		if f.Unpacked {
 			in.CloseWithError(packUnpacked(ctx, in, fill.Source))
 		} else {
-			in.CloseWithError(packOwned(ctx, in, fill))
+			in.CloseWithError(f.packOpened(ctx, in, fill))
 		}
 	}()
 	_, err := transfer.Transfer{API: f.API, Peers: f.Peers}.Import(ctx, files, claim.Namespace, claim.Name, peer)
 	files.Close()
 	<-written
 	return err
+}
+
+// packOpened is [packOwned] of a source that a container may have replaced by a link since it was planned.
+func (f Filler) packOpened(ctx context.Context, w io.Writer, fill compose.Fill) error {
+	if f.Files == nil || fill.Source == "" {
+		return packOwned(ctx, w, fill)
+	}
+	source, err := f.Files.Open(path.Join(".", fill.Source))
+	if errors.Is(err, fs.ErrNotExist) && missing(fill.Source) == nil {
+		fill.Source = "" // which stays missing
+		return packOwned(ctx, w, fill)
+	} else if err != nil {
+		return err
+	}
+	defer source.Close()
+	if file, is := source.(*os.File); is {
+		fill.Source = fmt.Sprint("/proc/self/fd/", file.Fd())
+	}
+	return packOwned(ctx, w, fill)
 }
 
 // record writes the fingerprint of its source into a claim, and which project's directory has that.
