@@ -99,7 +99,11 @@ func (w *worker) setupVolumes(ctx context.Context) error {
 		return fmt.Errorf("the kubelet's directory: %w", err)
 	}
 	w.a.follow(pod) // first, so that no change is missed
-	next, err := w.a.mounts.Setup(ctx, pod, w.info(), w.a.objects.forPod(ctx, pod.UID))
+	objects := w.a.objects.forPod(ctx, pod.UID)
+	if err := w.takeExclusive(pod, objects); err != nil {
+		return err
+	}
+	next, err := w.a.mounts.Setup(ctx, pod, w.info(), objects)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err == nil {

@@ -72,6 +72,7 @@ type contents struct {
 	objects  *objects
 	followed *followed
 	certs    *podcerts.Manager
+	taking   sync.Mutex // held in [worker.takeExclusive], before any other lock
 }
 
 // reporting is how the API hears of pods.

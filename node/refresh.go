@@ -19,6 +19,7 @@ const refreshVolumes plan.Kind = "refresh volumes"
 // files are the pod's volumes.
 type files struct {
 	ready    bool        // they are there
+	taken    bool        // see [worker.takeExclusive]
 	stale    bool        // what is in them may be out of date
 	retryAt  time.Time   // not before, after a failure
 	failures int         // refreshes in a row that failed

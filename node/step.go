@@ -99,6 +99,9 @@ func (w *worker) step() {
 		w.wakeAt(now.Add(retryEngine)) // to save it again
 	}
 	w.mu.Unlock()
+	if result.Done {
+		w.a.offerClaims(pod)
+	}
 	switch {
 	case remove && gone:
 		w.a.drop(w)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	v1 "k8s.io/api/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
@@ -44,6 +45,23 @@ func (m *Manager) bound(pod *v1.Pod, v *v1.Volume, src spec.Sources) (*v1.Persis
 		return nil, nil, fmt.Errorf("claim %s has no replicated volume: see `rookery -n %s describe pvc %s`", key, namespace, name)
 	}
 	return claim, pv, nil
+}
+
+// Exclusive returns the pod's volumes whose claims have the access mode ReadWriteOncePod.
+func (m *Manager) Exclusive(pod *v1.Pod, src spec.Sources) (all []*v1.Volume, _ error) {
+	for _, v := range pod.Spec.Volumes {
+		if _, name := claimref.Of(pod, &v); name == "" {
+			continue
+		}
+		claim, _, err := m.bound(pod, &v, src)
+		if err != nil {
+			return nil, fmt.Errorf("volume %q: %w", v.Name, err)
+		}
+		if slices.Contains(claim.Spec.AccessModes, v1.ReadWriteOncePod) {
+			all = append(all, &v)
+		}
+	}
+	return all, nil
 }
 
 // claimed makes the PersistentVolume behind a claim ready.
