@@ -56,7 +56,7 @@ func (w *worker) reportContainer(c *v1.Container, now time.Time) status.Containe
 		Image:    w.images[c.Name],
 		Ended:    m.Ended,
 		Waiting:  m.Waiting,
-		Sized:    m.Resources != nil && *m.Resources == spec.Resources(w.pod, c),
+		Sized:    m.Resources != nil && !m.NeedsResize(w.pod, c),
 	}
 	if k.Ended == nil && k.Actual != nil && k.Actual.State == runtime.Exited && !m.Fresh {
 		k.Ended = w.terminated(c.Name, k.Actual)

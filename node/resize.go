@@ -41,7 +41,8 @@ func (w *worker) resize(ctx context.Context, action plan.Action) {
 		m.Resizing, m.Wanted, m.Retry = err.Error(), &want, time.Now().Add(retryConfig)
 		return
 	}
-	m.Resizing, m.Wanted, m.Retry, m.Resources = "", nil, time.Time{}, &want
+	m.Resizing, m.Wanted, m.Retry = "", nil, time.Time{}
+	m.RunsWith(c, &want)
 }
 
 // resizeSandbox is a task that changes the resources of the pod as a whole.
@@ -122,7 +123,7 @@ func (w *worker) resizes() bool {
 	}
 	return slices.ContainsFunc(spec.Containers(w.pod), func(c *v1.Container) bool {
 		m, actual := w.memory[c.Name], plan.Newest(w.view.sandbox, c.Name)
-		return actual != nil && actual.State == runtime.Running && m.Resources != nil && *m.Resources != spec.Resources(w.pod, c)
+		return actual != nil && actual.State == runtime.Running && m.NeedsResize(w.pod, c)
 	})
 }
 

@@ -74,6 +74,17 @@ spec:
 		if pod := resize(1, resized("100m", "32Mi")); state(pod, 1) != "100m 32Mi*0" {
 			t.Errorf("more memory in place: %s", state(pod, 1))
 		}
+		for container, want := range []string{"200m 32Mi*2", "100m 32Mi*0"} {
+			to := *w.pod("a").Spec.Containers[container].Resources.DeepCopy()
+			to.Requests[v1.ResourceMemory] = resource.MustParse("24Mi")
+			resize(container, to)
+			w.sleep(time.Minute)
+			pod := w.pod("a")
+			if has := pod.Status.ContainerStatuses[container].AllocatedResources.Memory(); state(pod, container) != want ||
+				has.String() != "24Mi" || resizeCondition(pod) != "" {
+				t.Errorf("only another memory request: %s with %s, want %s", state(pod, container), has, want)
+			}
+		}
 		// It uses 8 MiB.
 		pod := resize(1, resized("100m", "4Mi"))
 		if want := "PodResizeInProgress Error: attempting to set memory limit (4194304) below current usage (8388608)"; state(pod, 1) != "100m 32Mi*0" || resizeCondition(pod) != want {

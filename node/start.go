@@ -107,7 +107,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 		ran, err = w.removeLeftover(call, sandbox.ID, created.Name)
 		if ran { // the engine had started it after all: it is adopted, not started twice
 			w.mu.Lock()
-			w.began(sandbox, c.Name, attempt, &created.Resources)
+			w.began(sandbox, c, attempt, &created.Resources)
 			w.mu.Unlock()
 			return false, nil
 		}
@@ -122,7 +122,7 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 		return false, &waiting{"CreateContainerError", err.Error(), retryConfig}
 	}
 	w.mu.Lock()
-	m := w.began(sandbox, c.Name, attempt, &created.Resources)
+	m := w.began(sandbox, c, attempt, &created.Resources)
 	w.container(id).ours = true
 	w.did(func(s *runtime.Sandbox) {
 		s.Containers = append(s.Containers, runtime.Container{
@@ -177,10 +177,11 @@ func (w *worker) createAndStart(ctx context.Context, pod *v1.Pod, sandbox *runti
 }
 
 // began notes a new attempt, which there is now. Called with mu.
-func (w *worker) began(sandbox *runtime.Sandbox, name string, attempt int, with *runtime.Resources) *plan.Memory {
+func (w *worker) began(sandbox *runtime.Sandbox, c *v1.Container, attempt int, with *runtime.Resources) *plan.Memory {
+	name := c.Name
 	m := w.memory[name]
 	m.Restarted(attempt, w.endOf(sandbox, name))
-	m.Resources = with
+	m.RunsWith(c, with)
 	delete(w.reports.events, backoffEvent+name)
 	delete(w.reports.events, waitingForDevice+name)
 	return m

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -144,8 +145,8 @@ func newWorker(a *Agent, ctx context.Context, pod *v1.Pod) *worker {
 		if w.memory[c.Name] == nil {
 			w.memory[c.Name] = remembered(pod, c.Name)
 		}
-		if m := w.memory[c.Name]; m.Resources == nil && m.Attempt >= 0 { // of a daemon that did not remember them
-			m.Resources = new(spec.Resources(pod, c))
+		if m := w.memory[c.Name]; m.MemoryRequest == nil && m.Attempt >= 0 { // of a daemon that did not remember them
+			m.RunsWith(c, cmp.Or(m.Resources, new(spec.Resources(pod, c))))
 		}
 	}
 	w.takeLifecycle()

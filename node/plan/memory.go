@@ -33,6 +33,8 @@ type Memory struct {
 	Waiting   *v1.ContainerStateWaiting `json:"-"` // why the last try did not get it running
 	Retry     time.Time                 `json:"-"` // not before
 	Tries     int                       `json:"-"` // in a row that did not get it running
+	// MemoryRequest, in bytes, belongs to Resources, but the engine has no setting for it. nil: not known.
+	MemoryRequest *int64 `json:"memoryRequest,omitempty"`
 
 	// Options are those of the pod's annotation; Restart is nil where it has no effect.
 	Options podoptions.Lifecycle `json:"-"`
@@ -41,6 +43,20 @@ type Memory struct {
 
 // NewMemory is of a container that was never started.
 func NewMemory() *Memory { return &Memory{Attempt: -1, Fresh: true} }
+
+// RunsWith notes that the newest attempt has the resources which c names, and which are these for the engine.
+func (m *Memory) RunsWith(c *v1.Container, resources *runtime.Resources) {
+	m.Resources, m.MemoryRequest = resources, new(c.Resources.Requests.Memory().Value())
+}
+
+// NeedsResize tells whether the newest attempt has other resources than the pod names now.
+func (m *Memory) NeedsResize(pod *v1.Pod, c *v1.Container) bool {
+	return m.Resources != nil && (*m.Resources != spec.Resources(pod, c) || m.otherMemoryRequest(c))
+}
+
+func (m *Memory) otherMemoryRequest(c *v1.Container) bool {
+	return m.MemoryRequest != nil && *m.MemoryRequest != c.Resources.Requests.Memory().Value()
+}
 
 // Crash backoff as in kubelet: the first restart is at once, then 10 s doubling to
 // 5 min; it is forgotten after a run of 10 min.

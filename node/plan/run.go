@@ -133,20 +133,21 @@ func (s *step) inspect(c *v1.Container, actual *runtime.Container) {
 	} else if actual.Labels[spec.LabelHash] != spec.Hash(c) {
 		stop.Why = fmt.Sprintf("Container %s definition changed, will be restarted", c.Name)
 		s.do(stop)
-	} else if have, want := s.Memory[c.Name].Resources, spec.Resources(s.Pod, c); have != nil && *have != want && !s.NoRoom {
-		s.resize(c, stop, *have, want)
+	} else if m := s.Memory[c.Name]; m.NeedsResize(s.Pod, c) && !s.NoRoom {
+		s.resize(c, stop, *m.Resources, spec.Resources(s.Pod, c))
 	}
 }
 
 // resize gives a running container other resources, in place unless its resize
 // policy says otherwise.
 func (s *step) resize(c *v1.Container, stop Action, have, want runtime.Resources) {
-	if m := s.Memory[c.Name]; m.Wanted != nil && *m.Wanted == want && s.Now.Before(m.Retry) {
+	m := s.Memory[c.Name]
+	if m.Wanted != nil && *m.Wanted == want && s.Now.Before(m.Retry) {
 		s.wake(m.Retry)
 		return
 	}
 	for _, p := range c.ResizePolicy {
-		changed := p.ResourceName == v1.ResourceMemory && have.MemoryLimit != want.MemoryLimit ||
+		changed := p.ResourceName == v1.ResourceMemory && (have.MemoryLimit != want.MemoryLimit || m.otherMemoryRequest(c)) ||
 			p.ResourceName == v1.ResourceCPU && (have.CPUShares != want.CPUShares || have.CPUQuota != want.CPUQuota)
 		if changed && p.RestartPolicy == v1.RestartContainer {
 			stop.Why = fmt.Sprintf("Container %s resize requires restart", c.Name)
