@@ -46,7 +46,8 @@ func (s *Server) unauthorized() http.Handler {
 }
 
 // ServeAudited has h answer a request that is not for the Kubernetes API, and records it as one for a non-resource URL,
-// as far as the policy says. caller nil: nobody is known. A download or a stream ends with the caller's session.
+// as far as the policy says. caller nil: nobody is known. An upload, a download or a stream ends with the caller's
+// session, and with each right that h asks for under the request's context.
 func (s *Server) ServeAudited(w http.ResponseWriter, r *http.Request, caller user.Info, h http.Handler) {
 	s.serveAudited(w, r, caller, &request.RequestInfo{Path: r.URL.Path, Verb: strings.ToLower(r.Method)}, h)
 }
@@ -54,7 +55,9 @@ func (s *Server) ServeAudited(w http.ResponseWriter, r *http.Request, caller use
 func (s *Server) serveAudited(w http.ResponseWriter, r *http.Request, caller user.Info, info *request.RequestInfo, h http.Handler) {
 	stream := r.Method == http.MethodGet || r.Header.Get("Upgrade") != ""
 	if stream {
-		h = s.whileSignedIn(caller, h)
+		h = s.whileAllowed(caller, cutDownload, h)
+	} else {
+		h = s.whileAllowed(caller, cutUpload, h)
 	}
 	if s.cfg.Audit == nil {
 		h.ServeHTTP(w, r)

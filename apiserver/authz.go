@@ -17,6 +17,8 @@ import (
 	"k8s.io/kubernetes/plugin/pkg/auth/authorizer/node"
 	"k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac"
 	"k8s.io/kubernetes/plugin/pkg/auth/authorizer/rbac/bootstrappolicy"
+
+	"github.com/rundigitalplatform/rookery/apiserver/internal/revocation"
 )
 
 // openPaths are answered to anybody, so that a balancer or a person without
@@ -25,25 +27,27 @@ func openPaths() []string { return []string{"/livez", "/readyz", "/healthz", "/v
 
 // newAuthorizer says who may do what: anybody the open paths, system:masters
 // everything, a peer what its pods need (graph knows which these are), all others
-// what RBAC grants.
-func newAuthorizer(factory informers.SharedInformerFactory, graph *node.Graph) (authorizer.Authorizer, authorizer.RuleResolver, error) {
+// what RBAC grants. It sets s.open.
+func (s *Server) newAuthorizer() (authorizer.Authorizer, authorizer.RuleResolver, error) {
 	open, err := path.NewAuthorizer(openPaths())
 	if err != nil {
 		return nil, nil, fmt.Errorf("build authorizer of open paths: %w", err)
 	}
-	r := factory.Rbac().V1()
+	r := s.factory.Rbac().V1()
 	byRole := rbac.New(
 		&rbac.RoleGetter{Lister: r.Roles().Lister()},
 		&rbac.RoleBindingLister{Lister: r.RoleBindings().Lister()},
 		&rbac.ClusterRoleGetter{Lister: r.ClusterRoles().Lister()},
 		&rbac.ClusterRoleBindingLister{Lister: r.ClusterRoleBindings().Lister()},
 	)
-	ofPeers := node.NewAuthorizer(graph, nodeidentifier.NewDefaultNodeIdentifier(), bootstrappolicy.NodeRules())
+	s.open = revocation.New(byRole,
+		r.Roles().Informer(), r.RoleBindings().Informer(), r.ClusterRoles().Informer(), r.ClusterRoleBindings().Informer())
+	ofPeers := node.NewAuthorizer(s.graph, nodeidentifier.NewDefaultNodeIdentifier(), bootstrappolicy.NodeRules())
 	all, err := union.New(
 		union.NamedAuthorizer{AuthorizerName: "OpenPaths", Authorizer: open},
 		union.NamedAuthorizer{AuthorizerName: "Masters", Authorizer: authorizerfactory.NewPrivilegedGroups(user.SystemPrivilegedGroup)},
 		union.NamedAuthorizer{AuthorizerName: "Node", Authorizer: ofPeers},
-		union.NamedAuthorizer{AuthorizerName: "RBAC", Authorizer: &onceRead{Authorizer: byRole, read: []cache.InformerSynced{
+		union.NamedAuthorizer{AuthorizerName: "RBAC", Authorizer: &onceRead{Authorizer: s.open, read: []cache.InformerSynced{
 			r.Roles().Informer().HasSynced, r.RoleBindings().Informer().HasSynced, r.ClusterRoles().Informer().HasSynced, r.ClusterRoleBindings().Informer().HasSynced,
 		}}},
 	)

@@ -35,6 +35,12 @@ func (s *Server) Kubelet(node string, agent http.Handler) http.Handler {
 				http.Error(w, "Forbidden "+err.Error(), http.StatusForbidden)
 				return
 			}
+			if verb != "get" {
+				if err := s.ConfirmUser(r.Context(), caller); err != nil {
+					s.fail(w, r, err)
+					return
+				}
+			}
 			agent.ServeHTTP(w, r)
 		}))
 	})

@@ -29,6 +29,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/customresources"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/fanout"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/links"
+	"github.com/rundigitalplatform/rookery/apiserver/internal/revocation"
 	"github.com/rundigitalplatform/rookery/apiserver/signin"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
 	"github.com/rundigitalplatform/rookery/internal/accounts"
@@ -52,6 +53,7 @@ type Server struct {
 	issuer    *signin.Issuer           // where people can sign in; nil: nowhere
 	idTokens  *authentication.IDTokens // of that issuer
 	ended     *signout.Records         // sessions that their users have ended
+	open      *revocation.Tracker      // requests that end with their rights
 	links     *links.Links
 	users     *accounts.Users
 
@@ -119,7 +121,7 @@ func (s *Server) build() error {
 	if err != nil {
 		return err
 	}
-	authz, rules, err := newAuthorizer(s.factory, s.graph)
+	authz, rules, err := s.newAuthorizer()
 	if err != nil {
 		return err
 	}

@@ -4,14 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apiserver/pkg/authentication/user"
-	"k8s.io/apiserver/pkg/endpoints/request"
-	"k8s.io/streaming/pkg/httpstream"
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
@@ -55,33 +52,6 @@ func (s *Server) revoke(ctx context.Context, session signout.Session, expires ti
 				"If it is restarted before that, the session stays valid until %s.", err, until)}, nil
 	}
 	return SessionEnded{Warning: s.StillAccepted()}, nil
-}
-
-// catchUpTime is how long a faulty peer may take to prove that it has the cluster's state.
-const catchUpTime = 3 * time.Second
-
-// withCurrentSessions lets a session change something through a faulty peer only if that has the cluster's state. One
-// whose disk has failed still hands writes to the leader, and never hears that a session has ended.
-func (s *Server) withCurrentSessions(h http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		reads := r.Method == http.MethodGet && !httpstream.IsUpgradeRequest(r) || r.URL.Path == SessionPath ||
-			strings.HasPrefix(r.URL.Path, "/apis/authorization.k8s.io/") // reviews of rights, which store nothing
-		if caller, _ := request.UserFrom(r.Context()); !reads && s.cfg.Faulty != nil && hasSession(caller) && s.cfg.Faulty() {
-			ctx, cancel := context.WithTimeout(r.Context(), catchUpTime)
-			defer cancel()
-			if err := s.cfg.Store.Sync(ctx); err != nil {
-				s.fail(w, r, apierrors.NewServiceUnavailable("nothing was changed, because this machine is faulty and "+
-					"receives no updates from the cluster: use the address of another machine"))
-				return
-			}
-		}
-		h.ServeHTTP(w, r)
-	})
-}
-
-func hasSession(u user.Info) bool {
-	_, has := authentication.SessionOf(u)
-	return has
 }
 
 // StillAccepted words which peers may not have heard that a session has ended; "" if all have.

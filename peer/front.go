@@ -56,7 +56,7 @@ func (p *Peer) serve(ctx context.Context) error {
 	to := front.Routes{
 		Guard: access.Config{
 			Peer: func(r *http.Request) (string, error) { return p.remote.Verify(r.TLS) },
-			User: p.api.User, Admin: p.api.IsAdmin, Audit: p.api.ServeAudited,
+			User: p.api.User, Admin: p.api.IsAdmin, Confirm: p.api.ConfirmUser, Audit: p.api.ServeAudited,
 		},
 		Join: &cluster.JoinHandler{
 			Identity: p.id, Registry: p.registry, Tokens: tokens, Current: p.addresses.Current,

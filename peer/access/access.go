@@ -11,6 +11,8 @@ import (
 	authenticationv1 "k8s.io/api/authentication/v1"
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
 // Config is what a guard asks. The functions are called concurrently.
@@ -21,6 +23,8 @@ type Config struct {
 	User func(*http.Request) (user.Info, error)
 	// Admin tells whether RBAC makes a user an administrator. nil: only the group system:masters is.
 	Admin func(context.Context, user.Info) bool
+	// Confirm says why this peer lets a user only look, by an error with a Kubernetes status. nil: it never does.
+	Confirm func(context.Context, user.Info) error
 	// Audit has h answer a request, and records it. caller nil: nobody is known.
 	Audit func(w http.ResponseWriter, r *http.Request, caller user.Info, h http.Handler)
 }
@@ -33,10 +37,10 @@ func Guard(cfg Config, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		rt, listed := table.find(r)
 		caller, is, why := cfg.identify(r)
-		h := next
+		h := cfg.confirming(rt, caller, is, next)
 		switch {
 		case rt.callers == users && is&users != 0:
-			h = forUser(next)
+			h = forUser(h)
 		case rt.callers == anyone || rt.callers&is != 0:
 		case !listed && is == peers:
 			http.NotFound(w, r)
@@ -54,6 +58,29 @@ func Guard(cfg Config, next http.Handler) http.Handler {
 		}
 		h.ServeHTTP(w, r)
 	})
+}
+
+// confirming asks Confirm before a user does more than look. It asks Admin again because it runs inside Audit, which
+// ends a request when a right is revoked that was asked for there.
+func (cfg Config) confirming(rt route, u user.Info, is callers, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		var err error
+		if is&users != 0 && cfg.Confirm != nil && !rt.onlyLooks(r) {
+			err = cfg.Confirm(r.Context(), u)
+		}
+		if err == nil && rt.audited && is&admins != 0 && !cfg.isAdmin(r.Context(), u) {
+			err = caller.Errorf(http.StatusForbidden, "%s no longer has the role cluster-admin", u.GetName())
+		}
+		if err != nil {
+			caller.Reply(w, nil, err)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (cfg Config) isAdmin(ctx context.Context, u user.Info) bool {
+	return slices.Contains(u.GetGroups(), user.SystemPrivilegedGroup) || cfg.Admin != nil && cfg.Admin(ctx, u)
 }
 
 // adminKey is where a request's context says whether an administrator has sent it.
@@ -77,8 +104,7 @@ func (cfg Config) identify(r *http.Request) (caller user.Info, is callers, why e
 	switch {
 	case err != nil:
 		return nil, 0, fmt.Errorf("%w (as a peer: %w)", err, notPeer)
-	case slices.Contains(caller.GetGroups(), user.SystemPrivilegedGroup),
-		cfg.Admin != nil && cfg.Admin(r.Context(), caller):
+	case cfg.isAdmin(r.Context(), caller):
 		return caller, admins | users, notPeer
 	}
 	return caller, users, fmt.Errorf("%s does not have the role cluster-admin in the whole cluster", caller.GetName())

@@ -1,6 +1,10 @@
 package access
 
-import "slices"
+import (
+	"net/http"
+	"slices"
+	"strings"
+)
 
 // callers says who may use a route.
 type callers uint8
@@ -21,6 +25,11 @@ type route struct {
 	// audited: it changes something, or hands out secrets or data. What peers keep asking each other by themselves is
 	// not: an idle cluster writes nothing.
 	audited bool
+}
+
+// onlyLooks tells a request that changes nothing, and gets no secrets and no data but logs.
+func (rt route) onlyLooks(r *http.Request) bool {
+	return r.Method == http.MethodGet && (!rt.audited || strings.HasSuffix(rt.pattern, "/crashes"))
 }
 
 const (
