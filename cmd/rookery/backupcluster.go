@@ -16,7 +16,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/backup"
+	"github.com/rundigitalplatform/rookery/backup/rebuild"
 	"github.com/rundigitalplatform/rookery/backup/restore"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer"
@@ -34,6 +36,10 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 	describeRead(b, out)
 	describeDoubts(b, preferAnother, out)
 	keys, err := o.secretsKeys(b)
+	if err != nil {
+		return err
+	}
+	users, err := rebuild.Users(b)
 	if err != nil {
 		return err
 	}
@@ -71,8 +77,18 @@ func restoreCluster(ctx context.Context, o *restoreOptions, file restore.File, o
 	_, err = fmt.Fprintf(out, `This machine is %s now, the first peer of cluster %s as it was %s ago.
   Start it:                  rookery up
   Then join the others:      rookery token create   (prints what to type there)
-%s`, name, b.Cluster, ago(time.Since(b.Made)), nextForVolumes(b.Volumes, o.command(fill)))
+%s%s`, name, b.Cluster, ago(time.Since(b.Made)), nextForVolumes(b.Volumes, o.command(fill)), revivedUsers(users))
 	return err
+}
+
+// revivedUsers warns that a restore undoes what was taken from users since the backup.
+func revivedUsers(names []string) string {
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("These users are back, with the passwords, roles and sessions that they had then: %s\n"+
+		"  Repeat each `rookery users remove`, `revoke` and `password` that came after the backup.\n",
+		cli.Printable(strings.Join(names, ", ")))
 }
 
 // describeRead says which key opened a backup that is restored, and what could not be checked.

@@ -30,6 +30,9 @@ const (
 	keyPrefix = "/rookery/users/"
 )
 
+// NameOf is the user that a key of the store holds; false: it holds something else.
+func NameOf(key string) (string, bool) { return strings.CutPrefix(key, keyPrefix) }
+
 // record is a user in the store.
 type record struct {
 	Created  time.Time       `json:"created"`
