@@ -55,6 +55,8 @@ type Site struct {
 	Claims map[string]*v1.PersistentVolumeClaim
 	// PodSecurity is the label pod-security.kubernetes.io/enforce of the project's namespace, if that exists.
 	PodSecurity string
+	// RawSockets: the namespace allows them in spite of that level.
+	RawSockets bool
 	// Logins are the contents of imagePullSecrets, by the name of the Secret.
 	Logins map[string][]byte
 	// LoginAdvice says how the project gets a login that it lacks; empty: by `podman login`.

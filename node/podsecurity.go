@@ -35,6 +35,9 @@ func (w *worker) checkOptions(pod *v1.Pod) error {
 		if err != nil {
 			return fmt.Errorf("read the Pod Security level: %w", err)
 		}
+		if podoptions.AllowsRawSockets(namespace) {
+			options = options.WithoutRawSockets()
+		}
 		if err := options.CheckLevel(namespace.Labels[podoptions.EnforceLabel]); err != nil {
 			return fmt.Errorf("the pod violates %w", err)
 		}

@@ -46,3 +46,13 @@ func TestThePeerHoldsOptionsToPodSecurity(t *testing.T) {
 		}
 	}, namespace.DeepCopy())
 }
+
+func TestANamespaceMayAllowRawSockets(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.create(withOptions("a", `{"rawSockets": true}`))
+		w.expect("a", "Running ready=True a:running")
+	}, &v1.Namespace{ObjectMeta: metav1.ObjectMeta{
+		Name: "default", Labels: map[string]string{podoptions.EnforceLabel: "baseline"},
+		Annotations: map[string]string{podoptions.RawSocketsAnnotation: "true"},
+	}})
+}

@@ -57,6 +57,27 @@ func (o Options) BeyondBaseline() []string {
 // EnforceLabel of a Namespace has the level of the Pod Security Standards that its pods must meet.
 const EnforceLabel = "pod-security.kubernetes.io/enforce"
 
+// RawSocketsAnnotation on a Namespace, if it is "true", exempts [Process.RawSockets] from the level baseline. Compose
+// gives that option to every service of a namespace without a level, so these keep running when it gets one.
+const RawSocketsAnnotation = "rookery.io/allow-raw-sockets"
+
+// AllowsRawSockets tells whether [RawSocketsAnnotation] is in effect.
+func AllowsRawSockets(namespace *v1.Namespace) bool {
+	return namespace.Labels[EnforceLabel] == "baseline" && namespace.Annotations[RawSocketsAnnotation] == "true"
+}
+
+// WithoutRawSockets returns a copy in which no container has that option.
+func (o Options) WithoutRawSockets() Options {
+	o.Containers = maps.Clone(o.Containers)
+	for name, c := range o.Containers {
+		if c != nil {
+			o.Containers[name] = new(*c)
+			o.Containers[name].RawSockets = false
+		}
+	}
+	return o
+}
+
 // CheckLevel says which of the options a level of the Pod Security Standards forbids. An empty level forbids none.
 func (o Options) CheckLevel(level string) error {
 	beyond := o.BeyondBaseline()

@@ -101,6 +101,9 @@ func (p podOptions) checkSecurity(ctx context.Context, a admission.Attributes, o
 	if err != nil {
 		return fmt.Errorf("read the Pod Security level of namespace %s: %w", a.GetNamespace(), err)
 	}
+	if podoptions.AllowsRawSockets(ns) {
+		o = o.WithoutRawSockets()
+	}
 	enforced := o.CheckLevel(ns.Labels[podoptions.EnforceLabel])
 	if isPod && enforced != nil {
 		return admission.NewForbidden(a, fmt.Errorf("violates %w", enforced))

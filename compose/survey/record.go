@@ -15,6 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
 	"github.com/rundigitalplatform/rookery/compose/images"
+	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
 // RecordName is the ConfigMap, in a project's namespace, that has the last survey. It outlasts `down`, as the data does.
@@ -68,6 +69,7 @@ func (s *Survey) readPodSecurity(ctx context.Context) error {
 		return fmt.Errorf("read the namespace %s: %w", s.options.Namespace, err)
 	}
 	s.Site.PodSecurity = namespace.Labels["pod-security.kubernetes.io/enforce"]
+	s.Site.RawSockets = podoptions.AllowsRawSockets(namespace)
 	return nil
 }
 

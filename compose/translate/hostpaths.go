@@ -57,10 +57,15 @@ func engineSocket(source string) bool {
 	return slices.Contains([]string{"docker.sock", "docker.sock.raw", "podman.sock"}, path.Base(source))
 }
 
-// mountHostPath mounts a path of the machine, and pins the pod to the peers that have it. nil: it is refused.
+// mountHostPath mounts a path of the machine, and pins the pod to the peers that have it. nil: it is not mounted.
 func (m *mounting) mountHostPath(u user, source string) *v1.VolumeMount {
 	if source = path.Clean(source); !path.IsAbs(source) {
 		m.refuse(u.mount.key, "%q is not a path of a Linux machine: write one that begins with / or ./", u.mount.Source)
+		return nil
+	}
+	if m.confined() && slices.Contains([]string{"/etc/localtime", "/etc/timezone", "/etc/TZ"}, source) {
+		m.warn(u.mount.key, "%s is not mounted, because the namespace enforces Pod Security: for local time, set the "+
+			"variable TZ", source)
 		return nil
 	}
 	if source == "/run" || source == "/var/run" {

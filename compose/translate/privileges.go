@@ -36,7 +36,7 @@ func (t *translation) setPrivileges(s *service) {
 	} else if len(add)+len(drop) > 0 {
 		sc.Capabilities = &v1.Capabilities{Add: add, Drop: drop}
 	}
-	s.options.RawSockets = !t.confined()
+	s.options.RawSockets = !t.confined() || t.site.RawSockets
 	if t.site.PodSecurity == "restricted" { // it demands that these are said, and Compose has no keys for them
 		sc.RunAsNonRoot = new(true)
 		sc.SeccompProfile = &v1.SeccompProfile{Type: v1.SeccompProfileTypeRuntimeDefault}

@@ -131,7 +131,7 @@ func (t *translation) checkProcess(s *service) {
 			t.refuse(s.key(keyOfOption(err.Field)), "%q: %s", value, err.Detail)
 		}
 	}
-	for _, option := range options.BeyondBaseline() {
+	for _, option := range options.WithoutRawSockets().BeyondBaseline() {
 		t.beyondBaseline(s.key(keyOfOption(option)))
 	}
 }

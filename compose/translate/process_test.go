@@ -138,6 +138,12 @@ func TestProcessInConfinedNamespace(t *testing.T) {
 	for _, key := range []string{"devices", "sysctls", "ulimits.memlock"} {
 		o.wantFinding(compose.Refusal, "services.a."+key, `level "baseline"`)
 	}
+	site.RawSockets = true
+	o = translatedAt(t, site, withKeys(`volumes: ["/etc/localtime:/etc/localtime:ro"]`))
+	o.wantFinding(compose.Warning, "services.a.volumes", "set the variable TZ")
+	if !o.options("a").Container("a").RawSockets {
+		t.Error("a service lacks the raw sockets that its namespace allows")
+	}
 }
 
 func TestProcessInOnePod(t *testing.T) {

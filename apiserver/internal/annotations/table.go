@@ -92,6 +92,7 @@ func userKeys() []key {
 		annotation("rookery.io/publish-address", "Service"),
 		annotation("rookery.io/publish-ranges", "Service"),
 		annotation("rookery.io/allow-ports", "Namespace"),
+		annotation("rookery.io/allow-raw-sockets", "Namespace").oneOf("true", "false"),
 		annotation(shareWith, "Namespace"),
 		annotation(acceptProblems).oneOf("true", "false"),
 		annotation("delivery.rookery.io/prune").oneOf("true", "false"),
