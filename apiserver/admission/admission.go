@@ -135,6 +135,7 @@ func New(cfg Config) (admission.Interface, error) {
 	registerSizeLimit(plugins, cfg.Client)
 	registerBorrowedClaims(plugins, cfg.Client)
 	registerPodShares(plugins, cfg.Client)
+	registerNewShares(plugins, cfg)
 	registerUpdateWay(plugins, cfg.UpdateProblem)
 	registerImagePins(plugins, cfg.ImagePins)
 	registerSettings(plugins, cfg.SettingsProblem)
@@ -184,6 +185,7 @@ func New(cfg Config) (admission.Interface, error) {
 		sizeLimitName,
 		borrowedClaimsName,
 		podSharesName,
+		newSharesName,
 		validatingpolicy.PluginName,
 		validatingwebhook.PluginName,
 		resourcequota.PluginName,
