@@ -37,7 +37,7 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)
 	sourceverbs.Register(mux, as)
 
-	users.Register(mux, as, p.api.Users(), p.api.StillAccepted)
+	users.Register(mux, as, p.api, p.roster.Consoles)
 
 	return mux
 }

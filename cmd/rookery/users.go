@@ -58,13 +58,13 @@ func usersAddCommand() *cobra.Command {
 		Use: "add NAME", Short: "Add a user with a password and a role", Args: cobra.ExactArgs(1), SuggestFor: []string{"create"},
 		Example: "  rookery users add ann --role cluster-admin\n  rookery users add bob --role edit -n shop",
 	}
-	role, password := roleFlags(c), passwordFlag(c)
+	role, password, query := roleFlags(c), passwordFlag(c), unconfinedFlag(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		u := accountwire.NewUser{Name: args[0], Role: *role}
 		if u.Password, err = password(); err != nil {
 			return err
 		}
-		return changeUser(c, http.MethodPost, "", u, fmt.Sprintf("user %s is added, with the role %s", u.Name, role))
+		return changeUser(c, http.MethodPost, query(), u, fmt.Sprintf("user %s is added, with the role %s", u.Name, role))
 	}
 	return c
 }
@@ -91,9 +91,12 @@ func usersRoleCommand(verb, short, has string) *cobra.Command {
 		Use: verb + " NAME", Short: short, Args: cobra.ExactArgs(1),
 		Example: "  rookery users " + verb + " bob --role view -n blog",
 	}
-	role := roleFlags(c)
+	role, query := roleFlags(c), func() string { return "" }
+	if verb == "grant" {
+		query = unconfinedFlag(c)
+	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		return changeUser(c, http.MethodPost, "/"+url.PathEscape(args[0])+"/"+verb, role,
+		return changeUser(c, http.MethodPost, "/"+url.PathEscape(args[0])+"/"+verb+query(), role,
 			fmt.Sprintf("user %s %s the role %s", args[0], has, role))
 	}
 	return c
@@ -120,13 +123,16 @@ func callUsers(c *cobra.Command, method, path string, body, into any) error {
 // changeUser sends a request, and prints done if it succeeds.
 func changeUser(c *cobra.Command, method, path string, body any, done string) error {
 	var changed accountwire.Changed
-	if err := callUsers(c, method, path, body, &changed); err != nil {
+	err := callUsers(c, method, path, body, &changed)
+	if refusal, is := errors.AsType[*peerhttp.Refusal](err); is && refusal.Code == http.StatusPreconditionRequired {
+		return fmt.Errorf("%s; or accept it with --unconfined", cli.Printable(refusal.Error()))
+	} else if err != nil {
 		return err
 	}
 	if changed.Warning != "" {
 		fmt.Fprintln(c.ErrOrStderr(), changed.Warning)
 	}
-	_, err := fmt.Fprintln(c.OutOrStdout(), done)
+	_, err = fmt.Fprintln(c.OutOrStdout(), strings.TrimSpace(done+"\n"+changed.Note))
 	return err
 }
 
@@ -141,6 +147,15 @@ func roleFlags(c *cobra.Command) *accountwire.Role {
 		return nil
 	}
 	return &role
+}
+
+// unconfinedFlag explains confinement in the help of a verb that gives a role, and returns the query of its request.
+func unconfinedFlag(c *cobra.Command) func() string {
+	c.Long = "A role that runs pods in one namespace, such as edit, gives that namespace the Pod Security level " +
+		"baseline. If its workloads need the machine, nothing is changed without --unconfined. In the whole cluster, " +
+		"such a role can always become root."
+	on := c.Flags().Bool("unconfined", false, "do not confine the namespace: the user can become root on every machine")
+	return func() string { return fmt.Sprintf("?%s=%t", accountwire.Unconfined, *on) }
 }
 
 // passwordFlag returns what reads a new password: from the flag's file, or twice from the terminal.

@@ -70,6 +70,24 @@ test("from the first link to users, roles and devices, on a phone", { tag: "@soa
   await expect(bob.getByText("Your session has ended")).toBeVisible();
 });
 
+test("a role that cannot be confined has to be accepted", { tag: "@soak" }, async ({ page }) => {
+  await api("POST", "/rookery/v1/users", { name: "bob", password, role: { name: "view" } });
+  await page.goto(await link());
+  await press(page, "Menu");
+  await page.getByRole("link", { name: "Users", exact: true }).click();
+  await press(page, "Actions for bob");
+  await page.getByRole("menuitem", { name: "Grant a role" }).click();
+  const dialog = page.getByRole("dialog");
+  await dialog.getByLabel("Role").selectOption("edit");
+  await expect(dialog).toContainText("To confine this user");
+  await dialog.getByLabel("Namespace").selectOption("kube-system");
+  await press(page, "Grant");
+  await expect(dialog).toContainText("bob would be root on every machine");
+  await dialog.getByLabel("Let this user become root").check();
+  await press(page, "Grant");
+  await expect(page.getByRole("table", { name: "Users" })).toContainText("edit in kube-system");
+});
+
 test("a passkey signs in where the console has a name", { tag: "@soak" }, async ({ playwright, launchOptions }) => {
   await api("POST", "/rookery/v1/users", { name: "ann", password, role: { name: "view" } });
   const named = [`--host-resolver-rules=MAP console.site.test ${addressOf("h1")}`, "--ignore-certificate-errors"];

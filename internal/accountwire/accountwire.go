@@ -12,6 +12,10 @@ const (
 	DevicesPath = "/session/devices"
 )
 
+// Unconfined is a query parameter of adding a user and of granting a role. If it is "true", the role's namespace is not
+// confined. Without it, one that cannot be confined is refused with 428 Precondition Required.
+const Unconfined = "unconfined"
+
 // User is a local user, as administrators see one.
 type User struct {
 	Name    string    `json:"name"` // without "local:"
@@ -53,6 +57,8 @@ type Device struct {
 
 // Changed answers a change of a user.
 type Changed struct {
-	// Warning names the peers that may still accept what was taken away.
+	// Warning names the peers that may still accept what was taken away, or says that the user can become root.
 	Warning string `json:"warning,omitempty"`
+	// Note says how the user is confined.
+	Note string `json:"note,omitempty"`
 }

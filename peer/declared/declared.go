@@ -28,6 +28,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/confinement"
 	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
 	"github.com/rundigitalplatform/rookery/peer/status"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -91,6 +92,7 @@ func (r *Reader) Read(ctx context.Context, revision int64) (status.Objects, erro
 		cached(&o.Pods, core.Pods().Lister().List), cached(&o.Services, core.Services().Lister().List),
 		cached(&o.Claims, core.PersistentVolumeClaims().Lister().List), cached(&o.Volumes, core.PersistentVolumes().Lister().List),
 		cached(&o.Slices, f.Discovery().V1().EndpointSlices().Lister().List), cached(&o.Ingresses, f.Networking().V1().Ingresses().Lister().List))
+	o.RBAC = confinement.ReadRBAC(f.Rbac().V1())
 	o.Now, o.Events = time.Now(), func(obj metav1.Object) []corev1.Event { return r.Events(ctx, obj) }
 	o.Revisions = func(obj metav1.Object) []appsv1.ControllerRevision { return r.revisions(ctx, obj) }
 	return o, errors.Join(errs...)

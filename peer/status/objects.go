@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/confinement"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/rebalance"
@@ -56,6 +57,7 @@ type Objects struct {
 	Volumes      []*corev1.PersistentVolume
 	Sources      []*delivery.Source
 	Checkpoints  []*checkpoint.Checkpoint
+	RBAC         confinement.RBAC
 	// Devices are those of dynamic resource allocation; nil: no pod has a ResourceClaim.
 	Devices placement.Devices
 	// Others are objects that say by their conditions whether they work: Gateways, routes, VolumeSnapshots, APIServices.
@@ -86,7 +88,7 @@ func (o Objects) Problems() []admin.Problem {
 	return slices.Concat(c.workloads(sets), c.lonePods(), c.jobs(), c.cronJobs(), c.autoscalers(), c.services(sets), c.ingresses(), c.takenPorts(), c.publishedPorts(),
 		c.conditions(), c.sources(), c.unfinishedProjects(), c.orphanedFolders(), c.storage(), c.checkpoints(), c.undone(), c.undeleted(),
 		c.danglingLinks(), c.lentClaims(),
-		c.survival(sets), c.moves(sets), c.strategies(), c.outdatedPeers())
+		c.survival(sets), c.moves(sets), c.strategies(), c.unconfined(), c.outdatedPeers())
 }
 
 // comparison is one look at the objects.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
+	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/internal/accounts"
 	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
@@ -19,51 +19,57 @@ import (
 // asked is one request about a user.
 type asked struct {
 	*http.Request
-	name  string // from the path
-	users *accounts.Users
-	roles roles
+	name   string // from the path
+	users  *accounts.Users
+	roles  roles
+	client kubernetes.Interface // of whoever asks
+	api    *apiserver.Server
+	peers  func() []apiserver.ConsolePeer
 }
 
-// Register adds the routes to mux. stillAccepted words which peers may not hear of what is taken from a user.
-func Register(mux *http.ServeMux, as *caller.Caller, users *accounts.Users, stillAccepted func() string) {
-	taking := func(answer func(asked) (any, error)) func(asked) (any, error) {
-		return func(a asked) (any, error) {
-			_, err := answer(a)
-			return accountwire.Changed{Warning: stillAccepted()}, err
-		}
-	}
+// Register adds the routes to mux.
+func Register(mux *http.ServeMux, as *caller.Caller, api *apiserver.Server, peers func() []apiserver.ConsolePeer) {
+	users := api.Users()
 	for pattern, answer := range map[string]func(asked) (any, error){
 		"GET /rookery/v1/users":                 asked.list,
-		"POST /rookery/v1/users":                change(asked.add),
-		"DELETE /rookery/v1/users/{name}":       taking(change(asked.remove)),
-		"PUT /rookery/v1/users/{name}/password": taking(change(asked.setPassword)),
-		"POST /rookery/v1/users/{name}/grant":   change(asked.grant),
-		"POST /rookery/v1/users/{name}/revoke":  taking(change(asked.revoke)),
+		"POST /rookery/v1/users":                withBody(asked.add),
+		"DELETE /rookery/v1/users/{name}":       taking(asked.remove),
+		"PUT /rookery/v1/users/{name}/password": taking(asked.setPassword),
+		"POST /rookery/v1/users/{name}/grant":   withBody(asked.grant),
+		"POST /rookery/v1/users/{name}/revoke":  taking(asked.revoke),
 	} {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			var v any
 			name := strings.TrimPrefix(r.PathValue("name"), accounts.Prefix)
-			client, err := rbacclient.NewForConfig(as.Config(r))
+			client, err := kubernetes.NewForConfig(as.Config(r))
 			if err == nil && r.PathValue("name") != "" {
 				err = users.Exists(name)
 			}
 			if err == nil {
-				v, err = answer(asked{r, name, users, roles{client}})
+				v, err = answer(asked{r, name, users, roles{client.RbacV1()}, client, api, peers})
 			}
 			caller.Reply(w, v, err)
 		})
 	}
 }
 
-// change makes a route of a function that takes the request's body.
-func change[Body any](do func(asked, Body) error) func(asked) (any, error) {
+// withBody makes a route of a function that takes the request's body.
+func withBody[Body any](do func(asked, Body) (any, error)) func(asked) (any, error) {
 	return func(a asked) (any, error) {
 		var body Body
 		if err := caller.Read(a.Request, &body); err != nil {
 			return nil, err
 		}
-		return struct{}{}, do(a, body)
+		return do(a, body)
 	}
+}
+
+// taking is withBody for what takes something from a user. It answers which peers may not hear of that.
+func taking[Body any](do func(asked, Body) error) func(asked) (any, error) {
+	return withBody(func(a asked, body Body) (any, error) {
+		err := do(a, body)
+		return accountwire.Changed{Warning: a.api.StillAccepted()}, err
+	})
 }
 
 func (a asked) list() (any, error) {
@@ -82,20 +88,21 @@ func (a asked) list() (any, error) {
 	return all, err
 }
 
-func (a asked) add(u accountwire.NewUser) error {
+func (a asked) add(u accountwire.NewUser) (any, error) {
 	if err := accounts.CheckName(u.Name); err != nil {
-		return err
+		return nil, err
 	}
-	if err := a.roles.grant(a.Context(), u.Name, u.Role, metav1.DryRunAll); err != nil {
-		return err
+	p, err := a.planGrant(u.Name, u.Role)
+	if err != nil {
+		return nil, err
 	}
 	if err := a.users.Add(a.Context(), u.Name, u.Password); err != nil {
-		return err
+		return nil, err
 	}
-	if err := a.roles.grant(a.Context(), u.Name, u.Role); err != nil {
-		return fmt.Errorf("the user %s is added, but still has to be granted a role: %w", u.Name, err)
+	if err := a.carryOut(p, u.Name, u.Role); err != nil {
+		return nil, fmt.Errorf("the user %s is added, but still has to be granted a role: %w", u.Name, err)
 	}
-	return nil
+	return p.answer, nil
 }
 
 // remove takes the roles first, so that a later user of that name finds none.
@@ -114,7 +121,13 @@ func (a asked) setPassword(to accountwire.NewPassword) error {
 	return a.users.SetPassword(a.Context(), a.name, to.Password)
 }
 
-func (a asked) grant(role accountwire.Role) error { return a.roles.grant(a.Context(), a.name, role) }
+func (a asked) grant(role accountwire.Role) (any, error) {
+	p, err := a.planGrant(a.name, role)
+	if err != nil {
+		return nil, err
+	}
+	return p.answer, a.carryOut(p, a.name, role)
+}
 
 func (a asked) revoke(role accountwire.Role) error {
 	// So that no site is left without an administrator who can sign in.

@@ -12,6 +12,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
+	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/internal/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/internal/apitest"
@@ -20,7 +21,7 @@ import (
 func TestUsersAndTheirRoles(t *testing.T) {
 	api, client := apitest.Start(t)
 	mux, bindings := http.NewServeMux(), client.RbacV1().RoleBindings("default")
-	Register(mux, caller.New(api), api.Users(), func() string { return "" })
+	Register(mux, caller.New(api), api, func() []apiserver.ConsolePeer { return nil })
 	_, err := bindings.Create(t.Context(), &rbacv1.RoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "team"}, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: "view"},
 		Subjects: []rbacv1.Subject{{Kind: "User", Name: "local:bob"}, {Kind: "User", Name: "bob"}},

@@ -1,12 +1,12 @@
 // What changes a local user.
 
 import { useState } from "preact/hooks";
-import { post, read, url } from "../../api/client";
+import { failureOf, post, read, url } from "../../api/client";
 import { peerTime } from "../../api/clock";
 import { endOfSession, localName, signInByPassword, user } from "../../api/session";
 import { confirmThen, openDialog } from "../../ui/confirm";
 import { Dialog } from "../../ui/dialog";
-import { SelectField, TextField } from "../../ui/form";
+import { CheckField, SelectField, TextField } from "../../ui/form";
 import { toast } from "../../ui/toast";
 
 export interface Role {
@@ -27,9 +27,9 @@ export function addUser(first: boolean) {
 
 function AddUser({ first, close }: { first: boolean; close: () => void }) {
   const [typed, setTyped] = useState(""), name = typed.trim().toLowerCase();
-  const [password, passwordFields] = useNewPassword(), [role, roleFields] = useRole();
+  const [password, passwordFields] = useNewPassword(), [role, roleFields, give] = useRole();
   const run = async () => {
-    await post("/rookery/v1/users", { name, password: password(), role: first ? administrator : role });
+    await give("/rookery/v1/users", { name, password: password(), role: first ? administrator : role });
     if (first) await signInByPassword({ name, password: password(), remember: true });
   };
   return (
@@ -77,8 +77,8 @@ export function grant(name: string) {
 }
 
 function Grant({ name, close }: { name: string; close: () => void }) {
-  const [role, fields] = useRole();
-  const run = () => post(url`/rookery/v1/users/${name}/grant`, role);
+  const [role, fields, give] = useRole();
+  const run = () => give(url`/rookery/v1/users/${name}/grant`, role);
   return <Dialog title={`Grant ${name} a role`} onClose={close} action={{ label: "Grant", run }}>{fields}</Dialog>;
 }
 
@@ -120,10 +120,24 @@ const roles = [
   [administrator.name, "administrator of the whole site"],
 ] as const;
 
-/** The chosen role, and its fields. */
+/** The chosen role, its fields, and what sends the request that gives it. */
 function useRole() {
   const [name, setName] = useState("view"), [namespace, setNamespace] = useState("default");
-  const whole = name === administrator.name;
+  const whole = name === administrator.name, choice = roleText({ name, namespace });
+  // Which choice the site could not confine, and for which the administrator has accepted that.
+  const [refused, setRefused] = useState(""), [accepted, setAccepted] = useState("");
+  const give = async (path: string, body: unknown) => {
+    try {
+      const { note } = await post<{ note?: string }>(accepted === choice ? `${path}?unconfined=true` : path, body);
+      if (note) toast(note);
+    } catch (thrown) {
+      if (failureOf(thrown).code === 428) setRefused(choice);
+      throw thrown;
+    }
+  };
+  const reach = whole || !namespace
+    ? "This user can become root on every machine."
+    : `To confine this user, pods in ${namespace} get no paths, devices or network of the machines, whoever deploys them.`;
   const fields = (
     <>
       <SelectField label="Role" options={roles} value={name} onValue={setName} />
@@ -131,7 +145,11 @@ function useRole() {
         <SelectField label="Namespace" options={[["", "All namespaces"], ...user.value?.namespaces ?? []]}
           value={namespace} onValue={setNamespace} />
       )}
+      {refused === choice
+        ? <CheckField label="Let this user become root on every machine" value={accepted === choice}
+            onValue={(on) => { setAccepted(on ? choice : ""); }} />
+        : name !== "view" && <p>{reach}</p>}
     </>
   );
-  return [whole ? administrator : { name, namespace }, fields] as const;
+  return [whole ? administrator : { name, namespace }, fields, give] as const;
 }
