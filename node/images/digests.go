@@ -81,11 +81,17 @@ func children(blob []byte) (out []string) {
 
 // of are the digests that lead to an image, whose id is that of its configuration: the manifest's, then the indexes'.
 func (all manifests) of(id string) []string {
-	found := []string{id}
+	parents := map[string][]string{}
+	for _, digest := range slices.Sorted(maps.Keys(all)) {
+		for _, child := range all[digest] {
+			parents[child] = append(parents[child], digest)
+		}
+	}
+	found, seen := []string{id}, map[string]bool{id: true}
 	for i := 0; i < len(found); i++ {
-		for _, digest := range slices.Sorted(maps.Keys(all)) {
-			if slices.Contains(all[digest], found[i]) && !slices.Contains(found, digest) {
-				found = append(found, digest)
+		for _, digest := range parents[found[i]] {
+			if !seen[digest] {
+				found, seen[digest] = append(found, digest), true
 			}
 		}
 	}

@@ -11,8 +11,10 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
+	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -94,6 +96,9 @@ func writeCopy(dir string, files map[string]file, how *podoptions.Copy) error {
 	return nil
 }
 
+// maxElements bounds the parts of all paths in an archive: each may be a directory to make, in the kernel's memory.
+const maxElements = 100_000
+
 // unpack makes the files of a compressed tar archive. Their time is the present: that of a change of configuration.
 func unpack(root *os.Root, packed []byte) error {
 	plain, err := gzip.NewReader(bytes.NewReader(packed))
@@ -102,9 +107,12 @@ func unpack(root *os.Root, packed []byte) error {
 	}
 	limited := &io.LimitedReader{R: plain, N: podoptions.MaxUnpacked + 1}
 	entries, room := tar.NewReader(limited), int64(podoptions.MaxUnpacked)
-	for {
+	for elements := 0; ; {
 		h, err := entries.Next()
 		if err == nil {
+			if elements += 1 + strings.Count(h.Name, "/"); elements > maxElements || len(h.Name) > unix.PathMax {
+				return errors.New("its paths are too long or too many: use a PersistentVolumeClaim")
+			}
 			if room -= h.Size; room >= 0 { // a sparse file is larger than its entry
 				err = makeEntry(root, h, entries)
 			}

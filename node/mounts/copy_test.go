@@ -40,6 +40,7 @@ func TestUnpackStaysWithinItsBounds(t *testing.T) {
 		"":                {{Name: "bin/run", Mode: 0o4750, Size: 3}, {Name: "link", Typeflag: tar.TypeSymlink, Linkname: "/etc"}},
 		"escapes":         {{Name: "../out"}},
 		"link":            {{Name: "link", Typeflag: tar.TypeSymlink, Linkname: ".."}, {Name: "link/out"}},
+		"too long":        {{Name: strings.Repeat("a/", 3000) + "a"}},
 		"more than 8 MiB": {{Name: "large", Size: podoptions.MaxUnpacked + 1}},
 		"not a directory": {{Name: "pipe", Typeflag: tar.TypeFifo}},
 	} {

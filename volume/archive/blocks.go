@@ -20,6 +20,8 @@ const (
 	minShared = 2048
 	// maxAnchors bounds the index to some 30 MB.
 	maxAnchors = 200_000
+	// maxIndexed is the longest name that the index keeps.
+	maxIndexed = 1024
 	// maxSources is with how many earlier places a chunk is compared.
 	maxSources = 8
 )
@@ -95,7 +97,7 @@ func (b *blocks) index(name string, offset int64, chunk []byte, todo []bool) (so
 			add(source{known.name, known.offset - at})
 		}
 		// Of files that begin alike the latest is kept: a copy of a changed copy has more in common with that.
-		if at == 0 || !ok && hash&b.mask == 0 {
+		if len(name) <= maxIndexed && (at == 0 || !ok && hash&b.mask == 0) {
 			b.anchors[hash] = place{name, at}
 		}
 	}

@@ -65,5 +65,5 @@ func Unpack(ctx context.Context, r io.Reader, dir string, owner *Owner) error {
 	if err != nil {
 		return err
 	}
-	return in.describeDirs(in.dirs)
+	return in.describeDirs(ctx, in.dirs)
 }

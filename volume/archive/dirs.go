@@ -2,6 +2,7 @@ package archive
 
 import (
 	"archive/tar"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -13,7 +14,7 @@ const maxDirBytes = 32 << 20
 
 // postpone keeps a directory's entry for the end. When too many wait, those that the archive has left are described
 // at once, as GNU tar always does.
-func (in *reader) postpone(h *tar.Header) error {
+func (in *reader) postpone(ctx context.Context, h *tar.Header) error {
 	in.dirs = append(in.dirs, h)
 	if in.dirBytes += headerBytes(h); in.dirBytes <= maxDirBytes {
 		return nil
@@ -30,7 +31,7 @@ func (in *reader) postpone(h *tar.Header) error {
 	if in.dirs = open; in.dirBytes > maxDirBytes/2 {
 		return errors.New("the entries of this directory and its parents are larger than any that tar writes")
 	}
-	return in.describeDirs(left)
+	return in.describeDirs(ctx, left)
 }
 
 func headerBytes(h *tar.Header) int {
@@ -41,8 +42,11 @@ func headerBytes(h *tar.Header) int {
 	return n
 }
 
-func (in *reader) describeDirs(dirs []*tar.Header) error {
+func (in *reader) describeDirs(ctx context.Context, dirs []*tar.Header) error {
 	for _, h := range slices.Backward(dirs) {
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
 		if err := in.describe(h.Name, h); err != nil {
 			return fmt.Errorf("unpack %s: %w", h.Name, err)
 		}

@@ -41,3 +41,34 @@ func TestDirectoriesWaitInBoundedMemory(t *testing.T) {
 		}
 	}
 }
+
+func TestDepth(t *testing.T) {
+	archive := func(depths ...int) *bytes.Buffer {
+		var file bytes.Buffer
+		w := tar.NewWriter(&file)
+		for _, depth := range depths {
+			h := tar.Header{Typeflag: tar.TypeDir, Name: strings.Repeat("a/", depth), Mode: 0o755, Uid: os.Getuid(), Gid: os.Getgid()}
+			if err := w.WriteHeader(&h); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := w.Close(); err != nil {
+			t.Fatal(err)
+		}
+		return &file
+	}
+	dir := t.TempDir()
+	if err := Read(t.Context(), archive(maxDepth+1), dir); !strings.Contains(fmt.Sprint(err), "2049 levels deep") {
+		t.Errorf("beyond the limit: %.300v", err)
+	}
+	if err := Read(t.Context(), archive(5, maxDepth, maxDepth+1, maxDepth+2), dir); err != nil {
+		t.Fatalf("level by level: %.300v", err)
+	}
+	var backup bytes.Buffer
+	if err := Write(t.Context(), &backup, dir); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := Check(t.Context(), &backup); err != nil {
+		t.Errorf("its backup: %.300v", err)
+	}
+}

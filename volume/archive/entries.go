@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 const (
@@ -26,6 +28,7 @@ type entries struct {
 	extents  []extent // of the current entry, not read yet
 	raw      bytes.Buffer
 	chunk    []byte
+	deepest  int // the most levels of an entry so far
 }
 
 // eachEntry calls do for each entry, whose data do may read with [entries.data]. Its name is clean and relative.
@@ -42,13 +45,16 @@ func eachEntry(ctx context.Context, r io.Reader, do func(*tar.Header, *entries) 
 			continue
 		}
 		if err = localize(h); err == nil {
+			err = e.checkDepth(h.Name)
+		}
+		if err == nil {
 			err = do(h, e)
 		}
 		if err == nil {
 			err = e.data(ctx, func(int64, []byte) error { return nil })
 		}
 		if err != nil {
-			return fmt.Errorf("unpack %s: %w", h.Name, err)
+			return fmt.Errorf("unpack %s: %w", printable.Short(h.Name, 200), err)
 		}
 	}
 	return fmt.Errorf("read archive: %w", context.Cause(ctx))

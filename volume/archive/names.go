@@ -5,9 +5,12 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"path"
 	"path/filepath"
+	"sort"
 	"strings"
 	"syscall"
 )
@@ -28,7 +31,22 @@ func localize(h *tar.Header) error {
 	return nil
 }
 
-func relative(name string) string { return path.Clean(strings.TrimLeft(name, "/")) }
+// relative makes a copy: a name that is kept would keep all records of its header.
+func relative(name string) string { return strings.Clone(path.Clean(strings.TrimLeft(name, "/"))) }
+
+// maxDepth is that of the deepest path that Linux takes in one piece.
+const maxDepth = 2048
+
+// checkDepth lets an archive go below maxDepth only one level at a time. [Write] does, so the limit refuses no backup,
+// and a few bytes cannot stand for a tree that takes minutes to walk.
+func (e *entries) checkDepth(name string) error {
+	depth := 1 + strings.Count(name, "/")
+	if depth > max(maxDepth, e.deepest+1) {
+		return fmt.Errorf("it is %d levels deep, and the limit is %d: make the archive without it", depth, maxDepth)
+	}
+	e.deepest = max(e.deepest, depth)
+	return nil
+}
 
 // makeParents makes the missing directories above a name.
 func (in *reader) makeParents(name string) error {
@@ -36,13 +54,34 @@ func (in *reader) makeParents(name string) error {
 	if _, err := in.root.Stat(dir); dir == "." || !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := in.makeParents(dir); err != nil {
+	// A path is resolved name by name, so asking for each parent in turn would take quadratic time.
+	names := strings.Split("./"+dir, "/")
+	existing := sort.Search(len(names), func(i int) bool {
+		_, err := in.root.Stat(path.Join(names[:i+1]...))
+		return err != nil
+	})
+	parent, err := in.root.OpenRoot(path.Join(names[:existing]...))
+	for _, name := range names[existing:] {
+		if err == nil {
+			parent, err = descend(parent, name)
+		}
+	}
+	if err != nil {
 		return err
 	}
-	if err := in.root.Mkdir(dir, parentMode); err != nil {
-		return err
+	return parent.Close()
+}
+
+// descend makes a directory and opens it. It closes the parent.
+func descend(parent *os.Root, name string) (*os.Root, error) {
+	defer parent.Close()
+	if err := parent.Mkdir(name, parentMode); err != nil {
+		return nil, err
 	}
-	return in.root.Chmod(dir, parentMode) // whatever the umask is
+	if err := parent.Chmod(name, parentMode); err != nil { // whatever the umask is
+		return nil, err
+	}
+	return parent.OpenRoot(name)
 }
 
 // replace puts an entry in the place of a file, which stays until the new one is whole.

@@ -48,7 +48,7 @@ func readInto(ctx context.Context, r io.Reader, root *os.Root) (own []*tar.Heade
 	if err := eachEntry(ctx, r, func(h *tar.Header, e *entries) error { return in.make(ctx, h, e) }); err != nil {
 		return nil, err
 	}
-	if err := in.describeDirs(in.dirs); err != nil {
+	if err := in.describeDirs(ctx, in.dirs); err != nil {
 		return nil, err
 	}
 	return slices.DeleteFunc(in.dirs, func(h *tar.Header) bool { return h.Name != "." }), unix.Syncfs(int(top.Fd()))
@@ -84,7 +84,7 @@ func (in *reader) create(ctx context.Context, h *tar.Header, e *entries) error {
 		if err := in.root.Mkdir(name, 0o700); err != nil && !(errors.Is(err, fs.ErrExist) && in.isDir(name)) {
 			return err
 		}
-		return in.postpone(h)
+		return in.postpone(ctx, h)
 	case tar.TypeReg:
 		if err := in.file(ctx, name, h.Size, e); err != nil {
 			return err

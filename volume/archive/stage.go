@@ -118,7 +118,7 @@ func readAndCommit(ctx context.Context, r io.Reader, top *os.Root) error {
 			return fmt.Errorf("the archive has %s, which an unfinished import has left: make it without that", name)
 		}
 	}
-	if err := (&reader{root: top}).describeDirs(own); err != nil {
+	if err := (&reader{root: top}).describeDirs(ctx, own); err != nil {
 		return err
 	}
 	return top.Rename(unpacking, unpacked)
