@@ -17,6 +17,8 @@ import (
 	httpprobe "k8s.io/kubernetes/pkg/probe/http"
 	tcpprobe "k8s.io/kubernetes/pkg/probe/tcp"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
+
+	"github.com/rundigitalplatform/rookery/node/internal/expand"
 )
 
 // Exec runs a command in the container and returns its exit code and output. A command that runs for
@@ -63,7 +65,11 @@ func (p *Prober) Once(ctx context.Context, c *v1.Container, podIP string, spec *
 func (p *Prober) once(ctx context.Context, c *v1.Container, podIP string, spec *v1.Probe, exec Exec, timeout time.Duration) (probe.Result, string, error) {
 	switch {
 	case spec.Exec != nil:
-		return runExec(ctx, expand(spec.Exec.Command, c.Env), exec, timeout)
+		command, err := expanded(spec.Exec.Command, c.Env)
+		if err != nil {
+			return probe.Unknown, "", err
+		}
+		return runExec(ctx, command, exec, timeout)
 	case spec.HTTPGet != nil:
 		req, err := httpprobe.NewRequestForHTTPGetAction(spec.HTTPGet, c, podIP, "probe")
 		if err != nil {
@@ -90,17 +96,18 @@ func (p *Prober) once(ctx context.Context, c *v1.Container, podIP string, spec *
 	return probe.Unknown, "", fmt.Errorf("the probe names no exec, httpGet, tcpSocket or grpc")
 }
 
-// expand puts the values into a command that the container's environment has as they are, as in kubelet.
-func expand(command []string, env []v1.EnvVar) []string {
+// expanded puts the values into a command that the container's environment has as they are, as in kubelet.
+func expanded(command []string, env []v1.EnvVar) ([]string, error) {
 	values := map[string]string{}
 	for _, v := range env {
 		values[v.Name] = v.Value
 	}
+	var budget expand.Budget
 	out := make([]string, len(command))
 	for i, word := range command {
-		out[i] = expansion.Expand(word, expansion.MappingFuncFor(values))
+		out[i] = budget.Text(word, expansion.MappingFuncFor(values))
 	}
-	return out
+	return out, budget.Err()
 }
 
 func runExec(ctx context.Context, command []string, exec Exec, timeout time.Duration) (probe.Result, string, error) {

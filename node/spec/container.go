@@ -7,6 +7,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
+	"github.com/rundigitalplatform/rookery/node/internal/expand"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -48,11 +49,15 @@ func Container(pod *v1.Pod, c *v1.Container, in Input, src Sources) (runtime.Con
 		LogMaxBytes: logMaxBytes,
 	}
 	mapping := envMapping(env)
+	var budget expand.Budget
 	for _, word := range c.Command {
-		out.Command = append(out.Command, expansion.Expand(word, mapping))
+		out.Command = append(out.Command, budget.Text(word, mapping))
 	}
 	for _, word := range c.Args {
-		out.Args = append(out.Args, expansion.Expand(word, mapping))
+		out.Args = append(out.Args, budget.Text(word, mapping))
+	}
+	if err := budget.Err(); err != nil {
+		return runtime.ContainerSpec{}, fmt.Errorf("command and args: %w", err)
 	}
 	if c.Lifecycle != nil && c.Lifecycle.StopSignal != nil {
 		out.StopSignal = string(*c.Lifecycle.StopSignal)
@@ -87,10 +92,11 @@ func ExpandSubPath(expr string, env []runtime.EnvVar) (string, error) {
 	for _, e := range env {
 		values[e.Name] = e.Value
 	}
+	var budget expand.Budget
 	parts := strings.Split(expr, "/")
 	for i, part := range parts {
 		var missing, last string
-		parts[i] = expansion.Expand(part, func(name string) string {
+		parts[i] = budget.Text(part, func(name string) string {
 			v, ok := values[name]
 			if !ok {
 				missing = name
@@ -98,6 +104,9 @@ func ExpandSubPath(expr string, env []runtime.EnvVar) (string, error) {
 			last = name
 			return v
 		})
+		if err := budget.Err(); err != nil {
+			return "", fmt.Errorf("subPathExpr: %w", err)
+		}
 		if missing != "" {
 			return "", fmt.Errorf("missing value for %q in subPathExpr %q", missing, expr)
 		}

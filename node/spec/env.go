@@ -13,6 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/kubelet/envvars"
 	"k8s.io/kubernetes/third_party/forked/golang/expansion"
 
+	"github.com/rundigitalplatform/rookery/node/internal/expand"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -70,11 +71,14 @@ func Env(pod *v1.Pod, c *v1.Container, info PodInfo, src Sources) ([]runtime.Env
 	}
 	// The mapping sees what was set so far before the service variables.
 	mapping := expansion.MappingFuncFor(values, service)
+	var budget expand.Budget
 	for _, e := range c.Env {
 		v := e.Value
 		switch {
 		case v != "":
-			v = expansion.Expand(v, mapping)
+			if v = budget.Text(v, mapping); budget.Err() != nil {
+				return nil, fmt.Errorf("variable %s: %w", e.Name, budget.Err())
+			}
 		case e.ValueFrom != nil:
 			var set bool
 			var err error
