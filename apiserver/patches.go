@@ -6,11 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"mime"
 	"net/http"
+	"strings"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/runtime"
 	ktypes "k8s.io/apimachinery/pkg/types"
+	"k8s.io/apiserver/pkg/endpoints/request"
+
+	"github.com/rundigitalplatform/rookery/internal/yamllimit"
 )
 
 // maxPatchWork bounds a merge patch: its bytes times its levels. The library that
@@ -19,10 +23,10 @@ import (
 // object, 3 MiB, may have 21 levels; one of 100 kB has room for 600.
 const maxPatchWork = 64 << 20
 
-// withPatchCheck refuses patches with which the libraries that apply them do not cope.
-func (s *Server) withPatchCheck(h http.Handler) http.Handler {
+// withBodyCheck refuses patches and YAML with which the libraries do not cope.
+func (s *Server) withBodyCheck(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		check := patchCheck(r)
+		check := bodyCheck(r)
 		if check == nil {
 			h.ServeHTTP(w, r)
 			return
@@ -32,7 +36,7 @@ func (s *Server) withPatchCheck(h http.Handler) http.Handler {
 		switch {
 		case errors.As(err, &tooLarge): // what was read is too much for the handlers too, and they say so
 		case err != nil:
-			s.fail(w, r, apierrors.NewBadRequest(fmt.Sprintf("read patch: %v", err)))
+			s.fail(w, r, apierrors.NewBadRequest(fmt.Sprintf("read the body: %v", err)))
 			return
 		}
 		if err := check(body); err != nil {
@@ -44,14 +48,16 @@ func (s *Server) withPatchCheck(h http.Handler) http.Handler {
 	})
 }
 
-// patchCheck is what looks at the body of a request; nil: nothing has to.
-func patchCheck(r *http.Request) func([]byte) error {
-	if r.Method != http.MethodPatch {
+// bodyCheck is what looks at the body of a request; nil: nothing has to.
+func bodyCheck(r *http.Request) func([]byte) error {
+	kind, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
+	info, known := request.RequestInfoFrom(r.Context())
+	switch kind = strings.ToLower(strings.TrimSpace(kind)); {
+	case r.Body == nil || !known || longRunning(r, info): // a proxy's body is not ours
 		return nil
-	}
-	kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	switch {
-	case err != nil: // the handlers say what is wrong
+	case info.IsResourceRequest && (kind == runtime.ContentTypeYAML || kind == string(ktypes.ApplyYAMLPatchType)):
+		return checkAliases
+	case r.Method != http.MethodPatch:
 		return nil
 	case kind == string(ktypes.MergePatchType):
 		return checkMergePatch
@@ -59,6 +65,15 @@ func patchCheck(r *http.Request) func([]byte) error {
 		return checkJSONPatch
 	}
 	return nil
+}
+
+// checkAliases parses only what can have an alias. Most clients apply JSON.
+func checkAliases(body []byte) error {
+	if !bytes.ContainsRune(body, '&') || !bytes.ContainsRune(body, '*') || json.Valid(body) {
+		return nil
+	}
+	_, _, err := yamllimit.Parse(body, yamllimit.ManifestDepth)
+	return err
 }
 
 func checkMergePatch(body []byte) error {

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
@@ -74,5 +75,22 @@ func TestJSONPatchThatReplacesAllByNothing(t *testing.T) {
 	}
 	if _, err := maps.Patch(t.Context(), "a", types.JSONPatchType, []byte(`[{"op":"replace","path":"/data/k","value":null}]`), metav1.PatchOptions{}); err != nil {
 		t.Errorf("a null below: %v", err)
+	}
+}
+
+func TestYAMLAliasesAreBounded(t *testing.T) {
+	api := start(t, raftstore.NewMemory()).admin.CoreV1().RESTClient()
+	const path = "/api/v1/namespaces/default/configmaps"
+	small := "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: a}\ndata: {a: &a " + strings.Repeat("x", 100_000) + ", b: *a}\n"
+	for _, body := range []string{small, small + "more: [" + strings.Repeat("*a,", 200) + "]"} {
+		for _, r := range []*rest.Request{
+			api.Post().AbsPath(path).SetHeader("Content-Type", "application/yaml"),
+			api.Patch(types.ApplyYAMLPatchType).AbsPath(path, "a").Param("fieldManager", "test"),
+		} {
+			err := r.Body([]byte(body)).Do(t.Context()).Error()
+			if (err == nil) != (body == small) || err != nil && !strings.Contains(err.Error(), "aliases expand") {
+				t.Errorf("%d bytes to %s: %.200v", len(body), r.URL(), err)
+			}
+		}
 	}
 }

@@ -13,12 +13,16 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/yamllimit"
 )
 
 // decode reads YAML strictly. Its errors name places and keys, never values, which may be credentials.
 func decode(text []byte, into *Settings) error {
 	if regexp.MustCompile(`(?ms)^[ \t]*\w[^\n]*\n.*^---[^\n]*\n.*^[ \t]*\w`).Match(text) { // the library reads the first document only
 		return errors.New("it has several YAML documents: remove the line ---")
+	}
+	if _, _, err := yamllimit.Parse(text, yamllimit.ManifestDepth); errors.Is(err, yamllimit.ErrExceeded) {
+		return err
 	}
 	data, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {

@@ -21,6 +21,8 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 	"k8s.io/cli-runtime/pkg/resource"
 	"k8s.io/kubectl/pkg/cmd/util"
+
+	"github.com/rundigitalplatform/rookery/internal/yamllimit"
 )
 
 // checkManifests has c and every command below it look at the manifests of -f first. One of which kubectl would drop
@@ -191,6 +193,9 @@ func (m *manifests) judge(name string, text []byte) error {
 	case !readWhole(text):
 		return fmt.Errorf("%s has YAML documents of which only the first would be read: "+
 			"put a line with nothing but `---` between them", name)
+	}
+	if _, _, err := yamllimit.Parse(text, yamllimit.ManifestDepth); errors.Is(err, yamllimit.ErrExceeded) {
+		return fmt.Errorf("%s: %w", name, err)
 	}
 	if m.duplicates {
 		m.warnings = append(m.warnings, duplicates(name, text)...)

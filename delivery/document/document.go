@@ -14,6 +14,8 @@ import (
 	"golang.org/x/text/encoding"
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
+
+	"github.com/rundigitalplatform/rookery/internal/yamllimit"
 )
 
 // Text returns a file without a byte order mark, with line feeds between its lines, and as UTF-8 if it is UTF-16.
@@ -33,9 +35,20 @@ func Text(content []byte) []byte {
 	return text
 }
 
-// Parse returns the top node of each document that is not empty. An error names the line.
+// Parse returns the top node of each document that is not empty. An error names the line. Documents that would
+// be too expensive to decode are refused.
 func Parse(content []byte) ([]*yaml.Node, error) {
-	text := Text(content)
+	documents, err := parse(Text(content))
+	if err == nil {
+		_, err = yamllimit.Measure(documents, yamllimit.ManifestDepth)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return documents, nil
+}
+
+func parse(text []byte) ([]*yaml.Node, error) {
 	if !utf8.Valid(text) {
 		valid := 0
 		for r, size := utf8.DecodeRune(text); r != utf8.RuneError || size > 1; r, size = utf8.DecodeRune(text[valid:]) {

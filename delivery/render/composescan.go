@@ -2,6 +2,7 @@ package render
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -12,6 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/delivery/document"
+	"github.com/rundigitalplatform/rookery/internal/yamllimit"
 )
 
 // reach is how a Compose file is part of a project.
@@ -64,7 +66,10 @@ func (p *project) scan(file, dir string, environment types.Mapping, how reach) e
 	} else if in.locked || in.encrypted && how != mainFile {
 		return fmt.Errorf("%s is encrypted as a whole: move its secrets to an encrypted .env or env_file", file)
 	}
-	documents, _ := document.Parse(in.content) // the library reports what is malformed
+	documents, err := document.Parse(in.content)
+	if errors.Is(err, yamllimit.ErrExceeded) { // the library reports what is malformed
+		return fmt.Errorf("%s: %w", file, err)
+	}
 	for _, top := range documents {
 		var references composeReferences
 		_ = top.Decode(&references) // likewise; the rest is decoded
