@@ -5,6 +5,10 @@ package compose
 // absolute by then.
 const RelativeSource = "x-rookery-relative"
 
+// SecretVariables is an extension that load puts on a project whose files use variables that look secret. Its value is a
+// map[string]types.Mapping: those variables, by the key that uses them, such as "services.db.command".
+const SecretVariables = "x-rookery-secret-variables"
+
 // ThisMachine is an extension that `run --volume` puts on a bind mount. Its source is that of the machine where the
 // command is typed, and has no [Home].
 const ThisMachine = "x-rookery-this-machine"

@@ -2,6 +2,7 @@ package load
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"maps"
@@ -30,20 +31,14 @@ func withPWD(o *cli.ProjectOptions) (err error) {
 }
 
 // withDotEnv is cli.WithDotEnv for files in any encoding. A variable that is set already keeps its value.
-func (o Options) withDotEnv(found *cli.ProjectOptions) error {
+func (o reading) withDotEnv(found *cli.ProjectOptions) error {
 	variables := types.Mapping{}
-	lookup := func(name string) (string, bool) {
-		if value, set := found.Environment[name]; set {
-			return value, true
-		}
-		return variables.Resolve(name)
-	}
 	for _, path := range found.EnvFiles {
 		content, err := o.ReadFile(path)
 		if err != nil {
 			return fmt.Errorf("read the env file: %w", err)
 		}
-		if err := parseText(bytes.NewReader(content), path, variables, lookup); err != nil {
+		if err := o.parseText(bytes.NewReader(content), path, variables, found.Environment.Resolve); err != nil {
 			return err
 		}
 	}
@@ -54,14 +49,15 @@ func (o Options) withDotEnv(found *cli.ProjectOptions) error {
 // Variables parses the content of a .env file. It can refer to the environment, and then to its own variables.
 func Variables(path string, content []byte, environment types.Mapping) (_ types.Mapping, warnings []string, err error) {
 	variables := types.Mapping{}
-	warnings = collectWarnings(func() { err = parseText(bytes.NewReader(content), path, variables, environment.Resolve) })
+	b := budget{ctx: context.Background()}
+	warnings = collectWarnings(func() { err = b.parseText(bytes.NewReader(content), path, variables, environment.Resolve) })
 	return variables, warnings, err
 }
 
 // withEnvFiles adds the variables of each service's env_file to its environment.
-func (o Options) withEnvFiles(project *types.Project) (*types.Project, error) {
-	dotenv.RegisterFormat(rawFormat, o.rereading(parseRaw))
-	dotenv.RegisterFormat(textFormat, o.rereading(parseText))
+func (o reading) withEnvFiles(project *types.Project) (*types.Project, error) {
+	dotenv.RegisterFormat(rawFormat, o.rereading(o.parseRaw))
+	dotenv.RegisterFormat(textFormat, o.rereading(o.parseText))
 	for _, file := range envFilesOf(project) {
 		if err := o.standIn(file, project.ComposeFiles[0]); err != nil {
 			return nil, err
@@ -124,17 +120,30 @@ func envFilesOf(project *types.Project) (all []*types.EnvFile) {
 	return all
 }
 
-func parseText(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
-	text, err := readText(r, path)
+func (b *budget) parseText(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
+	text, err := b.readText(r, path)
 	if err != nil {
 		return err
 	}
+	if err := checkLines(text); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	counted := b.counting(func(name string) (string, bool) {
+		if value, set := lookup(name); set {
+			return value, true
+		}
+		return types.Mapping(variables).Resolve(name)
+	})
 	// Without the line feed, the library misreads a last line that is only a name.
-	return dotenv.ParseWithFormat(strings.NewReader(text+"\n"), path, variables, lookup, dotenv.DotEnv)
+	err = dotenv.ParseWithFormat(strings.NewReader(text+"\n"), path, variables, counted, dotenv.DotEnv)
+	if err := b.spend(0); err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	return err
 }
 
-func parseRaw(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
-	text, err := readText(r, path)
+func (b *budget) parseRaw(r io.Reader, path string, variables map[string]string, lookup func(string) (string, bool)) error {
+	text, err := b.readText(r, path)
 	if err != nil {
 		return err
 	}
@@ -157,10 +166,13 @@ func parseRaw(r io.Reader, path string, variables map[string]string, lookup func
 	return nil
 }
 
-func readText(r io.Reader, path string) (string, error) {
+func (b *budget) readText(r io.Reader, path string) (string, error) {
 	content, err := io.ReadAll(r)
 	if err != nil {
 		return "", fmt.Errorf("read the env file: %w", err)
+	}
+	if err := b.spend(len(content)); err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
 	}
 	content, err = plainText(path, content)
 	return string(content), err

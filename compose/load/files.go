@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -33,7 +32,7 @@ func (o Options) readFiles(paths []string) ([]types.ConfigFile, error) {
 		case path == "-" && o.Stdin == nil:
 			err = errors.New("this command does not read standard input")
 		case path == "-":
-			content, err = io.ReadAll(o.Stdin)
+			content, err = readEnough(o.Stdin)
 		default:
 			if path, err = filepath.Abs(path); err == nil {
 				content, err = o.ReadFile(path)
@@ -48,7 +47,7 @@ func (o Options) readFiles(paths []string) ([]types.ConfigFile, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the Compose file: %w", err)
 		}
-		files[i] = types.ConfigFile{Filename: path, Content: quoteScalars(content, findMisfits(content).scalars)}
+		files[i] = types.ConfigFile{Filename: path, Content: content}
 	}
 	return files, nil
 }
@@ -72,6 +71,9 @@ var invalidFile = regexp.MustCompile(`^validating (.+?): .*(false schema|additio
 
 // plainText returns a file's text as UTF-8 without a byte order mark, with line feeds between its lines.
 func plainText(path string, content []byte) ([]byte, error) {
+	if err := checkSize(path, content); err != nil {
+		return nil, err
+	}
 	fallback := encoding.Nop
 	if len(content) > 1 && content[0] != 0 && content[1] == 0 { // UTF-16 without a mark
 		fallback = unicode.UTF16(unicode.LittleEndian, unicode.IgnoreBOM)

@@ -1,38 +1,12 @@
 package load
 
 import (
-	"os"
-	"path/filepath"
-	"slices"
-
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/sirupsen/logrus"
 
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/internal/exposed"
 )
-
-// references is [noRemotes] that notes which files are included and extended. The library does not tell what a path is
-// relative to, so the directories of all files before it count.
-type references struct {
-	noRemotes
-	dirs, files []string
-}
-
-func (r *references) Accept(path string) bool {
-	for _, dir := range r.dirs {
-		file := path
-		if !filepath.IsAbs(file) {
-			file = filepath.Join(dir, path)
-		}
-		if _, err := os.Lstat(file); err == nil && !slices.Contains(r.files, file) {
-			if r.files = append(r.files, file); !slices.Contains(r.dirs, filepath.Dir(file)) {
-				r.dirs = append(r.dirs, filepath.Dir(file))
-			}
-		}
-	}
-	return r.noRemotes.Accept(path)
-}
 
 // confine fails if a project names a path that a container's link leads elsewhere, and has ReadFile follow no such link.
 func (o *Options) confine(project *types.Project, included []string) error {

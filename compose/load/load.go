@@ -1,6 +1,6 @@
 // Package load reads Compose files into a project, with the flags, variables and default files of `docker compose`.
-// The parsing is compose-go's. This package adds text encodings, the library's warnings as values, and the mark
-// [compose.RelativeSource]. It reads local files only.
+// The parsing is compose-go's. This package adds text encodings, limits, the library's warnings as values, and the
+// marks [compose.RelativeSource] and [compose.SecretVariables]. It reads local files only.
 package load
 
 import (
@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +20,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/paths"
 	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
+
+	"github.com/rundigitalplatform/rookery/compose"
 )
 
 // ErrNoFile says that no Compose file was named, and that none was found.
@@ -55,6 +56,14 @@ type Options struct {
 	StandIn func(path string) (types.Mapping, error)
 	// Substitute, if not nil, fills in the variables of each string in place of [template.Substitute].
 	Substitute func(string, template.Mapping) (string, error)
+	// Secret, if not nil, tells whether a variable's value is secret, whatever its name is.
+	Secret func(value string) bool
+}
+
+// reading is one call of [Project].
+type reading struct {
+	Options
+	*budget
 }
 
 // Project reads the project. The warnings are for the user, and are also returned with an error.
@@ -67,14 +76,17 @@ func Project(ctx context.Context, o Options) (project *types.Project, warnings [
 				project, err = nil, fmt.Errorf("a value in the Compose files has the wrong type: %v", cause)
 			}
 		}()
-		project, err = read(ctx, o)
+		project, err = read(ctx, reading{o, &budget{ctx: ctx}})
 	})
 	return project, warnings, err
 }
 
-func read(ctx context.Context, o Options) (*types.Project, error) {
+func read(ctx context.Context, o reading) (*types.Project, error) {
 	if o.ReadFile == nil {
-		o.ReadFile = os.ReadFile
+		o.ReadFile = readFile
+	}
+	if o.Substitute == nil {
+		o.Substitute = template.Substitute
 	}
 	found, err := discover(o)
 	if err != nil {
@@ -87,19 +99,36 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	if details.ConfigFiles, err = o.readFiles(found.ConfigPaths); err != nil {
 		return nil, err
 	}
-	included := &references{dirs: []string{details.WorkingDir}}
-	model, options, err := merge(ctx, o, details, included)
+	secrets, included, err := o.scan(details)
 	if err != nil {
 		return nil, err
 	}
-	if options.Profiles, err = profiles(o, model, details.Environment); err != nil {
-		return nil, err
+	for i, file := range details.ConfigFiles {
+		details.ConfigFiles[i].Content = quoteScalars(file.Content, findMisfits(file.Content).scalars)
 	}
-	project, err := loader.ModelToProject(model, options, details)
+	model, options, err := merge(ctx, o, details)
 	if err != nil {
 		return nil, err
 	}
-	for _, file := range details.ConfigFiles {
+	if options.Profiles, err = profiles(o.Options, model, details.Environment); err != nil {
+		return nil, err
+	}
+	project, err := toProject(model, options, details)
+	if err != nil {
+		return nil, err
+	}
+	if len(secrets) > 0 {
+		if project.Extensions == nil {
+			project.Extensions = types.Extensions{}
+		}
+		project.Extensions[compose.SecretVariables] = secrets
+	}
+	return o.complete(project, details.ConfigFiles, included)
+}
+
+// complete does what the library leaves to its caller.
+func (o reading) complete(project *types.Project, files []types.ConfigFile, included []string) (*types.Project, error) {
+	for _, file := range files {
 		project.ComposeFiles = append(project.ComposeFiles, file.Filename)
 	}
 	for _, volume := range project.Volumes { // files offer NFS or a bind by variables that may be unset
@@ -111,7 +140,7 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 	if o.NoEnvFiles {
 		return project, nil
 	}
-	if err := o.confine(project, included.files); err != nil {
+	if err := o.confine(project, included); err != nil {
 		return nil, err
 	}
 	return o.withEnvFiles(project)
@@ -119,7 +148,7 @@ func read(ctx context.Context, o Options) (*types.Project, error) {
 
 // discover finds the Compose files and the variables. A .env here may name the files, and the one beside them is read
 // after it, as by Docker Compose.
-func discover(o Options) (*cli.ProjectOptions, error) {
+func discover(o reading) (*cli.ProjectOptions, error) {
 	envFiles := func(found *cli.ProjectOptions) error {
 		if named := found.Environment["COMPOSE_ENV_FILES"]; len(o.EnvFiles) == 0 && named != "" {
 			return cli.WithEnvFiles(strings.Split(named, ",")...)(found)
@@ -137,16 +166,13 @@ func discover(o Options) (*cli.ProjectOptions, error) {
 
 // merge makes one model of the files and of those that they include and extend, with absolute paths. It also returns
 // the library's options, which by then have the project's name.
-func merge(ctx context.Context, o Options, details types.ConfigDetails, included *references) (
-	map[string]any, *loader.Options, error) {
+func merge(ctx context.Context, o reading, details types.ConfigDetails) (map[string]any, *loader.Options, error) {
 	var options *loader.Options
 	model, err := loader.LoadModelWithContext(ctx, details, func(set *loader.Options) {
 		options = set
 		set.ResolvePaths, set.SkipResolveEnvironment, set.SkipInterpolation = false, true, o.NoInterpolation
-		set.ResourceLoaders = []loader.ResourceLoader{included}
-		if o.Substitute != nil {
-			set.Interpolate.Substitute = o.Substitute
-		}
+		set.ResourceLoaders = []loader.ResourceLoader{noRemotes{}}
+		set.Interpolate.Substitute = o.substitute
 		if name := cmp.Or(o.Name, details.Environment[consts.ComposeProjectName]); name != "" {
 			set.SetProjectName(name, true)
 		} else { // a name in the files replaces this one

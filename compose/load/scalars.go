@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -13,26 +14,35 @@ import (
 // `user: 1000`, `version: 3.8` and `command: [sleep, 60]`. The library would refuse these. Lines keep their numbers.
 func quoteScalars(text []byte, scalars map[*yaml.Node]bool) []byte {
 	lines := strings.Split(string(text), "\n")
-	fromTheRight := func(a, b *yaml.Node) int { return cmp.Compare(b.Column, a.Column) }
-	for _, node := range slices.SortedFunc(maps.Keys(scalars), fromTheRight) {
-		if node.Line <= len(lines) {
-			lines[node.Line-1] = quoteIn(lines[node.Line-1], node)
+	byLine := map[int][]*yaml.Node{}
+	fromTheLeft := func(a, b *yaml.Node) int { return cmp.Compare(a.Column, b.Column) }
+	for _, node := range slices.SortedFunc(maps.Keys(scalars), fromTheLeft) {
+		byLine[node.Line-1] = append(byLine[node.Line-1], node)
+	}
+	for i, nodes := range byLine {
+		if i < len(lines) {
+			lines[i] = quoteIn([]rune(lines[i]), nodes)
 		}
 	}
 	return []byte(strings.Join(lines, "\n"))
 }
 
-// quoteIn quotes the scalar in its line. Its column counts characters, and is that of its anchor if it has one.
-func quoteIn(line string, scalar *yaml.Node) string {
-	characters := []rune(line)
-	start := scalar.Column - 1
-	if scalar.Anchor != "" {
-		start += len("&" + scalar.Anchor)
+// quoteIn quotes the scalars of a line. A column counts characters, and is that of the anchor if there is one.
+func quoteIn(line []rune, scalars []*yaml.Node) string {
+	var quoted strings.Builder
+	done := 0
+	for _, scalar := range scalars {
+		start := scalar.Column - 1
+		if scalar.Anchor != "" {
+			start += len("&" + scalar.Anchor)
+		}
+		for start < len(line) && unicode.IsSpace(line[start]) {
+			start++
+		}
+		if end := start + len(scalar.Value); start >= done && end <= len(line) && string(line[start:end]) == scalar.Value {
+			quoted.WriteString(string(line[done:start]) + `"` + scalar.Value + `"`)
+			done = end
+		}
 	}
-	start = min(start, len(characters))
-	space, rest, found := strings.Cut(string(characters[start:]), scalar.Value)
-	if !found || strings.TrimSpace(space) != "" {
-		return line
-	}
-	return string(characters[:start]) + space + `"` + scalar.Value + `"` + rest
+	return quoted.String() + string(line[done:])
 }

@@ -8,16 +8,17 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/compose-spec/compose-go/v2/dotenv"
 	"github.com/compose-spec/compose-go/v2/format"
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/mattn/go-shellwords"
+	"github.com/sirupsen/logrus"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
+	"github.com/rundigitalplatform/rookery/compose/load"
 )
 
 // overrides are the flags of `run` that change the service.
@@ -142,12 +143,23 @@ func without(all, some []string) []string {
 }
 
 func (o *overrides) setEnvironment(model *types.Project, service *types.ServiceConfig) error {
-	read, err := dotenv.GetEnvFromFile(model.Environment, o.envFiles)
-	if err != nil {
-		return fmt.Errorf("--env-from-file: %w", err)
+	read := types.Mapping{}
+	for _, path := range o.envFiles {
+		content, err := os.ReadFile(path)
+		if err != nil {
+			return fmt.Errorf("--env-from-file: %w", err)
+		}
+		variables, warnings, err := load.Variables(path, content, model.Environment.Clone().Merge(read))
+		if err != nil {
+			return fmt.Errorf("--env-from-file: %w", err)
+		}
+		for _, warning := range warnings {
+			logrus.Warn(warning)
+		}
+		read = variables.Merge(read)
 	}
 	service.Environment = types.MappingWithEquals{}.OverrideBy(service.Environment).
-		OverrideBy(types.Mapping(read).ToMappingWithEquals()).
+		OverrideBy(read.ToMappingWithEquals()).
 		OverrideBy(types.NewMappingWithEquals(withValues(o.env, model.Environment.Resolve)))
 	return nil
 }
