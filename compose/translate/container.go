@@ -17,6 +17,7 @@ import (
 func (t *translation) fillContainer(s *service) {
 	t.setImage(s)
 	t.setCommand(s)
+	secretsOf(t.project).hideHealthcheck(s)
 	t.setEnvironment(s)
 	t.setResources(s)
 	s.container.WorkingDir, s.container.TTY, s.container.Stdin = s.WorkingDir, s.Tty, s.StdinOpen
@@ -47,7 +48,8 @@ func (t *translation) setCommand(s *service) {
 			t.refuse(s.key(key), "it has a NUL character, which no argument can hold")
 		}
 	}
-	command, args := withoutExpansion(s.Entrypoint), withoutExpansion(s.Command)
+	secrets := secretsOf(t.project)
+	command, args := secrets.arguments(s, "entrypoint", s.Entrypoint), secrets.arguments(s, "command", s.Command)
 	switch {
 	case s.Entrypoint == nil || strings.Join(command, " ") != "":
 		s.container.Command, s.container.Args = command, args

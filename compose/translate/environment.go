@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 )
@@ -28,13 +29,15 @@ func (t *translation) setEnvironment(s *service) {
 	secret := &v1.Secret{Immutable: new(true), Data: map[string][]byte{}}
 	content, size := []string{t.plan.Namespace}, 0
 	var references []*v1.SecretKeySelector
-	for _, name := range slices.Sorted(maps.Keys(s.Environment)) {
-		value := s.Environment[name]
+	all := types.MappingWithEquals{}.OverrideBy(s.Environment).OverrideBy(s.hidden)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		value := all[name]
 		if value == nil || !t.checkVariable(s, name, *value) { // nil: it was to be passed on, and is not set
 			continue
 		}
 		variable := v1.EnvVar{Name: name}
-		if *value != "" && (len(s.EnvFiles) > 0 || looksSecret(name, *value)) {
+		if *value != "" && (len(s.EnvFiles) > 0 || looksSecret(name, *value) ||
+			secretsOf(t.project).within(*value, s.key("environment"), s.key("pre_start"))) {
 			from := &v1.SecretKeySelector{Key: name}
 			if len(validation.IsConfigMapKey(name)) > 0 {
 				from.Key = stableLabel(name)

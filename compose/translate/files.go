@@ -167,7 +167,8 @@ func (m *mounting) mountObject(s *service, section string, use types.FileReferen
 	if len(content) > maxContent {
 		m.refuse(key, "it has more than 1 MB: write it to a file, and mount that by the key volumes")
 	}
-	secret = secret || own.mode&0o004 == 0 || looksSecret(use.Source+" "+object.Environment, string(content))
+	secret = secret || own.mode&0o004 == 0 || looksSecret(use.Source+" "+object.Environment, string(content)) ||
+		secretsOf(m.project).within(string(content), key+".content")
 	u.attachFile(m.addContent(use.Source, content, secret), secret, contentKey, m.override(u, use, own))
 }
 

@@ -16,6 +16,7 @@ import (
 func (t *translation) makePods() {
 	// Disabled services count, so that a profile renames nothing.
 	labels := distinctLabels(slices.Collect(maps.Keys(t.project.AllServices())))
+	t.byName = map[string]*service{}
 	byOwner := map[string]*pod{}
 	for _, name := range dependencyOrder(t.project.ServiceNames(), t.dependenciesOf) {
 		owner := t.podOwner(name)
@@ -24,7 +25,7 @@ func (t *translation) makePods() {
 		}
 		p := byOwner[owner]
 		s := &service{ServiceConfig: t.project.Services[name], pod: p, container: v1.Container{Name: labels[name]}}
-		if name == owner {
+		if t.byName[name] = s; name == owner {
 			p.services = slices.Insert(p.services, 0, s)
 		} else {
 			p.services = append(p.services, s)
@@ -161,10 +162,5 @@ func (t *translation) checkSharing(s *service) {
 
 // serviceNamed returns the enabled service of that name, or nil.
 func (t *translation) serviceNamed(name string) *service {
-	for _, s := range t.services() {
-		if s.Name == name {
-			return s
-		}
-	}
-	return nil
+	return t.byName[name]
 }

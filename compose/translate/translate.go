@@ -42,6 +42,7 @@ func Translate(project *types.Project, site compose.Site) *compose.Plan {
 	t.followUpdates()
 	t.workloads()
 	t.reportUnkept()
+	t.reportSecrets()
 
 	t.setKinds()
 	t.sortFindings()

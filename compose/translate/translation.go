@@ -18,7 +18,8 @@ type translation struct {
 	site    compose.Site
 	plan    *compose.Plan
 	// pods are in the order of their dependencies.
-	pods []*pod
+	pods   []*pod
+	byName map[string]*service
 	// pathUses are pinned last, by findHomes.
 	pathUses []pathUse
 	// withheld are the requests that no Ingress may serve.
@@ -55,6 +56,7 @@ type service struct {
 	options   podoptions.Container
 	restart   *podoptions.Restart // also of a Job, whose options have none; nil: it is refused
 	extension serviceExtension
+	hidden    types.MappingWithEquals // see hide
 }
 
 // services returns all services, in the order of their pods.

@@ -87,6 +87,7 @@ func (p *project) model(ctx context.Context) (*types.Project, error) {
 	options := load.Options{
 		Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment), StandIn: p.standIn,
 		Substitute: func(text string, lookup template.Mapping) (string, error) { return p.interpolate(text, lookup) },
+		Secret:     p.hidden.within,
 	}
 	for _, file := range files {
 		if err := p.scan(file, p.dir, environment, mainFile); err != nil {
@@ -237,7 +238,12 @@ func (p *project) interpolate(text string, lookup template.Mapping, options ...t
 	values := map[string]string{}
 	text, err := eachReference(text, func(pairs int, ref string) (_ string, err error) {
 		if name := fmt.Sprintf("_rookery_site_%d", len(values)); ref[0] == '$' {
-			values[name], err = p.value(ref)
+			if values[name], err = p.value(ref); err == nil {
+				site := wellFormed.FindStringSubmatch(ref[1:])[1]
+				if p.Variables[site] != "" { // by way of load, which counts variables and notes the secret ones
+					values[name], _ = lookup(site)
+				}
+			}
 			ref = "${" + name + "}"
 		}
 		return strings.Repeat("$$", pairs) + ref, err

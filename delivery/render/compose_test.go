@@ -74,6 +74,8 @@ func TestCompose(t *testing.T) {
 		{name: "an optional env file", files: files{c: service("env_file: [{path: .env, required: false}]")}, items: "project/site"},
 		{name: "a secret variable in an error", files: files{c: service("ports: [$A]")}, fails: "***", lacks: []string{"hunter"},
 			options: Options{Variables: map[string]string{"A": "hunter"}, SecretVariables: []string{"A"}}},
+		{name: "deep YAML", files: files{"a.yaml": "kind: " + strings.Repeat("[", 2000) + strings.Repeat("]", 2000)},
+			fails: "1000 levels"},
 		{name: "a build alone", files: files{c: "services: {a: {build: .}}"},
 			fails: "compose.yaml: services.a: a source builds no images"},
 		{name: "an unknown variable", files: files{c: service("user: '${site.U}'")}, fails: "the site has no variable U"},
@@ -123,5 +125,16 @@ func TestValuesOfAnEncryptedDotEnvAreOnlyInSecrets(t *testing.T) {
 	}
 	if secrets != 2 {
 		t.Errorf("%d Secrets have the value, want 2", secrets)
+	}
+}
+
+func TestSecretVariablesOfASourceStayOutOfCommands(t *testing.T) {
+	c := example{items: "project/site", files: files{"compose.yaml": service("command: ['${site.A}', $B]")}, options: Options{
+		Variables: map[string]string{"A": "hunter1", "B": "hunter2"}, SecretVariables: []string{"A", "B"},
+	}}.check(t)
+	for _, o := range translate.Translate(c.Projects[0], compose.Site{}).Objects {
+		if _, is := o.(*v1.Secret); !is {
+			checkLacks(t, fmt.Sprint(o), []string{"hunter"})
+		}
 	}
 }

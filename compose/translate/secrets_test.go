@@ -1,0 +1,64 @@
+package translate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/kubernetes/third_party/forked/golang/expansion"
+
+	"github.com/rundigitalplatform/rookery/compose"
+)
+
+func TestSecretVariablesStayInSecrets(t *testing.T) {
+	o := translated(t, `
+include: [other/compose.yaml]
+services:
+  web:
+    extends: {file: base.yaml, service: base}
+    command: serve -a ${DB_PASSWORD} $$HOME
+    environment: {OPTIONS: "-a ${DB_PASSWORD}"}
+    healthcheck: {test: "ping -a ${DB_PASSWORD}"}
+    pre_start: [{command: [migrate, $API_TOKEN]}]
+    configs: [ini]
+configs: {ini: {content: "login ${API_TOKEN}"}}`,
+		"base.yaml", "services: {base: {image: a, entrypoint: [run, -t$API_TOKEN]}}",
+		".env", "DB_PASSWORD='hunter$$1 hunter2'\nAPI_TOKEN='hunter$(OPTIONS)'",
+		"other/compose.yaml", "services: {db: {image: a, command: [$URL]}}", "other/.env", "URL=db://a:hunter@b")
+	o.wantQuiet()
+	values := map[string]string{}
+	for _, object := range o.Objects {
+		if _, secret := object.(*v1.Secret); !secret && strings.Contains(string(unescapedJSON(object)), "hunter") {
+			t.Errorf("viewers read %s", unescapedJSON(object))
+		}
+	}
+	c := o.container("web")
+	for _, e := range c.Env {
+		values[e.Name] = string(objectOf[*v1.Secret](o, e.ValueFrom.SecretKeyRef.Name).Data[e.ValueFrom.SecretKeyRef.Key])
+	}
+	got := expansion.Expand(strings.Join(slices.Concat(c.Command, c.Args), ","), expansion.MappingFuncFor(values))
+	if want := "run,-thunter$(OPTIONS),serve,-a,hunter$$1,hunter2,$HOME"; got != want {
+		t.Errorf("it runs %s, want %s", got, want)
+	}
+}
+
+func TestSecretVariablesThatViewersReadAreNamed(t *testing.T) {
+	for key, value := range map[string]string{
+		"labels": "{a: $DB_PASSWORD}", "deploy": "{labels: {a b: $DB_PASSWORD}}", "working_dir": "/$DB_PASSWORD",
+		"healthcheck": "{test: [CMD, ping, $DB_PASSWORD]}", "post_start": "[{command: login $DB_PASSWORD}]",
+	} {
+		o := translated(t, serviceWith(key+": "+value), ".env", `DB_PASSWORD='hunter\2 b'`)
+		o.wantFinding(compose.Warning, "services.web."+key, "DB_PASSWORD")
+		if strings.Contains(fmt.Sprint(o.Findings), "hunter") {
+			t.Errorf("a finding has the value: %v", o.Findings)
+		}
+	}
+	o := translated(t, `services: {web: {image: "postgres:$AUTHENTIK_TAG", command: [postgres], working_dir: $PWD,
+  labels: {a: $KEYCLOAK_HOST $KEY_FILE $USE_TOKEN}, environment: {A: $DB_PASSWORD}}}`,
+		".env", "DB_PASSWORD=postgres\nAUTHENTIK_TAG=2025\nKEYCLOAK_HOST=login\nKEY_FILE=/key\nUSE_TOKEN=true")
+	if o.wantQuiet(); o.container("web").Args[0] != "postgres" {
+		t.Errorf("a word that only equals a password has become %s", o.container("web").Args)
+	}
+}
