@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
@@ -57,6 +58,8 @@ func (p *Peers) Transport(name string) *http.Transport {
 	return &http.Transport{
 		TLSClientConfig:   config,
 		DisableKeepAlives: true, // each request is a stream of its own; nothing is left to close
+		// A request with "Expect: 100-continue" waits so long for a refusal before it sends its body.
+		ExpectContinueTimeout: 30 * time.Second,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 			return p.Port.DialPlain(ctx, name)
 		},

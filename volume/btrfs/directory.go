@@ -43,3 +43,32 @@ func LimitDirectory(path string, size int64) error {
 		return limit(f, info.id, size)
 	})
 }
+
+// Excess is by how many bytes the subvolume at a path would pass its limit if it grew by so many; 0: it would not, has
+// none, or is a plain directory. If there is a limit it commits the file system, because only that updates the count.
+func Excess(path string, growth int64) (excess int64, err error) {
+	if counts, err := Limits(path); err != nil || !counts || growth <= 0 {
+		return 0, err
+	}
+	err = at(path, func(f *os.File) error {
+		var stat unix.Stat_t
+		if err := unix.Fstat(int(f.Fd()), &stat); err != nil || stat.Ino != firstInode {
+			return err
+		}
+		info, err := subvolume(path)
+		if err != nil {
+			return err
+		}
+		size, err := limitOf(f, info.id)
+		if err != nil || size == 0 {
+			return err
+		}
+		if err := unix.Syncfs(int(f.Fd())); err != nil {
+			return err
+		}
+		counts, err := groups(f)
+		excess = max(growth-max(size-counts[info.id], 0), 0)
+		return err
+	})
+	return excess, err
+}

@@ -173,6 +173,11 @@ func TestFullVolume(t *testing.T) {
 			t.Error(i, err)
 		}
 	}
+	for growth, want := range map[int64]int64{1: 0, 4: 2} {
+		if excess, err := Excess(path, growth<<20); err != nil || excess>>20 != want {
+			t.Errorf("%d MiB more are %d bytes too many, want %d MiB: %v", growth, excess, want, err)
+		}
+	}
 	if err := file(filepath.Join(path, "more"), 3<<20); !errors.Is(err, unix.EDQUOT) {
 		t.Errorf("a write to a full volume: %v", err)
 	}

@@ -34,6 +34,7 @@ type Request struct {
 	Namespace, Name string // of a claim
 	Snapshot        bool   // Name is a VolumeSnapshot's
 	Path            string // "": the top directory
+	After           string // List begins after this name
 	// IfMatch is the ETag that the file must have; for Get, until its last byte is read. IfNoneMatch "*": it must not exist.
 	IfMatch, IfNoneMatch string
 

@@ -1,8 +1,11 @@
 package fileops
 
 import (
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
+	"net/url"
 	"os"
 	"strings"
 	"testing"
@@ -71,5 +74,32 @@ func TestAFileThatChangesIsNotReadToItsEnd(t *testing.T) {
 	defer content.Close()
 	if got, err := io.ReadAll(content); len(got) > 0 || err != ErrChanged {
 		t.Errorf("got %q, %v", got, err)
+	}
+}
+
+func TestPagesHaveEveryFileInOrder(t *testing.T) {
+	dir := t.TempDir()
+	const files = 2*maxItems + 10
+	for i := range files {
+		if err := os.Symlink("x", fmt.Sprintf("%s/\xff &%05d", dir, i*7919%files)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	seen := 0
+	for page := (Listing{Truncated: true}); page.Truncated; {
+		after, bad := url.QueryUnescape(page.Next)
+		_, content, err := Read(dir, Request{Op: List, After: after})
+		if page = (Listing{}); errors.Join(bad, err) != nil || json.NewDecoder(content).Decode(&page) != nil {
+			t.Fatal("no listing: ", bad, err)
+		}
+		for _, f := range page.Items {
+			if !strings.HasSuffix(f.Name, fmt.Sprintf("%05d", seen)) {
+				t.Fatalf("file %d is %q", seen, f.Name)
+			}
+			seen++
+		}
+	}
+	if seen != files {
+		t.Errorf("%d of %d files are listed", seen, files)
 	}
 }

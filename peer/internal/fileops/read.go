@@ -3,25 +3,14 @@ package fileops
 import (
 	"bytes"
 	"cmp"
-	"encoding/json"
 	"errors"
 	"io"
 	"os"
-	"slices"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
-
-// Listing is what a directory has, by name.
-type Listing struct {
-	Items     []File `json:"items"`
-	Truncated bool   `json:"truncated,omitempty"` // it has more
-}
-
-// maxItems bounds the memory of a listing.
-const maxItems = 5000
 
 // Read carries out Get or List. The content has the File's Size, or ends with an error. The caller closes it.
 func Read(dir string, r Request) (f File, content io.ReadCloser, err error) {
@@ -30,7 +19,7 @@ func Read(dir string, r Request) (f File, content io.ReadCloser, err error) {
 			return err
 		}
 		if r.Op == List {
-			text, err := list(fd)
+			text, err := list(fd, r.After)
 			f.Size, content = int64(len(text)), io.NopCloser(bytes.NewReader(text))
 			return err
 		}
@@ -54,32 +43,6 @@ func reopen(fd, flags int) (*os.File, error) {
 		f, err = os.OpenFile(beneath.Self(fd), flags, 0)
 	}
 	return f, errors.Unwrap(err) // without the path in /proc
-}
-
-func list(fd int) ([]byte, error) {
-	dir, err := reopen(fd, unix.O_DIRECTORY)
-	if err != nil {
-		return nil, err
-	}
-	defer dir.Close()
-	names, err := dir.Readdirnames(maxItems + 1)
-	if err != nil && err != io.EOF {
-		return nil, err
-	}
-	slices.Sort(names)
-	all := Listing{Items: []File{}, Truncated: len(names) > maxItems}
-	for _, name := range names[:min(len(names), maxItems)] {
-		f, err := Describe(beneath.Self(fd), name)
-		if errors.Is(err, unix.EXDEV) { // a mount point
-			f.Kind = "special"
-		} else if err != nil {
-			return nil, err
-		}
-		if f.Name = name; f.Kind != "" {
-			all.Items = append(all.Items, f)
-		}
-	}
-	return json.Marshal(all)
 }
 
 // reader gives out no byte that was read after its request's condition has ceased to hold.

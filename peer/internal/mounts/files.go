@@ -162,9 +162,24 @@ func (r fencedReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// write takes the grant and the gate only when it has the whole body. From then on only the lease's end stops it.
+// admit refuses a large upload that cannot succeed before any of it is received.
+func (s *Server) admit(ctx context.Context, pv *v1.PersistentVolume, r fileops.Request) error {
+	if r.Size <= 1<<20 { // it is here sooner than the volume is opened
+		return nil
+	}
+	g, err := s.acquire(ctx, pv, s.openClaim)
+	if err == nil {
+		err = fileops.Admit(g.dir, r)
+	}
+	return errors.Join(err, g.release())
+}
+
+// write holds the grant and the gate only when it has the whole body. From then on only the lease's end stops it.
 func (s *Server) write(ctx context.Context, pv *v1.PersistentVolume, r fileops.Request) (f fileops.File, err error) {
 	if r.Op == fileops.Put {
+		if err := s.admit(ctx, pv, r); err != nil {
+			return f, err
+		}
 		spool, err := os.CreateTemp(s.cfg.Spool, ".upload-")
 		if err != nil {
 			return f, err

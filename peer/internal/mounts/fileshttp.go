@@ -20,6 +20,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/printable"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -63,7 +64,7 @@ func parse(r *http.Request, ofUser bool) (fileops.Request, error) {
 	query := r.URL.Query()
 	usual := map[string]fileops.Op{"GET": fileops.Get, "PUT": fileops.Put, "POST": fileops.Mkdir, "DELETE": fileops.Delete}
 	req := fileops.Request{
-		Op: cmp.Or(fileops.Op(query.Get("op")), usual[r.Method]), Path: query.Get("path"),
+		Op: cmp.Or(fileops.Op(query.Get("op")), usual[r.Method]), Path: query.Get("path"), After: query.Get("after"),
 		Namespace: r.PathValue("namespace"), Name: r.PathValue("name"), Snapshot: query.Has("snapshot"),
 		IfMatch: r.Header.Get("If-Match"), IfNoneMatch: r.Header.Get("If-None-Match"), Body: r.Body, Size: r.ContentLength,
 	}
@@ -143,7 +144,7 @@ func withStatus(name string, err error) error {
 	} {
 		for _, kind := range kinds {
 			if errors.Is(err, kind) {
-				return caller.Errorf(code, "%s: %w", cmp.Or(name, "the volume"), err)
+				return caller.Errorf(code, "%s: %w", cmp.Or(printable.Line(name), "the volume"), err)
 			}
 		}
 	}
@@ -190,7 +191,7 @@ func (s *Server) send(ctx context.Context, peer string, r fileops.Request) (*htt
 	if err != nil {
 		return nil, err
 	}
-	query := url.Values{"op": {string(r.Op)}, "path": {r.Path}}
+	query := url.Values{"op": {string(r.Op)}, "path": {r.Path}, "after": {r.After}}
 	if r.Snapshot {
 		query.Set("snapshot", "")
 	}
@@ -206,6 +207,7 @@ func (s *Server) send(ctx context.Context, peer string, r fileops.Request) (*htt
 	req.Header = http.Header{"If-Match": {r.IfMatch}, "If-None-Match": {r.IfNoneMatch}, fileHeader: {string(meta)}}
 	if r.Op == fileops.Put && r.Size > 0 {
 		req.Body, req.ContentLength = io.NopCloser(r.Body), r.Size
+		req.Header.Set("Expect", "100-continue") // else an early refusal is lost in a reset of the connection
 	}
 	return transport.RoundTrip(req)
 }
