@@ -94,6 +94,20 @@ async function changeFiles(page: Page, namespace: string) {
   const [saved] = await Promise.all([page.waitForEvent("download"), button(page, `Download ${file.name}`).click()]);
   expect(await readFile(await saved.path())).toEqual(file.buffer);
 
+  await page.locator("input[type=file]").setInputFiles({ ...file, name: "a\u202etxt.exe" });
+  await submit(page, "Upload");
+  await expect(link("a\\u202etxt.exe")).toBeVisible();
+
+  await page.locator("input[type=file]").evaluate((input: HTMLInputElement) => {
+    const chosen = new DataTransfer();
+    chosen.items.add(new File([new Uint8Array(40 << 20)], "large"));
+    input.files = chosen.files;
+    input.dispatchEvent(new Event("change"));
+  });
+  await page.getByRole("dialog").getByRole("button", { name: "Upload" }).click();
+  await expect(page.getByRole("dialog")).toContainText("the volume lacks");
+  await button(page, "Cancel").click();
+
   await link("note").click();
   await note.fill("tuesday");
   await write(namespace, "meanwhile");

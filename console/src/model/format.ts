@@ -60,3 +60,7 @@ export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string | und
   }
   return groups;
 }
+
+/** A foreign name, with escapes for the characters that are invisible or reorder text. */
+export const printable = (name: string) =>
+  name.replace(/[\p{Cc}\p{Bidi_Control}]/gu, (c) => `\\u${c.charCodeAt(0).toString(16).padStart(4, "0")}`);

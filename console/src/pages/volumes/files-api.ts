@@ -1,7 +1,8 @@
 // Requests for the files of a volume. The types follow those of the package peer/internal/fileops.
 
-import { ask, url } from "../../api/client";
+import { ask, read, url } from "../../api/client";
 import { decoded } from "../../editor/file";
+import { printable } from "../../model/format";
 import { download } from "../../ui/download";
 
 /** A path in a claim, or in one of its snapshots. The empty path is the top folder. */
@@ -32,18 +33,31 @@ export interface Entry {
 export interface Listing {
   items: Entry[];
   truncated?: boolean;
+  /** Escaped already. A primary of an earlier version has none. */
+  next?: string;
 }
 
 export const below = (at: FilePath, name: string): FilePath => ({ ...at, path: at.path ? `${at.path}/${name}` : name });
 
+/** For people to read: it is not the name for a request. */
 export const nameOf = ({ path, single }: FilePath) =>
-  (single && path === claimedFile ? single : path.slice(path.lastIndexOf("/") + 1));
+  printable(single && path === claimedFile ? single : path.slice(path.lastIndexOf("/") + 1));
 
 export const routeOf = ({ namespace, claim, snapshot, path }: FilePath) =>
   url`/rookery/v1/namespaces/${namespace}/files/${snapshot || claim}?path=${path}` + (snapshot && "&snapshot");
 
 export const pageOf = ({ namespace, claim, snapshot, path }: FilePath, as: "folder" | "file" = "folder") =>
   url`#/volume/${namespace}/${claim}/files?${as}=${path}` + (snapshot && url`&snapshot=${snapshot}`);
+
+/** Reads the pages of a folder until it has so many entries. */
+export async function list(at: FilePath, enough: number, signal: AbortSignal): Promise<Listing> {
+  let all: Listing = { items: [] };
+  do {
+    const page = await read<Listing>(`${routeOf(at)}&op=list&after=${all.next ?? ""}`, { signal });
+    all = { ...page, items: all.items.concat(page.items) };
+  } while (all.next && all.items.length < enough);
+  return all;
+}
 
 /** Replaces the version with that ETag, or creates a file if there is none. It returns the new ETag. */
 export async function put(at: FilePath, body: Blob | string, etag?: string): Promise<string> {

@@ -5,9 +5,9 @@ import { Fragment } from "preact";
 import { useRef, useState } from "preact/hooks";
 import { ask, failureOf, post } from "../../api/client";
 import type { Claim } from "../../api/kinds";
-import { refresh, usePoll } from "../../api/poll";
+import { refresh, useRepeated } from "../../api/poll";
 import { hold, place } from "../../frame/place";
-import { bytes, byText, count } from "../../model/format";
+import { bytes, byText, count, printable } from "../../model/format";
 import { folderOf, singleFileOf } from "../../model/volumes";
 import { Button, ButtonLink } from "../../ui/button";
 import { confirmThen, openDialog } from "../../ui/confirm";
@@ -20,7 +20,7 @@ import { Card } from "../../ui/page";
 import { Filter, matches, Name, Table } from "../../ui/table";
 import { OneFile } from "./file";
 import {
-  below, claimedFile, downloadFile, nameOf, pageOf, put, routeOf, type Entry, type FilePath, type Listing,
+  below, claimedFile, downloadFile, list, nameOf, pageOf, put, routeOf, type Entry, type FilePath,
 } from "./files-api";
 
 export function Files({ namespace, claim, object }: { namespace: string; claim: string; object?: Claim }) {
@@ -46,7 +46,8 @@ export function Files({ namespace, claim, object }: { namespace: string; claim: 
         <nav class="crumbs volume-path" aria-label="Path">
           {[claim, ...names.slice(0, -1)].map((name, i) => (
             <Fragment key={i}>
-              <a href={pageOf({ ...at, path: names.slice(0, i).join("/") })}>{name}</a><ChevronRight size={13} aria-hidden />
+              <a href={pageOf({ ...at, path: names.slice(0, i).join("/") })}>{printable(name)}</a>
+              <ChevronRight size={13} aria-hidden />
             </Fragment>
           ))}
           <strong>{nameOf(at)}</strong>
@@ -58,18 +59,23 @@ export function Files({ namespace, claim, object }: { namespace: string; claim: 
 }
 
 function Folder({ at }: { at: FilePath }) {
-  const [filter, setFilter] = useState("");
-  const live = usePoll<Listing>(`${routeOf(at)}&op=list`, 3600); // seldom: each request is in the audit log
+  const [filter, setFilter] = useState(""), [enough, setEnough] = useState(50_000);
+  // Seldom: each request is in the audit log.
+  const live = useRepeated(`files ${enough} ${routeOf(at)}`, 3600, (signal) => list(at, enough, signal));
   return (
     <Await live={live}>
-      {({ items, truncated }) => (
+      {({ items, truncated, next }) => (
         <>
           <div class="row">
             <Filter label="Filter files" value={filter} onValue={setFilter} />
             {!at.readOnly && <Add at={at} items={items} />}
             <Button icon={RefreshCw} label="Refresh" onClick={refresh} />
           </div>
-          {truncated && (
+          {next && (
+            <Note tone="warn" title={`The first ${count(items.length, "file")} by name are listed`}
+              action={<Button onClick={() => { setEnough(4 * enough); }}>List more</Button>} />
+          )}
+          {truncated && !next && (
             <Note tone="warn" title={`Only ${count(items.length, "file")} of this folder are listed`}>
               <Prose text="`rookery volumes mount` shows all." />
             </Note>
@@ -90,10 +96,10 @@ function Entries({ at, rows, none }: { at: FilePath; rows: Entry[]; none: string
   const shown = (e: Entry) => nameOf(below(at, e.name));
   const name = (e: Entry) => {
     const path = below(at, e.name);
-    if (garbled(e)) return <Name sub="its name is not UTF-8: mount the volume to reach it">{e.name}</Name>;
-    if (isFolder(e)) return <Name href={pageOf(path)}>{e.name}/</Name>;
+    if (garbled(e)) return <Name sub="its name is not UTF-8: mount the volume to reach it">{shown(e)}</Name>;
+    if (isFolder(e)) return <Name href={pageOf(path)}>{shown(e)}/</Name>;
     if (e.kind === "file") return <Name href={pageOf(path, "file")} sub={e.torn && "partly written"}>{shown(e)}</Name>;
-    return <Name sub={e.kind === "symlink" ? "symlink" : "special file"}>{e.name}</Name>;
+    return <Name sub={e.kind === "symlink" ? "symlink" : "special file"}>{shown(e)}</Name>;
   };
   const actions = (e: Entry) => !garbled(e) && (
     <>
@@ -129,7 +135,7 @@ function deleteEntry(at: FilePath, { name, kind, etag }: Entry) {
 function upload(at: FilePath, items: Entry[], files: File[]) {
   const target = (file: File) => (at.single ? claimedFile : file.name);
   const old = (file: File) => items.find((e) => e.name === target(file));
-  const names = (some: File[]) => some.map((file) => at.single ?? file.name).join(", ");
+  const names = (some: File[]) => some.map((file) => printable(at.single ?? file.name)).join(", ");
   const blocked = files.filter((file) => (old(file)?.kind ?? "file") !== "file"), replaced = files.filter(old);
   if (blocked.length > 0) {
     openDialog((close) => (
