@@ -22,6 +22,13 @@ func (c *Copier) Leasable(ctx context.Context) error {
 	})
 }
 
+// LeasableFor is [lifecycle.LeasableFor] now.
+func (c *Copier) LeasableFor() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return lifecycle.LeasableFor(c.view())
+}
+
 // SetStopping says whether this peer is being stopped in order. While it is, no pod gets a volume, and only copies that have
 // all that was written are recorded as in sync. It does not block: see [Copier.Flush].
 func (c *Copier) SetStopping(is bool) {

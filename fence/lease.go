@@ -30,7 +30,7 @@ type Config struct {
 
 // Pods are those of a peer that must not run twice.
 type Pods struct {
-	Known  bool     // false: not yet, after a start
+	Known  bool     // false: not yet after a start, or no longer at the end
 	Any    bool     // there are some, running or not
 	Groups []string // the control groups of those that run, in any order
 }
@@ -42,6 +42,7 @@ type Lease struct {
 
 	mu      sync.Mutex
 	until   time.Duration // as Machine.Uptime
+	vouched time.Duration // [Order.Vouched] of the daemon before
 	guarded []string      // groups that the guard kills
 	turn    int           // how often it was had anew
 	held    bool          // as it was told last
@@ -123,7 +124,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		l.cfg.Log.Warn("what the daemon before has told the guard is not readable", "err", err)
 	}
 	l.mu.Lock()
-	l.until = last.Lease // it is this one's
+	l.until, l.vouched = last.Lease, last.Vouched // they are this one's
 	l.mu.Unlock()
 	var grace time.Duration // until when pods run that began without a lease; 0: there were none
 	if last.Lease == 0 {
@@ -143,6 +144,7 @@ func (l *Lease) Run(ctx context.Context) error {
 		if !pods.Known {
 			pods.Any, pods.Groups = len(last.Groups) > 0, last.Groups
 		}
+		last.Groups = pods.Groups
 		l.mu.Lock()
 		if l.wanted = pods.Any; !l.wanted {
 			l.err = nil

@@ -39,6 +39,8 @@ type Order struct {
 	// Lease is when the lease ends or has ended; 0: there never was one.
 	Lease  time.Duration
 	Groups []string // directories of control groups
+	// Vouched is until when [Lease.Vouched] is true for the next daemon.
+	Vouched time.Duration `json:",omitempty"`
 	// Watchdog is [System.Watchdog].
 	Watchdog string `json:",omitempty"`
 }

@@ -272,6 +272,13 @@ func (a *Agent) close() {
 	a.wg.Wait()
 }
 
+// isClosed: the workers are gone, although their pods run on.
+func (a *Agent) isClosed() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.closed
+}
+
 func (a *Agent) worker(uid types.UID) *worker {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -23,7 +23,7 @@ func (a *Agent) ClaimUsers(each func(pod *v1.Pod, claims []string, running bool)
 			each(pod, claimref.All(pod, pod.Namespace), use == mounted)
 		}
 	}
-	return known
+	return known && !a.isClosed()
 }
 
 // ShareFaults reports the NFS and SMB shares of this peer's pods that hang or fail. It has to be called regularly.

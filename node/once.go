@@ -28,7 +28,7 @@ type Once interface {
 const confirm plan.Kind = "confirm pod"
 
 // RunningOnce are the sandboxes of pods that must not run twice, and whether there are such pods at
-// all; known is false until the agent knows what runs.
+// all; known is false until the agent knows what runs, and once it has ended.
 func (a *Agent) RunningOnce() (sandboxes []*runtime.Sandbox, any, known bool) {
 	if a.cfg.Once == nil || !a.isListed() {
 		return nil, false, a.cfg.Once == nil
@@ -43,7 +43,7 @@ func (a *Agent) RunningOnce() (sandboxes []*runtime.Sandbox, any, known bool) {
 		}
 		w.mu.Unlock()
 	}
-	return sandboxes, any, true
+	return sandboxes, any, !a.isClosed()
 }
 
 // OnceChanged has the agent look again at what [Once] says.

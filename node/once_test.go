@@ -119,3 +119,19 @@ func TestAPodIsConfirmedThoughTheAPIIsLate(t *testing.T) {
 		w.expect("db", "Running ready=True db:running")
 	})
 }
+
+// The lease outlives the agent, and would dismiss the guard of pods that still run.
+func TestAnEndedAgentDoesNotSayThatNothingRuns(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.stop()
+		w.once = &permission{}
+		w.start()
+		w.sleep(time.Second)
+		agent := w.agent
+		w.stop()
+		if _, _, known := agent.RunningOnce(); known || agent.ClaimUsers(func(*v1.Pod, []string, bool) {}) {
+			t.Error("it claims to know the pods")
+		}
+		w.start()
+	})
+}

@@ -33,6 +33,17 @@ func (g group) start(name string, run func(context.Context) error) {
 	})
 }
 
+// startStoppable is start for a part that may be ended before the others. stop returns when it has ended.
+func (g group) startStoppable(name string, run func(context.Context) error) (stop func()) {
+	own, cancel := context.WithCancel(g.ctx)
+	ended := make(chan struct{})
+	group{g.Group, own}.start(name, func(ctx context.Context) error {
+		defer close(ended)
+		return run(ctx)
+	})
+	return func() { cancel(); <-ended }
+}
+
 // await returns when done is closed; false: the group has ended before.
 func (g group) await(done <-chan struct{}) bool {
 	select {

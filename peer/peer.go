@@ -33,6 +33,8 @@ type Peer struct {
 	outward
 
 	serving atomic.Bool // all of it is made, and runs
+	// These end a part out of turn; nil: it has not started.
+	stopIngress, stopLease func()
 }
 
 // New composes the ground floor and the API; it opens the peer port. What needs this

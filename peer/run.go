@@ -15,8 +15,8 @@ import (
 // returns when ctx ends, or when something that it cannot do without fails. Containers live on.
 // It may be called once.
 //
-// It stops in three steps: the pods and volumes are made safe while everything still runs; then the upper floors end,
-// all at once; the ground floor ends last.
+// It stops in three steps: the pods and volumes are made safe and the ingress drains while everything else still runs;
+// then the upper floors end, all at once; the fencing lease and the ground floor end last.
 func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 	if err := p.members.CheckClone(ctx); err != nil {
 		return err
@@ -46,18 +46,24 @@ func (p *Peer) Run(ctx context.Context, ready func(took time.Duration)) error {
 			if p.serving.Load() {
 				p.monitor.Farewell(upper.ctx) // so that the others raise no alert
 				p.shutdown.Stop(upper.ctx)    // needs the API, the agent and the copies
+				p.stopIngress()
+				p.store.Resign() // without HTTP, a leader cannot renew the leases of the others
 			}
 		}
 	}()
-	upper.Go(func() error { return p.runUpper(upper, ready) })
+	upper.Go(func() error { return p.runUpper(lower, upper, ready) })
 	err := upper.Wait()
+	if p.stopLease != nil {
+		p.stopLease()
+		p.holder.Extend(lower.ctx, p.volumes.Copier.LeasableFor())
+	}
 	// The API's last writes are done; only now may leadership, gossip and the port go.
 	endGround()
 	return errors.Join(err, lower.Wait())
 }
 
 // runUpper makes and starts all above the ground floor. Parts between two waits start side by side.
-func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
+func (p *Peer) runUpper(lower, g group, ready func(took time.Duration)) error {
 	if !g.await(p.store.Started()) {
 		return nil
 	}
@@ -83,6 +89,9 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 			return err
 		}
 	}
+
+	// The lease of the daemon before is running out. It is renewed for as long as the upper floors take to end.
+	p.stopLease = lower.startStoppable("leases", p.holder.Run)
 
 	// Pods need their network, and the API's first clients are on this machine.
 	g.start("packets", p.network.Run)
@@ -111,7 +120,7 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("policies", p.policies.Run)
 	g.start("refusals", p.refusals.Run)
 	g.start("dns", p.dns.Run)
-	g.start("ingress", p.proxy.Run)
+	p.stopIngress = g.startStoppable("ingress", p.proxy.Run)
 	g.start("folders", p.folders.Run)
 	g.start("agent", p.agent.Run)
 	g.start("volumes", p.volumes.Keeper.Run)
@@ -121,7 +130,6 @@ func (p *Peer) runUpper(g group, ready func(took time.Duration)) error {
 	g.start("events of volumes", p.volumes.RunEvents)
 	g.start("peers of volumes", p.volumes.RunPeers)
 	g.start("mounts of volumes", p.volumes.Mounts.Run)
-	g.start("leases", p.holder.Run)
 	g.start("rollouts", p.rollouts.Run)
 	g.start("logind", p.shutdown.WatchLogind)
 	g.start("usage", p.history.Usage.Run)

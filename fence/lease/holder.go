@@ -72,8 +72,10 @@ func (h *Holder) renew(ctx context.Context) error {
 	if h.cfg.Yields != nil && h.cfg.Yields() {
 		return errors.New("this peer cannot do its work, and leaves its pods to others")
 	}
-	if err := h.cfg.Copies.Leasable(ctx); err != nil {
-		return err
+	if !h.Vouched() {
+		if err := h.cfg.Copies.Leasable(ctx); err != nil {
+			return err
+		}
 	}
 	return h.cfg.Renew(ctx)
 }

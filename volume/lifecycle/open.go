@@ -61,6 +61,15 @@ func Leasable(v *View) error {
 	return nil
 }
 
+// LeasableFor is for how long a peer that has been stopped needs no [Leasable], whatever its next process does: copies
+// that lack nothing now cannot be outdated sooner. It is 0 if others are still recorded as in sync.
+func LeasableFor(v *View) time.Duration {
+	if _, unsafe := LeftBehind(v); len(unsafe) > 0 || !v.Stopping || !v.Synced || v.Broken {
+		return 0
+	}
+	return MinMaxLag - margin
+}
+
 // recorded is an error if the records of a group call a copy in sync that may not be.
 func (p *planner) recorded(g group) error {
 	for _, r := range g {
