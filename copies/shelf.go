@@ -220,16 +220,18 @@ func (c *Copier) refresh(names ...string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for i, name := range names {
-		l := found[i]
+		l, returned := found[i], time.Duration(0)
 		if away[i] {
 			c.state.unplugged[name] = true
 		} else if c.state.unplugged[name] { // the disk may be an older image of itself, as at the start of the process
+			returned = c.now()
 			delete(c.state.unplugged, name)
 			delete(c.state.memory, name)
 			delete(c.state.local, name)
 		}
 		if _, known := c.state.local[name]; !known && len(l.Snapshots) > 0 && c.state.memory[name] == nil {
-			c.state.memory.Of(name).Began = l.Snapshots[len(l.Snapshots)-1]
+			mem := c.state.memory.Of(name)
+			mem.Began, mem.Found = l.Snapshots[len(l.Snapshots)-1], returned
 		}
 		// They are missed also if the volume has gone on elsewhere meanwhile.
 		if s := c.state.records.byName[name]; l.Writable && !l.Files && s != nil && s.Epoch().Number <= l.Head.Epoch+1 {

@@ -33,6 +33,9 @@ type sent struct {
 
 // transfer returns what carries out a [lifecycle.Sync]. Called with mu.
 func (c *Copier) transfer(ctx context.Context, a lifecycle.Action) func() error {
+	if a.Compare {
+		return func() error { return c.compare(ctx, a) }
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	t := &transfer{heads: a.Commit.Heads, cancel: cancel}
 	t.urgent.Store(a.Urgent)
@@ -54,6 +57,19 @@ func (c *Copier) transfer(ctx context.Context, a lifecycle.Action) func() error 
 		}
 		return err
 	}
+}
+
+// compare notes which heads a peer has.
+func (c *Copier) compare(ctx context.Context, a lifecycle.Action) error {
+	report, err := c.Heads(ctx, a.Peer, a.Volumes)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if err != nil {
+		c.state.memory.Failed(a, c.now())
+		return err
+	}
+	c.state.memory.Compared(a, report.Heads)
+	return nil
 }
 
 // sync sends the snapshots that a peer lacks, and has it make them its heads. legacy: it is of a version without commits,

@@ -291,7 +291,11 @@ func (s Survey) Costs(ctx context.Context, name string) (costs admin.Promotion, 
 				v.Copies = append(v.Copies, admin.VolumeCopy{Peer: peer, At: takenAt(has[r.Name]), Outdated: !slices.Contains(r.InSync, peer)})
 			}
 		}
+		newer := t.inventories[r.Primary()].Health[r.Name].Newer
 		slices.SortFunc(v.Copies, func(a, b admin.VolumeCopy) int {
+			if x, y := slices.Index(newer, a.Peer), slices.Index(newer, b.Peer); (x < 0) != (y < 0) {
+				return y - x // a disk that was rolled back may have later snapshots of older data
+			}
 			if x, y := slices.Index(r.Damaged, a.Peer), slices.Index(r.Damaged, b.Peer); (x < 0) != (y < 0) {
 				return x - y // the whole one first
 			}

@@ -174,9 +174,6 @@ func (s site) oldImage() {
 	s.copied("h2", "photos", "newest")
 	s.sh("h1", "rookery cordon h1; umount -l $D; mount -o loop $D.old $D")
 	s.until("h3", "rookery get pods -l app=photos --field-selector status.phase=Running -o wide", " h2 ")
-	if s.sh("h3", "rookery exec deploy/photos -- cat /data/file") != "newest" { // the old image has come before a failover
-		s.sh("h3", "rookery volumes restore --yes $(rookery volumes kept | grep default/photos | tail -1 | cut -d' ' -f1)")
-	}
 	s.reads("photos", "newest")
 	s.sh("h3", "rookery uncordon h1")
 	s.write("photos", "fourth")

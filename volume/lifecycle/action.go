@@ -52,6 +52,9 @@ type Action struct {
 	Apart  bool          // of a snapshot: no pods use all of them together
 	Urgent bool          // of a sync: a pod waits for it
 	InSync []string      // of an activation: these peers have the heads
+	// Compare has a sync send nothing, and ask for Peer's heads: see [Memories.Compared]. Of a seed it says that the
+	// copies may be further.
+	Compare bool
 
 	Event Event // is told of each volume when the action is done
 }

@@ -105,6 +105,10 @@ func (p *planner) failOver(g group) {
 		candidates = slices.DeleteFunc(slices.Sorted(maps.Keys(p.Peers)), func(peer string) bool {
 			return !p.Peers[peer].Alive || p.Peers[peer].Witness
 		})
+	} else if older := g.only(p.rolledBack); len(older) > 0 {
+		candidates = slices.DeleteFunc(candidates, func(peer string) bool {
+			return older.any(func(r *Record) bool { return !slices.Contains(p.newer(r), peer) })
+		})
 	} else if g[0].Primary() == p.Self && g.all(func(r *Record) bool { return p.Local[r.Name].exists() && !p.Local[r.Name].Files }) {
 		candidates = append(candidates, p.Self) // only the files are gone
 	}
@@ -162,7 +166,10 @@ func (p *planner) choose(g group, candidates []string) {
 	}
 	how.event = Event{Reason: "MovedFromCopy", Warning: true, Snapshot: how.from[0].Snapshot,
 		Message: fmt.Sprintf("The volume failed over to %s. Writes that only %s has are saved when it returns", how.to, from)}
-	if how.demoted {
+	if g.any(p.rolledBack) {
+		how.event.Message = fmt.Sprintf("The volume failed over to %s: the disk of %s was rolled back to an older state",
+			how.to, from)
+	} else if how.demoted {
 		how.event.Message = fmt.Sprintf("The volume failed over to %s: its files on %s are lost, or cannot be used", how.to, from)
 	}
 	p.promote(g, how)

@@ -18,6 +18,10 @@ type Memory struct {
 	// Began is the newest snapshot that there was when the process began. A copy that has a later one shows that this
 	// peer's disk was set back.
 	Began string
+	// Found is when the disk returned, if it has been away since the process began. Began is of that time then.
+	Found    time.Duration
+	compared map[string]Position // the heads that peers had before they got one from this process
+	opened   bool                // a pod has been given the files
 
 	Size    int64         // that the files were given
 	Changed time.Duration // when this peer was last given a head, or began to write
@@ -66,6 +70,7 @@ func (m *Memory) check(head string, at time.Duration) {
 
 // Opened notes that a pod was given a volume's files.
 func (m Memories) Opened(name string, now time.Duration) {
+	m.Of(name).opened = true
 	if mem := m.Of(name); mem.Final {
 		mem.check(mem.Head, now)
 		mem.Final = false
@@ -97,6 +102,9 @@ func (m Memories) Done(a Action, local []Local, heads []Position) {
 			mem.Size = a.Sizes[i]
 		case Retire, Discard, Salvage, Seed:
 			delete(m, name)
+			if a.Compare {
+				m.Of(name).Began, m.Of(name).Found = heads[i].Snapshot, a.At
+			}
 		}
 	}
 }

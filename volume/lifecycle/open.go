@@ -31,9 +31,14 @@ func Openable(v *View, name string) error {
 		return errors.New("this peer is being stopped")
 	case p.Broken:
 		return errors.New("this peer's replicated volumes cannot be used")
+	case g.any(p.rolledBack):
+		return errors.New("its files on this peer are older than a copy. It fails over to that, " +
+			"or `rookery status` says what can be done")
 	case g.any(p.is(lost)):
 		return errors.New("its files on this peer are lost. It fails over to a copy that is in sync; " +
 			"if there is none, `rookery status` says what can be done")
+	case p.comparing(g):
+		return errors.New("it is being compared with its copies")
 	case !g.all(p.is(active)) || p.joint[name]:
 		return errors.New("its files are being made ready")
 	case g.any((*Record).manual):
@@ -51,6 +56,9 @@ func Leasable(v *View) error {
 	for _, g := range p.groups() {
 		if g[0].Primary() != p.Self || !g[0].Made || g[0].Local || g.any((*Record).manual) || !p.wanted(g) {
 			continue
+		}
+		if p.comparing(g) && !p.PodsUnknown {
+			continue // no pod has its files, or gets them
 		}
 		if user := p.user(g); p.whole(g) || p.Broken && user != nil && user.Running {
 			if err := p.recorded(g); err != nil {

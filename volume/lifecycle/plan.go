@@ -46,7 +46,7 @@ func Wake(v *View) (in time.Duration) {
 		if g[0].Primary() != p.Self || !g[0].joins() {
 			continue
 		}
-		if g.restoring() != nil {
+		if g.restoring() != nil || p.comparing(g) {
 			in = 0
 		}
 		if active := g.only(p.is(active)); len(active) > 0 {

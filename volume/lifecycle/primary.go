@@ -33,6 +33,8 @@ func (p *planner) role(r *Record) role {
 		return lost
 	case head.Epoch > e.Number:
 		return ahead
+	case p.rolledBack(r):
+		return lost
 	case head.Epoch == e.Number && l.Writable && l.Files:
 		return active
 	case l.Writable && !l.Files && head.Epoch == e.Number:
@@ -66,6 +68,9 @@ func (p *planner) whole(g group) bool {
 func (p *planner) primary(g group) {
 	switch {
 	case p.completeJoint(g):
+	case p.whole(g) && p.comparing(g):
+		p.tend(g)
+		p.compare(g, "")
 	case p.restorable(g) && p.restore(g):
 	case p.whole(g):
 		to := p.destination(g)
@@ -74,6 +79,7 @@ func (p *planner) primary(g group) {
 		}
 		p.activate(g)
 		p.snapshot(g)
+		p.compare(g, to)
 		p.sync(g, to)
 		for _, r := range g {
 			p.upkeep(r)
@@ -109,10 +115,15 @@ func (p *planner) mend(g group) {
 	case len(other) > 0:
 		p.leave(g.only(func(r *Record) bool { return p.role(r) == stale || p.unchangedByRestore(r) }))
 	default:
+		if g.any(p.rolledBack) {
+			p.compare(g, "")
+		}
 		for _, r := range g.only(p.is(lost)) {
 			e := r.Epoch()
-			if slices.Contains(p.Local[e.Source].Snapshots, e.From.Snapshot) && p.Local[r.Name].Head.Epoch < e.Number {
-				p.seed(r, Source{Name: e.Source, Snapshot: e.From.Snapshot})
+			unbegun := p.Local[r.Name].Head.Epoch < e.Number && !p.rolledBack(r)
+			if unbegun && slices.Contains(p.Local[e.Source].Snapshots, e.From.Snapshot) {
+				p.do(Action{Kind: Seed, Volumes: []string{r.Name}, Source: Source{Name: e.Source, Snapshot: e.From.Snapshot},
+					Sizes: []int64{r.Size}, Compare: true, At: p.Now})
 				return
 			}
 		}

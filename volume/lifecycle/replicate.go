@@ -115,6 +115,8 @@ func (p *planner) allowed(g group, peer string) bool {
 		return lag == 0 && p.exact(g) // what is planned loses nothing
 	case p.yielding(g):
 		return true // it falls no further behind than after a crash; [Leasable] sees to that
+	case p.comparing(g) && !p.Broken && (!p.PodsUnknown || p.sinceFound(g) < awaitPods):
+		return true // nothing is written meanwhile, and the volume may have to fail over to it
 	case lag == forever && !p.wanted(g):
 		return p.Now < p.limit(g) // it is as good as it was for the process before
 	default:
@@ -149,7 +151,7 @@ func (p *planner) sync(g group, destination string) {
 	for _, peer := range peers {
 		heard := p.heard(g, peer)
 		confirm := heard > recent && (!g.inSync(peer) && p.fit(g, peer) || peer == destination && !p.wanted(g))
-		if !p.Peers[peer].Alive || p.has(g, peer) && heard < trust && !confirm {
+		if !p.Peers[peer].Alive || p.uncompared(g, peer) || p.has(g, peer) && heard < trust && !confirm {
 			continue
 		}
 		a := Action{Kind: Sync, Volumes: g.names(), Peer: peer, At: at, Commit: p.commit(g, peer), Source: g[0].Source}

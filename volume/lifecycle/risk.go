@@ -9,6 +9,7 @@ import (
 // Health is what the primary of a volume says of it.
 type Health struct {
 	Lost    bool              `json:"lost,omitempty"`    // see [Lost]
+	Newer   []string          `json:"newer,omitempty"`   // see [Newer]
 	Broken  string            `json:"broken,omitempty"`  // why its store cannot be opened
 	Failing string            `json:"failing,omitempty"` // why something cannot be done with the volume there
 	Copies  map[string]string `json:"copies,omitempty"`  // why it cannot be copied, by peer
@@ -83,6 +84,8 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	case h.Broken != "":
 		return Risk{What: "waits: the volumes of " + name + " cannot be used: " + h.Broken,
 			Do: "check the disk of " + name + " with `dmesg` and `rookery check`; or " + promote, Waits: true}
+	case len(h.Newer) > 0:
+		what, do = "the disk of "+name+" is older than the copy on "+strings.Join(h.Newer, " and "), promote
 	case h.Lost:
 		what, do = "its files on "+name+" are lost", promote+"; `rookery volumes kept` lists older data"
 	default:
@@ -102,7 +105,8 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 	if member && (!primary.Alive || g.any((*Record).manual)) {
 		why = p.stays(g)
 	}
-	switch inSync := slices.DeleteFunc(g.copies(), func(peer string) bool { return !g.inSync(peer) }); {
+	outdated := func(peer string) bool { return !g.inSync(peer) || len(h.Newer) > 0 && !slices.Contains(h.Newer, peer) }
+	switch inSync := slices.DeleteFunc(g.copies(), outdated); {
 	case why != "":
 	case len(inSync) == 0 && slices.Contains(r.Stopped, name):
 		why = "it was stopped before its last changes were copied"

@@ -251,7 +251,9 @@ func (m *machine) advance(j *job) {
 			d.view.Reports[peer.name] = m.ask(peer)
 		}
 	case Sync:
-		if !j.sent {
+		if j.Compare {
+			err = m.compare(j, other)
+		} else if !j.sent {
 			if err = m.send(j, other); err == nil {
 				j.sent = true
 				return
@@ -293,6 +295,15 @@ func (m *machine) ask(peer *machine) Report {
 		report.Heads[name] = l.Head
 	}
 	return report
+}
+
+func (m *machine) compare(j *job, with *machine) error {
+	report := m.ask(with)
+	if report.Failed {
+		return errLost
+	}
+	m.view.Memory.Compared(j.Action, report.Heads)
+	return nil
 }
 
 func (m *machine) send(j *job, to *machine) error {

@@ -143,7 +143,7 @@ func (w *world) risks() map[string]Risk {
 	}
 	for _, r := range w.records {
 		if m := w.machine(r.Primary()); w.leader.reaches(m) {
-			h := Health{Lost: Lost(m.look(), r.Name)}
+			h := Health{Lost: Lost(m.look(), r.Name), Newer: Newer(m.look(), r.Name)}
 			if m.full {
 				h.Failing = "the disk is full"
 			}
