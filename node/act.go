@@ -9,6 +9,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/mountpoint"
 	"github.com/rundigitalplatform/rookery/node/mounts"
 	"github.com/rundigitalplatform/rookery/node/plan"
 	"github.com/rundigitalplatform/rookery/node/spec"
@@ -67,6 +68,9 @@ func (w *worker) launchWhole(t task, reason, format string, f func(ctx context.C
 			return true
 		}
 		delay := backoff.Delay(w.setup.failures, firstRetry, lastRetry)
+		if errors.As(err, new(mountpoint.Unmounted)) {
+			delay = min(delay, retryConfig) // nothing tells of a new mount
+		}
 		w.setup.failures++
 		w.setup.retryAt = time.Now().Add(delay)
 		w.mu.Unlock()

@@ -37,8 +37,8 @@ func (u Unmounted) Cure() string {
 func (u Unmounted) Error() string { return u.What() + ": " + u.Cure() }
 
 // Of returns the mount point of the file system that dir is on, or would be made on. It comes with an [Unmounted] if a
-// mount point nearer to dir is bare: one of /etc/fstab, or was, an earlier result. It hangs if that file system does.
-func Of(dir, was string) (string, error) {
+// mount point nearer to dir is bare: one of /etc/fstab, or of was, earlier results. It hangs if that file system does.
+func Of(dir string, was ...string) (string, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return "", err
@@ -60,7 +60,7 @@ func Of(dir, was string) (string, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
 		return "", err
 	}
-	is, expected := nearest(target, points), nearest(target, append(listed(string(fstab)), was))
+	is, expected := nearest(target, points), nearest(target, append(listed(string(fstab)), was...))
 	if len(expected) > len(is) && unwaived != nil {
 		return is, Unmounted{target, expected}
 	}

@@ -95,7 +95,7 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		}
 		return m.link(ctx, pod, v, path, true)
 	case pv.Spec.HostPath != nil:
-		if err := m.reach(ctx, pv.Spec.HostPath.Path); err != nil {
+		if err := m.reachPath(ctx, pod, v, pv.Spec.HostPath.Path); err != nil {
 			return err
 		}
 		if err := hostPath(pv.Spec.HostPath); err != nil {
@@ -103,7 +103,7 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		}
 		return m.link(ctx, pod, v, pv.Spec.HostPath.Path, false)
 	case pv.Spec.Local != nil:
-		if err := m.reach(ctx, pv.Spec.Local.Path); err != nil {
+		if err := m.reachPath(ctx, pod, v, pv.Spec.Local.Path); err != nil {
 			return err
 		}
 		if _, err := os.Stat(pv.Spec.Local.Path); err != nil {

@@ -130,6 +130,11 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 	case v.EmptyDir == nil && v.Ephemeral == nil:
 		out.ReadOnly = true // what is projected is not the pod's to write, as in kubelet
 	}
+	if _, ofMachine := m.points.checked.Load(podPath{pod.UID, out.Source}); ofMachine { // its disk may have gone since Setup
+		if err := m.reachPath(context.Background(), pod, v, out.Source); err != nil {
+			return runtime.Mount{}, err
+		}
+	}
 	if p := vm.MountPropagation; p != nil {
 		switch *p {
 		case v1.MountPropagationHostToContainer:

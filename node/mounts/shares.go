@@ -21,9 +21,10 @@ func (m *Manager) UseSecrets(read func(ctx context.Context, namespace, name stri
 	m.shares.Secrets = read
 }
 
-// ShareFaults reports the NFS and SMB shares of pods that hang or fail. It does not wait for them: what it finds, the
-// next call reports.
+// ShareFaults reports the NFS and SMB shares of pods that hang or fail, and the mounts of the machine that pods wait for.
+// It does not wait for them: what it finds, the next call reports.
 func (m *Manager) ShareFaults(report func(share, what, do string)) {
+	m.points.faults(report)
 	for _, f := range m.shares.Faults() {
 		report(f.Share, f.What, f.Do)
 	}

@@ -51,6 +51,7 @@ type Manager struct {
 
 	seeding sync.Map // of the directories that are being filled from an image; see hold
 	paths   hostPaths
+	points  mountPoints
 	shares  nas.Mounter
 
 	mu     sync.Mutex
@@ -59,7 +60,10 @@ type Manager struct {
 
 // New returns a manager of the pods' directories under dir, which need not exist yet.
 func New(dir string, tokens Tokens, store Store) *Manager {
-	return &Manager{dir: dir, tokens: tokens, store: store, issued: map[tokenKey]issuedToken{}}
+	return &Manager{
+		dir: dir, tokens: tokens, store: store, issued: map[tokenKey]issuedToken{},
+		points: mountPoints{file: filepath.Join(dir, "mountpoints.json")},
+	}
 }
 
 // PodDir is where everything of a pod is.
@@ -103,7 +107,7 @@ func (m *Manager) Setup(ctx context.Context, pod *v1.Pod, info spec.PodInfo, src
 func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options podoptions.Volume, info spec.PodInfo,
 	src spec.Sources) (time.Time, error) {
 	if v.HostPath != nil {
-		if err := m.reach(ctx, v.HostPath.Path); err != nil {
+		if err := m.reachPath(ctx, pod, v, v.HostPath.Path); err != nil {
 			return time.Time{}, err
 		}
 	}
@@ -148,6 +152,7 @@ func (m *Manager) Cleanup(uid types.UID) error {
 		}
 	}
 	m.mu.Unlock()
+	m.points.forget(uid)
 	m.shares.Forget(m.PodDir(uid))
 	if err := unmountBelow(m.PodDir(uid)); err != nil {
 		return err // removing would empty what is mounted
