@@ -31,6 +31,10 @@ const (
 // volume, as the pull policy says, and notes which one it was.
 func (w *worker) ensureImage(ctx context.Context, pod *v1.Pod, container, ref string, policy v1.PullPolicy) (runtime.Image, *waiting) {
 	image, fault := w.findImage(ctx, pod, container, ref, policy)
+	if fault == nil && (policy != v1.PullAlways || onlyLocal(ref)) && w.a.images.Outdated(w.a.useOf(pod, ref), image) {
+		logins, _ := w.logins(ctx, pod, ref)
+		image, fault = w.replaceOutdated(ctx, w.newRequest(pod, container, ref, image, logins), policy)
+	}
 	if fault == nil {
 		w.mu.Lock()
 		w.ran[ref] = image.ID
@@ -136,13 +140,16 @@ func (w *worker) pull(ctx context.Context, r request, anyPeer bool) (runtime.Ima
 		return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0}
 	}
 	if err != nil {
-		w.mu.Lock()
-		tries := w.memory[r.container].Tries
-		w.mu.Unlock()
-		delay := backoff.Delay(tries, firstPullRetry, lastPullRetry)
-		return runtime.Image{}, w.pullFailed(r.container, r.Ref, err.Error(), delay)
+		return runtime.Image{}, w.pullFailed(r.container, r.Ref, err.Error(), w.pullRetry(r.container))
 	}
 	return pulled.Image, nil
+}
+
+// pullRetry is the pause before a container's next pull.
+func (w *worker) pullRetry(container string) time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return backoff.Delay(w.memory[container].Tries, firstPullRetry, lastPullRetry)
 }
 
 // pullFailed tells the failure, and a moment later that the next try is held back.

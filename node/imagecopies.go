@@ -39,7 +39,7 @@ type imageCopies struct {
 // newImageCopies needs a.images.
 func (a *Agent) newImageCopies() imageCopies {
 	core, cronJobs := a.cfg.Informers.Core().V1(), a.cfg.Informers.Batch().V1().CronJobs()
-	cfg := ahead.Config{Name: a.cfg.Name, Site: a.site, Images: a.images, Logger: a.log}
+	cfg := ahead.Config{Name: a.cfg.Name, Site: a.site, Images: a.images, Reread: a.images.Reread, Logger: a.log}
 	if !a.cfg.Images.NoCopies {
 		cfg.Copy = a.copyImage
 	}

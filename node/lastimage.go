@@ -60,6 +60,42 @@ func (w *worker) lastImage(ctx context.Context, r request) (runtime.Image, bool)
 	return image, err == nil
 }
 
+// replaceOutdated is the image for a container whose tag here is [images.Manager.Outdated]: the one that its workload
+// last ran, or else its registry's. Without either, only a new revision starts, since a person has asked for that.
+func (w *worker) replaceOutdated(ctx context.Context, r request, policy v1.PullPolicy) (runtime.Image, *waiting) {
+	if r.own == r.present.ID {
+		return r.present, nil // it only restarts
+	}
+	last, err := w.a.images.TakeLast(ctx, r.Use, r.logins)
+	if !w.a.images.Outdated(r.Use, r.present) { // the two could be compared only now
+		return r.present, nil
+	}
+	if err == nil {
+		w.containerEvent(r.container, v1.EventTypeNormal, "Pulled",
+			"The image %q on this peer is outdated, so the one that this workload last ran is used (%.19s)", r.Ref, last.ID)
+		return last, nil
+	}
+	if policy != v1.PullNever && !onlyLocal(r.Ref) {
+		pulled, unpulled := w.a.images.Update(images.Impatient(ctx), r.Ref, r.logins)
+		if unpulled != nil {
+			err = fmt.Errorf("%w; %w", err, unpulled)
+		} else if !w.a.images.Outdated(r.Use, pulled.Image) {
+			return pulled.Image, nil
+		}
+	}
+	if ctx.Err() != nil {
+		return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0}
+	}
+	message := fmt.Sprintf("the image %q on this peer may be older than the workload's data: %v", r.Ref, err)
+	if !r.hurry {
+		w.containerEvent(r.container, v1.EventTypeWarning, "ImageOutdated", "The pod starts, although %s", message)
+		return r.present, nil
+	}
+	message += ". Bring its last peer back, or load the right image with `rookery image load FILE`; " +
+		"`rookery rollout restart` accepts this one"
+	return runtime.Image{}, w.pullFailed(r.container, r.Ref, message, w.pullRetry(r.container))
+}
+
 // fetch gets an image from its registry or another peer. If there is something to fall back on, it first asks whether
 // the registry can be reached, which Podman would try for minutes.
 func (w *worker) fetch(ctx context.Context, r request, anyPeer bool) (images.Pulled, error) {

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/stall"
 	"github.com/rundigitalplatform/rookery/node/images"
@@ -72,6 +74,55 @@ func TestPullsEndForLackOfProgress(t *testing.T) {
 					if got := strings.Join(w.events(name), "\n"); !strings.Contains(got, p.event) {
 						t.Errorf("pod %d has no event %q:\n%s", i, p.event, got)
 					}
+				}
+			})
+		})
+	}
+}
+
+func TestAFailoverStartsNoOlderImage(t *testing.T) {
+	const ref = "reg.test/team/app:1"
+	built := func(day int, names ...string) runtime.Image {
+		return runtime.Image{ID: fmt.Sprintf("sha256:%064d", day), Names: names, Created: time.Unix(int64(day)*86400, 0)}
+	}
+	// The workload ran the image of day 5 on another peer, in revision 1.
+	for name, tt := range map[string]struct {
+		tag, retag int // what has the tag here before that, and after
+		copied     bool
+		revision   string
+		want       int // 0: the pod waits
+	}{
+		"the copy is here":       {tag: 3, copied: true, revision: "1", want: 5},
+		"a restart lands here":   {tag: 3, copied: true, revision: "2", want: 5},
+		"no copy":                {tag: 3, revision: "1"},
+		"no copy, and a restart": {tag: 3, revision: "2", want: 3},
+		"the tag is newer":       {tag: 7, copied: true, revision: "1", want: 7},
+		"a person goes back":     {tag: 3, retag: 2, copied: true, revision: "1", want: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inWorld(t, func(w *world) {
+				w.sleep(10 * time.Second)
+				w.mu.Lock()
+				w.pull = func(context.Context, string, *runtime.RegistryAuth) error { return runtime.ErrUnreachable }
+				w.mu.Unlock()
+				if w.machine.AddImage(built(tt.tag, ref)); tt.copied {
+					w.machine.AddImage(built(5))
+				}
+				use := images.Use{Workload: "default/replicaset/app", Ref: ref}
+				w.agent.images.Reread(w.t.Context())
+				w.agent.images.NoteRuns(map[images.Use]images.Run{use: {Image: built(5).ID, Revision: "1"}}, false, nil)
+				if _, here := w.agent.images.Here(use, false, nil); here != tt.copied {
+					t.Errorf("it would survive: %t", here)
+				}
+				if tt.retag > 0 {
+					w.machine.AddImage(built(tt.retag, ref))
+				}
+				owner := fmt.Sprintf("metadata: {ownerReferences: [{kind: ReplicaSet, name: app, uid: %q, controller: true}], ", tt.revision)
+				w.create(strings.Replace(app("p", "IfNotPresent"), "metadata: {", owner, 1))
+				w.sleep(20 * time.Second)
+				got := must(w.client.CoreV1().Pods("default").Get(w.t.Context(), "p", metav1.GetOptions{}))(t).Status.ContainerStatuses[0]
+				if tt.want == 0 && got.State.Waiting == nil || tt.want > 0 && got.ImageID != built(tt.want).ID {
+					t.Errorf("it runs %q, want day %d: %v", got.ImageID, tt.want, w.events("p"))
 				}
 			})
 		})

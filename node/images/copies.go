@@ -189,6 +189,9 @@ func (m *Manager) receive(ctx context.Context, o order, found Found) (runtime.Im
 		if err != nil {
 			return runtime.Image{}, fmt.Errorf("the copy from another peer failed: %w", err)
 		}
+		m.mu.Lock()
+		m.book.inherit(name, found.ID)
+		m.mu.Unlock()
 	}
 	return m.image(ctx, found.ID)
 }

@@ -137,6 +137,7 @@ type Manager struct {
 type copying struct {
 	listed   bool                 // the engine has told once what is here
 	silent   map[string]time.Time // registries, and when they did not answer
+	loads    map[string]time.Time // when images were loaded by hand, by id; only the recent ones
 	arriving []string             // ids of images that are being copied
 	arrivals int                  // how many of those have ended
 	held     time.Time            // no copy is made before
@@ -157,7 +158,7 @@ func New(cfg Config) (*Manager, error) {
 		cfg.Logger = slog.Default()
 	}
 	m := &Manager{cfg: cfg, slots: make(chan struct{}, cfg.Policy.MaxPulls), seen: map[string]seen{}, flights: map[string]*flight{}}
-	m.silent = map[string]time.Time{}
+	m.silent, m.loads = map[string]time.Time{}, map[string]time.Time{}
 	if m.book, err = readBook(cfg.File); err != nil {
 		// Images that were pulled count as loaded by hand then: that takes space, but no image away.
 		cfg.Logger.Warn("what was pulled is forgotten", "err", err)
@@ -221,6 +222,7 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 	}
 	m.mu.Lock()
 	clear(m.seen)
+	maps.DeleteFunc(m.loads, func(_ string, at time.Time) bool { return time.Since(at) > noteTime })
 	m.mu.Unlock()
 	for _, name := range names {
 		image, err := m.cfg.Engine.Image(ctx, name)
@@ -228,6 +230,7 @@ func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error)
 			return names, fmt.Errorf("look at what was loaded: %w", err)
 		}
 		m.mu.Lock()
+		m.loads[image.ID] = time.Now()
 		known := digests.namesOf(image)
 		m.book.know(image.ID, known)
 		dropped, newer := m.book.drop(image.ID), m.book.supersede(name)

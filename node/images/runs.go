@@ -27,7 +27,7 @@ type Run struct {
 	Revision string `json:"revision,omitempty"`
 	// Foreign says that the pod's peer has another architecture.
 	Foreign bool `json:"foreign,omitempty"`
-	// Durable says that it is worth a write: the pod does not start without it while its registry is unreachable.
+	// Durable says that it is worth a write: without it the pod may start with an older image, or not at all.
 	Durable bool `json:"-"`
 }
 
@@ -74,8 +74,7 @@ func (m *Manager) NoteRuns(runs map[Use]Run, all bool, live []Use) {
 			old.Revision, old.Serial = run.Revision, serial
 		case old != nil && all && run.At.Before(old.At) && old.At.Before(time.Now()):
 		default:
-			tagged, _ := m.tagged(use.Ref)
-			r := &record{Run: run, Ref: use.Ref, Tagged: tagged.ID, Serial: serial}
+			r := &record{Run: run, Ref: use.Ref, Tagged: m.taggedAt(use.Ref, run.At), Serial: serial}
 			if i := slices.IndexFunc(m.list, r.is); i >= 0 { // the engine forgets the digest when the tag moves on
 				r.ID = m.list[i].ID
 			}
@@ -175,7 +174,7 @@ func (m *Manager) Here(use Use, always bool, secrets []string) (runtime.Image, b
 	usable := func(image runtime.Image) bool { return m.book.admits(use.Ref, image.ID, namespace, secrets) }
 	if image, ok := m.tagged(use.Ref); ok && usable(image) {
 		exact := strings.Contains(use.Ref, "@")
-		if !always || exact || m.book.loaded(image.ID) && m.book.supersedes(use, image.ID) {
+		if !always && !m.outdated(use, image) || exact || m.book.loaded(image.ID) && m.book.supersedes(use, image.ID) {
 			return image, true
 		}
 	}

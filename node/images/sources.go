@@ -212,6 +212,9 @@ func (m *Manager) take(ctx context.Context, w Wanted, logins []credentialprovide
 	}
 	m.mu.Lock()
 	m.book.know(offer.ID, offer.Digests)
+	if w.Digest == "" && !w.Loaded && !w.Kept { // any image of that name was asked for
+		m.book.inherit(offer.Name, offer.ID)
+	}
 	m.mu.Unlock()
 	image, err := m.image(ctx, offer.ID)
 	if err != nil {

@@ -41,7 +41,9 @@ type Config struct {
 	Site   func() Site
 	Images Manager
 	// Copy brings the image of a need here. nil: this peer copies nothing.
-	Copy   func(context.Context, Need) error
+	Copy func(context.Context, Need) error
+	// Reread is [images.Manager.Reread]. It may be nil.
+	Reread func(context.Context)
 	Logger *slog.Logger
 }
 
@@ -123,12 +125,24 @@ func (c *Copier) plan(ctx context.Context, _ bool) error {
 	}
 	runs, seen := site.runs(c.cfg.Name, c.seen)
 	c.addBrief(runs, Site{Nodes: site.Nodes, CronJobs: site.CronJobs, Pods: deleted})
+	c.rereadFor(ctx, runs)
 	c.cfg.Images.NoteRuns(runs, c.seen == nil, live)
 	c.seen = seen
 	gone, back := c.peersChanged(site.Nodes)
 	c.schedule(needs, back)
 	c.probe(ctx, needs, gone)
 	return nil
+}
+
+// rereadFor looks at the local tags if a workload has another image: a run is noted with them, and `podman pull` moves
+// them unseen.
+func (c *Copier) rereadFor(ctx context.Context, runs map[images.Use]images.Run) {
+	for use, run := range runs {
+		if last, _ := c.cfg.Images.LastRun(use); c.cfg.Reread != nil && use.Follows() && last.Image != run.Image {
+			c.cfg.Reread(ctx)
+			return
+		}
+	}
 }
 
 // addBrief adds the runs of deleted pods that no plan has seen, unless a later one is known.

@@ -184,7 +184,7 @@ func (s Site) runs(self string, seen map[string]bool) (out map[images.Use]images
 				run.Revision = Revision(pod)
 			}
 			run.Foreign = arch[pod.Spec.NodeName] != arch[self]
-			run.Durable = kind != "pod" && kind != "job" && image.Always()
+			run.Durable = kind != "pod" && kind != "job" && image.Always() || use.Follows() && image.container != ""
 			if old, ok := out[use]; !ok || cmp.Or(run.At.Compare(old.At), cmp.Compare(run.Image, old.Image)) > 0 {
 				out[use] = run
 			}
