@@ -1,6 +1,7 @@
 package faults
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/test/lab"
 	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
@@ -42,7 +44,7 @@ spec:
 `
 
 // A pod of a StatefulSet moves away from a peer that is cut off, and never runs in two places, also if
-// the daemon there stands still.
+// the daemon there stands still. A restart of a daemon leaves it running.
 func TestPodsThatRunOnce(t *testing.T) {
 	shared.Begin(t)
 	beats := t.TempDir()
@@ -57,9 +59,10 @@ func TestPodsThatRunOnce(t *testing.T) {
 		t.Fatal(err)
 	}
 	shared.Sh(t, "h1", "rookery apply -f "+manifest)
-	victim := shared.Follower(t)
 	at := func(host string) (map[string]string, error) { return beatsAt(t, host, 3) }
 	eventually(t, patience, func() error { _, err := at("h1"); return err })
+	restartKillsNone(t, shared.Leader(t))
+	victim := shared.Follower(t)
 	freeze := func(signal string) {
 		shared.Sh(t, victim, "pkill -"+signal+" -x rookery")
 	}
@@ -89,6 +92,37 @@ func TestPodsThatRunOnce(t *testing.T) {
 	}
 	shared.Sh(t, "h1", "rookery -n hello delete statefulset beat")
 	noBeats(t)
+}
+
+// restartKillsNone restarts a daemon whose ingress has a request that outlasts the drain, and so the lease.
+func restartKillsNone(t *testing.T, host string) {
+	t.Helper()
+	shared.Ingress(t)
+	processes := func() (ids string) {
+		for _, h := range shared.Peers() {
+			ids += shared.Must(t, h.Name, "pgrep", "-o", "-f", "/beats/")
+		}
+		return ids
+	}
+	peer, err := shared.Host(host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	conn, err := shared.DialFrom(t.Context(), lab.Client, "tcp", peer.IP+":80")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	_, err = fmt.Fprint(conn, "POST / HTTP/1.1\r\nHost: hello\r\nContent-Length: 100\r\n\r\nunfinished")
+	before := processes()
+	if err := errors.Join(err, shared.Terminate(t.Context(), host), shared.Start(t.Context(), host, "--lan-zone", "home.arpa")); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, patience, func() error { _, err := beatsAt(t, host, 3); return err })
+	shared.AllReady(t, patience)
+	if after := processes(); after != before {
+		t.Errorf("the processes of the pods were %q, and are %q", before, after)
+	}
 }
 
 // beatsAt is where each of so many pods is, if all are Ready.
