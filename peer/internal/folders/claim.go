@@ -71,6 +71,23 @@ func (m *Manager) isLent(claim *v1.PersistentVolumeClaim) bool {
 	})
 }
 
+// endLoans takes deleted namespaces off a claim's borrowers. A new one of that name would hold the folder, and inherit
+// a loan of an earlier version.
+func (m *Manager) endLoans(ctx context.Context, claim *v1.PersistentVolumeClaim) (failed error) {
+	for _, name := range claimref.Borrowers(claim) {
+		if _, cached, _ := m.namespaces.GetStore().GetByKey(name); cached { // a cache has no errors
+			continue
+		}
+		var unread error
+		_, err := m.cfg.Client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{})
+		if apierrors.IsNotFound(err) {
+			err = m.change(ctx, claim, func(c *v1.PersistentVolumeClaim) { unread = claimref.Lend(c, name, nil) })
+		}
+		failed = errors.Join(failed, err, unread)
+	}
+	return failed
+}
+
 // setStatus has a claim say what a record does. answer may change the rest.
 func (m *Manager) setStatus(claim *v1.PersistentVolumeClaim, r *record, answer func(*folder.Status)) {
 	status := folder.StatusOf(claim)

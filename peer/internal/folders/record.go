@@ -67,15 +67,13 @@ func key(namespace, claim string) string { return namespace + "_" + claim }
 
 func (r *record) key() string { return key(r.Namespace, r.Claim) }
 
-func recordsDir(m folder.Machine) string { return m.RecordsDir() }
-
 func newRecord(m folder.Machine, e folder.Entry) *record {
-	return &record{Entry: e, file: filepath.Join(recordsDir(m), key(e.Namespace, e.Claim)+".json")}
+	return &record{Entry: e, file: filepath.Join(m.RecordsDir(), key(e.Namespace, e.Claim)+".json")}
 }
 
 // readRecords returns those that can be read, also with an error.
 func readRecords(m folder.Machine) (all []*record, failed error) {
-	entries, err := os.ReadDir(recordsDir(m))
+	entries, err := os.ReadDir(m.RecordsDir())
 	if !errors.Is(err, fs.ErrNotExist) {
 		failed = err
 	}
@@ -83,7 +81,7 @@ func readRecords(m folder.Machine) (all []*record, failed error) {
 		if filepath.Ext(entry.Name()) != ".json" {
 			continue
 		}
-		r := &record{file: filepath.Join(recordsDir(m), entry.Name())}
+		r := &record{file: filepath.Join(m.RecordsDir(), entry.Name())}
 		text, err := os.ReadFile(r.file)
 		if err == nil {
 			err = json.Unmarshal(text, r)

@@ -192,7 +192,7 @@ func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
 		return failed
 	}
 	request := folder.RequestOf(claim)
-	return errors.Join(failed, w.expire(ctx), w.publish(ctx, claim, func(s *folder.Status) {
+	return errors.Join(failed, w.expire(ctx), w.endLoans(ctx, claim), w.publish(ctx, claim, func(s *folder.Status) {
 		switch {
 		case failed == nil && s.Answers == request:
 			s.Error = ""
