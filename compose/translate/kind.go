@@ -66,12 +66,15 @@ func (t *translation) chooseKind(p *pod) {
 // runsToCompletion tells whether the service is a job, or another waits for its end. Disabled services count, so that
 // a profile changes no workload's kind.
 func (t *translation) runsToCompletion(s *service) bool {
-	for _, other := range t.project.AllServices() {
-		if other.DependsOn[s.Name].Condition == types.ServiceConditionCompletedSuccessfully {
-			return true
+	if t.awaited == nil {
+		t.awaited = map[string]bool{}
+		for _, other := range t.project.AllServices() {
+			for name, d := range other.DependsOn {
+				t.awaited[name] = t.awaited[name] || d.Condition == types.ServiceConditionCompletedSuccessfully
+			}
 		}
 	}
-	return s.deployment().Mode == modeJob
+	return t.awaited[s.Name] || s.deployment().Mode == modeJob
 }
 
 func (t *translation) checkMode(s *service) {

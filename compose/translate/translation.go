@@ -20,6 +20,8 @@ type translation struct {
 	// pods are in the order of their dependencies.
 	pods   []*pod
 	byName map[string]*service
+	// awaited are the services whose end another waits for; nil until runsToCompletion asks.
+	awaited map[string]bool
 	// pathUses are pinned last, by findHomes.
 	pathUses []pathUse
 	// withheld are the requests that no Ingress may serve.
