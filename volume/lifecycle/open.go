@@ -57,7 +57,7 @@ func Leasable(v *View) error {
 		if g[0].Primary() != p.Self || !g[0].Made || g[0].Local || g.any((*Record).manual) || !p.wanted(g) {
 			continue
 		}
-		if p.comparing(g) && !p.PodsUnknown {
+		if p.comparing(g) && p.unwritten(g) {
 			continue // no pod has its files, or gets them
 		}
 		if user := p.user(g); p.whole(g) || p.Broken && user != nil && user.Running {

@@ -115,8 +115,8 @@ func (p *planner) allowed(g group, peer string) bool {
 		return lag == 0 && p.exact(g) // what is planned loses nothing
 	case p.yielding(g):
 		return true // it falls no further behind than after a crash; [Leasable] sees to that
-	case p.comparing(g) && !p.Broken && (!p.PodsUnknown || p.sinceFound(g) < awaitPods):
-		return true // nothing is written meanwhile, and the volume may have to fail over to it
+	case p.comparing(g) && !p.Broken && (p.unwritten(g) || p.sinceFound(g) < awaitPods):
+		return true // the volume may have to fail over to it; pods that run get no lease meanwhile
 	case lag == forever && !p.wanted(g):
 		return p.Now < p.limit(g) // it is as good as it was for the process before
 	default:

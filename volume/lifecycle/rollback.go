@@ -11,7 +11,7 @@ const (
 	// A pod waits awaitAway for a copy that is away, which gossip may not have found yet, and awaitSilent for one that
 	// lives and does not answer. After that it starts, as an island has to.
 	awaitAway, awaitSilent = 10 * time.Second, 30 * time.Second
-	// awaitPods is how long copies stay in sync while it is not known whether pods run. Their lease waits meanwhile.
+	// awaitPods is how long copies stay in sync although pods may run. Their lease waits meanwhile.
 	awaitPods = 3 * time.Second
 )
 
@@ -31,6 +31,11 @@ func (p *planner) written(name string) bool {
 	return !p.PodsUnknown && slices.ContainsFunc(p.Pods, func(pod Pod) bool {
 		return pod.Running && pod.Name != Mount && slices.Contains(pod.Volumes, name)
 	})
+}
+
+// unwritten tells whether no pod can have the files of a group.
+func (p *planner) unwritten(g group) bool {
+	return !p.PodsUnknown && !slices.ContainsFunc(g.names(), p.written)
 }
 
 // untouched tells whether this peer has found data of a volume on its disk, and nobody has used that or its group since.
@@ -60,11 +65,10 @@ func (p *planner) sinceFound(g group) time.Duration {
 // comparing tells whether a group waits for the answer of a copy. It is not opened, snapshotted or sent meanwhile.
 func (p *planner) comparing(g group) bool {
 	since := p.sinceFound(g)
-	return since < awaitSilent && !slices.ContainsFunc(g.names(), p.written) &&
-		slices.ContainsFunc(g.copies(), func(peer string) bool {
-			is, member := p.Peers[peer]
-			return member && (is.Alive || since < awaitAway) && p.uncompared(g, peer)
-		})
+	return since < awaitSilent && slices.ContainsFunc(g.copies(), func(peer string) bool {
+		is, member := p.Peers[peer]
+		return member && (is.Alive || since < awaitAway) && p.uncompared(g, peer)
+	})
 }
 
 // compare asks the peers to which a group is to be sent what they have of it.
