@@ -10,6 +10,7 @@ import (
 	corelisters "k8s.io/client-go/listers/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
 // UseNamespaces lets pods borrow claims whose grants name a namespace's UID. Call it before Setup.
@@ -31,8 +32,17 @@ func (m *Manager) borrowed(pod *v1.Pod, v *v1.Volume, mounts ...v1.VolumeMount) 
 	return claim, claimref.CheckLent(claimref.Borrowed(v), claim, to, mounts...)
 }
 
-// stageBorrowed is [Manager.stageMount] that follows no link in the volume, which could lead to a part that is not lent.
-func stageBorrowed(volume, sub, target string, s staged) error {
+// isFolder tells a live folder's volume, of which each service gets only the parts that it mounts.
+func (m *Manager) isFolder(pod *v1.Pod, v *v1.Volume) bool {
+	if v.PersistentVolumeClaim == nil || m.claims == nil {
+		return false
+	}
+	claim, err := m.claims.PersistentVolumeClaims(pod.Namespace).Get(v.PersistentVolumeClaim.ClaimName)
+	return err == nil && folder.StatusOf(claim).Path != ""
+}
+
+// stagePart is [Manager.stageMount] that follows no link in the volume, which could lead to another part of it.
+func stagePart(volume, sub, target string, s staged) error {
 	dir, err := unix.Open(volume, unix.O_PATH|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return fmt.Errorf("open volume: %w", err)
@@ -47,9 +57,9 @@ func stageBorrowed(volume, sub, target string, s staged) error {
 		}
 	}
 	if err == unix.ELOOP {
-		return fmt.Errorf("%q in the borrowed claim is behind a symlink (%w): remove that, or run `rookery compose up -d`", sub, err)
+		return fmt.Errorf("%q in the folder is behind a symlink (%w): remove that, or run `rookery compose up -d`", sub, err)
 	} else if err != nil {
-		return fmt.Errorf("open %q in the borrowed claim: %w", sub, err)
+		return fmt.Errorf("open %q in the folder: %w", sub, err)
 	}
 	defer unix.Close(fd)
 	return stage(fd, target, s)

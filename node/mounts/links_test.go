@@ -32,7 +32,7 @@ func TestAHostPathFollowsNoContainersLink(t *testing.T) {
 
 func TestABorrowedPartIsNoLink(t *testing.T) {
 	dir := t.TempDir()
-	if err := cmp.Or(os.Symlink(".", dir+"/part"), stageBorrowed(dir, "part/new", dir+"/target", staged{})); !errors.Is(err, syscall.ELOOP) {
+	if err := cmp.Or(os.Symlink(".", dir+"/part"), stagePart(dir, "part/new", dir+"/target", staged{})); !errors.Is(err, syscall.ELOOP) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -160,8 +160,8 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 		}
 		out.Source = target
 		how := staged{recursive, out.Propagation, users}
-		if claimref.Borrowed(v) != "" {
-			return stageBorrowed(source, sub, target, how)
+		if claimref.Borrowed(v) != "" || m.isFolder(pod, v) {
+			return stagePart(source, sub, target, how)
 		}
 		return m.stageMount(source, sub, target, v.Image == nil, how)
 	}

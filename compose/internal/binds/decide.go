@@ -215,7 +215,9 @@ func (d Decision) inClaim(s found) (f compose.Folder, has bool) {
 			copied = true
 		default:
 			is, err := d.Disk.Look(there)
-			in.Path, in.Sub = is.Path, below(there, s.Path)
+			if in.Path, in.Sub = is.Path, below(there, s.Path); folder.Contains(is.Path, s.is.Path) {
+				in.Sub = below(is.Path, s.is.Path) // the node follows no link in a live folder
+			}
 			f, has, copied = in, true, copied || err != nil || s.Placed && !path.IsAbs(top) || is.Stays != "" || d.neighbour(is) != ""
 		}
 	}
