@@ -19,7 +19,8 @@ const (
 	maxDepth     = 100 // of YAML, and of include and extends
 	maxIncludes  = 1000
 	maxServices  = 1000
-	maxDocuments = 100 // of a file: the library validates the whole project after each
+	maxPorts     = 100_000 // the library makes an object of each port of a range
+	maxDocuments = 100     // of a file: the library validates the whole project after each
 	maxExpanded  = 32 << 20
 	// maxLineWork bounds a line's bytes times its variables with a default: after each of those, the library searches
 	// the rest of the line again.

@@ -49,6 +49,7 @@ func TestLimits(t *testing.T) {
 		"extends":            {files{c: with("user: "+large) + chain(40, " sTHIS: {extends: s0}")}, "32 MiB"},
 		"an extends cycle":   {files{c: with("extends: s0")}, "circular"},
 		"services":           {files{c: with("") + chain(1000, " sTHIS: {image: a}")}, "1001 services"},
+		"port ranges":        {files{c: with("ports: [1-65535, 1-65535/udp]")}, "100000 ports"},
 		"a dependency cycle": {files{c: with("depends_on: [b]") + " b: {image: a, links: [s0]}"}, "b -> s0 -> b"},
 		"a missing service":  {files{c: with("depends_on: [b]")}, `undefined service "b"`},
 	} {

@@ -7,7 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/compose-spec/compose-go/v2/types"
@@ -24,6 +26,7 @@ type scanner struct {
 	reading
 	extended map[string][]outline // by path
 	includes int
+	ports    int
 	read     []string                 // the files that the library opens itself
 	secrets  map[string]types.Mapping // see compose.SecretVariables
 }
@@ -173,6 +176,9 @@ func (s *scanner) service(path, name string, documents []outline, in scope) erro
 		if _, err := s.envFiles(s.paths(keys["label_file"], in), nil); err != nil {
 			return err
 		}
+		if err := s.countPorts(keys["ports"], in); err != nil {
+			return err
+		}
 		if base, has := keys["extends"]; has {
 			if err := s.extends(path, base, documents, in); err != nil {
 				return err
@@ -180,6 +186,21 @@ func (s *scanner) service(path, name string, documents []outline, in scope) erro
 		}
 	}
 	return s.spend(0)
+}
+
+var portRange = regexp.MustCompile(`(\d{1,5})-0*(\d{1,5})(/\w*)?$`)
+
+func (s *scanner) countPorts(ports yaml.Node, in scope) error {
+	for _, text := range s.texts(&ports, in.environment.Resolve) {
+		if ends := portRange.FindStringSubmatch(text); ends != nil {
+			first, _ := strconv.Atoi(ends[1]) // digits
+			last, _ := strconv.Atoi(ends[2])
+			if s.ports += max(last-first+1, 0); s.ports > maxPorts {
+				return fmt.Errorf("the project's port ranges have more than %d ports: narrow them, or use network_mode: host", maxPorts)
+			}
+		}
+	}
+	return nil
 }
 
 func (s *scanner) extends(path string, base yaml.Node, documents []outline, in scope) (err error) {
