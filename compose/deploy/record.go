@@ -51,7 +51,7 @@ func (c Client) Open(ctx context.Context, name string) (*Project, error) {
 		return p, nil
 	case err != nil:
 		return nil, fmt.Errorf("look for project %s: %w", name, err)
-	case record.Data[recordProject] != name:
+	case record.Data[recordProject] != name && translate.Namespace(record.Data[recordProject]) == p.Namespace:
 		return nil, fmt.Errorf("project %s needs the namespace %s, which project %q has: choose another name with -p",
 			name, p.Namespace, record.Data[recordProject])
 	}
@@ -134,6 +134,9 @@ func (c Client) Projects(ctx context.Context, own string) ([]Summary, error) {
 	summaries := make([]Summary, len(records.Items))
 	err = each(records.Items, func(i int, record v1.ConfigMap) error {
 		p := &Project{Name: record.Data[recordProject], Namespace: record.Namespace, client: c, dynamic: all.dynamic}
+		if translate.Namespace(p.Name) != p.Namespace { // a tenant has written that
+			p.Name = p.Namespace
+		}
 		s, err := p.snapshot(ctx)
 		if err != nil {
 			return err
