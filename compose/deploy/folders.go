@@ -222,7 +222,8 @@ func (u *upgrade) registerFolders(ctx context.Context) error {
 			return fmt.Errorf("make %s a live folder: %w", e.Path, err)
 		}
 		if was := u.moving[e.Claim].live; was.Path != "" && was.State != folder.Orphaned {
-			u.note("volumes", "%s takes the place of %s:%s, which is renamed to *.rookery-outdated-*", e.Path, was.Peer, was.Path)
+			u.note("volumes", "%s takes the place of %s:%s, which is renamed to *.rookery-outdated-*, "+
+				"or to *.rookery-kept-* if it was changed since", e.Path, was.Peer, was.Path)
 		}
 		return nil
 	})

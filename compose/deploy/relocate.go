@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/compose-spec/compose-go/v2/types"
 	v1 "k8s.io/api/core/v1"
@@ -19,6 +20,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/translate"
+	"github.com/rundigitalplatform/rookery/internal/claimref"
 	"github.com/rundigitalplatform/rookery/internal/folder"
 )
 
@@ -28,9 +30,10 @@ type twin struct {
 	source  string        // as the files have it
 	live    folder.Status // its Peer is the last one, if the claim has none now
 	written bool          // by a service
+	since   time.Time     // the claim exists
 }
 
-// twinsOf returns one for each claim with a folder that the files mount.
+// twinsOf returns one for each claim of a path that the files mount.
 func twinsOf(model *types.Project, folders compose.Folders, claims map[string]*v1.PersistentVolumeClaim) (all []twin) {
 	written := map[string]bool{}
 	for _, s := range binds.Sources(model, translate.OfMachine) {
@@ -39,8 +42,8 @@ func twinsOf(model *types.Project, folders compose.Folders, claims map[string]*v
 	}
 	for _, name := range slices.Sorted(maps.Keys(claims)) {
 		claim := claims[name]
-		t := twin{source: claim.Annotations[compose.SourceAnnotation], live: folder.StatusOf(claim)}
-		if _, mounted := written[t.source]; !mounted || t.live.Path == "" || !translate.IsOfPath(claim) {
+		t := twin{source: claim.Annotations[compose.SourceAnnotation], live: folder.StatusOf(claim), since: claim.CreationTimestamp.Time}
+		if _, mounted := written[t.source]; !mounted || !translate.IsOfPath(claim) {
 			continue
 		}
 		t.Entry = folder.Entry{Namespace: claim.Namespace, Claim: name, Path: t.source, File: claim.Labels[compose.ClaimLabel] == compose.FileClaim}
@@ -61,6 +64,9 @@ func exists(path string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
+// hasFolder is false for a claim that was only filled from its path.
+func (t twin) hasFolder() bool { return t.live.Path != "" }
+
 // isCover tells a directory that says itself that it has no data.
 func (t twin) isCover() bool {
 	_, err := os.Lstat(path.Join(t.Path, folder.Notice))
@@ -68,6 +74,9 @@ func (t twin) isCover() bool {
 }
 
 func (t twin) String() string {
+	if !t.hasFolder() {
+		return fmt.Sprintf("%s was copied into the claim %s, which does not follow it", t.Path, t.Claim)
+	}
 	return fmt.Sprintf("%s is not the project's live data, which is in %s:%s", t.Path, t.live.Peer, t.live.Path)
 }
 
@@ -75,7 +84,7 @@ func (t twin) String() string {
 // directory is renamed, or a link to it is changed.
 func (u *upgrade) strangers(ctx context.Context) ([]twin, error) {
 	site := u.survey.Site
-	all := twinsOf(u.model, site.Folders, site.Claims)
+	all := filter(twinsOf(u.model, site.Folders, site.Claims), twin.hasFolder)
 	if len(all) == 0 {
 		return nil, nil
 	}
@@ -89,7 +98,7 @@ func (u *upgrade) strangers(ctx context.Context) ([]twin, error) {
 			return t.live.Peer != site.Local || u.options.Folders == compose.ImportedFolders
 		}
 		e := entries[i]
-		return e.Path != t.Path && t.written && u.foldersDirectory(site.Folders) != u.model.WorkingDir &&
+		return e.Path != t.Path && t.written && (e.Written || u.foldersDirectory(site.Folders) != u.model.WorkingDir) &&
 			(exists(e.Path) || e.File && e.State == folder.Attached)
 	}), nil
 }
@@ -131,6 +140,10 @@ func (u *upgrade) relocate(ctx context.Context, elsewhere bool) (here bool, _ er
 			t.Wins = folder.TheFolder
 		}
 		u.moving[t.Claim] = t
+		if others := claimref.Borrowers(u.survey.Site.Claims[t.Claim]); len(others) > 0 {
+			u.warn("volumes", "other projects share %s:%s, and keep its data when it moves. Move them here too, or they "+
+				"begin empty once this project is deleted: %s", t.live.Peer, t.live.Path, strings.Join(others, ", "))
+		}
 	}
 	return true, nil
 }
@@ -187,7 +200,9 @@ func (u *upgrade) folderEntries() []folder.Entry {
 		}
 	}
 	for _, f := range filter(u.plan.Fills, func(f compose.Fill) bool { return f.Live }) {
-		all[f.Claim] = folder.Entry{Namespace: u.Namespace, Claim: f.Claim, Path: f.Source, File: f.File, Wins: u.moving[f.Claim].Wins}
+		all[f.Claim] = folder.Entry{
+			Namespace: u.Namespace, Claim: f.Claim, Path: f.Source, File: f.File, Writable: f.File && !f.ReadOnly, Wins: u.moving[f.Claim].Wins,
+		}
 	}
 	return slices.Collect(maps.Values(all))
 }

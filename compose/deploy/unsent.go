@@ -31,7 +31,7 @@ const maxCompared = 1000
 func (p *Project) copiesBeside(model *types.Project, folders compose.Folders, claims map[string]*v1.PersistentVolumeClaim) []twin {
 	host, _ := os.Hostname() // only root knows the peer's name, which is this unless it was chosen
 	return filter(twinsOf(model, folders, claims), func(t twin) bool {
-		here := strings.EqualFold(cmp.Or(p.client.LocalPeer, host), t.live.Peer) &&
+		here := t.hasFolder() && strings.EqualFold(cmp.Or(p.client.LocalPeer, host), t.live.Peer) &&
 			(t.Path == t.live.Path || p.foldersDirectory(folders) == model.WorkingDir)
 		mounted, _ := folder.IsMounted(t.Entry) // if that is not known, it is compared
 		return !here && !mounted && !path.IsAbs(t.source) && exists(t.Path) && !t.isCover()
@@ -42,7 +42,7 @@ func (p *Project) copiesBeside(model *types.Project, folders compose.Folders, cl
 func (u *upgrade) refuseUnsent(ctx context.Context) error {
 	const cure = "Nothing was changed. Make the edit there, or send it with `rookery compose cp`. " +
 		"To ignore the files here, add --folders=remote. If this is another project, name it with -p"
-	for _, t := range u.copiesBeside(u.model, u.survey.Site.Folders, u.survey.Site.Claims) {
+	for _, t := range filter(u.copiesBeside(u.model, u.survey.Site.Folders, u.survey.Site.Claims), twin.hasFolder) {
 		if name, err := u.firstUnsent(ctx, t, false); err != nil {
 			return fmt.Errorf("%s, and they cannot be compared: %w.\n%s", t, err, cure)
 		} else if name != "" {
@@ -55,11 +55,15 @@ func (u *upgrade) refuseUnsent(ctx context.Context) error {
 // refuseLostEdits is for a restart, which is how an edit takes effect under Docker.
 func (p *Project) refuseLostEdits(ctx context.Context, copies []twin) error {
 	for _, t := range copies {
-		if name, err := p.firstUnsent(ctx, t, true); err != nil {
+		switch name, err := p.firstUnsent(ctx, t, true); {
+		case err != nil:
 			p.warn("volumes", "%s, and they cannot be compared: %v", t, err)
-		} else if name == "" {
+		case !t.hasFolder() && name != "":
+			p.warn("volumes", "%s, so the services do not get your %q: send it with `rookery compose cp`", t, name)
+		case !t.hasFolder():
+		case name == "":
 			p.warn("volumes", "%s", t)
-		} else {
+		default:
 			return fmt.Errorf("%s, so the services would not get your %q. Make the edit there, or send it with "+
 				"`rookery compose cp`. To go on without it, run this with -p %s and without -f", t, name, p.Name)
 		}
@@ -68,11 +72,13 @@ func (p *Project) refuseLostEdits(ctx context.Context, copies []twin) error {
 }
 
 // firstUnsent names a regular file of a twin whose content the volume lacks; "": there is none. With onlyEdits, one that
-// is older than the volume's does not count.
+// is older than the claim or its file does not count.
 func (p *Project) firstUnsent(ctx context.Context, t twin, onlyEdits bool) (found string, err error) {
 	count := 0
 	err = filepath.WalkDir(t.Path, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || !entry.Type().IsRegular() {
+			return err
+		} else if info, err := entry.Info(); err != nil || onlyEdits && info.ModTime().Before(t.since) {
 			return err
 		} else if count++; count > maxCompared {
 			return fmt.Errorf("it has more than %d files", maxCompared)

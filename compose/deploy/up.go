@@ -213,6 +213,7 @@ func (u *upgrade) finish(ctx context.Context) error {
 		u.disarm(ctx, err == nil && len(keys) > 0)
 		if err = cmp.Or(u.blocked(ctx), err); err == nil {
 			err = u.releaseFolders(ctx, u.before.objects)
+			u.FlushFiles(ctx) // a database is mounted once it has a pod
 		}
 		if err == nil && u.options.Started != nil {
 			u.options.Started(u.plan)

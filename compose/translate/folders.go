@@ -44,7 +44,9 @@ func (m *mounting) mountFolder(u user, f compose.Folder, all []user) {
 	case claim == nil:
 	case m.site.Folders.Here:
 		claim.Annotations[volume.ImportAnnotation] = volume.ImportFirst
-		m.plan.Fills = append(m.plan.Fills, compose.Fill{Claim: tr.claim, Source: f.Path, Path: key, Live: true, File: f.File})
+		m.plan.Fills = append(m.plan.Fills, compose.Fill{
+			Claim: tr.claim, Source: f.Path, Path: key, Live: true, File: f.File, ReadOnly: f.File && tr.readOnly(),
+		})
 		if f.File && !tr.readOnly() {
 			m.warnOfWAL(key, tr)
 		} else if !f.File && !exists {

@@ -19,6 +19,9 @@ type Entry struct {
 	Path      string `json:"path"` // absolute, without symlinks
 	File      bool   `json:"file,omitempty"`
 	State     State  `json:"state,omitempty"` // in a list
+	// Writable: a service may write to the single file. Written, in a list: it has, or has it as a database.
+	Writable bool `json:"writable,omitempty"`
+	Written  bool `json:"written,omitempty"`
 	// Wins, in [Machine.Register], says that the path is not the claim's present folder under another name.
 	Wins Side `json:"wins,omitempty"`
 }

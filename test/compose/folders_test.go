@@ -171,6 +171,23 @@ func TestFolderHabits(t *testing.T) {
 	})
 }
 
+// A database is never a copy, a single file goes along with its directory, and a service's link leads to no other part.
+func TestFilesAndPartsStayWhatTheyAre(t *testing.T) {
+	t.Parallel()
+	r := sleepers(t, "parts")
+	r.write("q.db", "SQLite format 3\x00\n")
+	r.write("compose.override.yaml", `services: {app: {volumes: ["./q.db:/q.db"]}}`)
+	r.habits = []habit{
+		{`c up -d; exec 3>>q.db; app 'echo a >>/q.db'; echo b >&3; app 'echo c >>/q.db; sed 1d /q.db'`, "a b c"},
+		{`app 'echo one >/etc/app.conf'; mv "$0" "$0.old"; mkdir "$0"; touch "$0/app.conf"; COMPOSE+=' -p parts'
+app 'echo two >>/etc/app.conf'; cat app.conf; rm -r "$0"; mv "$0.old" "$0"`, "one two"},
+		{`app 'rmdir /data/inbox; ln -s . /data/inbox'; quietly rookery -n parts rollout restart deployment/app
+timeout 2m sh -c 'until rookery -n parts get events | grep -q "behind a symlink"; do sleep 0.5; done'
+c stop; mv q.db q.old; sed 1d q.old`, "a b c"},
+	}
+	r.practise(func(routine) {})
+}
+
 func TestFolderHabitsWithFaults(t *testing.T) {
 	labtest.Soak(t)
 	sleepers(t, "habits-faults").practise(faults(t))

@@ -121,7 +121,7 @@ func (w *folderWalk) copyTo(host string) routine {
 
 // arrive tidies the former place, which by then has to say that it is not live.
 func (w *folderWalk) arrive(there routine) {
-	w.soon(w.routine, `test -z "$(ls | grep -x -e data -e db -e app.conf)"; ls -d data.rookery-outdated-*`)
+	w.soon(w.routine, `test -z "$(ls | grep -x -e data -e db -e app.conf)"; ls db.rookery-outdated-*`)
 	w.step(w.routine, `rm -rf "$PWD"`)
 	*w.project = *there.project
 }
@@ -148,8 +148,10 @@ func (w *folderWalk) moveEdited() {
 	w.step(w.routine, "c down")
 	there, old := w.copyTo(""), w.conf
 	w.conf = fmt.Sprint("import", w.places)
+	w.step(w.routine, "touch data/late")
 	w.step(there, `echo %s | tee app.conf data/%[1]s; refused up -d; c up -d --folders=import
 app 'cat /data/%[1]s'; grep -x %s app.conf.rookery-kept-*; test -s data.rookery-kept-*/log; rm -r *.rookery-kept-*`, w.conf, old)
+	w.soon(w.routine, "ls data.rookery-kept-*/late")
 	w.arrive(there)
 }
 

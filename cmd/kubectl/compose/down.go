@@ -74,6 +74,7 @@ func startCommand(s *session) *cobra.Command {
 				return err
 			}
 			wait.Timeout = time.Duration(timeout) * time.Second
+			defer project.FlushFiles(c.Context())
 			return project.Start(c.Context(), deploy.Scope{Named: args, Enabled: enabled(model, nil)}, wait)
 		},
 	}
@@ -94,6 +95,7 @@ files that are no live folders, need up.`,
 			if err != nil {
 				return err
 			}
+			defer project.FlushFiles(c.Context())
 			return project.Restart(c.Context(), deploy.Scope{Named: args, Enabled: enabled(model, nil)}, noDeps, grace)
 		},
 	}

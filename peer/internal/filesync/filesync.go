@@ -182,7 +182,7 @@ func (p Pair) pull(ctx context.Context, volume, machine side) (f fileops.File, e
 	volume.Stamp = ""
 	put := fileops.Request{Body: io.NewSectionReader(whole, 0, volume.Size), Size: volume.Size, Meta: &volume.Meta}
 	if err = durable.SyncDir(p.dir()); err == nil {
-		err = p.open(func(file *os.File) error {
+		err = p.Open(os.O_RDWR, func(file *os.File) error {
 			if err := machine.unchanged(ctx); err != nil {
 				return err
 			}
@@ -198,14 +198,14 @@ func (p Pair) pull(ctx context.Context, volume, machine side) (f fileops.File, e
 	return f, cmp.Or(err, unread, p.remove(p.marker()), durable.SyncDir(p.dir()))
 }
 
-// open calls write with the machine's file, unless that is a link or a device by now.
-func (p Pair) open(write func(*os.File) error) error {
+// Open calls use with the machine's file, unless that is a link or a device by now.
+func (p Pair) Open(flags int, use func(*os.File) error) error {
 	dir, err := beneath.Open(p.dir())
 	if err != nil {
 		return err
 	}
 	defer dir.Close()
-	return dir.On(p.Name, func(fd int) error { return beneath.Regular(fd, os.O_RDWR, write) })
+	return dir.On(p.Name, func(fd int) error { return beneath.Regular(fd, flags, use) })
 }
 
 func (p Pair) keep(ctx context.Context, loser side) (name string, _ error) {

@@ -101,6 +101,12 @@ func (p Pair) lookAtVolume(ctx context.Context, base Base) (volume side, err err
 	return volume, nil
 }
 
+// Edited tells whether the machine's file has another content than at base.
+func (p Pair) Edited(ctx context.Context, base Base) (bool, error) {
+	machine, err := p.lookAtMachine(ctx, base)
+	return machine.version.Hash != base.Version.Hash, err
+}
+
 // Equal tells whether both sides have the same content. One that is being written to has not.
 func (p Pair) Equal(ctx context.Context) (bool, error) {
 	machine, unread := p.lookAtMachine(ctx, Base{})

@@ -120,6 +120,7 @@ func (m *Manager) link(ctx context.Context, r *record, wins folder.Side) error {
 		}
 		r.Base.Seeded = r.File && (r.Fresh || wins == folder.TheFolder)
 	}
+	r.Retired = r.Retired || m.isForeign(claim) && r.Phase == ordinary // if this fails, the user's path is left alone
 	if err := cmp.Or(r.createMissing(), r.save()); err != nil {
 		return err
 	}
@@ -128,7 +129,11 @@ func (m *Manager) link(ctx context.Context, r *record, wins folder.Side) error {
 			return fmt.Errorf("mark its directory: %w", err)
 		}
 	}
-	return m.change(ctx, claim, func(c *v1.PersistentVolumeClaim) { m.setStatus(c, r, nil) })
+	if err := m.change(ctx, claim, func(c *v1.PersistentVolumeClaim) { m.setStatus(c, r, nil) }); err != nil {
+		return err
+	}
+	r.Retired = false
+	return r.save()
 }
 
 // volumeOf is nil for a claim that has none yet.

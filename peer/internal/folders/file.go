@@ -7,14 +7,16 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"time"
 
+	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/folder"
 	"github.com/rundigitalplatform/rookery/peer/internal/fileops"
 	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
 	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/beneath"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -56,20 +58,6 @@ func (w *worker) withPair(do func(filesync.Pair) error) error {
 	return errors.Join(failed, w.record.save())
 }
 
-const (
-	// copyRate, in bytes a second, bounds what a file that changes all the time writes to the machine's disk.
-	copyRate = 256 << 10
-	// rest is how long a mounted file has to stay unchanged, at least, before it becomes an ordinary one again.
-	rest = 5 * time.Second
-)
-
-// lag is what a worker knows of a single file whose copy may not keep up with its service.
-type lag struct {
-	mounted bool      // the volume's file is, on the machine's
-	etag    string    // of the volume's file
-	changed time.Time // when that was new
-}
-
 // attachFile mounts a file whose service is too busy for the first copy, as when a running project moves here.
 func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
 	r := w.record
@@ -92,47 +80,7 @@ func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 	return w.mountFile()
 }
 
-// followFile keeps an attached file current: by a copy if that takes about a second, and otherwise by a mount.
-func (w *worker) followFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
-	r, flushed := w.record, w.flushed.Swap(false)
-	f, err := pair.Stat(ctx)
-	if err != nil {
-		return errors.Join(err, w.mountFile())
-	}
-	if f.ETag != w.etag {
-		w.etag, w.changed = f.ETag, time.Now()
-	}
-	behind := r.Base.Behind(f)
-	r.Written = r.Written || behind
-	lags := behind && (w.mounted || f.Size > copyRate) && time.Since(w.changed) < max(rest, time.Duration(f.Size/copyRate)*time.Second)
-	if lags && flushed { // after `stop`, the user may want to replace it
-		user, _, err := w.users(ctx, r)
-		lags = user != "" || err != nil
-	}
-	if !lags {
-		if err := w.syncFile(ctx, claim, pair); err == nil || !behind {
-			return err
-		} else if !errors.Is(err, filesync.ErrBusy) {
-			return errors.Join(err, w.mountFile())
-		}
-	}
-	unmounted := w.mountFile() // first: no edit may follow Yield
-	r.Base, err = pair.Yield(ctx, r.Base)
-	return errors.Join(unmounted, err)
-}
-
-// mountFile shows the volume's file in the place of one that may be outdated.
-func (w *worker) mountFile() error {
-	if r := w.record; w.mounted || !r.File || !r.needsSeal() || !hasCover(r) {
-		return nil
-	}
-	if err := w.record.save(); err != nil {
-		return err
-	}
-	return errors.Join(folder.Seal(w.record.Entry), w.remount())
-}
-
-// syncFile makes the machine's file equal to the volume's, and an ordinary one.
+// syncFile makes the machine's file equal to the volume's.
 func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
 	r := w.record
 	history, err := w.history(ctx, claim)
@@ -155,14 +103,43 @@ func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim, 
 			break
 		}
 	}
-	if err != nil {
-		return err
+	if err == nil {
+		r.Epoch = history.Epoch().Number
 	}
-	if r.Epoch = history.Epoch().Number; !w.mounted {
-		return nil
+	return err
+}
+
+// follow gives the record the path that its folder has now, if a directory above it was renamed. A directory is found by
+// its mount, and an attached file by its open parent.
+func (w *worker) follow() (err error) {
+	r := w.record
+	if w.parent != nil {
+		var stat unix.Stat_t
+		now, unread := os.Readlink(beneath.Self(fd(w.parent)))
+		if err := cmp.Or(unread, unix.Fstat(fd(w.parent), &stat)); err != nil {
+			return err
+		}
+		if stat.Nlink == 0 && r.Written { // what a new directory has under its name is no edit
+			r.estrange()
+		} else if there := (unix.Stat_t{}); unix.Stat(now, &there) == nil && there.Dev == stat.Dev && there.Ino == stat.Ino {
+			r.Path = filepath.Join(now, filepath.Base(r.Path))
+		}
 	}
-	w.mounted = false
-	return w.mount().unbind()
+	if r.needsSeal() {
+		err = w.mount().follow()
+	}
+	w.holdParent()
+	return cmp.Or(err, r.save())
+}
+
+// holdParent opens that of an attached file anew, and closes any other.
+func (w *worker) holdParent() {
+	if w.parent != nil {
+		w.parent.Close()
+	}
+	if w.parent = nil; w.record.File && w.record.Phase == covered {
+		w.parent, _ = openParent(w.record.Path) // each step tells of one that is missing
+	}
 }
 
 // snapshotFile makes one restore point of a file's content, however often its replacement fails.

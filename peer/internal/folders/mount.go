@@ -136,7 +136,14 @@ func (m mount) follow() error {
 
 // hasCover tells whether what a folder is mounted on is at its path.
 func hasCover(r *record) (is bool) {
-	return at(r, func(p place) error { is = r.File && p.has(p.name) || p.isCovered(); return nil }) == nil && is
+	return at(r, func(p place) (err error) {
+		var stat unix.Stat_t
+		if is = p.isCovered(); r.File {
+			err = unix.Fstatat(fd(p.parent), p.name, &stat, unix.AT_SYMLINK_NOFOLLOW)
+			is = stat.Mode&unix.S_IFMT == unix.S_IFREG
+		}
+		return err
+	}) == nil && is
 }
 
 // detach leaves open files and working directories what they have. With MNT_FORCE they fail from then on.

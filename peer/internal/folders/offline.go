@@ -77,8 +77,8 @@ func (o Offline) file(ctx context.Context, p place) error {
 			return err
 		}
 	}
-	_, err = fmt.Fprintf(o.Out, "%s has this machine's newest version. If its service has failed over to another peer, "+
-		"`rookery compose cp` gets the version there.\n", printable.Text(r.Path))
+	_, err = fmt.Fprintf(o.Out, "%s has the version of %s. Another peer may have a newer one, which `rookery compose cp` gets.\n",
+		printable.Text(r.Path), time.Unix(0, r.Base.Modified).Format(time.DateTime))
 	return err
 }
 
@@ -110,7 +110,7 @@ func (o Offline) release(ctx context.Context, p place, m mount) error {
 		case dir == "":
 			outcome = fmt.Sprintf("is gone, because only other peers have its data: get that with `rookery volumes export %s/%s`",
 				p.record.Namespace, p.record.Claim)
-			release = d.abandon
+			release = func() error { return d.abandon(ctx) }
 		case taken.IsZero():
 			outcome = "is an ordinary directory again, with the data that this machine's pods had last. " +
 				"If they have failed over to another peer, that peer has newer data"

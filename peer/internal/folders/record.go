@@ -50,8 +50,8 @@ type record struct {
 	// Base is that of a single file. Epoch is that of the volume when the folder last got its data.
 	Base  filesync.Base `json:"base,omitzero"`
 	Epoch int           `json:"epoch,omitempty"`
-	// Written: the single file has at some time been changed in its volume.
-	Written bool `json:"written,omitempty"`
+	// Retired: the claim has another folder. The record stays only to tell of what is kept.
+	Retired bool `json:"retired,omitempty"`
 
 	Kept     []string `json:"kept,omitempty"`     // names beside the folder
 	Snapshot string   `json:"snapshot,omitempty"` // as in folder.Status

@@ -16,6 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/peer/internal/filesync"
 )
 
 // compare implements [folder.Machine.Compare].
@@ -67,13 +68,18 @@ func (w *worker) changePath(ctx context.Context, e folder.Entry) error {
 		return nil
 	}
 	claim, err := w.current(ctx, r.Namespace, r.Claim)
-	if claim != nil && err == nil && e.Wins != "" {
+	switch {
+	case claim == nil || err != nil || r.Retired:
+	case e.Wins != "":
 		err = w.retire(ctx, claim)
+	case r.needsSeal() && hasCover(r): // the former file keeps all that its service has written
+		err = w.withPair(func(pair filesync.Pair) error { return w.syncFile(ctx, claim, pair) })
 	}
 	if err := cmp.Or(err, w.mount().unbind()); err != nil {
 		return err
 	}
-	r.Path = e.Path
+	r.Path, w.lag = e.Path, lag{}
+	w.holdParent()
 	return nil
 }
 
@@ -96,37 +102,52 @@ func (w *worker) retire(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		case w.isForeign(claim) && d.isMarkedBy(folder.StatusOf(claim).Peer), shared && (r.File || r.Phase == ordinary):
 			return d.volume.unbind()
 		case r.File || r.Phase == ordinary:
-			return errors.Join(d.volume.unbind(), d.setAside(d.parent, d.name))
+			return errors.Join(d.volume.unbind(), d.setAside(ctx, d.parent, d.name))
 		case d.isCovered():
-			return d.abandon()
+			return d.abandon(ctx)
 		}
 		if err := d.restore(); err != nil {
 			return err
 		}
-		return d.setAside(d.parent, d.name)
+		return d.setAside(ctx, d.parent, d.name)
 	})
 	if err != nil && !errors.Is(err, fs.ErrNotExist) { // else the user has deleted it
 		return err
 	}
-	w.mounted = false
+	w.lag = lag{}
+	r.estrange()
 	return r.enter(ordinary)
 }
 
 // abandon takes the cover away, and leaves the outdated files under another name.
-func (d directory) abandon() error {
-	d.record.estrange()
-	if err := d.in(d.name, func(cover *os.File) error { return d.setAside(cover, d.hidden()) }); err != nil {
+func (d directory) abandon(ctx context.Context) error {
+	if err := d.in(d.name, func(cover *os.File) error { return d.setAside(ctx, cover, d.hidden()) }); err != nil {
 		return err
 	}
+	d.record.estrange()
 	return d.restore()
 }
 
-// setAside moves what dir has under a name beside the folder, unless that is nothing or an empty directory.
-func (p place) setAside(dir *os.File, name string) error {
-	if removeEmpty(dir, name) {
+// setAside moves the folder's own files, which dir has under a name, beside the folder. They are called outdated only if
+// the volume is known to have had all of them.
+func (d directory) setAside(ctx context.Context, dir *os.File, name string) (err error) {
+	r, edited := d.record, false
+	switch {
+	case removeEmpty(dir, name):
 		return nil
+	case r.File:
+		edited, err = d.pair(nil).Edited(ctx, r.Base)
+	case r.Files != scratch:
+		err = d.files(func(files *os.File) error {
+			now, err := d.trees.fingerprint(ctx, files)
+			edited = !alike(now, r.Files)
+			return err
+		})
 	}
-	return move(dir, name, p.parent, p.record.nameBeside("outdated"))
+	if edited || err != nil {
+		return d.keep(dir, name)
+	}
+	return move(dir, name, d.parent, r.nameBeside("outdated"))
 }
 
 // mark notes on the parent directory that a peer has taken the folder over. Peers in containers of one machine can share

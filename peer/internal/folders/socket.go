@@ -61,10 +61,14 @@ func (m *Manager) list() []folder.Entry {
 	all := []folder.Entry{}
 	for _, w := range m.all() {
 		if w.busy.TryLock() { // its project's directory may just have been renamed
-			w.report(cmp.Or(w.mount().follow(), w.seen.Load().err))
+			if !w.ended {
+				w.report(cmp.Or(w.follow(), w.seen.Load().err))
+			}
 			w.busy.Unlock()
 		}
-		all = append(all, w.seen.Load().Entry)
+		if seen := w.seen.Load(); !seen.retired {
+			all = append(all, seen.Entry)
+		}
 	}
 	return all
 }
@@ -117,5 +121,6 @@ func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 	case r.Path != e.Path:
 		return caller.Errorf(http.StatusConflict, "its volume is mounted on %s: run `rookery compose down` first", r.Path)
 	}
+	w.record.Writable = w.record.Writable || e.Writable
 	return errors.Join(m.link(ctx, w.record, e.Wins), w.remount())
 }

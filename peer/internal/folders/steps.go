@@ -108,13 +108,12 @@ func (w *worker) end(ctx context.Context, claim *v1.PersistentVolumeClaim) error
 // remount is for a folder that is attached: after a reboot, the keeper's death or somebody's umount. A single file is
 // mounted only if it is sealed.
 func (w *worker) remount() error {
-	r, m := w.record, w.mount()
+	r, m, moved := w.record, w.mount(), w.follow()
 	if w.mounted = false; r.Phase != covered || !r.needsSeal() {
-		return nil
+		return moved
 	} else if !r.File {
-		return errors.Join(m.follow(), w.directory(directory.show))
+		return errors.Join(moved, w.directory(directory.show))
 	}
-	moved := m.follow()
 	points, err := m.points()
 	if w.mounted = points[r.Path] != nil; w.mounted {
 		err = m.bind()

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -48,18 +49,20 @@ type worker struct {
 	// snapshotted is the hash of a single file's content that has a restore point, until the file is attached.
 	snapshotted string
 	lag
-	sealedAtBoot *string // the path that the unit has of this folder; nil: not known
+	parent       *os.File // of an attached file
+	sealedAtBoot *string  // the path that the unit has of this folder; nil: not known
 }
 
 // sight is a folder after a step.
 type sight struct {
 	folder.Entry
-	kept []string
-	err  error
+	kept    []string
+	err     error
+	retired bool
 }
 
 func (w *worker) report(err error) {
-	now := &sight{w.record.Entry, w.record.kept(), err}
+	now := &sight{w.record.Entry, w.record.kept(), err, w.record.Retired}
 	now.State = w.record.state()
 	w.seen.Store(now)
 }
@@ -77,8 +80,8 @@ func (w *worker) run(ctx context.Context) {
 			pause = backoff.Delay(w.failures, 200*time.Millisecond, 5*look)
 		case w.waiting:
 			pause = 2 * time.Second
-		case mounted:
-			pause = rest
+		case mounted && !w.database:
+			pause = mountedLook
 		}
 		if w.busy.Unlock(); ended {
 			return
@@ -101,7 +104,10 @@ func (w *worker) run(ctx context.Context) {
 func (w *worker) leave() {
 	w.busy.Lock()
 	defer w.busy.Unlock()
-	if err := w.mountFile(); err != nil {
+	if w.ended {
+		return
+	}
+	if err := errors.Join(w.follow(), w.mountFile()); err != nil {
 		w.cfg.Log.Warn("a mounted file may be outdated until the next start", "path", w.record.Path, "err", err)
 	}
 }
@@ -113,8 +119,14 @@ func (w *worker) step(ctx context.Context) error {
 		return nil
 	}
 	err := w.remount() // first: that needs no cluster
-	if w.claims.HasSynced() {
+	if w.claims.HasSynced() && !w.record.Retired {
 		err = w.reconcile(ctx, err)
+	}
+	if w.record.Retired && len(w.record.kept()) == 0 {
+		err = w.end(ctx, nil)
+	}
+	if w.parent == nil || w.record.Phase != covered {
+		w.holdParent()
 	}
 	if w.failures++; err == nil {
 		w.failures = 0
@@ -170,7 +182,11 @@ func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
 	var heldBy string
 	switch {
 	case claim != nil && w.isForeign(claim) && claim.UID == r.UID:
-		failed = w.retire(ctx, claim)
+		if err := w.retire(ctx, claim); err != nil {
+			return err
+		}
+		r.Retired, w.waiting = true, false
+		return cmp.Or(r.save(), w.unstage())
 	case want == ordinary && w.hasMissed(claim):
 		if failed = w.attach(ctx, claim); failed == nil {
 			heldBy, failed = w.release(ctx, claim)
