@@ -88,7 +88,8 @@ func (p *Project) firstUnsent(ctx context.Context, t twin, onlyEdits bool) (foun
 			below = compose.ClaimedFile
 		}
 		sent, err := isSent(ctx, name, onlyEdits, func() *rest.Request {
-			return p.api.CoreV1().RESTClient().Get().AbsPath("/rookery/v1/namespaces", p.Namespace, "files", t.Claim).Param("path", below)
+			route := p.api.CoreV1().RESTClient().Get().AbsPath("rookery", "v1").Namespace(p.Namespace).Resource("files")
+			return route.Name(t.Claim).Param("path", below)
 		})
 		if err == nil && !sent {
 			found, err = name, fs.SkipAll
