@@ -30,11 +30,13 @@ type twin struct {
 	source  string        // as the files have it
 	live    folder.Status // its Peer is the last one, if the claim has none now
 	written bool          // by a service
+	linked  bool          // the source leads through a symlink
 	since   time.Time     // the claim exists
 }
 
 // twinsOf returns one for each claim of a path that the files mount.
 func twinsOf(model *types.Project, folders compose.Folders, claims map[string]*v1.PersistentVolumeClaim) (all []twin) {
+	home, _ := filepath.EvalSymlinks(model.WorkingDir) // without it, no source in it resolves
 	written := map[string]bool{}
 	for _, s := range binds.Sources(model, translate.OfMachine) {
 		top := cmp.Or(folders.Sources[s.Key].Top, s.Key)
@@ -51,7 +53,7 @@ func twinsOf(model *types.Project, folders compose.Folders, claims map[string]*v
 			t.Path = path.Join(model.WorkingDir, t.source)
 		}
 		if resolved, err := filepath.EvalSymlinks(t.Path); err == nil { // else it is missing, or fails when it is read
-			t.Path = resolved
+			t.Path, t.linked = resolved, resolved != t.Path && resolved != path.Join(home, t.source)
 		}
 		t.live.Peer, t.written = cmp.Or(t.live.Peer, folders.Peer), written[t.source]
 		all = append(all, t)
@@ -98,8 +100,8 @@ func (u *upgrade) strangers(ctx context.Context) ([]twin, error) {
 			return t.live.Peer != site.Local || u.options.Folders == compose.ImportedFolders
 		}
 		e := entries[i]
-		return e.Path != t.Path && t.written && (e.Written || u.foldersDirectory(site.Folders) != u.model.WorkingDir) &&
-			(exists(e.Path) || e.File && e.State == folder.Attached)
+		copied := u.foldersDirectory(site.Folders) != u.model.WorkingDir || e.Written || !e.File && !t.linked
+		return copied && e.Path != t.Path && t.written && (exists(e.Path) || e.File && e.State == folder.Attached)
 	}), nil
 }
 

@@ -66,8 +66,8 @@ func (w *worker) followFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 	r.Written = r.Written || behind || r.Writable && bytes.HasPrefix(head, []byte("SQLite format 3\x00"))
 	w.database = r.Written && bytes.Contains(head, []byte{0})
 	w.saw(f, behind, time.Now())
-	mount := w.needsMount()
-	if mount && (flushed || !w.mounted) { // after `stop`, the user may want to replace it
+	mount := w.needsMount() && (behind || w.mounted || !isOpen(pair)) // a program here may be creating the database
+	if mount && (flushed || !w.mounted) {                             // after `stop`, the user may want to replace it
 		user, _, err := w.users(ctx, r)
 		mount = user != "" || err != nil
 	}
