@@ -26,7 +26,7 @@ RACE       := ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsse
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
-LABS        = $(addprefix ./test/,faults e2e volumes halfdead engine delivery release compose restore hidden manual pressure witness \
+LABS        = $(addprefix ./test/,faults e2e volumes halfdead compose engine delivery release restore hidden manual pressure witness \
   restarts baddays families problems $(if $(SHORT),,gateway operators devices nas pools packages))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
