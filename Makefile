@@ -21,7 +21,7 @@ STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/versi
 BENCH      ?= .
 PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without.
-RACE       := ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./node/... ./peer/internal/mounts ./peer/monitor ./raftstore/... ./runtime/...
+RACE       := ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./node/... ./internal/copies/mounts ./peer/monitor ./raftstore/... ./runtime/...
 # The two that take longest come first.
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
@@ -345,7 +345,7 @@ check: deps-go check-console
 	cd test/devices/dra && go mod tidy -diff
 	cd test/bench/coredns && go mod tidy -diff
 	go run honnef.co/go/tools/cmd/staticcheck@v0.8.2 ./...
-	go run ./internal/typecheck arm ./cmd/... # numbers of 32 bits
+	go run ./internal/dev/typecheck arm ./cmd/... # numbers of 32 bits
 # A finding fails; a database out of reach does not, but nobody shall take that for a pass.
 	@[ -z '$(VULNDB)' ] || { out=$$(go run golang.org/x/vuln/cmd/govulncheck@v1.9.0 -db '$(VULNDB)' ./... 2>&1); rc=$$?; echo "$$out"; }; \
 	if [ -z '$(VULNDB)' ] || { (( rc )) && grep -q '^govulncheck: fetching vulnerabilities' <<<"$$out"; }; then \

@@ -79,15 +79,14 @@ var annexes = map[string][]string{
 
 // shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.
 var shared = map[string][]string{
-	"internal/accounts":               {"raftstore"},
-	"internal/claims":                 {"volume"},
-	"internal/deviceclaims/inventory": {"placement"},
-	"internal/filetools":              {"volume"},
-	"internal/operation/requests":     {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
-	"internal/operation/runner":       {"raftstore"},
-	"internal/restorepoint":           {"checkpoint", "volume"},
-	"internal/scrub":                  {"volume"},
-	"internal/rewind":                 {"volume"},
+	"internal/apiserver/accounts":      {"raftstore"},
+	"internal/volume/claims":           {"volume"},
+	"internal/placement/inventory":     {"placement"},
+	"internal/volume/filetools":        {"volume"},
+	"internal/operation/requests":      {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
+	"internal/operation/runner":        {"raftstore"},
+	"internal/checkpoint/restorepoint": {"checkpoint", "volume"},
+	"internal/volume/rewind":           {"volume"},
 }
 
 // leaves are rooms that import no other, and that every room may import.

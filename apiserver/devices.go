@@ -16,7 +16,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/revocation"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
 )
 
 var errSessionEnded = errors.New("the session has ended: sign in again")

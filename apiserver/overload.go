@@ -11,7 +11,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/internal/throttle"
+	"github.com/rundigitalplatform/rookery/internal/leaf/throttle"
 )
 
 const (

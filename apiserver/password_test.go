@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )

@@ -14,7 +14,7 @@ import (
 	ktypes "k8s.io/apimachinery/pkg/types"
 	"k8s.io/apiserver/pkg/endpoints/request"
 
-	"github.com/rundigitalplatform/rookery/internal/yamllimit"
+	"github.com/rundigitalplatform/rookery/internal/leaf/yamllimit"
 )
 
 // maxPatchWork bounds a merge patch: its bytes times its levels. The library that

@@ -32,7 +32,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/internal/revocation"
 	"github.com/rundigitalplatform/rookery/apiserver/signin"
 	"github.com/rundigitalplatform/rookery/apiserver/signout"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -21,7 +21,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/links"
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 )
 
 // SessionPath is where a user gets a token for a browser, by POST: first one for a link, with that the session's.

@@ -5,7 +5,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	rbac "k8s.io/kubernetes/pkg/apis/rbac/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 )
 
 // socketRoles are those of the sidecar that serves docker.sock. The role admin has all their rights, so it may bind

@@ -16,7 +16,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/apiserver/internal/revocation"
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"filippo.io/age"
 	"github.com/klauspost/compress/zstd"
 
-	"github.com/rundigitalplatform/rookery/internal/damage"
+	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
 )
 
 func keyOf(t *testing.T, text string) *Key {

@@ -10,8 +10,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/internal/damage"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // Volume is one that was to be in a backup.

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"strconv"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 )
 
 // Remote is a [Store] that another peer answers for with [Serve].

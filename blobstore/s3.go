@@ -17,7 +17,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 )
 
 // S3 is a [Store] in a bucket.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/internal/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

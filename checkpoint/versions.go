@@ -16,7 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	deploymentutil "k8s.io/kubectl/pkg/util/deployment"
 
-	"github.com/rundigitalplatform/rookery/internal/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/workloads"
 )

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 )
 
 const (

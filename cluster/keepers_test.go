@@ -19,7 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
 	"github.com/rundigitalplatform/rookery/cluster/reverse"
-	"github.com/rundigitalplatform/rookery/internal/testport"
+	"github.com/rundigitalplatform/rookery/internal/dev/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/netip"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/fitness"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // State is what gossip knows of a peer.

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
 func TestRelay(t *testing.T) {

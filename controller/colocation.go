@@ -13,10 +13,10 @@ import (
 	"k8s.io/apiserver/pkg/authentication/user"
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/claims"
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/volume/move"
 )

@@ -20,11 +20,11 @@ import (
 	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/claims"
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/dropped"
+	"github.com/rundigitalplatform/rookery/internal/objects/dropped"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )

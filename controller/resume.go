@@ -14,7 +14,7 @@ import (
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

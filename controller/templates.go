@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
-	workloadhealth "github.com/rundigitalplatform/rookery/internal/health"
+	workloadhealth "github.com/rundigitalplatform/rookery/internal/objects/health"
 )
 
 // workload is a Deployment, StatefulSet or DaemonSet.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 )
 
 // Prefix is that of what peers ask each other about volumes.

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"github.com/rundigitalplatform/rookery/internal/damage"
-	"github.com/rundigitalplatform/rookery/internal/scrub"
+	"github.com/rundigitalplatform/rookery/copies/internal/scrub"
+	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 

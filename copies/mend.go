@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/rundigitalplatform/rookery/internal/printable"
-	"github.com/rundigitalplatform/rookery/internal/scrub"
+	"github.com/rundigitalplatform/rookery/copies/internal/scrub"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"

@@ -18,7 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )

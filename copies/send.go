@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 

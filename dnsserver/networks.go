@@ -12,7 +12,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/reach"
+	"github.com/rundigitalplatform/rookery/internal/objects/reach"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

@@ -20,7 +20,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/testport"
+	"github.com/rundigitalplatform/rookery/internal/dev/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 

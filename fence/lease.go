@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 )
 
 // Config is what a [Lease] needs; all fields are required.

@@ -17,7 +17,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/balance"
-	"github.com/rundigitalplatform/rookery/internal/reach"
+	"github.com/rundigitalplatform/rookery/internal/objects/reach"
 )
 
 // backend is a port of a Service: where it answers now.

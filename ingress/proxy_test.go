@@ -38,7 +38,7 @@ import (
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/internal/testport"
+	"github.com/rundigitalplatform/rookery/internal/dev/testport"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/tick"
+	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 	"github.com/rundigitalplatform/rookery/network/internal/probe"
 )
 

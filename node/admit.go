@@ -14,7 +14,7 @@ import (
 	v1helper "k8s.io/kubernetes/pkg/apis/core/v1/helper"
 	v1qos "k8s.io/kubernetes/pkg/apis/core/v1/helper/qos"
 
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
+	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/node/devices"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/node/spec"

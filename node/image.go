@@ -14,7 +14,7 @@ import (
 	"k8s.io/kubernetes/pkg/util/parsers"
 
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 

@@ -7,7 +7,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
+	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 )
 
 // Devices are those of dynamic resource allocation, with their claims.

@@ -11,7 +11,7 @@ import (
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	schedulerutil "k8s.io/kubernetes/pkg/scheduler/util"
 
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
+	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 )
 
 // Site is nodes with their pods, in which moves can be tried. It changes none of the objects that it is given.

@@ -9,7 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
-	"github.com/rundigitalplatform/rookery/internal/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/placement"
 )
 

@@ -10,7 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	util "k8s.io/kubectl/pkg/util/deployment"
 
-	"github.com/rundigitalplatform/rookery/internal/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

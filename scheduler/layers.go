@@ -8,7 +8,7 @@ import (
 	appslisters "k8s.io/client-go/listers/apps/v1"
 	fwk "k8s.io/kube-scheduler/framework"
 
-	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 

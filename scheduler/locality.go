@@ -15,7 +15,7 @@ import (
 	fwk "k8s.io/kube-scheduler/framework"
 	"k8s.io/kubernetes/pkg/scheduler/util"
 
-	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -6,8 +6,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	storagehelpers "k8s.io/component-helpers/storage/volume"
 
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/nas"
+	"github.com/rundigitalplatform/rookery/internal/host/nas"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 )
 
 // onOneNode tells whether a claim is on a NAS, or will be, and may be mounted by one node at a time.

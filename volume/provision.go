@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/duration"
-	"github.com/rundigitalplatform/rookery/internal/nas"
+	"github.com/rundigitalplatform/rookery/internal/host/nas"
 )
 
 const (

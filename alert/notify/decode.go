@@ -12,8 +12,8 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/rundigitalplatform/rookery/internal/suggest"
-	"github.com/rundigitalplatform/rookery/internal/yamllimit"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/yamllimit"
 )
 
 // decode reads YAML strictly. Its errors name places and keys, never values, which may be credentials.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/alert/plan"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // Kinds of a [Message].

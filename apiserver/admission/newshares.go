@@ -15,8 +15,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 	corev1conversion "k8s.io/kubernetes/pkg/apis/core/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/confinement"
-	"github.com/rundigitalplatform/rookery/internal/nas"
+	"github.com/rundigitalplatform/rookery/internal/host/nas"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 )
 
 // newSharesName keeps the users of a confined namespace from bringing an inline NFS or SMB volume into it. The level

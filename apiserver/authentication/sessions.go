@@ -13,7 +13,7 @@ import (
 	"k8s.io/apiserver/pkg/authentication/authenticator"
 	"k8s.io/apiserver/pkg/authentication/user"
 
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
 )
 
 // SessionExtra is in what is known of a user who has shown a token of [Sessions]: [Link] or [Session].

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
+	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

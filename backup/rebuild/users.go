@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 )
 
 // Prune forgets the snapshots of those backups of a cluster that have expired, and deletes the data that no snapshot

@@ -21,7 +21,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/damage"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 )
 
 const (

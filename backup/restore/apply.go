@@ -16,7 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/wait"
 	"k8s.io/client-go/util/retry"
 
-	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/client-go/kubernetes/scheme"
 
-	"github.com/rundigitalplatform/rookery/internal/nas"
+	"github.com/rundigitalplatform/rookery/internal/host/nas"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backup"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

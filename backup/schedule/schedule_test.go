@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/internal/incomplete"
 	"github.com/rundigitalplatform/rookery/backup/save"
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

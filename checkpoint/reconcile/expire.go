@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 )
 
 const (

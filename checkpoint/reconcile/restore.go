@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/claims"
-	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
+	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 )
 
 // abandonAfter is how long the deletion of a Checkpoint waits for its restore, which it leaves half done otherwise.

@@ -21,9 +21,9 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -15,7 +15,7 @@ import (
 	"k8s.io/kubectl/pkg/util/completion"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 	"github.com/rundigitalplatform/rookery/rollout/steer"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 // step bounds each step of a connection, so that there is time to try another peer.

@@ -26,7 +26,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/mirror"
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 func main() {

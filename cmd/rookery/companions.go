@@ -7,7 +7,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cmd/rookery/daemon"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/guard"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/wireguard"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // runCompanion makes this process the fencing guard or userspace WireGuard, if the daemon has started it as one of

@@ -17,7 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 )
 
 // read fills the configuration from all its sources, and refuses one that cannot work on any machine.

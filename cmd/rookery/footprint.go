@@ -12,7 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 )
 
 // footprint is what a machine remembers of its peer outside the data directory, so that it does not begin anew when a

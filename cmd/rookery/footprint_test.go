@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/rundigitalplatform/rookery/cluster/identity/identitytest"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
 )
 
 func TestMissingDataIsNotTakenForNew(t *testing.T) {

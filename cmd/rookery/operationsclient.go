@@ -19,9 +19,9 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/printable"
 )
 
 // byTheLeader is the paragraph in the help of the verbs that submit an operation.

@@ -13,7 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 )
 
 func sessionsCommand() *cobra.Command {

@@ -23,8 +23,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/internal/mount"
-	"github.com/rundigitalplatform/rookery/internal/folder"
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 

@@ -14,9 +14,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/printable"
-	"github.com/rundigitalplatform/rookery/internal/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // pointSubjects is the paragraph on [pointSubject] in the help.

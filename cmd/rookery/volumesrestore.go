@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
-	"github.com/rundigitalplatform/rookery/internal/printable"
-	"github.com/rundigitalplatform/rookery/internal/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // restoreFlags are those of `volumes restore`.

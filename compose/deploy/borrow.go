@@ -16,8 +16,8 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/translate"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

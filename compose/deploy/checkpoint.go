@@ -13,7 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 )
 
 // closeTime bounds the closing of a Checkpoint, which is also done after Ctrl-C.

@@ -15,7 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/compose/internal/filecopy"
-	"github.com/rundigitalplatform/rookery/internal/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )

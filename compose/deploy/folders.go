@@ -24,7 +24,7 @@ import (
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/survey"
 	"github.com/rundigitalplatform/rookery/compose/translate"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -17,8 +17,8 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/fill"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // attachFolders has the folders of the planned claims show their volumes, and these get what was changed since `down`.

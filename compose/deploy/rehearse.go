@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 )
 
 // standIn is where objects are tried whose namespace does not exist yet. Every cluster has it, and like a new namespace

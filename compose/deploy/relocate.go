@@ -20,8 +20,8 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/translate"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // twin is the path at which the Compose files expect a claim's folder, which may be somewhere else.

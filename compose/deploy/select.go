@@ -10,7 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

@@ -11,7 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
-	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

@@ -8,8 +8,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
 	"github.com/rundigitalplatform/rookery/compose/translate"
-	"github.com/rundigitalplatform/rookery/internal/exposed"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // exposeFolders notes the live folders and those of their parts that services write, whose links outlast the claims.

@@ -10,7 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/keptlayers"
+	"github.com/rundigitalplatform/rookery/internal/objects/keptlayers"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

@@ -14,7 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/facts"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
-	"github.com/rundigitalplatform/rookery/internal/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
 // maxCollected is the size of the largest mounted file that [Collect] takes.

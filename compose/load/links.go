@@ -5,7 +5,7 @@ import (
 	"github.com/sirupsen/logrus"
 
 	"github.com/rundigitalplatform/rookery/compose/internal/binds"
-	"github.com/rundigitalplatform/rookery/internal/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
 // confine fails if a project names a path that a container's link leads elsewhere, and has ReadFile follow no such link.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
 func TestAContainersLinkIsNotFollowed(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 	"github.com/sirupsen/logrus"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/rundigitalplatform/rookery/internal/yamllimit"
+	"github.com/rundigitalplatform/rookery/internal/leaf/yamllimit"
 )
 
 // scanner goes through a project's files before the library does, which has no hook for those that it opens itself,

@@ -11,7 +11,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/schema"
 	"go.yaml.in/yaml/v3"
 
-	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 )
 
 // findMisfits holds a file against the specification's schema. It finds nothing in text that is not YAML, for the

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/images"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // Declared is an image's VOLUME and EXPOSE, and its digest.

@@ -13,7 +13,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 )
 
 func (s *Survey) readGrants(ctx context.Context, api kubernetes.Interface) error {

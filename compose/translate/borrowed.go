@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 )
 
 // mountBorrowed mounts the claim of another project's live folder.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
-	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 )
 
 // extensionKey holds what a file says to Rookery alone. Docker Compose passes over it.

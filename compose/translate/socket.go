@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/carried"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

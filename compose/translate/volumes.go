@@ -14,7 +14,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // perMachineVolumes is the directory in which each peer has the named volumes of global services.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/health"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )

@@ -18,7 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/delivery/fetch"
 	"github.com/rundigitalplatform/rookery/delivery/plan"
 	"github.com/rundigitalplatform/rookery/delivery/render"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // Diff prints what the files of a directory would change as the Source's next revision. It changes nothing in the

@@ -15,7 +15,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 
-	"github.com/rundigitalplatform/rookery/internal/yamllimit"
+	"github.com/rundigitalplatform/rookery/internal/leaf/yamllimit"
 )
 
 // Text returns a file without a byte order mark, with line feeds between its lines, and as UTF-8 if it is UTF-16.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/internal/logins"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // ErrSignature is wrapped by the error for a version that none of the keys has signed.

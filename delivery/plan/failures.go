@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // maxMessage keeps a status small, in bytes.

@@ -13,7 +13,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/delivery/document"
-	"github.com/rundigitalplatform/rookery/internal/yamllimit"
+	"github.com/rundigitalplatform/rookery/internal/leaf/yamllimit"
 )
 
 // reach is how a Compose file is part of a project.

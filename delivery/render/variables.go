@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/rundigitalplatform/rookery/delivery/document"
-	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 )
 
 const variablePrefix = "${site."

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 )
 
 // DirectoryPath is where a peer serves the directory of a Source in kube-system, to other peers. The Source's name

@@ -13,7 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 
 	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 

@@ -14,7 +14,7 @@ import (
 	rfc8555 "github.com/mholt/acmez/v3/acme"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 const (

@@ -22,7 +22,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 
 	"github.com/rundigitalplatform/rookery/ingress/acme/dns01"
-	"github.com/rundigitalplatform/rookery/internal/testport"
+	"github.com/rundigitalplatform/rookery/internal/dev/testport"
 	"github.com/rundigitalplatform/rookery/test/issuer"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )

@@ -3,7 +3,7 @@ package operation
 import (
 	"fmt"
 
-	"github.com/rundigitalplatform/rookery/internal/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 )
 
 // MoveSpec is the spec of a [Move].

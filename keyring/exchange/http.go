@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/keyring"
 )
 

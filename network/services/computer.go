@@ -10,7 +10,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 
 	"github.com/rundigitalplatform/rookery/balance"
-	"github.com/rundigitalplatform/rookery/internal/reach"
+	"github.com/rundigitalplatform/rookery/internal/objects/reach"
 	"github.com/rundigitalplatform/rookery/network/nft"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"os"
 
-	"github.com/rundigitalplatform/rookery/internal/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
 // UseDataDir keeps the symlinks that containers make in paths of the machine from leading mounts elsewhere. The peer's

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 	"github.com/rundigitalplatform/rookery/node/spec"
 )
 

@@ -17,8 +17,8 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/rundigitalplatform/rookery/durable"
-	"github.com/rundigitalplatform/rookery/internal/folder"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // mountPoints keeps pods off the bare mount points of disks and shares. Beside those of /etc/fstab, it knows the ones

@@ -12,7 +12,7 @@ import (
 	v1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/internal/nas"
+	"github.com/rundigitalplatform/rookery/internal/host/nas"
 )
 
 // UseSecrets says how the passwords of SMB shares are read. They are not among a pod's Sources, which are kept on disk

@@ -7,7 +7,7 @@ package admin
 import (
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
 // Prefix begins every path of this API.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/rollout"
 )

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 	"github.com/rundigitalplatform/rookery/machines/bundle/apply"
 	"github.com/rundigitalplatform/rookery/machines/selfupdate"

@@ -15,7 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
+	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/errand"
-	"github.com/rundigitalplatform/rookery/internal/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 	"github.com/rundigitalplatform/rookery/peer/access"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )

@@ -11,7 +11,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/drain"
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims/inventory"
+	"github.com/rundigitalplatform/rookery/internal/placement/inventory"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 

@@ -3,7 +3,7 @@ package monitor
 import (
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/peer/status"
 )
 

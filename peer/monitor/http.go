@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/peerhttp"
+	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/status"
 )

@@ -9,7 +9,7 @@ import (
 	discoveryv1 "k8s.io/api/discovery/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
-	"github.com/rundigitalplatform/rookery/internal/reach"
+	"github.com/rundigitalplatform/rookery/internal/objects/reach"
 	"github.com/rundigitalplatform/rookery/network/services"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"

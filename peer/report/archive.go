@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 const contents = `status.txt, status.json   what is wrong now

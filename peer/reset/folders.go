@@ -8,8 +8,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/folder"
-	"github.com/rundigitalplatform/rookery/peer/internal/folders"
+	"github.com/rundigitalplatform/rookery/internal/compose/folders"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/plain"

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/cluster"
-	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 )
 
 // Verdict says whether a peer can do its work. One that is dead has no fault.

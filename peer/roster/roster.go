@@ -13,7 +13,7 @@ import (
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
 	"github.com/rundigitalplatform/rookery/dnsserver"
-	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/network/announce"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )

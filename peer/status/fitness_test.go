@@ -3,7 +3,7 @@ package status
 import (
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 

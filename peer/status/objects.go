@@ -17,7 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/delivery"
-	"github.com/rundigitalplatform/rookery/internal/confinement"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/placement"
 	"github.com/rundigitalplatform/rookery/rebalance"

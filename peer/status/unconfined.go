@@ -8,8 +8,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/accounts"
-	"github.com/rundigitalplatform/rookery/internal/confinement"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup/restore"
 	"github.com/rundigitalplatform/rookery/backup/schedule"
-	"github.com/rundigitalplatform/rookery/internal/printable"
-	"github.com/rundigitalplatform/rookery/internal/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/checkpoint/restorepoint"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 const (

@@ -20,7 +20,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
-	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 )
 
 // heldFor begins the hold of a Source that restores have set. The IDs of their operations follow.

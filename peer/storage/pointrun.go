@@ -12,7 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
-	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/schedule"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
-	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/keyring"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/caller"

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/node/eviction"
-	"github.com/rundigitalplatform/rookery/peer/internal/pools"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/btrfs"
 	"github.com/rundigitalplatform/rookery/volume/freeze"

@@ -15,8 +15,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/follow"
-	"github.com/rundigitalplatform/rookery/internal/claims"
-	"github.com/rundigitalplatform/rookery/peer/internal/pools"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
+	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/damage"
+	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
-	"github.com/rundigitalplatform/rookery/internal/claims"
-	"github.com/rundigitalplatform/rookery/internal/rewind"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
+	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 

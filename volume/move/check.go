@@ -13,8 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
-	"github.com/rundigitalplatform/rookery/internal/claimref"
-	"github.com/rundigitalplatform/rookery/internal/claims"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/internal/claims"
-	"github.com/rundigitalplatform/rookery/internal/damage"
+	"github.com/rundigitalplatform/rookery/internal/leaf/damage"
+	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 )
 
 // suffix ends the name of an archive that is stored.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/agext/levenshtein"
 
-	"github.com/rundigitalplatform/rookery/internal/suggest"
+	"github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

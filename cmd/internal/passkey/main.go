@@ -1,5 +1,5 @@
 // Command passkey verifies one WebAuthn registration or sign-in, and keeps nothing. rookery carries it, so that the
-// daemon has none of the library's memory. Package internal/passkeywire has its input and output.
+// daemon has none of the library's memory. Package internal/wire/passkeywire has its input and output.
 package main
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/go-webauthn/webauthn/protocol"
 	"github.com/go-webauthn/webauthn/webauthn"
 
-	"github.com/rundigitalplatform/rookery/internal/passkeywire"
+	"github.com/rundigitalplatform/rookery/internal/wire/passkeywire"
 )
 
 func main() {

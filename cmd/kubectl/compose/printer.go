@@ -14,7 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // printer is a deploy.Reporter that writes as `docker compose --progress plain` does.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/compose/deploy"
-	"github.com/rundigitalplatform/rookery/internal/printable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 )
 
 // interruptedCode is the exit code after Ctrl-C.

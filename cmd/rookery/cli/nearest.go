@@ -1,6 +1,6 @@
 package cli
 
-import "github.com/rundigitalplatform/rookery/internal/suggest"
+import "github.com/rundigitalplatform/rookery/internal/leaf/suggest"
 
 // Nearest returns the known word that a mistyped one most likely stands for, or "" if none is close.
 // Of several that are equally close it returns the first.

@@ -9,7 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // disk says by a path's last name what it is.

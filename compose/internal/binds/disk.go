@@ -15,9 +15,9 @@ import (
 	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/exposed"
-	"github.com/rundigitalplatform/rookery/internal/folder"
-	"github.com/rundigitalplatform/rookery/internal/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // Machine implements [Disk].

@@ -12,8 +12,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/sys/mountinfo"
 
-	"github.com/rundigitalplatform/rookery/internal/exposed"
-	"github.com/rundigitalplatform/rookery/internal/folder"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // Exposed returns the directories out of which no link may lead a project. Without the peer's data directory, only

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/rundigitalplatform/rookery/internal/filetools"
+	"github.com/rundigitalplatform/rookery/internal/volume/filetools"
 	"github.com/rundigitalplatform/rookery/volume/archive"
 )
 

@@ -19,7 +19,7 @@ export function withMachines(volume: Volume, machines: readonly { name: string; 
   };
 }
 
-/** The claim of a pod's volume: NAME, or NAMESPACE/NAME if it is borrowed. See the package internal/claimref. */
+/** The claim of a pod's volume: NAME, or NAMESPACE/NAME if it is borrowed. See the package internal/objects/claimref. */
 export const claimOf = ({ persistentVolumeClaim, csi }: PodVolume) =>
   (csi?.driver === "claims.rookery.io" ? csi.volumeAttributes?.claim : persistentVolumeClaim?.claimName);
 

@@ -11,7 +11,7 @@ import (
 	"k8s.io/dynamic-resource-allocation/resourceclaim"
 	api "k8s.io/kubelet/pkg/apis/dra/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/deviceclaims"
+	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 

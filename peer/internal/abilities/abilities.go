@@ -11,8 +11,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/fence"
-	"github.com/rundigitalplatform/rookery/internal/fitness"
-	"github.com/rundigitalplatform/rookery/internal/fitness/disk"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness"
+	"github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/node"
 	"github.com/rundigitalplatform/rookery/peer/roster"

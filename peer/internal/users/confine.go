@@ -11,8 +11,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
-	"github.com/rundigitalplatform/rookery/internal/confinement"
+	"github.com/rundigitalplatform/rookery/internal/objects/confinement"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/podoptions"
 )

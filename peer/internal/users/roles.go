@@ -10,8 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	rbacclient "k8s.io/client-go/kubernetes/typed/rbac/v1"
 
-	"github.com/rundigitalplatform/rookery/internal/accounts"
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 

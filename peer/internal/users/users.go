@@ -11,8 +11,8 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/apiserver"
-	"github.com/rundigitalplatform/rookery/internal/accounts"
-	"github.com/rundigitalplatform/rookery/internal/accountwire"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/accounts"
+	"github.com/rundigitalplatform/rookery/internal/wire/accountwire"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 const (

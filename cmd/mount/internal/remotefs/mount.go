@@ -12,7 +12,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 // cached is for how long a pod's change may go unseen, except in a file that is opened or locked.

@@ -13,7 +13,7 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
 
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
 

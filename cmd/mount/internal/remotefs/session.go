@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/rundigitalplatform/rookery/internal/mountwire"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 const (

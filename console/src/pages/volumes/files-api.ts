@@ -1,4 +1,4 @@
-// Requests for the files of a volume. The types follow those of the package peer/internal/fileops.
+// Requests for the files of a volume. The types follow those of the package internal/volume/fileops.
 
 import { ask, read, url } from "../../api/client";
 import { decoded } from "../../editor/file";

@@ -1,4 +1,4 @@
-// The JSON of the packages volume/inventory, peer/storage, internal/restorepoint and internal/operation.
+// The JSON of the packages volume/inventory, peer/storage, internal/checkpoint/restorepoint and internal/operation.
 // Durations are in nanoseconds.
 
 import type { Stored } from "../../api/kinds";

@@ -1,0 +1,258 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+)
+
+// volumeSide is what attaching and releasing need of a directory's volume.
+type volumeSide interface {
+	// open returns its files.
+	open() (*os.File, error)
+	// bind has the folder show them, seal has it fail instead, and unbind ends either. All are idempotent.
+	bind() error
+	seal() error
+	unbind() error
+}
+
+// trees compares and copies directories. cmd/mount does: the daemon never waits for a mount that it may serve itself.
+type trees interface {
+	fingerprint(ctx context.Context, dir *os.File) (string, error)
+	// mirror makes to equal to from. Files with one size and time are equal, unless they were touched after since.
+	mirror(ctx context.Context, from, to *os.File, since int64) error
+	// difference names a file whose content differs; "": there is none.
+	difference(ctx context.Context, a, b *os.File) (string, error)
+}
+
+// directory takes the steps for a folder that is one. After an error or a crash, either method may follow.
+type directory struct {
+	place
+	trees  trees
+	volume volumeSide
+}
+
+// importer calls mirror, which changes the volume, with the record saying [record.Importing]. After it has succeeded, no
+// failover takes that change back.
+type importer func(mirror func() error) error
+
+// verdict says what becomes of a directory's own files when it is attached.
+type verdict int
+
+const (
+	obsolete    verdict = iota // the volume has all of them, or has superseded them
+	newer                      // they replace the volume's
+	conflicting                // both sides have changed: the volume goes on, and they are kept
+)
+
+// alike tells whether two fingerprints differ at most in when their files were last touched.
+func alike(a, b string) bool {
+	a, _, _ = strings.Cut(a, " ")
+	b, _, _ = strings.Cut(b, " ")
+	return a == b
+}
+
+// judge compares the fingerprints of files that were touched, and of their volume, with the record's. used: a pod has
+// the volume.
+func judge(r *record, files, volume string, used bool) verdict {
+	switch {
+	case alike(files, volume) && r.Files == "" && !r.Importing && r.Wins != folder.TheFolder:
+		return obsolete
+	case !used && (r.Importing || r.Fresh || alike(volume, r.Volume)):
+		return newer
+	case alike(files, volume), alike(files, r.Files) && !r.Importing:
+		return obsolete
+	}
+	return conflicting
+}
+
+// attach has the folder show the volume, which first gets what was changed while the folder was an ordinary one.
+func (d directory) attach(ctx context.Context, used bool, around importer) error {
+	r := d.record
+	if r.Phase == uncovering {
+		if err := d.release(ctx); err != nil {
+			return err
+		}
+	}
+	if r.Phase == ordinary { // what takes long or may not fit comes while the user has the files
+		if d.isCovered() {
+			return fmt.Errorf("it is the mount point of another volume: see %s in it", folder.Notice)
+		}
+		if !d.has(d.name) && r.Volume == "" && !r.Fresh && !r.Importing { // it was abandoned, and cannot count as newer
+			if err := unix.Mkdirat(fd(d.parent), d.name, 0o755); err != nil {
+				return err
+			}
+		}
+		if _, err := d.send(ctx, used, around); err != nil {
+			return err
+		}
+		if err := r.enter(covering); err != nil {
+			return err
+		}
+	}
+	if r.Phase == covering {
+		if err := d.cover(); err != nil {
+			return err
+		}
+		if err := d.volume.seal(); err != nil {
+			return err
+		}
+		found, err := d.send(ctx, used, around)
+		if err == nil && found == conflicting {
+			err = d.keepFiles()
+		}
+		if err != nil {
+			return err
+		}
+		r.Fresh, r.Importing, r.Volume, r.Wins = false, false, "", ""
+		if err := r.enter(covered); err != nil {
+			return err
+		}
+	}
+	return d.show()
+}
+
+var errUncovered = errors.New("the directory on which it was mounted is gone: mount its disk, or run `rookery compose up -d` " +
+	"in its project's directory")
+
+// show mounts the volume on a folder that is covered.
+func (d directory) show() error {
+	if !d.isCovered() {
+		return errUncovered
+	}
+	return errors.Join(d.volume.bind(), d.in(d.name, d.keepStrays))
+}
+
+// both calls do with the directory's own files and the volume's.
+func (d directory) both(do func(files, volume *os.File) error) error {
+	volume, err := d.volume.open()
+	if err != nil {
+		return err
+	}
+	defer volume.Close()
+	return d.files(func(files *os.File) error { return do(files, volume) })
+}
+
+// send imports the directory's own files if they are newer.
+func (d directory) send(ctx context.Context, used bool, around importer) (found verdict, err error) {
+	r, began := d.record, time.Now().Unix()
+	err = d.both(func(files, volume *os.File) error {
+		ours, err := d.trees.fingerprint(ctx, files)
+		if err != nil || ours == r.Files && !r.Importing {
+			return err
+		}
+		theirs, err := d.trees.fingerprint(ctx, volume)
+		if err == nil && r.isStranger() {
+			if found, err = d.meet(ctx, files, volume, used); err != nil || found == conflicting {
+				return err
+			} else if found == obsolete {
+				r.Files, r.Volume = ours, theirs
+				return r.save()
+			}
+			r.Volume = theirs
+		}
+		if found = judge(r, ours, theirs, used); err != nil || found != newer && !alike(ours, theirs) {
+			return err
+		}
+		if found == newer {
+			if err := around(func() error { return d.trees.mirror(ctx, files, volume, r.Equal) }); err != nil {
+				return fmt.Errorf("copy its changes into the volume: %w", err)
+			}
+			if theirs, err = d.trees.fingerprint(ctx, volume); err != nil {
+				return err
+			}
+		}
+		r.Files, r.Volume, r.Equal, r.Fresh, r.Importing = ours, theirs, began, false, false
+		return r.save()
+	})
+	return found, err
+}
+
+// meet judges strangers by their contents, because a copy from another machine has other times and owners. If the
+// user has chosen the folder's files, the volume's are first kept beside them.
+func (d directory) meet(ctx context.Context, files, volume *os.File, used bool) (verdict, error) {
+	if at, err := d.trees.difference(ctx, files, volume); err != nil || at == "" {
+		return obsolete, err
+	} else if used || d.record.Wins != folder.TheFolder {
+		return conflicting, nil
+	}
+	return newer, d.keepCopy(func(to *os.File) error { return d.trees.mirror(ctx, volume, to, 0) })
+}
+
+// release makes the folder an ordinary one with the volume's files.
+func (d directory) release(ctx context.Context) error {
+	r := d.record
+	if r.Phase == covered {
+		if err := d.fetch(ctx); err != nil {
+			return err
+		}
+	}
+	return d.restore()
+}
+
+// restore puts the directory's own files back in their place, as they are.
+func (d directory) restore() error {
+	if err := d.record.enter(uncovering); err != nil {
+		return err
+	}
+	if err := d.volume.unbind(); err != nil {
+		return err
+	}
+	if err := d.uncover(); err != nil {
+		return err
+	}
+	return d.record.enter(ordinary)
+}
+
+// fetch brings the covered files up to date. The folder stays mounted for all but the last changes.
+func (d directory) fetch(ctx context.Context) error {
+	r := d.record
+	if !d.isCovered() {
+		return errUncovered
+	}
+	if err := d.in(d.name, d.keepStrays); err != nil { // those of a longer time may be a database that has begun anew
+		return err
+	}
+	err := d.both(func(files, _ *os.File) error {
+		// A shell that was in the directory when it was covered has stayed with these files.
+		ours, err := d.trees.fingerprint(ctx, files)
+		if err == nil && !alike(ours, r.Files) && r.Files != scratch {
+			return d.keepFiles()
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	r.Files = scratch
+	if err := r.save(); err != nil {
+		return err
+	}
+	return d.both(func(files, volume *os.File) error {
+		began := time.Now().Unix()
+		if err := d.trees.mirror(ctx, volume, files, r.Equal); err != nil {
+			return fmt.Errorf("copy the volume's files into it: %w", err)
+		}
+		if err := d.volume.seal(); err != nil {
+			return err
+		}
+		// Before the last copy: a file that is still open may change the volume later, and the next attach has to see that.
+		theirs, err := d.trees.fingerprint(ctx, volume)
+		if err := cmp.Or(err, d.trees.mirror(ctx, volume, files, began)); err != nil {
+			return err
+		}
+		ours, err := d.trees.fingerprint(ctx, files)
+		if err == nil {
+			r.Files, r.Volume, r.Equal = ours, theirs, time.Now().Unix()
+		}
+		return err
+	})
+}

@@ -1,0 +1,169 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"golang.org/x/sys/unix"
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
+	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/beneath"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+var errForeign = errors.New("another peer has taken it over")
+
+// ownFiles writes only to claims whose file is still this machine's. One that has been away learns that last.
+type ownFiles struct{ *Manager }
+
+func (o ownFiles) File(ctx context.Context, r fileops.Request) (fileops.File, io.ReadCloser, error) {
+	if r.Op == fileops.Put || r.Op == fileops.Chown {
+		if claim, err := o.current(ctx, r.Namespace, r.Name); err != nil || claim != nil && o.isForeign(claim) {
+			return fileops.File{}, nil, cmp.Or(err, errForeign)
+		}
+	}
+	return o.cfg.Files.File(ctx, r)
+}
+
+// pair returns the two sides of a single file.
+func (p place) pair(volumes filesync.Volumes) filesync.Pair {
+	keep := func() (*os.File, error) {
+		name, err := p.record.nextKept()
+		if err != nil {
+			return nil, err
+		}
+		return create(p.parent, name)
+	}
+	return filesync.Pair{Dir: p.parent, Name: p.name, Namespace: p.record.Namespace, Claim: p.record.Claim, Volumes: volumes, Keep: keep}
+}
+
+// withPair saves the record after do.
+func (w *worker) withPair(do func(filesync.Pair) error) error {
+	var failed error
+	if err := at(w.record, func(p place) error { failed = do(p.pair(ownFiles{w.Manager})); return nil }); err != nil {
+		return fmt.Errorf("%w. If its project was moved, run `rookery compose -p %s up -d` there", err, w.record.Namespace)
+	}
+	if errors.Is(failed, filesync.ErrBusy) {
+		failed = errors.New("it is written to without a pause, and so cannot be copied: stop what writes to it")
+	}
+	return errors.Join(failed, w.record.save())
+}
+
+// attachFile mounts a file whose service is too busy for the first copy, as when a running project moves here.
+func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
+	r := w.record
+	err := w.syncFile(ctx, claim, pair)
+	busy := errors.Is(err, filesync.ErrBusy) && !r.Base.Seeded
+	if busy {
+		if user, _, unlisted := w.users(ctx, r); user == "" {
+			return cmp.Or(unlisted, err)
+		}
+		r.Written = true
+		r.Base, err = pair.Yield(ctx, r.Base)
+	}
+	if err != nil {
+		return err
+	}
+	r.Fresh, r.Wins, w.snapshotted = false, "", ""
+	if err := r.enter(covered); err != nil || !busy {
+		return err
+	}
+	return w.mountFile()
+}
+
+// syncFile makes the machine's file equal to the volume's.
+func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
+	r := w.record
+	history, err := w.history(ctx, claim)
+	if err != nil {
+		return err
+	}
+	pair.Restored = func(ctx context.Context) (_ bool, err error) {
+		if err = w.catchUp(ctx); err == nil {
+			history, err = w.history(ctx, claim)
+		}
+		// Without a failover, an earlier time is that of `cp -p`, or of a clock that was set back.
+		return history.RestoredSince(r.Epoch) || history.Epoch().Number == r.Epoch, err
+	}
+	pair.VolumeWins = w.restoredWhileDown(history) && !r.Fresh
+	if r.Phase == ordinary && !history.Local {
+		pair.Replacing = func(ctx context.Context, hash string) error { return w.snapshotFile(ctx, claim, hash) }
+	}
+	for began := time.Now(); ; {
+		if r.Base, err = pair.Sync(ctx, r.Base); !errors.Is(err, filesync.ErrBusy) || time.Since(began) > time.Second {
+			break
+		}
+	}
+	if err == nil {
+		r.Epoch = history.Epoch().Number
+	}
+	return err
+}
+
+// follow gives the record the path that its folder has now, if a directory above it was renamed. A directory is found by
+// its mount, and an attached file by its open parent.
+func (w *worker) follow() (err error) {
+	r := w.record
+	if w.parent != nil {
+		var stat unix.Stat_t
+		now, unread := os.Readlink(beneath.Self(fd(w.parent)))
+		if err := cmp.Or(unread, unix.Fstat(fd(w.parent), &stat)); err != nil {
+			return err
+		}
+		if stat.Nlink == 0 && r.Written { // what a new directory has under its name is no edit
+			r.estrange()
+		} else if there := (unix.Stat_t{}); unix.Stat(now, &there) == nil && there.Dev == stat.Dev && there.Ino == stat.Ino {
+			r.Path = filepath.Join(now, filepath.Base(r.Path))
+		}
+	}
+	if r.needsSeal() {
+		err = w.mount().follow()
+	}
+	w.holdParent()
+	return cmp.Or(err, r.save())
+}
+
+// holdParent opens that of an attached file anew, and closes any other.
+func (w *worker) holdParent() {
+	if w.parent != nil {
+		w.parent.Close()
+	}
+	if w.parent = nil; w.record.File && w.record.Phase == covered {
+		w.parent, _ = openParent(w.record.Path) // each step tells of one that is missing
+	}
+}
+
+// snapshotFile makes one restore point of a file's content, however often its replacement fails.
+func (w *worker) snapshotFile(ctx context.Context, claim *v1.PersistentVolumeClaim, hash string) error {
+	if w.snapshotted == hash {
+		return nil
+	}
+	if err := w.snapshot(ctx, claim); err != nil {
+		return fmt.Errorf("take a snapshot first: %w", err)
+	}
+	w.snapshotted = hash
+	return nil
+}
+
+// history has the epochs of a claim's volume.
+func (m *Manager) history(ctx context.Context, claim *v1.PersistentVolumeClaim) (lifecycle.Record, error) {
+	pv, err := m.volumeOf(ctx, claim)
+	if err != nil || pv == nil {
+		return lifecycle.Record{}, cmp.Or(err, errNoVolume)
+	}
+	return volume.RecordOf(pv, claim), nil
+}
+
+// awaitFile returns when a side may have changed, or ctx ends.
+func (m *Manager) awaitFile(ctx context.Context, r *record) {
+	_ = at(r, func(p place) error { p.pair(m.cfg.Files).Await(ctx, r.Base); return nil }) // the next step says why not
+}

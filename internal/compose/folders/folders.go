@@ -1,0 +1,209 @@
+// Package folders is the daemon's part of live folders. It mounts a claim's volume on a directory of this machine, or
+// keeps a single file equal to a claim's, and makes them ordinary ones again. See docs/design/folders.md.
+package folders
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
+	v1 "k8s.io/api/core/v1"
+	coreinformers "k8s.io/client-go/informers/core/v1"
+	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/tools/cache"
+
+	"github.com/rundigitalplatform/rookery/cluster"
+	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume/inventory"
+)
+
+// Config is what a [Manager] needs; all of it is required.
+type Config struct {
+	Self      string
+	Machine   folder.Machine
+	Client    kubernetes.Interface
+	Snapshots snapshots.Interface
+	Informers coreinformers.Interface
+	// Sync returns when this peer has all that the cluster has decided.
+	Sync    func(context.Context) error
+	Files   filesync.Volumes
+	Volumes func(context.Context) ([]inventory.Volume, error)
+	Program func() (path string, err error) // cmd/mount
+	// Kubeconfig is the administrator's file, and Members are whom a mount asks while this peer does not answer.
+	Kubeconfig string
+	Members    func() []cluster.Member
+	Log        *slog.Logger
+}
+
+// Manager looks after the folders of this machine. Without any, it has no timer and no process.
+type Manager struct {
+	cfg                       Config
+	claims, nodes, namespaces cache.SharedIndexInformer
+	directories, files        *keeper
+	running                   sync.WaitGroup
+
+	registering sync.Mutex // is held while a claim gets or loses its folder
+	comparing   sync.Mutex // while a volume is mounted for that
+	booting     sync.Mutex // while the unit is written
+	unitFailed  atomic.Pointer[error]
+
+	mu      sync.Mutex
+	workers map[string]*worker
+	failed  error // of the start
+}
+
+// New touches nothing.
+func New(cfg Config) *Manager {
+	m := &Manager{
+		cfg: cfg, workers: map[string]*worker{},
+		claims: cfg.Informers.PersistentVolumeClaims().Informer(), nodes: cfg.Informers.Nodes().Informer(),
+		namespaces: cfg.Informers.Namespaces().Informer(),
+	}
+	m.files = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll, files: true}
+	m.directories = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll}
+	return m
+}
+
+// Run blocks until ctx ends. Mounts stay.
+func (m *Manager) Run(ctx context.Context) error {
+	defer m.running.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	records, unread := readRecords(m.cfg.Machine)
+	listener, unheard := m.listen()
+	for _, r := range records {
+		m.start(ctx, r)
+	}
+	if unheard == nil {
+		m.running.Go(func() { m.serve(ctx, listener) })
+	}
+	m.mu.Lock()
+	m.failed = errors.Join(unread, unheard)
+	m.mu.Unlock()
+
+	orphans := make(chan struct{}, 1)
+	changed := func(obj any) {
+		claim := follow.Last(obj).(*v1.PersistentVolumeClaim)
+		if w := m.worker(key(claim.Namespace, claim.Name)); w != nil {
+			signal(w.wake)
+		} else if folder.StatusOf(claim).Peer != "" {
+			signal(orphans)
+		}
+	}
+	wake := func(any) { m.wakeAll() }
+	stop, err := follow.Watch(ctx, m.cfg.Log, follow.Handlers{
+		m.namespaces: cache.ResourceEventHandlerFuncs{AddFunc: wake, DeleteFunc: wake},
+		m.nodes:      cache.ResourceEventHandlerFuncs{DeleteFunc: func(any) { signal(orphans) }},
+		m.claims: cache.ResourceEventHandlerFuncs{AddFunc: changed, DeleteFunc: changed, UpdateFunc: func(old, now any) {
+			if inputOf(old) != inputOf(now) {
+				changed(now)
+			}
+		}},
+	})
+	defer stop()
+	m.wakeAll()
+	for retry := (<-chan time.Time)(nil); err == nil; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-orphans:
+		case <-retry:
+		}
+		if err := m.unlinkOrphans(ctx, unread == nil); err != nil {
+			m.cfg.Log.Warn("a claim still names a folder that no peer has", "err", err)
+			retry = time.After(look)
+		}
+	}
+	return err
+}
+
+// inputOf is what of a claim a worker acts on.
+func inputOf(obj any) [5]any {
+	claim := obj.(*v1.PersistentVolumeClaim)
+	return [5]any{
+		claim.UID, claim.DeletionTimestamp == nil, folder.RequestOf(claim), folder.StatusOf(claim).Peer,
+		claim.Annotations[claimref.LentAnnotation],
+	}
+}
+
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+func (m *Manager) start(ctx context.Context, r *record) *worker {
+	w := &worker{Manager: m, record: r, wake: make(chan struct{}, 1)}
+	w.report(nil)
+	m.mu.Lock()
+	m.workers[r.key()] = w
+	m.mu.Unlock()
+	m.running.Go(func() { w.run(ctx) })
+	return w
+}
+
+func (m *Manager) worker(key string) *worker {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.workers[key]
+}
+
+// all are sorted by their keys.
+func (m *Manager) all() (all []*worker) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, key := range slices.Sorted(maps.Keys(m.workers)) {
+		all = append(all, m.workers[key])
+	}
+	return all
+}
+
+func (m *Manager) wakeAll() {
+	for _, w := range m.all() {
+		signal(w.wake)
+	}
+}
+
+// Problems are the folders that are not as they should be, and the versions that wait for a person.
+func (m *Manager) Problems() (all []admin.Problem) {
+	m.mu.Lock()
+	if m.failed != nil {
+		all = append(all, admin.OnPeer(m.cfg.Self, "folders", admin.Warning,
+			fmt.Sprintf("some live folders are not synced: %v", m.failed),
+			"check the data directory and its disk, then run `systemctl restart rookery` on "+m.cfg.Self))
+	}
+	m.mu.Unlock()
+	if err := m.unitFailed.Load(); err != nil {
+		all = append(all, admin.OnPeer(m.cfg.Self, "folders/boot", admin.Warning, fmt.Sprint("cannot ", *err),
+			"make /etc/systemd/system writable; until then, start no backup of the folders before Rookery"))
+	}
+	for _, w := range m.all() {
+		seen := w.seen.Load()
+		id := "folder/" + seen.Namespace + "/" + seen.Claim
+		if seen.err != nil {
+			p := admin.OnPeer(m.cfg.Self, id, admin.Warning, fmt.Sprintf("%s of project %s: %v", seen.Path, seen.Namespace, seen.err),
+				"it is retried automatically, or at once by `rookery compose up -d` or `down`")
+			p.Early, p.Patience = admin.Hidden, 30*time.Second // a failover takes less
+			all = append(all, p)
+		}
+		if len(seen.kept) > 0 {
+			all = append(all, admin.OnPeer(m.cfg.Self, id+"/kept", admin.Warning,
+				fmt.Sprintf("%s conflicted with its service's files; the other version is kept in %s",
+					seen.Path, strings.Join(seen.kept, ", ")), "copy what you need from the kept version, then delete it"))
+		}
+	}
+	return all
+}

@@ -1,0 +1,132 @@
+package folders
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+)
+
+// keeper is the process of cmd/mount that serves the mounts of all directories, or of all single files. It outlives the
+// daemon, and ends with its last mount. Its methods may be called concurrently.
+type keeper struct {
+	files   bool // they have a process of their own, because the other may be of a version that cannot mount them
+	machine folder.Machine
+	program program
+	died    func()
+
+	mu    sync.Mutex
+	watch net.Conn // ends with the process; nil while nothing is mounted
+}
+
+// keeperPatience bounds an answer, for which the keeper asks no peer.
+const keeperPatience = 20 * time.Second
+
+func (k *keeper) socket() string {
+	if k.files {
+		return filepath.Join(k.machine.RunDir(), "files.sock")
+	}
+	return filepath.Join(k.machine.RunDir(), "keeper.sock")
+}
+
+// mount has a job mounted, or gives a mounted one its servers and credentials.
+func (k *keeper) mount(job mountwire.Job) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	conn, err := net.Dial("unix", k.socket())
+	if err != nil {
+		if conn, err = k.start(); err != nil {
+			return fmt.Errorf("start the process for mounts: %w", err)
+		}
+	}
+	if k.files {
+		err = unix.Mknod(job.Dir, unix.S_IFREG|0o600, 0)
+	} else {
+		err = unix.Mkdir(job.Dir, 0o700)
+	}
+	if err != nil && err != unix.EEXIST {
+		return errors.Join(&fs.PathError{Op: "create", Path: job.Dir, Err: err}, conn.Close())
+	}
+	var refusal string
+	err = cmp.Or(conn.SetDeadline(time.Now().Add(keeperPatience)), json.NewEncoder(conn).Encode(job),
+		json.NewDecoder(conn).Decode(&refusal), conn.SetDeadline(time.Time{}))
+	if refusal != "" {
+		err = errors.New(refusal)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("mount its volume: %w", err), conn.Close())
+	}
+	k.unwatch()
+	k.watch = conn
+	go func() {
+		if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
+			k.died()
+		}
+	}()
+	return nil
+}
+
+func (k *keeper) unwatch() {
+	if k.watch != nil {
+		k.watch.Close()
+		k.watch = nil
+	}
+}
+
+// start returns a connection to a new process. What an earlier one has left is dead.
+func (k *keeper) start() (net.Conn, error) {
+	path, err := k.program()
+	if err := cmp.Or(err, unstageAll(k.machine, k.files), os.RemoveAll(k.socket())); err != nil {
+		return nil, err
+	}
+	listener, err := net.ListenUnix("unix", &net.UnixAddr{Name: k.socket()})
+	if err != nil {
+		return nil, err
+	}
+	listener.SetUnlinkOnClose(false)
+	defer listener.Close()
+	socket, err := listener.File()
+	if err != nil {
+		return nil, err
+	}
+	defer socket.Close()
+	conn, err := net.Dial("unix", k.socket())
+	if err != nil {
+		return nil, err
+	}
+	cmd := exec.Command(path, "keep")
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.ExtraFiles = "/", []string{}, os.Stderr, []*os.File{socket}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	if err := cmd.Start(); err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	go cmd.Wait() // its end shows on the connection
+	return conn, nil
+}
+
+// unmount ends a mount, and lets the process go with the last.
+func (k *keeper) unmount(dir string) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err := unstage(dir); err != nil {
+		return err
+	}
+	left, err := staged(k.machine, k.files)
+	if err == nil && len(left) == 0 {
+		k.unwatch()
+	}
+	return err
+}

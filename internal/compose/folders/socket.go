@@ -1,0 +1,126 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/peer/caller"
+)
+
+// listen opens the socket of [folder.Machine], in a directory that only root can enter.
+func (m *Manager) listen() (net.Listener, error) {
+	machine := m.cfg.Machine
+	if err := cmp.Or(os.MkdirAll(machine.RunDir(), 0o700), os.RemoveAll(machine.Socket())); err != nil {
+		return nil, err
+	}
+	return net.Listen("unix", machine.Socket())
+}
+
+func (m *Manager) serve(ctx context.Context, listener net.Listener) {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /folders", func(w http.ResponseWriter, _ *http.Request) { caller.Reply(w, m.list(), nil) })
+	mux.HandleFunc("PUT /folders", func(w http.ResponseWriter, r *http.Request) {
+		var e folder.Entry
+		err := json.NewDecoder(r.Body).Decode(&e)
+		if err == nil {
+			err = m.register(ctx, e)
+		}
+		caller.Reply(w, e, err)
+	})
+	mux.HandleFunc("POST /compare", func(w http.ResponseWriter, r *http.Request) {
+		var e folder.Entry
+		difference, err := "", json.NewDecoder(r.Body).Decode(&e)
+		if err == nil {
+			difference, err = m.compare(r.Context(), e)
+		}
+		caller.Reply(w, difference, err)
+	})
+	mux.HandleFunc("POST /flush/{namespace}", func(w http.ResponseWriter, r *http.Request) {
+		caller.Reply(w, struct{}{}, m.flush(ctx, r.PathValue("namespace")))
+	})
+	server := &http.Server{Handler: mux}
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	if err := server.Serve(listener); ctx.Err() == nil {
+		m.cfg.Log.Error("no further live folder can be registered", "err", err)
+	}
+}
+
+func (m *Manager) list() []folder.Entry {
+	all := []folder.Entry{}
+	for _, w := range m.all() {
+		if w.busy.TryLock() { // its project's directory may just have been renamed
+			if !w.ended {
+				w.report(cmp.Or(w.follow(), w.seen.Load().err))
+			}
+			w.busy.Unlock()
+		}
+		if seen := w.seen.Load(); !seen.retired {
+			all = append(all, seen.Entry)
+		}
+	}
+	return all
+}
+
+func (m *Manager) flush(ctx context.Context, namespace string) error {
+	var group errgroup.Group
+	for _, w := range m.all() {
+		e := w.seen.Load().Entry
+		claim, exists, _ := m.claims.GetStore().GetByKey(e.Namespace + "/" + e.Claim) // a cache has no errors
+		lent := exists && slices.Contains(claimref.Borrowers(claim.(metav1.Object)), namespace)
+		if (e.Namespace == namespace || lent) && e.File && e.State == folder.Attached {
+			w.flushed.Store(true)
+			group.Go(func() error { defer signal(w.wake); return w.step(ctx) })
+		}
+	}
+	return group.Wait()
+}
+
+// register implements [folder.Machine.Register]. ctx is the manager's.
+func (m *Manager) register(ctx context.Context, e folder.Entry) error {
+	if !filepath.IsAbs(e.Path) || filepath.Clean(e.Path) != e.Path || folder.Overlap(e.Path, string(m.cfg.Machine)) {
+		return caller.BadRequest("%q is not a clean, absolute path outside the data directory", e.Path)
+	}
+	m.registering.Lock()
+	w := m.worker(key(e.Namespace, e.Claim))
+	if w == nil {
+		defer m.registering.Unlock()
+		r := newRecord(m.cfg.Machine, e)
+		err := m.link(ctx, r, e.Wins)
+		if err == nil {
+			m.start(ctx, r)
+		}
+		return err
+	}
+	m.registering.Unlock()
+
+	w.busy.Lock()
+	defer w.busy.Unlock()
+	defer signal(w.wake)
+	switch r := w.record; {
+	case w.ended:
+		return m.register(ctx, e)
+	case r.Phase == ordinary || r.File:
+		if err := w.changePath(ctx, e); err != nil {
+			return err
+		}
+	case r.Phase == covered && !hasCover(r):
+		r.estrange()
+		r.Path, r.Phase = e.Path, ordinary
+	case r.Path != e.Path:
+		return caller.Errorf(http.StatusConflict, "its volume is mounted on %s: run `rookery compose down` first", r.Path)
+	}
+	w.record.Writable = w.record.Writable || e.Writable
+	return errors.Join(m.link(ctx, w.record, e.Wins), w.remount())
+}

@@ -1,0 +1,168 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
+	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/volume"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	r := w.record
+	pv, err := w.volumeOf(ctx, claim)
+	if err != nil || pv == nil {
+		return cmp.Or(err, errNoVolume)
+	}
+	if r.VolumeName = volume.Name(pv); r.File {
+		return w.withPair(func(pair filesync.Pair) error { return w.attachFile(ctx, claim, pair) })
+	}
+	ofClaim, ofPath, err := w.users(ctx, r)
+	if err != nil {
+		return err
+	} else if ofPath != "" {
+		return fmt.Errorf("the pod %s has it mounted, and would keep using old files: stop that first", ofPath)
+	}
+	for _, other := range w.all() {
+		if e := other.seen.Load(); other != w && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
+			return fmt.Errorf("%s is attached for project %s: take that down first", e.Path, e.Namespace)
+		}
+	}
+	switch history := volume.RecordOf(pv, claim); {
+	case w.restoredWhileDown(history): // it counts as changed, even if it has what it had at the release
+		r.Volume = ""
+	case r.Phase == ordinary && ofClaim == "" && history.Epoch().Number != r.Epoch:
+		r.Files = "" // a failover since the release may have taken back writes that the directory has
+	}
+	return w.directory(func(d directory) error {
+		return d.attach(ctx, ofClaim != "", func(mirror func() error) error { return w.importInto(ctx, claim, mirror) })
+	})
+}
+
+// restoredWhileDown tells whether the volume was restored since the folder became an ordinary one. It then wins over
+// the folder's changes, which may be the very reason for the restore.
+func (w *worker) restoredWhileDown(history lifecycle.Record) bool {
+	return w.record.Phase == ordinary && history.RestoredSince(w.record.Epoch)
+}
+
+// release does nothing while a pod holds the folder. claim may be nil.
+func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (heldBy string, _ error) {
+	r := w.record
+	ofClaim, heldBy, err := w.users(ctx, r)
+	if claim != nil {
+		heldBy = cmp.Or(heldBy, ofClaim)
+	}
+	if r.File && claim != nil && err == nil && hasCover(r) {
+		step := w.syncFile
+		if heldBy != "" {
+			step = w.followFile
+		}
+		err = w.withPair(func(pair filesync.Pair) error { return step(ctx, claim, pair) })
+	}
+	if err != nil || heldBy != "" {
+		return heldBy, err
+	} else if r.File {
+		return "", cmp.Or(w.mount().unbind(), r.enter(ordinary), w.unstage())
+	}
+	if claim != nil {
+		history, err := w.history(ctx, claim)
+		if err != nil {
+			return "", err
+		}
+		r.Epoch = history.Epoch().Number
+	}
+	if err := w.directory(func(d directory) error { return d.release(ctx) }); err != nil {
+		return "", errors.Join(err, w.remount())
+	}
+	return "", w.unstage()
+}
+
+// end forgets a folder that is an ordinary one. claim may be nil.
+func (w *worker) end(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	err := w.unstage()
+	if err == nil && claim != nil {
+		err = w.unlink(ctx, claim, w.cfg.Self)
+	}
+	if err == nil {
+		err = os.Remove(w.record.file)
+	}
+	if w.ended = err == nil; w.ended {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		delete(w.workers, w.record.key())
+	}
+	return err
+}
+
+// remount is for a folder that is attached: after a reboot, the keeper's death or somebody's umount. A single file is
+// mounted only if it is sealed.
+func (w *worker) remount() error {
+	r, m, moved := w.record, w.mount(), w.follow()
+	if w.mounted = false; r.Phase != covered || !r.needsSeal() {
+		return moved
+	} else if !r.File {
+		return errors.Join(moved, w.directory(directory.show))
+	}
+	points, err := m.points()
+	if w.mounted = points[r.Path] != nil; w.mounted {
+		err = m.bind()
+	}
+	return errors.Join(moved, err)
+}
+
+func (w *worker) directory(do func(directory) error) error {
+	return at(w.record, func(p place) error { return do(directory{p, program(w.cfg.Program), w.mount()}) })
+}
+
+func (w *worker) keeper() *keeper {
+	if w.record.File {
+		return w.files
+	}
+	return w.directories
+}
+
+func (w *worker) unstage() error { return w.keeper().unmount(w.mount().dir()) }
+
+func (w *worker) mount() mount {
+	m := mount{record: w.record, machine: w.cfg.Machine}
+	m.stage = func() error {
+		job, err := w.job(m.record.Entry, m.dir())
+		if err != nil {
+			return err
+		}
+		if job.Peer = w.cfg.Self; m.record.File {
+			job.File = compose.ClaimedFile
+		}
+		return w.keeper().mount(job)
+	}
+	return m
+}
+
+// job mounts an entry's claim on dir.
+func (m *Manager) job(e folder.Entry, dir string) (mountwire.Job, error) {
+	access, err := clientcmd.BuildConfigFromFlags("", m.cfg.Kubeconfig)
+	if err != nil {
+		return mountwire.Job{}, fmt.Errorf("read the credentials for its mount: %w", err)
+	}
+	job := mountwire.Job{
+		Servers: []string{access.Host}, ServerName: access.ServerName, CA: access.CAData, Cert: access.CertData, Key: access.KeyData,
+		Route: admin.Prefix + "mounts/" + e.Namespace + "/" + e.Claim, Source: e.Source(), Dir: dir, AllowOther: true,
+	}
+	for _, other := range m.cfg.Members() {
+		if !other.Self && !other.Witness && other.APIAddr() != "" {
+			job.Servers = append(job.Servers, "https://"+other.APIAddr())
+		}
+	}
+	return job, nil
+}

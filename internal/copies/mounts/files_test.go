@@ -1,0 +1,59 @@
+package mounts
+
+import (
+	"io"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/kubernetes/fake"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
+)
+
+func TestAStalledDownloadHoldsUpNoHandover(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var released atomic.Bool
+		g := &grant{fenced: func() error { return nil }, yields: func() error { return lifecycle.ErrLeaving }}
+		g.undo = append(g.undo, func() error { released.Store(true); return nil })
+		content := g.lend(t.Context(), strings.NewReader("data"))
+		defer content.Close()
+		if time.Sleep(2 * look); !released.Load() {
+			t.Error("the volume is still held")
+		}
+		if _, err := io.ReadAll(content); err != lifecycle.ErrLeaving {
+			t.Errorf("the download ends with %v", err)
+		}
+	})
+}
+
+func TestUsersDoNotWriteBehindAReleasedFolder(t *testing.T) {
+	for _, c := range []struct {
+		state           folder.State
+		method          string
+		ofUser, refused bool
+	}{
+		{folder.Released, "PUT", true, true},
+		{folder.Released, "DELETE", true, true},
+		{folder.Importing, "POST", true, true},
+		{folder.Released, "GET", true, false},
+		{folder.Released, "PUT", false, false},
+		{folder.Attached, "PUT", true, false},
+		{folder.Orphaned, "PUT", true, false},
+	} {
+		claim := &v1.PersistentVolumeClaim{}
+		claim.Name = "cfg"
+		folder.Status{Peer: "h1", Path: "/srv/cfg", State: c.state}.Set(claim)
+		w, r := httptest.NewRecorder(), httptest.NewRequest(c.method, "/?path=a", nil)
+		r.SetPathValue("name", claim.Name)
+		New(Config{Client: fake.NewClientset(claim)}).serveFile(w, r, c.ofUser)
+		if strings.Contains(w.Body.String(), "h1:/srv/cfg") != c.refused {
+			t.Errorf("%+v: %s", c, w.Body)
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package fitness
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+)
+
+const (
+	// atRest is the pause between two rounds of probes; alert is the same after a finding.
+	atRest, alert = 2 * time.Second, time.Second
+	// prompt is how long a round waits for its probes.
+	prompt = 200 * time.Millisecond
+)
+
+// Probe tests one ability.
+type Probe struct {
+	Ability Ability
+	// Check may block for ever. It is not called again before it has returned.
+	Check func() Finding
+	// Hangs is the finding while Check has not returned.
+	Hangs Finding
+}
+
+// Monitor runs the probes until ctx ends, and tells the fault after each round: that of the first probe which has one,
+// so causes are to be listed before their effects. Time is counted in rounds: a process that gets no CPU finds less.
+func Monitor(ctx context.Context, probes []Probe, tell func(Fault), log *slog.Logger) {
+	running, states := make([]chan Finding, len(probes)), make([]debouncer, len(probes))
+	var told Fault
+	for ctx.Err() == nil {
+		began, pause, findings := time.Now(), tick.Next(atRest), round(ctx, probes, running)
+		for _, f := range findings {
+			if f.Cause != "" {
+				pause = alert
+			}
+		}
+		var fault Fault
+		for i := range states {
+			s := &states[i]
+			if s.see(findings[i], pause); s.cause != "" && (fault.Ability == "" || fault.Over && !s.over) {
+				fault = Fault{Ability: probes[i].Ability, Cause: s.cause, Over: s.over}
+			}
+		}
+		tell(fault) // first: the log may be on the disk that hangs
+		switch {
+		case fault == told:
+		case fault.Ability == "":
+			log.Info("this peer is steady again")
+		case fault.Over:
+			log.Info("this peer can do its work again", "fault", fault.Cause)
+		default:
+			log.Error("this peer cannot do its work", "fault", fault.Cause)
+		}
+		told = fault
+		backoff.Sleep(ctx, pause-time.Since(began))
+	}
+}
+
+// round starts the probes that are not running, and returns a finding for each.
+func round(ctx context.Context, probes []Probe, running []chan Finding) []Finding {
+	findings := make([]Finding, len(probes))
+	for i, p := range probes {
+		if running[i] == nil {
+			done := make(chan Finding, 1)
+			running[i] = done
+			go func() { done <- p.Check() }()
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, prompt)
+	defer cancel()
+	for i, p := range probes {
+		late := ctx.Done()
+		if len(running[i]) > 0 {
+			late = nil
+		}
+		select {
+		case findings[i] = <-running[i]:
+			running[i] = nil
+		case <-late:
+			findings[i] = p.Hangs
+		}
+	}
+	return findings
+}
