@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/compose/folders"
 	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/network"
 	"github.com/rundigitalplatform/rookery/network/metered"
 	"github.com/rundigitalplatform/rookery/network/policy"
@@ -51,6 +52,7 @@ type machine struct {
 	rollouts *traffic.Splitter
 
 	volumes    *volumes.Volumes
+	locks      *runner.Store
 	folders    *folders.Manager
 	holder     *lease.Holder
 	taker      *take.Taker
@@ -127,6 +129,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 		Self: self.Name, Own: cfg.Backups, Store: p.store, Keys: p.keys, Roster: p.roster, Do: p.remote.Do,
 		ResticDir: resticDir, DataDir: cfg.DataDir, OldLeader: leaderWithout(p, node.BackupsFeature),
 	})
+	p.locks = runner.NewStore(p.store, self.Name)
 	p.volumes, err = volumes.New(volumes.Config{
 		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),
 		SiteRestic: p.backupSite.Restic, ResticDir: resticDir,

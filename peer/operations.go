@@ -23,7 +23,7 @@ type operations struct {
 func newOperations(ctx context.Context, p *Peer) operations {
 	self, api := p.id.Name(), configFor(p.api, "operations")
 	o := operations{
-		Runner:    runner.Runner{Store: runner.NewStore(p.store, self), Log: p.log.With("component", "operations")},
+		Runner:    runner.Runner{Store: p.locks, Log: p.log.With("component", "operations")},
 		alive:     func(peer string) bool { return peer == self || slices.Contains(p.roster.Living(), peer) },
 		oldLeader: leaderWithout(p, operation.Feature),
 	}

@@ -1,6 +1,5 @@
-// Package operation is the record of long work on a site's volumes: a move, a promotion, a restore, an undo of data, a
-// drain or a rebalancing. It has the record and the rule of its locks. Package operation/runner stores and runs
-// operations, and docs/design/operations.md describes the whole.
+// Package operation is the record of long work on a site's volumes, and the rule of its locks. Package runner stores
+// operations and decides who runs them, and package executor takes their steps. See docs/design/operations.md.
 package operation
 
 import (
@@ -38,16 +37,49 @@ const (
 	Drain          Kind = "drain"
 	Rebalance      Kind = "rebalance"
 	Backup         Kind = "backup"
+	PoolMove       Kind = "pool-move"
+	Import         Kind = "import"
+	Folder         Kind = "folder"
 )
+
+// Inline tells whether such an operation works on one peer's disk, within a call of that daemon. It ends with the
+// daemon, and no leader continues it.
+func (k Kind) Inline() bool { return k == PoolMove || k == Import || k == Folder }
 
 // Relocates tells whether such an operation only takes volumes to other peers.
 func (k Kind) Relocates() bool { return k == Move || k == Drain || k == Rebalance }
+
+// Step is a step of a plan. The zero value comes before the first.
+type Step string
+
+// The steps, in their order.
+const (
+	Lock      Step = "lock"
+	CopyAhead Step = "copy-ahead"
+	StopPods  Step = "stop-pods"
+	Commit    Step = "commit"
+	Release   Step = "release"
+)
+
+// Onwards returns the step and those after it.
+func (s Step) Onwards() []Step {
+	all := []Step{Lock, CopyAhead, StopPods, Commit, Release}
+	return all[max(slices.Index(all, s), 0):]
+}
+
+// Position is how far an operation is. Earlier versions drop it when they write the record.
+type Position struct {
+	Step Step `json:"step,omitempty"`
+	// Failure is why Step has failed. Only the release is left then.
+	Failure string `json:"failure,omitempty"`
+}
 
 // Status is what clients see of an operation.
 type Status struct {
 	ID    string `json:"id"`
 	Kind  Kind   `json:"kind"`
 	Title string `json:"title"`
+	Position
 	// User has submitted it. It is empty if an object of the API asks for it.
 	User string `json:"user"`
 	// Claims are locked until it has ended. Each is NAMESPACE/NAME.
@@ -84,7 +116,7 @@ type Operation struct {
 	As user.DefaultInfo `json:"as,omitzero"`
 	// Locks name what else it has to itself, beside its claims.
 	Locks []string `json:"locks,omitempty"`
-	// Urgent operations end an outage, so they do not wait for a move, a drain or a rebalancing. These make way.
+	// Urgent operations end an outage, so they do not wait for those that relocate or are inline. These make way.
 	Urgent bool `json:"urgent,omitempty"`
 	// Peer has accepted it. That peer runs it while it is Pinned, for a file that the leader may not reach, and while the
 	// leader lacks the [Feature].
@@ -126,7 +158,7 @@ func Digest(texts ...string) string {
 // Conflict returns a [*Busy] if one of the others holds a lock that o needs.
 func (o Operation) Conflict(others []Operation) error {
 	for _, other := range others {
-		if other.ID == o.ID || other.Ended != nil || o.Urgent && other.Kind.Relocates() {
+		if other.ID == o.ID || other.Ended != nil || o.Urgent && (other.Kind.Relocates() || other.Kind.Inline()) {
 			continue
 		}
 		for _, lock := range o.locks() {

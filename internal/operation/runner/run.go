@@ -26,7 +26,8 @@ const (
 // ErrSuspended is the error of all requests of a run that has made way for another.
 var ErrSuspended = errors.New("the operation continues on another peer")
 
-// Run is one call of a [Func]: its output, its progress meter and its way to the API. It may be used concurrently.
+// Run is one call of a [Func]: its [executor.Journal], its progress meter and its way to the API. It may be used
+// concurrently.
 type Run struct {
 	// Operation is as it was at the call.
 	Operation operation.Operation
@@ -54,16 +55,69 @@ func (r *Run) begin(leads bool) error {
 		return err
 	}
 	return r.store.write(r.turn, r.Operation.ID, func(op *operation.Operation, _ []operation.Operation) error {
-		if op.ID == "" || op.Ended != nil || op.Pinned != r.Operation.Pinned {
+		if !r.owns(op) {
 			return ErrSuspended
 		}
 		if op.Pinned = op.Pinned && !leads; op.Cancelled {
 			r.cancel()
 		}
-		r.Operation = *op
+		r.Operation, r.status = *op, op.Status
 		return nil
 	})
 }
+
+// owns tells whether a record is still that of this run.
+func (r *Run) owns(op *operation.Operation) bool {
+	return op.ID != "" && op.Ended == nil && op.Pinned == r.Operation.Pinned && op.Started.Equal(r.Operation.Started)
+}
+
+// Status implements [executor.Journal].
+func (r *Run) Status() (now operation.Status) {
+	r.update(func(s *operation.Status) { now = *s })
+	return now
+}
+
+// Enter implements [executor.Journal]. A position that cannot be stored suspends the run.
+func (r *Run) Enter(at operation.Position) error {
+	r.setPosition(at)
+	err := r.save(false, func(*operation.Operation) {})
+	if err != nil {
+		r.suspend()
+	}
+	return err
+}
+
+func (r *Run) setPosition(at operation.Position) {
+	at.Failure = printable.Cut(at.Failure, 4*maxLine)
+	r.update(func(s *operation.Status) { s.Position = at })
+}
+
+// Lock implements [executor.Journal]. An urgent operation is a conflict also for a claim that this one had.
+func (r *Run) Lock(claims ...string) error {
+	err := r.store.write(r.turn, r.Operation.ID, func(op *operation.Operation, all []operation.Operation) error {
+		if !r.owns(op) {
+			return ErrSuspended
+		}
+		op.Claims = claims
+		return op.Conflict(all)
+	})
+	if err == nil {
+		r.update(func(s *operation.Status) { s.Claims = claims })
+	} else if !errors.As(err, new(*operation.Busy)) {
+		r.suspend()
+	}
+	return err
+}
+
+// Conflict implements [executor.Journal].
+func (r *Run) Conflict(claim string) error {
+	op := r.Operation
+	op.Claims = []string{claim}
+	return r.store.Conflict(op)
+}
+
+// Turn implements [executor.Journal].
+func (r *Run) Turn() context.Context { return r.turn }
 
 // Write takes whole lines. It drops those that were said before, as by an earlier leader.
 func (r *Run) Write(text []byte) (int, error) {
@@ -138,6 +192,16 @@ func (r *Run) Continue(spec any) error {
 	return errors.Join(ErrSuspended, r.save(true, func(op *operation.Operation) { op.Spec, op.Pinned = encoded, false }))
 }
 
+// call calls a function, and stores its news meanwhile.
+func (r *Run) call(f Func, log *slog.Logger) error {
+	var reporting sync.WaitGroup
+	defer reporting.Wait()
+	done := make(chan struct{})
+	defer close(done)
+	reporting.Go(func() { r.report(done, log) })
+	return f(r.work, r)
+}
+
 // report stores the news until done is closed.
 func (r *Run) report(done <-chan struct{}, log *slog.Logger) {
 	for tick, passed := time.Tick(reportEvery), time.Duration(0); ; passed += reportEvery {
@@ -155,7 +219,7 @@ func (r *Run) report(done <-chan struct{}, log *slog.Logger) {
 
 func (r *Run) end(result error) error {
 	return r.save(false, func(op *operation.Operation) {
-		if op.Ended, op.Reading, op.Waiting = new(time.Now()), nil, ""; result != nil {
+		if op.Ended, op.Reading, op.Waiting, op.Failure = new(time.Now()), nil, "", ""; result != nil {
 			op.Error = printable.Cut(result.Error(), 4*maxLine)
 			op.Cancelled = op.Cancelled || errors.Is(result, operation.ErrCalledOff)
 		}
@@ -164,14 +228,15 @@ func (r *Run) end(result error) error {
 
 // save stores the status and an edit, unless another run has taken the operation over.
 func (r *Run) save(withProgress bool, edit func(*operation.Operation)) error {
-	var now operation.Status
-	r.update(func(s *operation.Status) { now = *s })
 	return r.store.write(r.turn, r.Operation.ID, func(op *operation.Operation, _ []operation.Operation) error {
-		if r.Suspended() || op.ID == "" || op.Ended != nil || op.Pinned != r.Operation.Pinned {
+		if r.Suspended() || !r.owns(op) {
 			r.suspend()
 			return ErrSuspended
+		} else if op.Cancelled {
+			r.cancel()
 		}
-		if op.Lines, op.Notes, op.Waiting = now.Lines, now.Notes, now.Waiting; withProgress {
+		now := r.Status() // within the compare-and-set, so that an older position never replaces a newer one
+		if op.Lines, op.Notes, op.Waiting, op.Position = now.Lines, now.Notes, now.Waiting, now.Position; withProgress {
 			op.Reading = now.Reading
 		}
 		edit(op)

@@ -11,14 +11,15 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
 
-// Func carries an operation out. It is called again after each change of leader, so it goes on from what the objects say.
+// Func carries an operation out, by [executor.Execute] if it interrupts a volume. It is called again after each change
+// of leader.
 //
-// When ctx ends it takes back what it can, with a context of its own. If the operation was cancelled before the call, ctx
-// has ended from the start. ctx also ends when the run is suspended, for another peer to go on: the client of
-// [Run.Client] fails from then on, so nothing is taken back, and the result is dropped.
+// ctx ends when the operation is cancelled, perhaps before the call. It also ends when the run is suspended, for another
+// peer to go on: the client of [Run.Client] fails from then on, and the result is dropped.
 type Func func(ctx context.Context, run *Run) error
 
 // Of returns the [Func] of a kind whose spec is a T.
@@ -52,6 +53,21 @@ func (r Runner) Follow(ctx context.Context, oldLeader func() bool) error {
 	})
 }
 
+// Serve executes the operations of some kinds until ctx ends. It is for the leader's controllers, which have their plans.
+func (s *Store) Serve(ctx context.Context, log *slog.Logger, planners map[operation.Kind]executor.Planner) error {
+	r := Runner{Store: s, Kinds: map[operation.Kind]Func{}, Log: log}
+	for kind, planner := range planners {
+		r.Kinds[kind] = Of(func(ctx context.Context, run *Run, request operation.Request) error {
+			plan, err := planner(request)
+			if err != nil {
+				return err
+			}
+			return executor.Execute(ctx, run, plan)
+		})
+	}
+	return r.serve(ctx, true, func(op operation.Operation) bool { return planners[op.Kind] != nil })
+}
+
 // recheck is how often it is asked whose turn it is, while an operation is under way. At rest nothing is.
 const recheck = time.Second
 
@@ -76,11 +92,12 @@ func (r Runner) serve(ctx context.Context, leads bool, mine func(operation.Opera
 				if op.Ended == nil {
 					due = time.After(recheck)
 				}
-				switch run, wanted := runs[op.ID], op.Ended == nil && r.Kinds[op.Kind] != nil && mine(op); {
+				f := r.funcOf(op)
+				switch run, wanted := runs[op.ID], op.Ended == nil && f != nil && mine(op); {
 				case run == nil && wanted:
 					run = newRun(ctx, r.Store, op)
 					runs[op.ID] = run
-					running.Go(func() { r.execute(run, leads) })
+					running.Go(func() { r.execute(run, f, leads) })
 				case run == nil:
 				case !wanted:
 					run.suspend()
@@ -92,7 +109,15 @@ func (r Runner) serve(ctx context.Context, leads bool, mine func(operation.Opera
 	})
 }
 
-func (r Runner) execute(run *Run, leads bool) {
+// funcOf is nil for an operation that somebody else runs.
+func (r Runner) funcOf(op operation.Operation) Func {
+	if _, called := r.Store.inline.Load(op.ID); op.Kind.Inline() && !called {
+		return abandon
+	}
+	return r.Kinds[op.Kind]
+}
+
+func (r Runner) execute(run *Run, f Func, leads bool) {
 	defer run.returned.Store(true)
 	defer run.suspend()
 	log := r.Log.With("operation", run.Operation.ID, "title", run.Operation.Title)
@@ -100,12 +125,7 @@ func (r Runner) execute(run *Run, leads bool) {
 		log.Warn("an operation does not go on yet", "err", err)
 		return
 	}
-	var reporting sync.WaitGroup
-	done := make(chan struct{})
-	reporting.Go(func() { run.report(done, log) })
-	result := r.Kinds[run.Operation.Kind](run.work, run)
-	close(done)
-	reporting.Wait()
+	result := run.call(f, log)
 	for ; run.turn.Err() == nil; backoff.Sleep(run.turn, recheck) {
 		err := run.end(result)
 		if err == nil {

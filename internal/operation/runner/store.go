@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/apiserver/pkg/authentication/user"
@@ -38,14 +39,15 @@ var (
 	ErrTooMany = errors.New("too many operations are under way: wait until one has ended")
 )
 
-// Store has the operations of a site. It implements [operation.Locks], and may be used concurrently.
+// Store has the operations of a site. It implements [executor.Operations], and may be used concurrently.
 type Store struct {
-	keys raftstore.Store
-	self string
+	keys   raftstore.Store
+	self   string
+	inline sync.Map // has the IDs for which Do is being called
 }
 
 // NewStore returns the store as one peer sees it.
-func NewStore(keys raftstore.Store, self string) *Store { return &Store{keys, self} }
+func NewStore(keys raftstore.Store, self string) *Store { return &Store{keys: keys, self: self} }
 
 // List returns the operations that run or have ended lately, the newest first. It needs no quorum.
 func (s *Store) List() ([]operation.Operation, error) {
@@ -72,7 +74,7 @@ func (s *Store) stored() ([]operation.Operation, error) {
 	return all, nil
 }
 
-// Conflict implements [operation.Locks].
+// Conflict is the [*operation.Busy] with which an operation would be refused now, or nil.
 func (s *Store) Conflict(op operation.Operation) error {
 	all, err := s.stored()
 	return cmp.Or(err, op.Conflict(all))
@@ -86,7 +88,7 @@ func (s *Store) Submit(ctx context.Context, by user.Info, op operation.Operation
 	return op.Status, s.write(ctx, op.ID, func(stored *operation.Operation, all []operation.Operation) error {
 		running, pinned := 0, 0
 		for _, other := range all {
-			if other.Ended == nil {
+			if other.Ended == nil && !other.Kind.Inline() {
 				if running++; other.Pinned {
 					pinned++
 				}
@@ -187,8 +189,9 @@ func deletion(id string) raftstore.Op {
 func pruning(all []operation.Operation, except string) (txn raftstore.Txn) {
 	all = slices.DeleteFunc(all, func(op operation.Operation) bool { return op.Ended == nil || op.ID == except })
 	slices.SortStableFunc(all, func(a, b operation.Operation) int { return b.Ended.Compare(*a.Ended) })
-	for i, op := range all {
-		if i+1 >= maxEnded || expired(op) {
+	count := map[bool]int{} // inline ones apart: a project with many folders must not push out the result of a restore
+	for _, op := range all {
+		if count[op.Kind.Inline()]++; count[op.Kind.Inline()] >= maxEnded || expired(op) {
 			txn = append(txn, deletion(op.ID))
 		}
 	}

@@ -1,0 +1,71 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
+)
+
+// storeTime is how long an inline operation waits for its beginning or its end to be stored: enough for an election.
+const storeTime = 10 * time.Second
+
+// Do executes the plan of an inline operation under its locks, and returns the result. It is refused with an
+// [*operation.Busy] after [operation.Patience]. Only taking the locks needs a quorum. The plan is cancelled when ctx ends,
+// when a person asks for that, and when the leader has ended the operation because it takes this peer for dead.
+func (s *Store) Do(ctx context.Context, log *slog.Logger, op operation.Operation, plan executor.Plan) error {
+	op.ID = operation.Digest(append([]string{string(op.Kind), s.self}, op.Claims...)...) // a retry replaces the last try
+	op.Pinned, op.Seen = true, true                                                      // the caller reports the result
+	if _, twice := s.inline.LoadOrStore(op.ID, true); twice {
+		return &operation.Busy{Lock: "claim " + strings.Join(op.Claims, ", "), Holder: op.Status}
+	}
+	defer s.inline.Delete(op.ID)
+	op = s.fresh(op)
+	if err := s.lockInline(ctx, op); err != nil {
+		return err
+	}
+	run := newRun(context.WithoutCancel(ctx), s, op)
+	defer run.suspend()
+	defer context.AfterFunc(ctx, run.cancel)()
+	result := run.call(func(ctx context.Context, run *Run) error { return executor.Execute(ctx, inlineJournal{run}, plan) }, log)
+	if run.Suspended() && result != nil {
+		return fmt.Errorf("the leader has lost contact with %s, and has ended the operation: try again", s.self)
+	}
+	defer time.AfterFunc(storeTime, run.suspend).Stop()
+	if err := run.end(result); err != nil {
+		log.Warn("the end of an operation is not stored yet", "operation", op.ID, "err", err) // abandon ends it
+	}
+	return result
+}
+
+func (s *Store) lockInline(ctx context.Context, op operation.Operation) error {
+	ctx, cancel := context.WithTimeout(ctx, storeTime)
+	defer cancel()
+	for began := time.Now(); ; {
+		err := s.write(ctx, op.ID, func(stored *operation.Operation, all []operation.Operation) error {
+			*stored = op
+			return op.Conflict(all)
+		})
+		refused := errors.As(err, new(*operation.Busy)) && time.Since(began) > operation.Patience
+		if err == nil || refused || !backoff.Sleep(ctx, reportEvery) {
+			return err
+		}
+	}
+}
+
+// inlineJournal is that of a run which no other continues. So its steps wait for no write, and it always releases.
+type inlineJournal struct{ *Run }
+
+func (j inlineJournal) Enter(at operation.Position) error { j.setPosition(at); return nil }
+func (inlineJournal) Turn() context.Context               { return context.Background() }
+
+// abandon is the [Func] of an inline operation whose call is gone. It frees the claims.
+func abandon(_ context.Context, run *Run) error {
+	return fmt.Errorf("%s has stopped or was cut off before it reported the result", run.Operation.Peer)
+}
