@@ -11,6 +11,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 )
 
 // runCheckpoints takes, restores and expires the data of Checkpoints, once there is one.
@@ -18,9 +20,6 @@ func runCheckpoints(ctx context.Context, e *env) error {
 	if e.cfg.Captures == nil {
 		<-ctx.Done()
 		return nil
-	}
-	if err := e.cfg.Kinds.AwaitObject(ctx, checkpoint.Group); err != nil {
-		return err
 	}
 	checkpoints, err := checkpoint.NewClient(e.cfg.ClientConfig("system:rookery-controller", "system:masters"))
 	if err != nil {
@@ -37,10 +36,17 @@ func runCheckpoints(ctx context.Context, e *env) error {
 	events := record.NewBroadcaster()
 	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
 	defer events.Shutdown()
-	return reconcile.Run(ctx, reconcile.Config{
+	cfg := reconcile.Config{
 		Checkpoints: checkpoints, API: client, Snapshots: snapshots, Peers: e.cfg.Captures, Alive: e.livingPeers,
 		Events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "checkpoints"}), Log: e.logger,
 		Operations: e.cfg.Operations,
+	}
+	undo := func(request operation.Request) executor.Plan { return reconcile.Undo(cfg, request) }
+	return e.serving(ctx, operation.Undo, undo, func(ctx context.Context) error {
+		if err := e.cfg.Kinds.AwaitObject(ctx, checkpoint.Group); err != nil {
+			return err
+		}
+		return reconcile.Run(ctx, cfg)
 	})
 }
 

@@ -13,7 +13,7 @@ import (
 	"k8s.io/kubernetes/pkg/serviceaccount"
 
 	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
-	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -107,8 +107,8 @@ type Config struct {
 	Captures reconcile.Peers
 	// Kept asks the peers for their kept data. nil: a claim that an update has deleted is empty after an undo.
 	Kept func(context.Context) (inventory.KeptData, error)
-	// Operations lock the claims of drains, rebalancing and undos. nil: only the annotations of their volumes do.
-	Operations operation.Locks
+	// Operations store and execute drains, rebalancing and undos. nil: their controllers take the steps, without locks.
+	Operations executor.Operations
 	// Answers are those that Ingresses gave while versions are tried, by NAMESPACE/NAME of the new ReplicaSet. It asks all
 	// peers, and leaves out those that do not answer soon. nil: nobody counts them.
 	Answers func(context.Context) map[string]rollout.Answers

@@ -1,13 +1,18 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/cache"
 	podutil "k8s.io/kubernetes/pkg/controller"
+
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 )
 
 // ours are the controllers that are Rookery's own.
@@ -32,7 +37,7 @@ func ours() []controller {
 		{name: "statefulset-undo", user: "statefulset-controller", run: runStatefulUndo, rare: rare(statefulSetsOf), counts: hasUndo},
 		{name: "reloader", user: "deployment-controller", run: runReloader, rare: rare(deploymentsOf, statefulSetsOf, daemonSetsOf), counts: reloads},
 		{name: "rebalance", user: "replicaset-controller", run: runRebalance},
-		{name: "drain", user: "node-controller", run: runDrains, rare: rare(drainedNodesOf), counts: hasDrain},
+		{name: "drain", user: "node-controller", run: runDrains},
 		{name: "colocation", user: "replicaset-controller", run: runColocation, rare: rare(claimsOf), counts: isLent},
 		{name: "api-endpoints", user: "endpointslice-controller", run: runAPIEndpoints},
 		{name: "load-balancer", user: "service-controller", run: runLoadBalancer},
@@ -41,6 +46,8 @@ func ours() []controller {
 }
 
 const (
+	// never is the tick of a controller that each change wakes.
+	never = 1000 * time.Hour
 	// tick is how often a level-triggered loop looks again without being woken, for what it
 	// waits for is a time, or news that was missed.
 	tick = 5 * time.Second
@@ -131,4 +138,18 @@ func podsOn(pods cache.Indexer, node string) ([]*corev1.Pod, error) {
 		}
 	}
 	return out, nil
+}
+
+// serving runs a controller that submits operations of a kind, and has the executor carry these out meanwhile. Such a
+// controller is not rare: an operation may outlive the object that has asked for it.
+func (e *env) serving(ctx context.Context, kind operation.Kind, planner executor.Planner, run func(context.Context) error) error {
+	if e.cfg.Operations == nil {
+		return run(ctx)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	var executing sync.WaitGroup
+	defer executing.Wait()
+	defer cancel(nil)
+	executing.Go(func() { cancel(e.cfg.Operations.Serve(ctx, e.logger, kind, planner)) })
+	return cmp.Or(run(ctx), context.Cause(ctx))
 }

@@ -11,32 +11,48 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
-	"github.com/rundigitalplatform/rookery/volume/move"
 )
 
 // Prepare has the replicated volumes of pods copied to a node that can take them, before the pods are evicted. It says
 // why some must not be evicted yet, also with an error, and is called until none waits. A pod that no node can take
-// does not wait for a copy. state has the pods of all nodes.
+// does not wait for a copy. state has the pods of all nodes. It takes no lock.
 func (s Scope) Prepare(ctx context.Context, api kubernetes.Interface, state State, pods []types.UID) (
 	waits map[types.UID]string, failures error) {
 	waits = map[types.UID]string{}
+	return waits, executor.Once(ctx, api, func(ctx context.Context, run *executor.Run) error {
+		_, err := s.copyAhead(ctx, run, state, pods, waits)
+		return err
+	})
+}
+
+// copyAhead is the step of [Scope.Prepare]. It adds to waits, and returns the pods that wait only for their copies.
+func (s Scope) copyAhead(ctx context.Context, run *executor.Run, state State, pods []types.UID, waits map[types.UID]string) (
+	copying []types.UID, failures error) {
 	for _, g := range s.groups(state, pods) {
 		to, why := s.plan(g, state)
-		failures = errors.Join(failures, g.retarget(ctx, api, to))
-		if why != "" {
-			for _, pod := range g.pods {
-				waits[pod.UID] = why
+		failures = errors.Join(failures, g.retarget(ctx, run, to))
+		if why == "" {
+			continue
+		}
+		for _, pod := range g.pods {
+			if waits[pod.UID] = why; to != "" {
+				copying = append(copying, pod.UID)
 			}
 		}
 	}
-	return waits, failures
+	return copying, failures
 }
 
 // CallOff ends the moves of the volumes that some pods still use, after a drain that has not evicted these.
-func (s Scope) CallOff(ctx context.Context, api kubernetes.Interface, state State, pods []types.UID) (failures error) {
+func (s Scope) CallOff(ctx context.Context, api kubernetes.Interface, state State, pods []types.UID) error {
+	return executor.Once(ctx, api, func(ctx context.Context, run *executor.Run) error { return s.callOff(ctx, run, state, pods) })
+}
+
+func (s Scope) callOff(ctx context.Context, run *executor.Run, state State, pods []types.UID) (failures error) {
 	for _, g := range s.groups(state, pods) {
-		failures = errors.Join(failures, g.retarget(ctx, api, ""))
+		failures = errors.Join(failures, g.retarget(ctx, run, ""))
 	}
 	return failures
 }
@@ -139,10 +155,10 @@ func (g group) standing(node string) int {
 	return worst
 }
 
-func (g group) retarget(ctx context.Context, api kubernetes.Interface, to string) error {
+func (g group) retarget(ctx context.Context, run *executor.Run, to string) error {
 	for _, pv := range g.volumes {
 		if from := pv.Annotations[volume.TargetAnnotation]; from != to {
-			if err := move.Retarget(ctx, api, pv.Name, from, to); err != nil {
+			if err := run.Retarget(ctx, pv.Name, from, to); err != nil {
 				return fmt.Errorf("set the target of volume %s: %w", pv.Name, err)
 			}
 		}

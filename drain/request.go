@@ -1,5 +1,5 @@
 // Package drain decides what becomes of the pods and volumes of a node that is emptied. A drain is a [Request] on the
-// Node, which the leader makes an operation: package controller evicts its pods, and [Look] says how far that is. Volumes
+// Node, which the leader makes an operation: [Steps] is its plan, and [Look] says how far that is. Volumes
 // leave a cordoned node by themselves once no pod uses them; [Scope.Prepare] has them copied before that. `rookery drain`
 // leaves a node without replicated volumes to kubectl.
 package drain
@@ -51,6 +51,23 @@ func RequestOf(node *v1.Node) (*Request, error) {
 		return nil, fmt.Errorf("the annotation %s of %s is damaged: uncordon it, and drain again: %w", Annotation, node.Name, err)
 	}
 	return r, nil
+}
+
+// Recorded is the request that a Node has, also if it no longer counts: a withdrawn one was cancelled, or its Node
+// uncordoned. It is the zero value if there is none, or it is damaged.
+func Recorded(node *v1.Node) (r Request, withdrawn bool) {
+	text, has := node.Annotations[Annotation]
+	if json.Unmarshal([]byte(text), &r) != nil {
+		r = Request{}
+	}
+	return r, has && (r.Cancelled || !node.Spec.Unschedulable)
+}
+
+// Left returns those of some pods that are still to be evicted from a node.
+func (r Request) Left(node string, pods []v1.Pod) []v1.Pod {
+	return slices.DeleteFunc(slices.Clone(pods), func(pod v1.Pod) bool {
+		return pod.Spec.NodeName != node || pod.DeletionTimestamp != nil || !slices.Contains(r.Pods, pod.UID)
+	})
 }
 
 // String is the value of [Annotation].

@@ -131,7 +131,7 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	})
 	p.locks = runner.NewStore(p.store, self.Name)
 	p.volumes, err = volumes.New(volumes.Config{
-		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"),
+		Self: self.Name, Dir: filepath.Join(cfg.DataDir, "volumes"), Operations: p.locks,
 		SiteRestic: p.backupSite.Restic, ResticDir: resticDir,
 		CopyLimit: cfg.CopyLimit, Eviction: cfg.Pods.Resources.Eviction, Freezer: cfg.Engine.Freezer,
 		Checkpoints: checkpointsIn(p.store),

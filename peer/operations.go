@@ -2,11 +2,9 @@ package peer
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/rundigitalplatform/rookery/internal/operation"
-	"github.com/rundigitalplatform/rookery/internal/operation/requests"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/peer/storage"
@@ -34,7 +32,6 @@ func newOperations(ctx context.Context, p *Peer) operations {
 		Scrub: p.volumes.Copier.Scrub,
 	})
 	o.Kinds = o.routes.Kinds()
-	maps.Copy(o.Kinds, requests.Kinds(api))
 	return o
 }
 

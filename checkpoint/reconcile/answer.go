@@ -12,7 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -57,7 +57,7 @@ func (s *set) answerOne(ctx context.Context, cp *checkpoint.Checkpoint) error {
 		return nil
 	}
 	answer := checkpoint.Answer{ID: id, At: metav1.Now()}
-	if o := new(rewind.Obstacle); errors.As(err, &o) {
+	if o := new(executor.Obstacle); errors.As(err, &o) {
 		answer.Refused, answer.Gone = o.Text, o.Gone
 	} else if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (s *set) selection(ctx context.Context, cp *checkpoint.Checkpoint) (checkpo
 	return now.Select(*cp.Spec.Restore), nil
 }
 
-// reserve protects the selections of all members, and returns that of one. It is a [rewind.Obstacle] unless all could go back now.
+// reserve protects the selections of all members, and returns that of one. It is a [executor.Obstacle] unless all could go back now.
 func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of *checkpoint.Checkpoint) (
 	own checkpoint.Selection, _ error) {
 	claims := 0
@@ -112,9 +112,9 @@ func (s *set) reserve(ctx context.Context, together []*checkpoint.Checkpoint, of
 	case claims > 0:
 		return own, nil
 	case of.Spec.Restore.Unattended != "":
-		return own, rewind.Gone("a pod may have served requests with the volumes, so they are restored only on request")
+		return own, executor.Gone("a pod may have served requests with the volumes, so they are restored only on request")
 	}
-	return own, rewind.Gone("Checkpoint %s has no such claim, or the claim was already restored", of.Ref())
+	return own, executor.Gone("Checkpoint %s has no such claim, or the claim was already restored", of.Ref())
 }
 
 // begin makes a status that of a restore which was accepted.
@@ -132,7 +132,7 @@ func protected(cp *checkpoint.Checkpoint) bool {
 // agreed tells whether the Checkpoints of all namespaces have a request. The error is why it cannot be carried out.
 func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (complete bool, err error) {
 	if len(together) < len(namespaces) {
-		return false, rewind.Gone("the Checkpoint is not in all of the namespaces %v any more", namespaces)
+		return false, executor.Gone("the Checkpoint is not in all of the namespaces %v any more", namespaces)
 	}
 	complete = true
 	for _, cp := range together {
@@ -140,15 +140,15 @@ func agreed(together []*checkpoint.Checkpoint, namespaces []string, id string) (
 		has := request != nil && request.ID == id && slices.Equal(including(request.Namespaces, cp.Namespace), namespaces)
 		switch {
 		case has && request.Release && !request.DataOnly:
-			return false, rewind.NotNow("the request was withdrawn")
+			return false, executor.NotNow("the request was withdrawn")
 		case cp.Restored() && !cp.Restorable():
-			return false, rewind.Gone("Checkpoint %s was restored before", cp.Ref())
+			return false, executor.Gone("Checkpoint %s was restored before", cp.Ref())
 		case !cp.Restorable():
-			return false, rewind.Gone("Checkpoint %s was not taken", cp.Ref())
+			return false, executor.Gone("Checkpoint %s was not taken", cp.Ref())
 		case cp.DeletionTimestamp != nil:
-			return false, rewind.Gone("Checkpoint %s is being deleted", cp.Ref())
+			return false, executor.Gone("Checkpoint %s is being deleted", cp.Ref())
 		case cp.Status.Capture != together[0].Status.Capture:
-			return false, rewind.Gone("the Checkpoints %s and %s were taken at different times", together[0].Ref(), cp.Ref())
+			return false, executor.Gone("the Checkpoints %s and %s were taken at different times", together[0].Ref(), cp.Ref())
 		}
 		complete = complete && has
 	}
@@ -172,7 +172,7 @@ func (s *set) reply(ctx context.Context, cp *checkpoint.Checkpoint, answer check
 	return err
 }
 
-// restorable returns a [rewind.Obstacle] unless the affected volumes of a Checkpoint could go back now.
+// restorable returns a [executor.Obstacle] unless the affected volumes of a Checkpoint could go back now.
 func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	targets, err := s.targets(ctx, cp)
 	if err != nil {
@@ -183,10 +183,10 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	}
 	for _, t := range targets {
 		if busy := volume.Busy(t.PV, ""); busy != nil && !t.Unattended { // else the move gives way
-			return rewind.NotNow("%v", busy)
+			return executor.NotNow("%v", busy)
 		}
 		if t.Unattended && t.Record.RestoredSince(t.Epoch) {
-			return rewind.Gone("claim %s was restored by hand after the update began, "+
+			return executor.Gone("claim %s was restored by hand after the update began, "+
 				"so it is rolled back only on request", t.Record.Claim)
 		}
 		if t.Unattended {
@@ -202,10 +202,10 @@ func (s *set) restorable(ctx context.Context, cp *checkpoint.Checkpoint) error {
 	for _, other := range others {
 		begun := other.Holding() || other.Asks() && protected(other)
 		if other.Name != cp.Name && begun && shareVolume(cp.Affected(), other.Affected()) {
-			return rewind.NotNow("Checkpoint %s is being restored, or is not released yet", other.Ref())
+			return executor.NotNow("Checkpoint %s is being restored, or is not released yet", other.Ref())
 		}
 		if cp.Spec.Restore.DataOnly && other.Spec.Armed && !other.Pending() && shareVolume(cp.Affected(), other.Affected()) {
-			return rewind.NotNow("the update of Checkpoint %s is under way: wait for its end, or undo it", other.Ref())
+			return executor.NotNow("the update of Checkpoint %s is under way: wait for its end, or undo it", other.Ref())
 		}
 	}
 	pods, err := s.running(ctx, cp)

@@ -12,7 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 )
 
 const (
@@ -101,7 +101,7 @@ func (s *set) holderAmong(ctx context.Context, m moment, peers []string) (string
 	for _, cp := range m {
 		for _, v := range cp.Status.Volumes {
 			content, err := s.contentOf(ctx, cp, v)
-			if errors.As(err, new(*rewind.Obstacle)) {
+			if errors.As(err, new(*executor.Obstacle)) {
 				continue
 			} else if err != nil {
 				return "", err

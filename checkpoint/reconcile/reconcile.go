@@ -1,4 +1,4 @@
-// Package reconcile is the leader's work on the data of Checkpoints: it takes their snapshots, puts the volumes back,
+// Package reconcile is the leader's work on the data of Checkpoints: it takes their snapshots, submits their restores,
 // and deletes what has expired. The pods' gates are left to package controller, which runs it for a term. Each step is
 // derived from what the API has, so the next leader goes on wherever this one ends.
 package reconcile
@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/util/workqueue"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
@@ -38,8 +38,8 @@ type Config struct {
 	API         kubernetes.Interface
 	Snapshots   snapshots.Interface
 	Peers       Peers
-	// Operations lock the claims of a restore; nil: only the annotations of their volumes do.
-	Operations operation.Locks
+	// Operations store a restore, whose plan is [Undo]; nil: Run takes its steps, without a lock.
+	Operations executor.Operations
 	// Alive are the peers that gossip says so of, without witnesses.
 	Alive  func() []string
 	Events record.EventRecorder
@@ -137,7 +137,7 @@ func (s *set) advance(ctx context.Context) error {
 	}
 	var errs []error
 	for _, cp := range s.members { // a restore that has begun goes on in each namespace by itself
-		err := s.restore(ctx, cp)
+		err := s.submit(ctx, cp)
 		if err == nil && cp.Status.Phase != checkpoint.Restoring {
 			err = s.unprotect(ctx, cp)
 		}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/objects/dropped"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -283,7 +284,7 @@ func TestRestoreWaitsForAPodOnADeadPeerOnlyIfThatHasAVolume(t *testing.T) {
 	for _, waits := range []bool{true, false} {
 		pod, err = w.API.CoreV1().Pods("db").Update(w.ctx, pod, metav1.UpdateOptions{})
 		w.must(nil, err)
-		if err := s.stopPods(w.ctx, w.get("db")); (err != nil) != waits {
+		if err := executor.Once(w.ctx, w.API, undo{set: s, cp: w.get("db")}.stopPods); (err != nil) != waits {
 			t.Errorf("with the volumes %v it says %v", pod.Spec.Volumes, err)
 		}
 		pod.Spec.Volumes = nil

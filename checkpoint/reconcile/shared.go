@@ -12,7 +12,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/workloads"
 )
 
@@ -30,12 +30,12 @@ func borrowedBy(cp *checkpoint.Checkpoint, pods []*corev1.Pod) (keys []string) {
 	return keys
 }
 
-// unshared is a [rewind.Obstacle] if a claim is lent, or is used with a borrowed one. No Checkpoint observes the pods of
+// unshared is a [executor.Obstacle] if a claim is lent, or is used with a borrowed one. No Checkpoint observes the pods of
 // the other namespace, which may have served.
 func (s *set) unshared(ctx context.Context, cp *checkpoint.Checkpoint, key string) error {
 	for _, other := range cp.Status.Uncovered {
 		if strings.Contains(other, "/") {
-			return rewind.Gone("claim %s is used with %s of another project, so it is rolled back only on request", key, other)
+			return executor.Gone("claim %s is used with %s of another project, so it is rolled back only on request", key, other)
 		}
 	}
 	claim, err := s.API.CoreV1().PersistentVolumeClaims(cp.Namespace).Get(ctx, path.Base(key), metav1.GetOptions{})
@@ -43,7 +43,7 @@ func (s *set) unshared(ctx context.Context, cp *checkpoint.Checkpoint, key strin
 		return fmt.Errorf("read claim %s: %w", key, err)
 	}
 	if others := claimref.Borrowers(claim); len(others) > 0 {
-		return rewind.Gone("project %s uses claim %s too, so it is rolled back only on request", others[0], key)
+		return executor.Gone("project %s uses claim %s too, so it is rolled back only on request", others[0], key)
 	}
 	return nil
 }

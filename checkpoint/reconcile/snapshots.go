@@ -13,7 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/checkpoint"
-	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -92,9 +92,9 @@ func (s *set) tidy(ctx context.Context, cp *checkpoint.Checkpoint) (map[string]*
 	return there, nil
 }
 
-// contentOf returns the record of a volume's snapshot. It is a [rewind.Obstacle] if that is not the captured one any more.
+// contentOf returns the record of a volume's snapshot. It is a [executor.Obstacle] if that is not the captured one any more.
 func (s *set) contentOf(ctx context.Context, cp *checkpoint.Checkpoint, v checkpoint.Volume) (lifecycle.Record, error) {
-	deleted := rewind.Gone("VolumeSnapshot %s/%s, with the data of claim %s, was deleted", cp.Namespace, v.Snapshot, v.Claim)
+	deleted := executor.Gone("VolumeSnapshot %s/%s, with the data of claim %s, was deleted", cp.Namespace, v.Snapshot, v.Claim)
 	snapshot, err := s.Snapshots.SnapshotV1().VolumeSnapshots(cp.Namespace).Get(ctx, v.Snapshot, metav1.GetOptions{})
 	if apierrors.IsNotFound(err) {
 		return lifecycle.Record{}, deleted

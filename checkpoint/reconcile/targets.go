@@ -8,6 +8,7 @@ import (
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/internal/objects/dropped"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -23,7 +24,7 @@ func unattended(cp *checkpoint.Checkpoint) bool {
 	return cp.Spec.Restore == nil || cp.Spec.Restore.Unattended != ""
 }
 
-// targets reads the volumes and snapshots of a restore. It is a [rewind.Obstacle] if one is gone, unless an
+// targets reads the volumes and snapshots of a restore. It is a [executor.Obstacle] if one is gone, unless an
 // update has deleted its claim.
 func (s *set) targets(ctx context.Context, cp *checkpoint.Checkpoint) ([]*rewind.State, error) {
 	var all []rewind.Target
@@ -44,7 +45,7 @@ func (s *set) targets(ctx context.Context, cp *checkpoint.Checkpoint) ([]*rewind
 			return nil, err
 		}
 		if bound == nil || bound.Name != v.Name || volume.Name(bound) != content.Source.Name {
-			return nil, rewind.Gone("claim %s/%s was deleted since: `rookery volumes points %[1]s/%[2]s` lists its data",
+			return nil, executor.Gone("claim %s/%s was deleted since: `rookery volumes points %[1]s/%[2]s` lists its data",
 				cp.Namespace, v.Claim)
 		}
 		from := inventory.Kept{Name: content.Name, Snapshot: v.ID, Peers: append([]string{content.Primary()}, content.Copies...)}
@@ -70,24 +71,17 @@ func (s *set) atPresentEpochs(ctx context.Context, cp *checkpoint.Checkpoint, cl
 	return all, nil
 }
 
-// lock makes an operation of a request to restore claims. It is a [rewind.Obstacle] if another one has one of them.
+// lock makes an operation of a request to restore claims. It is a [executor.Obstacle] if another one has one of them.
 func (s *set) lock(ctx context.Context, cp *checkpoint.Checkpoint, claims []string) error {
 	if s.Operations == nil || len(claims) == 0 {
 		return nil
 	}
-	op := operation.For(operation.Undo, "Undo to Checkpoint "+cp.Ref().String(),
-		operation.Request{Namespace: cp.Namespace, Name: cp.Name, ID: cp.Spec.Restore.ID})
-	for _, claim := range claims {
-		op.Claims = append(op.Claims, cp.Namespace+"/"+claim)
-	}
-	op.Urgent = unattended(cp)
-	op.Irrevocable = "stopping halfway would leave versions and data mismatched. Wait for it, " +
-		"and then restore the data that it replaced; if it is stuck, deleting the Checkpoint abandons it"
+	op := undoOperation(cp, cp.Spec.Restore.ID, claims)
 	err := s.Operations.Begin(ctx, op)
 	if !errors.As(err, new(*operation.Busy)) {
 		return err
 	} else if s.since("lock "+op.ID) < operation.Patience {
 		return errUndecided
 	}
-	return rewind.NotNow("%v", err)
+	return executor.NotNow("%v", err)
 }

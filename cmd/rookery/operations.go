@@ -19,10 +19,10 @@ import (
 func operationsCommand() *cobra.Command {
 	c := &cobra.Command{Use: "operations", Aliases: []string{"operation"}, Args: cobra.NoArgs,
 		Short: "List moves, restores, drains and other long operations",
-		Long: `Lists the moves, promotions, restores, undos of data, drains and rebalancings that are
-under way or have ended within a day. The leader runs them, and each locks its claims.
-Users who are no administrators see their own. USER is empty for those that an object
-of the API asks for: undos, drains and rebalancings.`,
+		Long: `Lists the moves, promotions, restores, undos of data, drains, rebalancings, imports and
+changes of live folders that are under way or have ended within a day. Each locks its
+claims. Users who are no administrators see their own. USER is empty for those that
+Rookery has begun for an object of the API or for one peer.`,
 		Example: `  rookery operations
   rookery operations wait 7be01c55d2
   rookery operations cancel 7be01c55d2`}
@@ -42,7 +42,7 @@ of the API asks for: undos, drains and rebalancings.`,
 			return newFollower(c, args[0]).result(c.Context())
 		},
 	}, &cobra.Command{Use: "cancel ID", Short: "Call off what is left of an operation", Args: cobra.ExactArgs(1),
-		Long:    `It waits until the operation has ended, and says how far that got. An undo of data cannot be cancelled.`,
+		Long:    `It waits until the operation has ended, and says how far that got. Some cannot be cancelled, such as an undo of data.`,
 		Example: `  rookery operations cancel 7be01c55d2`,
 		RunE: func(c *cobra.Command, args []string) error {
 			f := newFollower(c, args[0])

@@ -3,7 +3,6 @@
 package operation
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -20,6 +19,9 @@ const Feature = "RookeryOperations"
 
 // ErrCalledOff ends an operation whose request was withdrawn. It counts as cancelled.
 var ErrCalledOff = errors.New("it was cancelled")
+
+// ErrNoLock is that an operation has not begun, because its record could not be stored.
+var ErrNoLock = errors.New("the claim cannot be locked now")
 
 // Patience is how long a request waits for a lock. An operation ends a moment after its result can be seen.
 const Patience = 2 * time.Second
@@ -190,13 +192,4 @@ func (b *Busy) Error() string {
 		text += fmt.Sprintf(", and `rookery operations cancel %s` ends it", b.Holder.ID)
 	}
 	return text
-}
-
-// Locks is how a controller makes an operation of a [Request], before it touches a claim.
-type Locks interface {
-	// Begin stores an operation, or gives the one with its ID these claims in place of those it has. It fails with a
-	// [*Busy], and then changes nothing. It writes nothing if all is so already.
-	Begin(context.Context, Operation) error
-	// Conflict is the [*Busy] that Begin would return now, or nil.
-	Conflict(Operation) error
 }

@@ -3,7 +3,6 @@ package storage
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"k8s.io/client-go/util/retry"
 
 	"github.com/rundigitalplatform/rookery/delivery"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 )
@@ -26,35 +26,43 @@ import (
 // heldFor begins the hold of a Source that restores have set. The IDs of their operations follow.
 const heldFor = "data is being restored, by operation "
 
-// holdingSources calls work while the Sources of a plan's namespace are on hold, so that no update begins in the middle.
-// That is done with the user's rights, and a hold that a person has set stays as it is.
-func holdingSources(ctx context.Context, run *runner.Run, config *rest.Config, plan rewind.Plan, work func() error) error {
-	if !slices.ContainsFunc(plan.Items, func(item rewind.Item) bool { return item.Claim == item.From.Claim }) {
-		return work() // no Source knows a claim under a new name
-	}
-	client, err := dynamic.NewForConfig(config)
-	if err != nil {
-		return err
-	}
-	h := hold{client.Resource(delivery.Resource()), run, path.Dir(plan.Items[0].Claim)}
-	ctx = context.WithoutCancel(ctx)
-	if err := h.set(ctx, true); err != nil {
-		run.Note(fmt.Sprintf("Sources were not put on hold: %v", err))
-	}
-	err = work()
-	if left := h.set(ctx, false); left != nil && !apierrors.IsForbidden(left) {
-		return errors.Join(err, fmt.Errorf("a Source is still on hold, which `rookery sync resume` ends: %w", left))
-	}
-	return err
-}
-
+// hold keeps the Sources of a restore's namespace on hold, so that no update begins in the middle. That is done with the
+// user's rights, and a hold that a person has set stays as it is.
 type hold struct {
-	sources   dynamic.NamespaceableResourceInterface
+	sources   dynamic.NamespaceableResourceInterface // nil: none is held
 	run       *runner.Run
 	namespace string
 }
 
+func holdOf(run *runner.Run, config *rest.Config, plan rewind.Plan) (hold, error) {
+	if !slices.ContainsFunc(plan.Items, func(item rewind.Item) bool { return item.Claim == item.From.Claim }) {
+		return hold{}, nil // no Source knows a claim under a new name
+	}
+	client, err := dynamic.NewForConfig(config)
+	if err != nil {
+		return hold{}, err
+	}
+	return hold{client.Resource(delivery.Resource()), run, path.Dir(plan.Items[0].Claim)}, nil
+}
+
+func (h hold) begin(ctx context.Context, _ *executor.Run) error {
+	if err := h.set(ctx, true); err != nil {
+		h.run.Note(fmt.Sprintf("Sources were not put on hold: %v", err))
+	}
+	return nil
+}
+
+func (h hold) end(ctx context.Context) error {
+	if err := h.set(ctx, false); err != nil && !apierrors.IsForbidden(err) {
+		return fmt.Errorf("a Source is still on hold, which `rookery sync resume` ends: %w", err)
+	}
+	return nil
+}
+
 func (h hold) set(ctx context.Context, held bool) error {
+	if h.sources == nil {
+		return nil
+	}
 	return retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		list, err := h.sources.List(ctx, metav1.ListOptions{})
 		if apierrors.IsForbidden(err) {

@@ -11,6 +11,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -45,7 +46,7 @@ func (s *Server) restorer(config *rest.Config, run *runner.Run) (rewind.Restorer
 	client, err := kubernetes.NewForConfig(config)
 	return rewind.Restorer{
 		Volumes: rewind.Volumes{API: client, Alive: s.cfg.Alive, Peers: s.cfg.Stores},
-		Keeper:  keeper{s.peers(), run}, Out: run, Waits: run.Waits,
+		Keeper:  keeper{s.peers(), run},
 	}, err
 }
 
@@ -78,22 +79,24 @@ func (s *Server) runRestore(ctx context.Context, run *runner.Run, spec restoreSp
 		return err
 	}
 	stage := staging{s, run, restorer}
-	switch {
-	case spec.has(rewind.KindBackup):
-		err = stage.fill(ctx, spec)
-	case spec.has(kindStaged):
-		err = stage.seal(ctx, &spec)
-	default:
-		err = holdingSources(ctx, run, s.configOf(run), spec.Plan, func() error { return restorer.Run(ctx, spec.Plan) })
-		if err != nil && ctx.Err() == nil && len(spec.Staged) > 0 {
-			err = fmt.Errorf("%w. The same command unpacks the backup again, on a peer that answers", err)
-		}
-		return errors.Join(err, stage.clear(ctx, spec))
+	if spec.has(rewind.KindBackup) || spec.has(kindStaged) {
+		return executor.Execute(ctx, run, stage.steps(spec))
 	}
-	if err == nil || run.Suspended() {
+	sources, err := holdOf(run, s.configOf(run), spec.Plan)
+	if err != nil {
 		return err
-	} else if ctx.Err() != nil {
-		err = errors.New("interrupted")
 	}
-	return errors.Join(fmt.Errorf("%w. No claim's data was replaced", err), stage.clear(ctx, spec))
+	plan := restorer.Steps(spec.Plan)
+	plan.CopyAhead = sources.begin
+	release := plan.Release
+	plan.Release = func(ctx context.Context, run *executor.Run, failure error) error {
+		result := release(ctx, run, failure)
+		if _, again := plan.Waits(result); again {
+			return result
+		} else if result != nil && !errors.Is(result, executor.ErrInterrupted) && len(spec.Staged) > 0 {
+			result = fmt.Errorf("%w. The same command unpacks the backup again, on a peer that answers", result)
+		}
+		return errors.Join(result, sources.end(ctx), stage.clear(ctx, spec))
+	}
+	return executor.Execute(ctx, run, plan)
 }

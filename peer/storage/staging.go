@@ -22,6 +22,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
@@ -46,6 +47,24 @@ type staging struct {
 	*Server
 	run      *runner.Run
 	restorer rewind.Restorer
+}
+
+// steps is the part of a restore's plan that copies ahead. It continues with another spec.
+func (s staging) steps(spec restoreSpec) executor.Plan {
+	return executor.Plan{
+		CopyAhead: func(ctx context.Context, _ *executor.Run) error {
+			if spec.has(rewind.KindBackup) {
+				return s.fill(ctx, spec)
+			}
+			return s.seal(ctx, &spec)
+		},
+		Release: func(ctx context.Context, _ *executor.Run, failure error) error {
+			if failure == nil {
+				return nil
+			}
+			return errors.Join(fmt.Errorf("%w. No claim's data was replaced", failure), s.clear(ctx, spec))
+		},
+	}
 }
 
 // claimOf is the claim that an item's files are unpacked into.
@@ -222,7 +241,6 @@ func (s staging) remove(ctx context.Context, item rewind.Item, pv string) error 
 // clear deletes what was staged, and the new claims that have not got their files. A peer that does not hear of that
 // in time keeps their data like that of any deleted claim.
 func (s staging) clear(ctx context.Context, spec restoreSpec) (failed error) {
-	ctx = context.WithoutCancel(ctx)
 	for _, id := range spec.Staged {
 		failed = errors.Join(failed, s.restorer.Discard(ctx, id))
 	}

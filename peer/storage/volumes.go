@@ -2,11 +2,8 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"path"
 	"slices"
 	"sync"
 	"time"
@@ -16,10 +13,9 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/operation/runner"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/peer/caller"
-	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/move"
 	"github.com/rundigitalplatform/rookery/volume/promote"
@@ -58,7 +54,7 @@ func (s *Server) move(r *http.Request) (any, error) {
 	}
 	spec := operation.MoveSpec{Namespace: r.PathValue("namespace"), Claim: r.PathValue("claim"), To: body.Peer}
 	return s.submit(r, func() (operation.Operation, any, error) {
-		plan, err := moveOf(spec, client, nil).Plan(r.Context())
+		plan, err := moveOf(spec, client).Plan(r.Context())
 		return body.planned(spec.Operation(plan.Claims), plan, err)
 	})
 }
@@ -73,8 +69,8 @@ func (body placeRequest) planned(op operation.Operation, plan any, err error) (o
 	return op, nil, nil
 }
 
-func moveOf(spec operation.MoveSpec, client kubernetes.Interface, out io.Writer) *move.Move {
-	return &move.Move{API: client, Out: out, Namespace: spec.Namespace, Claim: spec.Claim, To: spec.To}
+func moveOf(spec operation.MoveSpec, client kubernetes.Interface) *move.Move {
+	return &move.Move{API: client, Namespace: spec.Namespace, Claim: spec.Claim, To: spec.To}
 }
 
 func (s *Server) runMove(ctx context.Context, run *runner.Run, spec operation.MoveSpec) error {
@@ -92,10 +88,9 @@ func (s *Server) runMove(ctx context.Context, run *runner.Run, spec operation.Mo
 			}
 		}
 	})
-	m := moveOf(spec, client, run)
+	m := moveOf(spec, client)
 	m.Scrub = s.cfg.Scrub
-	err = m.Run(ctx)
-	return withdrawn(ctx, client, err, volume.TargetAnnotation, run.Operation.Claims, func(int) string { return spec.To })
+	return executor.Execute(ctx, run, m.Steps())
 }
 
 // transferTo is how far the first of some claims is that is being sent to a peer; nil: none is.
@@ -107,26 +102,6 @@ func transferTo(all []inventory.Volume, of []string, peer string) *operation.Pro
 		}
 	}
 	return nil
-}
-
-// withdrawn returns the result of a run. After a failure it removes the annotation that an earlier run may have left on
-// the volumes of claims; value gives the operation's own, by a claim's index.
-func withdrawn(ctx context.Context, client kubernetes.Interface, result error, key string, of []string,
-	value func(int) string) error {
-	if result == nil {
-		return nil
-	} else if errors.Is(result, context.Canceled) {
-		result = errors.New("interrupted")
-	}
-	ctx = context.WithoutCancel(ctx)
-	for i, claim := range of {
-		pv, err := claims.Volume(ctx, client, path.Dir(claim), path.Base(claim))
-		if err == nil {
-			_, err = claims.Withdraw(ctx, client, pv.Name, key, value(i))
-		}
-		result = errors.Join(result, err)
-	}
-	return result
 }
 
 func (s *Server) promote(r *http.Request) (any, error) {
@@ -153,8 +128,5 @@ func (s *Server) runPromote(ctx context.Context, run *runner.Run, plan promote.P
 	if err != nil {
 		return err
 	}
-	err = promote.Promoter{API: client, Peers: s.peers(), Out: run}.Run(ctx, plan)
-	return withdrawn(ctx, client, err, volume.PromoteAnnotation, run.Operation.Claims, func(i int) string {
-		return plan.Chosen[i].Peer
-	})
+	return executor.Execute(ctx, run, promote.Promoter{API: client}.Steps(plan))
 }

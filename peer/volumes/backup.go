@@ -85,5 +85,5 @@ func (v *Volumes) FillVolume(ctx context.Context, name string, archive io.Reader
 	case home != nil:
 		return home.FillVolume(ctx, name, archive)
 	}
-	return v.Files.Fill(ctx, name, archive)
+	return v.fill(ctx, name, archive)
 }

@@ -1,10 +1,10 @@
 package volumes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"sync"
@@ -15,6 +15,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/follow"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/internal/volume/pools"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -81,7 +83,9 @@ func (m *mover) apply(ctx context.Context) error {
 		pause := firstRetry
 		if last.err = m.move(ctx, move); last.err == nil {
 			m.p.v.log.Info("data has moved to another pool", "volume", move.Name, "from", move.From, "to", move.To)
-		} else if !errors.Is(last.err, pools.ErrBusy) && !errors.Is(last.err, volume.ErrPoolAway) && ctx.Err() == nil {
+		} else if errors.Is(last.err, executor.ErrInterrupted) {
+			pause, last.err = lastRetry, errors.New("its operation was cancelled, and begins again in an hour")
+		} else if !passing(last.err) && ctx.Err() == nil {
 			pause = backoff.Delay(last.count, firstRetry, lastRetry)
 			last.count++
 			m.p.v.log.Warn("data is not moved to another pool, trying again", "volume", move.Name, "err", last.err, "in", pause)
@@ -96,13 +100,19 @@ func (m *mover) apply(ctx context.Context) error {
 	return errors.Join(slices.Collect(maps.Values(untidy))...)
 }
 
+// passing tells whether a move has not begun, so that trying again costs nothing.
+func passing(err error) bool {
+	return errors.Is(err, pools.ErrBusy) || errors.Is(err, volume.ErrPoolAway) ||
+		errors.Is(err, operation.ErrNoLock) || errors.As(err, new(*operation.Busy))
+}
+
 // move ends when the move is done, has failed, or is no longer asked for.
 func (m *mover) move(ctx context.Context, move pools.Move) error {
 	var watching sync.WaitGroup
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	u, size := users{p: m.p, name: move.Name}, int64(0)
+	u, size := &users{p: m.p, name: move.Name}, int64(0)
 	if pv := m.p.volume(move.Name); pv != nil {
 		u.claim, size = volume.RecordOf(pv, nil).Claim, volume.Size(pv)
 		defer func() { // its pods wait
@@ -123,21 +133,45 @@ func (m *mover) move(ctx context.Context, move pools.Move) error {
 			}
 		}
 	})
-	return m.p.Move(ctx, move, size, u)
+	moving, err := m.p.Begin(ctx, move, size, u.hold)
+	if err != nil {
+		return err
+	}
+	plan := executor.Plan{
+		API:       m.p.v.Client,
+		CopyAhead: func(ctx context.Context, _ *executor.Run) error { return moving.CopyAhead(ctx) },
+		StopPods:  u.stop,
+		Commit:    func(ctx context.Context, _ *executor.Run) error { return moving.Commit(ctx) },
+		Release: func(ctx context.Context, _ *executor.Run, failure error) error {
+			return errors.Join(failure, moving.Release(context.WithoutCancel(ctx))) // deleting a copy may take long
+		},
+	}
+	op := operation.New(operation.PoolMove, fmt.Sprintf("Move %s to the pool %s on %s", u.claim, move.To, m.p.v.cfg.Self), nil)
+	if u.locked = m.p.isPrimary(move.Name); u.locked && u.claim != "" {
+		op.Claims = []string{u.claim}
+	}
+	return m.p.v.execute(ctx, op, plan)
 }
 
-// users implements pools.Users.
+func (p *pooling) isPrimary(name string) bool {
+	pv := p.volume(name)
+	return pv != nil && volume.Home(pv) == p.v.cfg.Self
+}
+
+// users are those who have the files of a volume that moves.
 type users struct {
 	p           *pooling
 	name, claim string
+	locked      bool     // the move has begun on the primary. That of a copy interrupts nothing, and takes no lock
+	old         []v1.Pod // had the files when the copy was ready; nil until then
 }
 
-func (u users) Hold(ctx context.Context, do func() error) error {
+func (u *users) hold(ctx context.Context, do func() error) error {
 	return u.p.v.Copier.Hold(ctx, u.name, do)
 }
 
 // evictable are the pods that have to end for a move, or why they must not.
-func (u users) evictable() ([]*v1.Pod, error) {
+func (u *users) evictable() ([]*v1.Pod, error) {
 	pods, known := u.p.users(u.claim)
 	if !known {
 		return nil, errors.New("the peer does not know all its pods yet")
@@ -153,36 +187,40 @@ func (u users) evictable() ([]*v1.Pod, error) {
 	return pods, nil
 }
 
-func (u users) Stop(ctx context.Context) error {
-	pods, err := u.evictable()
-	if err != nil {
-		return err
-	}
-	evicting, cancel := context.WithTimeout(ctx, evictFor)
-	defer cancel()
-	var whole []v1.Pod
-	for _, pod := range pods {
-		whole = append(whole, *pod)
-	}
-	if err := claims.EvictableTogether(evicting, u.p.v.Client, whole); err != nil {
-		return err
-	}
-	for _, pod := range pods {
-		if err := claims.Evict(evicting, u.p.v.Client, io.Discard, pod); err != nil {
+// stop evicts the pods, and waits until they have ended. Their successors wait for the files.
+func (u *users) stop(ctx context.Context, run *executor.Run) error {
+	if u.old == nil {
+		pods, err := u.evictable()
+		if len(pods) > 0 && !u.locked && u.p.isPrimary(u.name) {
+			return fmt.Errorf("%w: its copy has become the primary meanwhile", pools.ErrBusy)
+		}
+		u.old = []v1.Pod{}
+		for _, pod := range pods {
+			u.old = append(u.old, *pod)
+		}
+		if err := cmp.Or(err, claims.EvictableTogether(ctx, u.p.v.Client, u.old)); err != nil {
 			return err
 		}
 	}
-	old := func(now *v1.Pod) bool {
-		return slices.ContainsFunc(pods, func(was *v1.Pod) bool { return was.UID == now.UID })
-	}
-	for {
-		if left, known := u.p.users(u.claim); known && !slices.ContainsFunc(left, old) {
-			return nil
+	left, known := u.p.users(u.claim)
+	left = slices.DeleteFunc(left, func(now *v1.Pod) bool {
+		return !slices.ContainsFunc(u.old, func(was v1.Pod) bool { return was.UID == now.UID })
+	})
+	for _, pod := range left {
+		if pod.DeletionTimestamp != nil {
+			continue
 		}
-		if err := claims.Pause(ctx, 100*time.Millisecond); err != nil {
+		if err := run.Evict(ctx, pod); err != nil && run.Lasted("refused", true, evictFor) {
+			return executor.Gone("%v", err)
+		} else if err != nil {
 			return err
 		}
+		run.Say("Pod %s ends.", pod.Name)
 	}
+	if len(left) > 0 || !known {
+		return executor.ErrPending
+	}
+	return nil
 }
 
 // Describe implements copies.Pools.

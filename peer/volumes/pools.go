@@ -166,7 +166,11 @@ func (p *pooling) evacuate(ctx context.Context, pv *v1.PersistentVolume) (err er
 	for _, pod := range pods {
 		if pod.DeletionTimestamp == nil && (leaves || pod.Status.Phase == v1.PodRunning && metav1.GetControllerOf(pod) != nil) {
 			p.v.log.Warn("a pod is deleted, because the pool of its volume cannot be used", "pod", pod.Name, "claim", r.Claim)
-			err = errors.Join(err, claims.Stop(ctx, p.v.Client, pod, claims.Stopping{Delete: true}))
+			same := *metav1.NewPreconditionDeleteOptions(string(pod.UID)) // a failover waits for no operation's lock
+			failed := p.v.Client.CoreV1().Pods(pod.Namespace).Delete(ctx, pod.Name, same)
+			if !apierrors.IsNotFound(failed) && !apierrors.IsConflict(failed) {
+				err = errors.Join(err, failed)
+			}
 		}
 	}
 	return err

@@ -33,6 +33,7 @@ import (
 	"github.com/rundigitalplatform/rookery/copies"
 	"github.com/rundigitalplatform/rookery/follow"
 	"github.com/rundigitalplatform/rookery/internal/copies/mounts"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/node/eviction"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/survey"
@@ -101,6 +102,8 @@ type Config struct {
 	// Lease and MountProgram are Lease and Program of [mounts.Config].
 	Lease        func() mounts.Lease
 	MountProgram func() (string, error)
+	// Operations lock the claim of an import or a move between pools; nil: nothing does.
+	Operations executor.Operations
 }
 
 // Volumes are the parts that look after this machine's PersistentVolumes. The caller runs Copier, Keeper and the Run
@@ -252,7 +255,7 @@ func (v *Volumes) RunEvents(ctx context.Context) error {
 func (v *Volumes) Admin() admin.Volumes {
 	return admin.Volumes{
 		List: v.Survey.Volumes, Kept: v.Survey.Kept, Discard: v.Survey.Discard, Costs: v.Survey.Costs,
-		Home: v.Files.Home, Read: v.Files.Read, Fill: v.Files.Fill, Restic: v, Scrub: v.scrub, Mount: v.Mounts,
+		Home: v.Files.Home, Read: v.Files.Read, Fill: v.fill, Restic: v, Scrub: v.scrub, Mount: v.Mounts,
 		Pools: v.Survey.Pools, ChangePool: v.pools.change,
 	}
 }

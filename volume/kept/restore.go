@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/internal/volume/rewind"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -50,14 +51,16 @@ func (r *Restore) Replaces() bool {
 func (r *Restore) Claims() (created, replaced []string) { return r.plan.Claims() }
 
 // Run carries the plan out, and returns when the claims have the data.
-func (r *Restore) Run(ctx context.Context) error { return r.restorer(ctx).Run(ctx, r.plan) }
+func (r *Restore) Run(ctx context.Context) error {
+	return executor.Execute(ctx, executor.Unstored(r.Out), r.restorer(ctx).Steps(r.plan))
+}
 
 func (r *Restore) restorer(ctx context.Context) rewind.Restorer {
 	alive := func(peer string) bool {
 		_, err := claims.ReadyNode(context.WithoutCancel(ctx), r.API, peer)
 		return err == nil
 	}
-	return rewind.Restorer{Volumes: rewind.Volumes{API: r.API, Alive: alive}, Keeper: r.Peers, Out: r.Out, Waits: func(string) {}}
+	return rewind.Restorer{Volumes: rewind.Volumes{API: r.API, Alive: alive}, Keeper: r.Peers}
 }
 
 func (r *Restore) say(notes []string) {

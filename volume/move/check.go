@@ -14,6 +14,7 @@ import (
 	"k8s.io/component-helpers/scheduling/corev1/nodeaffinity"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -144,7 +145,7 @@ func (m *Move) checkSources(ctx context.Context, volumes []claims.Claimed) error
 }
 
 // verify has the target read the copies that it has had before the move: they may have rotted unseen.
-func (m *Move) verify(ctx context.Context, volumes []claims.Claimed) error {
+func (m *Move) verify(ctx context.Context, run *executor.Run, volumes []claims.Claimed) error {
 	var names []string
 	for _, v := range volumes {
 		if slices.Contains(volume.Copies(v.PV), m.To) && v.PV.Annotations[volume.TargetAnnotation] == "" {
@@ -154,7 +155,7 @@ func (m *Move) verify(ctx context.Context, volumes []claims.Claimed) error {
 	if m.Scrub == nil || len(names) == 0 {
 		return nil
 	}
-	fmt.Fprintf(m.Out, "The copy on %s is checked for damage first.\n", m.To)
+	run.Say("The copy on %s is checked for damage first.", m.To)
 	found, err := m.Scrub(ctx, m.To, names...)
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -165,10 +166,10 @@ func (m *Move) verify(ctx context.Context, volumes []claims.Claimed) error {
 		if d.Unmended != "" {
 			return fmt.Errorf("the copy of claim %s on %s has damaged files: %s. `rookery status` says what to do", d.Claim, m.To, d.Files)
 		}
-		fmt.Fprintf(m.Out, "Damaged files of claim %s were repaired there: %s.\n", d.Claim, d.Files)
+		run.Say("Damaged files of claim %s were repaired there: %s.", d.Claim, d.Files)
 	}
 	if found.Failed != "" {
-		fmt.Fprintf(m.Out, "The move continues although %s has not checked it: %s.\n", m.To, found.Failed)
+		run.Say("The move continues although %s has not checked it: %s.", m.To, found.Failed)
 	}
 	if len(found.Damage) > 0 { // the records follow in a moment
 		return claims.Pause(ctx, 2*time.Second)

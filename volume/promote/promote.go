@@ -5,6 +5,7 @@ package promote
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -90,44 +92,82 @@ func chooseCopies(costs inventory.Promotion, peer string) (chosen []inventory.Co
 // promotionTime is well above the time in which the lease of a peer ends.
 const promotionTime = time.Minute
 
-// Run asks for the promotion, and waits for it. What has not happened by then is taken back.
+// Run asks for the promotion in the caller's process, without a lock, and waits for it. What has not happened by then is
+// taken back.
 func (p Promoter) Run(ctx context.Context, plan Plan) error {
-	ctx, cancel := context.WithTimeout(ctx, promotionTime)
-	defer cancel()
-	peers := map[string]string{}
-	for i, v := range plan.Volumes {
-		peers[v.Name] = plan.Chosen[i].Peer
-	}
-	if err := claims.Order(ctx, p.API, volume.PromoteAnnotation, peers, volume.Restoring); err != nil {
-		return fmt.Errorf("promote the copy: %w. `rookery status` says what the volume waits for", err)
-	}
-	for i, v := range plan.Volumes {
-		pv, err := p.API.CoreV1().PersistentVolumes().Get(ctx, v.Name, metav1.GetOptions{})
+	return executor.Execute(ctx, executor.Unstored(p.Out), p.Steps(plan))
+}
+
+// Steps returns the plan of one run, for the daemon. It needs only API.
+func (p Promoter) Steps(plan Plan) executor.Plan {
+	s := &steps{Plan: plan, api: p.API, ordered: map[string]bool{}}
+	return executor.Plan{API: p.API, Commit: s.commit, Release: s.withdraw}
+}
+
+// steps are those of one run. Nothing can be copied ahead, and the pods on a peer that is away are fenced.
+type steps struct {
+	Plan
+	api     kubernetes.Interface
+	ordered map[string]bool // by volume
+}
+
+// commit orders the volumes, and waits until the peers have removed the orders.
+func (s *steps) commit(ctx context.Context, run *executor.Run) error {
+	homes, pending := map[string]string{}, false
+	for i, v := range s.Volumes {
+		pv, err := s.api.CoreV1().PersistentVolumes().Get(ctx, v.Name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		if volume.Home(pv) == plan.Peer && plan.Away {
-			fmt.Fprintf(p.Out, "%s has come back meanwhile, and %s is there.\n", plan.Peer, v.Claim)
+		home := volume.Home(pv)
+		promoted := home == s.Chosen[i].Peer && home != s.Peer // as by an earlier run
+		if homes[v.Name] = home; !s.ordered[v.Name] && !promoted {
+			if err := run.Promote(ctx, v.Name, s.Chosen[i].Peer); err != nil {
+				return err
+			}
+			s.ordered[v.Name], pending = true, true
+		}
+		pending = pending || pv.Annotations[volume.PromoteAnnotation] == s.Chosen[i].Peer
+	}
+	if run.Lasted("ordered", pending, promotionTime) {
+		return executor.ErrTimeout
+	} else if pending {
+		return executor.ErrPending
+	}
+	for _, v := range s.Volumes {
+		if homes[v.Name] == s.Peer && s.Away {
+			run.Say("%s has come back meanwhile, and %s is there.", s.Peer, v.Claim)
 			continue
 		}
-		fmt.Fprintf(p.Out, "%s failed over to the copy on %s.\n", v.Claim, plan.Chosen[i].Peer)
-		if err := p.replaceStranded(ctx, v.Claim, plan); err != nil {
+		run.Say("%s failed over to the copy on %s.", v.Claim, homes[v.Name])
+		if err := s.replaceStranded(ctx, run, v.Claim); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
+func (s *steps) withdraw(ctx context.Context, run *executor.Run, failure error) error {
+	if failure == nil {
+		return nil
+	}
+	failure = fmt.Errorf("promote the copy: %w. `rookery status` says what the volume waits for", failure)
+	for i, v := range s.Volumes {
+		failure = errors.Join(failure, run.WithdrawPromotion(ctx, v.Name, s.Chosen[i].Peer))
+	}
+	return failure
+}
+
 // replaceStranded deletes the pods of a claim that would stay on a peer which is away.
-func (p Promoter) replaceStranded(ctx context.Context, claim string, plan Plan) error {
+func (s *steps) replaceStranded(ctx context.Context, run *executor.Run, claim string) error {
 	namespace, name := claimref.Split(claim, "")
-	pods, err := claims.Pods(ctx, p.API, namespace, name)
+	pods, err := claims.Pods(ctx, s.api, namespace, name)
 	for _, pod := range pods {
-		if err != nil || !plan.Away || pod.Spec.NodeName != plan.Peer || pod.DeletionTimestamp != nil {
+		if err != nil || !s.Away || pod.Spec.NodeName != s.Peer || pod.DeletionTimestamp != nil {
 			continue
 		}
-		fmt.Fprintf(p.Out, "Pod %s is deleted: it would stay on %s.\n", pod.Name, plan.Peer)
-		err = claims.Stop(ctx, p.API, &pod, claims.Stopping{Delete: true})
+		run.Say("Pod %s is deleted: it would stay on %s.", pod.Name, s.Peer)
+		err = run.Stop(ctx, &pod, executor.Stopping{Delete: true})
 	}
 	return err
 }

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/util/retry"
 
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -108,27 +109,22 @@ func (t Transfer) wherePodWaits(ctx context.Context, claim *v1.ObjectReference) 
 // restartElsewhere deletes the pods that wait for a volume on other peers than its home. They have not begun, and
 // others are made, which the scheduler puts there as soon as it has heard of the home.
 func (t Transfer) restartElsewhere(ctx context.Context, claim *v1.ObjectReference, home string) error {
-	for range 10 {
+	stop := func(ctx context.Context, run *executor.Run) error {
 		pods, err := claims.Pods(ctx, t.API, claim.Namespace, claim.Name)
-		if err != nil {
-			return err
-		}
 		pods = slices.DeleteFunc(pods, func(pod v1.Pod) bool {
 			return pod.Spec.NodeName == "" || pod.Spec.NodeName == home || metav1.GetControllerOf(&pod) == nil
 		})
-		if len(pods) == 0 {
-			return nil
-		}
 		for _, pod := range pods {
-			if err := claims.Stop(ctx, t.API, &pod, claims.Stopping{Delete: true}); err != nil {
+			if err := run.Stop(ctx, &pod, executor.Stopping{Delete: true}); err != nil {
 				return fmt.Errorf("start pod %s anew: %w", pod.Name, err)
 			}
 		}
-		if err := claims.Pause(ctx, time.Second); err != nil {
+		if len(pods) == 0 || run.Lasted("elsewhere", true, 10*time.Second) { // then they tell what else they wait for
 			return err
 		}
+		return cmp.Or(claims.Pause(ctx, time.Second), executor.ErrPending) // their successors are not bound at once
 	}
-	return nil // its pods tell what else they wait for
+	return executor.Execute(ctx, executor.Unstored(io.Discard), executor.Plan{API: t.API, StopPods: stop})
 }
 
 // send returns when nobody reads the files any more. It tells an archive that cannot be read from a volume that cannot

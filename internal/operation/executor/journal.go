@@ -26,10 +26,11 @@ type Journal interface {
 
 // Unstored returns a journal that ends with its process and locks nothing. It is for released Go names, whose callers
 // have no store, and for data that no pod uses.
-func Unstored(out io.Writer) Journal { return &unstored{Writer: out} }
+func Unstored(out io.Writer) Journal { return &unstored{Writer: out, turn: context.Background()} }
 
 type unstored struct {
 	io.Writer
+	turn   context.Context
 	status operation.Status
 }
 
@@ -38,4 +39,4 @@ func (u *unstored) Status() operation.Status          { return u.status }
 func (u *unstored) Enter(at operation.Position) error { u.status.Position = at; return nil }
 func (u *unstored) Lock(claims ...string) error       { u.status.Claims = claims; return nil }
 func (*unstored) Conflict(string) error               { return nil }
-func (*unstored) Turn() context.Context               { return context.Background() }
+func (u *unstored) Turn() context.Context             { return u.turn }

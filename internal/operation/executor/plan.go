@@ -69,8 +69,8 @@ var (
 	ErrInterrupted, ErrTimeout = errors.New("interrupted"), errors.New("timed out")
 )
 
-// waits tells whether a step is to be called again after an error, and what a person is told meanwhile.
-func (p Plan) waits(err error) (why string, again bool) {
+// Waits tells whether a step is to be called again after an error, and what a person is told meanwhile.
+func (p Plan) Waits(err error) (why string, again bool) {
 	switch obstacle, is := errors.AsType[*Obstacle](err); {
 	case err == nil, errors.Is(err, operation.ErrCalledOff):
 		return "", false
@@ -83,11 +83,11 @@ func (p Plan) waits(err error) (why string, again bool) {
 }
 
 // Planner returns the plan for a request in an object of the API.
-type Planner func(operation.Request) (Plan, error)
+type Planner func(operation.Request) Plan
 
 // Operations are those of a site. The Store of package runner has the contracts.
 type Operations interface {
 	Begin(context.Context, operation.Operation) error
-	Serve(context.Context, *slog.Logger, map[operation.Kind]Planner) error
+	Serve(context.Context, *slog.Logger, operation.Kind, Planner) error
 	Do(context.Context, *slog.Logger, operation.Operation, Plan) error
 }

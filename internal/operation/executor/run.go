@@ -7,11 +7,16 @@ import (
 	"io"
 	"time"
 
+	"k8s.io/client-go/kubernetes"
+
 	"github.com/rundigitalplatform/rookery/internal/operation"
 )
 
 // A step that waits is called again after minPoll, and less often the longer it has waited for the same thing.
 const minPoll, maxPoll = 150 * time.Millisecond, 5 * time.Second
+
+// releaseTime bounds one call of a release, which no cancellation ends. It may wait a minute for a peer.
+const releaseTime = 5 * time.Minute
 
 // Run is the execution of a plan by one process. It is for one goroutine.
 type Run struct {
@@ -36,7 +41,7 @@ func Execute(ctx context.Context, journal Journal, plan Plan) error {
 	r, cancelled := newRun(ctx, journal, plan), ctx.Done()
 	for last, since := "", time.Now(); ; {
 		err := r.advance()
-		why, again := plan.waits(err)
+		why, again := plan.Waits(err)
 		if !again || journal.Turn().Err() != nil {
 			return err
 		}
@@ -56,11 +61,16 @@ func Execute(ctx context.Context, journal Journal, plan Plan) error {
 // Advance takes the steps of an [Unstored] plan until one waits, for a caller that has a loop of its own. The error is
 // nil if the plan waits for an obstacle, or has ended by one.
 func Advance(ctx context.Context, plan Plan) error {
-	err := newRun(ctx, Unstored(io.Discard), plan).advance()
+	err := newRun(context.Background(), &unstored{Writer: io.Discard, turn: ctx}, plan).advance()
 	if errors.Is(err, ErrPending) || errors.Is(err, operation.ErrCalledOff) || errors.As(err, new(*Obstacle)) {
 		return nil
 	}
 	return err
+}
+
+// Once takes a single step of an [Unstored] plan, and returns what that returns.
+func Once(ctx context.Context, api kubernetes.Interface, step Step) error {
+	return step(ctx, newRun(ctx, Unstored(io.Discard), Plan{API: api}))
 }
 
 // advance returns what the plan waits for, or its result. A failure is stored before the release begins, so that the
@@ -68,7 +78,7 @@ func Advance(ctx context.Context, plan Plan) error {
 func (r *Run) advance() error {
 	if r.failure == nil && r.Step() != operation.Release {
 		err := r.forward()
-		if _, again := r.plan.waits(err); again {
+		if _, again := r.plan.Waits(err); again {
 			return err
 		}
 		next := operation.Position{Step: operation.Release}
@@ -84,7 +94,9 @@ func (r *Run) advance() error {
 	if r.plan.Release == nil {
 		return r.failure
 	}
-	return r.plan.Release(r.journal.Turn(), r, r.failure)
+	ctx, cancel := context.WithTimeout(r.journal.Turn(), releaseTime)
+	defer cancel()
+	return r.plan.Release(ctx, r, r.failure)
 }
 
 // forward takes the steps before the release.
@@ -112,10 +124,13 @@ func (r *Run) take(step Step) error {
 		return err
 	}
 	err := step(r.wanted, r)
-	if err != nil && errors.Is(err, r.wanted.Err()) {
+	switch _, again := r.plan.Waits(err); {
+	case err == nil || r.Cancelled() == nil:
+		return err
+	case again || errors.Is(err, r.wanted.Err()):
 		return r.Cancelled()
 	}
-	return err
+	return fmt.Errorf("%w (%w)", r.Cancelled(), err)
 }
 
 // Step is the stored one. After a failure it stays the one that has failed.

@@ -17,8 +17,8 @@ import (
 const storeTime = 10 * time.Second
 
 // Do executes the plan of an inline operation under its locks, and returns the result. It is refused with an
-// [*operation.Busy] after [operation.Patience]. Only taking the locks needs a quorum. The plan is cancelled when ctx ends,
-// when a person asks for that, and when the leader has ended the operation because it takes this peer for dead.
+// [*operation.Busy] after [operation.Patience]. Only taking the locks needs a quorum: see [operation.ErrNoLock].
+// The plan is cancelled when ctx ends, when a person asks for that, and when the leader takes this peer for dead.
 func (s *Store) Do(ctx context.Context, log *slog.Logger, op operation.Operation, plan executor.Plan) error {
 	op.ID = operation.Digest(append([]string{string(op.Kind), s.self}, op.Claims...)...) // a retry replaces the last try
 	op.Pinned, op.Seen = true, true                                                      // the caller reports the result
@@ -27,8 +27,10 @@ func (s *Store) Do(ctx context.Context, log *slog.Logger, op operation.Operation
 	}
 	defer s.inline.Delete(op.ID)
 	op = s.fresh(op)
-	if err := s.lockInline(ctx, op); err != nil {
+	if err := s.lockInline(ctx, op); errors.As(err, new(*operation.Busy)) {
 		return err
+	} else if err != nil {
+		return fmt.Errorf("%w: %w", operation.ErrNoLock, err)
 	}
 	run := newRun(context.WithoutCancel(ctx), s, op)
 	defer run.suspend()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -53,19 +54,21 @@ func (r Runner) Follow(ctx context.Context, oldLeader func() bool) error {
 	})
 }
 
-// Serve executes the operations of some kinds until ctx ends. It is for the leader's controllers, which have their plans.
-func (s *Store) Serve(ctx context.Context, log *slog.Logger, planners map[operation.Kind]executor.Planner) error {
-	r := Runner{Store: s, Kinds: map[operation.Kind]Func{}, Log: log}
-	for kind, planner := range planners {
-		r.Kinds[kind] = Of(func(ctx context.Context, run *Run, request operation.Request) error {
-			plan, err := planner(request)
-			if err != nil {
-				return err
+// Serve executes the operations of a kind until ctx ends. It is for the controller that has their plans.
+func (s *Store) Serve(ctx context.Context, log *slog.Logger, kind operation.Kind, planner executor.Planner) error {
+	execute := func(ctx context.Context, run *Run, request operation.Request) error {
+		defer func() { // as its controller would be, it is restarted: else it would end each leader in turn
+			if p := recover(); p != nil {
+				log.Error("a plan has panicked", "operation", run.Operation.ID, "panic", p, "stack", string(debug.Stack()))
+				run.Waits(fmt.Sprintf("it has met a bug (%v): please report that, with the leader's log", p))
+				backoff.Sleep(run.turn, time.Minute)
+				run.suspend()
 			}
-			return executor.Execute(ctx, run, plan)
-		})
+		}()
+		return executor.Execute(ctx, run, planner(request))
 	}
-	return r.serve(ctx, true, func(op operation.Operation) bool { return planners[op.Kind] != nil })
+	r := Runner{Store: s, Kinds: map[operation.Kind]Func{kind: Of(execute)}, Log: log}
+	return r.serve(ctx, true, func(op operation.Operation) bool { return op.Kind == kind })
 }
 
 // recheck is how often it is asked whose turn it is, while an operation is under way. At rest nothing is.

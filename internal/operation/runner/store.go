@@ -107,13 +107,16 @@ func (s *Store) fresh(op operation.Operation) operation.Operation {
 	return op
 }
 
-// Begin implements [operation.Locks]. An operation that has ended begins anew.
+// Begin stores the operation of a request, unless it is under way; one that has ended begins anew. Its claims, if it
+// names any, replace those that it has. Begin fails with an [*operation.Busy], and then changes nothing.
 func (s *Store) Begin(ctx context.Context, op operation.Operation) error {
 	return s.write(ctx, op.ID, func(stored *operation.Operation, all []operation.Operation) error {
 		if stored.ID == "" || stored.Ended != nil {
 			*stored = s.fresh(op)
 		}
-		stored.Claims = op.Claims
+		if op.Claims != nil {
+			stored.Claims = op.Claims
+		}
 		return op.Conflict(all)
 	})
 }

@@ -1,5 +1,5 @@
-// Package claims is what the operations on a claim's volume share: they find its volume and its pods, evict those, and
-// ask the peers for something by an annotation. All of it goes through the Kubernetes API, as for any client.
+// Package claims is what the operations on a claim's volume share: they find its volume, its pods and its group. All of
+// it goes through the Kubernetes API, as for any client.
 package claims
 
 import (

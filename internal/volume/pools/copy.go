@@ -24,7 +24,7 @@ type copier struct {
 }
 
 // prepare does what can be done while pods write.
-func (c *copier) prepare(ctx context.Context, users Users) (err error) {
+func (c *copier) prepare(ctx context.Context, hold Hold) (err error) {
 	used, err := c.from.local.Used(c.name)
 	dir := filepath.Join(c.to.dir, "local")
 	if source := c.from.opened(); errors.Is(err, volume.ErrMissing) && source != nil {
@@ -52,7 +52,7 @@ func (c *copier) prepare(ctx context.Context, users Users) (err error) {
 	err = c.tidy(ctx)
 	for range 2 { // the second time, what was written during the first
 		if err == nil {
-			err = users.Hold(ctx, func() error { return c.pin(ctx) })
+			err = hold(ctx, func() error { return c.pin(ctx) })
 		}
 		if err == nil {
 			err = c.send(ctx)

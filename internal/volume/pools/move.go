@@ -18,13 +18,8 @@ import (
 // Move is that of a volume's data between two pools of this peer.
 type Move struct{ Name, From, To string }
 
-// Users are those who have a volume's files.
-type Users interface {
-	// Stop ends the pods that have the files. No further pod gets them until the move is over.
-	Stop(ctx context.Context) error
-	// Hold calls do while nothing else changes the volume.
-	Hold(ctx context.Context, do func() error) error
-}
+// Hold calls do while nothing else changes a volume.
+type Hold func(ctx context.Context, do func() error) error
 
 // ErrBusy is that a move has to wait, and has changed nothing.
 var ErrBusy = errors.New("the volume is in use")
@@ -73,7 +68,7 @@ func (s *Set) HasFiles(name string) bool {
 }
 
 // Tidy deletes what moves have left behind, and removes the pools that have been emptied. Only one of Tidy and
-// [Set.Move] may run at a time.
+// a [Moving] may run at a time.
 func (s *Set) Tidy(ctx context.Context) (failed map[string]error) {
 	failed = map[string]error{}
 	for name, pool := range s.current().Strays {
@@ -114,9 +109,16 @@ func (s *Set) dropStray(ctx context.Context, name string) error {
 	return s.change(func(x index) error { delete(x.Strays, name); return nil })
 }
 
-// Move moves a volume with its snapshots, and gives it a size. Most of a replicated one is copied before its users are
-// stopped. The source is not changed before the index names the target, so a move can be cut off anywhere.
-func (s *Set) Move(ctx context.Context, m Move, size int64, users Users) (err error) {
+// Moving has the steps that move a volume with its snapshots. The source is not changed before the index names the
+// target, so a move can be cut off anywhere.
+type Moving struct {
+	set  *Set
+	copy copier
+	hold Hold
+}
+
+// Begin checks a move that gives its volume a size. The caller takes the steps in their order, and always releases.
+func (s *Set) Begin(ctx context.Context, m Move, size int64, hold Hold) (*Moving, error) {
 	from := s.home(m.Name)
 	to, err := s.accepting(m.To)
 	if err == nil {
@@ -125,33 +127,46 @@ func (s *Set) Move(ctx context.Context, m Move, size int64, users Users) (err er
 	if err == nil {
 		_, err = from.open(false)
 	}
-	if err != nil || from == to {
+	switch {
+	case err != nil:
+		return nil, err
+	case from == to:
+		return nil, fmt.Errorf("%w: it has just been moved", ErrBusy)
+	case !s.readers.idle(ctx, m.Name, time.Second):
+		return nil, fmt.Errorf("%w: it is being read or is mounted", ErrBusy)
+	}
+	return &Moving{s, copier{name: m.Name, size: size, from: from, to: to}, hold}, nil
+}
+
+// CopyAhead copies most of a replicated volume while its pods run. Then no further pod gets the files until the release.
+func (m *Moving) CopyAhead(ctx context.Context) error {
+	if err := m.copy.prepare(ctx, m.hold); err != nil {
 		return err
 	}
-	c := copier{name: m.Name, size: size, from: from, to: to}
-	defer func() { err = errors.Join(err, c.tidy(context.WithoutCancel(ctx))) }()
-	if !s.readers.idle(ctx, m.Name, time.Second) {
-		return fmt.Errorf("%w: it is being read or is mounted", ErrBusy)
-	}
-	if err := c.prepare(ctx, users); err != nil {
-		return err
-	}
-	s.readers.close(m.Name)
-	defer s.readers.close("")
-	if !s.readers.idle(ctx, m.Name, busyFor) || !s.writers.idle(ctx, m.Name, busyFor) {
+	s, name := m.set, m.copy.name
+	if s.readers.close(name); !s.readers.idle(ctx, name, busyFor) || !s.writers.idle(ctx, name, busyFor) {
 		return errors.New("the volume is being read, or copied from or to another peer")
 	}
-	if err := users.Stop(ctx); err != nil {
-		return err
-	}
-	return users.Hold(ctx, func() error {
-		s.writers.close(m.Name)
+	return nil
+}
+
+// Commit is for when the pods have ended.
+func (m *Moving) Commit(ctx context.Context) error {
+	return m.hold(ctx, func() error {
+		s, name := m.set, m.copy.name
+		s.writers.close(name)
 		defer s.writers.close("")
-		if !s.writers.idle(ctx, m.Name, busyFor) {
+		if !s.writers.idle(ctx, name, busyFor) {
 			return errors.New("the volume is being copied from or to another peer")
 		}
-		return s.switchOver(ctx, &c)
+		return s.switchOver(ctx, &m.copy)
 	})
+}
+
+// Release lets pods have the files again, wherever they are.
+func (m *Moving) Release(ctx context.Context) error {
+	m.set.readers.close("")
+	return m.copy.tidy(ctx)
 }
 
 // switchOver completes the copy, and makes it the volume. Nothing else uses that.

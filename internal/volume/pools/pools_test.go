@@ -355,3 +355,17 @@ func TestGivingAPoolUpDoesNotReviveAnOldCopy(t *testing.T) {
 		t.Errorf("it is at %q: %v", path, err)
 	}
 }
+
+// Move takes all steps.
+func (s *Set) Move(ctx context.Context, m Move, size int64, u users) error {
+	moving, err := s.Begin(ctx, m, size, u.Hold)
+	if err != nil {
+		return err
+	}
+	for _, step := range []func(context.Context) error{moving.CopyAhead, u.Stop, moving.Commit} {
+		if err == nil {
+			err = step(ctx)
+		}
+	}
+	return errors.Join(err, moving.Release(ctx))
+}

@@ -47,12 +47,9 @@ func (r Restorer) holder(item Item) string {
 // createTime is how long a new claim may take to get its data, which is not copied for that.
 const createTime = 2 * time.Minute
 
-// create makes a claim, and then the PersistentVolume whose data is there already. Once begun it is not cancelled.
+// create makes a claim, and then the PersistentVolume whose data is there already.
 func (r Restorer) create(ctx context.Context, item Item) error {
-	if ctx.Err() != nil {
-		return errInterrupted
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), createTime)
+	ctx, cancel := context.WithTimeout(ctx, createTime)
 	defer cancel()
 	data := item.From
 	found := volume.Found{

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"path"
 	"slices"
 	"strings"
@@ -29,13 +28,10 @@ type Keeper interface {
 	Discard(ctx context.Context, id string) error
 }
 
-// Restorer plans and runs the restores that a person asks for.
+// Restorer plans the restores that a person asks for.
 type Restorer struct {
 	Volumes
 	Keeper Keeper
-	// Out is told each step of a run, and Waits what holds it up. A plan needs neither.
-	Out   io.Writer
-	Waits func(why string)
 }
 
 // Kinds of data, beside those of volumes. A backup's can be planned for, but has to become kept data before a run.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -12,12 +13,14 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
 
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 )
 
-// stopPods ends the pods that may have the files of reserved volumes, or of their groups. Each is an [*Obstacle] until it
+// stopPods ends the pods that may have the files of reserved volumes, or of their groups. Each is an [*executor.Obstacle] until it
 // is gone. Their successors wait for the volumes, and are left alone.
-func (w *replacement) stopPods(ctx context.Context, pending []*State) (waits error) {
+func (w *replacement) stopPods(ctx context.Context, run *executor.Run, pending []*State) (waits error) {
 	pods, err := w.users(ctx, pending)
 	if err != nil {
 		return err
@@ -25,7 +28,7 @@ func (w *replacement) stopPods(ctx context.Context, pending []*State) (waits err
 	if w.old == nil {
 		w.old = map[types.UID]bool{}
 		for _, pod := range pods {
-			w.old[pod.UID] = !w.ordered && replaceable(&pod) == nil
+			w.old[pod.UID] = !w.ordered && run.Step() == operation.StopPods && replaceable(&pod) == nil
 		}
 	}
 	for _, pod := range pods {
@@ -33,40 +36,36 @@ func (w *replacement) stopPods(ctx context.Context, pending []*State) (waits err
 			continue
 		}
 		if pod.DeletionTimestamp == nil {
-			if err := w.stop(ctx, &pod); err != nil {
+			if err := stop(ctx, run, &pod); err != nil {
 				return err
 			}
 		}
 		if w.Alive(pod.Spec.NodeName) { // on a peer that is away it is fenced before its volumes go on
-			waits = NotNow("pod %s on %s has not ended yet", pod.Name, pod.Spec.NodeName)
+			waits = executor.NotNow("pod %s on %s has not ended yet", pod.Name, pod.Spec.NodeName)
 		}
 	}
 	return waits
 }
 
-// awaitStopped returns when no pod of the reserved volumes is ending any more, or long after its grace period. Without
+// awaitStopped waits until no pod of the reserved volumes is ending any more, or long after its grace period. Without
 // the reservation its successor would start beside it.
-func (w *replacement) awaitStopped(ctx context.Context) error {
+func (w *replacement) awaitStopped(ctx context.Context, run *executor.Run) error {
 	var reserved []*State
 	for _, t := range w.targets {
 		if now, err := w.Read(ctx, []Target{t}); err == nil && now[0].ours() {
 			reserved = append(reserved, now...)
-		} else if err != nil && !errors.As(err, new(*Obstacle)) {
+		} else if err != nil && !errors.As(err, new(*executor.Obstacle)) {
 			return err
 		}
 	}
-	for began := time.Now(); len(reserved) > 0; time.Sleep(claims.Poll) {
-		pods, err := w.users(ctx, reserved)
-		i := slices.IndexFunc(pods, func(pod v1.Pod) bool {
-			overdue := int64((time.Since(began) - patience).Seconds()) > ptr.Deref(pod.DeletionGracePeriodSeconds, 0)
-			return pod.DeletionTimestamp != nil && started(&pod) && w.Alive(pod.Spec.NodeName) && !overdue
-		})
-		if i < 0 {
-			return err
+	pods, err := w.users(ctx, reserved)
+	for _, pod := range pods {
+		grace := time.Duration(min(ptr.Deref(pod.DeletionGracePeriodSeconds, 0), math.MaxInt32)) * time.Second
+		if pod.DeletionTimestamp != nil && started(&pod) && w.Alive(pod.Spec.NodeName) && !run.Lasted("release", true, grace+patience) {
+			return executor.NotNow("the restore is cancelled, and pod %s has to end before its replacement starts", pod.Name)
 		}
-		w.Waits(fmt.Sprintf("the restore is cancelled, and pod %s has to end before its replacement starts", pods[i].Name))
 	}
-	return nil
+	return err
 }
 
 // Blocking returns the pods that keep ordered volumes from going back, because they run with others of their groups.
@@ -100,15 +99,15 @@ func started(pod *v1.Pod) bool {
 }
 
 // stop evicts a pod. A budget that refuses is overridden: it would refuse for ever, since no successor can start.
-func (w *replacement) stop(ctx context.Context, pod *v1.Pod) error {
+func stop(ctx context.Context, run *executor.Run, pod *v1.Pod) error {
 	if err := replaceable(pod); err != nil {
 		return err
 	}
-	fmt.Fprintf(w.Out, "Pod %s ends.\n", pod.Name)
-	err := claims.Stop(ctx, w.API, pod, claims.Stopping{})
+	run.Say("Pod %s ends.", pod.Name)
+	err := run.Stop(ctx, pod, executor.Stopping{})
 	if apierrors.IsTooManyRequests(err) {
-		fmt.Fprintf(w.Out, "The PodDisruptionBudget of pod %s is overridden, as in an update.\n", pod.Name)
-		err = claims.Stop(ctx, w.API, pod, claims.Stopping{Delete: true})
+		run.Say("The PodDisruptionBudget of pod %s is overridden, as in an update.", pod.Name)
+		err = run.Stop(ctx, pod, executor.Stopping{Delete: true})
 	}
 	if err != nil {
 		return fmt.Errorf("stop pod %s: %w", pod.Name, err)

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/kubernetes/fake"
 	clienttesting "k8s.io/client-go/testing"
 
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -64,7 +65,7 @@ func newWorld(t *testing.T) (*world, Restorer, Plan) {
 		}
 		w.must(w.Tracker().Add(pod))
 	}
-	r := Restorer{Volumes{w, func(string) bool { return true }, w}, w, io.Discard, func(string) {}}
+	r := Restorer{Volumes{w, func(string) bool { return true }, w}, w}
 	plan, err := r.PlanKept(t.Context(), kept, "", "")
 	w.must(err)
 	w.PrependReactor("*", "*", w.react)
@@ -237,4 +238,9 @@ func TestPodsMayStillRunOnAPeerThatIsCutOffAfterThePlan(t *testing.T) {
 			t.Error(err)
 		}
 	})
+}
+
+// Run begins at the first step each time, as with a record of an earlier version.
+func (r Restorer) Run(ctx context.Context, p Plan) error {
+	return executor.Execute(ctx, executor.Unstored(io.Discard), r.Steps(p))
 }

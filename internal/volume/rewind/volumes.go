@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes"
 
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -25,20 +26,6 @@ const answerTime = 5 * time.Second
 
 // KeptTime is how long a restore waits to learn the IDs of the replaced data. That is kept all the same.
 const KeptTime = 10 * time.Second
-
-// Obstacle is why a restore cannot begin, or go on now, in the user's words.
-type Obstacle struct {
-	Text string
-	Gone bool // it never will
-}
-
-func (o *Obstacle) Error() string { return o.Text }
-
-// Gone returns an [*Obstacle] that lasts.
-func Gone(format string, args ...any) error { return &Obstacle{fmt.Sprintf(format, args...), true} }
-
-// NotNow returns an [*Obstacle] that may pass.
-func NotNow(format string, args ...any) error { return &Obstacle{Text: fmt.Sprintf(format, args...)} }
 
 // Peers are asked what they have. A Copier of package copies has the contracts.
 type Peers interface {
@@ -78,7 +65,7 @@ type State struct {
 	holders []string // living peers that have the data, the best one first
 }
 
-// Read returns the states of targets, in their order. It is an [*Obstacle] if a volume is gone.
+// Read returns the states of targets, in their order. It is an [*executor.Obstacle] if a volume is gone.
 func (v Volumes) Read(ctx context.Context, targets []Target) (all []*State, err error) {
 	pvs, err := v.API.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	if err != nil {
@@ -94,7 +81,7 @@ func (v Volumes) Read(ctx context.Context, targets []Target) (all []*State, err 
 	for _, t := range targets {
 		s := &State{Target: t, PV: byName[t.Volume]}
 		if s.PV == nil {
-			return nil, Gone("volume %s was deleted", t.Volume)
+			return nil, executor.Gone("volume %s was deleted", t.Volume)
 		}
 		s.group = lifecycle.GroupOf(&view, volume.Name(s.PV))
 		s.Record = s.group[slices.IndexFunc(s.group, func(r lifecycle.Record) bool { return r.Name == volume.Name(s.PV) })]
@@ -119,20 +106,20 @@ func (v Volumes) back(s *State) bool {
 	return s.promoted() && (!s.Gated || s.Record.Restore.Name == "" && !stranded)
 }
 
-// Check returns an [*Obstacle] unless all volumes can be ordered back now.
+// Check returns an [*executor.Obstacle] unless all volumes can be ordered back now.
 func (v Volumes) Check(ctx context.Context, all []*State) error {
 	silent := v.findHolders(ctx, all)
 	for _, s := range all {
 		switch r := &s.Record; {
 		case !r.Made || r.Awaiting || r.Ending:
-			return NotNow("the volume of claim %s has no files, or is being deleted: see `rookery status`", r.Claim)
+			return executor.NotNow("the volume of claim %s has no files, or is being deleted: see `rookery status`", r.Claim)
 		case r.Restore.Name != "" && r.Restore.Name != s.From.Name:
-			return NotNow("claim %s is being restored from other data", r.Claim)
+			return executor.NotNow("claim %s is being restored from other data", r.Claim)
 		case !s.Away && !v.Alive(r.Primary()) && !s.promoted():
-			return NotNow("peer %s, which has claim %s, is unreachable: bring it back, "+
+			return executor.NotNow("peer %s, which has claim %s, is unreachable: bring it back, "+
 				"or try again when the claim has failed over or was promoted", r.Primary(), r.Claim)
 		case len(s.holders) == 0:
-			return NotNow("no peer that answers has the snapshot of claim %s: bring back %s%s",
+			return executor.NotNow("no peer that answers has the snapshot of claim %s: bring back %s%s",
 				r.Claim, strings.Join(s.From.Peers, " or "), silent)
 		}
 	}

@@ -17,11 +17,17 @@ import "./volumes.css";
 /** For so many milliseconds a success is shown. A failure, or one with notes, stays until it is dismissed. */
 const news = 10 * 60_000;
 
+/** The kinds whose result is told by their command, their folder or their pool. They are shown only while they run. */
+const inline = ["import", "folder", "pool-move"];
+
+const isNews = ({ kind, ended, error, notes }: Task) =>
+  !ended || !inline.includes(kind) && (!!error || !!notes || peerTime() - Date.parse(ended) < news);
+
 /** `about` picks those that belong on a page. */
 export function Tasks({ about }: { about: (task: Task) => boolean }) {
   const all = usePoll<Task[]>("/rookery/v1/storage/tasks", 1.5).value;
   useEndings(all);
-  const shown = all?.filter(about).filter((t) => !t.ended || !!t.error || !!t.notes || peerTime() - Date.parse(t.ended) < news) ?? [];
+  const shown = all?.filter(about).filter(isNews) ?? [];
   return (
     <div class="stack tight" role="log" aria-label="Tasks" style={shown.length ? undefined : { display: "none" }}>
       {shown.map((task) => <Progress key={task.id} task={task} />)}

@@ -1,6 +1,7 @@
-package controller
+package drain
 
 import (
+	"context"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -16,12 +17,13 @@ import (
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
 
-	"github.com/rundigitalplatform/rookery/drain"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 )
 
 func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "h1"}, Spec: corev1.NodeSpec{Unschedulable: true}}
-	node.Annotations = map[string]string{drain.Annotation: drain.Request{Pods: []types.UID{"web", "held", "ending"}}.String()}
+	node.Annotations = map[string]string{Annotation: Request{Pods: []types.UID{"web", "held", "ending"}}.String()}
 	var pods []corev1.Pod
 	for _, name := range []string{"held", "web", "ending", "late"} {
 		pods = append(pods, corev1.Pod{Spec: corev1.PodSpec{NodeName: "h1"},
@@ -32,6 +34,16 @@ func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	asked := make(chan string, 10)
 	var written corev1.Node
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if w.Header().Set("Content-Type", "application/json"); r.Method == http.MethodGet {
+			object := map[string]any{"h1": node, "pods": corev1.PodList{Items: pods}}[path.Base(r.URL.Path)]
+			if object == nil {
+				object = struct{}{}
+			}
+			if err := json.NewEncoder(w).Encode(object); err != nil {
+				t.Error(err)
+			}
+			return
+		}
 		name, answer := path.Base(strings.TrimSuffix(r.URL.Path, "/eviction")), metav1.Status{Code: 200, Status: metav1.StatusSuccess}
 		switch name {
 		case "held":
@@ -45,7 +57,6 @@ func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 		}
 		asked <- name
 		answer.Kind, answer.APIVersion = "Status", "v1"
-		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(int(answer.Code))
 		if err := json.NewEncoder(w).Encode(answer); err != nil {
 			t.Error(err)
@@ -55,7 +66,8 @@ func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	client := kubernetes.NewForConfigOrDie(&rest.Config{Host: api.URL, QPS: -1})
 	step := func(want string) {
 		t.Helper()
-		err := drainNode(t.Context(), client, nil, node, drain.State{Pods: pods})
+		read := func(context.Context) (State, error) { return State{Pods: pods}, nil }
+		err := executor.Advance(t.Context(), Steps(client, operation.Request{Name: "h1", ID: Request{}.ID()}, read))
 		var got []string
 		for len(asked) > 0 {
 			got = append(got, <-asked)
@@ -67,14 +79,14 @@ func TestDrainEvictsWhatWasAgreedAndWritesOnlyNews(t *testing.T) {
 	}
 
 	step("held web h1")
-	if r, err := drain.RequestOf(node); err != nil || !r.Accepted || len(r.Refused) != 1 || r.Refused["held"] != "needs 2" {
+	if r, err := RequestOf(node); err != nil || !r.Accepted || len(r.Refused) != 1 || r.Refused["held"] != "needs 2" {
 		t.Fatalf("the request is %v (%v)", r, err)
 	}
 	pods = pods[:1]
 	step("held")
 	node.Spec.Unschedulable = false
 	step("h1")
-	if left := node.Annotations[drain.Annotation]; left != "" {
+	if left := node.Annotations[Annotation]; left != "" {
 		t.Errorf("an uncordoned node keeps %s", left)
 	}
 }
