@@ -58,12 +58,12 @@ var rooms = map[string][]string{
 	"test":       {"runtime", "volume", "node", "delivery"}, // the lab drives the real binary; bench measures the engine beside it, and pretends machines
 }
 
-// annexes lists the packages that may import more rooms than their own room may. They run their room on a peer, or are
-// clients of a running cluster, so only peer and cmd import them.
+// annexes lists the packages that may import more than their own room may: rooms, or single packages. They run their
+// room on a peer, or are clients of a running cluster.
 var annexes = map[string][]string{
 	"alert/feed":         {"follow"},                                                                       // its settings are objects of the API
 	"backup/backuptest":  {"cluster", "volume"},                                                            // an identity and volumes to save
-	"backup/rebuild":     {"cluster", "keyring", "raftstore", "volume"},                                    // writes all that a first peer has
+	"backup/rebuild":     {"cluster", "keyring", "raftstore", "volume", "internal/apiserver/accounts"},     // writes all that a first peer has
 	"backup/restore":     {"blobstore", "cluster", "keyring", "raftstore", "rollout", "sharing", "volume"}, // checks each part of a backup
 	"backup/save":        {"blobstore", "keyring", "volume"},                                               // stores the files of volumes, and checks the keys
 	"backup/schedule":    {"blobstore", "raftstore"},                                                       // where backups go; the record of how that went
@@ -75,18 +75,23 @@ var annexes = map[string][]string{
 	"rollout/traffic":    {"balance", "follow"},                                                            // shares of connections, from ReplicaSets
 	"volume/freeze":      {"runtime"},                                                                      // pods are frozen for a snapshot
 	"volume/transfer":    {"blobstore"},                                                                    // archives are stored elsewhere
+
+	"internal/backup/backups":  {"blobstore", "keyring", "raftstore", "volume", "internal/apiserver/reply"}, // stores and serves the schedule
+	"internal/compose/folders": {"cluster", "follow", "internal/apiserver/reply"},                           // follows claims; a mount may ask any peer
+	"internal/copies/mounts":   {"internal/apiserver/reply"},                                                // serves the files of volumes
+
+	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"}, // what an operation can be
+	"internal/operation/runner":   {"raftstore"},                                               // its record is in the store
 }
 
-// shared lists the rooms that packages in internal/ may import beside the leaves. Only who may import those imports them.
-var shared = map[string][]string{
-	"internal/apiserver/accounts":      {"raftstore"},
-	"internal/volume/claims":           {"volume"},
-	"internal/placement/inventory":     {"placement"},
-	"internal/volume/filetools":        {"volume"},
-	"internal/operation/requests":      {"checkpoint", "drain", "raftstore", "rebalance", "volume"},
-	"internal/operation/runner":        {"raftstore"},
-	"internal/checkpoint/restorepoint": {"checkpoint", "volume"},
-	"internal/volume/rewind":           {"volume"},
+// layers are the folders of internal/ that belong to no room, the lowest first. Every room may import them.
+var layers = []string{
+	"leaf",      // knows nothing of Rookery
+	"wire",      // what programs send each other
+	"objects",   // what API objects say
+	"host",      // the machine's disks and mounts
+	"operation", // work that interrupts a volume
+	"dev",       // for tests and checks
 }
 
 // leaves are rooms that import no other, and that every room may import.
@@ -100,21 +105,49 @@ var leaves = []string{
 	"workloads",  // which workload a pod belongs to
 }
 
+// roomOf returns the room or the layer of a path in this module.
+func roomOf(path string) string {
+	room, _, _ := strings.Cut(strings.TrimPrefix(path, "internal/"), "/")
+	return room
+}
+
 // mayImport tells whether the package in dir may import the package target. Both are paths in this module.
 func mayImport(dir, target string) bool {
-	room, _, _ := strings.Cut(dir, "/")
-	to, _, _ := strings.Cut(target, "/")
+	room, to := roomOf(dir), roomOf(target)
+	walled := func(used string) bool { return !mayImport(dir, used) }
 	switch {
-	case to == "internal": // no part of the Go API, and no way through a wall
-		return !slices.ContainsFunc(shared[target], func(used string) bool { return !mayImport(dir, used) })
-	case to == room, slices.Contains(shared[dir], to):
+	case to == "peer" || to == "cmd": // no table opens these
+		return room == to || room == "cmd"
+	case strings.HasPrefix(target, "internal/") && slices.ContainsFunc(annexes[target], walled):
+		return false
+	case to == room, slices.Contains(annexes[dir], to), slices.Contains(annexes[dir], target):
 		return true
 	case slices.Contains(leaves, room):
-		return false
+		return to == "leaf"
+	case slices.Contains(layers, to):
+		return !slices.Contains(layers, room) || slices.Index(layers, to) < slices.Index(layers, room)
 	case target == "test/poll" && strings.HasSuffix(dir, "test"): // a suite for others' tests, such as storetest
 		return true
 	}
-	return slices.Contains(leaves, to) || slices.Contains(rooms[room], to) || slices.Contains(annexes[dir], to)
+	return slices.Contains(leaves, to) || slices.Contains(rooms[room], to)
+}
+
+func TestNoImportRunsUpwards(t *testing.T) {
+	for _, refused := range [][2]string{
+		{"internal/leaf/tick", "internal/wire/mountwire"},
+		{"internal/host/nas", "volume"},
+		{"internal/host/nas", "internal/volume/claims"},
+		{"internal/volume/claims", "copies"},
+		{"internal/compose/folders", "peer/admin"},
+		{"ingress", "internal/volume/claims"},
+		{"delivery", "internal/compose/folders"},
+		{"durable", "internal/objects/folder"},
+		{"peer", "cmd/rookery/cli"},
+	} {
+		if mayImport(refused[0], refused[1]) {
+			t.Errorf("%s may import %s", refused[0], refused[1])
+		}
+	}
 }
 
 // each calls f for every Go file of ours that is not a test.
@@ -143,16 +176,16 @@ func each(t *testing.T, f func(path string, file *ast.File)) {
 
 func TestRoomsImportOnlyWhatTheyMay(t *testing.T) {
 	each(t, func(path string, file *ast.File) {
-		room, _, _ := strings.Cut(path, "/")
-		if _, known := rooms[room]; !known && room != "internal" && !slices.Contains(leaves, room) {
+		room := roomOf(path)
+		layer := strings.HasPrefix(path, "internal/") && slices.Contains(layers, room)
+		if _, known := rooms[room]; !known && !layer && !slices.Contains(leaves, room) {
 			t.Errorf("%s is in no room; docs/design/rooms.md says what there is", path)
 			return
 		}
 		for _, imp := range file.Imports {
 			target, ours := strings.CutPrefix(strings.Trim(imp.Path.Value, `"`), module)
 			if ours && !mayImport(filepath.Dir(path), target) {
-				to, _, _ := strings.Cut(target, "/")
-				t.Errorf("%s imports %s: there is a wall between %s and %s", path, target, room, to)
+				t.Errorf("%s imports %s: there is a wall between %s and %s", path, target, room, roomOf(target))
 			}
 		}
 	})
@@ -163,7 +196,7 @@ func TestEveryRoomIsOnTheMap(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, room := range append(slices.Collect(maps.Keys(rooms)), leaves...) {
+	for _, room := range slices.Concat(slices.Collect(maps.Keys(rooms)), leaves, layers) {
 		if !strings.Contains(string(page), "**"+room+"** |") {
 			t.Errorf("the table of rooms in docs/design/rooms.md has no row for %s", room)
 		}

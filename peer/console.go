@@ -31,7 +31,7 @@ func consoleRoutes(p *Peer, own *admin.Server) http.Handler {
 	// Volumes and backups.
 	p.operations.routes.Register(mux)
 	p.backupSite.Register(mux)
-	p.volumes.Mounts.Register(mux, as)
+	p.volumes.Mounts.Register(mux, as.Allowed)
 
 	// Machines, Sources and alerts.
 	maintenance.New(as, own.Volumes.List, leaderWithout(p, node.DrainsFeature)).Register(mux)

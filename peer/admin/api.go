@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 )
 
 // Prefix begins every path of this API.
-const Prefix = "/rookery/v1/"
+const Prefix = adminwire.Prefix
 
 // Group may use this API, as it may use all of the Kubernetes API.
 const Group = "system:masters"

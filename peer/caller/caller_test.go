@@ -15,7 +15,7 @@ import (
 func TestRead(t *testing.T) {
 	for body, want := range map[string]int{
 		"": 200, `{"name":"a"}` + "\n": 200, `{"nam":"a"}`: 400, `{"name":1}`: 400, `{"name":"a"`: 400, `{}{}`: 400,
-		`{"name":"` + strings.Repeat("a", maxBody) + `"}`: 413,
+		`{"name":"` + strings.Repeat("a", 3<<20) + `"}`: 413,
 	} {
 		var into struct{ Name string }
 		w := httptest.NewRecorder()

@@ -15,7 +15,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 )
 
 const (
@@ -50,7 +50,7 @@ var errUnset = errors.New("the site has no backup schedule of its own yet: " +
 	"name a destination, as in `rookery backup schedule /mnt/nas/rookery`")
 
 // with returns the plan after a change, or the user's mistake. A change of what a backup has, or where, requests one.
-func (p plan) with(c admin.BackupChange) (plan, error) {
+func (p plan) with(c adminwire.BackupChange) (plan, error) {
 	was := p
 	if c.To = strings.TrimSpace(c.To); c.To != "" {
 		if p.To == "" {
@@ -82,11 +82,11 @@ func (p plan) with(c admin.BackupChange) (plan, error) {
 }
 
 // reroutes tells whether a change names a destination, or what opens one.
-func reroutes(c admin.BackupChange) bool {
+func reroutes(c adminwire.BackupChange) bool {
 	return c.To != "" || c.AccessKey+c.SecretKey != "" || c.Restic != nil || c.ResticPassword != nil
 }
 
-func (p *plan) changeRestic(c admin.BackupChange) error {
+func (p *plan) changeRestic(c adminwire.BackupChange) error {
 	// A form sends back the address that it was shown, which has no password.
 	if c.Restic != nil && *c.Restic != p.Restic && *c.Restic != p.restic().String() {
 		p.Restic, p.ResticPassword, p.ResticAppendOnly = *c.Restic, nil, false

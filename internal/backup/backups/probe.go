@@ -16,8 +16,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup/restic"
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/reply"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
-	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
 // probeTime lets a disk spin up, and restic create a repository on a small board.
@@ -47,9 +47,9 @@ type finding struct {
 
 func (s *Site) answerProbe(r *http.Request) (any, error) {
 	var request probe
-	// Not caller.Read: a later version may send more.
+	// Not reply.Read: a later version may send more.
 	if err := json.NewDecoder(r.Body).Decode(&request); err != nil {
-		return nil, caller.BadRequest("%w", err)
+		return nil, reply.BadRequest("%w", err)
 	}
 	return s.probe(r.Context(), request)
 }

@@ -9,23 +9,23 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backup/schedule"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
 // Problems are the reasons, known without a try, for which the site's next backup would fail.
-func (s *Site) Problems() []admin.Problem {
+func (s *Site) Problems() []adminwire.Problem {
 	p, _, err := s.read()
 	owner, _ := p.directory()
 	switch leader := s.cfg.OldLeader(); {
 	case err != nil || p.To == "" || p.Off: // the scheduler tells the error
 	case leader != "":
-		return []admin.Problem{{
+		return []adminwire.Problem{{
 			ID: "backup/version", What: "the leader " + leader + " runs an older version, which ignores the backup schedule",
 			Do: "upgrade it with `rookery upgrade`",
 		}}
 	case owner != "" && owner != s.cfg.Self && !slices.Contains(s.cfg.Roster.Living(), owner):
-		return []admin.Problem{{
+		return []adminwire.Problem{{
 			ID:   "backup/on/" + owner,
 			What: fmt.Sprintf("backups can be neither made nor restored: they are on %s, which is down or was removed", owner),
 			Do:   "unless " + owner + " comes back, move its disk to another peer, and run `rookery backup schedule PEER:/PATH`",
@@ -38,17 +38,17 @@ func (s *Site) Problems() []admin.Problem {
 const grace = 24 * time.Hour
 
 // Unsaved is the problem that the site has volumes in use, and no schedule that saves them.
-func Unsaved(to schedule.Settings, volumes []*v1.PersistentVolume, now time.Time) []admin.Problem {
+func Unsaved(to schedule.Settings, volumes []*v1.PersistentVolume, now time.Time) []adminwire.Problem {
 	if to.Off || to.To != "" && to.SavesVolumes() {
 		return nil
 	}
-	p := admin.Problem{ID: "backup/none", Severity: admin.Remark}
+	p := adminwire.Problem{ID: "backup/none", Severity: adminwire.Remark}
 	var claims []string
 	for _, pv := range volumes {
 		if claim := pv.Spec.ClaimRef; claim != nil && pv.Status.Phase == v1.VolumeBound && volume.Kind(pv) != "" {
 			claims = append(claims, claim.Namespace+"/"+claim.Name)
 			if to.To == "" && now.Sub(pv.CreationTimestamp.Time) > grace { // a schedule without volumes was chosen so
-				p.Severity = admin.Warning
+				p.Severity = adminwire.Warning
 			}
 		}
 	}
@@ -67,5 +67,5 @@ func Unsaved(to schedule.Settings, volumes []*v1.PersistentVolume, now time.Time
 	default:
 		p.Do = "set `backup-volumes: true` on every peer, or run `rookery backup schedule DESTINATION`"
 	}
-	return []admin.Problem{p}
+	return []adminwire.Problem{p}
 }

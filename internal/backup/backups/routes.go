@@ -9,31 +9,31 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup/schedule"
 	"github.com/rundigitalplatform/rookery/blobstore"
-	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/peer/caller"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/reply"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 	"github.com/rundigitalplatform/rookery/raftstore"
 )
 
-// These follow [admin.Prefix].
+// These follow [adminwire.Prefix].
 const filesRoute, probeRoute = "backup-files/", "backup-schedule/probe"
 
 // Register adds the routes. They check no rights: package peer/access has done that.
 func (s *Site) Register(mux *http.ServeMux) {
-	mux.HandleFunc("GET /rookery/v1/backup-schedule", caller.Answer(func(*http.Request) (any, error) { return s.view() }))
-	mux.HandleFunc("POST /rookery/v1/backup-schedule", caller.Answer(s.change))
-	mux.HandleFunc("DELETE /rookery/v1/backup-schedule", caller.Answer(s.reset))
-	mux.HandleFunc("GET /rookery/v1/backup-schedule/key", caller.Answer(s.showKey))
-	mux.HandleFunc("POST /rookery/v1/backup-schedule/probe", caller.Answer(s.answerProbe))
+	mux.HandleFunc("GET /rookery/v1/backup-schedule", reply.Answer(func(*http.Request) (any, error) { return s.view() }))
+	mux.HandleFunc("POST /rookery/v1/backup-schedule", reply.Answer(s.change))
+	mux.HandleFunc("DELETE /rookery/v1/backup-schedule", reply.Answer(s.reset))
+	mux.HandleFunc("GET /rookery/v1/backup-schedule/key", reply.Answer(s.showKey))
+	mux.HandleFunc("POST /rookery/v1/backup-schedule/probe", reply.Answer(s.answerProbe))
 	mux.HandleFunc("/rookery/v1/backup-files/{to}", s.serveFiles)
 }
 
-func (s *Site) view(warnings ...string) (admin.BackupSchedule, error) {
+func (s *Site) view(warnings ...string) (adminwire.BackupSchedule, error) {
 	to, err := s.Settings()
 	if err != nil {
-		return admin.BackupSchedule{}, err
+		return adminwire.BackupSchedule{}, err
 	}
 	outcome, err := schedule.OutcomeOf(s.cfg.Store, to)
-	view := admin.BackupSchedule{
+	view := adminwire.BackupSchedule{
 		To: to.To, Site: to.Store != nil, Off: to.Off, Every: to.Every, Keep: to.Keep, Volumes: to.SavesVolumes(),
 		Restic: to.Restic.String(), Last: outcome.Last, Pending: outcome.Pending, Flaw: outcome.Flaw, Warnings: warnings,
 	}
@@ -47,8 +47,8 @@ func (s *Site) view(warnings ...string) (admin.BackupSchedule, error) {
 }
 
 func (s *Site) change(r *http.Request) (any, error) {
-	var c admin.BackupChange
-	if err := caller.Read(r, &c); err != nil {
+	var c adminwire.BackupChange
+	if err := reply.Read(r, &c); err != nil {
 		return nil, err
 	}
 	was, revision, err := s.latest(r.Context())
@@ -64,7 +64,7 @@ func (s *Site) change(r *http.Request) (any, error) {
 		warnings, err = s.try(r.Context(), &p)
 	}
 	if err != nil {
-		return nil, caller.BadRequest("%w", err)
+		return nil, reply.BadRequest("%w", err)
 	}
 	if c.Key != nil && len(bytes.TrimSpace(c.Key)) < 12 {
 		warnings = append(warnings, "The passphrase is short. Whoever gets a backup can guess at it without a limit.")
@@ -76,7 +76,7 @@ func (s *Site) change(r *http.Request) (any, error) {
 }
 
 // inherit has the site's first schedule go on from this peer's configuration, so that no default shortens the retention.
-func (s *Site) inherit(was plan, c admin.BackupChange) admin.BackupChange {
+func (s *Site) inherit(was plan, c adminwire.BackupChange) adminwire.BackupChange {
 	if own := s.cfg.Own; was.To == "" && c.To != "" && own.To != "" {
 		c.Every, c.Keep = cmp.Or(c.Every, &own.Every), cmp.Or(c.Keep, &own.Keep)
 	}
@@ -123,9 +123,9 @@ func (s *Site) reset(r *http.Request) (any, error) {
 func (s *Site) showKey(*http.Request) (any, error) {
 	p, _, err := s.read()
 	if err != nil || p.To == "" {
-		return nil, cmp.Or(err, caller.Errorf(http.StatusConflict, "%w", errUnset))
+		return nil, cmp.Or(err, reply.Errorf(http.StatusConflict, "%w", errUnset))
 	}
-	keys := admin.BackupKeys{Key: p.keyFile(), Earlier: p.Keys[1:]}
+	keys := adminwire.BackupKeys{Key: p.keyFile(), Earlier: p.Keys[1:]}
 	if !bytes.Equal(p.ResticPassword, keys.Key) {
 		keys.ResticPassword = p.ResticPassword
 	}
@@ -140,10 +140,10 @@ func (s *Site) serveFiles(w http.ResponseWriter, r *http.Request) {
 	}
 	peer, dir := p.directory()
 	if err == nil && (p.To != r.PathValue("to") || peer != s.cfg.Self) {
-		err = caller.Errorf(http.StatusConflict, "the backup schedule has another destination now")
+		err = reply.Errorf(http.StatusConflict, "the backup schedule has another destination now")
 	}
 	if err != nil {
-		caller.Reply(w, nil, err)
+		reply.JSON(w, nil, err)
 		return
 	}
 	blobstore.Serve(mounted{blobstore.Directory(dir), p.Mounts[peer]}, w, r)

@@ -20,8 +20,8 @@ import (
 	"github.com/rundigitalplatform/rookery/backup/schedule"
 	"github.com/rundigitalplatform/rookery/blobstore"
 	"github.com/rundigitalplatform/rookery/internal/host/mountpoint"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 	"github.com/rundigitalplatform/rookery/keyring"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/raftstore/wake"
 )
@@ -115,7 +115,7 @@ func (s *Site) open(p plan) (blobstore.Store, error) {
 	case peer == "" || peer == s.cfg.Self:
 		return mounted{blobstore.Directory(dir), p.Mounts[s.cfg.Self]}, nil
 	default:
-		return &blobstore.Remote{Peer: peer, Path: admin.Prefix + filesRoute + url.PathEscape(p.To), Do: s.send}, nil
+		return &blobstore.Remote{Peer: peer, Path: adminwire.Prefix + filesRoute + url.PathEscape(p.To), Do: s.send}, nil
 	}
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/peerhttp"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 )
 
 // try proves that every living peer can use the destinations of p, and that they are the same for all. It notes in p
@@ -63,7 +63,7 @@ func (s *Site) ask(ctx context.Context, peer string, request probe) (f finding, 
 	if peer == s.cfg.Self {
 		f, err = s.probe(ctx, request)
 	} else {
-		err = peerhttp.Named(peer, s.cfg.Do).Call(ctx, http.MethodPost, admin.Prefix+probeRoute, request, &f)
+		err = peerhttp.Named(peer, s.cfg.Do).Call(ctx, http.MethodPost, adminwire.Prefix+probeRoute, request, &f)
 	}
 	switch {
 	case peerhttp.Status(err) == http.StatusNotFound:

@@ -25,7 +25,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/peer/admin"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -178,29 +178,29 @@ func (m *Manager) wakeAll() {
 }
 
 // Problems are the folders that are not as they should be, and the versions that wait for a person.
-func (m *Manager) Problems() (all []admin.Problem) {
+func (m *Manager) Problems() (all []adminwire.Problem) {
 	m.mu.Lock()
 	if m.failed != nil {
-		all = append(all, admin.OnPeer(m.cfg.Self, "folders", admin.Warning,
+		all = append(all, adminwire.OnPeer(m.cfg.Self, "folders", adminwire.Warning,
 			fmt.Sprintf("some live folders are not synced: %v", m.failed),
 			"check the data directory and its disk, then run `systemctl restart rookery` on "+m.cfg.Self))
 	}
 	m.mu.Unlock()
 	if err := m.unitFailed.Load(); err != nil {
-		all = append(all, admin.OnPeer(m.cfg.Self, "folders/boot", admin.Warning, fmt.Sprint("cannot ", *err),
+		all = append(all, adminwire.OnPeer(m.cfg.Self, "folders/boot", adminwire.Warning, fmt.Sprint("cannot ", *err),
 			"make /etc/systemd/system writable; until then, start no backup of the folders before Rookery"))
 	}
 	for _, w := range m.all() {
 		seen := w.seen.Load()
 		id := "folder/" + seen.Namespace + "/" + seen.Claim
 		if seen.err != nil {
-			p := admin.OnPeer(m.cfg.Self, id, admin.Warning, fmt.Sprintf("%s of project %s: %v", seen.Path, seen.Namespace, seen.err),
+			p := adminwire.OnPeer(m.cfg.Self, id, adminwire.Warning, fmt.Sprintf("%s of project %s: %v", seen.Path, seen.Namespace, seen.err),
 				"it is retried automatically, or at once by `rookery compose up -d` or `down`")
-			p.Early, p.Patience = admin.Hidden, 30*time.Second // a failover takes less
+			p.Early, p.Patience = adminwire.Hidden, 30*time.Second // a failover takes less
 			all = append(all, p)
 		}
 		if len(seen.kept) > 0 {
-			all = append(all, admin.OnPeer(m.cfg.Self, id+"/kept", admin.Warning,
+			all = append(all, adminwire.OnPeer(m.cfg.Self, id+"/kept", adminwire.Warning,
 				fmt.Sprintf("%s conflicted with its service's files; the other version is kept in %s",
 					seen.Path, strings.Join(seen.kept, ", ")), "copy what you need from the kept version, then delete it"))
 		}

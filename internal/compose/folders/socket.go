@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sync/errgroup"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/apiserver/reply"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
-	"github.com/rundigitalplatform/rookery/peer/caller"
 )
 
 // listen opens the socket of [folder.Machine], in a directory that only root can enter.
@@ -30,14 +30,14 @@ func (m *Manager) listen() (net.Listener, error) {
 
 func (m *Manager) serve(ctx context.Context, listener net.Listener) {
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /folders", func(w http.ResponseWriter, _ *http.Request) { caller.Reply(w, m.list(), nil) })
+	mux.HandleFunc("GET /folders", func(w http.ResponseWriter, _ *http.Request) { reply.JSON(w, m.list(), nil) })
 	mux.HandleFunc("PUT /folders", func(w http.ResponseWriter, r *http.Request) {
 		var e folder.Entry
 		err := json.NewDecoder(r.Body).Decode(&e)
 		if err == nil {
 			err = m.register(ctx, e)
 		}
-		caller.Reply(w, e, err)
+		reply.JSON(w, e, err)
 	})
 	mux.HandleFunc("POST /compare", func(w http.ResponseWriter, r *http.Request) {
 		var e folder.Entry
@@ -45,10 +45,10 @@ func (m *Manager) serve(ctx context.Context, listener net.Listener) {
 		if err == nil {
 			difference, err = m.compare(r.Context(), e)
 		}
-		caller.Reply(w, difference, err)
+		reply.JSON(w, difference, err)
 	})
 	mux.HandleFunc("POST /flush/{namespace}", func(w http.ResponseWriter, r *http.Request) {
-		caller.Reply(w, struct{}{}, m.flush(ctx, r.PathValue("namespace")))
+		reply.JSON(w, struct{}{}, m.flush(ctx, r.PathValue("namespace")))
 	})
 	server := &http.Server{Handler: mux}
 	defer context.AfterFunc(ctx, func() { server.Close() })()
@@ -90,7 +90,7 @@ func (m *Manager) flush(ctx context.Context, namespace string) error {
 // register implements [folder.Machine.Register]. ctx is the manager's.
 func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 	if !filepath.IsAbs(e.Path) || filepath.Clean(e.Path) != e.Path || folder.Overlap(e.Path, string(m.cfg.Machine)) {
-		return caller.BadRequest("%q is not a clean, absolute path outside the data directory", e.Path)
+		return reply.BadRequest("%q is not a clean, absolute path outside the data directory", e.Path)
 	}
 	m.registering.Lock()
 	w := m.worker(key(e.Namespace, e.Claim))
@@ -119,7 +119,7 @@ func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 		r.estrange()
 		r.Path, r.Phase = e.Path, ordinary
 	case r.Path != e.Path:
-		return caller.Errorf(http.StatusConflict, "its volume is mounted on %s: run `rookery compose down` first", r.Path)
+		return reply.Errorf(http.StatusConflict, "its volume is mounted on %s: run `rookery compose down` first", r.Path)
 	}
 	w.record.Writable = w.record.Writable || e.Writable
 	return errors.Join(m.link(ctx, w.record, e.Wins), w.remount())

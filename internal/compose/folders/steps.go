@@ -13,8 +13,8 @@ import (
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
-	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -157,7 +157,7 @@ func (m *Manager) job(e folder.Entry, dir string) (mountwire.Job, error) {
 	}
 	job := mountwire.Job{
 		Servers: []string{access.Host}, ServerName: access.ServerName, CA: access.CAData, Cert: access.CertData, Key: access.KeyData,
-		Route: admin.Prefix + "mounts/" + e.Namespace + "/" + e.Claim, Source: e.Source(), Dir: dir, AllowOther: true,
+		Route: adminwire.Prefix + "mounts/" + e.Namespace + "/" + e.Claim, Source: e.Source(), Dir: dir, AllowOther: true,
 	}
 	for _, other := range m.cfg.Members() {
 		if !other.Self && !other.Witness && other.APIAddr() != "" {

@@ -16,8 +16,8 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/reply"
 	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
-	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -42,9 +42,9 @@ func (s *Server) file(ctx context.Context, r fileops.Request, forward bool) (f f
 	switch {
 	case err != nil:
 	case r.Path != "" && !fs.ValidPath(r.Path):
-		err = caller.BadRequest("%q is not a path in a volume: write it like conf/app.ini", r.Path)
+		err = reply.BadRequest("%q is not a path in a volume: write it like conf/app.ini", r.Path)
 	case r.Snapshot && !hasContent(r.Op):
-		err = caller.BadRequest("a snapshot's files can only be listed and read")
+		err = reply.BadRequest("a snapshot's files can only be listed and read")
 	case volume.Home(pv) != s.cfg.Self && forward:
 		return s.ask(ctx, pv, r)
 	case volume.Home(pv) != s.cfg.Self:
@@ -223,7 +223,7 @@ func receive(spool *os.File, r fileops.Request) error {
 			return err
 		}
 		if int64(disk.Bavail)*int64(disk.Bsize)-left < r.Size {
-			return caller.Errorf(http.StatusInsufficientStorage,
+			return reply.Errorf(http.StatusInsufficientStorage,
 				"its disk needs twice the file's size free: make room, or use `rookery volumes mount`")
 		}
 		if _, err := io.CopyN(spool, r.Body, min(left, step)); err != nil {

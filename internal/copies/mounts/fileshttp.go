@@ -19,10 +19,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/apiserver/reply"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
-	"github.com/rundigitalplatform/rookery/peer/caller"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
@@ -31,7 +31,8 @@ import (
 const fileHeader = "Rookery-File"
 
 // Register adds the routes for single files: that of users, and that by which peers reach the primary.
-func (s *Server) Register(mux *http.ServeMux, as *caller.Caller) {
+// allowed returns nil if the sender of a request has a right.
+func (s *Server) Register(mux *http.ServeMux, allowed func(*http.Request, authorizationv1.ResourceAttributes) error) {
 	ofPeer := func(w http.ResponseWriter, r *http.Request) { s.serveFile(w, r, false) }
 	mux.HandleFunc("GET /rookery/v1/files/{namespace}/{name}", ofPeer)
 	mux.HandleFunc("PUT /rookery/v1/files/{namespace}/{name}", ofPeer)
@@ -40,12 +41,12 @@ func (s *Server) Register(mux *http.ServeMux, as *caller.Caller) {
 	mux.HandleFunc("/rookery/v1/namespaces/{namespace}/files/{name}", func(w http.ResponseWriter, r *http.Request) {
 		// These rights get at the files anyway, by a pod that mounts the claim, or a claim made from the snapshot.
 		right := authorizationv1.ResourceAttributes{Namespace: r.PathValue("namespace"), Verb: "create", Resource: "pods"}
-		err := as.Allowed(r, right)
+		err := allowed(r, right)
 		if right.Resource = "persistentvolumeclaims"; err == nil && r.URL.Query().Has("snapshot") {
-			err = as.Allowed(r, right)
+			err = allowed(r, right)
 		}
 		if err != nil {
-			caller.Reply(w, nil, err)
+			reply.JSON(w, nil, err)
 			return
 		}
 		s.serveFile(w, r, true)
@@ -70,9 +71,9 @@ func parse(r *http.Request, ofUser bool) (fileops.Request, error) {
 	}
 	switch meta := r.Header.Get(fileHeader); {
 	case methodOf(req.Op) != r.Method:
-		return req, caller.BadRequest("this route takes PUT, POST, DELETE, and GET with op=list, stat, wait or none")
+		return req, reply.BadRequest("this route takes PUT, POST, DELETE, and GET with op=list, stat, wait or none")
 	case req.Op == fileops.Put && req.Size < 0:
-		return req, caller.Errorf(http.StatusLengthRequired, "send the file's size as Content-Length")
+		return req, reply.Errorf(http.StatusLengthRequired, "send the file's size as Content-Length")
 	case meta != "" && !ofUser:
 		err := json.Unmarshal([]byte(meta), &req.Meta)
 		return req, err
@@ -91,7 +92,7 @@ func (s *Server) checkWritable(ctx context.Context, r fileops.Request) error {
 		return err
 	}
 	if f := folder.StatusOf(claim); f.State == folder.Released || f.State == folder.Importing {
-		return caller.Errorf(http.StatusConflict, "%s:%s has the current data, and this volume is only a copy: "+
+		return reply.Errorf(http.StatusConflict, "%s:%s has the current data, and this volume is only a copy: "+
 			"make the change there, or run `rookery compose up -d` first", f.Peer, f.Path)
 	}
 	return nil
@@ -103,19 +104,19 @@ func (s *Server) serveFile(w http.ResponseWriter, r *http.Request, ofUser bool) 
 		err = s.checkWritable(r.Context(), req)
 	}
 	if err != nil {
-		caller.Reply(w, nil, err)
+		reply.JSON(w, nil, err)
 		return
 	}
 	f, content, err := s.file(r.Context(), req, ofUser)
 	if err != nil {
-		caller.Reply(w, nil, withStatus(req.Path, err))
+		reply.JSON(w, nil, withStatus(req.Path, err))
 		return
 	}
 	described, _ := json.Marshal(f) // its time is in JSON's range
 	h := w.Header()
 	h.Set(fileHeader, string(described))
 	if h.Set("ETag", f.ETag); content == nil {
-		caller.Reply(w, f, nil)
+		reply.JSON(w, f, nil)
 		return
 	}
 	if h.Set("Content-Type", "application/json"); req.Op == fileops.Get { // a pod's file must not run in this origin
@@ -144,7 +145,7 @@ func withStatus(name string, err error) error {
 	} {
 		for _, kind := range kinds {
 			if errors.Is(err, kind) {
-				return caller.Errorf(code, "%s: %w", cmp.Or(printable.Line(name), "the volume"), err)
+				return reply.Errorf(code, "%s: %w", cmp.Or(printable.Line(name), "the volume"), err)
 			}
 		}
 	}
@@ -163,25 +164,25 @@ func (s *Server) ask(ctx context.Context, pv *v1.PersistentVolume, r fileops.Req
 		}
 	}()
 	peer := volume.Home(pv)
-	reply, err := s.send(ctx, peer, r)
+	resp, err := s.send(ctx, peer, r)
 	if err != nil {
 		end(nil)
-		return f, nil, caller.Errorf(http.StatusBadGateway, "the volume is on %s, which cannot be reached: %w", peer, err)
+		return f, nil, reply.Errorf(http.StatusBadGateway, "the volume is on %s, which cannot be reached: %w", peer, err)
 	}
-	content := closer{reply.Body, func() error { defer end(nil); return reply.Body.Close() }}
+	content := closer{resp.Body, func() error { defer end(nil); return resp.Body.Close() }}
 	var refusal struct{ Error string }
-	switch code := reply.StatusCode; {
+	switch code := resp.StatusCode; {
 	case code == http.StatusOK:
-		if err = json.Unmarshal([]byte(reply.Header.Get(fileHeader)), &f); err == nil && hasContent(r.Op) {
+		if err = json.Unmarshal([]byte(resp.Header.Get(fileHeader)), &f); err == nil && hasContent(r.Op) {
 			return f, content, nil
 		}
 	case code == http.StatusPreconditionFailed:
 		err = fileops.ErrChanged
 	case json.NewDecoder(content).Decode(&refusal) == nil:
-		err = caller.Errorf(code, "%s", refusal.Error)
+		err = reply.Errorf(code, "%s", refusal.Error)
 	default:
-		err = caller.Errorf(http.StatusBadGateway,
-			"the volume is on %s, which answers %s: upgrade it if it runs an earlier version", peer, reply.Status)
+		err = reply.Errorf(http.StatusBadGateway,
+			"the volume is on %s, which answers %s: upgrade it if it runs an earlier version", peer, resp.Status)
 	}
 	return f, nil, cmp.Or(err, content.Close())
 }

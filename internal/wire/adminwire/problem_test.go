@@ -1,4 +1,4 @@
-package admin
+package adminwire
 
 import "testing"
 
@@ -12,7 +12,7 @@ func TestWithObject(t *testing.T) {
 		"certificate/shop/tls":            {"Secret", "shop", "tls"},
 		"volume/pvc-1":                    {},
 		"link/h1/h2":                      {},
-		QuorumID:                          {},
+		"cluster/quorum":                  {},
 		"":                                {},
 	} {
 		if got := (Problem{ID: id}).WithObject().Object; got != want {

@@ -1,4 +1,5 @@
-package caller
+// Package reply gives the routes beside the Kubernetes API one form of bodies and errors. Package peer/caller exports it.
+package reply
 
 import (
 	"encoding/json"
@@ -23,7 +24,7 @@ type statusError struct {
 
 func (e statusError) Unwrap() error { return e.error }
 
-// Errorf is [fmt.Errorf] for an error that [Reply] answers with an HTTP status.
+// Errorf is [fmt.Errorf] for an error that [JSON] answers with an HTTP status.
 func Errorf(code int, format string, args ...any) error {
 	return statusError{fmt.Errorf(format, args...), code}
 }
@@ -52,16 +53,16 @@ func Read(r *http.Request, v any) error {
 	return nil
 }
 
-// Reply answers with v as JSON, or with {"error": …} if err is not nil. The status is that of [Errorf] or of a
+// JSON answers with v as JSON, or with {"error": …} if err is not nil. The status is that of [Errorf] or of a
 // Kubernetes error, wrapped or not; 503 without quorum; else 500.
-func Reply(w http.ResponseWriter, v any, err error) {
+func JSON(w http.ResponseWriter, v any, err error) {
 	code := http.StatusOK
 	if err != nil {
 		v, code = map[string]string{"error": err.Error()}, statusOf(err)
 	}
 	body, err := json.Marshal(v)
 	if err != nil {
-		Reply(w, nil, fmt.Errorf("encode the answer: %w", err))
+		JSON(w, nil, fmt.Errorf("encode the answer: %w", err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")
@@ -75,7 +76,7 @@ func Reply(w http.ResponseWriter, v any, err error) {
 func Answer(h func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := h(r)
-		Reply(w, v, err)
+		JSON(w, v, err)
 	}
 }
 
