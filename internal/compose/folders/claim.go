@@ -108,7 +108,7 @@ func (m *Manager) link(ctx context.Context, r *record, wins folder.Side) error {
 		return cmp.Or(err, errNoClaim)
 	}
 	if claim.UID != r.UID || (m.isForeign(claim) || wins != "") && (r.File || r.Phase == ordinary) {
-		r.estrange()
+		r.forgetBase()
 		pv, err := m.volumeOf(ctx, claim)
 		if err != nil {
 			return err

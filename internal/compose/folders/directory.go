@@ -33,7 +33,7 @@ type trees interface {
 	difference(ctx context.Context, a, b *os.File) (string, error)
 }
 
-// directory takes the steps for a folder that is one. After an error or a crash, either method may follow.
+// directory takes the steps for a folder that is one. Each ends by recording the next phase.
 type directory struct {
 	place
 	trees  trees
@@ -74,48 +74,42 @@ func judge(r *record, files, volume string, used bool) verdict {
 	return conflicting
 }
 
-// attach has the folder show the volume, which first gets what was changed while the folder was an ordinary one.
-func (d directory) attach(ctx context.Context, used bool, around importer) error {
+// importAhead is [stepImport]: what takes long or may not fit is done while the user still has the files.
+func (d directory) importAhead(ctx context.Context, used bool, around importer) error {
 	r := d.record
-	if r.Phase == uncovering {
-		if err := d.release(ctx); err != nil {
+	if d.isCovered() {
+		return fmt.Errorf("it is the mount point of another volume: see %s in it", folder.Notice)
+	}
+	if !d.has(d.name) && r.Volume == "" && !r.Fresh && !r.Importing { // it was abandoned, and cannot count as newer
+		if err := unix.Mkdirat(fd(d.parent), d.name, 0o755); err != nil {
 			return err
 		}
 	}
-	if r.Phase == ordinary { // what takes long or may not fit comes while the user has the files
-		if d.isCovered() {
-			return fmt.Errorf("it is the mount point of another volume: see %s in it", folder.Notice)
-		}
-		if !d.has(d.name) && r.Volume == "" && !r.Fresh && !r.Importing { // it was abandoned, and cannot count as newer
-			if err := unix.Mkdirat(fd(d.parent), d.name, 0o755); err != nil {
-				return err
-			}
-		}
-		if _, err := d.send(ctx, used, around); err != nil {
-			return err
-		}
-		if err := r.enter(covering); err != nil {
-			return err
-		}
+	if _, err := d.send(ctx, used, around); err != nil {
+		return err
 	}
-	if r.Phase == covering {
-		if err := d.cover(); err != nil {
-			return err
-		}
-		if err := d.volume.seal(); err != nil {
-			return err
-		}
-		found, err := d.send(ctx, used, around)
-		if err == nil && found == conflicting {
-			err = d.keepFiles()
-		}
-		if err != nil {
-			return err
-		}
-		r.Fresh, r.Importing, r.Volume, r.Wins = false, false, "", ""
-		if err := r.enter(covered); err != nil {
-			return err
-		}
+	return r.enter(covering)
+}
+
+// takeOver is [stepCover]: it hides the directory's own files, imports their last changes, and mounts the volume.
+func (d directory) takeOver(ctx context.Context, used bool, around importer) error {
+	if err := d.cover(); err != nil {
+		return err
+	}
+	if err := d.volume.seal(); err != nil {
+		return err
+	}
+	found, err := d.send(ctx, used, around)
+	if err == nil && found == conflicting {
+		err = d.keepFiles()
+	}
+	if err != nil {
+		return err
+	}
+	r := d.record
+	r.Fresh, r.Importing, r.Volume, r.Wins = false, false, "", ""
+	if err := r.enter(covered); err != nil {
+		return err
 	}
 	return d.show()
 }
@@ -150,8 +144,8 @@ func (d directory) send(ctx context.Context, used bool, around importer) (found 
 			return err
 		}
 		theirs, err := d.trees.fingerprint(ctx, volume)
-		if err == nil && r.isStranger() {
-			if found, err = d.meet(ctx, files, volume, used); err != nil || found == conflicting {
+		if err == nil && r.lacksBase() {
+			if found, err = d.judgeContents(ctx, files, volume, used); err != nil || found == conflicting {
 				return err
 			} else if found == obsolete {
 				r.Files, r.Volume = ours, theirs
@@ -176,9 +170,9 @@ func (d directory) send(ctx context.Context, used bool, around importer) (found 
 	return found, err
 }
 
-// meet judges strangers by their contents, because a copy from another machine has other times and owners. If the
+// judgeContents judges sides without a base by content, because a copy from another machine has other times and owners. If the
 // user has chosen the folder's files, the volume's are first kept beside them.
-func (d directory) meet(ctx context.Context, files, volume *os.File, used bool) (verdict, error) {
+func (d directory) judgeContents(ctx context.Context, files, volume *os.File, used bool) (verdict, error) {
 	if at, err := d.trees.difference(ctx, files, volume); err != nil || at == "" {
 		return obsolete, err
 	} else if used || d.record.Wins != folder.TheFolder {
@@ -187,18 +181,17 @@ func (d directory) meet(ctx context.Context, files, volume *os.File, used bool) 
 	return newer, d.keepCopy(func(to *os.File) error { return d.trees.mirror(ctx, volume, to, 0) })
 }
 
-// release makes the folder an ordinary one with the volume's files.
+// release takes all steps that make the folder an ordinary one with the volume's files, without asking the cluster.
 func (d directory) release(ctx context.Context) error {
-	r := d.record
-	if r.Phase == covered {
-		if err := d.fetch(ctx); err != nil {
+	if d.record.Phase == covered {
+		if err := d.export(ctx); err != nil {
 			return err
 		}
 	}
 	return d.restore()
 }
 
-// restore puts the directory's own files back in their place, as they are.
+// restore is [stepUncover]: it puts the directory's own files back in their place, as they are.
 func (d directory) restore() error {
 	if err := d.record.enter(uncovering); err != nil {
 		return err
@@ -212,8 +205,8 @@ func (d directory) restore() error {
 	return d.record.enter(ordinary)
 }
 
-// fetch brings the covered files up to date. The folder stays mounted for all but the last changes.
-func (d directory) fetch(ctx context.Context) error {
+// export is [stepExport]: it updates the covered files. The folder stays mounted for all but the last changes.
+func (d directory) export(ctx context.Context) error {
 	r := d.record
 	if !d.isCovered() {
 		return errUncovered
@@ -250,9 +243,10 @@ func (d directory) fetch(ctx context.Context) error {
 			return err
 		}
 		ours, err := d.trees.fingerprint(ctx, files)
-		if err == nil {
-			r.Files, r.Volume, r.Equal = ours, theirs, time.Now().Unix()
+		if err != nil {
+			return err
 		}
-		return err
+		r.Files, r.Volume, r.Equal = ours, theirs, time.Now().Unix()
+		return r.enter(uncovering)
 	})
 }

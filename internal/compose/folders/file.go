@@ -80,6 +80,16 @@ func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 	return w.mountFile()
 }
 
+// releaseFile leaves an ordinary file with the volume's content. claim may be nil.
+func (w *worker) releaseFile(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
+	if claim != nil && hasCover(w.record) {
+		if err := w.withPair(func(pair filesync.Pair) error { return w.syncFile(ctx, claim, pair) }); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(w.mount().unbind(), w.record.enter(ordinary), w.unstage())
+}
+
 // syncFile makes the machine's file equal to the volume's.
 func (w *worker) syncFile(ctx context.Context, claim *v1.PersistentVolumeClaim, pair filesync.Pair) error {
 	r := w.record
@@ -120,7 +130,7 @@ func (w *worker) follow() (err error) {
 			return err
 		}
 		if stat.Nlink == 0 && r.Written { // what a new directory has under its name is no edit
-			r.estrange()
+			r.forgetBase()
 		} else if there := (unix.Stat_t{}); unix.Stat(now, &there) == nil && there.Dev == stat.Dev && there.Ino == stat.Ino {
 			r.Path = filepath.Join(now, filepath.Base(r.Path))
 		}

@@ -131,13 +131,13 @@ func (r *record) state() folder.State {
 	return folder.Attached
 }
 
-// estrange forgets that both sides were ever equal, so that neither overwrites the other.
-func (r *record) estrange() {
+// forgetBase forgets that both sides were ever equal, so that neither overwrites the other.
+func (r *record) forgetBase() {
 	r.Files, r.Volume, r.Equal, r.Fresh, r.Importing, r.Base = "", "", 0, false, false, filesync.Base{}
 }
 
-// isStranger tells whether the sides are not known to have ever been equal.
-func (r *record) isStranger() bool {
+// lacksBase tells whether the sides are not known to have ever been equal.
+func (r *record) lacksBase() bool {
 	return r.Files == "" && r.Volume == "" && !r.Fresh && !r.Importing
 }
 
@@ -173,6 +173,6 @@ func (r *record) createMissing() error {
 	} else if !r.File {
 		return os.MkdirAll(r.Path, 0o755)
 	}
-	r.estrange()
+	r.forgetBase()
 	return cmp.Or(os.MkdirAll(filepath.Dir(r.Path), 0o755), unix.Mknod(r.Path, unix.S_IFREG|0o600, 0))
 }

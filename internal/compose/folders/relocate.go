@@ -115,7 +115,7 @@ func (w *worker) retire(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 		return err
 	}
 	w.lag = lag{}
-	r.estrange()
+	r.forgetBase()
 	return r.enter(ordinary)
 }
 
@@ -124,7 +124,7 @@ func (d directory) abandon(ctx context.Context) error {
 	if err := d.in(d.name, func(cover *os.File) error { return d.setAside(ctx, cover, d.hidden()) }); err != nil {
 		return err
 	}
-	d.record.estrange()
+	d.record.forgetBase()
 	return d.restore()
 }
 

@@ -81,7 +81,7 @@ func (m *Manager) flush(ctx context.Context, namespace string) error {
 		lent := exists && slices.Contains(claimref.Borrowers(claim.(metav1.Object)), namespace)
 		if (e.Namespace == namespace || lent) && e.File && e.State == folder.Attached {
 			w.flushed.Store(true)
-			group.Go(func() error { defer signal(w.wake); return w.step(ctx) })
+			group.Go(func() error { defer signal(w.wake); return w.update(ctx) })
 		}
 	}
 	return group.Wait()
@@ -116,7 +116,7 @@ func (m *Manager) register(ctx context.Context, e folder.Entry) error {
 			return err
 		}
 	case r.Phase == covered && !hasCover(r):
-		r.estrange()
+		r.forgetBase()
 		r.Path, r.Phase = e.Path, ordinary
 	case r.Path != e.Path:
 		return reply.Errorf(http.StatusConflict, "its volume is mounted on %s: run `rookery compose down` first", r.Path)

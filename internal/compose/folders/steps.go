@@ -19,73 +19,61 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-func (w *worker) attach(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
-	r := w.record
-	pv, err := w.volumeOf(ctx, claim)
+// changePhase takes a step that [transition] has returned.
+func (p *pass) changePhase(ctx context.Context, next step) error {
+	switch next {
+	case stepImport, stepCover, stepAttachFile:
+		return p.attach(ctx, next)
+	case stepReleaseFile:
+		return p.releaseFile(ctx, p.claim)
+	case stepUncover:
+		if err := p.directory(directory.restore); err != nil {
+			return err
+		}
+		return p.unstage()
+	}
+	history, err := p.history(ctx, p.claim)
+	if err != nil {
+		return err
+	}
+	p.record.Epoch = history.Epoch().Number
+	if err := p.directory(func(d directory) error { return d.export(ctx) }); err != nil {
+		return errors.Join(err, p.remount())
+	}
+	return nil
+}
+
+func (p *pass) attach(ctx context.Context, next step) error {
+	r, claim, used := p.record, p.claim, p.facts.claimInUse
+	pv, err := p.volumeOf(ctx, claim)
 	if err != nil || pv == nil {
 		return cmp.Or(err, errNoVolume)
 	}
-	if r.VolumeName = volume.Name(pv); r.File {
-		return w.withPair(func(pair filesync.Pair) error { return w.attachFile(ctx, claim, pair) })
+	if r.VolumeName = volume.Name(pv); next == stepAttachFile {
+		return p.withPair(func(pair filesync.Pair) error { return p.attachFile(ctx, claim, pair) })
 	}
-	ofClaim, ofPath, err := w.users(ctx, r)
-	if err != nil {
-		return err
-	} else if ofPath != "" {
-		return fmt.Errorf("the pod %s has it mounted, and would keep using old files: stop that first", ofPath)
-	}
-	for _, other := range w.all() {
-		if e := other.seen.Load(); other != w && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
+	for _, other := range p.all() {
+		if e := other.seen.Load(); other != p.worker && e.State == folder.Attached && folder.Overlap(e.Path, r.Path) {
 			return fmt.Errorf("%s is attached for project %s: take that down first", e.Path, e.Namespace)
 		}
 	}
+	around := func(mirror func() error) error { return p.importInto(ctx, claim, mirror) }
+	if next == stepCover {
+		return p.directory(func(d directory) error { return d.takeOver(ctx, used, around) })
+	}
 	switch history := volume.RecordOf(pv, claim); {
-	case w.restoredWhileDown(history): // it counts as changed, even if it has what it had at the release
+	case p.restoredWhileDown(history): // it counts as changed, even if it has what it had at the release
 		r.Volume = ""
-	case r.Phase == ordinary && ofClaim == "" && history.Epoch().Number != r.Epoch:
+	case !used && history.Epoch().Number != r.Epoch:
 		r.Files = "" // a failover since the release may have taken back writes that the directory has
 	}
-	return w.directory(func(d directory) error {
-		return d.attach(ctx, ofClaim != "", func(mirror func() error) error { return w.importInto(ctx, claim, mirror) })
-	})
+	return p.directory(func(d directory) error { return d.importAhead(ctx, used, around) })
 }
 
 // restoredWhileDown tells whether the volume was restored since the folder became an ordinary one. It then wins over
 // the folder's changes, which may be the very reason for the restore.
 func (w *worker) restoredWhileDown(history lifecycle.Record) bool {
 	return w.record.Phase == ordinary && history.RestoredSince(w.record.Epoch)
-}
-
-// release does nothing while a pod holds the folder. claim may be nil.
-func (w *worker) release(ctx context.Context, claim *v1.PersistentVolumeClaim) (heldBy string, _ error) {
-	r := w.record
-	ofClaim, heldBy, err := w.users(ctx, r)
-	if claim != nil {
-		heldBy = cmp.Or(heldBy, ofClaim)
-	}
-	if r.File && claim != nil && err == nil && hasCover(r) {
-		step := w.syncFile
-		if heldBy != "" {
-			step = w.followFile
-		}
-		err = w.withPair(func(pair filesync.Pair) error { return step(ctx, claim, pair) })
-	}
-	if err != nil || heldBy != "" {
-		return heldBy, err
-	} else if r.File {
-		return "", cmp.Or(w.mount().unbind(), r.enter(ordinary), w.unstage())
-	}
-	if claim != nil {
-		history, err := w.history(ctx, claim)
-		if err != nil {
-			return "", err
-		}
-		r.Epoch = history.Epoch().Number
-	}
-	if err := w.directory(func(d directory) error { return d.release(ctx) }); err != nil {
-		return "", errors.Join(err, w.remount())
-	}
-	return "", w.unstage()
 }
 
 // end forgets a folder that is an ordinary one. claim may be nil.

@@ -119,14 +119,48 @@ func (w *world) do(verb func(directory) error) error {
 	return err
 }
 
-func (w *world) attach(d directory) error {
-	return d.attach(w.Context(), false, func(mirror func() error) error {
-		w.record.Importing = true
-		return errors.Join(w.record.save(), mirror())
-	})
+func (w *world) importer(mirror func() error) error {
+	w.record.Importing = true
+	return errors.Join(w.record.save(), mirror())
 }
 
-func (w *world) release(d directory) error { return d.release(w.Context()) }
+func (w *world) losePower() {
+	all, err := readRecords(w.machine)
+	w.must(err)
+	w.record, w.bound = all[0], false
+}
+
+// pass takes the steps that decide returns. The power may fail between any two.
+func (w *world) pass(d directory, claim claimFacts) (err error) {
+	for f := (facts{began: w.record.Phase, claim: claim, confirmed: true}); err == nil; {
+		if w.chance() != nil {
+			w.losePower()
+			return errFault
+		}
+		switch f.note(w.record); decide(f) {
+		case stepImport:
+			err = d.importAhead(w.Context(), false, w.importer)
+		case stepCover:
+			err = d.takeOver(w.Context(), false, w.importer)
+		case stepExport:
+			err = d.export(w.Context())
+		case stepUncover:
+			err = d.restore()
+		default:
+			if f.phase == covered {
+				return d.show()
+			}
+			return nil
+		}
+	}
+	return err
+}
+
+func (w *world) attach(d directory) error { return w.pass(d, claimFacts{wants: folder.Attached}) }
+
+func (w *world) release(d directory) error {
+	return w.pass(d, claimFacts{wants: folder.Released, unanswered: w.random.IntN(2) == 0})
+}
 
 // check looks for each write in these directories, and in what the record says is kept.
 func (w *world) check(dirs ...string) {
@@ -171,10 +205,8 @@ func TestWalk(t *testing.T) {
 							return d.files(func(f *os.File) error { w.write(beneath.Self(fd(f))); return nil })
 						}))
 					}
-				case 7: // a power loss
-					all, err := readRecords(w.machine)
-					w.must(err)
-					w.record, w.bound = all[0], false
+				case 7:
+					w.losePower()
 				}
 			}
 			w.calm = true
@@ -247,9 +279,7 @@ func TestTheChosenSideWinsAndBothAreKept(t *testing.T) {
 		w.write(w.volume)
 		w.record.Fresh, w.record.Wins = false, []folder.Side{folder.TheFolder, folder.TheVolume}[seed%2]
 		for w.must(w.record.save()); w.do(w.attach) != nil; {
-			all, err := readRecords(w.machine)
-			w.must(err)
-			w.record = all[0]
+			w.losePower()
 		}
 		if served := w.names(w.volume); !slices.Contains(served, w.written[seed%2]) || slices.Contains(served, w.written[1-seed%2]) {
 			t.Errorf("seed %d: the volume has %v", seed, served)

@@ -1,11 +1,9 @@
 package folders
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,7 +11,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
 	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
@@ -35,8 +32,8 @@ var (
 type worker struct {
 	*Manager
 	wake chan struct{}
-	seen atomic.Pointer[sight]
-	// flushed: a verb waits for the next step.
+	seen atomic.Pointer[outcome]
+	// flushed: a verb waits for the next pass.
 	flushed atomic.Bool
 
 	busy     sync.Mutex // guards the rest
@@ -53,8 +50,8 @@ type worker struct {
 	sealedAtBoot *string  // the path that the unit has of this folder; nil: not known
 }
 
-// sight is a folder after a step.
-type sight struct {
+// outcome is a folder after a pass.
+type outcome struct {
 	folder.Entry
 	kept    []string
 	err     error
@@ -62,7 +59,7 @@ type sight struct {
 }
 
 func (w *worker) report(err error) {
-	now := &sight{w.record.Entry, w.record.kept(), err, w.record.Retired}
+	now := &outcome{w.record.Entry, w.record.kept(), err, w.record.Retired}
 	now.State = w.record.state()
 	w.seen.Store(now)
 }
@@ -70,7 +67,7 @@ func (w *worker) report(err error) {
 func (w *worker) run(ctx context.Context) {
 	defer w.leave()
 	for ctx.Err() == nil {
-		err := w.step(ctx)
+		err := w.update(ctx)
 		w.busy.Lock()
 		r, pause, ended, mounted := *w.record, tick.Next(look), w.ended, w.mounted
 		switch {
@@ -112,7 +109,7 @@ func (w *worker) leave() {
 	}
 }
 
-func (w *worker) step(ctx context.Context) error {
+func (w *worker) update(ctx context.Context) error {
 	w.busy.Lock()
 	defer w.busy.Unlock()
 	if w.ended {
@@ -138,100 +135,11 @@ func (w *worker) step(ctx context.Context) error {
 	return err
 }
 
-// aim is the phase that a claim asks for. final: the folder is forgotten then.
-func (w *worker) aim(claim *v1.PersistentVolumeClaim) (_ phase, final bool) {
-	switch {
-	case claim == nil || w.isForeign(claim) || claim.UID != w.record.UID && w.record.Phase == ordinary:
-		return ordinary, true
-	case w.isLent(claim):
-		return covered, false
-	case claim.DeletionTimestamp != nil:
-		return ordinary, true
-	}
-	request, status := folder.RequestOf(claim), folder.StatusOf(claim)
-	// Another project's pod may be gone only for its restart, so that project's `down` asks again.
-	held := status.Answers == request && status.HeldBy != "" && !strings.HasPrefix(status.HeldBy, claim.Namespace+"/")
-	if request == "" || held {
-		return w.record.Phase, false
-	} else if request.Wants() == folder.Attached {
-		return covered, false
-	}
-	return ordinary, false
-}
-
-// reconcile carries out the claim's request, and answers it. failed is what has gone wrong before.
-func (w *worker) reconcile(ctx context.Context, failed error) (err error) {
-	r := w.record
-	cached, _, _ := w.claims.GetStore().GetByKey(r.Namespace + "/" + r.Claim) // a cache has no errors
-	claim, _ := cached.(*v1.PersistentVolumeClaim)
-	if claim != nil && folder.RequestOf(claim) != w.request {
-		w.request, w.attempts, w.failures = folder.RequestOf(claim), 0, 0
-	}
-	if want, final := w.aim(claim); want != r.Phase || final || claim.UID != r.UID || w.hasMissed(claim) {
-		if claim, err = w.current(ctx, r.Namespace, r.Claim); err != nil {
-			return err
-		}
-	}
-	want, final := w.aim(claim)
-	if claim == nil && r.Phase == covered && !r.File {
-		return errNoClaim
-	} else if claim != nil && claim.UID != r.UID && r.Phase != ordinary { // it was restored
-		r.estrange()
-		r.UID = claim.UID
-	}
-	var heldBy string
-	switch {
-	case claim != nil && w.isForeign(claim) && claim.UID == r.UID:
-		if err := w.retire(ctx, claim); err != nil {
-			return err
-		}
-		r.Retired, w.waiting = true, false
-		return cmp.Or(r.save(), w.unstage())
-	case want == ordinary && w.hasMissed(claim):
-		if failed = w.attach(ctx, claim); failed == nil {
-			heldBy, failed = w.release(ctx, claim)
-		}
-	case want != r.Phase && want == covered:
-		failed = w.attach(ctx, claim)
-	case want != r.Phase:
-		heldBy, failed = w.release(ctx, claim)
-	case r.File && r.Phase == covered:
-		err := w.withPair(func(pair filesync.Pair) error { return w.followFile(ctx, claim, pair) })
-		failed = cmp.Or(err, failed)
-	}
-	if failed != nil {
-		w.attempts++
-	}
-	if w.waiting = final; final && r.Phase == ordinary && failed == nil {
-		return w.end(ctx, claim)
-	} else if final {
-		return failed
-	}
-	request := folder.RequestOf(claim)
-	return errors.Join(failed, w.expire(ctx), w.endLoans(ctx, claim), w.publish(ctx, claim, func(s *folder.Status) {
-		switch {
-		case failed == nil && s.Answers == request:
-			s.Error = ""
-		case failed == nil:
-			s.Answers, s.Error, s.HeldBy = request, "", heldBy
-		case s.Answers != request && w.attempts >= w.tries() && ctx.Err() == nil:
-			s.Answers, s.Error, s.HeldBy = request, failed.Error(), ""
-		}
-	}))
-}
-
 func (w *worker) tries() int {
 	if w.record.File {
 		return fileTries
 	}
 	return tries
-}
-
-// hasMissed tells whether the project may have been up while this machine was away, and its folder an ordinary one.
-func (w *worker) hasMissed(claim *v1.PersistentVolumeClaim) bool {
-	r := w.record
-	return claim != nil && claim.UID == r.UID && !w.isForeign(claim) && folder.StatusOf(claim).Answers != folder.RequestOf(claim) &&
-		r.Phase != covered && !r.Fresh && !r.Importing && w.attempts < w.tries()
 }
 
 // publish saves the record, and has the claim say the same.

@@ -1,0 +1,134 @@
+package folders
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	v1 "k8s.io/api/core/v1"
+
+	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
+	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+)
+
+// pass gathers the [facts] of a folder, takes the steps that [decide] returns, and answers the claim's request.
+type pass struct {
+	*worker
+	claim             *v1.PersistentVolumeClaim // nil: it is gone
+	claimPod, pathPod string                    // see [Manager.users]
+	facts             facts
+}
+
+// reconcile makes one pass. unmounted is why the folder does not show its volume, which a change of phase makes void.
+func (w *worker) reconcile(ctx context.Context, unmounted error) error {
+	r := w.record
+	p := &pass{worker: w, facts: facts{began: r.Phase}}
+	cached, _, _ := w.claims.GetStore().GetByKey(r.Namespace + "/" + r.Claim) // a cache has no errors
+	if p.claim, _ = cached.(*v1.PersistentVolumeClaim); p.claim != nil && folder.RequestOf(p.claim) != w.request {
+		w.request, w.attempts, w.failures = folder.RequestOf(p.claim), 0, 0
+	}
+	for {
+		p.observe()
+		switch next := decide(p.facts); next {
+		case stepConfirm:
+			if err := p.confirm(ctx); err != nil {
+				return err
+			}
+		case stepAdopt:
+			r.forgetBase()
+			r.UID = p.claim.UID
+		case stepImport, stepCover, stepExport, stepUncover, stepAttachFile, stepReleaseFile:
+			if err := p.changePhase(ctx, next); err != nil {
+				return p.answer(ctx, "", err)
+			}
+			unmounted = nil
+		default:
+			return p.finish(ctx, next, unmounted)
+		}
+	}
+}
+
+// note updates the facts that a record has.
+func (f *facts) note(r *record) {
+	f.phase, f.file, f.unsent = r.Phase, r.File, r.Fresh || r.Importing
+	f.wasCovered = f.wasCovered || r.Phase == covered
+}
+
+func (p *pass) observe() {
+	f, claim := &p.facts, p.claim
+	f.note(p.record)
+	f.gaveUp, f.claimInUse, f.pathInUse = p.attempts >= p.tries(), p.claimPod != "", p.pathPod != ""
+	if claim == nil {
+		f.claim = claimFacts{gone: true}
+		return
+	}
+	request, status := folder.RequestOf(claim), folder.StatusOf(claim)
+	f.claim = claimFacts{
+		deleting: claim.DeletionTimestamp != nil, replaced: claim.UID != p.record.UID,
+		foreign: p.isForeign(claim), lent: p.isLent(claim), unanswered: status.Answers != request,
+	}
+	refused := status.Answers == request && status.HeldBy != "" && !strings.HasPrefix(status.HeldBy, claim.Namespace+"/")
+	if request != "" && !refused {
+		f.claim.wants = request.Wants()
+	}
+}
+
+func (p *pass) confirm(ctx context.Context) (err error) {
+	if p.claim, err = p.current(ctx, p.record.Namespace, p.record.Claim); err == nil {
+		p.claimPod, p.pathPod, err = p.users(ctx, p.record)
+	}
+	p.facts.confirmed = err == nil
+	return err
+}
+
+// finish takes a step that ends the pass.
+func (p *pass) finish(ctx context.Context, last step, failed error) error {
+	r, heldBy := p.record, ""
+	sync := func(pair filesync.Pair) error { return p.followFile(ctx, p.claim, pair) }
+	switch last {
+	case stepAwaitClaim:
+		return errNoClaim
+	case stepRetire:
+		if err := p.retire(ctx, p.claim); err != nil {
+			return err
+		}
+		r.Retired, p.waiting = true, false
+		return cmp.Or(r.save(), p.unstage())
+	case stepForget:
+		if failed == nil {
+			return p.end(ctx, p.claim)
+		}
+	case stepRefuse:
+		failed = fmt.Errorf("the pod %s has it mounted, and would keep using old files: stop that first", p.pathPod)
+	case stepHold:
+		if heldBy, failed = cmp.Or(p.pathPod, p.claimPod), nil; r.File && hasCover(r) {
+			failed = p.withPair(sync)
+		}
+	case stepSync:
+		failed = cmp.Or(p.withPair(sync), failed)
+	}
+	return p.answer(ctx, heldBy, failed)
+}
+
+// answer tells the claim how its request has ended. A failure is told only after some attempts.
+func (p *pass) answer(ctx context.Context, heldBy string, failed error) error {
+	if failed != nil {
+		p.attempts++
+	}
+	if p.waiting = p.facts.isFinal(); p.waiting {
+		return failed
+	}
+	request := folder.RequestOf(p.claim)
+	return errors.Join(failed, p.expire(ctx), p.endLoans(ctx, p.claim), p.publish(ctx, p.claim, func(s *folder.Status) {
+		switch {
+		case failed == nil && s.Answers == request:
+			s.Error = ""
+		case failed == nil:
+			s.Answers, s.Error, s.HeldBy = request, "", heldBy
+		case s.Answers != request && p.attempts >= p.tries() && ctx.Err() == nil:
+			s.Answers, s.Error, s.HeldBy = request, failed.Error(), ""
+		}
+	}))
+}
