@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
+	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
@@ -84,13 +85,24 @@ func (k *keeper) hold(work func()) {
 
 func (k *keeper) answer(conn net.Conn) error {
 	defer conn.Close()
+	var outdated seal.Point // once the daemon has gone
+	defer func() {
+		if outdated.Path == "" {
+			return
+		}
+		if err := outdated.Seal(); err != nil {
+			k.log.Warn("a mounted file may be outdated until the daemon starts", "err", err)
+		}
+	}()
 	for in, out := json.NewDecoder(conn), json.NewEncoder(conn); ; {
 		var job mountwire.Job
 		if err := in.Decode(&job); err != nil {
 			return err
 		}
 		failure := ""
-		if err := k.mount(job); err != nil {
+		if job.Seal != nil {
+			outdated = *job.Seal
+		} else if err := k.mount(job); err != nil {
 			failure = fmt.Sprintf("mount %s on %s: %v", job.Source, job.Dir, err)
 		}
 		if err := out.Encode(failure); err != nil {

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/rundigitalplatform/rookery/cmd/mount/internal/remotefs"
+	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
 	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
@@ -93,6 +95,11 @@ func (m *machine) mount(t *testing.T, volume, dir, token string) {
 	t.Helper()
 	t.Cleanup(func() { unix.Unmount(dir, unix.MNT_DETACH) })
 	job := mountwire.Job{Servers: []string{m.url}, Insecure: true, Route: volume, Dir: dir, Token: token, AllowOther: true}
+	m.ask(t, job)
+}
+
+func (m *machine) ask(t *testing.T, job mountwire.Job) {
+	t.Helper()
 	must(t, json.NewEncoder(m.conn).Encode(job))
 	var failure string
 	if must(t, json.NewDecoder(m.conn).Decode(&failure)); failure != "" {
@@ -128,4 +135,20 @@ func TestKeep(t *testing.T) {
 	expect(nil)
 	must(t, unix.Unmount(dir, unix.MNT_DETACH))
 	must(t, m.keeper.Wait())
+}
+
+func TestAFileIsSealedWhenTheDaemonGoes(t *testing.T) {
+	for withdrawn, want := range map[bool]error{false: unix.ENOTCONN, true: nil} {
+		m, path := newMachine(t), t.TempDir()+"/state"
+		t.Cleanup(func() { unix.Unmount(path, unix.MNT_DETACH) })
+		m.ask(t, mountwire.Job{Seal: &seal.Point{Path: path, Source: "test"}})
+		if must(t, os.WriteFile(path, nil, 0o644)); withdrawn {
+			m.ask(t, mountwire.Job{Seal: &seal.Point{}})
+		}
+		m.conn.Close()
+		must(t, m.keeper.Wait())
+		if _, err := os.ReadFile(path); !errors.Is(err, want) {
+			t.Errorf("withdrawn %t: reading gives %v, want %v", withdrawn, err, want)
+		}
+	}
 }

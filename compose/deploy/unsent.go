@@ -21,7 +21,6 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // maxCompared bounds the files of one folder that are compared through the API, where each takes a request or two.
@@ -33,7 +32,7 @@ func (p *Project) copiesBeside(model *types.Project, folders compose.Folders, cl
 	return filter(twinsOf(model, folders, claims), func(t twin) bool {
 		here := t.hasFolder() && strings.EqualFold(cmp.Or(p.client.LocalPeer, host), t.live.Peer) &&
 			(t.Path == t.live.Path || p.foldersDirectory(folders) == model.WorkingDir)
-		mounted, _ := folder.IsMounted(t.Entry) // if that is not known, it is compared
+		mounted, _ := t.Point().IsMounted() // if that is not known, it is compared
 		return !here && !mounted && !path.IsAbs(t.source) && exists(t.Path) && !t.isCover()
 	})
 }

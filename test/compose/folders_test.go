@@ -184,7 +184,7 @@ app 'echo two >>/etc/app.conf'; cat app.conf; rm -r "$0"; mv "$0.old" "$0"`, "on
 		{`app 'rmdir /data/inbox; ln -s . /data/inbox'; quietly rookery -n parts rollout restart deployment/app
 timeout 2m sh -c 'until rookery -n parts get events | grep -q "behind a symlink"; do sleep 0.5; done'
 c stop; mv q.db q.old; sed 1d q.old`, "a b c"},
-		{`rm data/inbox; mv "$0" "$0.old"; c -p parts down; mkdir "$0"; cp compose.yaml app.conf "$0"; cd "$0"
+		{`rm data/inbox; mv "$0" "$0.old"; c -p parts down; cmp q.db q.old; mkdir "$0"; cp compose.yaml app.conf "$0"; cd "$0"
 $COMPOSE up -d 2>&1 | grep -c 'data is missing' || :; c up -d --folders=live; app 'cat /data/first'`, "1 first"},
 	}
 	r.practise(func(routine) {})

@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 // bootUnit has the list of folders itself, because a lost data directory is one reason for a daemon not to start.
@@ -50,7 +52,7 @@ func toSeal(m folder.Machine) (all []folder.Entry, _ error) {
 func Seal(m folder.Machine) error {
 	all, failed := toSeal(m)
 	for _, e := range all {
-		failed = errors.Join(failed, folder.Seal(e))
+		failed = errors.Join(failed, e.Point().Seal())
 	}
 	return failed
 }
@@ -107,4 +109,34 @@ func (w *worker) prepareBoot() {
 		w.sealedAtBoot = &path
 		w.unitFailed.Store(failure)
 	}
+}
+
+// armSeal has a keeper seal a single file if the daemon is killed, since nobody copies its service's writes then.
+func (w *worker) armSeal() (err error) {
+	if !w.record.File || !w.record.needsSeal() {
+		return nil
+	}
+	job := mountwire.Job{Seal: new(w.record.Point())}
+	if w.sealer != nil && ask(w.sealer, job) == nil {
+		return nil
+	}
+	keeper := w.directories // prefer one that runs anyway
+	if w.mounted {
+		keeper = w.files
+	}
+	if w.sealer, err = keeper.hold(job); err != nil {
+		w.sealer, err = w.seals.hold(job)
+	}
+	if err != nil {
+		return fmt.Errorf("have it sealed if the daemon is killed: %w", err)
+	}
+	return nil
+}
+
+// disarmSeal comes before the record gives up a path: no later daemon would remove that seal.
+func (w *worker) disarmSeal() {
+	if w.sealer != nil && ask(w.sealer, mountwire.Job{Seal: &seal.Point{}}) == nil { // a dead keeper seals nothing
+		w.sealer.Close()
+	}
+	w.sealer = nil
 }

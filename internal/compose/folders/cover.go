@@ -17,7 +17,7 @@ import (
 )
 
 // place is where a directory is. While that is attached, a cover has its name: a directory that only root can enter,
-// with the notice and the user's own directory in it. So even without a [folder.Seal], as in a copy of the disk,
+// with the notice and the user's own directory in it. So even without a seal, as in a copy of the disk,
 // nobody takes old files for current ones.
 //
 // The parent may be another user's: no symlink is followed. All methods can be repeated after a crash.

@@ -82,12 +82,32 @@ func (w *worker) attachFile(ctx context.Context, claim *v1.PersistentVolumeClaim
 
 // releaseFile leaves an ordinary file with the volume's content. claim may be nil.
 func (w *worker) releaseFile(ctx context.Context, claim *v1.PersistentVolumeClaim) error {
-	if claim != nil && hasCover(w.record) {
-		if err := w.withPair(func(pair filesync.Pair) error { return w.syncFile(ctx, claim, pair) }); err != nil {
-			return err
+	r := w.record
+	if claim != nil && r.Written { // else only the volume would have the service's writes
+		err := at(r, place.createFile)
+		if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ELOOP) { // its directory may be gone too
+			return fmt.Errorf("create it again: %w", err)
 		}
 	}
-	return cmp.Or(w.mount().unbind(), w.record.enter(ordinary), w.unstage())
+	if claim != nil && hasCover(r) {
+		if err := w.withPair(func(pair filesync.Pair) error { return w.syncFile(ctx, claim, pair) }); err != nil {
+			return errors.Join(err, w.mountFile())
+		}
+	}
+	w.disarmSeal()
+	return cmp.Or(w.mount().unbind(), r.enter(ordinary), w.unstage())
+}
+
+// createFile makes an empty file, which is to get its claim's content, unless something has the name.
+func (p place) createFile() error {
+	if p.has(p.name) {
+		return nil
+	}
+	p.record.forgetBase() // first, or the empty file would count as an edit after a crash
+	if err := p.record.save(); err != nil {
+		return err
+	}
+	return unix.Mknodat(fd(p.parent), p.name, unix.S_IFREG|0o600, 0)
 }
 
 // syncFile makes the machine's file equal to the volume's.

@@ -51,7 +51,7 @@ type Config struct {
 type Manager struct {
 	cfg                       Config
 	claims, nodes, namespaces cache.SharedIndexInformer
-	directories, files        *keeper
+	directories, files, seals *keeper
 	running                   sync.WaitGroup
 
 	registering sync.Mutex // is held while a claim gets or loses its folder
@@ -71,8 +71,9 @@ func New(cfg Config) *Manager {
 		claims: cfg.Informers.PersistentVolumeClaims().Informer(), nodes: cfg.Informers.Nodes().Informer(),
 		namespaces: cfg.Informers.Namespaces().Informer(),
 	}
-	m.files = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll, files: true}
-	m.directories = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll}
+	m.files = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll, role: forFiles}
+	m.directories = &keeper{machine: cfg.Machine, program: cfg.Program, died: m.wakeAll, role: forDirectories}
+	m.seals = &keeper{machine: cfg.Machine, program: cfg.Program, role: forSeals}
 	return m
 }
 

@@ -12,7 +12,6 @@ import (
 	v1 "k8s.io/api/core/v1"
 
 	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
-	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/internal/volume/fileops"
 )
 
@@ -110,7 +109,7 @@ func (w *worker) mountFile() error {
 	if err := w.record.save(); err != nil {
 		return err
 	}
-	return errors.Join(folder.Seal(w.record.Entry), w.remount())
+	return errors.Join(w.record.Point().Seal(), w.remount())
 }
 
 // headOf is the beginning of the machine's file; nothing if that cannot be read, of which a copy tells.

@@ -19,7 +19,7 @@ import (
 )
 
 // mount is a folder's volume as a [keeper] has it: staged in the run directory, from where it is bound onto the folder,
-// above its [folder.Seal]. It implements [volumeSide], and asks the file system nothing: that may take seconds to fail.
+// above its seal. It implements [volumeSide], and asks the file system nothing: that may take seconds to fail.
 type mount struct {
 	record  *record
 	machine folder.Machine
@@ -66,7 +66,7 @@ func (m mount) points() (map[string]*mountinfo.Info, error) {
 }
 
 func (m mount) bind() error {
-	if err := cmp.Or(folder.Seal(m.record.Entry), m.stage()); err != nil {
+	if err := cmp.Or(m.record.Point().Seal(), m.stage()); err != nil {
 		return err
 	}
 	points, err := m.points()
@@ -93,7 +93,7 @@ func (m mount) bind() error {
 }
 
 func (m mount) seal() error {
-	return cmp.Or(m.detachAbove(folder.SealType), folder.Seal(m.record.Entry))
+	return cmp.Or(m.detachAbove(folder.SealType), m.record.Point().Seal())
 }
 
 func (m mount) unbind() error { return m.detachAbove("") }
@@ -155,10 +155,14 @@ func detach(path string, flags int) error {
 	return nil
 }
 
-// staged are the mounts of single files, or those of directories.
-func staged(m folder.Machine, files bool) ([]*mountinfo.Info, error) {
+// staged are the mounts of one keeper.
+func staged(m folder.Machine, of role) ([]*mountinfo.Info, error) {
 	return mountinfo.GetMounts(func(i *mountinfo.Info) (skip, stop bool) {
-		return filepath.Dir(i.Mountpoint) != m.RunDir() || strings.HasSuffix(i.Mountpoint, fileSuffix) != files, false
+		keeper := forDirectories
+		if strings.HasSuffix(i.Mountpoint, fileSuffix) {
+			keeper = forFiles
+		}
+		return filepath.Dir(i.Mountpoint) != m.RunDir() || keeper != of, false
 	})
 }
 
@@ -173,8 +177,8 @@ func unstage(dir string) error {
 	return nil
 }
 
-func unstageAll(m folder.Machine, files bool) error {
-	all, err := staged(m, files)
+func unstageAll(m folder.Machine, of role) error {
+	all, err := staged(m, of)
 	for _, info := range all {
 		err = errors.Join(err, unstage(info.Mountpoint))
 	}

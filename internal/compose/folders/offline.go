@@ -44,7 +44,7 @@ func (o Offline) Release(ctx context.Context) error {
 	if failed = errors.Join(failed, updateBootUnit(o.Machine)); failed != nil {
 		return failed
 	}
-	return errors.Join(unstageAll(o.Machine, false), unstageAll(o.Machine, true))
+	return errors.Join(unstageAll(o.Machine, forDirectories), unstageAll(o.Machine, forFiles))
 }
 
 func (o Offline) one(ctx context.Context, r *record) error {

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
 	"k8s.io/apimachinery/pkg/types"
 
 	"github.com/rundigitalplatform/rookery/durable"
@@ -173,6 +172,5 @@ func (r *record) createMissing() error {
 	} else if !r.File {
 		return os.MkdirAll(r.Path, 0o755)
 	}
-	r.forgetBase()
-	return cmp.Or(os.MkdirAll(filepath.Dir(r.Path), 0o755), unix.Mknod(r.Path, unix.S_IFREG|0o600, 0))
+	return cmp.Or(os.MkdirAll(filepath.Dir(r.Path), 0o755), at(r, place.createFile))
 }

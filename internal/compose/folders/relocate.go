@@ -75,6 +75,7 @@ func (w *worker) changePath(ctx context.Context, e folder.Entry) error {
 	case r.needsSeal() && hasCover(r): // the former file keeps all that its service has written
 		err = w.withPair(func(pair filesync.Pair) error { return w.syncFile(ctx, claim, pair) })
 	}
+	w.disarmSeal()
 	if err := cmp.Or(err, w.mount().unbind()); err != nil {
 		return err
 	}
@@ -97,6 +98,7 @@ func (w *worker) retire(ctx context.Context, claim *v1.PersistentVolumeClaim) er
 	})
 	// Such a file, a certificate for one, is the machine's own.
 	shared = shared || r.File && !r.Written && filepath.IsAbs(claim.Annotations[compose.SourceAnnotation])
+	w.disarmSeal()
 	err = w.directory(func(d directory) error {
 		switch {
 		case w.isForeign(claim) && d.isMarkedBy(folder.StatusOf(claim).Peer), shared && (r.File || r.Phase == ordinary):

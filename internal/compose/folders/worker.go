@@ -3,6 +3,7 @@ package folders
 import (
 	"context"
 	"errors"
+	"net"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -47,6 +48,7 @@ type worker struct {
 	snapshotted string
 	lag
 	parent       *os.File // of an attached file
+	sealer       net.Conn // see [worker.armSeal]
 	sealedAtBoot *string  // the path that the unit has of this folder; nil: not known
 }
 
@@ -107,6 +109,7 @@ func (w *worker) leave() {
 	if err := errors.Join(w.follow(), w.mountFile()); err != nil {
 		w.cfg.Log.Warn("a mounted file may be outdated until the next start", "path", w.record.Path, "err", err)
 	}
+	w.disarmSeal()
 }
 
 func (w *worker) update(ctx context.Context) error {
@@ -125,6 +128,7 @@ func (w *worker) update(ctx context.Context) error {
 	if w.parent == nil || w.record.Phase != covered {
 		w.holdParent()
 	}
+	err = errors.Join(err, w.armSeal())
 	if w.failures++; err == nil {
 		w.failures = 0
 	} else if w.failures == tries {

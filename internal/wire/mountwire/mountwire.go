@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/seal"
 )
 
 const (
@@ -35,6 +37,10 @@ type Job struct {
 
 	Source, Dir                      string // as in the table of mounts
 	ReadOnly, AllowOther, Foreground bool
+
+	// Seal, if set, is all of a job for `mount keep`: seal this when the connection ends. It replaces the connection's
+	// earlier point, and a zero one withdraws that.
+	Seal *seal.Point `json:",omitempty"`
 }
 
 // The kinds of frames. Requests are answered in their order.
