@@ -146,7 +146,8 @@ func (p *Peer) composeData(self cluster.Peer) (err error) {
 	p.folders = folders.New(folders.Config{
 		Self: self.Name, Machine: folder.Machine(cfg.DataDir), Client: p.volumes.Client, Snapshots: p.volumes.Snapshots,
 		Informers: core, Sync: p.store.Sync, Files: p.volumes.Mounts, Program: cfg.Mount, Kubeconfig: p.id.KubeconfigPath(),
-		Members: p.members.Snapshot, Volumes: p.volumes.Survey.Volumes, Log: p.log.With("component", "folders"),
+		Members: p.members.Snapshot, Volumes: p.volumes.Survey.Volumes, Operations: p.locks,
+		Log: p.log.With("component", "folders"),
 	})
 	guarded := fence.System{Guard: cfg.Guard, Dir: fence.Dir(cfg.DataDir), Watchdog: cfg.Watchdog}
 	p.holder = lease.NewHolder(lease.HolderConfig{

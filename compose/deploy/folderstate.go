@@ -135,6 +135,10 @@ func (p *Project) awaitFolder(ctx context.Context, name string, request folder.R
 		}) {
 			return s, nil
 		}
+		if s.Waiting != "" {
+			p.note("volumes", "%s has to wait, and continues if you interrupt this: %s", s.Path, s.Waiting)
+			continue
+		}
 		p.note("volumes", "waiting for %s to compare %s with its volume; it continues if you interrupt this", s.Peer, s.Path)
 	}
 	return s, ctx.Err()

@@ -178,7 +178,8 @@ func TestFilesAndPartsStayWhatTheyAre(t *testing.T) {
 	r.write("q.db", "SQLite format 3\x00\n")
 	r.write("compose.override.yaml", `services: {app: {volumes: ["./q.db:/q.db"]}}`)
 	r.habits = []habit{
-		{`c up -d; exec 3>>q.db; app 'echo a >>/q.db'; echo b >&3; app 'echo c >>/q.db; sed 1d /q.db'`, "a b c"},
+		{`c up -d; rookery operations | grep 'Attach the folder of parts/' >/dev/null
+exec 3>>q.db; app 'echo a >>/q.db'; echo b >&3; app 'echo c >>/q.db; sed 1d /q.db'`, "a b c"},
 		{`app 'echo one >/etc/app.conf'; mv "$0" "$0.old"; mkdir "$0"; touch "$0/app.conf"; COMPOSE+=' -p parts'
 app 'echo two >>/etc/app.conf'; cat app.conf; rm -r "$0"; mv "$0.old" "$0"`, "one two"},
 		{`app 'rmdir /data/inbox; ln -s . /data/inbox'; quietly rookery -n parts rollout restart deployment/app

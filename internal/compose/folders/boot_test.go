@@ -2,16 +2,21 @@ package folders
 
 import (
 	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"log/slog"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"golang.org/x/sys/unix"
+	v1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/tools/cache"
 
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/wire/mountwire"
 )
 
 // The unit's input alone seals a folder, also on a disk that is mounted late.
@@ -32,5 +37,41 @@ func TestBootSeals(t *testing.T) {
 	w.must(mount{record: w.record}.unbind(), w.do(w.release), writeBootUnit(w.machine, units))
 	if left := append(w.names(w.record.Path), w.names(units+"/sysinit.target.wants")...); len(left) > 0 {
 		t.Errorf("%v is left", left)
+	}
+}
+
+// The keeper of directories is of a version that cannot seal.
+func TestAKeeperIsToldOfAWrittenFileUntilItsRelease(t *testing.T) {
+	w, told := newWorld(t, 0), make(chan string, 8)
+	w.must(os.MkdirAll(w.machine.RunDir(), 0o700))
+	t.Cleanup(func() { w.must(os.RemoveAll(w.machine.RunDir())) })
+	running := func(role role, refusal string) *keeper {
+		k := &keeper{machine: w.machine, role: role}
+		listener, err := net.Listen("unix", k.socket())
+		w.must(err)
+		t.Cleanup(func() { listener.Close() })
+		go func() {
+			conn, err := listener.Accept()
+			for job := new(mountwire.Job); err == nil && json.NewDecoder(conn).Decode(job) == nil; {
+				told <- string(role) + ":" + job.Seal.Path
+				err = json.NewEncoder(conn).Encode(refusal)
+			}
+		}()
+		return k
+	}
+	r := w.record
+	r.Path, r.File, r.Written, r.Phase = w.home+"/state", true, true, covered
+	worker := &worker{record: r, Manager: &Manager{
+		cfg: Config{Machine: w.machine}, claims: cache.NewSharedIndexInformer(nil, &v1.PersistentVolumeClaim{}, 0, nil),
+		directories: running(forDirectories, "no"), files: running(forFiles, "no"), seals: running(forSeals, ""),
+	}, sealedAtBoot: &r.Path}
+	w.must(worker.update(t.Context()), worker.releaseFile(t.Context(), nil))
+	if len(told) != 3 {
+		t.Fatalf("the keepers have got %d jobs", len(told))
+	}
+	for _, want := range []string{"keeper:" + r.Path, "seals:" + r.Path, "seals:"} {
+		if got := <-told; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 	"github.com/rundigitalplatform/rookery/internal/wire/adminwire"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
@@ -37,10 +38,11 @@ type Config struct {
 	Snapshots snapshots.Interface
 	Informers coreinformers.Interface
 	// Sync returns when this peer has all that the cluster has decided.
-	Sync    func(context.Context) error
-	Files   filesync.Volumes
-	Volumes func(context.Context) ([]inventory.Volume, error)
-	Program func() (path string, err error) // cmd/mount
+	Sync       func(context.Context) error
+	Files      filesync.Volumes
+	Volumes    func(context.Context) ([]inventory.Volume, error)
+	Operations executor.Operations
+	Program    func() (path string, err error) // cmd/mount
 	// Kubeconfig is the administrator's file, and Members are whom a mount asks while this peer does not answer.
 	Kubeconfig string
 	Members    func() []cluster.Member

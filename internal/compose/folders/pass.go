@@ -11,6 +11,8 @@ import (
 
 	"github.com/rundigitalplatform/rookery/internal/compose/filesync"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
+	"github.com/rundigitalplatform/rookery/internal/operation"
+	"github.com/rundigitalplatform/rookery/internal/operation/executor"
 )
 
 // pass gathers the [facts] of a folder, takes the steps that [decide] returns, and answers the claim's request.
@@ -29,25 +31,66 @@ func (w *worker) reconcile(ctx context.Context, unmounted error) error {
 	if p.claim, _ = cached.(*v1.PersistentVolumeClaim); p.claim != nil && folder.RequestOf(p.claim) != w.request {
 		w.request, w.attempts, w.failures = folder.RequestOf(p.claim), 0, 0
 	}
-	for {
-		p.observe()
-		switch next := decide(p.facts); next {
-		case stepConfirm:
-			if err := p.confirm(ctx); err != nil {
-				return err
-			}
-		case stepAdopt:
-			r.forgetBase()
-			r.UID = p.claim.UID
-		case stepImport, stepCover, stepExport, stepUncover, stepAttachFile, stepReleaseFile:
-			if err := p.changePhase(ctx, next); err != nil {
-				return p.answer(ctx, "", err)
-			}
-			unmounted = nil
-		default:
-			return p.finish(ctx, next, unmounted)
+	if p.observe(); p.next() == stepConfirm {
+		if err := p.confirm(ctx); err != nil {
+			return err
 		}
 	}
+	err := p.advance(ctx)
+	if w.submitted = err == nil && p.next() == stepLock; w.submitted {
+		err = p.submit(ctx)
+	}
+	if err != nil {
+		return p.answer(ctx, "", err)
+	} else if r.Phase != p.facts.began {
+		unmounted = nil
+	}
+	return p.finish(ctx, p.next(), unmounted)
+}
+
+// advance takes steps until one needs the lock or ends the pass.
+func (p *pass) advance(ctx context.Context) error {
+	for {
+		switch next := p.next(); next {
+		case stepAdopt:
+			p.record.forgetBase()
+			p.record.UID, p.facts.claim.replaced = p.claim.UID, false
+		case stepImport, stepCover, stepExport, stepUncover, stepAttachFile, stepReleaseFile:
+			if err := p.changePhase(ctx, next); err != nil {
+				return err
+			}
+		default:
+			return nil
+		}
+	}
+}
+
+// submit advances within an operation, so that no move or restore changes the volume meanwhile.
+func (p *pass) submit(ctx context.Context) error {
+	verb, claim := "Release", p.record.Namespace+"/"+p.record.Claim
+	if p.facts.goal() == covered {
+		verb = "Attach"
+	}
+	op := operation.New(operation.Folder, fmt.Sprintf("%s the folder of %s on %s", verb, claim, p.cfg.Self), nil, claim)
+	op.Irrevocable = "its project would ask for it again"
+	return p.cfg.Operations.Do(ctx, p.cfg.Log, op, executor.Plan{
+		Lock: func(ctx context.Context, _ *executor.Run) error {
+			p.facts.locked = true
+			return p.confirm(ctx)
+		},
+		CopyAhead: func(ctx context.Context, _ *executor.Run) error {
+			if p.next() != stepImport {
+				return nil
+			}
+			return p.changePhase(ctx, stepImport)
+		},
+		Commit: func(ctx context.Context, _ *executor.Run) error { return p.advance(ctx) },
+	})
+}
+
+func (p *pass) next() step {
+	p.facts.note(p.record)
+	return decide(p.facts)
 }
 
 // note updates the facts that a record has.
@@ -56,9 +99,9 @@ func (f *facts) note(r *record) {
 	f.wasCovered = f.wasCovered || r.Phase == covered
 }
 
+// observe updates the other facts.
 func (p *pass) observe() {
 	f, claim := &p.facts, p.claim
-	f.note(p.record)
 	f.gaveUp, f.claimInUse, f.pathInUse = p.attempts >= p.tries(), p.claimPod != "", p.pathPod != ""
 	if claim == nil {
 		f.claim = claimFacts{gone: true}
@@ -75,11 +118,15 @@ func (p *pass) observe() {
 	}
 }
 
-func (p *pass) confirm(ctx context.Context) (err error) {
-	if p.claim, err = p.current(ctx, p.record.Namespace, p.record.Claim); err == nil {
+func (p *pass) confirm(ctx context.Context) error {
+	claim, err := p.current(ctx, p.record.Namespace, p.record.Claim)
+	if err == nil {
 		p.claimPod, p.pathPod, err = p.users(ctx, p.record)
 	}
-	p.facts.confirmed = err == nil
+	if err == nil {
+		p.claim, p.facts.confirmed = claim, true
+		p.observe()
+	}
 	return err
 }
 
@@ -112,9 +159,10 @@ func (p *pass) finish(ctx context.Context, last step, failed error) error {
 	return p.answer(ctx, heldBy, failed)
 }
 
-// answer tells the claim how its request has ended. A failure is told only after some attempts.
+// answer tells the claim how its request has ended. A failure is told only after some attempts, and to wait for
+// a lock is none.
 func (p *pass) answer(ctx context.Context, heldBy string, failed error) error {
-	if failed != nil {
+	if failed != nil && !isBusy(failed) {
 		p.attempts++
 	}
 	if p.waiting = p.facts.isFinal(); p.waiting {
@@ -123,6 +171,8 @@ func (p *pass) answer(ctx context.Context, heldBy string, failed error) error {
 	request := folder.RequestOf(p.claim)
 	return errors.Join(failed, p.expire(ctx), p.endLoans(ctx, p.claim), p.publish(ctx, p.claim, func(s *folder.Status) {
 		switch {
+		case isBusy(failed):
+			s.Waiting = failed.Error()
 		case failed == nil && s.Answers == request:
 			s.Error = ""
 		case failed == nil:
@@ -132,3 +182,5 @@ func (p *pass) answer(ctx context.Context, heldBy string, failed error) error {
 		}
 	}))
 }
+
+func isBusy(err error) bool { return errors.As(err, new(*operation.Busy)) }

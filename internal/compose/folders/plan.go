@@ -12,6 +12,7 @@ type facts struct {
 	began      phase // at the start of the pass
 	wasCovered bool  // at some time in the pass
 	gaveUp     bool  // the request has failed too often
+	locked     bool  // the pass has the claim to itself
 
 	// confirmed: the claim is from a quorum and not from the cache, and the following are known.
 	confirmed  bool
@@ -38,6 +39,7 @@ type step string
 // After these steps the pass goes on. Each can be repeated after an error or a crash.
 const (
 	stepConfirm     step = "confirm"      // read the claim and its pods with a quorum
+	stepLock        step = "lock"         // go on within an operation, and confirm again
 	stepAdopt       step = "adopt"        // take a restored claim for the record's
 	stepImport      step = "import"       // ordinary to covering
 	stepCover       step = "cover"        // covering to covered
@@ -81,7 +83,11 @@ func decide(f facts) step {
 	case goal == ordinary && (f.pathInUse || f.claimInUse && !claim.gone):
 		return stepHold
 	}
-	return transition(f.phase, goal, f.file)
+	next := transition(f.phase, goal, f.file)
+	if usesVolume := next != stepUncover && !claim.gone; usesVolume && !f.locked {
+		return stepLock
+	}
+	return next
 }
 
 // transition is the step from a phase towards another, which is ordinary or covered.

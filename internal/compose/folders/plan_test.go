@@ -26,6 +26,8 @@ func simulate(t *testing.T, f facts) (steps []string) {
 		switch steps = append(steps, string(next)); next {
 		case stepConfirm:
 			f.confirmed = true
+		case stepLock:
+			f.locked = true
 		case stepAdopt:
 			f.claim.replaced, f.unsent = false, false
 		case stepImport:
@@ -43,7 +45,7 @@ func simulate(t *testing.T, f facts) (steps []string) {
 			return steps
 		}
 		unsafe := !f.confirmed || f.pathInUse || f.claim.foreign || f.claim.replaced ||
-			f.claim.gone && f.phase != ordinary ||
+			f.claim.gone && f.phase != ordinary || !f.locked && !f.claim.gone && next != stepUncover ||
 			before.phase == covered && (f.claim.lent || f.claimInUse && !f.claim.gone)
 		if f.phase != before.phase && unsafe {
 			t.Fatalf("%+v leads to %s", before, next)
@@ -56,34 +58,34 @@ func simulate(t *testing.T, f facts) (steps []string) {
 func TestDecide(t *testing.T) {
 	for given, want := range map[string]string{
 		"":                "rest",
-		"up unanswered":   "confirm import cover rest",
-		"up pod":          "confirm import cover rest",
+		"up unanswered":   "confirm lock import cover rest",
+		"up pod":          "confirm lock import cover rest",
 		"up hostPath":     "confirm refuse",
-		"up covering":     "confirm cover rest",
-		"up uncovering":   "confirm uncover import cover rest",
+		"up covering":     "confirm lock cover rest",
+		"up uncovering":   "confirm uncover lock import cover rest",
 		"up covered":      "rest",
-		"up file":         "confirm attach-file rest",
+		"up file":         "confirm lock attach-file rest",
 		"up file covered": "sync",
 
 		"down":                    "rest",
-		"down covered unanswered": "confirm export uncover rest",
+		"down covered unanswered": "confirm lock export uncover rest",
 		"down covering":           "confirm uncover rest",
 		"down uncovering":         "confirm uncover rest",
 		"down covered pod":        "confirm hold",
 		"down covered hostPath":   "confirm hold",
 		"down covered lent":       "rest",
-		"down lent":               "confirm import cover rest",
-		"down file covered":       "confirm release-file rest",
+		"down lent":               "confirm lock import cover rest",
+		"down file covered":       "confirm lock release-file rest",
 		"covered":                 "rest",
 
 		// The project may have been up while the machine was away.
-		"down unanswered":          "confirm import cover export uncover rest",
-		"down unanswered file":     "confirm attach-file release-file rest",
+		"down unanswered":          "confirm lock import cover export uncover rest",
+		"down unanswered file":     "confirm lock attach-file release-file rest",
 		"down unanswered unsent":   "rest",
 		"down unanswered gave-up":  "rest",
-		"down unanswered deleting": "confirm import cover export uncover forget",
+		"down unanswered deleting": "confirm lock import cover export uncover forget",
 
-		"up covered deleting":         "confirm export uncover forget",
+		"up covered deleting":         "confirm lock export uncover forget",
 		"up covered deleting pod":     "confirm hold",
 		"up covered deleting lent":    "rest",
 		"gone":                        "confirm forget",

@@ -132,7 +132,7 @@ func (w *world) losePower() {
 
 // pass takes the steps that decide returns. The power may fail between any two.
 func (w *world) pass(d directory, claim claimFacts) (err error) {
-	for f := (facts{began: w.record.Phase, claim: claim, confirmed: true}); err == nil; {
+	for f := (facts{began: w.record.Phase, claim: claim, confirmed: true, locked: true}); err == nil; {
 		if w.chance() != nil {
 			w.losePower()
 			return errFault

@@ -37,13 +37,14 @@ type worker struct {
 	// flushed: a verb waits for the next pass.
 	flushed atomic.Bool
 
-	busy     sync.Mutex // guards the rest
-	record   *record
-	failures int            // in a row
-	request  folder.Request // the last
-	attempts int            // at that, which have failed
-	waiting  bool           // for the pods of a claim that was deleted
-	ended    bool
+	busy      sync.Mutex // guards the rest
+	record    *record
+	failures  int            // in a row
+	request   folder.Request // the last
+	attempts  int            // at that, which have failed
+	waiting   bool           // for the pods of a claim that was deleted
+	submitted bool           // the last pass was an operation
+	ended     bool
 	// snapshotted is the hash of a single file's content that has a restore point, until the file is attached.
 	snapshotted string
 	lag
@@ -73,6 +74,9 @@ func (w *worker) run(ctx context.Context) {
 		w.busy.Lock()
 		r, pause, ended, mounted := *w.record, tick.Next(look), w.ended, w.mounted
 		switch {
+		case isBusy(err):
+			pause, w.failures = time.Second, 0
+		case w.submitted && r.File && w.failures > 3*fileTries: // each try is written to every peer's disk
 		case err != nil && (r.File || r.Phase == covered && !hasCover(&r)): // its disk may be mounted late
 			pause = backoff.Delay(w.failures, 200*time.Millisecond, 5*time.Second)
 		case err != nil: // a try may copy much

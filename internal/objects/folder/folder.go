@@ -46,6 +46,8 @@ type Status struct {
 	Answers Request `json:"answers,omitempty"`
 	Error   string  `json:"error,omitempty"`
 	HeldBy  string  `json:"heldBy,omitempty"` // a pod, as NAMESPACE/NAME
+	// Waiting tells of the operation that the next answer waits for.
+	Waiting string `json:"waiting,omitempty"`
 	// Kept are the paths of versions that have lost a conflict, and still exist.
 	Kept []string `json:"kept,omitempty"`
 	// Snapshot has what the volume held before the folder's changes were last imported.
