@@ -113,10 +113,10 @@ func (c *Copier) heads(ctx context.Context, names []string) (map[string]lifecycl
 	}, names...)
 }
 
-// inquire carries out a [lifecycle.Ask].
-func (c *Copier) inquire(ctx context.Context, a lifecycle.Action) {
+// reportOf gets the answer to a [lifecycle.Ask]. It is about all volumes: another group may be planned with it.
+func (c *Copier) reportOf(ctx context.Context, a lifecycle.Action) (lifecycle.Report, error) {
 	c.mu.Lock()
-	var names []string // another group may be planned with the answer
+	var names []string
 	for _, r := range c.state.records.sorted {
 		if r.Primary() == c.cfg.Peer && !r.Local {
 			names = append(names, r.Name)
@@ -124,6 +124,23 @@ func (c *Copier) inquire(ctx context.Context, a lifecycle.Action) {
 	}
 	c.mu.Unlock()
 	answer, err := c.Heads(ctx, a.Peer, names)
+	if err != nil || !a.Compare {
+		return answer, err
+	}
+	inv, err := c.Inventory(ctx, a.Peer, false)
+	if err != nil && !errors.Is(err, ErrNoInventory) {
+		return answer, err
+	}
+	answer.Entries = map[string]lifecycle.Entry{}
+	for name, d := range inv.Data {
+		answer.Entries[name] = d.Entry
+	}
+	return answer, nil
+}
+
+// inquire carries out a [lifecycle.Ask].
+func (c *Copier) inquire(ctx context.Context, a lifecycle.Action) {
+	answer, err := c.reportOf(ctx, a)
 	if answer.Failed = err != nil; err != nil {
 		c.cfg.Log.Warn("a peer does not say what it has of volumes", "peer", a.Peer, "err", err)
 	}

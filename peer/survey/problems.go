@@ -298,7 +298,7 @@ func (t *site) diverged(kept []admin.Kept) (all []admin.Problem) {
 			})
 			continue
 		}
-		what := "%s failed over to a copy; the writes that the copy lacked are kept on %s"
+		what := "%s failed over to a copy, or its disk was rolled back; the writes that it lacks are kept on %s"
 		if k.Reason == lifecycle.Replaced {
 			what = "%s went back to a checkpoint when an update failed; the writes since that checkpoint, " +
 				"which may have been acknowledged, are kept on %s"

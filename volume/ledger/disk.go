@@ -194,6 +194,9 @@ func (d Disk) snapshot(ctx context.Context, a lifecycle.Action, local []lifecycl
 		return err
 	}
 	return d.Ledger.each(a.Volumes, func(i int, e *lifecycle.Entry) {
+		if ids[i] != e.Head.Snapshot {
+			e.Lineage = a.Ancestors[a.Volumes[i]].Extended(ids[i])
+		}
 		if e.Head.Snapshot = ids[i]; a.Kind == lifecycle.Seal {
 			e.Head.Epoch, e.Writable = a.Epochs[i], false
 		}
@@ -272,7 +275,12 @@ func (d Disk) Commit(c lifecycle.Commit, verdict error) error {
 		return verdict
 	}
 	names := slices.Collect(maps.Keys(c.Heads))
-	return d.Ledger.each(names, func(i int, e *lifecycle.Entry) { e.Head, e.Writable = c.Heads[names[i]], false })
+	return d.Ledger.each(names, func(i int, e *lifecycle.Entry) {
+		if c.Heads[names[i]] != e.Head { // else nothing is written
+			e.Lineage = c.Lineages[names[i]]
+		}
+		e.Head, e.Writable = c.Heads[names[i]], false
+	})
 }
 
 // Trim deletes the snapshots of a copy but its head and some others.

@@ -46,6 +46,7 @@ type Action struct {
 	Kept      *Kept
 	Records   []Record
 	Commit    Commit
+	Ancestors map[string]*Lineage // of the heads that a snapshot or a seal takes, by volume
 
 	At     time.Duration // when the heads were, or are, all that there is
 	Final  bool          // of a snapshot: no pod has the volumes
@@ -53,7 +54,7 @@ type Action struct {
 	Urgent bool          // of a sync: a pod waits for it
 	InSync []string      // of an activation: these peers have the heads
 	// Compare has a sync send nothing, and ask for Peer's heads: see [Memories.Compared]. Of a seed it says that the
-	// copies may be further.
+	// copies may be further. An ask with it is for [Report.Entries].
 	Compare bool
 
 	Event Event // is told of each volume when the action is done

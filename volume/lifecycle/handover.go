@@ -66,7 +66,7 @@ func (p *planner) handOver(g group, to string) bool {
 }
 
 func (p *planner) sealing(g group) Action {
-	return Action{Kind: Seal, Volumes: g.names(), Epochs: g.epochs(), At: p.Now, Final: true}
+	return Action{Kind: Seal, Volumes: g.names(), Epochs: g.epochs(), At: p.Now, Final: true, Ancestors: p.ancestors(g)}
 }
 
 // planned is the promotion of a peer that has the last heads of a sealed group.

@@ -1,6 +1,9 @@
 package lifecycle
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Memories are what a peer knows of volumes since its process began, by name. Its methods note what has happened.
 type Memories map[string]*Memory
@@ -19,9 +22,10 @@ type Memory struct {
 	// peer's disk was set back.
 	Began string
 	// Found is when the disk returned, if it has been away since the process began. Began is of that time then.
-	Found    time.Duration
-	compared map[string]Position // the heads that peers had before they got one from this process
-	opened   bool                // a pod has been given the files
+	Found     time.Duration
+	compared  map[string]Position // the heads that peers had before they got one from this process
+	opened    bool                // a pod has been given the files
+	firstHead string              // the first one that this process has taken
 
 	Size    int64         // that the files were given
 	Changed time.Duration // when this peer was last given a head, or began to write
@@ -40,6 +44,9 @@ type Ack struct {
 	// Failing and Failed are the first and the last of the syncs that have failed since one has succeeded.
 	Failing, Failed time.Duration
 	Legacy          bool // it is of a version without epochs
+
+	firstOffer, lastOffer string // of the heads that it has been offered since it acknowledged one
+	refused               bool   // it has refused the last commit
 }
 
 // Of is a volume's memory, to be changed.
@@ -86,6 +93,9 @@ func (m Memories) Done(a Action, local []Local, heads []Position) {
 		case Snapshot, Seal:
 			mem.check(heads[i].Snapshot, a.At)
 			mem.Final, mem.Apart = a.Final, a.Apart
+			if heads[i].Snapshot != local[i].Head.Snapshot {
+				mem.firstHead = cmp.Or(mem.firstHead, heads[i].Snapshot)
+			}
 		case Activate:
 			mem.Size, mem.Changed, mem.Checked, mem.Final = a.Sizes[i], a.At, 0, false
 			if local[i].Writable || heads[i].Snapshot == "" {
@@ -116,9 +126,12 @@ func (m Memories) Offering(a Action) { m.offer(a, true) }
 func (m Memories) Refused(a Action) { m.offer(a, false) }
 
 func (m Memories) offer(a Action, offered bool) {
-	for name := range a.Commit.Began {
+	for name, head := range a.Commit.Heads {
 		ack := m.Of(name).Acks[a.Peer]
-		ack.Offered = offered
+		if began := a.Commit.Began[name]; began != "" && began == m.Of(name).Began {
+			ack.Offered = offered
+		}
+		ack.firstOffer, ack.lastOffer, ack.refused = cmp.Or(ack.firstOffer, head.Snapshot), head.Snapshot, !offered
 		m.Of(name).Acks[a.Peer] = ack
 	}
 }

@@ -56,7 +56,8 @@ func (p *planner) snapshot(g group) {
 		return // they would have to be frozen for it
 	}
 	if len(writable) > 0 && (p.Now >= p.due(writable) || final && !p.exact(g)) {
-		p.do(Action{Kind: Snapshot, Volumes: writable.names(), At: p.Now, Final: final, Apart: len(p.parts(g)) > 1})
+		p.do(Action{Kind: Snapshot, Volumes: writable.names(), At: p.Now, Final: final, Apart: len(p.parts(g)) > 1,
+			Ancestors: p.ancestors(writable)})
 	}
 }
 
@@ -161,11 +162,13 @@ func (p *planner) sync(g group, destination string) {
 }
 
 func (p *planner) commit(g group, peer string) Commit {
-	c := Commit{Heads: map[string]Position{}, Began: map[string]string{}}
+	c := Commit{Heads: map[string]Position{}, Began: map[string]string{}, Lineages: map[string]*Lineage{}}
 	for _, r := range g {
-		c.Heads[r.Name] = p.head(r)
+		c.Heads[r.Name], c.Lineages[r.Name] = p.head(r), p.Local[r.Name].lineage()
 		if mem := p.Memory.get(r.Name); mem.Began != "" && !mem.Acks[peer].Offered {
 			c.Began[r.Name] = mem.Began
+		} else if mem.Acks[peer].refused && !r.Unwatched {
+			c.Began[r.Name] = p.head(r).Snapshot
 		}
 	}
 	return c

@@ -36,14 +36,44 @@ func (p *planner) secondary(g group) {
 	if p.leave(g) {
 		return
 	}
-	for _, r := range g {
+	p.dropSurplus(g, g.only(func(r *Record) bool {
 		unwanted := !slices.Contains(r.Copies, p.Self) && r.Target != p.Self && r.Promote != p.Self
 		safe := p.Peers[r.Primary()].Alive && len(r.InSync) >= r.Wanted && !g.damaged(r.Primary())
 		due := p.Now-p.Memory.get(r.Name).Changed > surplus || p.makesRoom(g, r)
-		if unwanted && safe && p.Local[r.Name].exists() && due && !p.needed(r.Name) {
+		return unwanted && safe && p.Local[r.Name].exists() && due && !p.needed(r.Name)
+	}))
+}
+
+// dropSurplus deletes the copies of a group that are due. They get no commit that would show a rollback of the primary,
+// so this peer asks for the lineages first.
+func (p *planner) dropSurplus(g, due group) {
+	if len(due) == 0 {
+		return
+	}
+	report, answered := p.Reports[g[0].Primary()]
+	g = g.only(func(r *Record) bool { return p.Local[r.Name].Head.Snapshot != "" })
+	diverged := each(g, func(r *Record) bool {
+		theirs, head := report.Entries[r.Name], p.Local[r.Name].Head
+		later := head.Epoch == theirs.Head.Epoch && head.Snapshot > theirs.Head.Snapshot
+		return later || theirs.lineage().excludes(p.Self, head)
+	})
+	switch traced := due.any(func(r *Record) bool { return p.Local[r.Name].lineage() != nil }); {
+	case traced && !answered:
+		p.do(Action{Kind: Ask, Compare: true, Volumes: due.names(), Peer: due[0].Primary()})
+	case traced && report.Entries == nil:
+	case traced && slices.Contains(diverged, true):
+		p.do(Action{Kind: Salvage, Volumes: g.names(), Diverged: diverged, Kept: &Kept{Reason: Diverged, Life: -1},
+			Event: p.changesKept()})
+	default:
+		for _, r := range due {
 			p.do(Action{Kind: Discard, Volumes: []string{r.Name}})
 		}
 	}
+}
+
+func (p *planner) changesKept() Event {
+	return Event{Reason: "ChangesKept", Warning: true, Message: p.Self + " has writes that the volume lacks since its " +
+		"failover, or a rollback of its disk. `rookery volumes kept` lists them"}
 }
 
 // leave deals with what this peer has of a branch that a group has left, and tells whether there is something.
@@ -76,9 +106,7 @@ func (p *planner) leave(g group) bool {
 		switch is, whole := r.replaced(p.Local[r.Name].Head); {
 		case !diverged[i]:
 		case !is:
-			a.Kept = &Kept{Reason: Diverged, Life: -1}
-			a.Event = Event{Reason: "ChangesKept", Warning: true,
-				Message: p.Self + " has writes that the volume lacks since its failover. `rookery volumes kept` lists them"}
+			a.Kept, a.Event = &Kept{Reason: Diverged, Life: -1}, p.changesKept()
 		case a.Kept == nil && whole && g.all(func(r *Record) bool { is, whole := r.replaced(p.Local[r.Name].Head); return whole || !is }):
 			a.Kept = &Kept{Reason: Replaced, Life: KeepDiverged}
 			if g.any(func(r *Record) bool { return r.replacedUnattended(p.Local[r.Name].Head) }) {
@@ -108,8 +136,11 @@ func (p *planner) epochOfFiles(r *Record) int {
 // Commit makes snapshots that a peer has received its heads, all at once.
 type Commit struct {
 	Heads map[string]Position `json:"heads"`
-	// Began are the sender's [Memory.Began], until the receiver may have got a head from its process.
+	// Began are the sender's [Memory.Began], until the receiver may have got a head from its process. After a
+	// refusal they are Heads: this commit is not one that has been overtaken, so a later head is none of the sender's.
 	Began map[string]string `json:"began,omitempty"`
+	// Lineages are those of Heads, as far as they have one.
+	Lineages map[string]*Lineage `json:"lineages,omitempty"`
 }
 
 // SetBack is the refusal of a commit whose sender lacks heads that it has sent earlier. The receiver notes that the
@@ -150,6 +181,8 @@ func Accept(v *View, c Commit) error {
 			return fmt.Errorf("the volume is in epoch %d, not %d", r.Epoch().Number, head.Epoch)
 		case !slices.Contains(l.Snapshots, head.Snapshot):
 			return fmt.Errorf("this peer does not have snapshot %s", head.Snapshot)
+		case c.Lineages[name].excludes(p.Self, l.Head):
+			back.Volumes = append(back.Volumes, name)
 		case r.Frozen || !same || l.Head.Snapshot == head.Snapshot:
 		case began != "" && l.Head.Snapshot > began:
 			back.Volumes = append(back.Volumes, name)

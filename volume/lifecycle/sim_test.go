@@ -210,6 +210,8 @@ func (w *world) mend() {
 		w.checkRoom()
 	} else if off == nil && w.failure == "" && w.seed%8 == 3 {
 		w.checkMending()
+	} else if off == nil && w.failure == "" && w.seed%16 >= 14 {
+		w.checkUnseenRollback()
 	} else if off == nil && w.failure == "" {
 		w.checkRollback()
 	}

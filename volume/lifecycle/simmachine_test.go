@@ -19,6 +19,7 @@ type machine struct {
 	witness, voter         bool
 	on, cut, full, removed bool // it has power; its cable is pulled; its disk takes no writes
 	orderly                bool // it was stopped, with a majority to hear of it
+	earlier                bool // its daemon is of a version without lineages
 	cordoned               bool
 	small                  bool          // its pool has less than its headroom
 	clock                  time.Duration // by how much it is wrong
@@ -105,6 +106,8 @@ func (m *machine) start() {
 	for _, p := range m.pods {
 		p.over = p.over && p.evicted // one that was ended with the machine runs again
 	}
+	m.earlier = m.seed%10 == 9 && m.chaos && !m.earlier
+	m.saved.Entries = m.understood(m.saved.Entries)
 	d := &daemon{began: m.now - time.Second, rest: map[string]time.Duration{}, has: -1}
 	d.view = View{Self: m.name, Local: map[string]Local{}, Memory: Memories{}, Records: m.known[m.name], Every: m.every}
 	d.disk = ledger.Disk{Store: m.store, Ledger: ledger.New(m.saved, func(c ledger.Content) error {
@@ -215,6 +218,9 @@ func (m *machine) plan() {
 	}
 	for _, a := range Plan(v) {
 		m.checkPromotion(v, a)
+		if m.earlier {
+			a.Ancestors = nil
+		}
 		j := &job{Action: a}
 		switch until := m.rest[string(a.Kind)+a.Volumes[0]+a.Peer]; {
 		case a.Kind == Tell:
@@ -290,9 +296,9 @@ func (m *machine) ask(peer *machine) Report {
 	if !m.reaches(peer) || m.unlucky(20) {
 		return Report{Failed: true}
 	}
-	report := Report{Heads: map[string]Position{}}
+	report := Report{Heads: map[string]Position{}, Entries: map[string]Entry{}}
 	for name, l := range peer.view.Local {
-		report.Heads[name] = l.Head
+		report.Heads[name], report.Entries[name] = l.Head, l.Entry
 	}
 	return report
 }
@@ -345,8 +351,10 @@ func (m *machine) commit(j *job, to *machine) error {
 		return errLost
 	}
 	m.view.Memory.Offering(j.Action)
-	to.refresh(j.Volumes...)
-	err := to.disk.Commit(j.Commit, Accept(to.look(), j.Commit))
+	if to.refresh(j.Volumes...); to.earlier {
+		j.Commit.Lineages = nil
+	}
+	err := to.disk.Commit(j.Commit, to.checkVerdict(Accept(to.look(), j.Commit)))
 	if to.daemon != nil && err == nil {
 		to.view.Memory.Received(j.Commit, to.view.Now)
 		for _, name := range j.Volumes {

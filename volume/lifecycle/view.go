@@ -69,6 +69,8 @@ type Entry struct {
 	Kept     *Kept `json:"kept,omitempty"` // nil: it belongs to a volume that there is
 	// Damaged names, for people, the files that the last scrub has found damaged; "": none.
 	Damaged string `json:"damaged,omitempty"`
+	// Lineage counts only if it ends with Head; it may be nil.
+	Lineage *Lineage `json:"lineage,omitempty"`
 }
 
 // Local is what a peer has of a volume.
@@ -86,6 +88,8 @@ type Report struct {
 	Heads  map[string]Position
 	Legacy bool // it is of a version without epochs: all that is known of its heads is their IDs
 	Failed bool // it did not answer
+	// Entries are the answer to an [Ask] with Compare, and nil in others.
+	Entries map[string]Entry
 }
 
 // planner is a view with the records as they hold, and the actions so far.
