@@ -29,11 +29,6 @@ func (c *Copier) Snapshot(ctx context.Context, name string) (path string, done f
 	return c.lendToReader(ctx, name, true)
 }
 
-// finder is a store that tells where a snapshot is.
-type finder interface {
-	Find(name, id string) (string, error)
-}
-
 func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 	path string, done func() error, err error) {
 	if err := c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Readable(v, name) }); err != nil {
@@ -45,10 +40,10 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 	}
 	reading := readPrefix + strings.ToLower(rand.Text())
 	done = func() error { return store.Remove(context.WithoutCancel(ctx), reading) }
-	if shelf, ok := store.(finder); ok && readOnly {
+	if finder := c.engine(name).Finder; finder != nil && readOnly {
 		var id string
 		if id, err = c.cloneSnapshot(ctx, store, name, "", reading); err == nil {
-			path, err = shelf.Find(reading, id)
+			path, err = finder.Find(reading, id)
 		}
 	} else if _, err = c.lend(ctx, store, name, "", reading); err == nil {
 		path, err = store.Path(reading)

@@ -26,7 +26,7 @@ type donation struct {
 
 func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
 	l, _ := mender{c: c, name: q.Volume}.local()
-	if _, verified := c.opened().(checksummed); !verified && q.Flaw.Sum == nil && l.Damaged != "" {
+	if c.engine(q.Volume).Checksums == nil && q.Flaw.Sum == nil && l.Damaged != "" {
 		return nil, errors.New("its data is damaged too")
 	}
 	dir, err := c.snapshotPath(q.Volume, q.Snapshot)

@@ -17,7 +17,7 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
-// sumsSuffix ends the name of the file with a volume's checksums, for a store that is not [checksummed].
+// sumsSuffix ends the name of the file with a volume's checksums, for a store without [engine.Checksums].
 const sumsSuffix = ".sums"
 
 // mender scrubs one volume. It replaces only damaged blocks, and only by those of the same snapshot on another peer. So
@@ -99,7 +99,7 @@ func (m mender) scan(ctx context.Context) (scan *scrub.Scan, err error) {
 	}
 	reading, id := readPrefix+strings.ToLower(rand.Text()), ""
 	defer func() { err = errors.Join(err, d.Store.Remove(context.WithoutCancel(ctx), reading)) }()
-	_, verified := d.Store.(checksummed)
+	verified := m.c.engine(m.name).Checksums != nil
 	clone := func(context.Context) (err error) {
 		if l, _ := m.local(); l.Files && !(verified && l.Writable) {
 			id = l.Head.Snapshot // no pod is frozen for a new one
@@ -180,16 +180,16 @@ func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
 // write puts a donor's blocks in their place. The caller holds the volume.
 func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Flaw, data []byte) error {
 	snapshot, err := m.c.snapshotPath(m.name, donor.Snapshot)
-	store, verified := m.c.opened().(checksummed)
+	sums := m.c.engine(m.name).Checksums
 	switch {
 	case err != nil:
 		return err
 	case !slices.Contains(m.donors(), donor) || flaw.Version != "" && !donor.Files:
 		return errors.New("the volume has changed meanwhile")
-	case !verified && flaw.Version == "":
+	case sums == nil && flaw.Version == "":
 		return flaw.Overwrite(snapshot, data)
 	case !donor.Files:
-		return store.Amend(m.name, donor.Snapshot, func(dir string) error { return flaw.Replace(dir, "", data) })
+		return sums.Amend(m.name, donor.Snapshot, func(dir string) error { return flaw.Replace(dir, "", data) })
 	case m.c.cfg.Freeze == nil:
 		return errors.New("pods cannot be frozen here")
 	}
@@ -201,15 +201,15 @@ func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Fla
 	if err != nil {
 		return fmt.Errorf("freeze its pods: %w", err)
 	}
-	if !verified {
+	if sums == nil {
 		return errors.Join(flaw.Overwrite(files, data), thaw())
 	}
 	return errors.Join(flaw.Replace(files, snapshot, data), thaw())
 }
 
 func (c *Copier) snapshotPath(name, id string) (string, error) {
-	if store, is := c.opened().(finder); is {
-		return store.Find(name, id)
+	if finder := c.engine(name).Finder; finder != nil {
+		return finder.Find(name, id)
 	}
 	return "", volume.ErrNoSnapshot
 }

@@ -72,10 +72,7 @@ func (c *Copier) receiveWithin(ctx context.Context, store volume.Snapshotter, na
 	if began < until {
 		return volume.Snapshot{}, errNoRoom
 	}
-	in := &rationed{Reader: r, spare: func() (int64, int64, error) { return c.spare(all) }, flush: func() error { return nil }}
-	if s, is := store.(interface{ Sync() error }); is {
-		in.flush = s.Sync
-	}
+	in := &rationed{Reader: r, spare: func() (int64, int64, error) { return c.spare(all) }, flush: c.engine(name).Sync}
 	if pools := c.cfg.Pools; pools != nil {
 		in.flush = func() error { return pools.Sync(name) }
 		in.spare = func() (int64, int64, error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/durable"
 	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
@@ -29,13 +30,6 @@ const (
 	// countEvery is how often the error counters are read.
 	countEvery = 2 * time.Second
 )
-
-// checksummed is a store whose file system refuses to read damaged blocks: btrfs.
-type checksummed interface {
-	Errors() (uint64, error)
-	Scrub(ctx context.Context, slow bool) (whole bool, err error)
-	Amend(name, id string, mend func(dir string) error) error
-}
 
 // scrubber reads this peer's volumes and copies: on a schedule, on request, and when the error counters rise.
 type scrubber struct {
@@ -157,14 +151,31 @@ func (s *scrubber) slowly(ctx context.Context) {
 	s.all(ctx, true, true)
 }
 
+// checksummed returns the engines that have checksums.
+func (s *scrubber) checksummed() []engine.Engine {
+	return slices.DeleteFunc(engine.SetOf(s.c.opened()).Engines(), func(e engine.Engine) bool { return e.Checksums == nil })
+}
+
 func (s *scrubber) errors() (sum uint64) {
-	if store, is := s.c.opened().(checksummed); is {
-		var err error
-		if sum, err = store.Errors(); err != nil {
+	for _, e := range s.checksummed() {
+		n, err := e.Checksums.Errors()
+		if sum += n; err != nil {
 			s.c.cfg.Log.Warn("the error counters of the volumes' disk cannot be read", "err", err)
 		}
 	}
 	return sum
+}
+
+// byKernel has the kernel scrub the pools that have checksums, and tells whether they are all undamaged.
+func (s *scrubber) byKernel(ctx context.Context, slow bool) bool {
+	all := true
+	for _, e := range s.checksummed() {
+		whole, err := e.Checksums.Scrub(ctx, slow)
+		if all = all && whole; err != nil && ctx.Err() == nil {
+			s.c.cfg.Log.Warn("the kernel does not scrub the pool, so its files are read", "err", err)
+		}
+	}
+	return all
 }
 
 // volumes are those of which this peer has replicated data, the ones that pods use first.
@@ -195,12 +206,10 @@ func (s *scrubber) all(ctx context.Context, slow, kernel bool) (result inventory
 		return result
 	}
 	suspects, counted := all, s.errors()
-	if store, is := s.c.opened().(checksummed); is && kernel {
-		if whole, err := store.Scrub(ctx, slow); whole {
-			suspects = damaged
-		} else if err != nil && ctx.Err() == nil {
-			s.c.cfg.Log.Warn("the kernel does not scrub the pool, so its files are read", "err", err)
-		}
+	if kernel && s.byKernel(ctx, slow) {
+		suspects = slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+			return s.c.engine(name).Checksums != nil && !slices.Contains(damaged, name)
+		})
 	}
 	result = s.some(ctx, suspects, slow)
 	if result.Volumes = len(all); ctx.Err() != nil {

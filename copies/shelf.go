@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/ledger"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -49,8 +50,12 @@ func (c *Copier) Disk() (volume.Snapshotter, error) {
 	return d.Store, err
 }
 
-// slow is a store whose snapshots are to be taken less often if nobody says how often: pods stand still for them.
-type slow interface{ Every() time.Duration }
+// Opened is the store if it is open, else nil; unlike [Copier.Disk] it never makes one. walks: to say how full a
+// volume of the default pool is, it looks at every file.
+func (c *Copier) Opened() (store volume.Store, walks bool) { return c.opened(), c.engine("").Walks }
+
+// engine is that of the pool which has a volume; the zero value while the store is not open.
+func (c *Copier) engine(name string) engine.Engine { return engine.SetOf(c.opened()).Engine(name) }
 
 func (c *Copier) disk() (d ledger.Disk, err error) {
 	c.shelf.opening.Lock()
@@ -68,9 +73,7 @@ func (c *Copier) disk() (d ledger.Disk, err error) {
 		c.state.broken = err
 		return ledger.Disk{}, err
 	}
-	if s, is := d.Store.(slow); is {
-		c.state.every = s.Every()
-	}
+	c.state.every = engine.SetOf(d.Store).Engine("").Every
 	c.shelf.mu.Lock()
 	defer c.shelf.mu.Unlock()
 	c.shelf.store, c.shelf.listed = d.Store, time.Time{}
@@ -93,7 +96,7 @@ func (c *Copier) open(l *ledger.Ledger) (volume.Snapshotter, error) {
 	if err == nil {
 		err = ledger.Disk{Store: store, Ledger: l}.Adopt(ctx, filepath.Join(c.cfg.Dir, "aside.json"))
 	}
-	if closer, is := store.(interface{ Close() error }); is && err != nil {
+	if closer := engine.Of(store).Closer; closer != nil && err != nil {
 		err = errors.Join(err, closer.Close())
 	}
 	return store, err
@@ -259,6 +262,7 @@ func (c *Copier) find(name string) (l lifecycle.Local, err error) {
 	}
 	if store := c.opened(); store != nil {
 		l, err = ledger.Disk{Store: store, Ledger: book}.Look(name)
+		l.Every = c.engine(name).Every
 	}
 	if strings.HasPrefix(name, volume.ContentPrefix) && l.Head.Snapshot == "" && len(l.Snapshots) > 0 {
 		l.Head.Snapshot = l.Snapshots[len(l.Snapshots)-1] // a peer of an earlier version has had it cloned here

@@ -11,6 +11,7 @@ import (
 
 	v1 "k8s.io/api/core/v1"
 
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
@@ -230,7 +231,6 @@ func (c *Copier) Inventory(ctx context.Context, peer string, sizes bool) (inv In
 }
 
 func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err error) {
-	cheap := false
 	err = c.soon(ctx, func(v *lifecycle.View) error {
 		inv = Inventory{Data: map[string]Data{}, Health: map[string]lifecycle.Health{}, Lags: lifecycle.Lags(v), Bounds: map[string]time.Duration{}}
 		for name, l := range v.Local {
@@ -242,7 +242,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		}
 		for _, r := range v.Records {
 			if r.Primary() == v.Self && !r.Local {
-				inv.Health[r.Name], inv.Bounds[r.Name] = c.health(v, r.Name), r.Bound(v.Every)
+				inv.Health[r.Name], inv.Bounds[r.Name] = c.health(v, r.Name), r.Bound(v.EveryOf(r.Name))
 			}
 		}
 		for _, claim := range slices.Sorted(maps.Keys(c.state.lost)) {
@@ -253,7 +253,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		if c.state.broken != nil {
 			inv.Broken = c.state.broken.Error()
 		}
-		inv.Sending, cheap = c.work.sendings(), v.Every == 0
+		inv.Sending = c.work.sendings()
 		return nil
 	})
 	inv.Damage, inv.Unscrubbed = c.scrubs.findings()
@@ -265,13 +265,13 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		inv.Full = unread == nil && room < full
 	}
 	for name, d := range inv.Data {
-		var store any = c.opened()
+		e := c.engine(name)
 		if d.About.Local {
-			store = c.cfg.Local
+			e = engine.Of(c.cfg.Local)
 		}
-		if meter, is := store.(volume.Meter); is && (cheap && !d.About.Local && d.Files || sizes && d.Kept != nil) {
+		if e.Meter != nil && (!e.Walks && !d.About.Local && d.Files || sizes && d.Kept != nil) {
 			var unread error
-			if d.Bytes, unread = meter.Used(name); unread != nil {
+			if d.Bytes, unread = e.Meter.Used(name); unread != nil {
 				c.cfg.Log.Warn("it is not known how full a volume is", "volume", name, "err", unread)
 			}
 			inv.Data[name] = d

@@ -108,7 +108,8 @@ func (v *Volumes) freeze(ctx context.Context, name string) (thaw func() error, a
 // size.
 func (v *Volumes) Opened(pv *v1.PersistentVolume) (store volume.Store, walks bool) {
 	if volume.Kind(pv) == volume.KindReplicated {
-		return v.Copier.Opened()
+		store, _ = v.Copier.Opened()
+		return store, v.pools.Engine(volume.Name(pv)).Walks
 	}
 	return v.pools.Local(), true
 }

@@ -70,8 +70,15 @@ func (v *Volumes) SaveToRestic(ctx context.Context, job restic.Job) (saved resti
 	}
 	err = v.withRestic(nil, func(r restic.Repository) error {
 		return v.Files.Visit(ctx, job.Volume, func(dir string, live bool) (err error) {
-			_, plain := v.Copier.Opened()
-			saved, err = r.Save(ctx, job, restic.Source{Dir: dir, Peer: v.cfg.Self, Live: live, Linked: plain && !live})
+			source := restic.Source{Dir: dir, Peer: v.cfg.Self, Live: live}
+			if !live { // the copier has found it in this cache
+				pv, err := v.Survey.PVs.Get(job.Volume)
+				if err != nil {
+					return err
+				}
+				_, source.Linked = v.Opened(pv)
+			}
+			saved, err = r.Save(ctx, job, source)
 			return err
 		})
 	})

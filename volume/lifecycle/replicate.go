@@ -29,7 +29,7 @@ func (r *Record) Bound(store time.Duration) time.Duration {
 
 // limit is the lag at which a copy of a group is outdated.
 func (p *planner) limit(g group) time.Duration {
-	return slices.Min(each(g, func(r *Record) time.Duration { return r.Bound(p.Every) })) - margin
+	return slices.Min(each(g, func(r *Record) time.Duration { return r.Bound(p.EveryOf(r.Name)) })) - margin
 }
 
 // due is when the next snapshot of active volumes is. It is soon enough for their copies to stay in sync.
@@ -38,7 +38,7 @@ func (p *planner) due(g group) time.Duration {
 	if checked == 0 || g.any(func(r *Record) bool { return p.Memory.get(r.Name).Checked != checked }) {
 		return 0 // their heads may not be of one moment
 	}
-	every := slices.Min(each(g, func(r *Record) time.Duration { return cmp.Or(r.Every, p.Every, Every) }))
+	every := slices.Min(each(g, func(r *Record) time.Duration { return cmp.Or(r.Every, p.EveryOf(r.Name), Every) }))
 	rest := slices.Max(each(g, func(r *Record) time.Duration { return p.Memory.get(r.Name).Rest }))
 	if p.yielding(g) { // its pods are about to be killed, and the failover is to have what they wrote last
 		return checked + max(min(rest, p.limit(g)/2), time.Second)
@@ -52,7 +52,7 @@ func (p *planner) yielding(g group) bool { return p.Peers[p.Self].Yielding && !g
 // snapshot takes the next heads: when it is time, and when the last pod has ended.
 func (p *planner) snapshot(g group) {
 	writable, final := g.only(p.is(active)), !p.wanted(g)
-	if p.PodsUnknown && (len(writable) > 1 || p.Every != 0) {
+	if p.PodsUnknown && (len(writable) > 1 || writable.any(func(r *Record) bool { return p.EveryOf(r.Name) != 0 })) {
 		return // they would have to be frozen for it
 	}
 	if len(writable) > 0 && (p.Now >= p.due(writable) || final && !p.exact(g)) {

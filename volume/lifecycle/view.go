@@ -25,7 +25,7 @@ type View struct {
 	Stopping    bool             // this peer is being stopped in order
 	Local       map[string]Local // what this peer has, by name
 	Broken      bool             // its store cannot be opened, so Local says nothing of replicated volumes
-	Every       time.Duration    // how often its store likes to take snapshots
+	Every       time.Duration    // how often the store of its default pool likes to take snapshots
 	Short       Shortage
 	Crowded     bool // it has less room than its [Headroom]
 	Memory      Memories
@@ -77,8 +77,17 @@ type Entry struct {
 type Local struct {
 	Entry
 	Files     bool
-	Snapshots []string // sorted
-	Pool      string   // that has it; "": the default one, of which alone [View.Short] and [View.Crowded] speak
+	Snapshots []string      // sorted
+	Pool      string        // that has it; "": the default one, of which alone [View.Short] and [View.Crowded] speak
+	Every     time.Duration // is [View.Every] for Pool, unless that is the default one
+}
+
+// EveryOf is [View.Every] for the pool of a volume.
+func (v *View) EveryOf(name string) time.Duration {
+	if l := v.Local[name]; l.Pool != "" {
+		return l.Every
+	}
+	return v.Every
 }
 
 func (l Local) exists() bool { return l.Files || len(l.Snapshots) > 0 }

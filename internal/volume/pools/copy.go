@@ -10,6 +10,7 @@ import (
 
 	"github.com/docker/go-units"
 
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/beneath"
 )
@@ -125,8 +126,8 @@ func (c *copier) complete(ctx context.Context) error {
 			err = c.target.Create(ctx, c.name, c.size)
 		}
 	}
-	if store, is := c.target.(checksummed); is && err == nil {
-		err = store.Sync()
+	if err == nil {
+		err = engine.Of(c.target).Sync()
 	}
 	return err
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -19,6 +18,7 @@ import (
 	"github.com/rundigitalplatform/rookery/internal/host/fitness"
 	probe "github.com/rundigitalplatform/rookery/internal/host/fitness/disk"
 	"github.com/rundigitalplatform/rookery/internal/leaf/tick"
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/directory"
 )
@@ -194,10 +194,10 @@ func (d *disk) shut() error {
 	d.opening.Lock()
 	defer d.opening.Unlock()
 	d.mu.Lock()
-	closer, is := d.store.(io.Closer)
+	closer := engine.Of(d.store).Closer
 	d.store = nil
 	d.mu.Unlock()
-	if is {
+	if closer != nil {
 		return closer.Close()
 	}
 	return nil

@@ -2,8 +2,6 @@ package pools
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"maps"
 	"time"
 
@@ -80,72 +78,4 @@ func snapshotEach(ctx context.Context, parts map[Store][]string, taken map[strin
 		}
 	}
 	return changed, nil
-}
-
-// Replicated opens the default pool's store, and returns one for the replicated volumes of all pools. That has the
-// further methods of the former, by which package copies tells btrfs from plain directories.
-func (s *Set) Replicated() (Store, error) {
-	store, err := s.all()[0].open(true)
-	if err != nil {
-		return nil, err
-	}
-	if slow, is := store.(interface{ Every() time.Duration }); is {
-		return plainStores{replicated{s}, slow.Every()}, nil
-	}
-	return btrfsStores{replicated{s}}, nil
-}
-
-type plainStores struct {
-	replicated
-	every time.Duration
-}
-
-func (p plainStores) Every() time.Duration { return p.every }
-
-// checksummed is what a store on btrfs can do.
-type checksummed interface {
-	Errors() (uint64, error)
-	Scrub(ctx context.Context, slow bool) (whole bool, err error)
-	Amend(name, id string, mend func(dir string) error) error
-	Sync() error
-}
-
-type btrfsStores struct{ replicated }
-
-// each calls do for the stores that work.
-func (b btrfsStores) each(do func(checksummed) error) (err error) {
-	for _, d := range b.set.all() {
-		if store, is := d.opened().(checksummed); is && d.failure() == nil {
-			err = errors.Join(err, do(store))
-		}
-	}
-	return err
-}
-
-func (b btrfsStores) Errors() (sum uint64, err error) {
-	err = b.each(func(s checksummed) error { n, err := s.Errors(); sum += n; return err })
-	return sum, err
-}
-
-func (b btrfsStores) Scrub(ctx context.Context, slow bool) (bool, error) {
-	whole := true
-	err := b.each(func(s checksummed) error { is, err := s.Scrub(ctx, slow); whole = whole && is; return err })
-	return whole, err
-}
-
-func (b btrfsStores) Amend(name, id string, mend func(dir string) error) error {
-	return b.use(name, func(store Store) error {
-		if s, is := store.(checksummed); is {
-			return s.Amend(name, id, mend)
-		}
-		return fmt.Errorf("pool %s has no btrfs", b.set.Of(name))
-	})
-}
-
-// Sync commits the pool of a volume, so that [Set.Room] counts all that was written.
-func (s *Set) Sync(name string) error {
-	if store, is := s.home(name).opened().(checksummed); is {
-		return store.Sync()
-	}
-	return nil
 }

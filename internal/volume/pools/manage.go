@@ -253,21 +253,15 @@ func (s *Set) measure(d *disk, p *inventory.Pool) (err error) {
 	p.Size, p.Used = int64(fs.Blocks)*int64(fs.Bsize), int64(fs.Blocks-fs.Bfree)*int64(fs.Bsize)
 	p.Free = int64(fs.Bavail) * int64(fs.Bsize)
 	p.Room, err = s.cfg.Room(d.replicatedDir())
-	store, limits := d.opened().(limiting)
-	if err != nil || !limits {
+	quotas := d.engine().Quotas
+	if err != nil || quotas == nil {
 		return err
 	}
-	if p.Uncounted, err = store.Uncounted(); err != nil {
+	if p.Uncounted, err = quotas.Uncounted(); err != nil {
 		return err
 	}
-	p.Stalling, err = store.Stalling()
+	p.Stalling, err = quotas.Stalling()
 	return err
-}
-
-// limiting is a [Store] that enforces sizes.
-type limiting interface {
-	Stalling() ([]string, error)
-	Uncounted() (bool, error)
 }
 
 // Unmount unmounts the images of the pools that the index in a directory names. No daemon may run.

@@ -20,6 +20,7 @@ import (
 	"sync"
 
 	"github.com/rundigitalplatform/rookery/durable"
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/shelf"
 )
@@ -28,8 +29,8 @@ import (
 type Store interface {
 	volume.GroupSnapshotter
 	volume.Meter
-	Find(name, id string) (string, error)
-	DropParts(name string) error
+	engine.Finder
+	engine.Parts
 }
 
 // Config is what a [Set] needs; all of it is required.

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/rundigitalplatform/rookery/internal/volume/engine"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/plain"
 	"github.com/rundigitalplatform/rookery/volume/volumetest"
@@ -368,4 +369,30 @@ func (s *Set) Move(ctx context.Context, m Move, size int64, u users) error {
 		}
 	}
 	return errors.Join(err, moving.Release(ctx))
+}
+
+// summing is a store with checksums, whose snapshots cost nothing.
+type summing struct {
+	Store
+	engine.Checksums
+}
+
+func TestEachPoolHasItsOwnEngine(t *testing.T) {
+	for _, summed := range []string{volume.DefaultPool, "big"} {
+		p := newPeer(t)
+		for _, pool := range []string{volume.DefaultPool, "big"} {
+			p.wanted.Store(pool, pool)
+			must(t, p.store.Create(t.Context(), pool, 0))
+		}
+		d := p.disk(summed)
+		d.mu.Lock()
+		d.store = &summing{Store: d.store}
+		d.mu.Unlock()
+		for _, name := range []string{volume.DefaultPool, "big"} {
+			e, want := engine.SetOf(p.store).Engine(name), name == summed
+			if (e.Checksums != nil) != want || (e.Every == 0) != want || e.Walks == want {
+				t.Errorf("with checksums in pool %s, a volume of %s has %+v", summed, name, e)
+			}
+		}
+	}
 }
