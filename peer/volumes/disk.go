@@ -66,6 +66,23 @@ func (v *Volumes) roomOf(dir string) (int64, error) {
 	return btrfs.Room(dir, reserve)
 }
 
+// uploadRoom implements mounts.Config. The image of the default pool cannot grow into what an upload takes of its disk.
+func (v *Volumes) uploadRoom(name string, spooled int64) (int64, error) {
+	dir := filepath.Join(v.cfg.Dir, "replicated")
+	var spool, pool unix.Stat_t
+	if err := errors.Join(unix.Stat(v.cfg.Dir, &spool), unix.Stat(dir, &pool)); err != nil {
+		return 0, fmt.Errorf("look at %s: %w", dir, err)
+	}
+	if v.pools.Of(name) != volume.DefaultPool || spool.Dev != pool.Dev {
+		return v.pools.Room(name)
+	}
+	reserve, err := reserveOf(dir, v.cfg.Eviction)
+	if err != nil {
+		return 0, err
+	}
+	return btrfs.Room(dir, reserve+spooled)
+}
+
 // openReplicated opens the store that a pool has. If it has none it gets one: on btrfs where that can be had.
 func (v *Volumes) openReplicated(dir string) (pools.Store, error) {
 	if dir == filepath.Join(v.cfg.Dir, "replicated") { // the default pool's comes before any snapshot

@@ -154,7 +154,7 @@ func New(cfg Config) (*Volumes, error) {
 	v.Mounts = mounts.New(mounts.Config{
 		Self: cfg.Self, Client: client, Snapshots: kept, Claims: claims.Lister(), Volumes: pvs.Lister(), Copier: v.Copier,
 		Files: v.Files, Lease: cfg.Lease, Program: cfg.MountProgram, Endpoint: cfg.Remote.Endpoint, Log: v.log,
-		Spool: cfg.Dir, Peers: cfg.Peers,
+		Spool: cfg.Dir, Room: v.uploadRoom, Peers: cfg.Peers,
 	})
 	v.Keeper = keeper.New(keeper.Config{
 		Peer: cfg.Self, Store: v.Files.Store, Client: client, Volumes: pvs, Claims: claims, Log: v.log,

@@ -168,8 +168,12 @@ func (s *Server) admit(ctx context.Context, pv *v1.PersistentVolume, r fileops.R
 		return nil
 	}
 	g, err := s.acquire(ctx, pv, s.openClaim)
+	var room int64
+	if err == nil && volume.Kind(pv) == volume.KindReplicated {
+		room, err = s.cfg.Room(volume.Name(pv), r.Size)
+	}
 	if err == nil {
-		err = fileops.Admit(g.dir, r)
+		err = fileops.Admit(g.dir, r, room)
 	}
 	return errors.Join(err, g.release())
 }

@@ -51,6 +51,8 @@ type Config struct {
 	Program   func() (path string, err error) // cmd/mount
 	Endpoint  func(ctx context.Context, peer string) (*url.URL, http.RoundTripper, error)
 	Log       *slog.Logger
+	// Room is how many bytes the pool of a replicated volume can take while Spool has so many more.
+	Room func(name string, spooled int64) (int64, error)
 }
 
 // Server has the sessions of this peer's volumes. Its methods may be called concurrently.
