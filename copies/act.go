@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -59,25 +58,19 @@ type failure struct {
 
 // work is what the actions are at.
 type work struct {
-	held      map[slot]bool
-	failures  map[task]*failure
-	told      map[task]string
-	took      map[string]time.Duration // by volume: its last snapshot
-	transfers map[task]*transfer
-	sent      map[route]sent
-	receipts  map[string]*receipt // by volume
-	counted   map[string]time.Duration
-	pins      map[pin]time.Duration    // until when
-	noRoom    map[string]time.Duration // by volume: until when its snapshots are refused
-	spared    time.Duration            // when kept data was last deleted to make room
-	moving    string                   // the volume of [Copier.Hold]
+	held     map[slot]bool
+	failures map[task]*failure
+	told     map[task]string
+	took     map[string]time.Duration // by volume: its last snapshot
+	counted  map[string]time.Duration
+	spared   time.Duration // when kept data was last deleted to make room
+	moving   string        // the volume of [Copier.Hold]
 }
 
 func newWork() work {
 	return work{
 		held: map[slot]bool{}, failures: map[task]*failure{}, told: map[task]string{}, took: map[string]time.Duration{},
-		transfers: map[task]*transfer{}, sent: map[route]sent{}, receipts: map[string]*receipt{}, counted: map[string]time.Duration{},
-		pins: map[pin]time.Duration{}, noRoom: map[string]time.Duration{},
+		counted: map[string]time.Duration{},
 	}
 }
 
@@ -140,7 +133,9 @@ func (c *Copier) dispatch(ctx context.Context, v *lifecycle.View, actions []life
 	}
 	maps.DeleteFunc(w.failures, func(t task, _ *failure) bool { _, is := planned[t]; return !is })
 	maps.DeleteFunc(w.told, func(t task, _ string) bool { _, is := planned[t]; return !is && len(v.Reports) > 0 })
-	c.steer(v, planned)
+	if c.sender.steer(v, c.state.records, planned) {
+		c.loop.Within(unwantedFor + time.Second)
+	}
 }
 
 // start runs an action whose slots are taken. Called with mu.
@@ -152,13 +147,17 @@ func (c *Copier) start(ctx context.Context, a lifecycle.Action) {
 	var do func() error
 	switch a.Kind {
 	case lifecycle.Write:
-		do = func() error { return c.write(ctx, from, a.Records) }
+		do = func() error { return c.registry.write(ctx, from, a.Records) }
 	case lifecycle.Release:
-		do = func() error { return c.release(ctx, from.byName[a.Volumes[0]]) }
+		do = func() error { return c.registry.release(ctx, from.byName[a.Volumes[0]]) }
 	case lifecycle.Ask:
 		do = func() error { c.inquire(ctx, a); return nil }
 	case lifecycle.Sync:
-		do = c.transfer(ctx, a)
+		if a.Compare {
+			do = func() error { return c.compare(ctx, a) }
+		} else {
+			do = c.sender.transfer(ctx, a)
+		}
 	default:
 		do = func() error { return c.change(ctx, from, a, local) }
 	}
@@ -170,7 +169,7 @@ func (c *Copier) start(ctx context.Context, a lifecycle.Action) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.work.give(slotsOf(a))
-		away := slices.ContainsFunc(a.Records, func(r lifecycle.Record) bool { return c.away(r.Name) != nil })
+		away := slices.ContainsFunc(a.Records, func(r lifecycle.Record) bool { return c.shelf.away(r.Name) != nil })
 		if err == nil && a.Event.Snapshot != "" && !away { // a primary fails over only without its files, or their pool
 			for _, r := range a.Records {
 				c.state.lost[r.Claim] = c.now()
@@ -232,7 +231,7 @@ func (c *Copier) report(from records, a lifecycle.Action) {
 	}
 	c.cfg.Log.Info("news of a volume", "volumes", a.Volumes, "reason", a.Event.Reason, "message", a.Event.Message)
 	for _, name := range a.Volumes {
-		c.tell(from.byName[name], a.EventOf(name))
+		c.registry.tell(from.byName[name], a.EventOf(name))
 	}
 }
 
@@ -246,26 +245,21 @@ func restAfter(took, last time.Duration) time.Duration { return share * min(took
 // change carries out an action on the disk.
 func (c *Copier) change(ctx context.Context, from records, a lifecycle.Action, local []lifecycle.Local) error {
 	if a.Kind == lifecycle.Snapshot && !a.Final {
-		select {
-		case c.turns <- struct{}{}:
-			next := sync.OnceFunc(func() { <-c.turns })
-			defer next()
-			defer time.AfterFunc(lifecycle.Every, next).Stop() // its disk may hang, and others do not
-		case <-ctx.Done():
-			return ctx.Err()
+		done, err := c.turns.take(ctx, lifecycle.Every) // its disk may hang, and others do not
+		if err != nil {
+			return err
 		}
+		defer done()
 	}
 	began := time.Now()
 	heads, err := c.execute(ctx, a, local)
 	took := time.Since(began)
 	if s := from.byName[a.Volumes[0]]; err != nil && a.Kind == lifecycle.Seed && s.content != nil {
-		err = errors.Join(err, c.tellFailure(ctx, s.content.DeepCopy(), err))
+		err = errors.Join(err, c.registry.tellFailure(ctx, s.content.DeepCopy(), err))
 	}
 	err = errors.Join(err, c.refresh(a.Volumes...))
 	if a.Kind == lifecycle.Salvage {
-		c.shelf.mu.Lock()
-		c.shelf.listed = time.Time{} // there are new names
-		c.shelf.mu.Unlock()
+		c.shelf.invalidate() // there are new names
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -298,7 +292,7 @@ func (c *Copier) execute(ctx context.Context, a lifecycle.Action, local []lifecy
 
 // executeLocal is for a volume of the kind local, which is only noted and deleted here.
 func (c *Copier) executeLocal(ctx context.Context, a lifecycle.Action) error {
-	book, err := c.ledger()
+	book, err := c.shelf.ledger()
 	switch name := a.Volumes[0]; {
 	case err != nil:
 		return err

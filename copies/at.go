@@ -40,9 +40,9 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 	}
 	reading := readPrefix + strings.ToLower(rand.Text())
 	done = func() error { return store.Remove(context.WithoutCancel(ctx), reading) }
-	if finder := c.engine(name).Finder; finder != nil && readOnly {
+	if finder := c.shelf.engine(name).Finder; finder != nil && readOnly {
 		var id string
-		if id, err = c.cloneSnapshot(ctx, store, name, "", reading); err == nil {
+		if id, err = cloneSnapshot(ctx, c, store, name, "", reading); err == nil {
 			path, err = finder.Find(reading, id)
 		}
 	} else if _, err = c.lend(ctx, store, name, "", reading); err == nil {
@@ -56,7 +56,7 @@ func (c *Copier) lendToReader(ctx context.Context, name string, readOnly bool) (
 
 // lend gives another volume the files of a snapshot, and returns its ID; "": those that the volume has now.
 func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, id, to string) (string, error) {
-	id, err := c.cloneSnapshot(ctx, store, name, id, to)
+	id, err := cloneSnapshot(ctx, c, store, name, id, to)
 	if err != nil {
 		return "", err
 	}
@@ -64,11 +64,9 @@ func (c *Copier) lend(ctx context.Context, store volume.Snapshotter, name, id, t
 }
 
 // cloneSnapshot is lend without the files: the other volume gets only the snapshot.
-func (c *Copier) cloneSnapshot(ctx context.Context, store volume.Snapshotter, name, id, to string) (string, error) {
-	err := c.holding(ctx, func() error {
-		c.mu.Lock()
-		l := c.state.local[name]
-		c.mu.Unlock()
+func cloneSnapshot(ctx context.Context, p planner, store volume.Snapshotter, name, id, to string) (string, error) {
+	err := p.holding(ctx, func() error {
+		l, _ := p.lookup(name)
 		if id == "" && l.Files {
 			taken, err := store.Snapshot(ctx, name)
 			if id = taken.ID; err != nil {

@@ -93,9 +93,9 @@ func (c *Copier) everywhere(ctx context.Context, volumes map[string][]string, st
 // stepAt has a peer do a step. Only ctx limits that: without btrfs, a snapshot can take minutes.
 func (c *Copier) stepAt(ctx context.Context, peer string, step captureStep) (ids map[string]string, err error) {
 	if peer == c.cfg.Peer {
-		return c.captureHere(ctx, step)
+		return c.capturer.step(ctx, step)
 	}
-	if err = c.ask(ctx, peer, http.MethodPost, "capture", step, &ids); unknown(err) {
+	if err = c.remote.ask(ctx, peer, http.MethodPost, "capture", step, &ids); unknown(err) {
 		err = fmt.Errorf("%w: it runs an earlier version of Rookery, so upgrade it", errors.ErrUnsupported)
 	}
 	return ids, err

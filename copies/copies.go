@@ -4,6 +4,9 @@
 // One loop builds a view and plans. Each action runs by itself, and has its volumes to itself meanwhile. A pod gets its
 // files by [Copier.Open]; other peers come by [Copier.Handler]. Volumes whose primary is dead are the leader's work
 // (package controller).
+//
+// The [Copier] is that loop. Its parts each have one job: the registry has the records, the shelf the store and the
+// ledger; the sender and the receiver replicate, the capturer freezes pods for snapshots, and the scrubber mends.
 package copies
 
 import (
@@ -17,7 +20,6 @@ import (
 	"time"
 
 	snapshots "github.com/kubernetes-csi/external-snapshotter/client/v8/clientset/versioned"
-	snapshotlisters "github.com/kubernetes-csi/external-snapshotter/client/v8/listers/volumesnapshot/v1"
 	coreinformers "k8s.io/client-go/informers/core/v1"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/tools/record"
@@ -86,18 +88,21 @@ type Copier struct {
 	cfg     Config
 	loop    *follow.Loop
 	began   time.Time
-	line    *line
-	shelf   shelf
-	freezes freezes
-	scrubs  *scrubber
-	turns   chan struct{}  // one for each snapshot or transfer that is at work
+	turns   turns
 	running sync.WaitGroup // actions
 
-	mu       sync.Mutex
-	news     chan struct{} // is closed and replaced after each plan and action
-	state    state
-	work     work
-	contents snapshotlisters.VolumeSnapshotContentLister // nil: there are none, or they are not all known yet
+	shelf    *shelf
+	remote   remote
+	registry *registry
+	sender   *sender
+	receiver *receiver
+	capturer *capturer
+	scrubs   *scrubber
+
+	mu    sync.Mutex
+	news  chan struct{} // is closed and replaced after each plan and action
+	state state
+	work  work
 }
 
 // atOnce is how many snapshots and short transfers are at work at a time.
@@ -107,10 +112,22 @@ const atOnce = 3
 func New(cfg Config) *Copier {
 	cfg.Ledger = cmp.Or(cfg.Ledger, filepath.Join(cfg.Dir, "ledger.json"))
 	c := &Copier{
-		cfg: cfg, began: time.Now().Add(-time.Nanosecond), line: &line{limit: cfg.Limit}, turns: make(chan struct{}, atOnce),
+		cfg: cfg, began: time.Now().Add(-time.Nanosecond), remote: cfg.Do, turns: make(turns, atOnce),
 		news: make(chan struct{}), state: newState(), work: newWork(),
 	}
-	c.scrubs = &scrubber{c: c, requests: make(chan scrubRequest, 1), found: map[string]finding{}}
+	c.shelf = &shelf{cfg: &c.cfg}
+	j := job{planner: c, cfg: &c.cfg, shelf: c.shelf, remote: c.remote}
+	c.registry = &registry{job: j, ending: map[string]*stored{}}
+	c.receiver = &receiver{job: j, receipts: map[string]*receipt{}, noRoom: map[string]time.Duration{}}
+	c.capturer = &capturer{job: j, pins: map[pin]time.Duration{}}
+	c.scrubs = &scrubber{
+		job: j, registry: c.registry, receiver: c.receiver, volumes: c.scrubbable,
+		requests: make(chan scrubRequest, 1), found: map[string]finding{},
+	}
+	c.sender = &sender{
+		job: j, line: &line{limit: cfg.Limit}, turns: c.turns, vouch: c.scrubs.vouch,
+		transfers: map[task]*transfer{}, sent: map[route]sent{},
+	}
 	logged := ""
 	c.loop = follow.NewLoop(follow.Config{
 		Apply:  func(ctx context.Context, _ bool) error { return c.apply(ctx) },
@@ -131,21 +148,25 @@ func New(cfg Config) *Copier {
 
 // Run looks after the volumes until ctx ends.
 func (c *Copier) Run(ctx context.Context) error {
-	handlers := follow.Handlers{c.cfg.Volumes.Informer(): follow.Each(c.heard)}
+	handlers := follow.Handlers{c.cfg.Volumes.Informer(): follow.Each(c.registry.heard)}
 	if c.cfg.Claims != nil {
-		handlers[c.cfg.Claims.Informer()] = follow.Each(c.heard)
+		handlers[c.cfg.Claims.Informer()] = follow.Each(c.registry.heard)
 	}
 	stop, err := follow.Watch(ctx, c.cfg.Log, handlers)
 	defer stop()
 	if err != nil {
 		return err
 	}
-	c.running.Go(func() { c.synchronize(ctx) })
+	c.running.Go(func() {
+		if c.registry.synchronize(ctx) {
+			c.greet(ctx)
+		}
+	})
 	c.running.Go(func() { c.scrubs.run(ctx) })
-	c.freezes.begin()
+	c.capturer.freezes.begin()
 	c.Changed()
 	c.loop.Run(ctx)
-	if err := c.freezes.end(); err != nil {
+	if err := c.capturer.freezes.end(); err != nil {
 		c.cfg.Log.Error("pods may stay frozen until the daemon starts again", "err", err)
 	}
 	c.running.Wait()
@@ -160,7 +181,7 @@ func (c *Copier) Changed() { c.loop.Changed(0) }
 
 // apply plans, and begins what is planned.
 func (c *Copier) apply(ctx context.Context) error {
-	records, err := c.read()
+	records, err := c.registry.read()
 	if err != nil {
 		return err
 	}

@@ -316,9 +316,7 @@ func TestTransferThatHangs(t *testing.T) {
 	s.must(err)
 	s.eventually("b receives", func() bool { // else it would be the later one
 		b := s.peer("b")
-		b.mu.Lock()
-		defer b.mu.Unlock()
-		return b.work.receipts["data"] != nil
+		return b.receiver.receiving("data")
 	})
 	s.start("a")
 	s.place("b")

@@ -24,12 +24,12 @@ type donation struct {
 	Data []byte `json:"data"`
 }
 
-func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
-	l, _ := mender{c: c, name: q.Volume}.local()
-	if c.engine(q.Volume).Checksums == nil && q.Flaw.Sum == nil && l.Damaged != "" {
+func (s *scrubber) donate(_ context.Context, q blocks) (any, error) {
+	l, _ := s.lookup(q.Volume)
+	if s.shelf.engine(q.Volume).Checksums == nil && q.Flaw.Sum == nil && l.Damaged != "" {
 		return nil, errors.New("its data is damaged too")
 	}
-	dir, err := c.snapshotPath(q.Volume, q.Snapshot)
+	dir, err := s.shelf.snapshotPath(q.Volume, q.Snapshot)
 	if err != nil {
 		return nil, err
 	}
@@ -37,7 +37,7 @@ func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
 	data, err := q.Flaw.Read(dir)
 	rotten := damage.Is(err)
 	if err == nil && q.Flaw.Sum == nil { // else the peer that asks can tell
-		rotten, err = c.checksums(q.Volume).Refute(q.Flaw, dir)
+		rotten, err = s.checksums(q.Volume).Refute(q.Flaw, dir)
 	}
 	if rotten {
 		err = errors.New("that version of it is damaged there too")
@@ -46,21 +46,21 @@ func (c *Copier) donate(_ context.Context, q blocks) (any, error) {
 }
 
 // checksums are those of the last scrub of a volume; there are none on btrfs.
-func (c *Copier) checksums(name string) scrub.Sums {
-	sums, err := scrub.ReadSums(filepath.Join(c.cfg.Dir, name+sumsSuffix))
+func (s *scrubber) checksums(name string) scrub.Sums {
+	sums, err := scrub.ReadSums(filepath.Join(s.cfg.Dir, name+sumsSuffix))
 	if err != nil { // the next scrub makes that a problem
-		c.cfg.Log.Warn("data is sent without being checked", "volume", name, "err", err)
+		s.cfg.Log.Warn("data is sent without being checked", "volume", name, "err", err)
 	}
 	return sums
 }
 
 // vouch holds a snapshot against those checksums before a peer gets all of it: that peer would take rot for data.
-func (c *Copier) vouch(ctx context.Context, name, id string) error {
-	scan := scrub.Scan{Before: c.checksums(name), After: scrub.Sums{}}
+func (s *scrubber) vouch(ctx context.Context, name, id string) error {
+	scan := scrub.Scan{Before: s.checksums(name), After: scrub.Sums{}}
 	if len(scan.Before) == 0 {
 		return nil
 	}
-	dir, err := c.snapshotPath(name, id)
+	dir, err := s.shelf.snapshotPath(name, id)
 	if err == nil {
 		err = scan.Tree(ctx, dir, false)
 	}
@@ -68,8 +68,8 @@ func (c *Copier) vouch(ctx context.Context, name, id string) error {
 		return err
 	}
 	select {
-	case c.scrubs.requests <- scrubRequest{[]string{name}, make(chan inventory.Scrub, 1)}:
+	case s.requests <- scrubRequest{[]string{name}, make(chan inventory.Scrub, 1)}:
 	default: // the next try asks again
 	}
-	return fmt.Errorf("files on %s are damaged: %s", c.cfg.Peer, scan.Files())
+	return fmt.Errorf("files on %s are damaged: %s", s.cfg.Peer, scan.Files())
 }

@@ -26,18 +26,27 @@ var errThawed = fmt.Errorf("its snapshots took longer than %s, the limit for fre
 // pin is a captured snapshot.
 type pin struct{ volume, snapshot string }
 
+// capturer does this peer's steps of a [Copier.Capture].
+type capturer struct {
+	job
+	freezes freezes
+
+	mu   sync.Mutex
+	pins map[pin]time.Duration // until when
+}
+
 // freezes are the pods that are frozen for captures.
 type freezes struct {
 	mu    sync.Mutex
 	thaws map[string]func() error // by ID; nil while the copier does not run, since nobody would thaw at its end
 }
 
-// captureHere does a step of a [Copier.Capture].
-func (c *Copier) captureHere(ctx context.Context, step captureStep) (ids map[string]string, err error) {
+// step does a step of a [Copier.Capture].
+func (c *capturer) step(ctx context.Context, step captureStep) (ids map[string]string, err error) {
 	if len(step.Volumes) == 0 {
 		return nil, errors.New("no volume is named")
 	}
-	check := func(v *lifecycle.View) error { return c.capturable(v, step.Volumes) }
+	check := func(v *lifecycle.View) error { return capturable(v, step.Volumes) }
 	switch step.Step {
 	case stepCheck:
 		return nil, c.soon(ctx, check)
@@ -63,13 +72,13 @@ func (c *Copier) captureHere(ctx context.Context, step captureStep) (ids map[str
 	return nil, fmt.Errorf("%q is no step of a capture", step.Step)
 }
 
-// capturable says why this peer's snapshots of volumes would not have all of them. Called with mu.
-func (c *Copier) capturable(v *lifecycle.View, volumes []string) error {
+// capturable says why this peer's snapshots of volumes would not have all of them.
+func capturable(v *lifecycle.View, volumes []string) error {
 	if v.PodsUnknown {
 		return errStarting // it could not freeze them
 	}
 	for _, name := range volumes {
-		err, s := lifecycle.Readable(v, name), c.state.records.byName[name]
+		err, s := lifecycle.Readable(v, name), recordOf(v, name)
 		if err == nil && s.Restore.Name != "" {
 			err = errors.New("it is being restored")
 		}
@@ -84,7 +93,7 @@ func (c *Copier) capturable(v *lifecycle.View, volumes []string) error {
 }
 
 // snapshotAll takes snapshots of volumes at one moment. They do not become heads.
-func (c *Copier) snapshotAll(ctx context.Context, volumes []string, pinned bool) (map[string]string, error) {
+func (c *capturer) snapshotAll(ctx context.Context, volumes []string, pinned bool) (map[string]string, error) {
 	d, err := c.disk()
 	if err != nil {
 		return nil, err
@@ -92,12 +101,13 @@ func (c *Copier) snapshotAll(ctx context.Context, volumes []string, pinned bool)
 	ids := map[string]string{}
 	return ids, c.holding(ctx, func() error {
 		local := make([]lifecycle.Local, len(volumes))
-		c.mu.Lock()
-		err := c.capturable(c.view(), volumes)
-		for i, name := range volumes {
-			local[i] = c.state.local[name]
-		}
-		c.mu.Unlock()
+		var err error
+		c.inspect(func(v *lifecycle.View) {
+			err = capturable(v, volumes)
+			for i, name := range volumes {
+				local[i] = v.Local[name]
+			}
+		})
 		if err != nil {
 			return err
 		}
@@ -106,7 +116,7 @@ func (c *Copier) snapshotAll(ctx context.Context, volumes []string, pinned bool)
 		defer c.mu.Unlock()
 		for i, id := range taken {
 			if ids[volumes[i]] = id; pinned {
-				c.work.pins[pin{volumes[i], id}] = c.now() + pinnedFor
+				c.pins[pin{volumes[i], id}] = c.now() + pinnedFor
 			}
 		}
 		return err
@@ -114,16 +124,18 @@ func (c *Copier) snapshotAll(ctx context.Context, volumes []string, pinned bool)
 }
 
 // pinCaptured keeps captured snapshots from being pruned, for their time.
-func (w *work) pinCaptured(s *state, now time.Duration) {
-	maps.DeleteFunc(w.pins, func(_ pin, until time.Duration) bool { return now > until })
-	for p := range w.pins {
-		mem := s.memory.Of(p.volume)
+func (c *capturer) pinCaptured(memory lifecycle.Memories, now time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.pins, func(_ pin, until time.Duration) bool { return now > until })
+	for p := range c.pins {
+		mem := memory.Of(p.volume)
 		mem.Bases = append(mem.Bases, p.snapshot)
 	}
 }
 
 // freeze freezes the pods of volumes until they are thawed by the ID, or for [frozenAtMost].
-func (c *Copier) freeze(ctx context.Context, id string, volumes []string) error {
+func (c *capturer) freeze(ctx context.Context, id string, volumes []string) error {
 	if c.cfg.Freeze == nil || id == "" {
 		return errors.New("pods cannot be frozen here")
 	}

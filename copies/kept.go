@@ -33,7 +33,7 @@ func (c *Copier) age(ending bool) error {
 	if !due || len(passed) == 0 {
 		return nil
 	}
-	book, err := c.ledger()
+	book, err := c.shelf.ledger()
 	if err == nil {
 		err = book.Change(func(all *ledger.Content) {
 			for name, d := range passed {
@@ -90,11 +90,11 @@ func (c *Copier) Discard(ctx context.Context, peer, id string) error {
 	if peer == c.cfg.Peer {
 		return c.discard(ctx, id)
 	}
-	return c.call(ctx, peer, "discard", id, new(struct{}))
+	return c.remote.call(ctx, peer, "discard", id, new(struct{}))
 }
 
 func (c *Copier) discard(ctx context.Context, id string) (err error) {
-	if err := errors.Join(c.cfg.Current(ctx), c.catchUp(ctx), c.replan(ctx)); err != nil {
+	if err := errors.Join(c.cfg.Current(ctx), c.registry.catchUp(ctx), c.replan(ctx)); err != nil {
 		return fmt.Errorf("look whether the data is in use: %w", err)
 	}
 	var names []string

@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/copies/internal/scrub"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -23,23 +25,23 @@ const sumsSuffix = ".sums"
 // mender scrubs one volume. It replaces only damaged blocks, and only by those of the same snapshot on another peer. So
 // two peers that have different damage mend each other.
 type mender struct {
-	c    *Copier
+	*scrubber
 	name string
 	slow bool
 }
 
 // run notes damage before it mends any, and takes that back only when all has been read again.
 func (m mender) run(ctx context.Context) (found inventory.Damage, err error) {
-	before, record := m.local()
+	before, record := m.lookup(m.name)
 	found.Claim = cmp.Or(before.About.Claim, m.name)
 	scan, err := m.scan(ctx)
 	if err != nil || len(scan.Flaws) == 0 {
 		return found, err
 	}
 	tell := func(reason, what string) {
-		message := fmt.Sprintf("Files of the volume on %s %s: %s", m.c.cfg.Peer, what, found.Files)
-		m.c.cfg.Log.Warn("news of a volume", "volume", m.name, "reason", reason, "message", message)
-		m.c.tell(record, lifecycle.Event{Reason: reason, Message: message, Warning: true})
+		message := fmt.Sprintf("Files of the volume on %s %s: %s", m.cfg.Peer, what, found.Files)
+		m.cfg.Log.Warn("news of a volume", "volume", m.name, "reason", reason, "message", message)
+		m.registry.tell(record, lifecycle.Event{Reason: reason, Message: message, Warning: true})
 	}
 	if found.Files = scan.Files(); found.Files != before.Damaged {
 		tell("Damaged", "are damaged")
@@ -64,50 +66,46 @@ func (m mender) run(ctx context.Context) (found inventory.Damage, err error) {
 	return found, err
 }
 
-func (m mender) local() (lifecycle.Local, *stored) {
-	m.c.mu.Lock()
-	defer m.c.mu.Unlock()
-	return m.c.state.local[m.name], m.c.state.records.byName[m.name]
-}
-
 // steady calls do while no snapshot is received, or waits for its commit: that would have inherited the head's damage.
 func (m mender) steady(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, patience/2) // a sender waits meanwhile
 	defer cancel()
-	c, mine := m.c, &receipt{done: make(chan struct{}), stop: func() error { return nil }}
-	err := c.await(ctx, func() (bool, error) {
-		l, s := c.state.local[m.name], c.state.records.byName[m.name]
-		uncommitted := s != nil && s.Primary() != c.cfg.Peer && slices.Index(l.Snapshots, l.Head.Snapshot) < len(l.Snapshots)-1
-		if uncommitted || c.work.receipts[m.name] != nil {
-			return false, nil
+	mine := &receipt{done: make(chan struct{}), stop: func() error { return nil }}
+	for {
+		begun := false
+		m.inspect(func(v *lifecycle.View) {
+			l, r := v.Local[m.name], recordOf(v, m.name)
+			uncommitted := r != nil && r.Primary() != v.Self && slices.Index(l.Snapshots, l.Head.Snapshot) < len(l.Snapshots)-1
+			begun = !uncommitted && m.receiver.beginReceipt(m.name, mine) == nil
+		})
+		if begun {
+			break
 		}
-		c.work.receipts[m.name] = mine
-		return true, nil
-	})
-	if err != nil {
-		return fmt.Errorf("wait for the end of a transfer: %w", err)
+		if !backoff.Sleep(ctx, 20*time.Millisecond) {
+			return fmt.Errorf("wait for the end of a transfer: %w", ctx.Err())
+		}
 	}
-	defer c.endReceipt(m.name, mine)
+	defer m.receiver.endReceipt(m.name, mine)
 	return do(ctx)
 }
 
 // scan reads a snapshot of the volume, and notes in the ledger what is damaged.
 func (m mender) scan(ctx context.Context) (scan *scrub.Scan, err error) {
-	d, err := m.c.disk()
+	d, err := m.disk()
 	if err != nil {
 		return nil, err
 	}
 	reading, id := readPrefix+strings.ToLower(rand.Text()), ""
 	defer func() { err = errors.Join(err, d.Store.Remove(context.WithoutCancel(ctx), reading)) }()
-	verified := m.c.engine(m.name).Checksums != nil
+	verified := m.shelf.engine(m.name).Checksums != nil
 	clone := func(context.Context) (err error) {
-		if l, _ := m.local(); l.Files && !(verified && l.Writable) {
+		if l, _ := m.lookup(m.name); l.Files && !(verified && l.Writable) {
 			id = l.Head.Snapshot // no pod is frozen for a new one
 		}
-		id, err = m.c.cloneSnapshot(ctx, d.Store, m.name, id, reading)
+		id, err = cloneSnapshot(ctx, m, d.Store, m.name, id, reading)
 		return err
 	}
-	if l, _ := m.local(); l.Damaged == "" {
+	if l, _ := m.lookup(m.name); l.Damaged == "" {
 		err = clone(ctx)
 	} else {
 		err = m.steady(ctx, clone)
@@ -115,7 +113,7 @@ func (m mender) scan(ctx context.Context) (scan *scrub.Scan, err error) {
 	if err != nil {
 		return nil, err
 	}
-	dir, err := m.c.snapshotPath(reading, id)
+	dir, err := m.shelf.snapshotPath(reading, id)
 	if scan = (&scrub.Scan{Slow: m.slow}); err == nil && verified {
 		err = scan.Tree(ctx, dir, false)
 	} else if err == nil {
@@ -124,17 +122,15 @@ func (m mender) scan(ctx context.Context) (scan *scrub.Scan, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if l, _ := m.local(); l.Damaged != "" && len(scan.Flaws) == 0 {
-		m.c.mu.Lock()
-		m.c.state.memory.Cured(m.name)
-		m.c.mu.Unlock()
+	if l, _ := m.lookup(m.name); l.Damaged != "" && len(scan.Flaws) == 0 {
+		m.remember(func(memory lifecycle.Memories) { memory.Cured(m.name) })
 	}
-	return scan, m.c.holding(ctx, func() error { return d.Ledger.NoteDamage(m.name, scan.Files()) }, m.name)
+	return scan, m.holding(ctx, func() error { return d.Ledger.NoteDamage(m.name, scan.Files()) }, m.name)
 }
 
 // compare holds a snapshot against the checksums of the last scan, and the files too: these have blocks of their own.
 func (m mender) compare(ctx context.Context, scan *scrub.Scan, snapshot string) (err error) {
-	sums := filepath.Join(m.c.cfg.Dir, m.name+sumsSuffix)
+	sums := filepath.Join(m.cfg.Dir, m.name+sumsSuffix)
 	if scan.Before, err = scrub.ReadSums(sums); err != nil {
 		return err
 	}
@@ -142,7 +138,7 @@ func (m mender) compare(ctx context.Context, scan *scrub.Scan, snapshot string) 
 	if err := scan.Tree(ctx, snapshot, false); err != nil {
 		return err
 	}
-	files, err := m.c.opened().Path(m.name)
+	files, err := m.shelf.opened().Path(m.name)
 	if err == nil {
 		err = scan.Tree(ctx, files, true)
 	}
@@ -152,10 +148,9 @@ func (m mender) compare(ctx context.Context, scan *scrub.Scan, snapshot string) 
 	return scan.After.Write(sums)
 }
 
-func (m mender) donors() []lifecycle.Donor {
-	m.c.mu.Lock()
-	defer m.c.mu.Unlock()
-	return lifecycle.Donors(m.c.view(), m.name)
+func (m mender) donors() (all []lifecycle.Donor) {
+	m.inspect(func(v *lifecycle.View) { all = lifecycle.Donors(v, m.name) })
+	return all
 }
 
 // mend takes a flaw's blocks from the first donor that has them.
@@ -166,8 +161,8 @@ func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
 	err := errors.New("no peer that has the same snapshot is reachable")
 	for _, donor := range m.donors() {
 		var got donation
-		if err = m.c.call(ctx, donor.Peer, "blocks", blocks{m.name, donor.Snapshot, []byte(flaw.Path), flaw}, &got); err == nil {
-			err = m.c.holding(ctx, func() error { return m.write(ctx, donor, flaw, got.Data) }, m.name)
+		if err = m.remote.call(ctx, donor.Peer, "blocks", blocks{m.name, donor.Snapshot, []byte(flaw.Path), flaw}, &got); err == nil {
+			err = m.holding(ctx, func() error { return m.write(ctx, donor, flaw, got.Data) }, m.name)
 		}
 		if err == nil {
 			return nil
@@ -179,8 +174,8 @@ func (m mender) mend(ctx context.Context, flaw scrub.Flaw) error {
 
 // write puts a donor's blocks in their place. The caller holds the volume.
 func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Flaw, data []byte) error {
-	snapshot, err := m.c.snapshotPath(m.name, donor.Snapshot)
-	sums := m.c.engine(m.name).Checksums
+	snapshot, err := m.shelf.snapshotPath(m.name, donor.Snapshot)
+	sums := m.shelf.engine(m.name).Checksums
 	switch {
 	case err != nil:
 		return err
@@ -190,14 +185,14 @@ func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Fla
 		return flaw.Overwrite(snapshot, data)
 	case !donor.Files:
 		return sums.Amend(m.name, donor.Snapshot, func(dir string) error { return flaw.Replace(dir, "", data) })
-	case m.c.cfg.Freeze == nil:
+	case m.cfg.Freeze == nil:
 		return errors.New("pods cannot be frozen here")
 	}
-	files, err := m.c.opened().Path(m.name)
+	files, err := m.shelf.opened().Path(m.name)
 	if err != nil {
 		return err
 	}
-	thaw, _, err := m.c.cfg.Freeze(ctx, m.name)
+	thaw, _, err := m.cfg.Freeze(ctx, m.name)
 	if err != nil {
 		return fmt.Errorf("freeze its pods: %w", err)
 	}
@@ -205,17 +200,4 @@ func (m mender) write(ctx context.Context, donor lifecycle.Donor, flaw scrub.Fla
 		return errors.Join(flaw.Overwrite(files, data), thaw())
 	}
 	return errors.Join(flaw.Replace(files, snapshot, data), thaw())
-}
-
-func (c *Copier) snapshotPath(name, id string) (string, error) {
-	if finder := c.engine(name).Finder; finder != nil {
-		return finder.Find(name, id)
-	}
-	return "", volume.ErrNoSnapshot
-}
-
-// damagedOnlyThere tells whether a copy is known to be damaged, and this peer's data is not.
-func (c *Copier) damagedOnlyThere(to route) bool {
-	l, record := mender{c: c, name: to.volume}.local()
-	return record != nil && l.Damaged == "" && slices.Contains(record.Damaged, to.peer)
 }

@@ -9,7 +9,7 @@ import (
 // Mount is [Copier.Open] for a writer that is no pod, and never has the volume moved. The volume stays here until done
 // is called, so the caller has to stop writing and do that soon after [Copier.Mountable] fails.
 func (c *Copier) Mount(ctx context.Context, name string) (path string, epoch int, done func(), err error) {
-	if err := c.catchUp(ctx); err != nil {
+	if err := c.registry.catchUp(ctx); err != nil {
 		return "", 0, nil, err
 	}
 	if err := c.replan(ctx); err != nil {
@@ -37,7 +37,7 @@ func (c *Copier) Mount(ctx context.Context, name string) (path string, epoch int
 		return c.admit(name)
 	})
 	if err == nil {
-		path, err = c.opened().Path(name)
+		path, err = c.shelf.opened().Path(name)
 	}
 	if err != nil {
 		done()

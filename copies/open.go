@@ -36,7 +36,7 @@ func (c *Copier) Open(ctx context.Context, pv *v1.PersistentVolume) (string, err
 		c.Changed()
 	}()
 	// A peer that was cut off has its lease again only after the API knows what was decided meanwhile.
-	if err := c.catchUp(ctx); err != nil {
+	if err := c.registry.catchUp(ctx); err != nil {
 		return "", err
 	}
 	if err := c.replan(ctx); err != nil {
@@ -46,7 +46,7 @@ func (c *Copier) Open(ctx context.Context, pv *v1.PersistentVolume) (string, err
 		elsewhere := new(lifecycle.Elsewhere)
 		err := c.await(ctx, func() (bool, error) { return c.admit(name) })
 		if err == nil {
-			return c.opened().Path(name)
+			return c.shelf.opened().Path(name)
 		}
 		if !errors.As(err, &elsewhere) {
 			return "", fmt.Errorf("volume %s: %w", pv.Name, err)
@@ -74,8 +74,8 @@ func (c *Copier) admit(name string) (done bool, err error) {
 		return true, err
 	case here && c.state.broken != nil:
 		return true, c.state.broken
-	case here && c.away(name) != nil:
-		return true, c.away(name)
+	case here && c.shelf.away(name) != nil:
+		return true, c.shelf.away(name)
 	case err != nil && c.failing(name) != nil:
 		return true, fmt.Errorf("%w: %w", err, c.failing(name))
 	case err != nil:
@@ -94,7 +94,7 @@ func (c *Copier) request(ctx context.Context, pv *v1.PersistentVolume, primary s
 	go func() {
 		defer close(asked)
 		defer cancel()
-		err = c.ask(ctx, primary, http.MethodPost, pv.Name+"/move/"+url.PathEscape(c.cfg.Peer), nil, new(struct{}))
+		err = c.remote.ask(ctx, primary, http.MethodPost, pv.Name+"/move/"+url.PathEscape(c.cfg.Peer), nil, new(struct{}))
 		backoff.Sleep(ctx, again)
 	}()
 	_ = c.await(ctx, func() (bool, error) { // it fails only when it is time to ask again
@@ -150,6 +150,6 @@ func (c *Copier) moved(name, to string) (bool, error) {
 			return true, f.err
 		}
 	}
-	err := cmp.Or(c.state.broken, c.away(name), c.failing(name))
+	err := cmp.Or(c.state.broken, c.shelf.away(name), c.failing(name))
 	return err != nil, err
 }

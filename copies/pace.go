@@ -92,3 +92,18 @@ func (p *paced) pass(n int) {
 	}
 	p.bytes, p.began = 0, time.Now()
 }
+
+// turns has an element for each snapshot or transfer that is at work.
+type turns chan struct{}
+
+// take waits for a turn, which lasts until done is called, or for limit.
+func (t turns) take(ctx context.Context, limit time.Duration) (done func(), err error) {
+	select {
+	case t <- struct{}{}:
+		next := sync.OnceFunc(func() { <-t })
+		timer := time.AfterFunc(limit, next)
+		return func() { timer.Stop(); next() }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}

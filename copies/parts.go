@@ -16,8 +16,8 @@ func (c *Copier) dropParts(listed []string, all records) {
 		s, self := all.byName[name], c.cfg.Peer
 		_, whole := c.state.local[name]
 		wanted := s != nil && (s.Primary() == self || s.Target == self || slices.Contains(s.Copies, self))
-		parts := c.engine(name).Parts
-		if parts == nil || whole || wanted || c.work.receipts[name] != nil {
+		parts := c.shelf.engine(name).Parts
+		if parts == nil || whole || wanted || c.receiver.receiving(name) {
 			continue
 		}
 		c.running.Go(func() {

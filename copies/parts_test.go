@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
 	layout "github.com/rundigitalplatform/rookery/volume/shelf"
@@ -22,10 +21,7 @@ func TestAPartThatNobodyWantsGoes(t *testing.T) {
 		return path
 	}
 	wanted, gone := part("data"), part("deleted")
-	b.shelf.mu.Lock()
-	b.shelf.listed = time.Time{}
-	b.shelf.mu.Unlock()
-	b.Changed()
+	b.PoolsChanged()
 	s.eventually("that of a deleted volume is gone", func() bool {
 		_, err := os.Stat(filepath.Dir(gone))
 		return errors.Is(err, os.ErrNotExist)

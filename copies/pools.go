@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -24,27 +23,24 @@ type Pools interface {
 }
 
 // away is why the pool of a volume cannot be used; nil: it can.
-func (c *Copier) away(name string) error {
-	if c.cfg.Pools == nil {
+func (s *shelf) away(name string) error {
+	if s.cfg.Pools == nil {
 		return nil
 	}
-	return c.cfg.Pools.Away(name)
+	return s.cfg.Pools.Away(name)
 }
 
 // poolOf is [lifecycle.Local.Pool].
-func (c *Copier) poolOf(name string) string {
-	if c.cfg.Pools == nil || c.cfg.Pools.Of(name) == volume.DefaultPool {
+func (s *shelf) poolOf(name string) string {
+	if s.cfg.Pools == nil || s.cfg.Pools.Of(name) == volume.DefaultPool {
 		return ""
 	}
-	return c.cfg.Pools.Of(name)
+	return s.cfg.Pools.Of(name)
 }
 
 // PoolsChanged has the stores asked again for all that they have. It does not block.
 func (c *Copier) PoolsChanged() {
-	c.shelf.mu.Lock()
-	c.shelf.changes++
-	c.shelf.listed = time.Time{}
-	c.shelf.mu.Unlock()
+	c.shelf.invalidate()
 	c.Changed()
 }
 
@@ -65,13 +61,10 @@ func (c *Copier) Hold(ctx context.Context, name string, do func() error) error {
 
 // ClaimOf is the claim that some data of this peer has or had, as NAMESPACE/NAME; "": that is not known.
 func (c *Copier) ClaimOf(name string) string {
-	c.mu.Lock()
-	s := c.state.records.byName[name]
-	c.mu.Unlock()
-	if s != nil {
+	if _, s := c.lookup(name); s != nil {
 		return s.Claim
 	}
-	if book, err := c.ledger(); err == nil { // else each plan says so
+	if book, err := c.shelf.ledger(); err == nil { // else each plan says so
 		return book.Content().Entries[name].About.Claim
 	}
 	return ""

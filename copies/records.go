@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	snapshotv1 "github.com/kubernetes-csi/external-snapshotter/client/v8/apis/volumesnapshot/v1"
+	snapshotlisters "github.com/kubernetes-csi/external-snapshotter/client/v8/listers/volumesnapshot/v1"
 	v1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -37,9 +40,20 @@ type records struct {
 	shrunk  time.Duration // when one was last found gone
 }
 
+// registry reads records from the informers, and writes them to the API.
+type registry struct {
+	job
+
+	mu       sync.Mutex
+	contents snapshotlisters.VolumeSnapshotContentLister // nil: there are none, or they are not all known yet
+	ending   map[string]*stored                          // see [registry.heard]
+	synced   bool                                        // see [registry.synchronize]
+	last     records                                     // only read uses it
+}
+
 // heard is told of each object that is new, changed or gone. A record may go before a plan has seen that it is being
 // deleted, so it counts until this peer has noted that.
-func (c *Copier) heard(obj any) {
+func (reg *registry) heard(obj any) {
 	s := &stored{}
 	switch obj := obj.(type) {
 	case *v1.PersistentVolume:
@@ -51,25 +65,30 @@ func (c *Copier) heard(obj any) {
 		s.content = obj
 	}
 	if s.Ending {
-		c.mu.Lock()
-		c.state.ending[s.Name] = s
-		c.mu.Unlock()
+		reg.mu.Lock()
+		reg.ending[s.Name] = s
+		reg.mu.Unlock()
 	}
-	c.Changed()
+	reg.Changed()
 }
 
 // lingering are the records that are gone from the informers, and whose deletion this peer has still to note.
-func (c *Copier) lingering(there []*stored) (all []*stored) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for name, s := range c.state.ending {
+func (reg *registry) lingering(there []*stored) (all []*stored) {
+	reg.mu.Lock()
+	ending := maps.Clone(reg.ending)
+	reg.mu.Unlock()
+	for name, s := range ending {
 		i := slices.IndexFunc(there, func(s *stored) bool { return s.Name == name })
-		l, has := c.state.local[name]
+		l, _ := reg.lookup(name)
 		switch {
 		case i >= 0 && there[i].Ending:
 		case i >= 0 && revision(there[i].Version) < revision(s.Version): // they were read before
-		case i >= 0 || !has || l.Kept != nil:
-			delete(c.state.ending, name)
+		case i >= 0 || !exists(l) || l.Kept != nil:
+			reg.mu.Lock()
+			if reg.ending[name] == s {
+				delete(reg.ending, name)
+			}
+			reg.mu.Unlock()
 		default:
 			all = append(all, s)
 		}
@@ -78,12 +97,12 @@ func (c *Copier) lingering(there []*stored) (all []*stored) {
 }
 
 // read takes the records from the informers.
-func (c *Copier) read() (records, error) {
-	began := c.now()
-	c.mu.Lock()
-	before, synced, lister := c.state.records, c.state.synced, c.contents
-	c.mu.Unlock()
-	volumes, err := c.cfg.Volumes.Lister().List(labels.Everything())
+func (reg *registry) read() (records, error) {
+	began := reg.now()
+	reg.mu.Lock()
+	before, synced, lister := reg.last, reg.synced, reg.contents
+	reg.mu.Unlock()
+	volumes, err := reg.cfg.Volumes.Lister().List(labels.Everything())
 	var contents []*snapshotv1.VolumeSnapshotContent
 	if err == nil && lister != nil {
 		contents, err = lister.List(labels.Everything())
@@ -94,8 +113,8 @@ func (c *Copier) read() (records, error) {
 	var all []*stored
 	for _, pv := range volumes {
 		s := &stored{pv: pv}
-		if c.cfg.Claims != nil {
-			s.claim = volume.ClaimOf(pv, c.cfg.Claims.Lister())
+		if reg.cfg.Claims != nil {
+			s.claim = volume.ClaimOf(pv, reg.cfg.Claims.Lister())
 		}
 		if known := before.byName[volume.Name(pv)]; known != nil && known.pv == s.pv && known.claim == s.claim {
 			all = append(all, known)
@@ -109,7 +128,7 @@ func (c *Copier) read() (records, error) {
 			all = append(all, &stored{Record: r, content: content})
 		}
 	}
-	all = append(all, c.lingering(all)...)
+	all = append(all, reg.lingering(all)...)
 	now := records{byName: map[string]*stored{}, byClaim: map[string]string{}, synced: synced, read: began}
 	for _, s := range all {
 		now.sorted = append(now.sorted, s.Record)
@@ -131,45 +150,46 @@ func (c *Copier) read() (records, error) {
 			now.shrunk = began
 		}
 	}
+	reg.last = now
 	return now, nil
 }
 
 // synchronize notes when the informers have been as new as the cluster for the first time. Before that this peer may
-// have the state of when it was last turned off, and deletes nothing.
-func (c *Copier) synchronize(ctx context.Context) {
+// have the state of when it was last turned off, and deletes nothing. It returns false if ctx ends first.
+func (reg *registry) synchronize(ctx context.Context) bool {
 	for ctx.Err() == nil {
-		err := c.cfg.Current(ctx)
+		err := reg.cfg.Current(ctx)
 		if err == nil {
-			err = errors.Join(c.catchUp(ctx), c.catchUpContents(ctx))
+			err = errors.Join(reg.catchUp(ctx), reg.catchUpContents(ctx))
 		}
 		if err == nil {
-			c.mu.Lock()
-			c.state.synced = true
-			c.mu.Unlock()
-			c.greet(ctx)
-			return
+			reg.mu.Lock()
+			reg.synced = true
+			reg.mu.Unlock()
+			return true
 		}
-		c.cfg.Log.Debug("volumes are known only as they were", "err", err)
+		reg.cfg.Log.Debug("volumes are known only as they were", "err", err)
 		backoff.Sleep(ctx, 250*time.Millisecond)
 	}
+	return false
 }
 
 // catchUp waits until the informer has the PersistentVolumes that the API has now.
-func (c *Copier) catchUp(ctx context.Context) error {
-	list, err := c.cfg.Client.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
+func (reg *registry) catchUp(ctx context.Context) error {
+	list, err := reg.cfg.Client.CoreV1().PersistentVolumes().List(ctx, metav1.ListOptions{})
 	for i := 0; err == nil && i < len(list.Items); i++ {
-		err = c.seen(ctx, &list.Items[i])
+		err = reg.seen(ctx, &list.Items[i])
 	}
 	return err
 }
 
-func (c *Copier) catchUpContents(ctx context.Context) error {
-	list, err := c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().List(ctx, metav1.ListOptions{})
+func (reg *registry) catchUpContents(ctx context.Context) error {
+	list, err := reg.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().List(ctx, metav1.ListOptions{})
 	if apierrors.IsNotFound(err) {
 		return nil // the API does not have the kind yet
 	}
 	for i := 0; err == nil && i < len(list.Items); i++ {
-		err = c.seen(ctx, &list.Items[i])
+		err = reg.seen(ctx, &list.Items[i])
 	}
 	return err
 }
@@ -178,9 +198,9 @@ func (c *Copier) catchUpContents(ctx context.Context) error {
 const late = 2 * time.Second
 
 // seen waits until the informer has an object as it is, or a later version.
-func (c *Copier) seen(ctx context.Context, obj metav1.Object) error {
+func (reg *registry) seen(ctx context.Context, obj metav1.Object) error {
 	for until := time.Now().Add(late); ; backoff.Sleep(ctx, 2*time.Millisecond) {
-		if have := c.cached(obj); have != nil && revision(have.GetResourceVersion()) >= revision(obj.GetResourceVersion()) {
+		if have := reg.cached(obj); have != nil && revision(have.GetResourceVersion()) >= revision(obj.GetResourceVersion()) {
 			return nil
 		}
 		if ctx.Err() != nil || time.Now().After(until) {
@@ -190,12 +210,12 @@ func (c *Copier) seen(ctx context.Context, obj metav1.Object) error {
 }
 
 // cached is the informer's version of an object; nil: it has none.
-func (c *Copier) cached(obj metav1.Object) metav1.Object {
-	c.mu.Lock()
-	contents := c.contents
-	c.mu.Unlock()
+func (reg *registry) cached(obj metav1.Object) metav1.Object {
+	reg.mu.Lock()
+	contents := reg.contents
+	reg.mu.Unlock()
 	if _, is := obj.(*v1.PersistentVolume); is {
-		if pv, err := c.cfg.Volumes.Lister().Get(obj.GetName()); err == nil {
+		if pv, err := reg.cfg.Volumes.Lister().Get(obj.GetName()); err == nil {
 			return pv
 		}
 	} else if contents != nil {
@@ -216,46 +236,46 @@ func revision(version string) uint64 {
 const writeTime = 5 * time.Second
 
 // write writes records in their order, each only if its object is as it was read. It returns when the next plan has them.
-func (c *Copier) write(ctx context.Context, from records, all []lifecycle.Record) (err error) {
+func (reg *registry) write(ctx context.Context, from records, all []lifecycle.Record) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTime)
 	defer cancel()
 	var written []metav1.Object
 	for i := 0; err == nil && i < len(all); i++ {
 		var obj metav1.Object
 		if s := from.byName[all[i].Name]; s.content != nil {
-			obj, err = c.writeContent(ctx, s.content.DeepCopy(), all[i])
+			obj, err = reg.writeContent(ctx, s.content.DeepCopy(), all[i])
 		} else {
-			obj, err = c.writeVolume(ctx, s.pv.DeepCopy(), all[i])
+			obj, err = reg.writeVolume(ctx, s.pv.DeepCopy(), all[i])
 		}
 		if err == nil {
 			written = append(written, obj)
 		}
 	}
 	for _, obj := range written {
-		err = errors.Join(err, c.seen(ctx, obj))
+		err = errors.Join(err, reg.seen(ctx, obj))
 	}
 	return err
 }
 
-func (c *Copier) writeVolume(ctx context.Context, pv *v1.PersistentVolume, r lifecycle.Record) (metav1.Object, error) {
+func (reg *registry) writeVolume(ctx context.Context, pv *v1.PersistentVolume, r lifecycle.Record) (metav1.Object, error) {
 	if err := volume.WriteRecord(pv, r); err != nil {
 		return nil, err
 	}
-	return c.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+	return reg.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
 }
 
 // release lets the deletion of a record go on.
-func (c *Copier) release(ctx context.Context, s *stored) (err error) {
+func (reg *registry) release(ctx context.Context, s *stored) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, writeTime)
 	defer cancel()
 	if s.content != nil {
 		content := s.content.DeepCopy()
 		content.Finalizers = nil
-		_, err = c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().Update(ctx, content, metav1.UpdateOptions{})
+		_, err = reg.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().Update(ctx, content, metav1.UpdateOptions{})
 	} else {
 		pv := s.pv.DeepCopy()
 		pv.Finalizers = nil
-		_, err = c.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
+		_, err = reg.cfg.Client.CoreV1().PersistentVolumes().Update(ctx, pv, metav1.UpdateOptions{})
 	}
 	if err == nil {
 		backoff.Sleep(ctx, 50*time.Millisecond) // the informer hears of it; else it is done again, in vain
@@ -264,10 +284,10 @@ func (c *Copier) release(ctx context.Context, s *stored) (err error) {
 }
 
 // tell makes an event of a volume and of its claim, or of this peer if these are gone.
-func (c *Copier) tell(s *stored, e lifecycle.Event) {
+func (reg *registry) tell(s *stored, e lifecycle.Event) {
 	if s != nil && s.pv != nil {
-		volume.Tell(c.cfg.Events, s.pv, e)
+		volume.Tell(reg.cfg.Events, s.pv, e)
 	} else if e.Warning {
-		c.cfg.Events.Event(&v1.ObjectReference{Kind: "Node", Name: c.cfg.Peer}, v1.EventTypeWarning, e.Reason, e.Message)
+		reg.cfg.Events.Event(&v1.ObjectReference{Kind: "Node", Name: reg.cfg.Peer}, v1.EventTypeWarning, e.Reason, e.Message)
 	}
 }

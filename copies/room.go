@@ -16,29 +16,23 @@ import (
 // errNoRoom refuses a snapshot that would take this peer's [lifecycle.Headroom].
 var errNoRoom = fmt.Errorf("the rest of its disk is reserved for volumes that pods use there: %w", syscall.ENOSPC)
 
-// spare is how many bytes copies may still take here. It is negative when primaries have grown into their headroom.
-func (c *Copier) spare(all records) (bytes, headroom int64, err error) {
-	room, err := c.cfg.Room()
-	headroom = lifecycle.Headroom(all.sorted, c.cfg.Peer)
-	return room - headroom, headroom, err
-}
-
 // crowded is [lifecycle.View.Crowded].
 func (c *Copier) crowded(all records) bool {
-	if c.opened() == nil {
+	if c.shelf.opened() == nil {
 		return false
 	}
-	spare, _, err := c.spare(all)
+	room, err := c.cfg.Room()
 	if err != nil {
 		c.cfg.Log.Warn("it is not known whether copies have to make room", "err", err)
 	}
-	return err == nil && spare < 0
+	return err == nil && room < lifecycle.Headroom(all.sorted, c.cfg.Peer)
 }
 
 // rationed is a stream that ends with [errNoRoom] before it has filled the store.
 type rationed struct {
 	io.Reader
-	spare       func() (bytes, headroom int64, err error)
+	room        func() (int64, error)
+	headroom    int64
 	flush       func() error // has the file system count what was written
 	read, limit int64
 }
@@ -50,11 +44,12 @@ func (r *rationed) Read(b []byte) (int, error) {
 				return 0, err
 			}
 		}
-		spare, headroom, err := r.spare()
+		room, err := r.room()
 		if err != nil {
 			return 0, err
 		}
-		if spare < 0 && (r.read > 0 || -spare > headroom/4) { // a small difference may be the one that deletes files
+		spare := room - r.headroom                              // negative when primaries have grown into it
+		if spare < 0 && (r.read > 0 || -spare > r.headroom/4) { // a small difference may be the one that deletes files
 			return 0, errNoRoom
 		}
 		r.limit = r.read + max(spare/8, stride) // others write too, and small files take more than their bytes
@@ -65,29 +60,29 @@ func (r *rationed) Read(b []byte) (int, error) {
 }
 
 // receiveWithin has the store receive a snapshot, within the room that copies may take.
-func (c *Copier) receiveWithin(ctx context.Context, store volume.Snapshotter, name string, r io.Reader) (volume.Snapshot, error) {
-	c.mu.Lock()
-	all, began, until := c.state.records, c.now(), c.work.noRoom[name]
-	c.mu.Unlock()
+func (rc *receiver) receiveWithin(ctx context.Context, store volume.Snapshotter, name string, r io.Reader) (volume.Snapshot, error) {
+	rc.mu.Lock()
+	began, until := rc.now(), rc.noRoom[name]
+	rc.mu.Unlock()
 	if began < until {
 		return volume.Snapshot{}, errNoRoom
 	}
-	in := &rationed{Reader: r, spare: func() (int64, int64, error) { return c.spare(all) }, flush: c.engine(name).Sync}
-	if pools := c.cfg.Pools; pools != nil {
+	in := &rationed{Reader: r, room: rc.cfg.Room, flush: rc.shelf.engine(name).Sync}
+	rc.inspect(func(v *lifecycle.View) { in.headroom = lifecycle.Headroom(v.Records, v.Self) })
+	if pools := rc.cfg.Pools; pools != nil {
 		in.flush = func() error { return pools.Sync(name) }
-		in.spare = func() (int64, int64, error) {
-			room, err := pools.Room(name)
-			headroom := lifecycle.Headroom(all.sorted, c.cfg.Peer)
-			return room - headroom, headroom, err
-		}
+		in.room = func() (int64, error) { return pools.Room(name) }
 	}
 	got, err := store.Receive(ctx, name, bufio.NewReaderSize(in, 256<<10))
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if delete(c.work.noRoom, name); errors.Is(err, syscall.ENOSPC) {
-		c.state.memory.Of(name).NoRoom = c.now()
-		c.work.noRoom[name] = c.now() + min(10*(c.now()-began), 5*time.Minute) // each attempt fills the disk in vain
-		c.Changed()
+	full := errors.Is(err, syscall.ENOSPC)
+	if full {
+		rc.remember(func(m lifecycle.Memories) { m.Of(name).NoRoom = rc.now() })
+		rc.Changed()
+	}
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if delete(rc.noRoom, name); full {
+		rc.noRoom[name] = rc.now() + min(10*(rc.now()-began), 5*time.Minute) // each attempt fills the disk in vain
 	}
 	return got, err
 }

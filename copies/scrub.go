@@ -33,7 +33,10 @@ const (
 
 // scrubber reads this peer's volumes and copies: on a schedule, on request, and when the error counters rise.
 type scrubber struct {
-	c        *Copier
+	job
+	registry *registry
+	receiver *receiver
+	volumes  func() (all, damaged []string) // see [Copier.scrubbable]
 	requests chan scrubRequest
 	last     struct { // the last scrub of all volumes, as it is on the disk
 		Ended  time.Time `json:"ended"`
@@ -59,7 +62,7 @@ type finding struct {
 // With names, it reads only those, as far as it has them.
 func (c *Copier) Scrub(ctx context.Context, peer string, only ...string) (result inventory.Scrub, err error) {
 	if peer != c.cfg.Peer {
-		if err = c.ask(ctx, peer, http.MethodPost, "scrub?"+url.Values{"volume": only}.Encode(), nil, &result); unknown(err) {
+		if err = c.remote.ask(ctx, peer, http.MethodPost, "scrub?"+url.Values{"volume": only}.Encode(), nil, &result); unknown(err) {
 			err = errors.New("it runs an earlier version of Rookery, so upgrade it")
 		}
 		return result, err
@@ -78,7 +81,7 @@ func (c *Copier) Scrub(ctx context.Context, peer string, only ...string) (result
 	}
 }
 
-func (s *scrubber) file() string { return filepath.Join(s.c.cfg.Dir, "scrub.json") }
+func (s *scrubber) file() string { return filepath.Join(s.cfg.Dir, "scrub.json") }
 
 func (s *scrubber) run(ctx context.Context) {
 	data, err := os.ReadFile(s.file())
@@ -86,7 +89,7 @@ func (s *scrubber) run(ctx context.Context) {
 		err = json.Unmarshal(data, &s.last)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.c.cfg.Log.Warn("it is not known when the volumes were last scrubbed, so that is done soon", "err", err)
+		s.cfg.Log.Warn("it is not known when the volumes were last scrubbed, so that is done soon", "err", err)
 	}
 	// Damage that stays is read again less and less often. Counters that keep rising take a tenth of the time at most.
 	var rested, retry time.Duration
@@ -100,7 +103,7 @@ func (s *scrubber) run(ctx context.Context) {
 			continue
 		case <-time.After(tick.Next(countEvery)):
 		}
-		began := s.c.now()
+		began := s.now()
 		switch all, damaged := s.volumes(); {
 		case len(all) == 0 || began < rested:
 			continue
@@ -108,7 +111,7 @@ func (s *scrubber) run(ctx context.Context) {
 			s.all(ctx, false, false)
 		case began > scheduled && time.Since(s.last.Ended).Abs() > scrubEvery:
 			s.slowly(ctx)
-			scheduled = s.c.now() + scrubAfter
+			scheduled = s.now() + scrubAfter
 			continue
 		case len(damaged) == 0:
 			attempts = 0
@@ -117,11 +120,11 @@ func (s *scrubber) run(ctx context.Context) {
 			continue
 		default:
 			if failed := s.some(ctx, damaged, false).Failed; failed != "" {
-				s.c.cfg.Log.Warn("a damaged volume is not read again", "err", failed)
+				s.cfg.Log.Warn("a damaged volume is not read again", "err", failed)
 			}
 		}
-		if retry = s.c.now() + backoff.Delay(attempts, countEvery, 5*time.Minute); attempts > 0 {
-			rested = s.c.now() + max(10*(s.c.now()-began), lifecycle.Every)
+		if retry = s.now() + backoff.Delay(attempts, countEvery, 5*time.Minute); attempts > 0 {
+			rested = s.now() + max(10*(s.now()-began), lifecycle.Every)
 		}
 		attempts++
 	}
@@ -140,9 +143,11 @@ func (s *scrubber) requested(ctx context.Context, only []string) inventory.Scrub
 // slowly is a scheduled scrub. It gives way to a fast one as soon as there is a reason for that.
 func (s *scrubber) slowly(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	defer watching.Wait()
 	defer cancel()
 	known := s.last.Errors
-	s.c.running.Go(func() {
+	watching.Go(func() {
 		defer cancel()
 		for ctx.Err() == nil && len(s.requests) == 0 && s.errors() == known {
 			backoff.Sleep(ctx, countEvery)
@@ -153,14 +158,14 @@ func (s *scrubber) slowly(ctx context.Context) {
 
 // checksummed returns the engines that have checksums.
 func (s *scrubber) checksummed() []engine.Engine {
-	return slices.DeleteFunc(engine.SetOf(s.c.opened()).Engines(), func(e engine.Engine) bool { return e.Checksums == nil })
+	return slices.DeleteFunc(engine.SetOf(s.shelf.opened()).Engines(), func(e engine.Engine) bool { return e.Checksums == nil })
 }
 
 func (s *scrubber) errors() (sum uint64) {
 	for _, e := range s.checksummed() {
 		n, err := e.Checksums.Errors()
 		if sum += n; err != nil {
-			s.c.cfg.Log.Warn("the error counters of the volumes' disk cannot be read", "err", err)
+			s.cfg.Log.Warn("the error counters of the volumes' disk cannot be read", "err", err)
 		}
 	}
 	return sum
@@ -172,20 +177,20 @@ func (s *scrubber) byKernel(ctx context.Context, slow bool) bool {
 	for _, e := range s.checksummed() {
 		whole, err := e.Checksums.Scrub(ctx, slow)
 		if all = all && whole; err != nil && ctx.Err() == nil {
-			s.c.cfg.Log.Warn("the kernel does not scrub the pool, so its files are read", "err", err)
+			s.cfg.Log.Warn("the kernel does not scrub the pool, so its files are read", "err", err)
 		}
 	}
 	return all
 }
 
-// volumes are those of which this peer has replicated data, the ones that pods use first.
-func (s *scrubber) volumes() (all, damaged []string) {
-	s.c.mu.Lock()
-	defer s.c.mu.Unlock()
+// scrubbable are the volumes of which this peer has replicated data, the ones that pods use first.
+func (c *Copier) scrubbable() (all, damaged []string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	var copies []string
-	for name, l := range s.c.state.local {
+	for name, l := range c.state.local {
 		switch {
-		case l.Head.Snapshot == "" || l.Kept != nil || s.c.state.records.byName[name] == nil:
+		case l.Head.Snapshot == "" || l.Kept != nil || c.state.records.byName[name] == nil:
 			continue
 		case l.Files:
 			all = append(all, name)
@@ -208,7 +213,7 @@ func (s *scrubber) all(ctx context.Context, slow, kernel bool) (result inventory
 	suspects, counted := all, s.errors()
 	if kernel && s.byKernel(ctx, slow) {
 		suspects = slices.DeleteFunc(slices.Clone(all), func(name string) bool {
-			return s.c.engine(name).Checksums != nil && !slices.Contains(damaged, name)
+			return s.shelf.engine(name).Checksums != nil && !slices.Contains(damaged, name)
 		})
 	}
 	result = s.some(ctx, suspects, slow)
@@ -223,7 +228,7 @@ func (s *scrubber) all(ctx context.Context, slow, kernel bool) (result inventory
 			result.Failed = err.Error()
 		}
 	}
-	s.c.cfg.Log.Info("volumes were scrubbed", "volumes", len(all), "damaged", len(result.Damage), "failed", result.Failed)
+	s.cfg.Log.Info("volumes were scrubbed", "volumes", len(all), "damaged", len(result.Damage), "failed", result.Failed)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.failed = result.Failed
@@ -236,10 +241,10 @@ func (s *scrubber) note(volumes []string) error {
 	if err != nil {
 		return err
 	}
-	files, err := os.ReadDir(s.c.cfg.Dir)
+	files, err := os.ReadDir(s.cfg.Dir)
 	for _, f := range files {
 		if name, is := strings.CutSuffix(f.Name(), sumsSuffix); is && !slices.Contains(volumes, name) {
-			err = errors.Join(err, os.Remove(filepath.Join(s.c.cfg.Dir, f.Name())))
+			err = errors.Join(err, os.Remove(filepath.Join(s.cfg.Dir, f.Name())))
 		}
 	}
 	return errors.Join(err, durable.Replace(s.file(), data))
@@ -247,14 +252,14 @@ func (s *scrubber) note(volumes []string) error {
 
 func (s *scrubber) some(ctx context.Context, names []string, slow bool) (result inventory.Scrub) {
 	for _, name := range names {
-		found, err := mender{c: s.c, name: name, slow: slow}.run(ctx)
+		found, err := mender{scrubber: s, name: name, slow: slow}.run(ctx)
 		if all, _ := s.volumes(); err != nil && slices.Contains(all, name) {
 			result.Failed = fmt.Sprintf("read the volume of %s: %v", found.Claim, err)
 		}
 		if found.Files != "" {
 			result.Damage, s.last.Errors = append(result.Damage, found), s.errors() // its own reads have counted too
 			s.mu.Lock()
-			s.found[name] = finding{found, s.c.now()}
+			s.found[name] = finding{found, s.now()}
 			s.mu.Unlock()
 		}
 	}
@@ -265,7 +270,7 @@ func (s *scrubber) some(ctx context.Context, names []string, slow bool) (result 
 func (s *scrubber) findings() (map[string]inventory.Damage, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.found, func(_ string, f finding) bool { return s.c.now()-f.at > 24*time.Hour })
+	maps.DeleteFunc(s.found, func(_ string, f finding) bool { return s.now()-f.at > 24*time.Hour })
 	all := map[string]inventory.Damage{}
 	for name, f := range s.found {
 		all[name] = f.Damage

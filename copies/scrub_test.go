@@ -26,7 +26,7 @@ var first, second, tail = strings.Repeat("1st.", 1024), strings.Repeat("2nd.", 1
 // rot changes a byte wherever a peer's pool has a text.
 func (s *site) rot(on, text string) {
 	s.t.Helper()
-	s.must(s.peer(on).opened().(*btrfs.Store).Sync())
+	s.must(s.peer(on).shelf.opened().(*btrfs.Store).Sync())
 	image, err := os.OpenFile(filepath.Join(s.dirs[on], "pool.img"), os.O_RDWR|os.O_SYNC, 0)
 	s.must(err)
 	defer image.Close()
@@ -130,7 +130,7 @@ func TestChecksumsFindRotWithoutBtrfs(t *testing.T) {
 	was, err := os.Stat(path)
 	s.must(err)
 	s.must(errors.Join(os.WriteFile(path, []byte(second+tail), 0), os.Chtimes(path, time.Time{}, was.ModTime())))
-	if s.peer("plain").vouch(t.Context(), "data", filepath.Base(filepath.Dir(path))) == nil {
+	if s.peer("plain").scrubs.vouch(t.Context(), "data", filepath.Base(filepath.Dir(path))) == nil {
 		t.Error("the rotten snapshot would be sent to a new copy")
 	}
 	s.scrubbed("plain", "")
@@ -156,7 +156,8 @@ func TestScheduledScrubIsNotedUnlessItIsCutOff(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	for _, ctx := range []context.Context{ended, t.Context()} {
-		scheduled := &scrubber{c: s.peer("b").Copier}
+		b := s.peer("b")
+		scheduled := &scrubber{job: b.scrubs.job, volumes: b.scrubbable}
 		scheduled.slowly(ctx)
 		if _, err := os.Stat(scheduled.file()); (err == nil) != (ctx.Err() == nil) {
 			t.Errorf("after a scrub that has ended with %v: %v", ctx.Err(), err)

@@ -24,14 +24,16 @@ func (s *sending) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// sendings are those of this peer, by volume; nil: there are none. Called with mu.
-func (w *work) sendings() (all map[string][]Sending) {
-	for _, t := range w.transfers {
-		if s := t.sending.Load(); s != nil {
+// sendings are those of this peer, by volume; nil: there are none.
+func (s *sender) sendings() (all map[string][]Sending) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.transfers {
+		if one := t.sending.Load(); one != nil {
 			if all == nil {
 				all = map[string][]Sending{}
 			}
-			all[s.volume] = append(all[s.volume], Sending{Peer: s.peer, Bytes: s.bytes.Load(), Whole: s.whole})
+			all[one.volume] = append(all[one.volume], Sending{Peer: one.peer, Bytes: one.bytes.Load(), Whole: one.whole})
 		}
 	}
 	return all

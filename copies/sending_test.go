@@ -1,7 +1,10 @@
 package copies
 
 import (
+	"slices"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
 func TestInventoryCountsWhatIsBeingSent(t *testing.T) {
@@ -27,4 +30,16 @@ func TestInventoryCountsWhatIsBeingSent(t *testing.T) {
 	}()
 	s.copied("b")
 	s.eventually("nothing is being sent", func() bool { return len(s.inventory("a").Sending) == 0 })
+}
+
+func TestLineageReachesTheCopy(t *testing.T) {
+	s := newSite(t, "a", "b")
+	s.begin("a", "b", "one")
+	s.copied("b")
+	report, err := s.peer("b").reportOf(t.Context(), lifecycle.Action{Kind: lifecycle.Ask, Compare: true, Peer: "a"})
+	s.must(err)
+	asked, committed := report.Entries["data"].Lineage, s.inventory("b").Data["data"].Lineage
+	if asked == nil || committed == nil || !slices.Equal(asked.Heads, committed.Heads) {
+		t.Errorf("the primary has %v, and its copy %v", asked, committed)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/volume"
@@ -27,31 +28,31 @@ func (c *Copier) Handler() http.Handler {
 	}
 	handle("GET", "room", func(http.ResponseWriter, *http.Request, string) (any, error) { return c.cfg.Room() })
 	handle("POST", "commit", asked(func(ctx context.Context, commit lifecycle.Commit) (any, error) {
-		return struct{}{}, c.commit(ctx, commit)
+		return struct{}{}, c.receiver.commit(ctx, commit)
 	}))
 	handle("POST", "started", asked(c.greeted))
 	handle("POST", "heads", asked(func(ctx context.Context, names []string) (any, error) { return c.heads(ctx, names) }))
 	handle("POST", "inventory", asked(func(ctx context.Context, sizes bool) (any, error) { return c.inventory(ctx, sizes) }))
 	handle("POST", "discard", asked(func(ctx context.Context, id string) (any, error) { return struct{}{}, c.discard(ctx, id) }))
-	handle("POST", "capture", asked(func(ctx context.Context, s captureStep) (any, error) { return c.captureHere(ctx, s) }))
+	handle("POST", "capture", asked(func(ctx context.Context, s captureStep) (any, error) { return c.capturer.step(ctx, s) }))
 	handle("POST", "scrub", func(_ http.ResponseWriter, r *http.Request, _ string) (any, error) {
 		return c.Scrub(r.Context(), c.cfg.Peer, r.URL.Query()["volume"]...)
 	})
-	handle("POST", "blocks", asked(c.donate))
+	handle("POST", "blocks", asked(c.scrubs.donate))
 	handle("GET", "{name}/snapshots", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) {
-		return c.snapshotsHere(name)
+		return c.receiver.snapshotsHere(name)
 	})
 	handle("GET", "{name}/copies", func(_ http.ResponseWriter, _ *http.Request, name string) (any, error) { return c.times(name), nil })
 	handle("POST", "{name}/snapshots", func(w http.ResponseWriter, r *http.Request, name string) (any, error) {
-		defer c.receipt(name, w)()
-		return c.receive(r, name)
+		defer c.receiver.receipt(name, w)()
+		return c.receiver.receive(r, name)
 	})
 	handle("POST", "{name}/part", func(w http.ResponseWriter, _ *http.Request, name string) (any, error) {
-		defer c.receipt(name, w)()
-		return c.partHere(name)
+		defer c.receiver.receipt(name, w)()
+		return c.receiver.partHere(name)
 	})
 	handle("POST", "{name}/clone/{from}/{snapshot}", func(_ http.ResponseWriter, r *http.Request, name string) (any, error) {
-		return struct{}{}, c.clone(r.Context(), name, r.PathValue("from"), r.PathValue("snapshot"))
+		return struct{}{}, c.receiver.clone(r.Context(), name, r.PathValue("from"), r.PathValue("snapshot"))
 	})
 	handle("POST", "{name}/move/{peer}", func(_ http.ResponseWriter, r *http.Request, name string) (any, error) {
 		return struct{}{}, c.move(r.Context(), name, r.PathValue("peer"))
@@ -70,6 +71,15 @@ func asked[Q any](answer func(context.Context, Q) (any, error)) func(http.Respon
 	}
 }
 
+// receiver takes the snapshots and commits of other peers.
+type receiver struct {
+	job
+
+	mu       sync.Mutex
+	receipts map[string]*receipt      // by volume
+	noRoom   map[string]time.Duration // by volume: until when its snapshots are refused
+}
+
 // receipt is a snapshot that is being received.
 type receipt struct {
 	stop func() error
@@ -78,38 +88,49 @@ type receipt struct {
 
 // receipt lets a request be the only one that has to do with copies of a volume here. One before it is over for the
 // sender, who does one at a time, and only this side has not heard of that yet: it ends.
-func (c *Copier) receipt(name string, w http.ResponseWriter) (done func()) {
+func (rc *receiver) receipt(name string, w http.ResponseWriter) (done func()) {
 	mine := &receipt{done: make(chan struct{}), stop: func() error { return http.NewResponseController(w).SetReadDeadline(time.Now()) }}
 	for {
-		c.mu.Lock()
-		before := c.work.receipts[name]
+		before := rc.beginReceipt(name, mine)
 		if before == nil {
-			c.work.receipts[name] = mine
-			c.mu.Unlock()
-			return func() { c.endReceipt(name, mine) }
+			return func() { rc.endReceipt(name, mine) }
 		}
-		c.mu.Unlock()
 		if err := before.stop(); err != nil {
-			c.cfg.Log.Warn("a transfer that was cut off cannot be ended", "volume", name, "err", err)
+			rc.cfg.Log.Warn("a transfer that was cut off cannot be ended", "volume", name, "err", err)
 		}
 		<-before.done
 	}
 }
 
-func (c *Copier) endReceipt(name string, mine *receipt) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.work.receipts, name)
-	close(mine.done)
-	c.announce()
+// beginReceipt makes mine the receipt of a volume, unless there is one already, which it returns.
+func (rc *receiver) beginReceipt(name string, mine *receipt) (before *receipt) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	if before = rc.receipts[name]; before == nil {
+		rc.receipts[name] = mine
+	}
+	return before
 }
 
-func (c *Copier) partHere(name string) (*volume.Part, error) {
-	store, err := c.Disk()
+func (rc *receiver) receiving(name string) bool {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	return rc.receipts[name] != nil
+}
+
+func (rc *receiver) endReceipt(name string, mine *receipt) {
+	rc.mu.Lock()
+	defer rc.mu.Unlock()
+	delete(rc.receipts, name)
+	close(mine.done)
+}
+
+func (rc *receiver) partHere(name string) (*volume.Part, error) {
+	d, err := rc.disk()
 	if err != nil {
 		return nil, err
 	}
-	return store.Part(name)
+	return d.Store.Part(name)
 }
 
 func (c *Copier) reply(w http.ResponseWriter, v any, err error) {
@@ -123,15 +144,15 @@ func (c *Copier) reply(w http.ResponseWriter, v any, err error) {
 	}
 }
 
-func (c *Copier) snapshotsHere(name string) ([]volume.Snapshot, error) {
-	if c.opened() == nil && !c.cfg.Used() {
+func (rc *receiver) snapshotsHere(name string) ([]volume.Snapshot, error) {
+	if rc.shelf.opened() == nil && !rc.cfg.Used() {
 		return nil, nil
 	}
-	store, err := c.Disk()
+	d, err := rc.disk()
 	if err != nil {
 		return nil, err
 	}
-	return store.Snapshots(name)
+	return d.Store.Snapshots(name)
 }
 
 // errStarting is the answer before the first plan.
@@ -151,54 +172,49 @@ func (c *Copier) soon(ctx context.Context, check func(*lifecycle.View) error) er
 }
 
 // receive takes a snapshot. It is kept beside the head until the next one comes, or a commit.
-func (c *Copier) receive(r *http.Request, name string) (got volume.Snapshot, err error) {
+func (rc *receiver) receive(r *http.Request, name string) (got volume.Snapshot, err error) {
 	ctx := r.Context()
-	if err := c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) }); err != nil {
+	if err := rc.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) }); err != nil {
 		return got, err
 	}
-	d, err := c.disk()
+	d, err := rc.disk()
 	if err != nil {
 		return got, err
 	}
-	if got, err = c.receiveWithin(ctx, d.Store, name, r.Body); err != nil {
+	if got, err = rc.receiveWithin(ctx, d.Store, name, r.Body); err != nil {
 		return got, err
 	}
-	err = c.holding(ctx, func() error { return d.Trim(ctx, name, got.ID) }, name)
+	err = rc.holding(ctx, func() error { return d.Trim(ctx, name, got.ID) }, name)
 	if err != nil {
-		c.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
+		rc.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
 	}
 	if r.URL.Query().Has(commitFollows) {
 		return got, nil
 	}
-	c.mu.Lock()
 	head := lifecycle.Position{Snapshot: got.ID}
-	if s := c.state.records.byName[name]; s != nil {
+	if _, s := rc.lookup(name); s != nil {
 		head.Epoch = s.Epoch().Number
 	}
-	c.mu.Unlock()
-	return got, c.commit(ctx, lifecycle.Commit{Heads: map[string]lifecycle.Position{name: head}})
+	return got, rc.commit(ctx, lifecycle.Commit{Heads: map[string]lifecycle.Position{name: head}})
 }
 
 // commit makes snapshots that this peer has its heads, if package lifecycle accepts that.
-func (c *Copier) commit(ctx context.Context, commit lifecycle.Commit) error {
-	d, err := c.disk()
+func (rc *receiver) commit(ctx context.Context, commit lifecycle.Commit) error {
+	d, err := rc.disk()
 	if err != nil {
 		return err
 	}
 	names := slices.Collect(maps.Keys(commit.Heads))
-	return c.holding(ctx, func() error {
-		c.mu.Lock()
-		verdict := lifecycle.Accept(c.view(), commit)
-		c.mu.Unlock()
+	return rc.holding(ctx, func() error {
+		var verdict error
+		rc.inspect(func(v *lifecycle.View) { verdict = lifecycle.Accept(v, commit) })
 		if err := d.Commit(commit, verdict); err != nil {
 			return err
 		}
-		c.mu.Lock()
-		c.state.memory.Received(commit, c.now())
-		c.mu.Unlock()
+		rc.remember(func(memory lifecycle.Memories) { memory.Received(commit, rc.now()) })
 		for _, name := range names {
 			if err := d.Trim(ctx, name); err != nil {
-				c.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
+				rc.cfg.Log.Warn("old copies of a volume are not deleted", "volume", name, "err", err)
 			}
 		}
 		return nil
@@ -206,13 +222,13 @@ func (c *Copier) commit(ctx context.Context, commit lifecycle.Commit) error {
 }
 
 // clone gives a volume a snapshot that this peer has of another one.
-func (c *Copier) clone(ctx context.Context, name, from, id string) error {
-	store, err := c.Disk()
+func (rc *receiver) clone(ctx context.Context, name, from, id string) error {
+	d, err := rc.disk()
 	if err == nil {
-		err = c.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) })
+		err = rc.soon(ctx, func(v *lifecycle.View) error { return lifecycle.Receivable(v, name) })
 	}
 	if err != nil {
 		return err
 	}
-	return c.holding(ctx, func() error { return store.Clone(ctx, name, from, id) }, name, from)
+	return rc.holding(ctx, func() error { return d.Store.Clone(ctx, name, from, id) }, name, from)
 }

@@ -19,29 +19,30 @@ import (
 
 // shelf is the ledger and the store, which are opened when they are first needed.
 type shelf struct {
+	cfg     *Config
 	opening sync.Mutex // held while the store is opened
 
 	mu      sync.Mutex
-	ledger  *ledger.Ledger
+	entries *ledger.Ledger
 	store   volume.Snapshotter
 	listed  time.Time // when the stores were last asked for all that they have
-	changes int       // of the pools
+	changes int       // calls of invalidate
 }
 
-func (c *Copier) ledger() (l *ledger.Ledger, err error) {
-	c.shelf.mu.Lock()
-	defer c.shelf.mu.Unlock()
-	if c.shelf.ledger == nil {
-		c.shelf.ledger, err = ledger.Open(c.cfg.Ledger)
+func (s *shelf) ledger() (l *ledger.Ledger, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.entries == nil {
+		s.entries, err = ledger.Open(s.cfg.Ledger)
 	}
-	return c.shelf.ledger, err
+	return s.entries, err
 }
 
 // opened is the store; nil: it is not open.
-func (c *Copier) opened() volume.Snapshotter {
-	c.shelf.mu.Lock()
-	defer c.shelf.mu.Unlock()
-	return c.shelf.store
+func (s *shelf) opened() volume.Snapshotter {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.store
 }
 
 // Disk is the store; it is opened when it is first needed.
@@ -52,20 +53,22 @@ func (c *Copier) Disk() (volume.Snapshotter, error) {
 
 // Opened is the store if it is open, else nil; unlike [Copier.Disk] it never makes one. walks: to say how full a
 // volume of the default pool is, it looks at every file.
-func (c *Copier) Opened() (store volume.Store, walks bool) { return c.opened(), c.engine("").Walks }
+func (c *Copier) Opened() (store volume.Store, walks bool) {
+	return c.shelf.opened(), c.shelf.engine("").Walks
+}
 
 // engine is that of the pool which has a volume; the zero value while the store is not open.
-func (c *Copier) engine(name string) engine.Engine { return engine.SetOf(c.opened()).Engine(name) }
+func (s *shelf) engine(name string) engine.Engine { return engine.SetOf(s.opened()).Engine(name) }
 
 func (c *Copier) disk() (d ledger.Disk, err error) {
 	c.shelf.opening.Lock()
 	defer c.shelf.opening.Unlock()
-	d.Store = c.opened()
-	if d.Ledger, err = c.ledger(); d.Store != nil {
+	d.Store = c.shelf.opened()
+	if d.Ledger, err = c.shelf.ledger(); d.Store != nil {
 		return d, err
 	}
 	if err == nil {
-		d.Store, err = c.open(d.Ledger)
+		d.Store, err = c.shelf.open(d.Ledger)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,8 +84,8 @@ func (c *Copier) disk() (d ledger.Disk, err error) {
 }
 
 // open opens the store, and takes over what is in it.
-func (c *Copier) open(l *ledger.Ledger) (volume.Snapshotter, error) {
-	store, err := c.cfg.Store()
+func (s *shelf) open(l *ledger.Ledger) (volume.Snapshotter, error) {
+	store, err := s.cfg.Store()
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +97,7 @@ func (c *Copier) open(l *ledger.Ledger) (volume.Snapshotter, error) {
 		}
 	}
 	if err == nil {
-		err = ledger.Disk{Store: store, Ledger: l}.Adopt(ctx, filepath.Join(c.cfg.Dir, "aside.json"))
+		err = ledger.Disk{Store: store, Ledger: l}.Adopt(ctx, filepath.Join(s.cfg.Dir, "aside.json"))
 	}
 	if closer := engine.Of(store).Closer; closer != nil && err != nil {
 		err = errors.Join(err, closer.Close())
@@ -114,12 +117,12 @@ const relist = 5 * time.Minute
 // scan asks the disk for what may have changed without this copier: of volumes whose record is another one, and now and then of all.
 func (c *Copier) scan(all records) error {
 	var errs []error
-	if c.opened() == nil && c.cfg.Used() { // perhaps with files of a volume that has gone on elsewhere
+	if c.shelf.opened() == nil && c.cfg.Used() { // perhaps with files of a volume that has gone on elsewhere
 		_, err := c.disk()
 		errs = append(errs, err)
 	}
-	open := c.opened() != nil
-	names, err := c.list()
+	open := c.shelf.opened() != nil
+	names, err := c.shelf.list()
 	defer c.dropParts(slices.Clone(names), all) // once it is known what else they have
 	c.mu.Lock()
 	if names != nil {
@@ -152,29 +155,37 @@ func (c *Copier) scan(all records) error {
 	return errors.Join(append(errs, err)...)
 }
 
+// invalidate has the next list ask the stores.
+func (s *shelf) invalidate() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.changes++
+	s.listed = time.Time{}
+}
+
 // list names all that the stores have, if it is time for that; nil: it is not.
-func (c *Copier) list() (names []string, err error) {
-	c.shelf.mu.Lock()
-	store, changes, due := c.shelf.store, c.shelf.changes, time.Since(c.shelf.listed) > relist
-	c.shelf.mu.Unlock()
+func (s *shelf) list() (names []string, err error) {
+	s.mu.Lock()
+	store, changes, due := s.store, s.changes, time.Since(s.listed) > relist
+	s.mu.Unlock()
 	if !due {
 		return nil, nil
 	}
 	names = []string{}
-	for _, s := range []volume.Store{store, c.cfg.Local} {
-		if s == nil {
+	for _, kind := range []volume.Store{store, s.cfg.Local} {
+		if kind == nil {
 			continue
 		}
-		some, err := s.List()
+		some, err := kind.List()
 		if err != nil {
 			return nil, err
 		}
 		names = append(names, some...)
 	}
-	c.shelf.mu.Lock()
-	defer c.shelf.mu.Unlock()
-	if c.shelf.store == store && c.shelf.changes == changes {
-		c.shelf.listed = time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.store == store && s.changes == changes {
+		s.listed = time.Now()
 	}
 	return slices.DeleteFunc(names, func(name string) bool { return strings.HasPrefix(name, readPrefix) }), nil
 }
@@ -183,7 +194,7 @@ func (c *Copier) list() (names []string, err error) {
 func (c *Copier) rescan(name string, s *stored) (err error) {
 	slots := diskSlots(name)
 	c.mu.Lock()
-	if c.away(name) != nil { // also while an action hangs on its disk: the lease of all pods must not wait for that
+	if c.shelf.away(name) != nil { // also while an action hangs on its disk: the lease of all pods must not wait for that
 		defer c.mu.Unlock()
 		delete(c.state.local, name)
 		c.state.unplugged[name] = true
@@ -211,9 +222,9 @@ func (c *Copier) refresh(names ...string) error {
 	found, away := make([]lifecycle.Local, len(names)), make([]bool, len(names))
 	for i, name := range names {
 		var err error
-		if found[i], err = c.find(name); errors.Is(err, volume.ErrPoolAway) {
+		if found[i], err = c.shelf.find(name); errors.Is(err, volume.ErrPoolAway) {
 			found[i], away[i] = lifecycle.Local{}, true
-		} else if found[i].Pool = c.poolOf(name); err != nil {
+		} else if found[i].Pool = c.shelf.poolOf(name); err != nil {
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			c.state.looked[name] = look{stale: true}
@@ -240,32 +251,41 @@ func (c *Copier) refresh(names ...string) error {
 		if s := c.state.records.byName[name]; l.Writable && !l.Files && s != nil && s.Epoch().Number <= l.Head.Epoch+1 {
 			c.state.lost[s.Claim] = cmp.Or(c.state.lost[s.Claim], c.now())
 		}
-		if delete(c.state.local, name); l.Files || len(l.Snapshots) > 0 {
+		if delete(c.state.local, name); exists(l) {
 			c.state.local[name] = l
 		}
 	}
 	return nil
 }
 
+func exists(l lifecycle.Local) bool { return l.Files || len(l.Snapshots) > 0 }
+
 // find is what the stores have of a volume.
-func (c *Copier) find(name string) (l lifecycle.Local, err error) {
-	book, err := c.ledger()
+func (s *shelf) find(name string) (l lifecycle.Local, err error) {
+	book, err := s.ledger()
 	if err != nil || volume.ValidName(name) != nil { // no store has such a name
 		return l, err
 	}
-	if c.cfg.Local != nil {
-		if _, err := c.cfg.Local.Path(name); !errors.Is(err, volume.ErrMissing) {
+	if s.cfg.Local != nil {
+		if _, err := s.cfg.Local.Path(name); !errors.Is(err, volume.ErrMissing) {
 			l = lifecycle.Local{Entry: book.Content().Entries[name], Files: true}
 			l.About.Local = true
 			return l, err
 		}
 	}
-	if store := c.opened(); store != nil {
+	if store := s.opened(); store != nil {
 		l, err = ledger.Disk{Store: store, Ledger: book}.Look(name)
-		l.Every = c.engine(name).Every
+		l.Every = s.engine(name).Every
 	}
 	if strings.HasPrefix(name, volume.ContentPrefix) && l.Head.Snapshot == "" && len(l.Snapshots) > 0 {
 		l.Head.Snapshot = l.Snapshots[len(l.Snapshots)-1] // a peer of an earlier version has had it cloned here
 	}
 	return l, err
+}
+
+func (s *shelf) snapshotPath(name, id string) (string, error) {
+	if finder := s.engine(name).Finder; finder != nil {
+		return finder.Find(name, id)
+	}
+	return "", volume.ErrNoSnapshot
 }

@@ -167,7 +167,7 @@ func (s *site) start(name string) {
 		running.Wait()
 		p.web.CloseClientConnections()
 		p.web.Close()
-		if store, is := p.opened().(*btrfs.Store); is {
+		if store, is := p.shelf.opened().(*btrfs.Store); is {
 			s.must(store.Close())
 		}
 	})

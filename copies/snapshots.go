@@ -18,12 +18,14 @@ import (
 
 // RunSnapshots looks after the snapshots that users keep (VolumeSnapshotContents) until ctx ends, beside [Copier.Run].
 // It is for clusters that have some: the API must know the kind.
-func (c *Copier) RunSnapshots(ctx context.Context) error {
-	all := c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents()
+func (c *Copier) RunSnapshots(ctx context.Context) error { return c.registry.watchContents(ctx) }
+
+func (reg *registry) watchContents(ctx context.Context) error {
+	all := reg.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents()
 	informer := cache.NewSharedIndexInformer(cache.ToListWatcherWithWatchListSemantics(&cache.ListWatch{
 		ListWithContextFunc:  func(ctx context.Context, o metav1.ListOptions) (runtime.Object, error) { return all.List(ctx, o) },
 		WatchFuncWithContext: func(ctx context.Context, o metav1.ListOptions) (watch.Interface, error) { return all.Watch(ctx, o) },
-	}, c.cfg.Snapshots), &snapshotv1.VolumeSnapshotContent{}, 0, cache.Indexers{})
+	}, reg.cfg.Snapshots), &snapshotv1.VolumeSnapshotContent{}, 0, cache.Indexers{})
 	err := informer.SetTransform(func(obj any) (any, error) { // to write an object without this leaves it as it is
 		if content, ok := obj.(*snapshotv1.VolumeSnapshotContent); ok {
 			content.ManagedFields = nil
@@ -36,26 +38,26 @@ func (c *Copier) RunSnapshots(ctx context.Context) error {
 	ended := make(chan struct{})
 	go func() { defer close(ended); informer.RunWithContext(ctx) }()
 	defer func() { <-ended }()
-	stop, err := follow.Watch(ctx, c.cfg.Log, follow.Handlers{informer: follow.Each(c.heard)})
+	stop, err := follow.Watch(ctx, reg.cfg.Log, follow.Handlers{informer: follow.Each(reg.heard)})
 	defer stop()
 	if err != nil {
 		return err
 	}
-	c.mu.Lock()
-	c.contents = snapshotlisters.NewVolumeSnapshotContentLister(informer.GetIndexer())
-	c.mu.Unlock()
-	c.Changed()
+	reg.mu.Lock()
+	reg.contents = snapshotlisters.NewVolumeSnapshotContentLister(informer.GetIndexer())
+	reg.mu.Unlock()
+	reg.Changed()
 	<-ctx.Done()
 	return nil
 }
 
 // writeContent writes the record of a snapshot that was taken, and then its status: that it can be used.
-func (c *Copier) writeContent(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, r lifecycle.Record) (metav1.Object, error) {
+func (reg *registry) writeContent(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, r lifecycle.Record) (metav1.Object, error) {
 	taken, err := volume.ParseSnapshot(r.Epoch().From.Snapshot)
 	if err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", volume.FromAnnotation, err)
 	}
-	all := c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents()
+	all := reg.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents()
 	volume.WriteContent(content, r)
 	if content, err = all.Update(ctx, content, metav1.UpdateOptions{}); err != nil {
 		return nil, err
@@ -67,7 +69,7 @@ func (c *Copier) writeContent(ctx context.Context, content *snapshotv1.VolumeSna
 }
 
 // tellFailure writes into the status of a snapshot why it cannot be taken.
-func (c *Copier) tellFailure(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, wrong error) error {
+func (reg *registry) tellFailure(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, wrong error) error {
 	message := wrong.Error()
 	if s := content.Status; s != nil && s.Error != nil && s.Error.Message != nil && *s.Error.Message == message {
 		return nil
@@ -75,7 +77,7 @@ func (c *Copier) tellFailure(ctx context.Context, content *snapshotv1.VolumeSnap
 	content.Status = &snapshotv1.VolumeSnapshotContentStatus{
 		ReadyToUse: new(false), Error: &snapshotv1.VolumeSnapshotError{Message: &message, Time: new(metav1.Now())},
 	}
-	_, err := c.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().UpdateStatus(ctx, content, metav1.UpdateOptions{})
+	_, err := reg.cfg.Snapshots.SnapshotV1().VolumeSnapshotContents().UpdateStatus(ctx, content, metav1.UpdateOptions{})
 	return err
 }
 

@@ -19,7 +19,7 @@ func (s *site) taken(name string, source snapshotv1.VolumeSnapshotContentSource)
 	all := s.kept.SnapshotV1().VolumeSnapshotContents()
 	for peer := range s.dirs { // this API loses what is created while a watch begins
 		s.eventually("snapshots are watched", func() bool {
-			p := s.peer(peer)
+			p := s.peer(peer).registry
 			p.mu.Lock()
 			defer p.mu.Unlock()
 			return p.contents != nil

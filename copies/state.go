@@ -27,7 +27,7 @@ type State struct {
 func (c *Copier) States(ctx context.Context, pv *v1.PersistentVolume) (all []State, unknown map[string]error) {
 	known, unknown := c.times(volume.Name(pv)), map[string]error{}
 	if home := volume.Home(pv); home != c.cfg.Peer {
-		if err := c.ask(ctx, home, http.MethodGet, volume.Name(pv)+"/copies", nil, &known); err != nil {
+		if err := c.remote.ask(ctx, home, http.MethodGet, volume.Name(pv)+"/copies", nil, &known); err != nil {
 			c.cfg.Log.Debug("the home of a volume does not tell of its copies", "volume", pv.Name, "err", err)
 		}
 	}
@@ -57,7 +57,7 @@ func (c *Copier) Room(ctx context.Context, peer string) (bytes int64, err error)
 	if peer == c.cfg.Peer {
 		return c.cfg.Room()
 	}
-	err = c.ask(ctx, peer, http.MethodGet, "room", nil, &bytes)
+	err = c.remote.ask(ctx, peer, http.MethodGet, "room", nil, &bytes)
 	return bytes, err
 }
 
@@ -93,7 +93,7 @@ func (c *Copier) Heads(ctx context.Context, peer string, names []string) (report
 		report.Heads, err = c.heads(ctx, names)
 		return report, err
 	}
-	if err = c.call(ctx, peer, "heads", names, &report.Heads); !unknown(err) {
+	if err = c.remote.call(ctx, peer, "heads", names, &report.Heads); !unknown(err) {
 		return report, err
 	}
 	return volume.NewestHeads(ctx, peer, names, c.Snapshots)
@@ -166,7 +166,7 @@ func (c *Copier) greet(ctx context.Context) {
 	c.mu.Unlock()
 	for peer := range primaries {
 		c.running.Go(func() {
-			if err := c.call(ctx, peer, "started", c.cfg.Peer, new(struct{})); err != nil {
+			if err := c.remote.call(ctx, peer, "started", c.cfg.Peer, new(struct{})); err != nil {
 				c.cfg.Log.Debug("a primary is not told that this peer has started", "peer", peer, "err", err)
 			}
 		})
@@ -224,7 +224,7 @@ func (c *Copier) Inventory(ctx context.Context, peer string, sizes bool) (inv In
 	if peer == c.cfg.Peer {
 		return c.inventory(ctx, sizes)
 	}
-	if err = c.call(ctx, peer, "inventory", sizes, &inv); unknown(err) {
+	if err = c.remote.call(ctx, peer, "inventory", sizes, &inv); unknown(err) {
 		err = ErrNoInventory
 	}
 	return inv, err
@@ -253,19 +253,19 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 		if c.state.broken != nil {
 			inv.Broken = c.state.broken.Error()
 		}
-		inv.Sending = c.work.sendings()
+		inv.Sending = c.sender.sendings()
 		return nil
 	})
 	inv.Damage, inv.Unscrubbed = c.scrubs.findings()
 	if err == nil && c.cfg.Pools != nil {
 		inv.Pools = c.describePools(inv.Data)
 	}
-	if err == nil && c.opened() != nil {
+	if err == nil && c.shelf.opened() != nil {
 		room, unread := c.cfg.Room()
 		inv.Full = unread == nil && room < full
 	}
 	for name, d := range inv.Data {
-		e := c.engine(name)
+		e := c.shelf.engine(name)
 		if d.About.Local {
 			e = engine.Of(c.cfg.Local)
 		}
@@ -283,7 +283,7 @@ func (c *Copier) inventory(ctx context.Context, sizes bool) (inv Inventory, err 
 // health is that of a volume whose primary this is. Called with mu.
 func (c *Copier) health(v *lifecycle.View, name string) lifecycle.Health {
 	h := lifecycle.Health{Lost: lifecycle.Lost(v, name), Newer: lifecycle.Newer(v, name), Copies: map[string]string{}}
-	if err := cmp.Or(c.state.broken, c.away(name)); err != nil {
+	if err := cmp.Or(c.state.broken, c.shelf.away(name)); err != nil {
 		h.Broken = err.Error()
 	}
 	if err := c.failing(name); err != nil {

@@ -13,6 +13,18 @@ import (
 	"github.com/rundigitalplatform/rookery/volume/lifecycle"
 )
 
+// sender sends heads to other peers.
+type sender struct {
+	job
+	line  *line
+	turns turns
+	vouch func(ctx context.Context, name, id string) error // is asked before all of a snapshot is sent
+
+	mu        sync.Mutex
+	transfers map[task]*transfer
+	sent      map[route]sent
+}
+
 // transfer is the heads of a group on their way to another peer. That of a large volume takes hours.
 type transfer struct {
 	heads    map[string]lifecycle.Position
@@ -31,30 +43,29 @@ type sent struct {
 	half string // one of which it may have a part
 }
 
-// transfer returns what carries out a [lifecycle.Sync]. Called with mu.
-func (c *Copier) transfer(ctx context.Context, a lifecycle.Action) func() error {
-	if a.Compare {
-		return func() error { return c.compare(ctx, a) }
-	}
+// transfer returns what carries out a [lifecycle.Sync]. Its heads are pinned from now on.
+func (s *sender) transfer(ctx context.Context, a lifecycle.Action) func() error {
 	ctx, cancel := context.WithCancel(ctx)
 	t := &transfer{heads: a.Commit.Heads, cancel: cancel}
 	t.urgent.Store(a.Urgent)
-	c.work.transfers[taskOf(a)] = t
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.transfers[taskOf(a)] = t
 	return func() error {
 		defer cancel()
 		began := time.Now()
-		legacy, err := c.sync(ctx, t, a)
+		legacy, err := s.sync(ctx, t, a)
 		if took := time.Since(began).Round(time.Second); took >= lifecycle.Every {
-			c.cfg.Log.Info("a large copy of a volume has ended", "volumes", a.Volumes, "peer", a.Peer, "took", took, "err", err)
+			s.cfg.Log.Info("a large copy of a volume has ended", "volumes", a.Volumes, "peer", a.Peer, "took", took, "err", err)
 		}
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		delete(c.work.transfers, taskOf(a))
 		if err == nil {
-			c.state.memory.Synced(a, legacy, c.now())
+			s.remember(func(m lifecycle.Memories) { m.Synced(a, legacy, s.now()) })
 		} else if ctx.Err() == nil {
-			c.state.memory.Failed(a, c.now())
+			s.remember(func(m lifecycle.Memories) { m.Failed(a, s.now()) })
 		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.transfers, taskOf(a))
 		return err
 	}
 }
@@ -74,31 +85,24 @@ func (c *Copier) compare(ctx context.Context, a lifecycle.Action) error {
 
 // sync sends the snapshots that a peer lacks, and has it make them its heads. legacy: it is of a version without commits,
 // which takes its newest snapshots for that.
-func (c *Copier) sync(ctx context.Context, t *transfer, a lifecycle.Action) (legacy bool, err error) {
+func (s *sender) sync(ctx context.Context, t *transfer, a lifecycle.Action) (legacy bool, err error) {
 	if !a.Urgent {
-		select {
-		case c.turns <- struct{}{}:
-		case <-ctx.Done():
-			return false, ctx.Err()
+		done, err := s.turns.take(ctx, time.Second) // nobody waits for a large one, or for a peer that is silent
+		if err != nil {
+			return false, err
 		}
-		next := sync.OnceFunc(func() { <-c.turns })
-		defer next()
-		defer time.AfterFunc(time.Second, next).Stop() // nobody waits for a large one, or for a peer that is silent
+		defer done()
 	}
-	defer c.line.join()()
+	defer s.line.join()()
 	for _, name := range a.Volumes {
-		if err := c.send(ctx, t, route{name, a.Peer}, t.heads[name].Snapshot, a.Source.Name); err != nil {
+		if err := s.send(ctx, t, route{name, a.Peer}, t.heads[name].Snapshot, a.Source.Name); err != nil {
 			return false, err
 		}
 	}
-	c.mu.Lock()
-	c.state.memory.Offering(a)
-	c.mu.Unlock()
-	err = c.call(ctx, a.Peer, "commit", a.Commit, new(struct{}))
+	s.remember(func(memory lifecycle.Memories) { memory.Offering(a) })
+	err = s.remote.call(ctx, a.Peer, "commit", a.Commit, new(struct{}))
 	if peerhttp.Status(err) == http.StatusConflict {
-		c.mu.Lock()
-		c.state.memory.Refused(a)
-		c.mu.Unlock()
+		s.remember(func(memory lifecycle.Memories) { memory.Refused(a) })
 	}
 	if unknown(err) {
 		return true, nil
@@ -109,41 +113,46 @@ func (c *Copier) sync(ctx context.Context, t *transfer, a lifecycle.Action) (leg
 // unwantedFor is how long a transfer goes on that is not planned: it may be again in a moment.
 const unwantedFor = 15 * time.Second
 
-// steer hurries the transfers that a pod waits for now, and ends those that lead nowhere. Called with mu.
-func (c *Copier) steer(v *lifecycle.View, planned map[task]lifecycle.Action) {
-	for id, t := range c.work.transfers {
+// steer hurries the transfers that a pod waits for now, and ends those that lead nowhere. It tells whether it has to
+// be called again after [unwantedFor].
+func (s *sender) steer(v *lifecycle.View, all records, planned map[task]lifecycle.Action) (again bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for id, t := range s.transfers {
 		a, wanted := planned[id]
-		switch s := c.state.records.byName[id.volume]; {
+		switch r := all.byName[id.volume]; {
 		case wanted:
 			t.unwanted = 0
 			t.urgent.Store(a.Urgent)
-		case s == nil || s.Ending || s.Primary() != v.Self || !v.Peers[id.peer].Alive || t.unwanted > 0 && v.Now-t.unwanted > unwantedFor:
+		case r == nil || r.Ending || r.Primary() != v.Self || !v.Peers[id.peer].Alive || t.unwanted > 0 && v.Now-t.unwanted > unwantedFor:
 			t.cancel()
 		case t.unwanted == 0:
-			t.unwanted = v.Now
-			c.loop.Within(unwantedFor + time.Second)
+			t.unwanted, again = v.Now, true
 		}
 	}
+	return again
 }
 
 // pinBases notes the snapshots that transfers need, now or next time.
-func (w *work) pinBases(s *state) {
-	for _, mem := range s.memory {
+func (s *sender) pinBases(memory lifecycle.Memories, all records) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, mem := range memory {
 		mem.Bases = mem.Bases[:0]
 	}
 	moving := map[route]bool{}
-	for id, t := range w.transfers {
+	for id, t := range s.transfers {
 		for name, head := range t.heads {
 			moving[route{name, id.peer}] = true
-			s.memory.Of(name).Bases = append(s.memory.Of(name).Bases, head.Snapshot)
+			memory.Of(name).Bases = append(memory.Of(name).Bases, head.Snapshot)
 		}
 	}
-	maps.DeleteFunc(w.sent, func(to route, last sent) bool {
-		r := s.records.byName[to.volume]
+	maps.DeleteFunc(s.sent, func(to route, last sent) bool {
+		r := all.byName[to.volume]
 		if r == nil || r.Ending {
 			return true
 		}
-		mem := s.memory.Of(to.volume)
+		mem := memory.Of(to.volume)
 		if !moving[to] && !slices.Contains(r.Copies, to.peer) && r.Target != to.peer && mem.Asker != to.peer {
 			return true
 		}
@@ -152,14 +161,14 @@ func (w *work) pinBases(s *state) {
 	})
 }
 
-func (c *Copier) last(to route) sent {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.work.sent[to]
+func (s *sender) last(to route) sent {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.sent[to]
 }
 
-func (c *Copier) note(to route, s sent) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.work.sent[to] = s
+func (s *sender) note(to route, last sent) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.sent[to] = last
 }

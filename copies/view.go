@@ -15,9 +15,7 @@ import (
 type state struct {
 	surroundings
 	records records
-	ending  map[string]*stored // see [Copier.heard]
-	planned bool               // at least once
-	synced  bool               // see [Copier.synchronize]
+	planned bool // at least once
 
 	local  map[string]lifecycle.Local
 	looked map[string]look // by volume
@@ -38,7 +36,7 @@ func newState() state {
 	return state{
 		local: map[string]lifecycle.Local{}, looked: map[string]look{}, unplugged: map[string]bool{},
 		memory: lifecycle.Memories{}, mounts: map[string]int{},
-		reports: map[string]report{}, opening: map[string]int{}, ending: map[string]*stored{}, lost: map[string]time.Duration{},
+		reports: map[string]report{}, opening: map[string]int{}, lost: map[string]time.Duration{},
 	}
 }
 
@@ -128,8 +126,8 @@ func (c *Copier) view() *lifecycle.View {
 	for _, name := range slices.Sorted(maps.Keys(s.opening)) {
 		v.Pods = append(v.Pods, lifecycle.Pod{Name: "(one that starts)", Peer: c.cfg.Peer, Volumes: []string{name}})
 	}
-	c.work.pinBases(s)
-	c.work.pinCaptured(s, v.Now)
+	c.sender.pinBases(s.memory, s.records)
+	c.capturer.pinCaptured(s.memory, v.Now)
 	return v
 }
 
@@ -161,3 +159,11 @@ func (c *Copier) users() (all []User, known bool) {
 }
 
 func byName(r lifecycle.Record, name string) int { return cmp.Compare(r.Name, name) }
+
+// recordOf is that of a volume; nil: there is none.
+func recordOf(v *lifecycle.View, name string) *lifecycle.Record {
+	if i, found := slices.BinarySearchFunc(v.Records, name, byName); found {
+		return &v.Records[i]
+	}
+	return nil
+}
