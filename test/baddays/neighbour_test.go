@@ -170,7 +170,7 @@ func TestNeighbourSendsGarbage(t *testing.T) {
 		n.sends(1, "http/1.1", "6443", post("/api/v1/namespaces", 4<<20, noise(4<<20))),
 	)
 	// Under load the heap may triple, up to the limit of 200 MB, of which a daemon at rest has 50.
-	if grown > 150 && !testing.Short() { // else the daemons collect little garbage
+	if grown > 150 {
 		t.Errorf("the daemon has grown by %d MB", grown)
 	}
 }

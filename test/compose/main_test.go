@@ -16,7 +16,7 @@ import (
 var cluster labtest.Cluster
 
 func TestMain(m *testing.M) {
-	options := lab.Options{Peers: 3, VolumeDisks: true, Flags: []string{"--rebalance-after", "off"}}
+	options := lab.Options{Peers: 3, VolumeDisks: true}
 	os.Exit(labtest.Main(m, "compose", options, func(_ context.Context, l *lab.Lab) error {
 		cluster.Lab = l
 		return nil

@@ -42,6 +42,7 @@ spec:
 // A Source's private image is pulled during a hold, and starts without the registry. When its tag moves, the workload
 // follows, and an undo returns to the first image for good.
 func TestImagesArePulledAheadAndFollowTheirTag(t *testing.T) {
+	labtest.Soak(t) // with -short: TestImagesWithoutTheRegistry, and node/images/ahead
 	reg, login := &registry.Registry{}, registry.Rule{User: "u", Password: "p"}
 	reg.Set("private/", login)
 	pushVersion(t, reg, "latest", "one")

@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,7 +24,10 @@ var cluster labtest.Cluster
 var git *gitserver.Server
 
 func TestMain(m *testing.M) {
-	options := lab.Options{Peers: 3, VolumeDisks: true, Flags: []string{"--rebalance-after", "off", "--image-check-interval", "1s"}}
+	options := lab.Options{Peers: 3, VolumeDisks: true}
+	if flag.Parse(); !testing.Short() { // for the tests that follow a tag
+		options.Flags = []string{"--image-check-interval", "1s"}
+	}
 	os.Exit(labtest.Main(m, "delivery", options, func(ctx context.Context, l *lab.Lab) (err error) {
 		cluster.Lab = l
 		git, err = gitserver.Start(ctx, l)

@@ -74,7 +74,7 @@ func (s site) copied(host, claim, text string) {
 
 func TestPools(t *testing.T) {
 	labtest.Soak(t)
-	l := labtest.Start(t, "pools", lab.Options{Peers: 3, Flags: []string{"--rebalance-after", "off"}})
+	l := labtest.Start(t, "pools", lab.Options{Peers: 3})
 	for _, step := range []struct {
 		name string
 		run  func(site)

@@ -66,7 +66,7 @@ func newSite(t *testing.T, name string, kind layout, fragile bool) *site {
 	if fragile {
 		o = halfdead.Options()
 	}
-	o.Blank, o.Env = true, append(o.Env, "GOGC=600")
+	o.Blank = true
 	l, finish, err := labtest.Open(ctx, name, o)
 	s := &site{Cluster: &labtest.Cluster{Lab: l}, layout: kind, finish: finish}
 	if err == nil {
@@ -85,8 +85,7 @@ func (s *site) form(ctx context.Context) error {
 			return err
 		}
 	}
-	// VXLAN needs no process, as WireGuard does on some kernels.
-	if err := s.Form(ctx, []string{"--network", "vxlan"}, func(string) {}, false); err != nil {
+	if err := s.Form(ctx, nil, func(string) {}, false); err != nil {
 		return err
 	}
 	_, err := s.Run(ctx, "h1", "sh", "-c", `rookery image load "$0" && echo "$1" | rookery apply -f -`,

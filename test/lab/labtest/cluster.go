@@ -33,10 +33,10 @@ type Cluster struct {
 	broken  bool     // a test that failed has perhaps left it so
 }
 
-// Main is as [Main], over a cluster whose peers have these further flags. Its pods are not rebalanced: tests count on
-// their staying where they are.
+// Main is as [Main], over a cluster whose peers have these further flags. The sample is exempt from rebalancing:
+// tests count on its pods staying where they are.
 func (c *Cluster) Main(m *testing.M, name string, flags ...string) int {
-	c.flags = append([]string{"--rebalance-after", "off"}, flags...)
+	c.flags = flags
 	return Main(m, name, c.options(), c.prepare)
 }
 
@@ -50,7 +50,10 @@ func (c *Cluster) prepare(ctx context.Context, l *lab.Lab) error {
 	if err != nil {
 		return err
 	}
-	_, err = l.Run(ctx, "h1", "rookery", "apply", "-f", sample)
+	if _, err := l.Run(ctx, "h1", "rookery", "apply", "-f", sample); err != nil {
+		return err
+	}
+	_, err = l.Run(ctx, "h1", "rookery", "-n", "hello", "annotate", "deployment/hello", "rookery.io/rebalance=off")
 	return err
 }
 

@@ -51,19 +51,10 @@ func up(ctx context.Context, dir string, o lab.Options, prepare func(context.Con
 
 // placed are the options of a test's lab in dir, on the system that ROOKERY_LAB_SYSTEM names unless they name one.
 func placed(o lab.Options, dir string) lab.Options {
-	o.Dir, o.Bin, o.Env = dir, "../../bin", append(environment(), o.Env...)
+	o.Dir, o.Bin = dir, "../../bin"
 	o.System = cmp.Or(o.System, os.Getenv(lab.SystemVariable))
 	o.Tied = o.Fragile && os.Getenv("ROOKERY_KEEP_LAB") == "" // a test that is killed leaves no disk stalled
 	return o
-}
-
-// environment has the daemons collect garbage less often than users' do, who have less memory and fewer peers on a
-// machine: it is a quarter of what a start costs. In `make soak` they are as users have them.
-func environment() []string {
-	if testing.Short() {
-		return []string{"GOGC=600"}
-	}
-	return nil
 }
 
 // Start makes a lab for one test, which ends it; else as [Main].
