@@ -1,7 +1,7 @@
 // An application's page.
 import type { Page } from "@playwright/test";
 import type { Autoscaler, CronJob, Deployment, Pod, StatefulSet } from "../src/api/kinds";
-import { accessible, api, asEachRole, expect, rookery, test } from "./fixtures";
+import { accessible, api, asEachRole, expect, noRetry, rookery, test } from "./fixtures";
 
 const web = (annotations = "{}") => `
 apiVersion: apps/v1
@@ -199,6 +199,7 @@ asEachRole(() => {
   });
 
   test("goes back with the data, and deletes a volume only by name", async ({ user, namespace, apply }) => {
+    noRetry();
     await apply(database());
     await user.goto(`#/app/${namespace}/StatefulSet/db`);
     await expect(card(user, "Volumes")).toContainText(/data-db-0\/data.*64 ?Mi/);

@@ -120,3 +120,8 @@ export function asEachRole(declare: (role: Role) => void, always: Role = "member
     });
   }
 }
+
+/** Begins a walk that checks data: a second try must not hide a loss, so it fails at once. */
+export function noRetry() {
+  expect(test.info().retry, "this walk checks data, so its first failure counts").toBe(0);
+}

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Page } from "@playwright/test";
 import type { Node, PodList } from "kubernetes-types/core/v1";
-import { accessible, api, exec, expect, rookery, test } from "./fixtures";
+import { accessible, api, exec, expect, noRetry, rookery, test } from "./fixtures";
 
 const button = (page: Page, name: string | RegExp) => page.getByRole("button", { name, exact: true });
 const cordon = (name: string, unschedulable: boolean) => api("PATCH", `/api/v1/nodes/${name}`, { spec: { unschedulable } });
@@ -81,6 +81,7 @@ test("offers a user of one namespace nothing", async ({ member }) => {
 });
 
 test("drains a machine with a budget and a volume, while no tab is open", { tag: "@fault" }, async ({ admin, namespace, apply }) => {
+  noRetry();
   const notes = deployment("notes", 1, "persistentVolumeClaim: {claimName: notes}");
   await startOnH3(namespace, 2, () => apply(claim + notes + deployment("web", 1, "emptyDir: {}") + budget));
   await rookery(["-n", namespace, "exec", "deploy/notes", "--", "sh", "-c", "echo kept >/data/note"]);

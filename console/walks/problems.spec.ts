@@ -1,6 +1,6 @@
 // Problems, as the peers find them, and their cures.
 import type { Locator, Page } from "@playwright/test";
-import { accessible, api, asEachRole, expect, rookery, test } from "./fixtures";
+import { accessible, api, asEachRole, expect, noRetry, rookery, test } from "./fixtures";
 
 /** A problem is there with the next look of the peers, after its cause has shown. */
 const found = { timeout: 90_000 };
@@ -65,6 +65,7 @@ asEachRole(() => {
   });
 
   test("an update that has ruined its data is undone with it", { tag: "@soak" }, async ({ user, namespace, apply }) => {
+    noRetry();
     const rows = () => rookery(`-n ${namespace} exec deployment/db -- cat /data/rows`).catch(String);
     await apply(`---\n${claim}\n${database("[ -e /data/rows ] || echo good >/data/rows; sleep 1000")}`);
     await rookery(`-n ${namespace} rollout status db`);

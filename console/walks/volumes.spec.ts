@@ -1,7 +1,9 @@
 // Volumes, snapshots, kept data and backups. Each restore is proved by the files that it brings back.
 import { readFile } from "node:fs/promises";
 import type { Page } from "@playwright/test";
-import { accessible, api, asEachRole, expect, rookery, test } from "./fixtures";
+import { accessible, api, asEachRole, expect, noRetry, rookery, test } from "./fixtures";
+
+test.beforeEach(noRetry);
 
 const claim = (name: string, annotations = "") => `---
 {apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: ${name}, annotations: {${annotations}}},

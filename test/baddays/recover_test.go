@@ -40,6 +40,7 @@ func TestMajorityIsLost(t *testing.T) {
 	each(t, start, "h1", "h2")
 	healthy(t)
 	t.Logf("the lost peers vote again %.0f s after their start", time.Since(began).Seconds())
+	defer labtest.NoRetry(t)
 	for _, h := range shared.Peers() {
 		has(t, shared.Sh(t, h.Name, "rookery get secret before -o jsonpath={.metadata.labels}{.data}"), `{"recovered":"yes"}{"a":"Yg=="}`)
 	}

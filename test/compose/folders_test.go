@@ -77,6 +77,7 @@ func (r routine) isUp() bool { return r.must("ps", "-q") != "" }
 
 // practise runs the habits, and calls between after each but the last.
 func (r routine) practise(between func(routine)) {
+	defer labtest.NoRetry(r.t)
 	words := func(text string) string { return strings.Join(strings.Fields(text), " ") }
 	for i, habit := range r.habits {
 		r.t.Log(time.Now().Format(time.TimeOnly), strings.Split(habit.do, "\n")[0])

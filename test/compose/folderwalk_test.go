@@ -68,6 +68,7 @@ func TestFolderWalk(t *testing.T) {
 		}
 	}
 	w.step(w.routine, "c down")
+	defer labtest.NoRetry(t)
 	w.hasAll("the released data/log", w.step(w.routine, "cat data/log"))
 	w.hasAll("the released db", w.step(w.routine, "sed 1d db"))
 }
@@ -98,6 +99,7 @@ func (w *folderWalk) hasAll(where, text string) {
 // check looks for all acknowledged writes in the service, and in the folders.
 func (w *folderWalk) check() {
 	w.t.Helper()
+	defer labtest.NoRetry(w.t)
 	files := strings.Split(w.soon(w.routine, `app 'grep . /acks/log; echo ==; cat /data/log; echo ==; sed 1d /db'`), "==")
 	w.hasAll("the named volume", files[0])
 	w.acked = strings.Fields(files[0])

@@ -30,7 +30,8 @@ services:
 		got := cluster.Must(t, p.host, "env", "-C", p.dir, "timeout", "120", "sh", "-c",
 			"until rookery compose cp app:/run/up . && rookery compose cp app:/starts .; do sleep 0.2; done >/dev/null 2>&1; cat starts")
 		if strings.TrimSpace(got) != step.starts {
-			t.Fatalf("after %s the layer has %q, want %q", step.verbs, got, step.starts)
+			labtest.Lost(t, "after %s the layer has %q, want %q", step.verbs, got, step.starts)
+			return
 		}
 	}
 }

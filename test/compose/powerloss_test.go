@@ -28,6 +28,7 @@ func TestSurvivesItsMachine(t *testing.T) {
 	}
 	answers := func(host, note, want string) {
 		t.Helper()
+		defer labtest.NoRetry(t)
 		var got string
 		labtest.Eventually(t, labtest.Patience, func() (err error) {
 			got, err = notes.Ask(t.Context(), cluster.Lab, host, note)

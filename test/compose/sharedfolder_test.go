@@ -40,6 +40,7 @@ func TestSharedFolder(t *testing.T) {
 		t.Fatalf("the projects are on %s and %s", a, b)
 	}
 	contains(t, cluster.Must(t, "h1", "rookery", "volumes", "points", "-n", borrower.name), "use -n shared for that")
+	defer labtest.NoRetry(t)
 	contains(t, owner.must("down", "-v"), "stays mounted from its volume")
 	borrower.sh("app", "echo two >>/films/new")
 	contains(t, onHost(), "mounted\none\ntwo")
@@ -61,6 +62,7 @@ func TestSharedFolderMovesAndFailsOver(t *testing.T) {
 	owner, borrower, library := sharing(t, "shared-faults")
 	bothHave := func(want string) {
 		t.Helper()
+		defer labtest.NoRetry(t)
 		labtest.Eventually(t, labtest.Patience, func() error {
 			a, err1 := owner.run(t.Context(), "exec", "-T", "app", "cat", "/library/films/old")
 			b, err2 := borrower.run(t.Context(), "exec", "-T", "app", "cat", "/films/old")

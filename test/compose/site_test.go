@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // The old project's container ran an image that its tag no longer stands for, and that only h1's Podman has.
@@ -33,6 +35,7 @@ volumes: {data: }
 	podman("stop -t 0 moved-app-1")
 	contains(t, p.must("up", "--dry-run"), "volumes.data", "rookery compose adopt")
 	p.must(adopt...)
+	defer labtest.NoRetry(t)
 	contains(t, p.sh("app", "cat /version /data/f /cache/f; stat -c %u:%g /data/f; echo later >/data/f"),
 		"old\nnamed\nanonymous\n999:998")
 

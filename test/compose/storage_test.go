@@ -52,6 +52,7 @@ func TestDataOutlastsEditsAndDownWithVolumes(t *testing.T) {
 		t.Errorf("want two volumes without a size limit, got %+v, %v", volumes, err)
 	}
 
+	defer labtest.NoRetry(t)
 	contains(t, p.must("down", "-v"), "rookery volumes restore")
 	labtest.Eventually(t, labtest.Patience, func() error {
 		kept, err := cluster.Kept(t.Context(), p.host, p.name)
@@ -73,6 +74,7 @@ func TestAChainOfVolumesMovesAndFailsOverAsOne(t *testing.T) {
 	p.must("up", "-d")
 	runsOn := func(want func(peer string) bool, lines string) {
 		t.Helper()
+		defer labtest.NoRetry(t)
 		labtest.Eventually(t, labtest.Patience, func() error {
 			out, err := p.run(t.Context(), "exec", "-T", "middle", "cat", "/sub/log", "/named/log")
 			pods, _ := cluster.Run(t.Context(), p.host, "rookery", "-n", p.name, "get", "pods", "--field-selector=status.phase=Running",

@@ -140,6 +140,7 @@ func (c *counters) await(phase checkpoint.Phase) {
 // release checks that no pod runs until then, and that both find whole data of one moment afterwards.
 func (c *counters) release() {
 	c.t.Helper()
+	defer labtest.NoRetry(c.t)
 	for _, namespace := range c.namespaces {
 		labtest.Eventually(c.t, labtest.Patience, func() error {
 			pod, err := cluster.On(c.t, "h3").CoreV1().Pods(namespace).Get(c.t.Context(), "count-0", metav1.GetOptions{})
@@ -173,7 +174,7 @@ func TestCheckpointAcrossPeers(t *testing.T) {
 	for _, namespace := range c.namespaces {
 		kept, err := cluster.Kept(t.Context(), "h3", namespace)
 		if err != nil || len(kept) != 2 || kept[0].ID != kept[1].ID || !slices.Contains(ids, kept[0].ID) {
-			t.Errorf("what %s had is not kept as one of %v, but as %+v: %v", namespace, ids, kept, err)
+			labtest.Lost(t, "what %s had is not kept as one of %v, but as %+v: %v", namespace, ids, kept, err)
 		}
 		cluster.Must(t, "h3", "rookery", "-n", namespace, "delete", "checkpoint", "v2")
 	}

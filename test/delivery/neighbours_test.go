@@ -124,6 +124,7 @@ func (n *neighbours) rookery(args ...string) string {
 // check fails if an acknowledged record is missing, and returns how often the volume was ruined.
 func (n *neighbours) check(app string) (ruined int) {
 	n.t.Helper()
+	defer labtest.NoRetry(n.t)
 	acks, err := os.ReadFile(filepath.Join(n.acks, app))
 	if err != nil {
 		n.t.Fatal(err)
@@ -164,7 +165,7 @@ func TestOnlyTheFailedApplicationGoesBack(t *testing.T) {
 	n.check("notes")
 	n.excused = [][2]time.Time{{bad.Applied.Time, time.Now()}}
 	if n.check("till"); pod() == till {
-		t.Errorf("pod %s has run through its restore", till)
+		labtest.Lost(t, "pod %s has run through its restore", till)
 	}
 }
 

@@ -83,6 +83,7 @@ func (s site) write(line string) {
 // serves waits until the application has this version, city and data, as words.
 func (s site) serves(want string) {
 	s.t.Helper()
+	defer labtest.NoRetry(s.t)
 	labtest.Eventually(s.t, labtest.Patience, func() error {
 		out, err := s.Run(s.t.Context(), s.host, "rookery", "-n", s.name, "exec", "deploy/notes", "--",
 			"sh", "-c", "echo $VERSION $CITY; cat /data/notes")

@@ -94,6 +94,7 @@ func (a application) shows(line string, want ...string) {
 // has waits until a pod runs that finds this in its file.
 func (a application) has(state string) {
 	a.t.Helper()
+	defer labtest.NoRetry(a.t)
 	a.shows(a.line("exec "+strings.ToLower(a.kind)+"/app --pod-running-timeout 2s -- cat /data/state"), state)
 }
 
@@ -175,6 +176,7 @@ spec:
 	a.has("migrated")
 	a.run("wait", "--for=delete", "--timeout=2m", "pvc/data-app-1")
 	apply(2, firstVersion)
+	defer labtest.NoRetry(t)
 	a.shows(a.line("exec app-1 -- cat /data/sale"), "precious")
 }
 
@@ -312,6 +314,7 @@ volumes: {data: {}, %[4]s: {}}
 	up("echo ruined >/data/state", "sleep 1; exit 1")
 	a.shows(a.line("get checkpoints"), "Released", "compose "+a.namespace)
 	a.has("precious")
+	defer labtest.NoRetry(t)
 	// The neighbour restarts, unless the volumes' group has divided while no pod named both. It loses no line either way.
 	labtest.Eventually(t, labtest.Patience, func() error {
 		log, err := cluster.Run(t.Context(), "h1", "sh", "-c", a.line("exec deployment/neighbour -- cat /own/log"))

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // A Secret is on no peer's disk in clear text, before and after its key is rotated, and a pod reads it.
@@ -38,7 +40,7 @@ func TestSecretsAtRest(t *testing.T) {
 			}
 		}
 		if out := sh("h1", "rookery -n at-rest get secret s -o jsonpath={.data.word} | base64 -d"); out != word {
-			t.Errorf("after %q, the API has %q", step, out)
+			labtest.Lost(t, "after %q, the API has %q", step, out)
 		}
 	}
 }

@@ -59,6 +59,7 @@ func TestReplicatedVolumesWithoutBtrfs(t *testing.T) {
 	}
 	lines := func() []string {
 		t.Helper()
+		defer labtest.NoRetry(t)
 		return strings.Fields(shared.Sh(t, "h1", "rookery -n plain exec writer -- cat /data/lines"))
 	}
 	runOn(without)

@@ -239,6 +239,7 @@ func TestDatabaseSurvivesItsMachine(t *testing.T) {
 	// whole wants all rows that were acknowledged between two times, and a database without a wrong page.
 	whole := func(after, before time.Time) (missing int) {
 		t.Helper()
+		defer labtest.NoRetry(t)
 		rows := map[string]bool{}
 		for _, row := range strings.Fields(query("SELECT number FROM ledger")) {
 			rows[row] = true
@@ -285,8 +286,11 @@ func TestDatabaseSurvivesItsMachine(t *testing.T) {
 	next, _ := home()
 	stop()
 	running.Wait()
-	if missing := whole(again, time.Now()); missing > 0 || next == now {
-		t.Errorf("a planned move from %s to %s lost %d transactions", now, next, missing)
+	if missing := whole(again, time.Now()); missing > 0 {
+		labtest.Lost(t, "a planned move from %s to %s lost %d transactions", now, next, missing)
+	}
+	if next == now {
+		t.Errorf("the database has stayed on the drained %s", now)
 	}
 	within(t, 10*time.Second, client.gap(drained), fmt.Sprintf("%s is drained: the database answers on %s", now, next))
 	shared.Sh(t, stays, "rookery uncordon "+now)

@@ -69,9 +69,10 @@ func walkWay(t *testing.T, site *loss.Site, way loss.Way) {
 		t.Errorf("the volume moved %d times, want %d", o.VolumeMoves, moves)
 	}
 	if way.Sign == loss.Announced {
+		defer labtest.NoRetry(t)
 		last := shared.Sh(t, o.Victim, "rookery -n loss exec volume-0 -- cat /data/ended")
 		if want := string(o.Before[loss.Volume].UID); strings.TrimSpace(last) != want {
-			t.Errorf("the volume has %q, not what its pod wrote last, %s", last, want)
+			labtest.Lost(t, "the volume has %q, not what its pod wrote last, %s", last, want)
 		}
 	}
 }

@@ -122,6 +122,7 @@ func checkVault(t *testing.T, beats string) (gone int) {
 	if err != nil || len(told) == 0 {
 		t.Fatal("nothing was acknowledged: ", err)
 	}
+	defer labtest.NoRetry(t)
 	var out string
 	eventually(t, patience, func() (err error) {
 		out, err = shared.Run(t.Context(), "h1", "rookery", "-n", "hello", "exec", "vault-0", "--", "sh", "-c", "echo $UID; cat /data/log")

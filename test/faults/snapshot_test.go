@@ -56,6 +56,7 @@ func TestSnapshots(t *testing.T) {
 	}
 	do := func(pod, command string) string {
 		t.Helper()
+		defer labtest.NoRetry(t)
 		return strings.TrimSpace(shared.Must(t, leader, "rookery", "-n", "hello", "exec", pod, "--", "sh", "-c", command))
 	}
 	begin := func(name, source string) {
@@ -74,7 +75,7 @@ func TestSnapshots(t *testing.T) {
 	do("diary", "echo tuesday >/data/day && sync /data/day")
 	begin("clone", "dataSource: {kind: PersistentVolumeClaim, name: diary}")
 	if day := do("clone", "cat /data/day"); day != "tuesday" {
-		t.Errorf("the clone begins with %q", day)
+		labtest.Lost(t, "the clone begins with %q", day)
 	}
 	home := ""
 	eventually(t, time.Minute, func() error {

@@ -90,6 +90,7 @@ func TestVolumeFollowsItsPod(t *testing.T) {
 	}
 	// lines are those of the volume that the pod has now.
 	lines := func() []string {
+		defer labtest.NoRetry(t)
 		out := shared.Sh(t, leader, "rookery -n hello exec ledger-0 -- cat /data/lines")
 		return strings.Split(strings.TrimSpace(out), "\n")
 	}
@@ -148,7 +149,7 @@ func TestVolumeFollowsItsPod(t *testing.T) {
 	}
 	missing := whole(told(before), lines(), from.Taken)
 	if missing == len(told(before)) {
-		t.Error("the copy has nothing of what was acknowledged")
+		labtest.Lost(t, "the copy has nothing of what was acknowledged")
 	}
 	t.Logf("the pod and its volume are Ready elsewhere %.1f s after the cut, without the last %d of %d lines", took.Seconds(), missing, len(told(before)))
 	if err := shared.Heal(t.Context(), home2); err != nil {

@@ -72,6 +72,7 @@ func TestAcknowledgedWritesSurvive(t *testing.T) {
 		}
 	}
 	shared.AllReady(t, patience)
+	defer labtest.NoRetry(t)
 	shared.Agree(t)
 	for _, h := range shared.Peers() {
 		out := shared.Sh(t, h.Name, "rookery get --raw /api/v1/namespaces/writes/configmaps?resourceVersion=0")

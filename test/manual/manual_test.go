@@ -21,6 +21,9 @@ const checkout = "../.."
 // quick are the pages that run with -short: the tutorial, and pages on the shared cluster that take seconds.
 var quick = []string{"get-started", "ingress", "namespaces", "console"}
 
+// withData are the pages that expect to find data again.
+var withData = []string{"backup", "compose", "folders", "recover", "restore", "restore-points", "snapshots", "storage"}
+
 // sharedFlags give the shared cluster names on the LAN, and keep its pods where they are.
 var sharedFlags = []string{"--lan-zone", "home.arpa", "--rebalance-after", "off"}
 
@@ -87,7 +90,11 @@ func (r runnable) run(t *testing.T, labFor func(*testing.T) *lab.Lab) (passed bo
 		if !slices.Contains(quick, name) {
 			labtest.Soak(t)
 		}
-		runPage(t, labFor(t), r.file, r.Page)
+		l := labFor(t)
+		if slices.Contains(withData, name) {
+			defer labtest.NoRetry(t)
+		}
+		runPage(t, l, r.file, r.Page)
 	})
 }
 

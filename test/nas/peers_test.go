@@ -36,6 +36,7 @@ func (s site) nas() string { return filepath.Join(s.HostDir("h1"), "..", "nas") 
 // has waits until the NAS has so many files that match.
 func (s site) has(n int, pattern string) {
 	s.t.Helper()
+	defer labtest.NoRetry(s.t)
 	labtest.Eventually(s.t, 3*labtest.Patience, func() error {
 		found, err := filepath.Glob(filepath.Join(s.nas(), pattern))
 		if len(found) != n {
@@ -129,6 +130,7 @@ func (s site) hang() {
 
 // once has the pods of a ReadWriteOnce claim on one machine, and on one other when that is cut off.
 func (s site) once() {
+	defer labtest.NoRetry(s.t)
 	s.sh("h1", "rookery cordon h1 h2")
 	s.deploy("db", "nfs", "ReadWriteOnce", "ScheduleAnyway")
 	s.has(1, "export/default-db-pvc-*/on-h3")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/rundigitalplatform/rookery/test/image"
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // postgresCluster takes the image. The class is local, since Postgres replicates by itself.
@@ -60,6 +61,7 @@ func TestCloudNativePG(t *testing.T) {
 	check(t, cluster.Crash(t.Context(), lost))
 	began := time.Now()
 	n.await(db, primary, "db-1")
+	defer labtest.NoRetry(t)
 	n.prints("first,second", psql(n, "db-1", "db-rw", notes)...)
 	t.Logf("the Service answers again after %s", time.Since(began).Round(time.Second))
 	write(n, "db-1", "third")

@@ -62,6 +62,7 @@ func (s site) write(name, text string) {
 
 func (s site) reads(name, text string) {
 	s.t.Helper()
+	defer labtest.NoRetry(s.t)
 	s.until("h3", "rookery exec deploy/"+name+" -- cat /data/file", text)
 }
 
@@ -122,6 +123,7 @@ func (s site) move() {
 	s.must(s.Kill(s.t.Context(), "h1"))
 	s.must(s.Start(s.t.Context(), "h1"))
 	s.until("h3", "rookery get pvc db -o jsonpath={.status.currentVolumeAttributesClassName}", "big")
+	defer labtest.NoRetry(s.t)
 	s.until("h3", "rookery exec deploy/db -- sh -c 'cd /data; md5sum -c sum'", "OK")
 	s.reads("db", "second")
 	s.copied("h2", "db", "second")

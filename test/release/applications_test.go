@@ -69,6 +69,7 @@ func (a *applications) update(t *testing.T, host string) {
 // has wants a project's files to have the versions from the first to this one, and no other.
 func (a *applications) has(t *testing.T, name string, version int) {
 	t.Helper()
+	defer labtest.NoRetry(t)
 	labtest.Eventually(t, patience, func() error {
 		out, err := a.c.Run(t.Context(), "h1", "rookery", "-n", name, "exec", "deployment/app", "--",
 			"sh", "-c", "uniq /named/log; uniq /folder/log")

@@ -184,6 +184,7 @@ spec:
 // has wants the file "data" of a claim to have all records up to one.
 func (a *account) has(t *testing.T, claim, record string) {
 	t.Helper()
+	defer labtest.NoRetry(t)
 	lines := a.c.OnClaim(t, "h1", a.Namespace, claim, "cat data")
 	if i := slices.Index(lines, record); !strings.HasPrefix(record, fmt.Sprint(i+1, " ")) {
 		labtest.Lost(t, "claim %s lacks record %q or earlier ones: it has %q", claim, record, lines)

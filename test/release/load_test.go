@@ -52,8 +52,9 @@ func write(t *testing.T, c *labtest.Cluster, host string) func(readers ...string
 		<-ended
 		t.Logf("by %s: %d writes, %d failed, the slowest took %s", host, len(made)+len(failed), len(failed), slowest)
 		if len(failed) > 0 {
-			t.Errorf("writes by %s failed: %v", host, failed)
+			defer t.Errorf("writes by %s failed: %v", host, failed) // after NoRetry: these were not acknowledged
 		}
+		defer labtest.NoRetry(t)
 		for _, reader := range readers {
 			labtest.Eventually(t, patience, func() error { // what one has taken, another may know a moment later
 				list, err := c.On(t, reader).CoreV1().ConfigMaps("site").List(t.Context(), metav1.ListOptions{})

@@ -9,6 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/kubernetes"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // object is what of one must never change by itself.
@@ -80,11 +82,11 @@ func whole(t *testing.T, before, now map[string]object) {
 		is, ok := now[name]
 		switch {
 		case !ok:
-			t.Errorf("%s is gone", name)
+			labtest.Lost(t, "%s is gone", name)
 		case is.uid != was.uid:
-			t.Errorf("%s is another object: its UID was %s, and is %s", name, was.uid, is.uid)
+			labtest.Lost(t, "%s is another object: its UID was %s, and is %s", name, was.uid, is.uid)
 		case is.content != was.content:
-			t.Errorf("%s has changed:\n%s\n%s", name, was.content, is.content)
+			labtest.Lost(t, "%s has changed:\n%s\n%s", name, was.content, is.content)
 		}
 	}
 }

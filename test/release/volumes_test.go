@@ -114,6 +114,7 @@ func copiesOpen(t *testing.T, a *account) {
 // keptOpens makes a claim of what the earlier program has kept.
 func keptOpens(t *testing.T, a *account, diverged ledger.Loss) {
 	t.Helper()
+	defer labtest.NoRetry(t)
 	var id string
 	labtest.Eventually(t, time.Minute, func() error {
 		all, err := a.c.Kept(t.Context(), "h1", a.Namespace)

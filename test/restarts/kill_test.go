@@ -133,7 +133,9 @@ func once(t *testing.T, name, starts, when string) {
 			}
 		}
 	}
-	if running["web"] != 1 || running["side"] != 1 || len(running) != 2 {
+	if running["web"] > 1 || running["side"] > 1 {
+		labtest.Lost(t, "%s, %s: a container runs twice: %v", name, when, running)
+	} else if running["web"] != 1 || running["side"] != 1 || len(running) != 2 {
 		t.Errorf("%s, %s: running containers are %v", name, when, running)
 	}
 	out, err := shared.Podman(t, "pod ps -q --filter name="+name+"_")

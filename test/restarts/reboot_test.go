@@ -110,7 +110,7 @@ func TestReboot(t *testing.T) {
 		return err
 	})
 	if out := shared.Sh(t, "rookery exec rebooted -c web -- cat /disk/runs /kept/runs /copied/runs"); strings.Count(out, "run") != 6 {
-		t.Errorf("the volumes on disk hold %q", out)
+		labtest.Lost(t, "the volumes on disk hold %q", out)
 	}
 	shared.Clear(t)
 	runs := func() []string {

@@ -177,6 +177,7 @@ func TestNamespaceComesBack(t *testing.T) {
 	c.Sh(t, "h1", "rookery apply --server-side -f "+written(t, changed)) // no field has another manager
 
 	has(t, c.Sh(t, "h1", restore+" --claim shop/data-db-0 --as monday --peer h2 --yes"), "on h2", "Claim shop/monday is restored")
+	defer labtest.NoRetry(t)
 	has(t, c.Must(t, "h1", "sh", "-c", "rookery volumes export monday - -n shop | tar xO noise | md5sum"), strings.Fields(before)[0])
 }
 
@@ -202,6 +203,7 @@ func has(t *testing.T, out string, all ...string) {
 // shopData is what the pods of the shop see, as soon as they are ready. It begins with the checksum of the database.
 func shopData(t *testing.T, c *labtest.Cluster) (all string) {
 	t.Helper()
+	defer labtest.NoRetry(t)
 	for _, pod := range [][2]string{{"db-0", "md5sum noise clone*; stat -c '%s %b' sparse; echo $WORD"}, {"web", "md5sum noise"}} {
 		labtest.Shows(t, c.Lab, patience, "h1", "rookery -n shop wait --for=condition=Ready --timeout=20s pod/"+pod[0])
 		all += c.Must(t, "h1", "rookery", "-n", "shop", "exec", pod[0], "--", "sh", "-ec", "cd /data; "+pod[1])

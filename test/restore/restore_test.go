@@ -161,6 +161,7 @@ func killWhileFilling(t *testing.T, l *lab.Lab, argv []string) {
 // sums are the checksums of what the pods have in their volumes, as soon as all are ready.
 func sums(t *testing.T, l *lab.Lab) map[string]string {
 	t.Helper()
+	defer labtest.NoRetry(t)
 	all := map[string]string{}
 	for _, pod := range []string{"db-0", "db-1", "web"} {
 		labtest.Eventually(t, patience, func() error {

@@ -238,7 +238,8 @@ func removedPeerGivesUpItsVolumes(r *trial) {
 	first, _, _ := r.roles()
 	r.takeAway(crash, first)
 	if w, err := r.writes(failoverTime, first); err == nil {
-		r.must(fmt.Errorf("the pod went on on %s, although its claims say to wait", w.Peer))
+		r.lost("the pod went on on %s, although its claims say to wait", w.Peer)
+		return
 	}
 	if err := retry(ordinaryGrace, time.Second, r.waiting); err != nil {
 		r.violated("%v", err)
@@ -274,6 +275,7 @@ func (r *trial) nothingLost() {
 // keptID waits until data of a claim is listed as kept for a reason ("": any), and returns its ID.
 func (r *trial) keptID(claim, reason string) (id string) {
 	r.t.Helper()
+	defer labtest.NoRetry(r.t)
 	r.must(retry(time.Minute, time.Second, func() error {
 		all, err := r.Kept(r.t.Context(), r.present()[0], r.ledger.Namespace)
 		for _, k := range all {

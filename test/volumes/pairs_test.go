@@ -115,6 +115,7 @@ func (p *pair) write(word string) {
 
 func (p *pair) has(word string) {
 	p.t.Helper()
+	defer labtest.NoRetry(p.t)
 	if got := p.inPod("cat /data/f /log/f"); got != word+" "+word {
 		p.lost("the volumes have %q, want %s", got, word)
 	}
@@ -317,6 +318,7 @@ func (p *pair) judge(kinds []string) {
 	p.do("delete pod ballast --ignore-not-found --grace-period 1")
 	p.do("annotate pvc --all rookery.io/failover-")
 	if p.has(want); want != p.after {
+		defer labtest.NoRetry(p.t)
 		p.until(func() error {
 			if len(p.points("kept")) == 0 {
 				return errors.New("what was replaced is not kept")

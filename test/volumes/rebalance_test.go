@@ -94,5 +94,6 @@ func moveAVolume(t *testing.T, c *labtest.Cluster) {
 	c.Sh(t, "h1", "rookery uncordon h3")
 	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery rebalance --dry-run", "default/db-0", "its volume moves with it")
 	labtest.Shows(t, c.Lab, 0, "h1", "rookery rebalance --yes", "default/db-0 has moved to h3")
+	defer labtest.NoRetry(t)
 	labtest.Shows(t, c.Lab, labtest.Patience, "h1", "rookery exec db-0 -- cat /data/log", "started\nstarted")
 }

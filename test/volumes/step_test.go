@@ -106,10 +106,10 @@ func (w *walk) checkKept(fresh []ledger.Loss) {
 		}
 		return w.listed(now, len(fresh) > 0)
 	}); err != nil {
-		w.violated("%v", err)
+		w.lost("%v", err)
 	}
 	if len(now) == 0 {
-		w.violated("records were lost, and `rookery volumes kept` lists nothing")
+		w.lost("records were lost, and `rookery volumes kept` lists nothing")
 	}
 	w.kept = now
 	for _, loss := range w.lostBy {

@@ -97,6 +97,14 @@ func Lost(t *testing.T, format string, args ...any) {
 	t.Errorf(format, args...)
 }
 
+// NoRetry is deferred by a function that checks data, and whose failure may mean [Lost] without proving it: a read that
+// is polled in vain, or a script that fails. If the test has failed by then, it is not tried again.
+func NoRetry(t *testing.T) {
+	if t.Failed() {
+		fmt.Printf("panic: %s may have lost data, and is not tried again\n", t.Name())
+	}
+}
+
 // Few are the first n of all with -short, by which every run of the tests meets each kind; without,
 // in `make soak`, they are all.
 func Few[T any](n int, all ...T) []T {
