@@ -20,26 +20,29 @@ STAMP      := -s -w -X main.version=$(VERSION) -X helm.sh/helm/v4/internal/versi
   -X k8s.io/component-base/version.gitMajor=1 -X k8s.io/component-base/version.gitMinor=$(word 2,$(subst ., ,$(KUBERNETES)))
 BENCH      ?= .
 PREFIX     ?= /usr/local
-# Where goroutines meet, tests run with the race detector; what else there is runs without.
-RACE       := ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./node/... ./internal/copies/mounts ./peer/monitor ./raftstore/... ./runtime/...
+# Where goroutines meet, tests run with the race detector; what else there is runs without. The longest come first.
+RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./internal/copies/mounts ./peer/monitor ./runtime/...
 # The two that take longest come first.
 UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
-LABS        = $(addprefix ./test/,faults e2e volumes halfdead compose engine delivery release restore hidden manual pressure witness \
-  restarts baddays families problems $(if $(SHORT),,gateway operators devices nas pools packages))
+SHORT_LABS := compose faults e2e volumes delivery release engine pools halfdead restore manual witness restarts baddays hidden families pressure problems
+SOAK_LABS  := gateway operators devices nas packages
+LABS        = $(addprefix ./test/,$(SHORT_LABS) $(if $(SHORT),,$(SOAK_LABS)))
 # Of what is tested in many ways or many times, -short does a part. `make soak` does all.
 SHORT      := -short
 TIMEOUT     = -timeout $(if $(SHORT),25m,0) # of one package: what hangs is told, and is no reason to wait for an hour
 # Built before the labs start, so that no compiler runs beside them. A test that runs alone builds what it needs.
 LAST       := $(shell sed -n 's/^const last = "\(.*\)"/\1/p' test/release/build_test.go)
-RELEASE     = $(if $(RUN),,$(shell git cat-file -e $(LAST) 2>/dev/null && echo bin/rookery-$(LAST)))
-HELMS       = $(if $(SHORT),,bin/helm3)
-DEBIAN      = $(if $(SHORT),,bin/debian)
-DOCKER      = $(if $(SHORT),,bin/docker-compose bin/docker-clients bin/systems/debian13)
-GATEWAY     = $(if $(SHORT),,bin/gateway-conformance bin/gateway-echo.tar)
-DEVICES     = $(if $(SHORT),,bin/device-plugins.tar bin/dra-driver.tar bin/pod-signer.tar)
-OPERATORS   = $(if $(SHORT),,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
+RELEASE     = $(if $(RUN),,$(if $(filter %/release,$(LABS)),$(shell git cat-file -e $(LAST) 2>/dev/null && echo bin/rookery-$(LAST))))
+# $(call long,LAB,FILES) are the files if that lab is to run in its long form.
+long        = $(if $(SHORT),,$(if $(filter %/$1,$(LABS)),$2))
+HELMS       = $(call long,e2e,bin/helm3)
+DEBIAN      = $(call long,packages,bin/debian)
+DOCKER      = $(call long,compose,bin/docker-compose bin/docker-clients bin/systems/debian13)
+GATEWAY     = $(call long,gateway,bin/gateway-conformance bin/gateway-echo.tar)
+DEVICES     = $(call long,devices,bin/device-plugins.tar bin/dra-driver.tar bin/pod-signer.tar)
+OPERATORS   = $(call long,operators,$(patsubst %,bin/operators/%.tar,controller webhook cainjector source-controller kustomize-controller cnpg))
 GATEWAY_IMAGES := $(addprefix gateway-api/echo-basic:,v1.5.1 v1.6.0-dev.2 v1.6.0-dev.3) coredns/coredns:v1.12.2
 GOTESTSUM  := gotest.tools/gotestsum@v1.13.0
 
@@ -284,15 +287,18 @@ console-test: build bin/gotestsum console/node_modules/.package-lock.json
 # The runtime's tests and the labs on newer systems: with -short on Debian 13, and those that lean most on Podman and systemd.
 # test/packages boots machines of its own; test/operators reads Go's module cache, which those systems do not see.
 SYSTEMS      = debian13 $(if $(SHORT),,podman6)
-SYSTEM_TESTS := TestNamesAnswerWhereverTheyAreAsked|TestPodLifecycle|TestPodFields|TestPodFieldsOwnUsers|TestPodSecurity|TestRuntimeClass
-SYSTEM_TESTS := $(SYSTEM_TESTS)|TestSubresourcesThroughAnotherPeer|TestTrialPod|TestPodmanServiceRestarts|TestListsTornByPowerLoss|TestReboot
+SYSTEM_LABS  = $(filter-out ./test/packages ./test/operators,$(LABS))
+SYSTEM_TESTS := TestNamesAnswerWhereverTheyAreAsked|TestPodFieldsOwnUsers|TestPodSecurity|TestTrialPod|TestListsTornByPowerLoss|TestReboot
 
-system-test: build bin/gotestsum bin/guest $(SYSTEMS:%=bin/systems/%)
-	code=0; for system in $(SYSTEMS); do \
-	  FORMAT=pkgname test/run.sh runtime-$$system ./runtime/podman -- $(SHORT) -parallel 6 -count=1 $(TIMEOUT) \
-	    -exec "'$(CURDIR)/bin/lab' run --system $$system --env 'ROOKERY_GUEST=$(CURDIR)/bin/guest' --" || code=1; \
-	  $(MAKE) lab-test ROOKERY_LAB_SYSTEM=$$system LABS='$(filter-out ./test/packages ./test/operators,$(LABS))' DEBIAN= OPERATORS= RUN='$(if $(SHORT),$(SYSTEM_TESTS))' || code=1; \
-	done; exit $$code
+system-test:
+	$(MAKE) -k $(if $(SHORT),-j2) $(SYSTEMS:%=runtime-on-%) $(SYSTEMS:%=labs-on-%)
+
+runtime-on-%: build bin/gotestsum bin/guest bin/systems/%
+	FORMAT=pkgname test/run.sh runtime-$* ./runtime/podman -- $(SHORT) -parallel 6 -count=1 $(TIMEOUT) \
+	  -exec "'$(CURDIR)/bin/lab' run --system $* --env 'ROOKERY_GUEST=$(CURDIR)/bin/guest' --"
+
+labs-on-%: build bin/gotestsum bin/systems/%
+	$(MAKE) -o build lab-test ROOKERY_LAB_SYSTEM=$* LABS='$(SYSTEM_LABS)' RUN='$(if $(SHORT),$(SYSTEM_TESTS))'
 
 # What runs in the containers of the runtime's tests: those systems have no Go to build it.
 bin/guest: bin/.inputs/runtime/runtimetest/guestcmd
@@ -332,7 +338,10 @@ check-console: deps-go console/node_modules/.package-lock.json
 	@before=$$(sha256sum third_party/npm/*) && $(MAKE) -s npm && diff <(echo "$$before") <(sha256sum third_party/npm/*) || \
 	  { echo 'third_party/npm was not current: commit what `make npm` writes' >&2; exit 1; }
 
-check: deps-go check-console
+.PHONY: check-go
+check: check-console check-go
+
+check-go: deps-go
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { gofmt -l $$(git ls-files '*.go'); exit 1; }
 	go vet ./...
 	go mod tidy -diff

@@ -8,7 +8,7 @@ import { accessible, addressOf, api, expect, rookery, test } from "./fixtures";
 const stored = <T>(resource: string) => api<T>("GET", `/api/v1/namespaces/kube-system/${resource}/rookery-alerts`);
 
 // Alerts are one setting of the whole site. That others get nothing here is in machines.spec.ts.
-test("adds, tests and removes a receiver", { tag: "@fault" }, async ({ admin }) => {
+test("adds, tests and removes a receiver", { tag: ["@fault", "@soak"] }, async ({ admin }) => {
   const received: string[] = [];
   let status = 200;
   const hook = createServer((request, response) => {

@@ -137,7 +137,7 @@ asEachRole(() => {
     await expect(user.getByText(/There is no Deployment web|web has been deleted/)).toBeVisible();
   });
 
-  test("changes settings beside somebody else, and goes back", async ({ user, namespace, apply }) => {
+  test("changes settings beside somebody else, and goes back", { tag: "@soak" }, async ({ user, namespace, apply }) => {
     await apply(web());
     const before = await containerOfWeb(namespace);
     await user.goto(`#/app/${namespace}/Deployment/web/settings`);
@@ -178,7 +178,7 @@ asEachRole(() => {
     await expect(card(user, "YAML")).toContainText("kind: Deployment");
   });
 
-  test("steers a canary", async ({ user, namespace, apply }) => {
+  test("steers a canary", { tag: "@soak" }, async ({ user, namespace, apply }) => {
     await apply(web(`{rookery.io/update: "canary 10%, 50%"}`));
     await user.goto(`#/app/${namespace}/Deployment/web`);
     await expect(user.getByText("1 of 1 ready")).toBeVisible();
@@ -225,7 +225,7 @@ asEachRole(() => {
     expect(await names(`/api/v1/namespaces/${namespace}/persistentvolumeclaims`)).toEqual([]);
   });
 
-  test("runs a CronJob now, suspends it and changes its schedule", async ({ user, namespace, apply }) => {
+  test("runs a CronJob now, suspends it and changes its schedule", { tag: "@soak" }, async ({ user, namespace, apply }) => {
     await apply(report);
     await user.goto(`#/app/${namespace}/CronJob/report`);
     await expect(card(user, "Schedule")).toContainText("At 02:30, on day 29 of the month, only in February");
@@ -266,7 +266,9 @@ test("says why a pod has crashed", { tag: "@soak" }, async ({ member, namespace,
   await accessible(member);
 });
 
-test("scales by an autoscaler, and asks before that deletes volumes", async ({ member, namespace, apply }) => {
+test("scales by an autoscaler, and asks before that deletes volumes", { tag: "@soak" }, async ({
+  member, namespace, apply,
+}) => {
   await apply(`${database("{whenScaled: Delete, whenDeleted: Delete}")}---
 {apiVersion: autoscaling/v2, kind: HorizontalPodAutoscaler, metadata: {name: db},
   spec: {maxReplicas: 2, scaleTargetRef: {apiVersion: apps/v1, kind: StatefulSet, name: db}}}`);
@@ -301,7 +303,7 @@ test("scales by an autoscaler, and asks before that deletes volumes", async ({ m
   await expect(button(member, "Apply")).toBeDisabled();
 });
 
-test("a viewer is offered nothing that changes", async ({ viewer, namespace, apply }) => {
+test("a viewer is offered nothing that changes", { tag: "@soak" }, async ({ viewer, namespace, apply }) => {
   await apply(`${web()}---${report}`);
   await api("PATCH", pathOfWeb(namespace), { spec: { template: { metadata: { annotations: { second: "version" } } } } });
   const changing = viewer.getByRole("main")

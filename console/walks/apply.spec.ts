@@ -96,7 +96,9 @@ test("the sample is applied with its Namespace, and not even that if an object i
   }
 });
 
-test("a custom kind comes with its definition, is listed with its columns, and goes by its typed name", async ({ admin, namespace }) => {
+test("a custom kind comes with its definition, is listed with its columns, and goes by its typed name", { tag: "@soak" }, async ({
+  admin, namespace,
+}) => {
   const group = `${namespace}.example.com`, definition = `birds.${group}`;
   await review(admin, `
 {apiVersion: ${group}/v1, kind: Bird, metadata: {name: rook, namespace: ${namespace}}, spec: {colour: black}}

@@ -77,7 +77,7 @@ asEachRole(() => {
     await expect(api("GET", path)).rejects.toThrow("404");
   });
 
-  test("a ConfigMap and a registry login are created", async ({ user, namespace }) => {
+  test("a ConfigMap and a registry login are created", { tag: "@soak" }, async ({ user, namespace }) => {
     await user.goto("#/config/-/ConfigMap");
     await user.getByLabel("Name", { exact: true }).fill("settings");
     await user.getByRole("main").getByLabel("Namespace").selectOption(namespace);

@@ -78,7 +78,7 @@ asEachRole((role) => {
   });
 }, "admin");
 
-test("an image gets a new namespace, and never replaces an application", async ({ admin, namespace }) => {
+test("an image gets a new namespace, and never replaces an application", { tag: "@soak" }, async ({ admin, namespace }) => {
   const fresh = `${namespace}-new`;
   try {
     await admin.goto("#/deploy/image");
@@ -100,7 +100,7 @@ test("an image gets a new namespace, and never replaces an application", async (
   }
 });
 
-test("follows a Git repository", async ({ admin, namespace, git }) => {
+test("follows a Git repository", { tag: "@soak" }, async ({ admin, namespace, git }) => {
   await git.commit({ "site/page.yaml": "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: page}\ndata: {city: '${site.city}'}\n" });
   await admin.goto("#/deploy/git");
   await field(admin, "Address").fill("/srv/site");
@@ -244,7 +244,7 @@ test("a review says what needs the whole site, and deploys that", { tag: "@soak"
   }
 });
 
-test("a viewer is offered no way to deploy", async ({ viewer }) => {
+test("a viewer is offered no way to deploy", { tag: "@soak" }, async ({ viewer }) => {
   for (const route of ["#/deploy", "#/deploy/compose"]) {
     await viewer.goto(route);
     await expect(viewer.getByText("Your role does not allow this")).toBeVisible();

@@ -81,7 +81,7 @@ asEachRole(() => {
   });
 });
 
-test("a viewer searches, scrolls and downloads 100,000 lines", async ({ viewer, namespace }) => {
+test("a viewer searches, scrolls and downloads 100,000 lines", { tag: "@soak" }, async ({ viewer, namespace }) => {
   const script = "seq 100000; until [ -e /go ]; do sleep 0.2; done; seq 100001 100500; sleep 999";
   await createPod(namespace, "busy", container("main", script), container("side", "echo beside; sleep 999"));
   await viewer.goto(`#/logs/${namespace}/busy?container=main`);
@@ -134,7 +134,9 @@ test("it says why there is no log", { tag: "@soak" }, async ({ admin, page, name
   await expect(page.getByText("Reading logs needs get pods/log.")).toBeVisible();
 });
 
-test("no line is lost or repeated when a daemon is killed", { tag: "@fault" }, async ({ admin, lab, namespace }) => {
+test("no line is lost or repeated when a daemon is killed", { tag: ["@fault", "@soak"] }, async ({
+  admin, lab, namespace,
+}) => {
   await api("POST", `/api/v1/namespaces/${namespace}/pods`, {
     metadata: { name: "counter" },
     spec: {

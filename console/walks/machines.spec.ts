@@ -70,7 +70,7 @@ test("shows the machines, and one of them", async ({ admin }) => {
   await accessible(admin);
 });
 
-test("offers a user of one namespace nothing", async ({ member }) => {
+test("offers a user of one namespace nothing", { tag: "@soak" }, async ({ member }) => {
   await expect(member.getByRole("link", { name: "Applications" }).first()).toBeVisible();
   await expect(member.getByRole("navigation", { name: "Pages", exact: true })).not.toContainText(/Machines|Alerts/);
   for (const route of ["#/machines", "#/machine/h1", "#/machines/rebalance", "#/alerts"]) {
@@ -136,7 +136,7 @@ test("rebalances by the plan that it shows", { tag: "@fault" }, async ({ admin, 
 });
 
 // The lab's client has no Podman, so it joins as a witness.
-test("adds a machine by the line, and removes it", { tag: "@fault" }, async ({ admin }) => {
+test("adds a machine by the line, and removes it", { tag: ["@fault", "@soak"] }, async ({ admin }) => {
   const dir = await mkdtemp(join(tmpdir(), "rookery-walk-")), config = join(dir, "rookery.yaml");
   await writeFile(config, JSON.stringify({ "name": "nas", "data-dir": join(dir, "data") }));
   const type = (line: string) => exec("client", ["env", `ROOKERY_CONFIG=${config}`, "sh", "-c", line]);

@@ -20,7 +20,9 @@ async function replace(page: Page, old: string, text: string) {
 }
 
 asEachRole(() => {
-  test("an object is found by its kind, edited beside somebody else, and deleted", async ({ user, namespace, apply }) => {
+  test("an object is found by its kind, edited beside somebody else, and deleted", { tag: "@soak" }, async ({
+    user, namespace, apply,
+  }) => {
     await apply(service("{team: red, compose.rookery.io/project: shop}"));
     const path = `/api/v1/namespaces/${namespace}/services/web`, dialog = user.getByRole("dialog");
     await user.goto("#/objects");
@@ -80,7 +82,9 @@ asEachRole(() => {
   });
 });
 
-test("a viewer is offered only the kinds that it may list, and no change", async ({ viewer, namespace, apply }) => {
+test("a viewer is offered only the kinds that it may list, and no change", { tag: "@soak" }, async ({
+  viewer, namespace, apply,
+}) => {
   await apply(service());
   await viewer.goto("#/objects");
   await expect(viewer.getByRole("link", { name: "Service svc" })).toBeVisible();

@@ -47,7 +47,7 @@ asEachRole((role) => {
   });
 }, "admin");
 
-test("a viewer on a phone is offered only what the role allows", async ({ viewer, namespace }) => {
+test("a viewer on a phone is offered only what the role allows", { tag: "@soak" }, async ({ viewer, namespace }) => {
   await viewer.setViewportSize({ width: 390, height: 780 });
   await expect(viewer.getByLabel("Show namespace").getByRole("option")).toHaveText([namespace]);
   await viewer.getByRole("button", { name: "Menu", exact: true }).click();

@@ -88,7 +88,9 @@ asEachRole(() => {
   });
 });
 
-test("a viewer sees the problems of its namespace alone, and no cure", async ({ viewer, namespace, apply }) => {
+test("a viewer sees the problems of its namespace alone, and no cure", { tag: "@soak" }, async ({
+  viewer, namespace, apply,
+}) => {
   await apply(failingJob);
   await viewer.goto("#/problems");
   const problem = problemOf(viewer, `Job ${namespace}/import`);

@@ -44,7 +44,7 @@ async function search(page: Page, key: string, query: string) {
 }
 
 asEachRole((role) => {
-  test("finds everything by keyboard", async ({ user, namespace, apply }) => {
+  test("finds everything by keyboard", { tag: "@soak" }, async ({ user, namespace, apply }) => {
     await apply(objects(namespace));
     await expect(user.getByLabel("Show namespace")).toContainText(namespace);
     await search(user, "Control+k", namespace);
@@ -78,7 +78,7 @@ asEachRole((role) => {
   });
 });
 
-test("a viewer finds no Secret, and no page that deploys", async ({ viewer, namespace, apply }) => {
+test("a viewer finds no Secret, and no page that deploys", { tag: "@soak" }, async ({ viewer, namespace, apply }) => {
   await apply(objects(namespace));
   const refused: string[] = [];
   viewer.on("response", (answer) => { if (answer.url().includes("/secrets")) refused.push(answer.url()); });

@@ -118,7 +118,9 @@ test("the OIDC issuer sends the user back to where they were", async ({ page }) 
   await expect(page).toHaveURL(`${consoleOf("h1")}#/apps`);
 });
 
-test("when the peer hangs, both kinds of user go on at another", { tag: "@fault" }, async ({ newPage, namespace, lab }) => {
+test("when the peer hangs, both kinds of user go on at another", { tag: ["@fault", "@soak"] }, async ({
+  newPage, namespace, lab,
+}) => {
   const admin = await newPage(), member = await newPage();
   await signInByLink(admin, "h3");
   await signInByToken(member, await token(namespace, "edit"), "h3");

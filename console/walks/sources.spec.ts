@@ -18,8 +18,7 @@ async function confirm(page: Page, action: string) {
 
 // Only the role admin may change the Sources of a namespace.
 for (const who of ["the site's", "a namespace's"]) {
-  const tag = who === "the site's" ? "@soak" : [];
-  test(`${who} administrator syncs, undoes, holds and removes a source`, { tag }, async ({
+  test(`${who} administrator syncs, undoes, holds and removes a source`, { tag: "@soak" }, async ({
     admin, newPage, namespace, git,
   }) => {
     await git.commit(files("1"), "Open the shop");
@@ -97,7 +96,9 @@ test("a member and a viewer see why a source fails, and are offered no change", 
   await accessible(member);
 });
 
-test("an undo asks for the source's name if fewer replicas would delete volumes", async ({ admin, namespace, git }) => {
+test("an undo asks for the source's name if fewer replicas would delete volumes", { tag: "@soak" }, async ({
+  admin, namespace, git,
+}) => {
   const database = `{apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}, spec: {
     selector: {matchLabels: {app: db}}, persistentVolumeClaimRetentionPolicy: {whenScaled: Delete},
     volumeClaimTemplates: [{metadata: {name: data}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 32Mi}}}}],

@@ -226,7 +226,7 @@ test("moves a volume, puts kept data in the place of new data, and discards that
   expect(await rookery(`volumes kept -n ${namespace}`)).toContain("No data");
 });
 
-test("backs up, and restores a claim and a deleted namespace", async ({ admin, namespace, apply }) => {
+test("backs up, and restores a claim and a deleted namespace", { tag: "@soak" }, async ({ admin, namespace, apply }) => {
   await apply(claim("data") + notes() + "---\n{apiVersion: v1, kind: Secret, metadata: {name: key}, stringData: {a: b}}");
   await write(namespace, "monday");
   await admin.goto("#/volumes/backups");
@@ -268,7 +268,9 @@ test("backs up, and restores a claim and a deleted namespace", async ({ admin, n
   expect(await api("GET", `/api/v1/namespaces/${namespace}/secrets/key`)).toMatchObject({ data: { a: btoa("b") } });
 });
 
-test("a member schedules snapshots, and a viewer is offered no change", async ({ member, viewer, namespace, apply }) => {
+test("a member schedules snapshots, and a viewer is offered no change", { tag: "@soak" }, async ({
+  member, viewer, namespace, apply,
+}) => {
   await apply(claim("data") + notes());
   await member.goto(`#/volume/${namespace}/data`);
   await button(member, "Schedule").click(patient);

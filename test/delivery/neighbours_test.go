@@ -147,7 +147,6 @@ func (n *neighbours) check(app string) (ruined int) {
 
 // One commit ruins notes, updates sign and leaves till alone. A revert ends it, and only the data of notes goes back.
 func TestOnlyTheFailedApplicationGoesBack(t *testing.T) {
-	labtest.Soak(t) // with -short: the walks of delivery/pipeline
 	t.Parallel()
 	n := newNeighbours(t, "neighbours")
 	pod := func() string { return n.rookery("get", "pods", "-l", "app=till", "-o", "name") }

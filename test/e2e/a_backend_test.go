@@ -12,6 +12,7 @@ import (
 // The network's backend changes while pods run: the Service answers over each, from every
 // peer and from pods of every peer, and no pod is replaced.
 func TestBackendChangesWhilePodsRun(t *testing.T) {
+	labtest.Soak(t) // with -short: the walks of network and network/overlay
 	before := shared.Scale(t, "h1", 9)
 	defer use(t, "wireguard")
 	from, to := before[0], before[1:]

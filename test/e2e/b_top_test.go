@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 // busy computes as much as it may, which is four times what it asks for.
@@ -58,6 +60,7 @@ func rows(t *testing.T, host, line, header, row string) ([]string, error) {
 
 // Every peer tells what all nodes and pods use; by that a busy Deployment is scaled up.
 func TestTopAndAutoscaling(t *testing.T) {
+	labtest.Soak(t) // with -short: controller.TestAutoscaling
 	manifest := filepath.Join(t.TempDir(), "busy.yaml")
 	if err := os.WriteFile(manifest, []byte(busy), 0o644); err != nil {
 		t.Fatal(err)

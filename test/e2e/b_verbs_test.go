@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/rundigitalplatform/rookery/test/lab/labtest"
 )
 
 const verbs = `apiVersion: v1
@@ -70,7 +68,6 @@ func TestKubectlVerbs(t *testing.T) {
 
 // A drain obeys disruption budgets, empties the node, and uncordon takes it back.
 func TestDrain(t *testing.T) {
-	labtest.Soak(t) // with -short: TestPairsOfOperations, and the console drains with a budget
 	shared.Spread(t, "h1")
 	shared.Sh(t, "h1", "rookery -n hello create pdb hello --selector=app=hello --min-available=9")
 	if out := shared.Refused(t, "h1", "rookery", "drain", "h3", "--ignore-daemonsets", "--delete-emptydir-data", "--timeout=8s"); !strings.Contains(out, "disruption budget") {

@@ -39,6 +39,7 @@ func (p probe) broken() bool {
 // The check names each way that is broken, from where to where, and no other; and has nothing to
 // say when it is whole again.
 func TestNetCheckNamesTheBrokenWays(t *testing.T) {
+	labtest.Soak(t) // with -short: TestNetShowsWhereConnectionsGo
 	shared.AllReady(t, patience)
 	for _, h := range shared.Peers() {
 		shared.Loader(t, h.Name) // so that there is a pod to try on each

@@ -147,6 +147,7 @@ func TestRemovedBehindOurBack(t *testing.T) {
 // A Podman that hangs: the peer says so, what runs is reached as before, and what was
 // asked for meanwhile is done afterwards.
 func TestPodmanHangs(t *testing.T) {
+	labtest.Soak(t) // with -short: TestPodmanServiceRestarts
 	shared.Create(t, fmt.Sprintf(labtest.Plain, "before"))
 	shared.WaitReady(t, patience, "before")
 	ids := shared.Identities(t, "before")

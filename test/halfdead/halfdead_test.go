@@ -4,7 +4,6 @@ package halfdead
 
 import (
 	"errors"
-	"slices"
 	"testing"
 	"time"
 
@@ -19,7 +18,7 @@ func TestHalfDead(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, row := range halfdead.Rows() {
-		if testing.Short() && !slices.Contains([]string{"disk-read-only/leader", "link-cut/follower"}, row.String()) {
+		if testing.Short() && row.String() != "disk-read-only/leader" {
 			continue
 		}
 		if !t.Run(row.String(), func(t *testing.T) { try(t, site, row) }) {

@@ -44,6 +44,9 @@ func TestHiddenPeers(t *testing.T) {
 	}
 	w.sh("h1", "rookery wait --for=condition=Ready pods --all --timeout=3m")
 	t.Run("all is whole", func(t *testing.T) { world{t, w.lab}.whole() })
+	if testing.Short() {
+		return
+	}
 	t.Run("what is not is said", func(t *testing.T) { world{t, w.lab}.said() })
 	t.Run("a hidden peer restarts", func(t *testing.T) { world{t, w.lab}.restart("h3") })
 	t.Run("a router gets another address", func(t *testing.T) { world{t, w.lab}.renumber() })

@@ -19,7 +19,7 @@ import (
 const checkout = "../.."
 
 // quick are the pages that run with -short: the tutorial, and pages on the shared cluster that take seconds.
-var quick = []string{"get-started", "ingress", "namespaces", "console"}
+var quick = []string{"get-started", "ingress", "namespaces"}
 
 // withData are the pages that expect to find data again.
 var withData = []string{"backup", "compose", "folders", "recover", "restore", "restore-points", "snapshots", "storage"}

@@ -74,15 +74,14 @@ func (s site) copied(host, claim, text string) {
 }
 
 func TestPools(t *testing.T) {
-	labtest.Soak(t)
 	l := labtest.Start(t, "pools", lab.Options{Peers: 3})
-	for _, step := range []struct {
+	for _, step := range labtest.Few(2, []struct {
 		name string
 		run  func(site)
 	}{
 		{"add", site.add}, {"move", site.move}, {"missing", site.missing}, {"failing", site.failing},
 		{"old image", site.oldImage}, {"compose", site.compose}, {"replace", site.replace}, {"remove", site.remove}, {"give up", site.giveUp},
-	} {
+	}...) {
 		if !t.Run(step.name, func(t *testing.T) { step.run(site{l, t}) }) {
 			t.Fatal(site{l, t}.sh("h3", "rookery get pods,pv,events -A -o wide; rookery pools; rookery volumes; rookery status"))
 		}

@@ -98,6 +98,7 @@ func TestFullDiskUnderTheState(t *testing.T) {
 // With a full disk under the pods' directories a new pod waits and says why, and
 // starts when there is space.
 func TestFullDiskUnderThePods(t *testing.T) {
+	labtest.Soak(t) // with -short: the full disks under the state and the volumes
 	dir := shared.HostDir(labtest.PeerHost) + "/rookery/pods"
 	onSmallDisk(t, dir, "1m")
 	withFlags(t, noEviction)

@@ -199,6 +199,7 @@ spec:
 // Pods that are bound to a peer without room for them are turned away; a critical one
 // takes the room of another.
 func TestNoRoom(t *testing.T) {
+	labtest.Soak(t) // with -short: TestResources, and node.TestAdmission
 	withFlags(t, "--max-pods=2")
 	eventually(t, 30*time.Second, func() error {
 		n, err := shared.API.CoreV1().Nodes().Get(t.Context(), labtest.PeerHost, metav1.GetOptions{})

@@ -70,6 +70,7 @@ func nthOfMany(i int) string {
 // As many pods as a node takes, all Ready; then the daemon idles; then they are
 // deleted, and nothing of them is left on the machine.
 func TestManyPods(t *testing.T) {
+	labtest.Soak(t)
 	many := many
 	if testing.Short() {
 		many = 12
