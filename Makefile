@@ -163,6 +163,7 @@ deps-go:
 	@command -v go >/dev/null || { echo "there is no Go on PATH: run \`sudo make deps\`" >&2; exit 1; }
 
 test: deps-test build in-process lab-test console-test system-test
+	@test/recap.sh
 
 # Where one of them waits the other works.
 in-process: deps-go bin/gotestsum
@@ -305,9 +306,18 @@ bin/guest: bin/.inputs/runtime/runtimetest/guestcmd
 	$(GO) build -ldflags '-s -w' -o $@ ./runtime/runtimetest/guestcmd
 
 # Every test in full: each network with each IP family, long walks, hundreds of kills; then fuzzing. It takes hours.
-soak: deps-soak build
-	$(MAKE) unit-race
-	$(MAKE) in-process lab-test console-test system-test kills month nas-test vm-test fuzz SHORT=
+# A part is a target, LAB.lab or LAB.SYSTEM.lab. PARTS='fuzz volumes.%' selects some, and SHARD=2/12 every twelfth.
+PARTS     ?= %
+SHARD     ?= 1/1
+SOAK_PARTS = unit-race in-process $(LABS:./test/%=%.lab) console-test \
+  $(foreach system,$(SYSTEMS),runtime-on-$(system) $(SYSTEM_LABS:./test/%=%.$(system).lab)) kills month nas-test vm-test fuzz
+
+soak: SHORT :=
+soak: deps-soak build bin/gotestsum
+	test/soak.sh $(SHARD) $(filter $(PARTS),$(SOAK_PARTS))
+
+%.lab: always
+	$(MAKE) lab-test LABS=./test/$(basename $*) ROOKERY_LAB_SYSTEM=$(subst .,,$(suffix $*))
 
 # The kernel's NFS and SMB clients against Debian's servers, in User-mode Linux (docs/lab.md).
 .PHONY: nas-test

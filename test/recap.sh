@@ -1,13 +1,19 @@
 #!/usr/bin/env bash
 # Says once more what has failed in the tiers that test/run.sh has run: the last words of each test, and then the tiers.
+# The tests that needed a second try are listed, also if all has passed.
 # In a whole run they are thousands of lines apart, and a CI service may keep only the end.
+#   recap.sh [DIRECTORY]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 shopt -s nullglob
-failed=(bin/tests/*.failed)
+results=${1:-bin/tests}
+failed=("$results"/*.failed)
 for mark in "${failed[@]}"; do
   bin/gotestsum --format none --hide-summary=skipped --raw-command -- cat "${mark%.failed}.json" |
     awk 'function flush() { for (i = n > 12 ? n - 12 : 0; i < n; i++) print substr(line[i], 1, 240); n = 0 }
          /^=== / { flush(); print; next } NF { line[n++] = $0 } END { flush() }'
+done
+for list in "$results"/*.again; do
+  sed "s/^/=== needed a second try, in $(basename "$list" .again): /" "$list"
 done
 [ ${#failed[@]} = 0 ] || echo "=== the tiers that have failed:" $(basename -s .failed "${failed[@]}")

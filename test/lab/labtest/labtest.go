@@ -53,7 +53,7 @@ func up(ctx context.Context, dir string, o lab.Options, prepare func(context.Con
 func placed(o lab.Options, dir string) lab.Options {
 	o.Dir, o.Bin = dir, "../../bin"
 	o.System = cmp.Or(o.System, os.Getenv(lab.SystemVariable))
-	o.Tied = o.Fragile && os.Getenv("ROOKERY_KEEP_LAB") == "" // a test that is killed leaves no disk stalled
+	o.Tied = os.Getenv("ROOKERY_KEEP_LAB") == "" // a test that is stopped leaves no peer running, and no disk stalled
 	return o
 }
 
