@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -13,8 +14,16 @@ const first = "69fc9ea58cd75c4cd2a95a9af798275ca6b07492"
 // firstVersion is what the program of that release says that it is.
 const firstVersion = "69fc9ea"
 
-// last is the commit of the last release, and what its program says that it is. The Makefile reads this line.
-const last = "3140b4f"
+// second is the commit of 0.2.0, which has no stored operations.
+const second = "3140b4f"
+
+// last is the commit of the last release. Its program's version contains it. The Makefile reads this line.
+const last = "e1ab838"
+
+// isEarlier tells whether a peer's version is that of one of these releases.
+func isEarlier(version string) bool {
+	return version == firstVersion || version == second || strings.Contains(version, last)
+}
 
 // beforeEpochs is the last commit whose volumes have no epochs: the times of snapshots say what is newer.
 const beforeEpochs = "179ee37bfbeefa42e913cf114c89e08e5e02b762"

@@ -24,10 +24,18 @@ const (
 )
 
 // TestUpdateFromLastRelease updates one peer after the other, under requests, API writes and writes to replicated
-// volumes. The volumes move to a peer of the earlier program while versions are mixed. The long form has [applications] too.
-func TestUpdateFromLastRelease(t *testing.T) {
+// volumes. The volumes move to a peer of the earlier program while versions are mixed. The earlier leader leaves
+// [operations] to its successor. The long form has [applications] too.
+func TestUpdateFromLastRelease(t *testing.T) { updateFrom(t, last) }
+
+func TestUpdateFromSecondRelease(t *testing.T) {
+	labtest.Soak(t)
+	updateFrom(t, second)
+}
+
+func updateFrom(t *testing.T, commit string) {
 	// As the manual says of slow peers: an earlier leader evicts from one that is back in gossip, but not yet ready.
-	c := earlierCluster(t, build(t, last), "evict-after: 1m")
+	c := earlierCluster(t, build(t, commit), "evict-after: 1m")
 	settle(t, c)
 	before := inventory(t, c.On(t, "h1"))
 	var apps *applications
@@ -36,12 +44,22 @@ func TestUpdateFromLastRelease(t *testing.T) {
 	}
 	busy := openAccount(t, c, "busy")
 	order := append(followers(t, c), c.Leader(t))
+	var ops *operations
+	if commit == last {
+		ops = prepareOperations(t, c, order[2], order[0], order[1])
+	}
 	if apps != nil { // the leader second, so that either program may lead peers of the other
 		order[1], order[2] = order[2], order[1]
 	}
 	busy.move(t, order[1])
 	for i, name := range order {
-		update(t, c, name, "")
+		if ops != nil && name == ops.leader {
+			ops.begin(t)
+			update(t, c, name, "")
+			ops.finish(t)
+		} else {
+			update(t, c, name, "")
+		}
 		busy.whole(t, "the update of "+name)
 		if i == 1 {
 			busy.move(t, order[2])
@@ -231,8 +249,7 @@ func start(t *testing.T, c *labtest.Cluster, name, program string) {
 			return fmt.Errorf("%d pods are ready", s.Pods.Ready)
 		}
 		for _, p := range s.Peers {
-			earlier := p.Version == firstVersion || p.Version == last
-			if p.State != "alive" || p.Name == name && earlier != (program != "") {
+			if p.State != "alive" || p.Name == name && isEarlier(p.Version) != (program != "") {
 				return fmt.Errorf("%s is %s, with version %s", p.Name, p.State, p.Version)
 			}
 		}
