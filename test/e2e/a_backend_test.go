@@ -20,10 +20,7 @@ func TestBackendChangesWhilePodsRun(t *testing.T) {
 		to = to[1:]
 	}
 	length := 35 * time.Second
-	if testing.Short() {
-		length = 20 * time.Second
-	}
-	for _, backend := range labtest.Few(1, "vxlan", "direct", "wireguard") {
+	for _, backend := range []string{"vxlan", "direct", "wireguard"} {
 		load := shared.StartReport(t, "h1", "rookery", "-n", "hello", "exec", from.Metadata.Name, "-c", "hello", "--", "/hello", "load", "-rate", "100", "-for", length.String(), "http://"+to[0].Status.PodIP+":8080/")
 		began := time.Now()
 		time.Sleep(time.Second) // the load runs before the change

@@ -71,10 +71,6 @@ func nthOfMany(i int) string {
 // deleted, and nothing of them is left on the machine.
 func TestManyPods(t *testing.T) {
 	labtest.Soak(t)
-	many := many
-	if testing.Short() {
-		many = 12
-	}
 	conf := &v1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "many"}, Data: map[string]string{"key": "value"}}
 	if _, err := shared.API.CoreV1().ConfigMaps(v1.NamespaceDefault).Create(t.Context(), conf, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
@@ -95,9 +91,7 @@ func TestManyPods(t *testing.T) {
 			len(during["mounts"]), len(during["control groups"]), len(during["files"]), len(during["processes"]))
 	}
 
-	if !testing.Short() {
-		idles(t)
-	}
+	idles(t)
 
 	began = time.Now()
 	shared.Clear(t)
