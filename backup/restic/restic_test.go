@@ -18,6 +18,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/internal/leaf/stall"
+	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 	"github.com/rundigitalplatform/rookery/test/poll"
 )
 
@@ -220,7 +221,7 @@ func TestResticSeesAVolumeReadOnlyAndFollowsNoLink(t *testing.T) {
 	m, err := Repository{Dir: t.TempDir()}.mount(dir, "shop/data", false)
 	must(t, err)
 	var listed, written error
-	must(t, onOwnThread(func() error {
+	must(t, thread.Run(func() error {
 		if err := prepareThread(m); err != nil {
 			return err
 		}

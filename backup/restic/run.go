@@ -14,6 +14,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 )
 
 const (
@@ -54,7 +56,7 @@ func (r Repository) run(ctx context.Context, c call) error {
 		}
 	}}
 	cmd.Stdout, cmd.Stderr = c.stdout, stderr
-	err = onOwnThread(func() error {
+	err = thread.Run(func() error {
 		if err := prepareThread(c.mount); err != nil {
 			return err
 		}

@@ -4,10 +4,11 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"runtime"
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 )
 
 // niceness lets pods have the processor first.
@@ -25,23 +26,6 @@ func (r Repository) mount(dir, claim string, writable bool) (*mount, error) {
 		return nil, fmt.Errorf("%q is not a claim: write NAMESPACE/NAME", claim)
 	}
 	return &mount{dir: dir, top: filepath.Join(r.Dir, "claims"), claim: claim, writable: writable}, nil
-}
-
-// onOwnThread calls do on a thread that ends with it, so do may change the thread. A child's parent-death signal is
-// tied to that thread, too.
-func onOwnThread(do func() error) error {
-	done := make(chan error, 1)
-	go func() {
-		runtime.LockOSThread()
-		if unix.Gettid() != unix.Getpid() {
-			done <- do()
-			return
-		}
-		// The main thread never ends, and /proc/self shows its mounts. While it is held, the next one is another.
-		defer runtime.UnlockOSThread()
-		done <- onOwnThread(do)
-	}()
-	return <-done
 }
 
 // prepareThread gives this thread what restic is to inherit. Mounts are in a namespace that ends with both, so a crash
@@ -62,10 +46,7 @@ func (m *mount) make() error {
 	if err := os.MkdirAll(m.top, 0o700); err != nil {
 		return err
 	}
-	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
-		return err
-	}
-	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_SLAVE, ""); err != nil {
+	if err := thread.UnshareMounts(); err != nil {
 		return err
 	}
 	if err := unix.Mount("tmpfs", m.top, "tmpfs", 0, "mode=0700"); err != nil {
