@@ -19,6 +19,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/decompress"
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
@@ -211,11 +212,10 @@ func (m *Manager) Forget(ref string) {
 // Load reads an archive that a person brought, and returns the names it had. Its image is
 // from then on everybody's and stays. The archive may be compressed, by gzip, zstd, xz or bzip2; Podman itself takes only plain ones.
 func (m *Manager) Load(ctx context.Context, archive io.Reader) ([]string, error) {
-	plain, err := decompress(archive)
+	plain, _, err := decompress.Reader(archive)
 	if err != nil {
 		return nil, fmt.Errorf("decompress the archive: %w", err)
 	}
-	defer plain.Close()
 	names, digests, err := m.load(ctx, plain)
 	if err != nil {
 		return nil, err

@@ -2,8 +2,6 @@ package transfer
 
 import (
 	"bufio"
-	"compress/bzip2"
-	"compress/gzip"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +9,9 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
-	"github.com/ulikunitz/xz"
 
 	"github.com/rundigitalplatform/rookery/blobstore"
+	"github.com/rundigitalplatform/rookery/internal/leaf/decompress"
 )
 
 // Open opens an archive of this machine or in a bucket, for [Decompress]. size is 0 if it is not known.
@@ -27,32 +25,22 @@ func Open(ctx context.Context, from string) (file io.ReadCloser, size int64, err
 
 // Decompress returns the tar archive in a file, which is plain or compressed with zstd, gzip, xz or bzip2.
 func Decompress(file io.Reader) (io.Reader, error) {
-	plain, err := decompress(bufio.NewReaderSize(file, 1<<20))
-	if err != nil {
-		return nil, err
-	}
-	return archiveFile{plain}, nil
-}
-
-func decompress(in *bufio.Reader) (io.Reader, error) {
+	in := bufio.NewReaderSize(file, 1<<20)
 	head, err := in.Peek(512)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
 	switch text := string(head); {
 	case len(text) > 262 && text[257:262] == "ustar":
-		return in, nil
-	case strings.HasPrefix(text, "\x28\xb5\x2f\xfd"):
-		return zstd.NewReader(in, zstd.WithDecoderMaxWindow(128<<20)) // what zstd's own program takes unasked
-	case strings.HasPrefix(text, "\x1f\x8b"):
-		return gzip.NewReader(in)
-	case strings.HasPrefix(text, "\xfd7zXZ\x00"):
-		return xz.NewReader(in)
-	case strings.HasPrefix(text, "BZh"):
-		return bzip2.NewReader(in), nil
+		return archiveFile{in}, nil
 	case strings.HasPrefix(text, "age-encryption.org/"):
 		return nil, errors.New("it is encrypted: of a backup, `rookery backup restore FILE --claim NAMESPACE/CLAIM` " +
 			"brings a claim back; decrypt other files first, as in `age -d FILE | rookery volumes import - CLAIM`")
+	}
+	if plain, compressed, err := decompress.Reader(in); err != nil {
+		return nil, err
+	} else if compressed {
+		return archiveFile{plain}, nil
 	}
 	return nil, errors.New("it is not an archive of a volume: it has to be a tar file, plain or compressed with zstd, " +
 		"gzip, xz or bzip2; decompress others first, as in `lz4cat FILE | rookery volumes import - CLAIM`")

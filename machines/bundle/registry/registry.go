@@ -14,9 +14,9 @@ import (
 	"github.com/containers/image/v5/docker/reference"
 	"github.com/containers/image/v5/manifest"
 	"github.com/containers/image/v5/pkg/blobinfocache/none"
-	"github.com/containers/image/v5/pkg/compression"
 	"github.com/containers/image/v5/types"
 
+	"github.com/rundigitalplatform/rookery/internal/leaf/decompress"
 	"github.com/rundigitalplatform/rookery/machines"
 	"github.com/rundigitalplatform/rookery/machines/bundle"
 )
@@ -147,11 +147,10 @@ func (c Client) fetchLayer(
 	defer blob.Close()
 	count, done := c.Meter.Start("layer", max(size, 0))
 	defer done()
-	plain, _, err := compression.AutoDecompress(io.TeeReader(blob, count))
+	plain, _, err := decompress.Reader(io.TeeReader(blob, count))
 	if err != nil {
 		return err
 	}
-	defer plain.Close()
 	_, err = into.Add(plain, want)
 	return err
 }
