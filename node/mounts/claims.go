@@ -98,7 +98,7 @@ func (m *Manager) claimed(ctx context.Context, pod *v1.Pod, v *v1.Volume, src sp
 		if err := m.reachPath(ctx, pod, v, pv.Spec.HostPath.Path); err != nil {
 			return err
 		}
-		if err := hostPath(pv.Spec.HostPath); err != nil {
+		if err := m.hostPath(pv.Spec.HostPath); err != nil {
 			return err
 		}
 		return m.link(ctx, pod, v, pv.Spec.HostPath.Path, false)
@@ -128,22 +128,29 @@ func (m *Manager) link(ctx context.Context, pod *v1.Pod, v *v1.Volume, path stri
 	at := m.volumeDir(pod.UID, v.Name)
 	have, _ := os.Readlink(at) // empty: it is not there yet
 	if own {
-		if err := m.labelClaimed(ctx, pod, path, have != path); err != nil {
+		if err := m.withSource(pod, v, path, func(dir string) error { return m.own(ctx, pod, v, dir, have != path) }); err != nil {
 			return err
 		}
 	}
 	if have == path {
 		return nil
 	}
-	if gid := fsGroup(pod); own && gid != nil && claimref.Borrowed(v) == "" { // a lender's files keep their group
-		if err := giveTo(path, int(*gid), pod.Spec.SecurityContext.FSGroupChangePolicy); err != nil {
-			return fmt.Errorf("give the volume to fsGroup %d: %w", *gid, err)
-		}
-	}
 	if err := os.Remove(at); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("replace volume: %w", err)
 	}
 	return os.Symlink(path, at)
+}
+
+func (m *Manager) own(ctx context.Context, pod *v1.Pod, v *v1.Volume, dir string, first bool) error {
+	if err := m.labelClaimed(ctx, pod, dir, first); err != nil {
+		return err
+	}
+	if gid := fsGroup(pod); first && gid != nil && claimref.Borrowed(v) == "" { // a lender's files keep their group
+		if err := giveTo(dir, int(*gid), pod.Spec.SecurityContext.FSGroupChangePolicy); err != nil {
+			return fmt.Errorf("give the volume to fsGroup %d: %w", *gid, err)
+		}
+	}
+	return nil
 }
 
 // source is where a volume's files are on this machine.

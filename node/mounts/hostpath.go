@@ -21,7 +21,7 @@ func absent(v *v1.Volume, options podoptions.Volume) bool {
 
 // hostPath checks, and where its type says so creates, the path. A path without a
 // type is created as a directory when it is missing, as container engines do.
-func hostPath(src *v1.HostPathVolumeSource) error {
+func (m *Manager) hostPath(src *v1.HostPathVolumeSource) error {
 	kind := v1.HostPathUnset
 	if src.Type != nil {
 		kind = *src.Type
@@ -34,21 +34,14 @@ func hostPath(src *v1.HostPathVolumeSource) error {
 	switch kind {
 	case v1.HostPathUnset, v1.HostPathDirectoryOrCreate:
 		if missing {
-			if err := os.MkdirAll(src.Path, 0o755); err != nil {
-				return fmt.Errorf("hostPath: %w", err)
-			}
-			return nil
+			return m.create(src.Path, true)
 		}
 		if kind == v1.HostPathUnset || info.IsDir() {
 			return nil
 		}
 	case v1.HostPathFileOrCreate:
 		if missing {
-			f, err := os.OpenFile(src.Path, os.O_CREATE|os.O_RDONLY, 0o644)
-			if err != nil {
-				return fmt.Errorf("hostPath: %w", err)
-			}
-			return f.Close()
+			return m.create(src.Path, false)
 		}
 		if info.Mode().IsRegular() {
 			return nil

@@ -43,15 +43,15 @@ func (m *Manager) labelClaimed(ctx context.Context, pod *v1.Pod, dir string, fir
 
 // labelAll labels the directory itself last, so that a walk which was cut short is begun again. Links are not
 // followed, whatever a running pod does there meanwhile.
-func (m *Manager) labelAll(ctx context.Context, dir string) error {
-	dir, err := filepath.EvalSymlinks(dir)
+func (m *Manager) labelAll(ctx context.Context, name string) error {
+	dir, err := filepath.EvalSymlinks(name)
 	if err != nil {
 		return fmt.Errorf("label for SELinux: %w", err)
 	}
 	if ofTheSystem(dir) {
 		return fmt.Errorf("%s is a directory of the system, which would break with the SELinux label of containers; use a directory of its own, or hostPath", dir)
 	}
-	root, err := beneath.Open(dir)
+	root, err := beneath.Open(name)
 	if err != nil {
 		return fmt.Errorf("label for SELinux: %w", err)
 	}
@@ -68,7 +68,7 @@ func (m *Manager) labelAll(ctx context.Context, dir string) error {
 	if err != nil {
 		return err
 	}
-	return m.labelOne(dir, dir)
+	return m.labelOne(name, dir)
 }
 
 // labelOne writes only a label that differs. A file system that is read-only, or has one label for all its files

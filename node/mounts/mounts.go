@@ -165,10 +165,9 @@ func (m *Manager) mount(pod *v1.Pod, vm *v1.VolumeMount, options podoptions.Volu
 		}
 		return m.stageMount(source, sub, target, v.Image == nil, how)
 	}
-	if v.HostPath == nil {
-		err = prepare(out.Source)
-	} else if err = m.withHostPath(out.Source, prepare); err == nil && !out.ReadOnly {
-		err = m.expose(filepath.Join(v.HostPath.Path, vm.SubPath))
+	source := out.Source
+	if err = m.withSource(pod, v, source, prepare); err == nil && !out.ReadOnly && m.ofMachine(pod, v, source) {
+		err = m.expose(filepath.Join(source, vm.SubPath))
 	}
 	return out, err
 }

@@ -54,28 +54,23 @@ func (m *Manager) seed(ctx context.Context, pod *v1.Pod, v *v1.Volume, path stri
 	if store, is := m.store.(mover); is {
 		moving = store.Moving
 	}
-	fd := -1
-	fill := func(dir string) error {
-		return archive.Seed(ctx, dir, func() (source string, err error) {
+	return m.withSource(pod, v, dir, func(dir string) error {
+		fd := -1
+		err := archive.Seed(ctx, dir, func() (source string, err error) {
 			if fd, err = openInImage(image, path); fd < 0 {
 				return "", err
 			}
 			return beneath.Self(fd), nil
 		}, moving)
-	}
-	if v.HostPath != nil {
-		err = m.withHostPath(dir, fill)
-	} else {
-		err = fill(dir)
-	}
-	if fd < 0 {
+		if fd < 0 {
+			return err
+		}
+		unix.Close(fd)
+		if gid := fsGroup(pod); err == nil && gid != nil && v.HostPath == nil {
+			return giveTo(dir, int(*gid), nil)
+		}
 		return err
-	}
-	unix.Close(fd)
-	if gid := fsGroup(pod); err == nil && gid != nil && v.HostPath == nil {
-		return giveTo(dir, int(*gid), nil)
-	}
-	return err
+	})
 }
 
 // openInImage opens a directory of an image, whose links lead where they would in a container; -1: it has none there.

@@ -121,7 +121,7 @@ func (m *Manager) setup(ctx context.Context, pod *v1.Pod, v *v1.Volume, options 
 	case v.Image != nil:
 		return time.Time{}, nil // mounted by the engine, container by container
 	case v.HostPath != nil:
-		return time.Time{}, hostPath(v.HostPath)
+		return time.Time{}, m.hostPath(v.HostPath)
 	case projected(v):
 		return m.project(ctx, pod, v, info, src)
 	case volume.ClaimName(pod, v) != "", claimref.Borrowed(v) != "":

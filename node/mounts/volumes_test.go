@@ -300,7 +300,7 @@ func TestHostPath(t *testing.T) {
 		{"/dev/null", v1.HostPathCharDev, ""},
 		{dir + "/unset", v1.HostPathUnset, ""},
 	} {
-		err := hostPath(&v1.HostPathVolumeSource{Path: tt.path, Type: &tt.kind})
+		err := new(Manager).hostPath(&v1.HostPathVolumeSource{Path: tt.path, Type: &tt.kind})
 		if tt.want == "" && err != nil || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 			t.Errorf("%s as %q: %v, want %q", tt.path, tt.kind, err, tt.want)
 		}
