@@ -52,6 +52,9 @@ type Options struct {
 	DefaultName string
 	// ReadFile, if not nil, reads Files and the env files. What they include and extend is read by the library.
 	ReadFile func(path string) ([]byte, error)
+	// Refer, if not nil, may refuse a path before the library reads or resolves it. path has its variables filled in, and
+	// may be relative to dir. key is include, its project_directory or env_file, extends, label_file, volumes or device.
+	Refer func(key, dir, path string) error
 	// StandIn, if not nil, gives the variables of a required env_file that does not exist.
 	StandIn func(path string) (types.Mapping, error)
 	// Substitute, if not nil, fills in the variables of each string in place of [template.Substitute].

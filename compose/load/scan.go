@@ -20,13 +20,14 @@ import (
 )
 
 // scanner goes through a project's files before the library does, which has no hook for those that it opens itself,
-// and does not tell where it has put a variable. It fails only for a limit: whatever is missing or malformed is left
-// for the library to report.
+// and does not tell where it has put a variable. It fails only for a limit or by Refer: whatever is missing or malformed
+// is left for the library to report.
 type scanner struct {
 	reading
 	extended map[string][]outline // by path
 	includes int
 	ports    int
+	refused  error                    // the first of Refer
 	read     []string                 // the files that the library opens itself
 	secrets  map[string]types.Mapping // see compose.SecretVariables
 }
@@ -51,7 +52,8 @@ func (o reading) scan(details types.ConfigDetails) (map[string]types.Mapping, []
 	o.budget = &budget{ctx: o.ctx}     // and expands again
 	s := scanner{reading: o, extended: map[string][]outline{}, secrets: map[string]types.Mapping{}}
 	for _, file := range details.ConfigFiles {
-		if err := s.file(file.Filename, file.Content, scope{dir: details.WorkingDir, environment: details.Environment}); err != nil {
+		err := s.file(file.Filename, file.Content, scope{dir: details.WorkingDir, environment: details.Environment})
+		if err := cmp.Or(s.refused, err); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -112,17 +114,14 @@ func (s *scanner) file(path string, content []byte, in scope) error {
 }
 
 func (s *scanner) include(entry *yaml.Node, in scope) error {
-	var keys map[string]yaml.Node
-	if entry.Decode(&keys) != nil {
-		keys = map[string]yaml.Node{"path": *entry}
-	}
-	files, envFiles := s.paths(keys["path"], in), s.paths(keys["env_file"], in)
+	keys := longForm(*entry, "path")
+	files, envFiles := s.refer("include", keys["path"], in), s.refer("env_file", keys["env_file"], in)
 	if len(files) == 0 {
 		return nil
 	}
-	in.dir = append(s.paths(keys["project_directory"], in), filepath.Dir(files[0]))[0]
+	in.dir = append(s.refer("project_directory", keys["project_directory"], in), filepath.Dir(files[0]))[0]
 	if len(envFiles) == 0 {
-		envFiles = []string{filepath.Join(in.dir, dotEnv)}
+		envFiles = s.refer("env_file", yaml.Node{Kind: yaml.ScalarNode, Value: dotEnv}, in)
 	}
 	variables, err := s.envFiles(envFiles, in.environment)
 	in.environment = in.environment.Clone().Merge(variables)
@@ -160,6 +159,7 @@ func (s *scanner) document(d outline, in scope) error {
 	} {
 		for name, keys := range all {
 			s.noteSecrets(section+name, keys, in)
+			s.refer("device", longForm(keys["driver_opts"], "")["device"], in)
 		}
 	}
 	return s.spend(0)
@@ -173,8 +173,11 @@ func (s *scanner) service(path, name string, documents []outline, in scope) erro
 	for _, d := range documents {
 		keys := d.Services[name]
 		s.noteSecrets(path, keys, in)
-		if _, err := s.envFiles(s.paths(keys["label_file"], in), nil); err != nil {
+		if _, err := s.envFiles(s.refer("label_file", keys["label_file"], in), nil); err != nil {
 			return err
+		}
+		for _, mount := range cmp.Or(keys["volumes"].Alias, new(keys["volumes"])).Content {
+			s.refer("volumes", longForm(*mount, "source")["source"], in)
 		}
 		if err := s.countPorts(keys["ports"], in); err != nil {
 			return err
@@ -204,11 +207,8 @@ func (s *scanner) countPorts(ports yaml.Node, in scope) error {
 }
 
 func (s *scanner) extends(path string, base yaml.Node, documents []outline, in scope) (err error) {
-	var keys map[string]yaml.Node
-	if base.Decode(&keys) != nil {
-		keys = map[string]yaml.Node{"service": base}
-	}
-	for _, file := range s.paths(keys["file"], in) {
+	keys := longForm(base, "service")
+	for _, file := range s.refer("extends", keys["file"], in) {
 		if s.extended[file] == nil {
 			if s.extended[file], err = s.parse(file, s.peek(file)); err != nil {
 				return err
@@ -219,9 +219,23 @@ func (s *scanner) extends(path string, base yaml.Node, documents []outline, in s
 	return s.service(path, strings.Join(s.texts(new(keys["service"]), in.environment.Resolve), ""), documents, in)
 }
 
-// paths takes one path, a list of them, or nothing.
-func (s *scanner) paths(node yaml.Node, in scope) (paths []string) {
+// longForm returns the keys of a mapping. Any other node is short for that one key.
+func longForm(node yaml.Node, key string) (keys map[string]yaml.Node) {
+	if node.Decode(&keys) != nil {
+		return map[string]yaml.Node{key: node}
+	}
+	return keys
+}
+
+// refer takes one path, a list of them, or nothing. It returns them absolute, and none once Refer has refused any.
+func (s *scanner) refer(key string, node yaml.Node, in scope) (paths []string) {
 	for _, path := range s.texts(&node, in.environment.Resolve) {
+		if s.Refer != nil && s.refused == nil && path != "" && path != os.DevNull && !(noRemotes{}).Accept(path) {
+			s.refused = s.Refer(key, in.dir, path)
+		}
+		if s.refused != nil {
+			return nil
+		}
 		if !filepath.IsAbs(path) {
 			path = filepath.Join(in.dir, path)
 		}

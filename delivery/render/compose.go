@@ -26,15 +26,14 @@ import (
 // project is a Compose project while it is read.
 type project struct {
 	*unit
-	dir     string
-	scanned map[string]bool
+	dir string
 	// decrypted are its encrypted env files, and hidden the values of such a .env and of secret variables.
 	decrypted []input
 	hidden    secrets
 }
 
 func (u *unit) buildProject(ctx context.Context) error {
-	p := &project{unit: u, dir: path.Dir(u.file), scanned: map[string]bool{}, hidden: u.secretValues()}
+	p := &project{unit: u, dir: path.Dir(u.file), hidden: u.secretValues()}
 	model, err := p.model(ctx)
 	if err == nil {
 		err = p.confine(model)
@@ -80,17 +79,17 @@ func (p *project) warnOfShadowed(model *types.Project) {
 func (p *project) model(ctx context.Context) (*types.Project, error) {
 	environment := types.Mapping{"PWD": "."} // so that ${PWD}/data is the project's, and no path of a peer
 	maps.Copy(environment, p.Variables)
-	if err := p.mergeEnvFile(environment, path.Join(p.dir, ".env"), false); err != nil {
+	if err := p.mergeEnvFile(environment, path.Join(p.dir, ".env")); err != nil {
 		return nil, err
 	}
 	files := p.composeFiles(environment)
 	options := load.Options{
 		Directory: p.absolute(p.dir), ReadFile: p.readForLibrary(files, environment), StandIn: p.standIn,
 		Substitute: func(text string, lookup template.Mapping) (string, error) { return p.interpolate(text, lookup) },
-		Secret:     p.hidden.within,
+		Secret:     p.hidden.within, Refer: p.refer,
 	}
 	for _, file := range files {
-		if err := p.scan(file, p.dir, environment, mainFile); err != nil {
+		if err := p.useFile(file); err != nil {
 			return nil, err
 		}
 		options.Files = append(options.Files, p.absolute(file))
@@ -176,7 +175,9 @@ func (p *project) readForLibrary(files []string, environment types.Mapping) func
 			return in.content, err
 		}
 		in, err := p.load(name)
-		if err != nil || !p.AnySite {
+		if err == nil && in.locked {
+			return nil, encryptedWhole(name)
+		} else if err != nil || !p.AnySite {
 			return in.content, err
 		}
 		return p.withoutUnknown(in, environment)
@@ -198,17 +199,19 @@ func (p *project) envFile(name string) (input, error) {
 	return in, err
 }
 
-// mergeEnvFile adds the variables of a file, if it exists, to those that are set already.
-func (p *project) mergeEnvFile(environment types.Mapping, name string, ofInclude bool) error {
+// optionalEnvFile is empty if there is no such file.
+func (p *project) optionalEnvFile(name string) (input, error) {
 	if _, info, err := p.resolve(name); errors.Is(err, fs.ErrNotExist) || err == nil && info.IsDir() {
-		return nil
+		return input{}, nil
 	}
-	in, err := p.envFile(name)
+	return p.envFile(name)
+}
+
+// mergeEnvFile adds the variables of a file, if it exists, to those that are set already.
+func (p *project) mergeEnvFile(environment types.Mapping, name string) error {
+	in, err := p.optionalEnvFile(name)
 	if err != nil {
 		return err
-	} else if in.encrypted && ofInclude {
-		return fmt.Errorf("%s is encrypted, which the env file of an include cannot be: move its variables to %s",
-			name, path.Join(p.dir, ".env"))
 	}
 	variables, warnings, err := load.Variables(name, in.content, environment)
 	for _, value := range variables {

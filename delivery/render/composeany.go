@@ -4,6 +4,7 @@ import (
 	"path"
 	"strings"
 
+	"github.com/compose-spec/compose-go/v2/template"
 	"github.com/compose-spec/compose-go/v2/types"
 	"go.yaml.in/yaml/v3"
 
@@ -17,9 +18,9 @@ func (p *project) withoutUnknown(in input, environment types.Mapping) ([]byte, e
 	if err != nil {
 		return in.content, nil // the library reports it
 	}
-	s, changed := scanner{p, p.dir, environment}, false
+	changed := false
 	for _, top := range documents {
-		changed = s.dropUnknown(top) || changed
+		changed = p.dropUnknown(top, environment) || changed
 	}
 	if !changed {
 		return in.content, nil
@@ -28,7 +29,7 @@ func (p *project) withoutUnknown(in input, environment types.Mapping) ([]byte, e
 }
 
 // dropUnknown removes the keys of such values, and the items of lists that have any.
-func (s scanner) dropUnknown(node *yaml.Node) (changed bool) {
+func (p *project) dropUnknown(node *yaml.Node, environment types.Mapping) (changed bool) {
 	var kept []*yaml.Node
 	for i, child := range node.Content {
 		isMapping := node.Kind == yaml.MappingNode
@@ -39,10 +40,14 @@ func (s scanner) dropUnknown(node *yaml.Node) (changed bool) {
 		if isMapping {
 			entry, key = node.Content[i-1:i+1], node.Content[i-1].Value
 		}
-		text := s.text(child.Value)
-		unknown, inner := child.Kind == yaml.ScalarNode && key != "image" && s.unknown(text), s.dropUnknown(child)
+		if key == "include" || key == "extends" || key == "label_file" { // refer reports these
+			kept = append(kept, entry...)
+			continue
+		}
+		text, _ := p.interpolate(child.Value, environment.Resolve, template.WithoutLogging) // the library reports an error
+		unknown, inner := child.Kind == yaml.ScalarNode && key != "image" && p.unknown(text), p.dropUnknown(child, environment)
 		if unknown {
-			s.usePossible(text)
+			p.usePossible(text)
 		}
 		if unknown && (key == "file" || child.Anchor != "") { // a secret needs some file, and an alias its anchor
 			child.Value, unknown, inner = "./unknown", false, true
@@ -56,9 +61,9 @@ func (s scanner) dropUnknown(node *yaml.Node) (changed bool) {
 }
 
 // usePossible uses what a value may name if it is a relative path, or a mount of one. One that is only a variable is not.
-func (s scanner) usePossible(text string) {
+func (p *project) usePossible(text string) {
 	name, _, _ := strings.Cut(text, ":")
 	if fixed := reference.ReplaceAllString(name, ""); fixed != "" && !path.IsAbs(fixed) && strings.Contains(fixed, ".") {
-		s.useAlternatives(path.Join(s.dir, name))
+		p.useAlternatives(path.Join(p.dir, name))
 	}
 }
