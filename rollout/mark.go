@@ -38,6 +38,8 @@ type Mark struct {
 	Served bool `json:"served,omitempty"`
 	// Undone is why the version was taken back; "": it was not.
 	Undone string `json:"undone,omitempty"`
+	// Aborted: it was taken back on request, and has not failed.
+	Aborted bool `json:"aborted,omitempty"`
 }
 
 func hashOf(set *appsv1.ReplicaSet) string {

@@ -14,8 +14,12 @@ import (
 // stalled is the condition from which kstatus, the library of Helm and Flux, takes why an object has failed.
 const stalled appsv1.DeploymentConditionType = "Stalled"
 
-// The messages of the condition Progressing that are ours begin so. Kubernetes' begin with a kind.
-const undonePrefix, stepPrefix = "Version ", "step "
+// Reasons of a Deployment's conditions that Kubernetes does not have.
+const (
+	reasonStep    = "StepUnderWay"  // of Progressing
+	reasonUndone  = "UpdateUndone"  // of Stalled
+	reasonAborted = "UpdateAborted" // the same, on request
+)
 
 // Report is what Kubernetes' controller says of a Deployment that it has seen by [View], as it is for the user. d has the
 // status that is stored.
@@ -36,7 +40,11 @@ func Report(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, w Way, status appsv
 	case m.switched() && available(v.next) >= replicas(d):
 		r.complete(v.next, fmt.Sprintf("ReplicaSet %q has successfully progressed.", v.next.Name))
 	case m.Stable != "" && v.stable != nil && !m.Passed && len(w.Steps) > 0:
-		r.progress(corev1.ConditionTrue, reasonUpdated, Describe(m, w))
+		reason := reasonStep
+		if m.Served || m.Step >= len(w.Steps) { // then Kubernetes' deadline counts
+			reason = reasonUpdated
+		}
+		r.progress(corev1.ConditionTrue, reason, Describe(m, w))
 	}
 	// The view's maxUnavailable is negative.
 	if _, unavailable := limits(d); r.status.AvailableReplicas >= replicas(d)-unavailable {
@@ -47,8 +55,8 @@ func Report(d *appsv1.Deployment, sets []*appsv1.ReplicaSet, w Way, status appsv
 
 // TakenBack is what a Deployment's status says of a version that was taken back; "": none was.
 func TakenBack(status appsv1.DeploymentStatus) string {
-	c := util.GetDeploymentCondition(status, appsv1.DeploymentProgressing)
-	if c == nil || c.Reason != util.TimedOutReason || !strings.HasPrefix(c.Message, undonePrefix) {
+	c := util.GetDeploymentCondition(status, stalled)
+	if c == nil || c.Reason != reasonUndone && c.Reason != reasonAborted {
 		return ""
 	}
 	return c.Message
@@ -66,17 +74,21 @@ func (r *report) restartDeadline() {
 	before := util.GetDeploymentCondition(r.d.Status, appsv1.DeploymentProgressing)
 	now := util.GetDeploymentCondition(r.status, appsv1.DeploymentProgressing)
 	if before != nil && now != nil && now.Reason == util.TimedOutReason &&
-		(TakenBack(r.d.Status) != "" || strings.HasPrefix(before.Message, stepPrefix)) {
+		(TakenBack(r.d.Status) != "" || before.Reason == reasonStep) {
 		r.progress(corev1.ConditionTrue, reasonUpdated, fmt.Sprintf("Deployment %q is progressing.", r.d.Name))
 	}
 }
 
 // undone has the reason of a timeout, because that is the only one at which kubectl and others stop waiting.
 func (r *report) undone(next *appsv1.ReplicaSet, m *Mark) {
-	message := fmt.Sprintf(undonePrefix+"%s was taken back: %s", hashOf(next), m.Undone)
+	message := fmt.Sprintf("Version %s was taken back: %s", hashOf(next), m.Undone)
 	r.status.UpdatedReplicas = min(next.Status.Replicas, r.status.Replicas)
 	r.progress(corev1.ConditionFalse, util.TimedOutReason, message)
-	r.set(stalled, corev1.ConditionTrue, "UpdateUndone", message)
+	reason := reasonUndone
+	if m.Aborted {
+		reason = reasonAborted
+	}
+	r.set(stalled, corev1.ConditionTrue, reason, message)
 }
 
 // complete is the status of a version that has all connections. The pods that are kept for the way back do not count: who
@@ -123,7 +135,7 @@ func Describe(m *Mark, w Way) string {
 	case m.Passed || m.Step >= len(w.Steps):
 		return "all steps have passed, and the old version is being scaled down"
 	}
-	step, at := w.Steps[m.Step], fmt.Sprintf(stepPrefix+"%d of %d", m.Step+1, len(w.Steps))
+	step, at := w.Steps[m.Step], fmt.Sprintf("step %d of %d", m.Step+1, len(w.Steps))
 	switch {
 	case m.Since == nil:
 		return fmt.Sprintf("%s: %d%% of new connections, when its pods are ready", at, step.Percent)

@@ -84,7 +84,7 @@ func TestObjectsAndCures(t *testing.T) {
 		"taken back": {func(o *Objects) {
 			o.Deployments[0].Status.Conditions = []appsv1.DeploymentCondition{{
 				Type: "Progressing", Status: "False", Reason: "ProgressDeadlineExceeded", Message: "Version 2 was taken back: it crashes",
-			}}
+			}, {Type: "Stalled", Status: "True", Reason: "UpdateUndone", Message: "it crashes"}}
 		}, "Deployment shop/web retry"},
 		"a failed run": {func(o *Objects) { nightly(o, 9*time.Hour, "Failed") }, "CronJob shop/dump run"},
 		"a failed Job": {func(o *Objects) {

@@ -5,7 +5,6 @@ package steer
 import (
 	"context"
 	"fmt"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -106,7 +105,7 @@ func (c Client) TakeBack(ctx context.Context, namespace, name string) (revision 
 		if m.Undone != "" || m.Passed || m.Served || len(u.Way.Steps) == 0 {
 			return nil
 		}
-		m.TakeBack(asked, time.Now())
+		takeBack(m)
 		return c.write(ctx, u.Next, m)
 	})
 	return revision, err

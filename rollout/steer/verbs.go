@@ -7,9 +7,6 @@ import (
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
-// asked is why a version is taken back by a person.
-const asked = "somebody has asked for that"
-
 // change is what a verb does to a Deployment.
 type change struct {
 	mark   *rollout.Mark // of the new version; nil: it stays
@@ -62,8 +59,14 @@ func abort(_ Update, m *rollout.Mark) (change, error) {
 	case m.Undone != "":
 		return change{done: "already taken back"}, nil
 	}
-	m.TakeBack(asked, time.Now())
+	takeBack(m)
 	return change{mark: m, done: "taken back"}, nil
+}
+
+// takeBack marks a version as taken back by a person.
+func takeBack(m *rollout.Mark) {
+	m.TakeBack("somebody has asked for that", time.Now())
+	m.Aborted = true
 }
 
 func tryAgain(_ Update, m *rollout.Mark) (change, error) {
