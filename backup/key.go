@@ -20,6 +20,7 @@ const (
 // Key encrypts backups, and opens them. nil is none.
 type Key struct {
 	kind       string // in words
+	passphrase bool
 	recipients []age.Recipient
 	refused    error // why there are no recipients
 	openers    []opener

@@ -142,7 +142,7 @@ func (k *Key) parse(lines []string) error {
 	if keys := ageKeys(text); len(keys) > 0 {
 		return k.parseAge(keys)
 	}
-	if k.kind = "a passphrase"; len(lines) > 1 {
+	if k.passphrase, k.kind = true, "a passphrase"; len(lines) > 1 {
 		k.kind = "a passphrase (the first line of the key file)"
 	}
 	r, err1 := age.NewScryptRecipient(lines[0])
@@ -242,7 +242,7 @@ func (k *Key) addFormer(first string) error {
 		id.SetMaxWorkFactor(maxWork)
 		kind := "a line of the key file as its passphrase, as earlier versions took it. " +
 			"That line may be public or easy to guess: make a new backup, and treat this one as not encrypted"
-		if strings.HasPrefix(k.kind, "a passphrase") {
+		if k.passphrase {
 			kind = k.kind
 		}
 		k.openers = append(k.openers, opener{id, kind})

@@ -55,6 +55,7 @@ type filter struct {
 	own     []string // its own rules, in order
 	drops   bool     // by its policy
 	owned   bool     // only the program that made its table may write it
+	table   string   // for nft: family and table
 	path    string   // for nft: family, table and chain
 	program string   // of the old iptables, if it is theirs
 }
@@ -68,11 +69,11 @@ func (c filter) cure(family knftables.Family, pods netip.Prefix, ports []string)
 	if family == knftables.IPv6Family {
 		iptables = "ip6tables"
 	}
-	if strings.HasSuffix(c.name, legacy) {
+	if c.program != "" {
 		iptables += legacy
 	}
 	switch {
-	case strings.Contains(c.name, "firewalld"):
+	case strings.Contains(c.path, "firewalld"):
 		open := each(" && firewall-cmd --permanent", " --add-port=", ports)
 		return fmt.Sprintf("firewall-cmd --permanent --zone=trusted --add-source=%s%s && firewall-cmd --reload", pods, open)
 	case ufwChain.MatchString(c.rules):
@@ -98,8 +99,7 @@ func (c filter) cure(family knftables.Family, pods netip.Prefix, ports []string)
 
 // isOfIPTables tells whether the program iptables can write it.
 func (c filter) isOfIPTables() bool {
-	_, table, _ := strings.Cut(c.name, " of ")
-	return strings.HasSuffix(table, legacy) || table == "table ip filter" || table == "table ip6 filter"
+	return c.program != "" || c.table == "ip filter" || c.table == "ip6 filter"
 }
 
 // legacy ends the names of the programs of the iptables from before nftables.
@@ -158,7 +158,7 @@ func listFilters(ctx context.Context, family knftables.Family, hook string) (out
 			out = append(out, filter{
 				name: fmt.Sprintf("the chain %s of table %s %s", c.Name, of.name, c.Table.Name), hook: hook,
 				rules: all, own: linesWith(own, " # handle "), drops: drops, path: of.name + " " + c.Table.Name + " " + c.Name,
-				owned: strings.Contains(string(table), "flags owner"),
+				table: of.name + " " + c.Table.Name, owned: strings.Contains(string(table), "flags owner"),
 			})
 		}
 	}

@@ -59,7 +59,7 @@ func (w *worker) noteStop(action plan.Action) {
 		w.memory[action.Container].Interrupt()
 	}
 	c := w.container(action.ID)
-	if c.stopped = true; action.Why == w.health()[action.Container].Unhealthy {
+	if c.stopped = true; action.Unhealthy {
 		c.failed = action.Why
 	}
 }

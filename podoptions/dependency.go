@@ -3,7 +3,6 @@ package podoptions
 import (
 	"errors"
 	"slices"
-	"strings"
 
 	v1 "k8s.io/api/core/v1"
 )
@@ -63,18 +62,22 @@ func (d Dependency) Waiting() string {
 
 const waitsFor = "waits for "
 
+// gatedByAPI is Kubernetes' message for a gated pod, which stands until the leader has named the dependency.
+const gatedByAPI = "Scheduling is blocked due to non-empty scheduling gates"
+
 // Waits says for which dependency a pod or one of its containers waits, as its status has it; empty: for none.
 func Waits(pod *v1.Pod) string {
 	if Gated(&pod.Spec) {
 		for _, c := range pod.Status.Conditions {
-			if c.Type == v1.PodScheduled && strings.HasPrefix(c.Message, waitsFor) {
+			if c.Type == v1.PodScheduled && c.Reason == v1.PodReasonSchedulingGated && c.Message != gatedByAPI {
 				return c.Message
 			}
 		}
 		return waitsFor + "its dependencies"
 	}
 	for _, s := range pod.Status.ContainerStatuses {
-		if w := s.State.Waiting; w != nil && strings.HasPrefix(w.Message, waitsFor) {
+		// The node agent gives this reason a message only for a dependency.
+		if w := s.State.Waiting; w != nil && w.Reason == "ContainerCreating" && w.Message != "" {
 			return w.Message
 		}
 	}

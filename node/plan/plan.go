@@ -40,6 +40,7 @@ type Action struct {
 	Attempt   int    // Start
 	Grace     time.Duration
 	Why       string // Stop: for the event
+	Unhealthy bool   // Stop: because of [Health.Unhealthy]
 	Remove    bool   // Teardown: of a deleted pod, of which nothing remains
 }
 

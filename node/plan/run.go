@@ -125,7 +125,7 @@ func (s *step) keep(c *v1.Container) {
 func (s *step) inspect(c *v1.Container, actual *runtime.Container) {
 	stop := Action{Kind: Stop, Container: c.Name, ID: actual.ID, Grace: PodGrace(s.Pod)}
 	if h := s.Health[c.Name]; h.Unhealthy != "" {
-		stop.Why = h.Unhealthy
+		stop.Why, stop.Unhealthy = h.Unhealthy, true
 		if h.Grace != nil {
 			stop.Grace = time.Duration(*h.Grace) * time.Second
 		}
