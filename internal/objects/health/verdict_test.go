@@ -1,6 +1,8 @@
 package health
 
 import (
+	"errors"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -47,6 +49,24 @@ func TestVerdict(t *testing.T) {
 		}
 		if v, _ := tt.patience.OfPods([]*corev1.Pod{pod}); v.Grade != tt.grade || !strings.HasSuffix(v.Why, tt.says) {
 			t.Errorf("%s, %+v: %+v, want grade %d and %q", tt.status, tt.patience, v, tt.grade, tt.says)
+		}
+	}
+}
+
+func TestCasesSharedWithTheConsole(t *testing.T) {
+	var cases map[string]struct {
+		Status  corev1.PodStatus
+		Healthy bool
+		Reason  Reason
+	}
+	text, err := os.ReadFile("testdata/pods.yaml")
+	if err = errors.Join(err, yaml.UnmarshalStrict(text, &cases)); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range cases {
+		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c"}}}, Status: want.Status}
+		if v := (Patience{}).OfPod(pod); (v.Grade == Healthy) != want.Healthy || Obstacle(pod).Reason != want.Reason {
+			t.Errorf("%s: %+v, with the obstacle %+v", name, v, Obstacle(pod))
 		}
 	}
 }
