@@ -67,6 +67,19 @@ type Finding struct {
 	Severity Severity
 	Path     string // of the key, such as services.web.ports; "" for the whole project
 	Message  string // what happens, and what to do
+	// Lacks is the right for lack of which it is refused, if that is known.
+	Lacks Right `json:",omitempty"`
+	// PortHolder is the other namespace that publishes the port which it is about, if there is one.
+	PortHolder string `json:",omitempty"`
 }
+
+// Right is something that only an administrator may do or allow.
+type Right string
+
+// The rights.
+const (
+	RightToPublish Right = "publish" // ports on the peers
+	RightToFill    Right = "fill"    // a volume with the files of a folder
+)
 
 func (f Finding) String() string { return strings.TrimPrefix(f.Path+": "+f.Message, ": ") }

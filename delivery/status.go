@@ -114,6 +114,8 @@ type Update struct {
 	Excused []Item `json:"excused,omitempty"`
 	// Waiting says what is not healthy yet.
 	Waiting string `json:"waiting,omitempty"`
+	// Crashed is a workload that is not healthy because its containers crash; zero: there is none.
+	Crashed Item `json:"crashed,omitzero"`
 	// Replaces is the update that was under way, for as long as this one is being prepared.
 	Replaces *Update `json:"replaces,omitempty"`
 	// Before is the status before an undo by hand, until its data is back. If it cannot be, nothing else is undone.
@@ -127,6 +129,8 @@ type Rejected struct {
 	Revision `json:",inline"`
 	At       metav1.Time `json:"at"`
 	Reason   string      `json:"reason"`
+	// Crashed is that of its [Update].
+	Crashed Item `json:"crashed,omitzero"`
 	// ByHand is true if it was undone on request, which is no problem of the site.
 	ByHand bool `json:"byHand,omitempty"`
 	// Data says what became of the data, and what a user can do about it. It is empty if there is none.
@@ -163,7 +167,18 @@ type Failure struct {
 	Since    metav1.Time `json:"since"`
 	// Final is true if the step is not tried again by itself, since that could do harm: a migration has failed.
 	Final bool `json:"final,omitempty"`
+	// Ports are those of a [PortsError].
+	Ports string `json:"ports,omitempty"`
 }
+
+// PortsError is a refusal that ends when an administrator allows ports to the Source's namespace.
+type PortsError struct {
+	Err   error
+	Ports string // as in the annotation rookery.io/allow-ports
+}
+
+func (e *PortsError) Error() string { return e.Err.Error() }
+func (e *PortsError) Unwrap() error { return e.Err }
 
 // Item is something that a Source manages: an object, a Helm release or a Compose project.
 type Item struct {

@@ -13,6 +13,9 @@ import (
 // AllowAnnotation is on a Namespace: the [Allowance] of its users and Sources. Only an administrator may extend it.
 const AllowAnnotation = "rookery.io/allow-ports"
 
+// NotAllowed is the type of the cause with which the API refuses ports that the [Allowance] of their namespace lacks.
+const NotAllowed = "PortsNotAllowed"
+
 // Allowance lists ports that may be published, at any address.
 type Allowance []Port
 

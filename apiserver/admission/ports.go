@@ -2,12 +2,14 @@ package admission
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	networkingv1beta1 "k8s.io/api/networking/v1beta1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apiserver/pkg/admission"
 	"k8s.io/apiserver/pkg/warning"
@@ -52,7 +54,7 @@ func (p *holders) validatePorts(ctx context.Context, a admission.Attributes, svc
 	}
 	// As for a peer's address in externalIPs. Who has a port also gets what the peers' own programs send to localhost.
 	if more := h.allowed.Lacks(added); len(more) > 0 && !h.shared[metav1.NamespaceSystem] && !p.cfg.isAdministrator(ctx, a) {
-		return admission.NewForbidden(a, fmt.Errorf("only an administrator may open %s on the peers: use an Ingress "+
+		return notAllowed(a, fmt.Errorf("only an administrator may open %s on the peers: use an Ingress "+
 			"(in a Compose file: x-rookery: {hosts: [NAME]}); or an administrator can allow it: "+
 			"`rookery annotate --overwrite namespace %s %s=%s`",
 			more, h.namespace, published.AllowAnnotation, slices.Concat(h.allowed, more)))
@@ -71,7 +73,7 @@ func (p *holders) validateAllowance(ctx context.Context, a admission.Attributes,
 		had = allowanceOf(old.Annotations)
 	}
 	if more := had.Lacks(allowanceOf(namespace.Annotations)); len(more) > 0 && !p.cfg.isAdministrator(ctx, a) {
-		return admission.NewForbidden(a, fmt.Errorf("only an administrator may allow %s: ask one to set the annotation %s",
+		return notAllowed(a, fmt.Errorf("only an administrator may allow %s: ask one to set the annotation %s",
 			more, published.AllowAnnotation))
 	}
 	return nil
@@ -241,4 +243,13 @@ func (p *holders) warnOfPorts(ctx context.Context, created bool) error {
 		}
 	}
 	return nil
+}
+
+// notAllowed is a refusal with the cause [published.NotAllowed].
+func notAllowed(a admission.Attributes, why error) error {
+	err := admission.NewForbidden(a, why)
+	if refusal, is := errors.AsType[*apierrors.StatusError](err); is && refusal.ErrStatus.Details != nil {
+		refusal.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: published.NotAllowed}}
+	}
+	return err
 }

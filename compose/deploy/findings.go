@@ -28,15 +28,15 @@ func (p *Project) warn(path, format string, args ...any) {
 // subjectKey is the key of a context's value that names the object of a request, for the API's warnings.
 type subjectKey struct{}
 
-// staleWarning begins the warning of every read from a peer without quorum.
-const staleWarning = "answered from this peer's last known state"
+// staleAgent is the agent of the warning that every read from a peer without quorum has, and of no other warning.
+const staleAgent = "rookery"
 
 // apiWarnings reports the warnings in the API's answers.
 type apiWarnings struct{ project *Project }
 
 // HandleWarningHeaderWithContext implements [rest.WarningHandlerWithContext].
-func (w apiWarnings) HandleWarningHeaderWithContext(ctx context.Context, _ int, _, text string) {
-	if strings.HasPrefix(text, staleWarning) {
+func (w apiWarnings) HandleWarningHeaderWithContext(ctx context.Context, _ int, agent, text string) {
+	if agent == staleAgent {
 		if !w.project.stale.Swap(true) {
 			w.project.warn("", "%s", text)
 		}

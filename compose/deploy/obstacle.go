@@ -43,7 +43,7 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 		case c.Type != v1.PodScheduled || c.Status != v1.ConditionFalse:
 		case c.Reason != v1.PodReasonSchedulingGated:
 			return obstacle{text: placeMessage(pod, c.Message), patience: placePatience, unplaced: true}
-		case podoptions.Gated(&pod.Spec) && strings.HasPrefix(c.Message, "waits for"): // not the API's own text
+		case c.Message == podoptions.Waits(pod): // not the API's own text
 			return obstacle{text: c.Message}
 		}
 	}
@@ -61,7 +61,7 @@ func obstacleOf(pod *v1.Pod, container string) obstacle {
 
 // placeMessage shortens what the scheduler says of a pod that no peer suits.
 func placeMessage(pod *v1.Pod, message string) string {
-	message, _, _ = strings.Cut(message, " preemption:")
+	message = health.WithoutPreemption(message)
 	affinity := pod.Spec.Affinity
 	if affinity == nil || affinity.NodeAffinity == nil || !strings.Contains(message, "untolerated taint") {
 		return message

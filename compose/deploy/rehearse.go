@@ -14,6 +14,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/published"
 )
 
 // standIn is where objects are tried whose namespace does not exist yet. Every cluster has it, and like a new namespace
@@ -31,7 +32,11 @@ func (u *upgrade) rehearse(ctx context.Context) error {
 			u.withoutNamespace(c)
 		case apierrors.IsForbidden(err) || apierrors.IsInvalid(err) || apierrors.IsBadRequest(err) ||
 			apierrors.IsRequestEntityTooLargeError(err):
-			found[i] = append(found[i], refusal(c.path(), "%s", strings.ReplaceAll(messageOf(err), standIn, u.Namespace)))
+			f := refusal(c.path(), "%s", strings.ReplaceAll(messageOf(err), standIn, u.Namespace))
+			if apierrors.HasStatusCause(err, published.NotAllowed) {
+				f.Lacks = compose.RightToPublish
+			}
+			found[i] = append(found[i], f)
 		default:
 			return fmt.Errorf("try %s: %w", c.key(), err)
 		}

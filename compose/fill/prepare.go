@@ -101,12 +101,14 @@ func (f Filler) prepare(ctx context.Context, plan *compose.Plan, fill compose.Fi
 	case err == nil:
 	case !errors.Is(err, facts.ErrForbidden) && !f.forbidden(ctx):
 		return none, 0, fmt.Errorf("ask which peer can take the files of %s: %w", fill.Source, err)
-	case !Blank(fill.Source) && f.Unpacked:
-		return refusal("only an administrator of the cluster can copy %s into a volume: mount it with :ro if it is small "+
-			"and only read, or use a named volume", fill.Source), 0, nil
 	case !Blank(fill.Source):
-		return refusal("only an administrator of the cluster can copy %s into a volume: ask one to run the first `up`, "+
-			"or use a named volume", fill.Source), 0, nil
+		cure := "ask one to run the first `up`"
+		if f.Unpacked {
+			cure = "mount it with :ro if it is small and only read"
+		}
+		denied := refusal("only an administrator of the cluster can copy %s into a volume: %s, or use a named volume", fill.Source, cure)
+		denied.Lacks = compose.RightToFill
+		return denied, 0, nil
 	default:
 		dropImport(plan, fill.Claim)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/published"
 )
 
@@ -97,12 +98,15 @@ func (t *translation) checkPeers(m mapping) {
 			}
 		}
 	}
-	tell := t.refuse
+	severity := compose.Refusal
 	if running { // it is published already, and the clash must not hold up an update
-		tell = t.warn
+		severity = compose.Warning
 	}
 	for h, peers := range peersOf {
-		tell(m.service.key("ports"), "%s", m.clash(h, strings.Join(peers, ", "), m.cure(taken...)))
+		t.plan.Findings = append(t.plan.Findings, compose.Finding{
+			Severity: severity, Path: m.service.key("ports"), PortHolder: h.Namespace,
+			Message: m.clash(h, strings.Join(peers, ", "), m.cure(taken...)),
+		})
 	}
 }
 

@@ -15,22 +15,36 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
 // Temporary tells whether an error says nothing about the revision: the API could not be reached, was overloaded or had
 // no quorum, or the call was cancelled.
 func Temporary(err error) bool {
+	return anyCause(err, func(err error) bool {
+		_, unreached := errors.AsType[*url.Error](err)
+		return unreached && !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
+			apierrors.IsServiceUnavailable(err) || apierrors.IsTooManyRequests(err) || apierrors.IsServerTimeout(err) ||
+			apierrors.IsTimeout(err) || apierrors.IsUnauthorized(err)
+	})
+}
+
+// anyCause tells whether an error or any that it wraps matches. errors.As stops at the first of a type.
+func anyCause(err error, matches func(error) bool) bool {
 	if joined, is := err.(interface{ Unwrap() []error }); is {
-		return slices.ContainsFunc(joined.Unwrap(), Temporary)
+		return slices.ContainsFunc(joined.Unwrap(), func(err error) bool { return anyCause(err, matches) })
 	}
-	if cause := errors.Unwrap(err); cause != nil && Temporary(cause) { // errors.As stops at the first of several
-		return true
-	}
-	_, unreached := errors.AsType[*url.Error](err)
-	return unreached && !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) ||
-		apierrors.IsServiceUnavailable(err) || apierrors.IsTooManyRequests(err) || apierrors.IsServerTimeout(err) ||
-		apierrors.IsTimeout(err) || apierrors.IsUnauthorized(err)
+	return err != nil && (matches(err) || anyCause(errors.Unwrap(err), matches))
+}
+
+// hasFinding tells whether a Compose project was refused with a finding that matches.
+func hasFinding(err error, matches func(compose.Finding) bool) bool {
+	return anyCause(err, func(err error) bool {
+		refused, is := err.(*deploy.RefusedError)
+		return is && slices.ContainsFunc(refused.Findings, matches)
+	})
 }
 
 // absent tells whether an error means that there is no such object, or not even its kind.

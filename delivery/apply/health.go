@@ -23,12 +23,16 @@ type Ailment struct {
 	// Progressing is true for a rollout in a timed or manual step, for which no timeout should run.
 	Progressing bool
 	Why         string
+	// Crashed is the workload that Why names, if its containers crash.
+	Crashed delivery.Item
 }
 
 // verdict is the health of one object. The zero value is healthy.
 type verdict struct {
-	grade grade
-	why   string
+	grade   grade
+	why     string
+	crashed bool          // its containers crash
+	object  delivery.Item // may be a member of a release or a project
 }
 
 // grade is ordered, the worst last.
@@ -55,6 +59,9 @@ func (a *Applier) Health(ctx context.Context, items []delivery.Item) ([]Ailment,
 		if v.grade != healthy {
 			ailments[i] = Ailment{Item: item, Failed: v.grade == failed, Progressing: v.grade == progressing, Why: v.why}
 		}
+		if v.crashed {
+			ailments[i].Crashed = v.object
+		}
 		return p.about(item, err)
 	})
 	if err != nil {
@@ -69,9 +76,9 @@ func (p *pass) judgeItem(ctx context.Context, item delivery.Item) (v verdict, _ 
 	case err != nil:
 		return v, err
 	case state == "":
-		return verdict{waiting, "does not exist"}, nil
+		return verdict{grade: waiting, why: "does not exist"}, nil
 	case is(item, kindRelease) && !isDeployed(state):
-		v = verdict{waiting, fmt.Sprintf("is %s: see `rookery helm -n %s history %s`", state, item.Namespace, item.Name)}
+		v = verdict{grade: waiting, why: fmt.Sprintf("is %s: see `rookery helm -n %s history %s`", state, item.Namespace, item.Name)}
 	}
 	for _, member := range members {
 		if is(member, kindConfigMap) || is(member, kindSecret) {
@@ -81,7 +88,7 @@ func (p *pass) judgeItem(ctx context.Context, item delivery.Item) (v verdict, _ 
 		if err != nil {
 			return v, err
 		}
-		if member != item {
+		if of.object = member; member != item {
 			of.why = member.String() + ": " + of.why
 		}
 		v = worst(v, of)
@@ -92,7 +99,7 @@ func (p *pass) judgeItem(ctx context.Context, item delivery.Item) (v verdict, _ 
 func (p *pass) judge(ctx context.Context, item delivery.Item) (verdict, error) {
 	live, err := p.get(ctx, item)
 	if live == nil {
-		return verdict{waiting, "does not exist"}, err
+		return verdict{grade: waiting, why: "does not exist"}, err
 	}
 	switch kindOf(live) {
 	case kindDeployment:
@@ -119,30 +126,30 @@ func computed(live *object) verdict {
 	result, err := status.Compute(live)
 	switch {
 	case err != nil:
-		return verdict{waiting, "its status cannot be read: " + err.Error()}
+		return verdict{grade: waiting, why: "its status cannot be read: " + err.Error()}
 	case result.Status == status.CurrentStatus:
 		return verdict{}
 	case result.Status == status.FailedStatus:
-		return verdict{failed, cmp.Or(result.Message, "has failed")}
+		return verdict{grade: failed, why: cmp.Or(result.Message, "has failed")}
 	}
-	return verdict{waiting, cmp.Or(result.Message, "is not ready")}
+	return verdict{grade: waiting, why: cmp.Or(result.Message, "is not ready")}
 }
 
 // judgePendingClaim takes one that waits for its first consumer as healthy. If it has one, that is not.
 func (p *pass) judgePendingClaim(ctx context.Context, claim *object) (verdict, error) {
 	name := text(claim, "spec", "storageClassName")
 	if name == "" {
-		return verdict{waiting, "is not bound to a volume"}, nil
+		return verdict{grade: waiting, why: "is not bound to a volume"}, nil
 	}
 	class, err := p.api.StorageV1().StorageClasses().Get(ctx, name, metav1.GetOptions{})
 	switch {
 	case apierrors.IsForbidden(err):
 	case apierrors.IsNotFound(err):
-		return verdict{waiting, fmt.Sprintf("there is no StorageClass %q: `rookery get storageclasses` lists them", name)}, nil
+		return verdict{grade: waiting, why: fmt.Sprintf("there is no StorageClass %q: `rookery get storageclasses` lists them", name)}, nil
 	case err != nil:
 		return verdict{}, err
 	case class.VolumeBindingMode == nil || *class.VolumeBindingMode != storagev1.VolumeBindingWaitForFirstConsumer:
-		return verdict{waiting, "is not bound to a volume"}, nil
+		return verdict{grade: waiting, why: "is not bound to a volume"}, nil
 	}
 	return verdict{}, nil
 }

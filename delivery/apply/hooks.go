@@ -157,7 +157,7 @@ func (c *helmClient) hasEnded(hook delivery.Item) (bool, error) {
 	if err == nil && v.grade == healthy && is(hook, kindPod) {
 		var live *object
 		if live, err = c.pruning.get(c.ctx, hook); live == nil || text(live, "status", "phase") != "Succeeded" {
-			v = verdict{waiting, "has not completed"}
+			v = verdict{grade: waiting, why: "has not completed"}
 		}
 	}
 	switch {

@@ -2,6 +2,7 @@ package apply
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -138,8 +139,18 @@ func (p *pass) portsToAllow(ctx context.Context, objects []*object) (published.A
 	return allowed.Lacks(all), nil
 }
 
-// rightsWords are those of a refusal for lack of rights. A project's findings have no type that tells.
-var rightsWords = regexp.MustCompile(`cannot \w+ resource|only an administrator|has no rights in`)
+// lacksPorts tells whether a refusal is of ports that the namespace is not allowed.
+func lacksPorts(refusal error) bool {
+	return anyCause(refusal, func(err error) bool { return apierrors.HasStatusCause(err, published.NotAllowed) }) ||
+		hasFinding(refusal, func(f compose.Finding) bool { return f.Lacks == compose.RightToPublish })
+}
+
+// lacksRights tells whether a refusal is for lack of rights. Only its words tell that of Kubernetes' authorizer from a quota's.
+func lacksRights(refusal error) bool {
+	return errors.Is(refusal, errNoRights) || lacksPorts(refusal) ||
+		hasFinding(refusal, func(f compose.Finding) bool { return f.Lacks != "" }) ||
+		regexp.MustCompile(`cannot \w+ resource`).MatchString(refusal.Error())
+}
 
 // adviseRights words a refusal as one cure for all that a namespace's Source lacks. The API names only the next
 // obstacle. If it cannot tell, the refusal stays as it is.
@@ -156,14 +167,17 @@ func (a *Applier) adviseRights(ctx context.Context, contents *render.Contents, r
 	if err != nil || mayWrite(metav1.NamespaceAll) || slices.ContainsFunc(needs.Namespaces, mayWrite) {
 		return refusal // its account has roles of somebody's choice
 	}
-	// Only the API's message tells whether ports are the obstacle: kube-system may share all with the namespace.
-	if len(needs.Namespaces) == 0 && !strings.Contains(refusal.Error(), published.AllowAnnotation) {
+	// Only the API tells whether ports are the obstacle: kube-system may share all with the namespace.
+	if len(needs.Namespaces) == 0 && !lacksPorts(refusal) {
 		needs.Ports = nil
 	}
-	if cure := needs.cure(source, contents); cure != "" && rightsWords.MatchString(refusal.Error()) {
-		return &rewordedError{refusal, cure}
+	if cure := needs.cure(source, contents); cure != "" && lacksRights(refusal) {
+		refusal = &rewordedError{refusal, cure}
 	} else if cure != "" {
-		return fmt.Errorf("%s\n%w", cure, refusal)
+		refusal = fmt.Errorf("%s\n%w", cure, refusal)
+	}
+	if len(needs.Ports) > 0 && len(needs.Site)+len(needs.Namespaces) == 0 && len(contents.Projects) <= 1 {
+		return &delivery.PortsError{Err: refusal, Ports: needs.Ports.String()}
 	}
 	return refusal
 }
@@ -187,7 +201,7 @@ func (n Needs) cure(source *delivery.Source, contents *render.Contents) string {
 			"site, without a namespace", lacks, strings.Join(n.Namespaces, ", "), again)
 	case len(n.Namespaces) == 0 && ports == "":
 		return ""
-	case len(n.Namespaces) == 0: // the console finds the ports by these words
+	case len(n.Namespaces) == 0:
 		return fmt.Sprintf("the files publish %s, which an administrator allows with `rookery sync set %s%s`", n.Ports, ref, ports)
 	case n.ProjectCanMove(source, contents):
 		return fmt.Sprintf("%s: run `rookery sync set %s --var COMPOSE_PROJECT_NAME=%s%s`", lacks, ref, source.Target(), ports)

@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -124,9 +125,11 @@ func (h *rehearsal) addProject(ctx context.Context, preview *Preview, model *typ
 	return h.addWorkloads(ctx, preview, objects, h.cfg.Logins)
 }
 
+var errNoRights = errors.New("the Source has no rights")
+
 // outOfReach refuses a project in a namespace in which the Source has no rights.
 func outOfReach(source *delivery.Source, namespace string) error {
-	err := fmt.Errorf("a project has the namespace of its name, and the Source has no rights in %s", namespace)
+	err := fmt.Errorf("a project has the namespace of its name, and %w in %s", errNoRights, namespace)
 	switch {
 	case source.Namespace != delivery.SiteNamespace: // adviseRights has the cure
 		return err

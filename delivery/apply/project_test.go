@@ -1,6 +1,7 @@
 package apply
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,8 @@ import (
 
 	"github.com/compose-spec/compose-go/v2/types"
 
+	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/compose/load"
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/delivery/render"
@@ -48,7 +51,7 @@ func TestAProjectLivesItsLife(t *testing.T) {
 	v2 := s.project(`{volumes: {data: {}}, services: {web: {image: "crash:2", restart: always, volumes: ["data:/data"]}}}`)
 	s.says(s.preview(v2).Changes[0].Diff, "crash:2", "--- Deployment project/once")
 	s.update(v2)
-	s.await("ComposeProject project/project failed=true")
+	s.await("crashed=Deployment project/web", "ComposeProject project/project failed=true")
 	s.equal(s.uid(kindDeployment, "once"), nil)
 	s.must(s.Revert(t.Context(), s.project(v1)))
 	s.await()
@@ -101,5 +104,17 @@ func TestANamespaceIsWarnedOfOnlyIfItDiffers(t *testing.T) {
 	live.SetLabels(map[string]string{"same": "1", "other": "2", "more": "1"})
 	if got := fmt.Sprint(metadataToSet(manifest, live)); got != "[new other]" {
 		t.Errorf("got %s", got)
+	}
+}
+
+func TestRefusalsAreToldApartByType(t *testing.T) {
+	refusal := func(f compose.Finding) error {
+		return errors.Join(&deploy.RefusedError{}, fmt.Errorf("blog: %w", &deploy.RefusedError{Findings: []compose.Finding{f}}))
+	}
+	if err := refusal(compose.Finding{Lacks: compose.RightToPublish}); !lacksPorts(err) || !lacksRights(err) {
+		t.Error("ports that are not allowed go unnoticed")
+	}
+	if err := refusal(compose.Finding{Message: "only an administrator: rookery.io/allow-ports"}); lacksPorts(err) || lacksRights(err) {
+		t.Error("a message counts as a lack of rights")
 	}
 }

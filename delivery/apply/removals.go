@@ -2,13 +2,10 @@ package apply
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/compose/deploy"
 	"github.com/rundigitalplatform/rookery/delivery"
 )
 
@@ -77,7 +74,7 @@ func (h *rehearsal) checkRename(ctx context.Context, preview *Preview, objects [
 		})
 		var why string
 		switch {
-		case needsPortOf(refusal, former.Namespace):
+		case hasFinding(refusal, func(f compose.Finding) bool { return f.PortHolder == former.Namespace }):
 			why = "needs a port"
 		case slices.ContainsFunc(both, HoldsData) && slices.ContainsFunc(both, isWorkload):
 			why = "has a service and a volume"
@@ -88,11 +85,4 @@ func (h *rehearsal) checkRename(ctx context.Context, preview *Preview, objects [
 			"`name: %[2]s` into its file: volumes do not move. If not, remove %[2]s in an earlier commit", why, former.Name)
 	}
 	return refusal
-}
-
-func needsPortOf(refusal error, namespace string) bool {
-	refused, is := errors.AsType[*deploy.RefusedError](refusal)
-	return is && slices.ContainsFunc(refused.Findings, func(f compose.Finding) bool {
-		return strings.HasSuffix(f.Path, ".ports") && strings.Contains(f.Message, "namespace "+namespace+",")
-	})
 }

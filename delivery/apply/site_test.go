@@ -159,7 +159,7 @@ func (s *site) await(words ...string) {
 		ailments, err := s.Health(s.t.Context(), s.source.Status.Inventory)
 		var got string
 		for _, a := range ailments {
-			got += fmt.Sprintf("%s failed=%t progressing=%t %s\n", a.Item, a.Failed, a.Progressing, a.Why)
+			got += fmt.Sprintf("%s failed=%t progressing=%t %s crashed=%s\n", a.Item, a.Failed, a.Progressing, a.Why, a.Crashed)
 		}
 		if len(words) == 0 && got != "" || slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(got, w) }) {
 			return fmt.Errorf("want %q, got %s (%v)", words, got, err)

@@ -83,10 +83,10 @@ func (p *pass) judgeDeployment(ctx context.Context, live *object) (verdict, erro
 		}
 	}
 	if why := rollout.TakenBack(d.Status); why != "" {
-		return verdict{v.grade, why}, nil
+		return verdict{grade: v.grade, why: why}, nil
 	}
 	if why := health.WorkloadOf(d).Refused; why != "" {
-		return verdict{max(v.grade, waiting), why}, nil
+		return verdict{grade: max(v.grade, waiting), why: why}, nil
 	}
 	sets, err := p.replicaSets(ctx, live)
 	if err != nil {
@@ -95,7 +95,7 @@ func (p *pass) judgeDeployment(ctx context.Context, live *object) (verdict, erro
 	pods, _, err := p.podsOf(ctx, live, sets...)
 	if way, unreadable := rollout.ParseWay(d.Annotations); unreadable == nil && v.grade == waiting {
 		if next := rollout.UnderWay(d, sets, way); next != nil && rollout.MarkOf(next).Since != nil {
-			v = verdict{progressing, rollout.Describe(rollout.MarkOf(next), way)}
+			v = verdict{grade: progressing, why: rollout.Describe(rollout.MarkOf(next), way)}
 		}
 	}
 	// The pods of a Compose service that has done its work stay, and are not ready.
@@ -145,21 +145,24 @@ func (p *pass) judgeSet(ctx context.Context, live *object) (verdict, error) {
 // judgeJob waits for completion. The Job's own backoffLimit says how often its pods may fail.
 func (p *pass) judgeJob(ctx context.Context, live *object) (verdict, error) {
 	if c := condition(live, "Failed"); c != nil {
-		return verdict{failed, fmt.Sprintf("has failed (%s): see `rookery -n %s logs job/%s`",
+		return verdict{grade: failed, why: fmt.Sprintf("has failed (%s): see `rookery -n %s logs job/%s`",
 			cmp.Or(text(c, "message"), text(c, "reason")), live.GetNamespace(), live.GetName())}, nil
 	}
 	if condition(live, "Complete") != nil || field(live, "spec", "suspend") == true {
 		return verdict{}, nil
 	}
 	pods, _, err := p.podsOf(ctx, live)
-	return verdict{waiting, p.withPods(verdict{waiting, "has not completed"}, pods).why}, err
+	v := p.withPods(verdict{grade: waiting, why: "has not completed"}, pods)
+	v.grade = waiting
+	return v, err
 }
 
 // withPods adds to a workload's verdict what its pods say, which is more exact.
 func (p *pass) withPods(v verdict, pods []*corev1.Pod) verdict {
 	if worst, pod := p.patience().OfPods(pods); worst.Grade > health.Starting {
 		if of := verdictOn(pod, worst); of.grade >= v.grade {
-			return verdict{of.grade, "pod " + pod.Name + ": " + of.why}
+			of.why = "pod " + pod.Name + ": " + of.why
+			return of
 		}
 	}
 	return v
@@ -178,9 +181,9 @@ func verdictOn(pod *corev1.Pod, v health.Verdict) verdict {
 	case v.Grade == health.Healthy:
 		return verdict{}
 	case v.Grade == health.Failed:
-		return verdict{failed, v.Why}
+		return verdict{grade: failed, why: v.Why, crashed: v.Crashed}
 	case checkpoint.Gated(pod):
-		return verdict{waiting, "waits for the snapshot or the restore of its volumes"}
+		return verdict{grade: waiting, why: "waits for the snapshot or the restore of its volumes"}
 	}
-	return verdict{waiting, v.Why}
+	return verdict{grade: waiting, why: v.Why, crashed: v.Crashed}
 }

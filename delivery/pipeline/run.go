@@ -156,7 +156,11 @@ func (r *run) record(step delivery.Step, revision string, err error) bool {
 
 func failure(step delivery.Step, revision string, err error) delivery.Failure {
 	_, final := errors.AsType[*FinalError](err)
-	return delivery.Failure{
+	f := delivery.Failure{
 		Step: step, Revision: revision, Message: err.Error(), Since: metav1.Now(), Final: final && step == delivery.StepApply,
 	}
+	if refusal, is := errors.AsType[*delivery.PortsError](err); is {
+		f.Ports = refusal.Ports
+	}
+	return f
 }

@@ -157,6 +157,7 @@ func (r *run) watch(ctx context.Context) error {
 	r.follow()
 	plan.Snapshotted(&update.Revision, outcomes)
 	verdict, why := plan.Judge(r.source, ailing, &r.memo.Watched, elapsed)
+	update.Crashed = plan.Crashed(update, ailing)
 	replaced, undone := plan.Yields(r.source, outcomes, r.memo.Watched, time.Now())
 	blocked := slices.IndexFunc(outcomes, func(o plan.Outcome) bool { return o.Blocked != "" })
 	switch r.disposable = replaced; {

@@ -26,7 +26,7 @@ func Record(status *delivery.Status, failure delivery.Failure) {
 		return
 	}
 	known, numbers := &status.Failures[at], regexp.MustCompile(`[0-9]{4,}`)
-	known.Final = failure.Final
+	known.Final, known.Ports = failure.Final, failure.Ports
 	if known.Revision != failure.Revision ||
 		numbers.ReplaceAllString(known.Message, "") != numbers.ReplaceAllString(failure.Message, "") {
 		known.Revision, known.Message = failure.Revision, failure.Message

@@ -65,8 +65,8 @@ func State(source *delivery.Source) (state, message string) {
 		return Failed, fmt.Sprintf("%s has failed, and there is no revision to go back to: %s", update.Name, update.Waiting)
 	case update != nil:
 		return Failed, fmt.Sprintf("%s has failed, and the policy is not to undo it: %s", update.Name, update.Waiting)
-	case status.Rejected != nil && status.Rejected.Reason == byHand:
-		return Undone, fmt.Sprintf("%s was undone on request", status.Rejected.Name)
+	case status.Rejected != nil && status.Rejected.ByHand:
+		return Undone, status.Rejected.Name + " was " + status.Rejected.Reason
 	case status.Rejected != nil:
 		return Undone, fmt.Sprintf("%s was undone: %s", status.Rejected.Name, status.Rejected.Reason)
 	case spec.Hold != "":

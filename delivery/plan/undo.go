@@ -129,7 +129,7 @@ func GiveUp(source *delivery.Source, reason string, outcomes []Outcome, now time
 		}
 	}
 	reject(status, taken(back), now)
-	status.Rejected.Checkpoints = taken(outcomes)
+	status.Rejected.Checkpoints, status.Rejected.Crashed = taken(outcomes), status.Update.Crashed
 	status.Rejected.Reason, status.Rejected.Data = shorten(reason), strings.Join(notes, " ")
 }
 

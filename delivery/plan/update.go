@@ -27,6 +27,8 @@ type Ailment struct {
 	Why  string
 	// Failed is true if waiting will not help, and Progressing for an update in steps, which has no deadline.
 	Failed, Progressing bool
+	// Crashed is the workload that Why names, if its containers crash.
+	Crashed delivery.Item
 }
 
 // Started begins the update to Status.Next, in place of any other. ailing is what is unhealthy now.
@@ -122,6 +124,14 @@ func Judge(source *delivery.Source, ailing []Ailment, watched *Watched, elapsed 
 		return Bad, fmt.Sprintf("not healthy after %s: %s", timeout, describe(ailing))
 	}
 	return Undecided, describe(ailing)
+}
+
+// Crashed is the first workload that crashes and counts for an update; zero: there is none.
+func Crashed(update *delivery.Update, ailing []Ailment) (first delivery.Item) {
+	for _, a := range counted(update, ailing) {
+		first = cmp.Or(first, a.Crashed)
+	}
+	return first
 }
 
 // Timeout is that of the spec, with its default.

@@ -95,7 +95,7 @@ func (c *cluster) Items(ctx context.Context, digest string) ([]delivery.Item, er
 func (c *cluster) Health(ctx context.Context, items []delivery.Item) (ailing []plan.Ailment, _ error) {
 	found, err := c.Applier.Health(ctx, items)
 	for _, a := range found {
-		ailing = append(ailing, plan.Ailment{Item: a.Item, Why: a.Why, Failed: a.Failed, Progressing: a.Progressing})
+		ailing = append(ailing, plan.Ailment{Item: a.Item, Why: a.Why, Failed: a.Failed, Progressing: a.Progressing, Crashed: a.Crashed})
 	}
 	return ailing, err
 }
