@@ -10,6 +10,18 @@ import (
 // Problem is something wrong, with its cure.
 type Problem = adminwire.Problem
 
+// Topic is something that helps with a problem.
+type Topic = adminwire.Topic
+
+// The topics. The first three are of the problem's object.
+const (
+	SeeEvents  Topic = "events"
+	SeeLogs    Topic = "logs"
+	SeeImage   Topic = "image"
+	SeeKept    Topic = "kept" // the kept data of volumes
+	SeeBackups Topic = "backup"
+)
+
 // The severities of a problem, and the Early of one that is usual while things start.
 const (
 	Critical, Warning, Remark = adminwire.Critical, adminwire.Warning, adminwire.Remark

@@ -13,7 +13,6 @@ import (
 
 	"github.com/rundigitalplatform/rookery/delivery"
 	"github.com/rundigitalplatform/rookery/peer/admin"
-	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/rollout"
 )
 
@@ -72,18 +71,6 @@ func (c comparison) justRevised(workload metav1.Object) bool {
 	}
 	newest := slices.MaxFunc(all, func(a, b appsv1.ControllerRevision) int { return cmp.Compare(a.Revision, b.Revision) })
 	return c.Now.Sub(newest.CreationTimestamp.Time) <= suspectTime
-}
-
-// endedCure is for a pod that has ended and is not restarted: its workload makes another.
-func endedCure(pod *corev1.Pod) admin.Cure {
-	ended := func(s corev1.ContainerStatus) bool {
-		state := podoptions.StateOf(pod, s.Name)
-		return state.Stays && state.ExitCode != 0
-	}
-	if !slices.ContainsFunc(pod.Status.ContainerStatuses, ended) {
-		return admin.Cure{}
-	}
-	return admin.Cure{Action: admin.CureDelete, Label: "Replace the pod", Object: objectOf("Pod", pod)}
 }
 
 // failedJobCure ends the problem of a Job that has failed: a later run that succeeds does, or its deletion.

@@ -24,7 +24,7 @@ func (f Facts) unfit(peer admin.PeerInfo) admin.Problem {
 		What: fmt.Sprintf("peer %s cannot do its work: %s. ", peer.Name, peer.Fault.Cause),
 		Do:   cmp.Or(cure[peer.Fault.Ability], admin.ReadLog(peer.Name)),
 	}
-	if peer.Fault.Cause == fitness.Forked {
+	if peer.Fault.Forked {
 		p.Do = fmt.Sprintf("stop the clone. If this lasts for two minutes more, stop rookery on %s, move the folder raft out "+
 			"of its data directory, and start it again: it fetches the leader's state", peer.Name)
 	}

@@ -286,8 +286,8 @@ func Standstill(found []admin.Problem, s admin.Status, o Objects, needsLease fun
 // WithoutQuorum puts the problems whose cure is a failover under the lost quorum, which has to be cured first.
 func WithoutQuorum(found []admin.Problem) {
 	for i, p := range found {
-		if strings.Contains(p.Do, "rookery volumes promote") || strings.Contains(p.Do, "to fail over") {
-			found[i].Cause, found[i].Cure = admin.QuorumID, admin.Cure{}
+		if p.Failover {
+			found[i].Cause, found[i].Cure, found[i].See = admin.QuorumID, admin.Cure{}, ""
 			found[i].Do = "restore the quorum first: no volume fails over without one"
 		}
 	}

@@ -150,7 +150,7 @@ func TestAnUndoIsNoOutage(t *testing.T) {
 }
 
 func TestNoFailoverIsAdvisedWithoutAQuorum(t *testing.T) {
-	found := []admin.Problem{{Do: "run `rookery volumes promote a`"}, {Do: "delete the pod to fail over"}, {Do: "free space"}}
+	found := []admin.Problem{{Do: "promote", Failover: true}, {Do: "delete the pod", Failover: true}, {Do: "free space to fail over"}}
 	if WithoutQuorum(found); found[0].Cause != admin.QuorumID || found[1].Do != found[0].Do || found[2].Cause != "" {
 		t.Errorf("%+v", found)
 	}

@@ -43,7 +43,7 @@ func (c comparison) job(job *batchv1.Job) (admin.Problem, bool) {
 	if end := ended(job); end != nil {
 		return admin.Problem{
 			What: reasoned("has failed", end.Message, c.lastFailure(job)),
-			Do:   failedJobAdvice(job),
+			Do:   failedJobAdvice(job), See: admin.SeeLogs,
 			Cure: failedJobCure(job),
 		}, end.Type == batchv1.JobFailed
 	}
@@ -143,7 +143,7 @@ func unsuccessful(cron *batchv1.CronJob) (p admin.Problem, is bool) {
 	}
 	p = admin.Problem{
 		What: "has had no successful run since " + success.Local().Format(time.DateTime), Early: admin.Hidden,
-		Do: fmt.Sprintf("read its log with `rookery crashes -n %s %s`, and its events with %s",
+		See: admin.SeeLogs, Do: fmt.Sprintf("read its log with `rookery crashes -n %s %s`, and its events with %s",
 			cron.Namespace, cron.Name, command("describe cronjob", cron)),
 	}
 	if len(cron.Status.Active) == 0 {

@@ -14,22 +14,6 @@ import (
 	"github.com/rundigitalplatform/rookery/podoptions"
 )
 
-const notRestarted = ", and is not restarted"
-
-// lifecycleReason names a container that has failed and stays so by its restart policy, or is unhealthy; empty: there
-// is none.
-func lifecycleReason(pod *corev1.Pod) string {
-	for _, s := range pod.Status.ContainerStatuses {
-		switch state := podoptions.StateOf(pod, s.Name); {
-		case state.Stays && state.ExitCode != 0:
-			return fmt.Sprintf("%s has ended with %s%s", s.Name, ending(s.State.Terminated), notRestarted)
-		case state.Health == "unhealthy":
-			return fmt.Sprintf("%s is unhealthy: %.200s", s.Name, strings.Join(strings.Fields(state.Output), " "))
-		}
-	}
-	return ""
-}
-
 // awaiting names a pod that waits for a Checkpoint, a dependency, or for its health check to pass for the first time;
 // empty: there is none. None has a bound that the pod's spec tells.
 func awaiting(pods ...*corev1.Pod) string {
@@ -49,14 +33,13 @@ func awaiting(pods ...*corev1.Pod) string {
 	return ""
 }
 
-// gatedByUs tells whether the condition says no more than that the pod waits for a dependency, or just did,
+// gatedByUs tells whether a gated pod only waits for a dependency, or just did,
 // or for a Checkpoint, which has problems of its own.
-func gatedByUs(pod *corev1.Pod, scheduled corev1.PodCondition) bool {
+func gatedByUs(pod *corev1.Pod) bool {
 	others := slices.ContainsFunc(pod.Spec.SchedulingGates, func(g corev1.PodSchedulingGate) bool {
 		return g.Name != podoptions.Gate && g.Name != checkpoint.Gate
 	})
-	return scheduled.Reason == corev1.PodReasonSchedulingGated && !others &&
-		(pod.Annotations[podoptions.Annotation] != "" || checkpoint.Gated(pod))
+	return !others && (pod.Annotations[podoptions.Annotation] != "" || checkpoint.Gated(pod))
 }
 
 // pinnedAway says that a pod with options has no peer because all to which it is pinned are away or cordoned;

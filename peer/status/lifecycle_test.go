@@ -19,9 +19,9 @@ func TestLifecycleOfDocker(t *testing.T) {
 	for _, tt := range []struct{ name, status, what, do string }{
 		{"done", told + `Exited}], containerStatuses: [{name: web, state: {terminated: {exitCode: 0}}}]`, "", ""},
 		{"failed", told + `Exited}], containerStatuses: [{name: web, state: {terminated: {exitCode: 3, reason: Error}}}]`,
-			"web has ended with exit code 3 (Error), and is not restarted", "rookery compose up"},
+			"web exits with code 3, and is not restarted", "rookery compose up"},
 		{"unhealthy", told + `Unhealthy, message: "no\nway"}], containerStatuses: [{name: web, state: {running: {}}}]`,
-			"web is unhealthy: no way", "describe pod"},
+			"web fails its health check: no way", "describe pod"},
 		{"starting", told + `Starting}], containerStatuses: [{name: web, state: {running: {}}}]`,
 			"waits for the health check of web to pass", ""},
 		{"pinned", `conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 0/3 nodes}]`,

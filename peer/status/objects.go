@@ -135,7 +135,7 @@ func (c comparison) about(kind string, obj metav1.Object, p admin.Problem) admin
 	p.ID, p.What = strings.TrimSuffix(lower+"/"+name+"/"+p.ID, "/"), kind+" "+name+" "+p.What
 	p.Object = objectOf(kind, obj)
 	if p.Do == "" {
-		p.Do = "check its settings and events: " + command("describe "+lower, obj)
+		p.See, p.Do = admin.SeeEvents, "check its settings and events: "+command("describe "+lower, obj)
 	}
 	if accepted(obj) || c.accepting[obj.GetNamespace()] {
 		p.Severity = admin.Remark

@@ -115,7 +115,7 @@ func TestObjects(t *testing.T) {
 			s := &unready(o, time.Second).Status.ContainerStatuses[0]
 			s.State.Waiting = &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}
 			s.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{ExitCode: 137, Reason: "OOMKilled"}
-		}, "deployment/shop/web critical : web: CrashLoopBackOff after exit code 137 (OOMKilled)"},
+		}, "deployment/shop/web critical : CrashLoopBackOff: container web exits with code 137 (OOMKilled)"},
 		"restarted by many reboots": {func(o *Objects) {
 			s := &o.Pods[0].Status.ContainerStatuses[0]
 			s.RestartCount, s.State.Running = 5, &corev1.ContainerStateRunning{StartedAt: ago(time.Minute)}

@@ -136,7 +136,7 @@ func (f Facts) voters() []admin.Problem {
 	switch len(peers) {
 	case 1:
 		p.Severity, p.What = admin.Remark, "this site is one machine: nothing here survives its loss"
-		p.Do = "back up to another machine with `rookery backup schedule DESTINATION`; " +
+		p.See, p.Do = admin.SeeBackups, "back up to another machine with `rookery backup schedule DESTINATION`; "+
 			"`rookery token create` prints how to add machines"
 	case 2:
 		p.Early, p.Patience = admin.Remark, longTime

@@ -3,17 +3,14 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
 	"k8s.io/utils/ptr"
 
-	"github.com/rundigitalplatform/rookery/internal/objects/deviceclaims"
 	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
@@ -48,9 +45,9 @@ func Pods(pods []*corev1.Pod, now time.Time, warning func(*corev1.Pod) string) a
 		if len(out.Waiting) == maxWaiting {
 			continue
 		}
-		reason := waitingReason(pod)
+		reason := obstacleOf(pod).why
 		if reason == "" && overdue(pod, now) {
-			reason = cmp.Or(warning(pod), unreadyReason(pod))
+			reason = cmp.Or(warning(pod), unreadiness(pod).why)
 		}
 		if reason != "" {
 			out.Waiting = append(out.Waiting, fmt.Sprintf("%s/%s: %s", pod.Namespace, pod.Name, reason))
@@ -112,84 +109,10 @@ func overdue(pod *corev1.Pod, now time.Time) bool {
 	return now.Sub(since) > startTime+probes
 }
 
-// waitingReason is why a pod does not get on, as far as its status has a reason.
-func waitingReason(pod *corev1.Pod) string {
-	if pod.Status.Reason == "Fenced" {
-		return reasoned(pod.Status.Reason, pod.Status.Message)
-	}
-	for _, c := range pod.Status.Conditions {
-		if c.Type == corev1.PodScheduled && c.Status == corev1.ConditionFalse && !gatedByUs(pod, c) {
-			return c.Reason + ": " + c.Message
-		}
-	}
-	for _, c := range append(slices.Clone(pod.Status.InitContainerStatuses), pod.Status.ContainerStatuses...) {
-		if w := c.State.Waiting; w != nil && w.Reason != "ContainerCreating" && w.Reason != "PodInitializing" {
-			if last := c.LastTerminationState.Terminated; last != nil && w.Reason == "CrashLoopBackOff" {
-				if last.Reason == endedWithSandbox {
-					return c.Name + ": it stopped with its machine or sandbox, and restarts after a back-off"
-				}
-				return fmt.Sprintf("%s: %s after %s", c.Name, w.Reason, ending(last))
-			}
-			return fmt.Sprintf("%s: %s %s", c.Name, w.Reason, w.Message)
-		}
-	}
-	return lifecycleReason(pod)
-}
-
 // ending says how a container has ended.
 func ending(end *corev1.ContainerStateTerminated) string {
 	if end.ExitCode == 0 {
 		return "exit code 0: its command finished, or a failed probe stopped it"
 	}
 	return reasoned(fmt.Sprintf("exit code %d (%s)", end.ExitCode, end.Reason), strings.TrimSpace(end.Message))
-}
-
-// unreadyReason is what is left to say of a pod whose status and events have no reason.
-func unreadyReason(pod *corev1.Pod) string {
-	if name := pod.Spec.SchedulerName; pod.Spec.NodeName == "" && name != "" && name != corev1.DefaultSchedulerName {
-		return "its scheduler " + name + " has given it no machine"
-	}
-	if refs, _ := deviceclaims.Of(pod); pod.Spec.NodeName == "" && len(refs) > 0 { // the scheduler skips it without a word
-		var names []string
-		for _, ref := range refs {
-			names = append(names, ref.Name)
-		}
-		return fmt.Sprintf(`ResourceClaim "%s" not found, or being deleted`, strings.Join(names, `" or "`))
-	}
-	for _, c := range pod.Status.Conditions {
-		if (c.Type == corev1.ContainersReady || c.Type == corev1.PodReady) && c.Status == corev1.ConditionFalse && c.Message != "" {
-			return "it is not ready: " + c.Message
-		}
-	}
-	return "it is not ready, and reports no reason"
-}
-
-// podCure is what to do about a pod that waits for this reason.
-func podCure(namespace, name, reason string) string {
-	pod := &metav1.ObjectMeta{Namespace: namespace, Name: name}
-	do := "check the pod's events: " + command("describe pod", pod)
-	switch {
-	case strings.Contains(reason, ": ImagePullBackOff") || strings.Contains(reason, ": ErrImagePull"):
-		do = "check the image's name, tag and pull secret: " + command("describe pod", pod) +
-			"; without access to its registry: `rookery image load FILE`"
-	case strings.Contains(reason, "hostPath type check failed"):
-		do = "mount or create that path on the pod's peer; for a Compose project, `rookery compose up` looks for it on all peers"
-	case strings.HasSuffix(reason, notRestarted):
-		do = fmt.Sprintf("read its log: `rookery crashes -n %s %s`; then restart it with `rookery compose up` or %s. "+
-			"With `restart: unless-stopped` it restarts by itself", namespace, name, command("delete pod", pod))
-	case strings.Contains(reason, ": CrashLoopBackOff") || strings.Contains(reason, restarted):
-		do = fmt.Sprintf("read why it crashed: `rookery crashes -n %s %s`", namespace, name)
-	case strings.Contains(reason, "cannot allocate all claims") || strings.Contains(reason, "resourceclaim not available"):
-		do = "free a device, or start its DRA driver: `rookery get resourceslices` shows which machines have devices, " +
-			"and `rookery get resourceclaims -A` which claims are allocated"
-	case strings.Contains(reason, ": device class "):
-		do = "install the DRA driver with its DeviceClass, or correct deviceClassName; `rookery get deviceclasses` lists them"
-	case regexp.MustCompile(`Insufficient \S+/`).MatchString(reason):
-		do = "check the name of the device's resource, and that its plugin runs and has a free one; `rookery describe nodes` lists them"
-	case strings.Contains(reason, "Insufficient "):
-		do = "lower the pod's resource requests, or add a machine; `rookery describe nodes` shows what is allocated"
-	case strings.Contains(reason, `" not found`):
-		do = "create the missing object, or correct its name in the manifest; " + command("describe pod", pod) + " shows its use"
-	}
-	return do
 }

@@ -47,14 +47,23 @@ func TestOverdue(t *testing.T) {
 	}
 }
 
-func TestImagesCanBeLoaded(t *testing.T) {
-	for waiting, want := range map[string]string{
-		"shop/web: web: ImagePullBackOff Back-off pulling image": "check the image's name, tag and pull secret: `rookery -n shop describe pod web`; without access to its registry: `rookery image load FILE`",
-		"shop/web: web: CrashLoopBackOff":                        "read why it crashed: `rookery crashes -n shop web`",
+func TestAdviceGoesByTheReasonWhateverTheContainerSays(t *testing.T) {
+	const said = `message: 'x: ErrImagePull: "db" not found, and is not restarted'`
+	for _, tt := range []struct {
+		status, do string
+		see        admin.Topic
+	}{
+		{`containerStatuses: [{state: {waiting: {reason: ErrImageNeverPull}}}]`, "rookery image load", admin.SeeImage},
+		{`containerStatuses: [{state: {waiting: {reason: CrashLoopBackOff}}, lastState: {terminated: {exitCode: 1, ` + said + `}}}]`,
+			"why it crashed: `rookery crashes -n shop web`", admin.SeeLogs},
+		{`containerStatuses: [{name: c, state: {running: {}}}], conditions: [{type: state.rookery.io/c, reason: Unhealthy, ` + said + `}]`,
+			"check the pod's events", admin.SeeEvents},
+		{`conditions: [{type: PodScheduled, status: "False", reason: Unschedulable, message: 1 Insufficient cpu}]`,
+			"lower the pod's resource requests", admin.SeeEvents},
 	} {
-		f := Facts{Status: admin.Status{Pods: admin.Pods{Waiting: []string{waiting}}}}
-		if got := f.pods(); len(got) != 1 || got[0].Do != want {
-			t.Errorf("%s: %v, want %q", waiting, got, want)
+		pod := parse[corev1.Pod](`{metadata: {namespace: shop, name: web}, status: {%s}}`, tt.status)
+		if p := obstacleOf(pod).problem("", pod); !strings.Contains(p.Do, tt.do) || p.See != tt.see {
+			t.Errorf("%s: %+v, want %q and %s", tt.status, p, tt.do, tt.see)
 		}
 	}
 }
@@ -65,7 +74,7 @@ func TestAContainerThatEndedWithItsMachineHasNotCrashed(t *testing.T) {
 			State:                corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}},
 			LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137, Reason: reason}},
 		}}}}
-		if got := waitingReason(pod); got == "" || strings.Contains(got, "Crash") != crashed {
+		if got := obstacleOf(pod).why; got == "" || strings.Contains(got, "Crash") != crashed {
 			t.Errorf("%s: %q", reason, got)
 		}
 	}

@@ -107,7 +107,11 @@ func (c comparison) rejection(s *delivery.Source) []admin.Problem {
 	if what = reasoned(what, r.Reason); r.Data != "" {
 		what += "; " + c.dataOf(r)
 	}
-	return []admin.Problem{{ID: "rejected", What: what, Do: do, Cure: cure}}
+	return []admin.Problem{{ID: "rejected", What: what, Do: do, Cure: cure, Crashed: itemObject(r.Crashed)}}
+}
+
+func itemObject(item delivery.Item) admin.Object {
+	return admin.Object{Kind: item.Kind, Namespace: item.Namespace, Name: item.Name}
 }
 
 func slowUpdate(s *delivery.Source) []admin.Problem {
@@ -122,7 +126,7 @@ func slowUpdate(s *delivery.Source) []admin.Problem {
 		}
 		p := admin.Problem{
 			ID: "failed", What: reasoned("has applied "+u.Name+", which has failed and is still in place", why),
-			Do: "publish a revision that works",
+			Do: "publish a revision that works", Crashed: itemObject(u.Crashed),
 		}
 		if s.Status.Current != nil {
 			p.Do += ", or go back with " + syncCommand("undo", s)
@@ -140,8 +144,8 @@ func slowUpdate(s *delivery.Source) []admin.Problem {
 	}[u.Phase], "is going back to the revision before %s")
 	return []admin.Problem{{
 		ID: "update", Patience: patience, Early: admin.Hidden,
-		What: reasoned(fmt.Sprintf(doing, u.Name), u.Waiting),
-		Do:   "this takes longer than it should; " + syncCommand("show", s) + " shows what it waits for",
+		What: reasoned(fmt.Sprintf(doing, u.Name), u.Waiting), Crashed: itemObject(u.Crashed),
+		Do: "this takes longer than it should; " + syncCommand("show", s) + " shows what it waits for",
 	}}
 }
 

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/peer/check"
@@ -138,11 +139,14 @@ func (e Engine) Down() bool {
 	return e.Ping != nil && (e.Failed || !errors.Is(e.Ping, context.DeadlineExceeded))
 }
 
+// pods have general advice, since a status has no reasons. [Objects] know better.
 func (f Facts) pods() (all []admin.Problem) {
 	for _, w := range f.Status.Pods.Waiting {
 		pod, _, _ := strings.Cut(w, ":")
 		namespace, name, _ := strings.Cut(pod, "/")
-		all = append(all, admin.Problem{ID: "pod/" + pod, What: "pod " + w, Do: podCure(cmp.Or(namespace, "default"), name, w)})
+		p := obstacle{why: w}.problem("pod ", &metav1.ObjectMeta{Namespace: cmp.Or(namespace, "default"), Name: name})
+		p.ID = "pod/" + pod
+		all = append(all, p)
 	}
 	return all
 }

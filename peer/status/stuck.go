@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/drain"
 	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
+	"github.com/rundigitalplatform/rookery/internal/objects/health"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/podoptions"
 	"github.com/rundigitalplatform/rookery/volume"
@@ -73,14 +73,16 @@ func (c comparison) stuck(pods []*corev1.Pod) (admin.Problem, bool) {
 		if p, is := c.cordonedOff(pod); is {
 			return p, true
 		}
-		if why, patience := c.trouble(pod); why != "" {
+		if o, patience := c.trouble(pod); o.why != "" {
 			if pv := c.volumeAway(pod); pv != nil && (pod.Spec.NodeName == "" || c.Alive(pod.Spec.NodeName)) {
-				why = fmt.Sprintf("the files of its claim %s are on %s, which does not answer", pv.Spec.ClaimRef.Name, volume.Home(pv))
+				o = obstacle{why: fmt.Sprintf("the files of its claim %s are on %s, which does not answer",
+					pv.Spec.ClaimRef.Name, volume.Home(pv))}
 			}
-			return admin.Problem{
-				What: "pod " + pod.Name + ": " + why, Do: podCure(pod.Namespace, pod.Name, why), Patience: patience,
-				Cure: endedCure(pod),
-			}, true
+			p := o.problem("pod "+pod.Name+": ", pod)
+			if p.Patience = patience; o.reason == health.Exited { // its workload makes another
+				p.Cure = admin.Cure{Action: admin.CureDelete, Label: "Replace the pod", Object: objectOf("Pod", pod)}
+			}
+			return p, true
 		}
 	}
 	return admin.Problem{}, false
@@ -121,27 +123,30 @@ func (c comparison) cordonedOff(pod *corev1.Pod) (admin.Problem, bool) {
 	}, true
 }
 
-// trouble is why a pod does not get on, and how long that may pass by itself; empty: it runs, or takes its time.
-func (c comparison) trouble(pod *corev1.Pod) (why string, patience time.Duration) {
+// trouble is why a pod does not get on, and how long that may pass by itself; zero: it runs, or takes its time.
+func (c comparison) trouble(pod *corev1.Pod) (_ obstacle, patience time.Duration) {
 	switch ready := podutil.IsPodReady(pod); {
 	case podoptions.Done(pod):
-		return "", 0
+		return obstacle{}, 0
 	case pod.Spec.NodeName != "" && !c.Alive(pod.Spec.NodeName):
-		return "its peer " + pod.Spec.NodeName + " does not answer", settleTime
+		return obstacle{why: "its peer " + pod.Spec.NodeName + " does not answer"}, settleTime
 	case c.pinnedAway(pod) != "":
-		return c.pinnedAway(pod), settleTime
-	case !ready && waitingReason(pod) != "":
-		return waitingReason(pod), settleTime
+		return obstacle{why: c.pinnedAway(pod)}, settleTime
+	case !ready && obstacleOf(pod).why != "":
+		return obstacleOf(pod), settleTime
 	case restarting(pod, c.Now) != "":
-		return restarting(pod, c.Now), settleTime
+		return obstacle{health.CrashLoop, restarting(pod, c.Now)}, settleTime
 	case ready || !overdue(pod, c.Now):
-		return "", 0
+		return obstacle{}, 0
 	}
-	why, patience = c.warning(pod), settleTime
+	why, patience := c.warning(pod), settleTime
 	if why == "" && pod.Status.Phase == corev1.PodPending || warmingUp(pod) { // its image may be large, or its program slow
 		patience = rebootTime
 	}
-	return cmp.Or(why, unreadyReason(pod)), patience
+	if why != "" {
+		return obstacle{warned, why}, patience
+	}
+	return unreadiness(pod), patience
 }
 
 // warmingUp tells whether the containers of a pod run for the first time, and it has not been Ready yet.
@@ -152,21 +157,16 @@ func warmingUp(pod *corev1.Pod) bool {
 	})
 }
 
-const restarted = "has been restarted"
-
-// endedWithSandbox is the reason of a container that has not crashed, but was gone with its machine or sandbox.
-const endedWithSandbox = "ContainerStatusUnknown"
-
 // restarting names a container that is between two crashes: it has ended several times, last after a short run, and
 // has not run much longer since. One that has ended with its machine has not crashed.
 func restarting(pod *corev1.Pod, now time.Time) string {
 	for _, s := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		last := s.LastTerminationState.Terminated
-		if s.RestartCount < 3 || s.State.Running == nil || last == nil || last.Reason == endedWithSandbox {
+		if s.RestartCount < 3 || s.State.Running == nil || last == nil || last.Reason == health.EndedWithSandbox {
 			continue
 		}
 		if ran := last.FinishedAt.Sub(last.StartedAt.Time); ran < longTime && now.Sub(s.State.Running.StartedAt.Time).Abs() < 2*ran+startTime {
-			return fmt.Sprintf("%s %s %d times, last after %s", s.Name, restarted, s.RestartCount, ending(last))
+			return fmt.Sprintf("%s has been restarted %d times, last after %s", s.Name, s.RestartCount, ending(last))
 		}
 	}
 	return ""

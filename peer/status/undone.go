@@ -65,7 +65,7 @@ func (c comparison) undoOf(cp *checkpoint.Checkpoint) admin.Problem {
 		p := admin.Problem{
 			What: reasoned("was restored, and "+claims+" the data of "+taken+" again, because the update failed",
 				cp.Spec.Undo.Reason, strings.Join(slices.Concat(undone.Left, losses(cp)), "; ")),
-			Do: "correct the new version; what it wrote is in `rookery volumes kept`. " + dismissal(cp),
+			Do: "correct the new version; what it wrote is in `rookery volumes kept`. " + dismissal(cp), See: admin.SeeKept,
 		}
 		if c.Now.Sub(undone.At.Time) > undoneNews && len(undone.Left) == 0 {
 			p.Severity = admin.Remark

@@ -150,9 +150,10 @@ func (c comparison) lonePods() (all []admin.Problem) {
 				Do:   "read its log with " + command("logs", pod) + ", then delete it: " + command("delete pod", pod),
 				Cure: admin.Cure{Action: admin.CureDelete, Label: "Delete the pod"},
 			}))
-		} else if why, patience := c.trouble(pod); why != "" {
-			all = append(all, c.about("pod", pod, admin.Problem{What: "is not healthy: " + why, Do: podCure(pod.Namespace,
-				pod.Name, why), Patience: patience}))
+		} else if o, patience := c.trouble(pod); o.why != "" {
+			p := o.problem("is not healthy: ", pod)
+			p.Patience = patience
+			all = append(all, c.about("pod", pod, p))
 		}
 	}
 	return all

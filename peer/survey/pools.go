@@ -90,7 +90,7 @@ func limitProblems(p inventory.Pool, what string) []admin.Problem {
 	switch {
 	case len(p.Stalling) > 0:
 		return []admin.Problem{{
-			ID: poolID(p) + "/stalls", Severity: admin.Remark,
+			ID: poolID(p) + "/stalls", Severity: admin.Remark, See: admin.SeeKept,
 			What: fmt.Sprintf("size limits in %s are checked only now and then, because of the many files of %s: a volume "+
 				"can pass its limit, and a full one may stay full for a while after files are deleted",
 				what, strings.Join(slices.Compact(slices.Sorted(slices.Values(p.Stalling))), ", ")),

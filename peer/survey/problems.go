@@ -103,7 +103,7 @@ func (s Survey) ofClaim(claim *v1.PersistentVolumeClaim, kept []admin.Kept, now 
 	}
 	if at := claim.DeletionTimestamp; at != nil && now.Sub(at.Time) > ending {
 		all = append(all, admin.Problem{
-			ID:   "claim/" + name + "/deleted",
+			ID: "claim/" + name + "/deleted", See: admin.SeeKept,
 			What: "claim " + name + " was deleted, and is removed as soon as no pod uses it",
 			Do: "if that was a mistake: stop its pods, find its ID with `rookery volumes kept`, " +
 				"and run `rookery volumes restore ID`",
@@ -135,9 +135,9 @@ func (t *site) endangered() (all []admin.Problem) {
 			continue
 		}
 		if risk := t.transplanted(r); risk.What != "" {
-			all = append(all, admin.Problem{ID: id, Object: object, What: what + " " + risk.What, Do: risk.Do})
+			all = append(all, admin.Problem{ID: id, Object: object, What: what + " " + risk.What, Do: risk.Do, See: admin.SeeKept})
 		} else if risk, is := risks[r.Name]; is && r.Frozen {
-			key := admin.Problem{What: risk.What, Do: risk.Do}
+			key := admin.Problem{What: risk.What, Do: risk.Do, Failover: risk.Waits}
 			for _, holder := range append([]string{r.Primary()}, r.Copies...) {
 				if peer, member := t.Peers[holder]; member && !peer.Alive && key.Cause == "" {
 					key.Cause = admin.PeerID(holder, admin.Away)
@@ -149,6 +149,10 @@ func (t *site) endangered() (all []admin.Problem) {
 			}
 		} else if is {
 			problem := admin.Problem{ID: id, Object: object, Patience: catchUp, What: what + " " + risk.What, Do: risk.Do}
+			problem.Failover = risk.Waits || risk.FailsOver
+			if r.Awaiting && !r.Importing {
+				problem.See = admin.SeeBackups
+			}
 			if r.Restore.Name != "" && !risk.Waits {
 				problem.ID, problem.Early = id+"/restore", admin.Hidden
 			}
@@ -192,7 +196,7 @@ func (t *site) endangered() (all []admin.Problem) {
 			what += fmt.Sprintf(", like %d more,", more)
 		}
 		all = append(all, admin.Problem{
-			ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do,
+			ID: "snapshots/" + digest(key.What), Patience: catchUp, What: what + " " + key.What, Do: key.Do, Failover: key.Failover,
 			Object: admin.ObjectOf("VolumeSnapshot", snapshots[key][0]), LostWith: alone[key], Cause: key.Cause,
 		})
 	}
@@ -236,7 +240,7 @@ func (t *site) disks() (all []admin.Problem) {
 		}
 		if t.inventories[peer].Full {
 			all = append(all, admin.Problem{
-				ID: "volumes/" + peer + "/full", Severity: admin.Critical,
+				ID: "volumes/" + peer + "/full", Severity: admin.Critical, See: admin.SeeKept,
 				What: "peer " + peer + " has no room left for replicated volumes: writes to them and copies to it fail",
 				Do:   "free space on its disk, delete snapshots or what `rookery volumes kept` lists, or move volumes away",
 			})

@@ -19,10 +19,11 @@ type Health struct {
 
 // Risk is something that a person has to know about a volume.
 type Risk struct {
-	Volume   string
-	What, Do string
-	Waits    bool // no pod gets the volume until the primary is back, or a person has decided
-	Alone    bool // no second peer that lives has it in sync
+	Volume    string
+	What, Do  string
+	Waits     bool // no pod gets the volume until the primary is back, or a person has decided
+	Alone     bool // no second peer that lives has it in sync
+	FailsOver bool // a copy is about to take over by itself
 }
 
 // Risks are the volumes that wait, or would not survive the loss of their primary as their claims say. The view is as
@@ -122,7 +123,8 @@ func (p *planner) waiting(g group, r *Record, h Health) Risk {
 		why = "the copy on " + strings.Join(slices.DeleteFunc(inSync, func(peer string) bool { return !g.damaged(peer) }), " and ") +
 			" is damaged, while that on " + strings.Join(p.undamaged(g), " and ") + " is outdated"
 	default:
-		return Risk{What: "is about to fail over: " + what, Do: "wait a few seconds; if this lasts, " + promote, Alone: true}
+		return Risk{What: "is about to fail over: " + what, Do: "wait a few seconds; if this lasts, " + promote,
+			Alone: true, FailsOver: true}
 	}
 	return Risk{What: "waits: " + what + ", and " + why, Do: do, Waits: true}
 }

@@ -14,13 +14,12 @@ const (
 	Lease      Ability = "lease"      // it renews its fencing lease
 )
 
-// Forked is a cause for [State] that has a cure of its own.
-const Forked = "its log contradicts a leader's, as when a clone of the only voter has run"
-
 // Fault is an ability that a peer lacks. The zero value: it lacks none.
 type Fault struct {
 	Ability Ability `json:"ability"`
 	Cause   string  `json:"cause"`
+	// Forked: it lacks [State] because its log contradicts a leader's, which has a cure of its own.
+	Forked bool `json:"forked,omitempty"`
 	// Over: the ability is back, and has yet to prove steady.
 	Over bool `json:"over,omitempty"`
 }

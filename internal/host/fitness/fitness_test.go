@@ -65,8 +65,8 @@ func TestAProbeThatHangsIsAFaultAndHoldsNoOtherUp(t *testing.T) {
 		var calls atomic.Int32
 		thaw := make(chan struct{})
 		go Monitor(t.Context(), []Probe{
-			{Ability: Disk, Check: func() Finding { calls.Add(1); <-thaw; return Finding{} }, Hangs: Finding{"hangs", 8 * time.Second}},
-			{Ability: Lease, Check: func() Finding { return Finding{Cause: "expired"} }},
+			{Ability: Disk, Check: func() Finding { calls.Add(1); <-thaw; return Finding{} }, Hangs: Finding{Cause: "hangs", Patience: 8 * time.Second}},
+			{Ability: State, Check: func() Finding { return Finding{Cause: "forked", Forked: true} }},
 		}, func(f Fault) { told.Store(f) }, slog.New(slog.DiscardHandler))
 		after := func(d time.Duration, want Fault) {
 			t.Helper()
@@ -74,12 +74,12 @@ func TestAProbeThatHangsIsAFaultAndHoldsNoOtherUp(t *testing.T) {
 				t.Errorf("%+v, want %+v", told.Load(), want)
 			}
 		}
-		after(7*time.Second, Fault{Ability: Lease, Cause: "expired"})
+		after(7*time.Second, Fault{Ability: State, Cause: "forked", Forked: true})
 		after(2*time.Second, Fault{Ability: Disk, Cause: "hangs"})
 		if calls.Load() != 1 {
 			t.Errorf("%d calls hang", calls.Load())
 		}
 		close(thaw)
-		after(3*time.Second, Fault{Ability: Lease, Cause: "expired"})
+		after(3*time.Second, Fault{Ability: State, Cause: "forked", Forked: true})
 	})
 }

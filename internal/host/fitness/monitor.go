@@ -41,7 +41,7 @@ func Monitor(ctx context.Context, probes []Probe, tell func(Fault), log *slog.Lo
 		for i := range states {
 			s := &states[i]
 			if s.see(findings[i], pause); s.cause != "" && (fault.Ability == "" || fault.Over && !s.over) {
-				fault = Fault{Ability: probes[i].Ability, Cause: s.cause, Over: s.over}
+				fault = Fault{Ability: probes[i].Ability, Cause: s.cause, Forked: s.forked, Over: s.over}
 			}
 		}
 		tell(fault) // first: the log may be on the disk that hangs

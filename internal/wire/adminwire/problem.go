@@ -21,6 +21,12 @@ type Problem struct {
 	// Object is what it is about; zero: the cluster, or no single thing. Cure is zero unless one request may end it.
 	Object Object `json:"object,omitzero"`
 	Cure   Cure   `json:"cure,omitzero"`
+	// See is what Do has a person look at, for a client that can show it; empty: nothing but what ID names.
+	See Topic `json:"see,omitempty"`
+	// Crashed is the workload whose crashes have caused the problem of a Source.
+	Crashed Object `json:"crashed,omitzero"`
+	// Failover: Do advises the failover of a volume, which takes a quorum.
+	Failover bool `json:"failover,omitempty"`
 	// Story is shown in place of What if a peer has failed: what runs, what has moved, and what is at risk.
 	Story string `json:"story,omitempty"`
 	// Moved is how many applications the story says have moved.
@@ -43,6 +49,9 @@ type Problem struct {
 	Patience time.Duration `json:"patience,omitempty"`
 	Early    string        `json:"early,omitempty"`
 }
+
+// Topic is something that helps with a problem.
+type Topic string
 
 // Severities of a problem. One that has none is a warning.
 const (

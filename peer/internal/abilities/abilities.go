@@ -122,7 +122,8 @@ func (p Peer) stateProbe() func() fitness.Finding {
 		before := last
 		last = p.Store.Progress()
 		if last == before && p.Store.Forked() {
-			return fitness.Finding{Cause: fitness.Forked, Patience: 10 * time.Second}
+			return fitness.Finding{Cause: "its log contradicts a leader's, as when a clone of the only voter has run",
+				Forked: true, Patience: 10 * time.Second}
 		}
 		leader := p.Store.Leader()
 		ahead := func(m cluster.Member) bool {
