@@ -7,6 +7,15 @@ import ts from "typescript-eslint";
 const sinks = "/^(innerHTML|outerHTML|insertAdjacentHTML|dangerouslySetInnerHTML|srcdoc|setHTMLUnsafe|" +
   "parseHTMLUnsafe|createContextualFragment|DOMParser|ansiToHtml)$/i";
 const message = "This parses text as HTML. Render elements instead.";
+const html = [`:matches(Identifier, JSXIdentifier)[name=${sinks}]`, `Literal[value=${sinks}]`].map((selector) => ({ selector, message }));
+
+// What is written for people may be reworded, and may quote anything.
+const isProse = (at) => `:matches(${["name", "property.name"].map((name) => `[${at}.${name}=/^(message|what|do|advice|story|detail)$/]`)})`;
+const wording = [
+  `MemberExpression[property.name=/^(includes|startsWith|endsWith|match|matchAll|search|indexOf)$/]${isProse("object")}`,
+  `CallExpression[callee.property.name=/^(test|exec)$/]${isProse("arguments.0")}`,
+  `BinaryExpression[operator=/==/][right.raw=/^"[A-Z]/]:matches([left.name=text], [left.property.name=text], ${isProse("left")})`,
+].map((selector) => ({ selector, message: "This decides by the words of a message. Use a field or a reason." }));
 
 export default defineConfig(
   { ignores: ["dist", "internal", "eslint.config.js"] },
@@ -19,11 +28,7 @@ export default defineConfig(
       eqeqeq: ["error", "smart"],
       "no-eval": "error",
       "no-script-url": "error",
-      "no-restricted-syntax": [
-        "error",
-        { selector: `:matches(Identifier, JSXIdentifier)[name=${sinks}]`, message },
-        { selector: `Literal[value=${sinks}]`, message },
-      ],
+      "no-restricted-syntax": ["error", ...html],
       "no-restricted-properties": ["error", { object: "document", property: "write", message }],
       // An event handler such as `() => set(x)` is plain enough, and may be async.
       "@typescript-eslint/no-confusing-void-expression": "off",
@@ -41,6 +46,11 @@ export default defineConfig(
       "react-hooks/rules-of-hooks": "error",
       "react-hooks/exhaustive-deps": "error",
     },
+  },
+  {
+    files: ["src/**"],
+    ignores: ["src/editor/decoding.ts", "src/pages/signin/index.tsx"], // they read Kubernetes' messages, which have no type
+    rules: { "no-restricted-syntax": ["error", ...html, ...wording] },
   },
   // Playwright reads which fixtures a function needs from its first parameter, which may be {}.
   { files: ["walks/**"], rules: { "no-empty-pattern": ["error", { allowObjectPatternsAsParameters: true }] } },

@@ -71,7 +71,7 @@ asEachRole(() => {
     await rookery(`-n ${namespace} rollout status db`);
     await apply(database("echo ruined >/data/rows; exit 1"));
     await user.goto("#/problems");
-    const problem = problemOf(user, `Deployment ${namespace}/db`).filter({ hasText: "exit code 1" });
+    const problem = problemOf(user, `Deployment ${namespace}/db`).filter({ hasText: "code 1" });
     await problem.getByRole("button", { name: "Undo the update" }).click(found);
     const dialog = user.getByRole("dialog"), confirm = dialog.getByRole("button", { name: "Undo with data" });
     await expect(dialog).toContainText("Deployment db goes back to revision 1");

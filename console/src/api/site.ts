@@ -34,6 +34,10 @@ export interface Problem {
   ends?: string;
   object?: Reference;
   cure?: { action: string; label: string; object?: Reference };
+  /** What `do` has a person look at. */
+  see?: "events" | "logs" | "image" | "kept" | "backup";
+  /** Of a Source: the workload whose crashes are the cause. */
+  crashed?: Reference;
 }
 
 export interface Problems {

@@ -47,6 +47,10 @@ for (const [want, workloads] of Object.entries({
   "busy Updating": web(1, "readyReplicas: 1, replicas: 2, updatedReplicas: 1"),
   "bad Pods refused": web(1, "conditions: [{type: ReplicaFailure, status: 'True'}]"),
   "warn Update failed": web(1, "readyReplicas: 1, conditions: [{type: Progressing, status: 'False'}]"),
+  "warn Update aborted": web(1, "conditions: [{type: Progressing, status: 'False'}, {type: Stalled, reason: UpdateAborted}]"),
+  "idle Completed": `${web(1, "conditions: [{type: Progressing, status: 'False'}]")}
+- {kind: Pod, name: a, of: web-1, status: {conditions: [{type: state.rookery.io/c, reason: Exited}],
+    containerStatuses: [{name: c, state: {terminated: {exitCode: 0}}}]}}`,
   "warn Not ready": `
 - {kind: StatefulSet, name: db, spec: {updateStrategy: {type: OnDelete}}, status: {replicas: 1, updatedReplicas: 0}}
 - {kind: Pod, name: db-0, of: db, status: {phase: Running}}`,

@@ -5,7 +5,7 @@ import type * as api from "../api/kinds";
 import type { Problem } from "../api/site";
 import { addressBook, type Address, type Ways } from "./addresses";
 import { byText, groupBy } from "./format";
-import { condition, isFinished, isReady, isUnknown, podState, type State } from "./pods";
+import { completed, condition, isDone, isFinished, isReady, isUnknown, podState, starting, type State } from "./pods";
 import { claimOf } from "./volumes";
 
 export type Workload = api.Deployment | api.StatefulSet | api.DaemonSet | api.ReplicaSet | api.CronJob | api.Job | api.Pod;
@@ -96,12 +96,16 @@ function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State
   if (broken) return { ...broken, tone: ready > 0 ? "warn" : "bad" };
   const refused = object.kind === "Deployment" && condition(object, "ReplicaFailure");
   if (refused && refused.status === "True") return { text: "Pods refused", tone: ready > 0 ? "warn" : "bad", detail: refused.message };
-  if (wanted === 0) return { text: "Stopped", tone: "idle" };
+  if (wanted === 0) return { text: "Stopped", tone: "idle", is: "stopped" };
+  if (pods.length >= wanted && pods.every(isDone)) return completed;
   const update = updateState(object);
   if (update) return update;
   if (ready >= wanted) return { text: "Running", tone: "good" };
-  return pods.some((pod) => podState(pod).tone === "warn") ? { text: "Not ready", tone: "warn" } : { text: "Starting", tone: "busy" };
+  return pods.some((pod) => podState(pod).tone === "warn") ? { text: "Not ready", tone: "warn" } : starting;
 }
+
+/** By the reason of a Deployment's condition Stalled. */
+const takenBack: Record<string, string> = { UpdateAborted: "Update aborted", UpdateUndone: "Update undone" };
 
 /** Old pods that a partition or the strategy OnDelete leaves are no update: they may stay for ever. */
 function updateState(object: Workload): State | undefined {
@@ -110,8 +114,8 @@ function updateState(object: Workload): State | undefined {
     case "Deployment": {
       const progress = condition(object, "Progressing");
       if (object.spec?.paused) return { text: "Paused", tone: "warn" };
-      const aborted = progress?.message?.includes("somebody has asked for that"); // the reason of package rollout/steer
-      if (progress?.status === "False") return { text: `Update ${aborted ? "aborted" : "failed"}`, tone: "warn", detail: progress.message };
+      const text = takenBack[condition(object, "Stalled")?.reason ?? ""] ?? "Update failed";
+      if (progress?.status === "False") return { text, tone: "warn", is: "update-ended", detail: progress.message };
       const { replicas = 0, updatedReplicas = 0 } = object.status ?? {};
       return updatedReplicas < replicas ? { ...updating, detail: progress?.message } : undefined;
     }
@@ -132,15 +136,15 @@ function updateState(object: Workload): State | undefined {
 export function jobState(job: api.Job): State {
   const failed = condition(job, "Failed");
   if (failed?.status === "True") return { text: "Failed", tone: "bad", detail: failed.message };
-  if (condition(job, "Complete")?.status === "True") return { text: "Completed", tone: "idle" };
-  return job.spec?.suspend ? { text: "Suspended", tone: "idle" } : { text: "Running", tone: "busy" };
+  if (condition(job, "Complete")?.status === "True") return completed;
+  return job.spec?.suspend ? { text: "Suspended", tone: "idle", is: "stopped" } : { text: "Running", tone: "busy" };
 }
 
 function scheduleState(cronJob: api.CronJob, runs: api.Job[]): State {
   const last = [...runs].sort((a, b) => byText(b.metadata.creationTimestamp, a.metadata.creationTimestamp))[0];
   const state = last && jobState(last);
   if (state?.tone === "busy") return state;
-  if (cronJob.spec?.suspend) return { text: "Suspended", tone: "idle" };
+  if (cronJob.spec?.suspend) return { text: "Suspended", tone: "idle", is: "stopped" };
   return state?.tone === "bad" ? { ...state, text: "Last run failed" } : { text: "Scheduled", tone: "good" };
 }
 
@@ -151,7 +155,7 @@ export const stallsIn = (problems: readonly Problem[] = []): Record<string, stri
 /** A pod that waits for a volume looks like one that starts. The peers tell them apart by how long it takes. */
 export function withStall(app: Application, stalls: Record<string, string>): Application {
   const detail = stalls[`${app.kind.toLowerCase()}/${app.namespace}/${app.name}`];
-  return detail && app.state.text === "Starting" ? { ...app, state: { text: "Does not start", tone: "bad", detail } } : app;
+  return detail && app.state.is === "starting" ? { ...app, state: { text: "Does not start", tone: "bad", detail } } : app;
 }
 
 export const needsAttention = ({ state }: Application) => state.tone === "bad" || state.tone === "warn";

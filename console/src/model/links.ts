@@ -26,9 +26,3 @@ export function linkTo({ kind, namespace = "", name }: Reference): string | unde
   const resource = Object.hasOwn(others, kind) ? others[kind] : undefined;
   return resource && url`#/object/${namespace || "-"}/${resource}/${name}`;
 }
-
-/** The page of the workload that a Source's message refers to `rookery crashes` for. */
-export function crashesLink(message: string): string | undefined {
-  const [, kind, namespace = "", name = ""] = /(\w+) ([\w-]+)\/([\w.-]+): (?:pod|container) [^/]*`rookery crashes/.exec(message) ?? [];
-  return kind && linkTo({ kind, namespace, name });
-}

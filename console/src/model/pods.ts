@@ -1,6 +1,6 @@
 // How a pod is.
 
-import type { ContainerStateTerminated } from "kubernetes-types/core/v1";
+import type { ContainerStateTerminated, ContainerStatus, PodCondition } from "kubernetes-types/core/v1";
 import type { Pod } from "../api/kinds";
 import { claimOf } from "./volumes";
 
@@ -12,7 +12,14 @@ export interface State {
   tone: Tone;
   /** More about it, if the API says more. */
   detail?: string;
+  /** What it is, where code has to know: `text` is only shown. */
+  is?: "starting" | "stopped" | "completed" | "update-ended" | "nearly-full";
+  /** Of a pod: the reason that the peers' verdict has, too. */
+  obstacle?: string;
 }
+
+export const starting: State = { text: "Starting", tone: "busy", is: "starting" };
+export const completed: State = { text: "Completed", tone: "idle", is: "completed" };
 
 /** The condition of a type, of any object. */
 export const condition = <C extends { type: string }>(object: { status?: { conditions?: C[] } }, type: string) =>
@@ -54,21 +61,38 @@ const unknown = "Unknown";
 
 export const isUnknown = (pod: Pod) => pod.status?.reason === unknown;
 
-/** A pod's state, in kubectl's words where it has some. */
+/** What a container with Docker's lifecycle reports: its health, or that it has exited and stays so. */
+const lifecycleOf = (pod: Pod, container: string) => condition(pod, `state.rookery.io/${container}`);
+
+/** Whether all its containers have exited with 0 and stay so. Such a pod is not ready, and lacks nothing. */
+export const isDone = (pod: Pod) => !!pod.status?.containerStatuses?.length && pod.status.containerStatuses
+  .every(({ name, state }) => state?.terminated?.exitCode === 0 && lifecycleOf(pod, name)?.reason === "Exited");
+
+const obstructed = (obstacle: string, detail?: string): State => ({ text: obstacle, tone: "bad", obstacle, detail });
+
+/** What keeps a container from working; undefined if it runs, or only takes its time. */
+export function obstacleOf({ state, lastState }: ContainerStatus, told?: PodCondition): State | undefined {
+  const { waiting: { reason, message } = {}, terminated: end, running } = state ?? {};
+  if (running && told?.reason === "Unhealthy") return obstructed(told.reason, told.message);
+  if (end?.exitCode) return obstructed(told?.reason === "Exited" ? told.reason : end.reason ?? "Error", end.message);
+  if (reason === "CrashLoopBackOff" && lastState?.terminated?.reason === "ContainerStatusUnknown") {
+    return obstructed("Interrupted", "It stopped with its machine or sandbox, and restarts after a back-off.");
+  }
+  return reason && !["ContainerCreating", "PodInitializing"].includes(reason) ? obstructed(reason, message) : undefined;
+}
+
+/** A pod's state, in kubectl's words where it has some. It passes the cases of the Go package health. */
 export function podState(pod: Pod): State {
   const { phase = "Pending", reason, message } = pod.status ?? {};
   if (pod.metadata.deletionTimestamp) return { text: "Terminating", tone: "busy" };
-  if (phase === "Succeeded") return { text: "Completed", tone: "idle" };
-  if (reason) return { text: reason, tone: isUnknown(pod) ? "warn" : "bad", detail: message };
-  for (const { state } of statusesOf(pod)) {
-    const why = state?.waiting ?? (state?.terminated?.exitCode ? state.terminated : undefined);
-    if (why?.reason && !["ContainerCreating", "PodInitializing"].includes(why.reason)) {
-      return { text: why.reason, tone: "bad", detail: why.message };
-    }
-  }
+  if (phase === "Succeeded" || isDone(pod)) return completed;
+  if (reason) return isUnknown(pod) ? { text: reason, tone: "warn", detail: message } : obstructed(reason, message);
+  const obstacle = statusesOf(pod).map((status) => obstacleOf(status, lifecycleOf(pod, status.name))).find(Boolean);
+  if (obstacle) return obstacle;
   if (phase === "Failed") return { text: phase, tone: "bad", detail: message };
   if (isReady(pod)) return { text: "Running", tone: "good" };
   const scheduled = condition(pod, "PodScheduled");
-  if (scheduled?.reason === "Unschedulable") return { text: scheduled.reason, tone: "bad", detail: scheduled.message };
-  return phase === "Running" ? { text: "Not ready", tone: "warn" } : { text: pod.spec?.nodeName ? "Starting" : phase, tone: "busy" };
+  if (scheduled?.reason === "Unschedulable") return obstructed(scheduled.reason, scheduled.message);
+  if (phase === "Running") return { text: "Not ready", tone: "warn" };
+  return pod.spec?.nodeName ? starting : { text: phase, tone: "busy" };
 }

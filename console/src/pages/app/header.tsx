@@ -85,7 +85,7 @@ function showRun(app: Subject, job: string) {
 function restart(app: Subject) {
   confirmThen({
     title: `Restart ${app.name}?`, action: "Restart",
-    body: <p>{effectOf(app.object)} {app.state.text.startsWith("Update ") && "They get the version whose update did not finish."}</p>,
+    body: <p>{effectOf(app.object)} {app.state.is === "update-ended" && "They get the version whose update did not finish."}</p>,
     run: async () => {
       const annotations = { "kubectl.kubernetes.io/restartedAt": new Date().toISOString() };
       await merge(pathTo(app), { spec: { template: { metadata: { annotations } } } });

@@ -3,7 +3,7 @@
 import type { ContainerStatus } from "kubernetes-types/core/v1";
 import type { Job, Pod } from "../../api/kinds";
 import { jobState } from "../../model/applications";
-import { condition, podState, startError, statusesOf, type State } from "../../model/pods";
+import { completed, condition, obstacleOf, podState, startError, statusesOf, type State } from "../../model/pods";
 
 /** How a container that waits for its restart has ended. */
 function lastEnd({ name, lastState }: ContainerStatus): string | undefined {
@@ -17,7 +17,7 @@ function lastEnd({ name, lastState }: ContainerStatus): string | undefined {
 export function stateOf(pod: Pod): State {
   const state = podState(pod), gates = pod.spec?.schedulingGates?.map(({ name }) => name) ?? [];
   const looping = statusesOf(pod).find((status) => status.state?.waiting?.reason === "CrashLoopBackOff");
-  if (looping && state.text === "CrashLoopBackOff") return { ...state, detail: lastEnd(looping) ?? state.detail };
+  if (looping && state.obstacle === "CrashLoopBackOff") return { ...state, detail: lastEnd(looping) ?? state.detail };
   if (state.detail ?? pod.metadata.deletionTimestamp) return state;
   if (gates.length > 0) return { ...state, detail: `It waits for ${gates.join(", ")}.` };
   const unmet = state.tone === "warn" ? pod.status?.conditions?.find((c) => c.status !== "True" && c.message) : undefined;
@@ -32,12 +32,11 @@ export function runState(job: Job, pods: readonly Pod[]): State {
 }
 
 export function containerState(status: ContainerStatus | undefined): State {
-  const { running, terminated, waiting } = status?.state ?? {};
+  const { running, terminated } = status?.state ?? {};
   if (running) return status?.ready ? { text: "Running", tone: "good" } : { text: "Not ready", tone: "warn" };
-  if (terminated?.exitCode === 0) return { text: "Completed", tone: "idle" };
+  if (terminated?.exitCode === 0) return completed;
   if (terminated) return { text: terminated.reason ?? "Error", tone: "bad", detail: `Exit code ${terminated.exitCode}` };
-  const reason = waiting?.reason, usual = !reason || ["ContainerCreating", "PodInitializing"].includes(reason);
-  if (usual || !status) return { text: "Waiting", tone: "busy" };
-  const end = reason === "CrashLoopBackOff" ? lastEnd(status) : undefined;
-  return { text: reason, tone: "bad", detail: end ?? waiting.message };
+  const state = status && obstacleOf(status);
+  if (!state) return { text: "Waiting", tone: "busy" };
+  return state.obstacle === "CrashLoopBackOff" ? { ...state, detail: lastEnd(status) ?? state.detail } : state;
 }

@@ -18,7 +18,7 @@ export function Actions({ project, name, edit }: { project: ProjectState; name: 
   const patches = rights.may("patch", kinds.deployments) && services.length > 0;
   const deletes = rights.may("delete", kinds.deployments) && !source;
   const syncs = useRights(source?.namespace ?? namespace).may("patch", kinds.sources);
-  const runs = services.some((service) => !isStopped(service) && service.state.text !== "Completed");
+  const runs = services.some((service) => !isStopped(service) && service.state.is !== "completed");
   const ask = (verb: "restart" | "stop" | "down", action: string, body: string) => () => {
     confirmThen({ title: `${action} ${name}?`, body, action, danger: verb !== "restart", run: () => { begin(namespace, verb); } });
   };

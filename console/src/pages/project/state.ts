@@ -56,4 +56,4 @@ export function overall(services: Application[]): State {
   return services.some(isStopped) ? { text: "Partly stopped", tone: "warn" } : { text: "Running", tone: "good" };
 }
 
-export const isStopped = ({ state }: Application) => state.text === "Stopped" || state.text === "Suspended";
+export const isStopped = ({ state }: Application) => state.is === "stopped";

@@ -44,9 +44,9 @@ export interface Source extends kinds.Stored {
     current?: Revision;
     previous?: Revision;
     next?: Revision & { since: string; pulled?: boolean; urgent?: boolean };
-    update?: Revision & { phase: string; since: string; waiting?: string };
-    rejected?: Revision & { at: string; reason: string; byHand?: boolean; data?: string };
-    failures?: { step: string; revision?: string; message: string; since: string; final?: boolean }[];
+    update?: Revision & { phase: string; since: string; waiting?: string; crashed?: Item };
+    rejected?: Revision & { at: string; reason: string; byHand?: boolean; data?: string; crashed?: Item };
+    failures?: { step: string; revision?: string; message: string; since: string; final?: boolean; ports?: string }[];
     inventory?: Item[];
     retained?: Item[];
     answer?: { id: string; refused?: string };

@@ -45,7 +45,7 @@ function Condition({ source }: { source: Source }) {
   return (
     <>
       {tone !== "good" && <Note tone={tone} title={text} action={allowPorts ? <div class="row">{allowPorts}{action}</div> : action}>
-        <Prose text={detail} /> <CrashesLead text={detail} />
+        <Prose text={detail} /> <CrashesLead of={(reason === "Undone" || reason === "Undoing" ? status?.rejected : status?.update)?.crashed} />
       </Note>}
       {failures.slice(reason === "Failing" ? 1 : 0).map((failure) => (
         <Note key={failure.step} tone="bad"

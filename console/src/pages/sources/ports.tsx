@@ -10,12 +10,12 @@ import { ask } from "./request";
 
 const annotation = "rookery.io/allow-ports";
 
-/** The namespace's users can influence this text. So only port numbers are taken from it, and all of them are shown. */
-const refusal = /the files publish ((?:\d{1,5}(?:-\d{1,5})?\/(?:tcp|udp|sctp),)+) which an administrator allows/;
+/** The namespace's users can influence the status. So only port numbers are taken from it, and all of them are shown. */
+const isPort = (port: string) => /^\d{1,5}(-\d{1,5})?\/(tcp|udp|sctp)$/.test(port);
 
 /** The button for an administrator, if the Source lacks ports. */
 export function useAllowPorts({ metadata: { namespace = "", name }, status }: Source) {
-  const ports = status?.failures?.map(({ message }) => refusal.exec(message)?.[1]).find(Boolean)?.split(",").slice(0, -1);
+  const ports = status?.failures?.find((failure) => failure.ports)?.ports?.split(",").filter(isPort);
   return useRights("").admin && ports && <Button small onClick={() => { allow(namespace, name, ports); }}>Allow ports…</Button>;
 }
 

@@ -63,7 +63,7 @@ export function claimState(held: Holding): State {
   if (isLost(volume)) return { text: "Lost", tone: "bad", detail: `${volume?.peer ?? ""} was removed` };
   if (volume?.waits) return { text: "Waiting", tone: "bad", detail: volume.waits };
   if (volume?.away) return { text: "Machine away", tone: "bad", detail: `${volume.peer} does not answer` };
-  if (size > 0 && used >= 0.9 * size) return { text: "Nearly full", tone: "warn" };
+  if (size > 0 && used >= 0.9 * size) return { text: "Nearly full", tone: "warn", is: "nearly-full" };
   const copies = volume?.copies ?? [];
   if (copies.some((c) => c.away)) return { text: "Copy away", tone: "warn" };
   if (copies.some((c) => c.unknown ?? (c.at && c.outdated))) return { text: "Copy behind", tone: "warn" };

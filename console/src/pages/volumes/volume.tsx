@@ -101,7 +101,7 @@ function Details({ holding }: { holding: Holding }) {
 
 /** Why the volume is not at work, with the way out. */
 function Trouble({ holding }: { holding: Holding }) {
-  const { claim, volume, pods } = holding, { promote, grow } = useActions(holding), { text } = claimState(holding);
+  const { claim, volume, pods } = holding, { promote, grow } = useActions(holding);
   const backups = user.value?.admin && <ButtonLink href="#/volumes/backups">Show backups</ButtonLink>;
   if (claim.metadata.deletionTimestamp) {
     const names = pods.map((pod) => pod.name).join(", ");
@@ -132,7 +132,7 @@ function Trouble({ holding }: { holding: Holding }) {
       </Note>
     );
   }
-  if (text === "Nearly full") {
+  if (claimState(holding).is === "nearly-full") {
     return <Note tone="warn" title="It is nearly full" action={<Offer item={grow} />}>When it is full, writes fail.</Note>;
   }
   if (claim.spec?.volumeName) return null;
