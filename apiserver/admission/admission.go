@@ -106,14 +106,12 @@ type Config struct {
 func New(cfg Config) (admission.Interface, error) {
 	ask := &hooks{Config: cfg}
 	plugins := admission.NewPlugins()
-	registerQuantityRange(plugins)
 	lifecycle.Register(plugins)
 	limitranger.Register(plugins)
 	serviceaccount.Register(plugins)
 	noderestriction.Register(plugins)
 	nodetaint.Register(plugins)
 	podsecurity.Register(plugins)
-	registerPodOptions(plugins, cfg)
 	priority.Register(plugins)
 	plugins.Register(defaulttolerationseconds.PluginName, func(io.Reader) (admission.Interface, error) {
 		return newTolerations(cfg.UnreachableSeconds)
@@ -123,29 +121,17 @@ func New(cfg Config) (admission.Interface, error) {
 	signing.Register(plugins)
 	ctbattest.Register(plugins)
 	subjectrestriction.Register(plugins)
-	registerPeerSubject(plugins)
 	setdefault.Register(plugins)
 	storageobjectinuseprotection.Register(plugins)
 	resize.Register(plugins)
 	defaultingressclass.Register(plugins)
-	registerIngressWarnings(plugins, cfg.IngressProblems)
-	registerAnnotationWarnings(plugins, cfg.ValueProblem)
-	registerStorageWarnings(plugins, cfg)
-	registerMergeWarnings(plugins)
-	registerSizeLimit(plugins, cfg.Client)
-	registerBorrowedClaims(plugins, cfg.Client)
-	registerPodShares(plugins, cfg.Client)
-	registerNewShares(plugins, cfg)
-	registerUpdateWay(plugins, cfg.UpdateProblem)
-	registerImagePins(plugins, cfg.ImagePins)
-	registerSettings(plugins, cfg.SettingsProblem)
-	registerOwnKinds(plugins, cfg.OwnKinds, cfg.Normalizers)
-	registerProjectRecords(plugins, cfg)
-	registerHolders(plugins, cfg)
 	podtopologylabels.Register(plugins)
 	podresize.Register(plugins)
 	resourcequota.Register(plugins)
 	ask.register(plugins)
+	for name, plugin := range ownPlugins(cfg) {
+		plugins.Register(name, func(io.Reader) (admission.Interface, error) { return plugin, nil })
+	}
 	order := []string{ // kube-apiserver's; docs/design/admission.md has what is left out
 		quantityRangeName,
 		lifecycle.PluginName,
@@ -209,6 +195,31 @@ func New(cfg Config) (admission.Interface, error) {
 		return nil, fmt.Errorf("build admission plugins: %w", err)
 	}
 	return chain, nil
+}
+
+// ownPlugins are those that Kubernetes does not have, by name.
+func ownPlugins(cfg Config) map[string]admission.Interface {
+	creates := func() *admission.Handler { return admission.NewHandler(admission.Create) }
+	writes := func() *admission.Handler { return admission.NewHandler(admission.Create, admission.Update) }
+	return map[string]admission.Interface{
+		annotationWarningsName: annotationWarnings{writes(), cfg.ValueProblem},
+		borrowedClaimsName:     borrowedClaims{creates(), cfg.Client},
+		holdersName:            newHolders(cfg),
+		imagePinsName:          &imagePins{creates(), cfg.ImagePins},
+		ingressWarningsName:    &ingressWarnings{Handler: writes(), problems: cfg.IngressProblems},
+		mergeWarningsName:      mergeWarnings{admission.NewHandler(admission.Update)},
+		newSharesName:          newShares{writes(), cfg.Client, cfg.Authorizer},
+		ownKindsName:           &ownKinds{writes(), cfg.OwnKinds, cfg.Normalizers},
+		peerSubjectName:        peerSubject{creates()},
+		podOptionsName:         podOptions{writes(), cachedNamespaces(cfg)},
+		podSharesName:          podShares{creates(), cfg.Client},
+		projectRecordsName:     projectRecords{writes(), cfg},
+		quantityRangeName:      quantityRange{writes()},
+		settingsName:           &settings{writes(), cfg.SettingsProblem},
+		sizeLimitName:          sizeLimit{writes(), cfg.Client},
+		storageWarningsName:    storageWarnings{writes(), cfg.ClassProblem, cfg.AttributesProblem},
+		updateWayName:          &updateWay{writes(), cfg.UpdateProblem},
+	}
 }
 
 // tolerationFlags is held from [newTolerations] until its plugin is initialized: those flags are global to a process.

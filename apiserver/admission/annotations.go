@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -28,12 +27,6 @@ const annotationWarningsName = "AnnotationWarnings"
 type annotationWarnings struct {
 	*admission.Handler
 	check annotations.Check
-}
-
-func registerAnnotationWarnings(plugins *admission.Plugins, check annotations.Check) {
-	plugins.Register(annotationWarningsName, func(io.Reader) (admission.Interface, error) {
-		return annotationWarnings{admission.NewHandler(admission.Create, admission.Update), check}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface.

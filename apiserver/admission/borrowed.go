@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,12 +22,6 @@ const borrowedClaimsName = "BorrowedClaims"
 type borrowedClaims struct {
 	*admission.Handler
 	client kubernetes.Interface
-}
-
-func registerBorrowedClaims(plugins *admission.Plugins, client kubernetes.Interface) {
-	plugins.Register(borrowedClaimsName, func(io.Reader) (admission.Interface, error) {
-		return borrowedClaims{admission.NewHandler(admission.Create), client}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface.

@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 	"strings"
@@ -52,10 +51,6 @@ type holders struct {
 	*admission.Handler
 	cfg  Config
 	zone string // with a dot before, and none behind
-}
-
-func registerHolders(plugins *admission.Plugins, cfg Config) {
-	plugins.Register(holdersName, func(io.Reader) (admission.Interface, error) { return newHolders(cfg), nil })
 }
 
 func newHolders(cfg Config) *holders {

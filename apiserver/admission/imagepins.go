@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"io"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -20,12 +19,6 @@ type ImagePins func(ctx context.Context, pod *metav1.ObjectMeta) (map[string]str
 type imagePins struct {
 	*admission.Handler
 	of ImagePins // may be nil
-}
-
-func registerImagePins(plugins *admission.Plugins, of ImagePins) {
-	plugins.Register(imagePinsName, func(io.Reader) (admission.Interface, error) {
-		return &imagePins{admission.NewHandler(admission.Create), of}, nil
-	})
 }
 
 // Admit implements admission.MutationInterface.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	networkingv1beta1 "k8s.io/api/networking/v1beta1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -24,12 +23,6 @@ type ingressWarnings struct {
 	*admission.Handler
 	classes  networkinglisters.IngressClassLister
 	problems func(namespace string, annotations map[string]string) []string // may be nil
-}
-
-func registerIngressWarnings(plugins *admission.Plugins, problems func(string, map[string]string) []string) {
-	plugins.Register(ingressWarningsName, func(io.Reader) (admission.Interface, error) {
-		return &ingressWarnings{Handler: admission.NewHandler(admission.Create, admission.Update), problems: problems}, nil
-	})
 }
 
 // SetExternalKubeInformerFactory shares the informer that DefaultIngressClass has.

@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"slices"
 
@@ -23,12 +22,6 @@ import (
 const mergeWarningsName = "MergeWarnings"
 
 type mergeWarnings struct{ *admission.Handler }
-
-func registerMergeWarnings(plugins *admission.Plugins) {
-	plugins.Register(mergeWarningsName, func(io.Reader) (admission.Interface, error) {
-		return mergeWarnings{admission.NewHandler(admission.Update)}, nil
-	})
-}
 
 // Validate implements admission.ValidationInterface.
 func (mergeWarnings) Validate(ctx context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {

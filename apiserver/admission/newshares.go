@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -29,12 +28,6 @@ type newShares struct {
 	*admission.Handler
 	client kubernetes.Interface
 	authz  authorizer.Authorizer
-}
-
-func registerNewShares(plugins *admission.Plugins, cfg Config) {
-	plugins.Register(newSharesName, func(io.Reader) (admission.Interface, error) {
-		return newShares{admission.NewHandler(admission.Create, admission.Update), cfg.Client, cfg.Authorizer}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface.

@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"io"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -24,12 +23,6 @@ type ownKinds struct {
 	*admission.Handler
 	validators  Validators
 	normalizers Normalizers
-}
-
-func registerOwnKinds(plugins *admission.Plugins, validators Validators, normalizers Normalizers) {
-	plugins.Register(ownKindsName, func(io.Reader) (admission.Interface, error) {
-		return &ownKinds{admission.NewHandler(admission.Create, admission.Update), validators, normalizers}, nil
-	})
 }
 
 // Admit implements admission.MutationInterface.

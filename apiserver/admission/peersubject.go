@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 
@@ -18,12 +17,6 @@ import (
 const peerSubjectName = "PeerSubjectRestriction"
 
 type peerSubject struct{ *admission.Handler }
-
-func registerPeerSubject(plugins *admission.Plugins) {
-	plugins.Register(peerSubjectName, func(io.Reader) (admission.Interface, error) {
-		return peerSubject{admission.NewHandler(admission.Create)}, nil
-	})
-}
 
 // Validate implements admission.ValidationInterface.
 func (peerSubject) Validate(_ context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {

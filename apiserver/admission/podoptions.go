@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 
 	corev1 "k8s.io/api/core/v1"
 	apiequality "k8s.io/apimachinery/pkg/api/equality"
@@ -34,17 +33,15 @@ type podOptions struct {
 	namespace func(ctx context.Context, name string) (*corev1.Namespace, error)
 }
 
-func registerPodOptions(plugins *admission.Plugins, cfg Config) {
-	plugins.Register(podOptionsName, func(io.Reader) (admission.Interface, error) {
-		cached := cfg.Informers.Core().V1().Namespaces().Lister()
-		namespace := func(ctx context.Context, name string) (*corev1.Namespace, error) {
-			if ns, err := cached.Get(name); err == nil {
-				return ns, nil
-			}
-			return cfg.Client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{}) // it may be new
+// cachedNamespaces returns a lookup that asks the API only for what the informer lacks.
+func cachedNamespaces(cfg Config) func(context.Context, string) (*corev1.Namespace, error) {
+	cached := cfg.Informers.Core().V1().Namespaces().Lister()
+	return func(ctx context.Context, name string) (*corev1.Namespace, error) {
+		if ns, err := cached.Get(name); err == nil {
+			return ns, nil
 		}
-		return podOptions{admission.NewHandler(admission.Create, admission.Update), namespace}, nil
-	})
+		return cfg.Client.CoreV1().Namespaces().Get(ctx, name, metav1.GetOptions{}) // it may be new
+	}
 }
 
 // Validate implements admission.ValidationInterface. A template that is stored already may be written again.

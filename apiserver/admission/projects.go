@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"reflect"
 	"strings"
 
@@ -29,12 +28,6 @@ const (
 type projectRecords struct {
 	*admission.Handler
 	cfg Config
-}
-
-func registerProjectRecords(plugins *admission.Plugins, cfg Config) {
-	plugins.Register(projectRecordsName, func(io.Reader) (admission.Interface, error) {
-		return projectRecords{admission.NewHandler(admission.Create, admission.Update), cfg}, nil
-	})
 }
 
 // Admit implements admission.MutationInterface. It marks the files and releases that anybody but an administrator has

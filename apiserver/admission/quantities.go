@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 	"reflect"
 	"strings"
 	"sync"
@@ -26,12 +25,6 @@ const (
 )
 
 type quantityRange struct{ *admission.Handler }
-
-func registerQuantityRange(plugins *admission.Plugins) {
-	plugins.Register(quantityRangeName, func(io.Reader) (admission.Interface, error) {
-		return quantityRange{admission.NewHandler(admission.Create, admission.Update)}, nil
-	})
-}
 
 // Admit implements admission.MutationInterface, because validation comes later. It changes nothing.
 func (quantityRange) Admit(_ context.Context, a admission.Attributes, _ admission.ObjectInterfaces) error {

@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"io"
 	"maps"
 	"reflect"
 
@@ -19,12 +18,6 @@ const settingsName = "Settings"
 type settings struct {
 	*admission.Handler
 	problem func(namespace, name string, data map[string]string) error // may be nil
-}
-
-func registerSettings(plugins *admission.Plugins, problem func(namespace, name string, data map[string]string) error) {
-	plugins.Register(settingsName, func(io.Reader) (admission.Interface, error) {
-		return &settings{admission.NewHandler(admission.Create, admission.Update), problem}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface. What is stored already may be written again.

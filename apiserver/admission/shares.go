@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -23,12 +22,6 @@ const podSharesName = "PodShares"
 type podShares struct {
 	*admission.Handler
 	client kubernetes.Interface
-}
-
-func registerPodShares(plugins *admission.Plugins, client kubernetes.Interface) {
-	plugins.Register(podSharesName, func(io.Reader) (admission.Interface, error) {
-		return podShares{admission.NewHandler(admission.Create), client}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface.

@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -25,12 +24,6 @@ const (
 type sizeLimit struct {
 	*admission.Handler
 	client kubernetes.Interface
-}
-
-func registerSizeLimit(plugins *admission.Plugins, client kubernetes.Interface) {
-	plugins.Register(sizeLimitName, func(io.Reader) (admission.Interface, error) {
-		return sizeLimit{admission.NewHandler(admission.Create, admission.Update), client}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface.

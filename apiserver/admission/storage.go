@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"io"
 
 	storagev1 "k8s.io/api/storage/v1"
 	"k8s.io/apiserver/pkg/admission"
@@ -27,12 +26,6 @@ type storageWarnings struct {
 	// These may be nil.
 	classProblem      func(*storagev1.StorageClass) error
 	attributesProblem func(*storagev1.VolumeAttributesClass) error
-}
-
-func registerStorageWarnings(plugins *admission.Plugins, cfg Config) {
-	plugins.Register(storageWarningsName, func(io.Reader) (admission.Interface, error) {
-		return storageWarnings{admission.NewHandler(admission.Create, admission.Update), cfg.ClassProblem, cfg.AttributesProblem}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface.

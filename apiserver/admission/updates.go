@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"io"
 	"maps"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,12 +17,6 @@ const updateWayName = "UpdateWay"
 type updateWay struct {
 	*admission.Handler
 	problem func(annotations map[string]string) error // may be nil
-}
-
-func registerUpdateWay(plugins *admission.Plugins, problem func(map[string]string) error) {
-	plugins.Register(updateWayName, func(io.Reader) (admission.Interface, error) {
-		return &updateWay{admission.NewHandler(admission.Create, admission.Update), problem}, nil
-	})
 }
 
 // Validate implements admission.ValidationInterface. What is stored already may be written again.
