@@ -54,9 +54,7 @@ func runAccountTokens(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 // dropForeignTokens takes out tokens of keys that the cluster does not have any more. The controller then

@@ -50,9 +50,7 @@ func runClaimProtection(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runVolumeProtection(ctx context.Context, e *env) error {
@@ -60,9 +58,7 @@ func runVolumeProtection(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runAttributesProtection(ctx context.Context, e *env) error {
@@ -72,9 +68,7 @@ func runAttributesProtection(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runEphemeralClaims(ctx context.Context, e *env) error {
@@ -82,9 +76,7 @@ func runEphemeralClaims(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 func claimsOf(f informers.SharedInformerFactory) cache.SharedIndexInformer {

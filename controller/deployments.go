@@ -28,9 +28,7 @@ func runDeployment(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 // updates knows how the Deployments of this cluster are updated.

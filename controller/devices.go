@@ -51,9 +51,7 @@ func runResourceClaims(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 // runDeviceTaints evicts the pods whose devices have a NoExecute taint.

@@ -20,16 +20,12 @@ const (
 // many ingress controllers read it.
 func runEndpoints(ctx context.Context, e *env) error {
 	c := endpoint.NewEndpointController(ctx, e.Core().V1().Pods(), e.Core().V1().Services(), e.Core().V1().Endpoints(), e.client, olderBatch)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 // runMirroring makes EndpointSlices of Endpoints that people write for Services without selector.
 func runMirroring(ctx context.Context, e *env) error {
 	c := endpointslicemirroring.NewController(ctx, e.Core().V1().Endpoints(), e.Discovery().V1().EndpointSlices(), e.Core().V1().Services(),
 		mirroredEndpoints, e.client, endpointBatch)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }

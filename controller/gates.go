@@ -13,8 +13,6 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 	podutil "k8s.io/kubernetes/pkg/api/v1/pod"
@@ -59,12 +57,11 @@ func runGates(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, watched...); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(client, "dependencies")
+	defer stopEvents()
 	g := &gatekeeper{
 		env: e, writer: client, timer: time.AfterFunc(time.Hour, w.wake),
-		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "dependencies"}),
+		events: events,
 	}
 	defer g.timer.Stop()
 	e.loop(ctx, w, members, rareTick, g.reconcile)

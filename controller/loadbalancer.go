@@ -13,8 +13,6 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
 	"k8s.io/client-go/tools/record"
 
@@ -234,10 +232,9 @@ func runLoadBalancer(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, informer.Informer(), namespaces.Informer(), nodes.Informer()); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: e.client.CoreV1().Events("")})
-	defer events.Shutdown()
-	b := balancer{env: e, events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "load-balancer"}), said: map[string]string{}}
+	events, stopEvents := newRecorder(e.client, "load-balancer")
+	defer stopEvents()
+	b := balancer{env: e, events: events, said: map[string]string{}}
 	b.shares = sharing.By(namespaces.Lister())
 	e.loop(ctx, w, nil, rareTick, func(ctx context.Context) error {
 		services, err := informer.Lister().List(labels.Everything())

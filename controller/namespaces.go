@@ -33,9 +33,7 @@ func runNamespace(ctx context.Context, e *env) error {
 	c := namespace.NewNamespaceController(ctx, e.client, objects, func() ([]*metav1.APIResourceList, error) { return discover() },
 		e.Core().V1().Namespaces(), namespaceResync, corev1.FinalizerKubernetes)
 	discover = e.usedKinds
-	e.Start(ctx.Done())
-	c.Run(ctx, namespaceWorkers)
-	return nil
+	return e.runWorkers(ctx, c.Run, namespaceWorkers)
 }
 
 // usedKinds are the namespaced kinds that may have objects. To empty a namespace of any other would take two linearizable

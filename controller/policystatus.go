@@ -24,9 +24,7 @@ func runPolicyStatus(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func policiesOf(f informers.SharedInformerFactory) cache.SharedIndexInformer {

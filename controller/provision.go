@@ -15,8 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	storagelisters "k8s.io/client-go/listers/storage/v1"
 	"k8s.io/client-go/tools/record"
@@ -67,12 +65,11 @@ func runProvisioner(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, claims.Informer(), volumes.Informer(), classes.Informer(), nodes.Informer()); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(client, volume.Driver)
+	defer stopEvents()
 	p := &provisioner{
 		env: e, client: client, claims: claims.Lister(), volumes: volumes.Lister(), classes: classes.Lister(), nodes: nodes.Lister(),
-		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: volume.Driver}), snapshots: api, wake: w, told: map[types.UID]string{},
+		events: events, snapshots: api, wake: w, told: map[types.UID]string{},
 		checkpoints: newCheckpointAccess(e), retry: time.AfterFunc(time.Hour, w.wake),
 	}
 	defer p.retry.Stop()

@@ -32,9 +32,7 @@ func runReplicaSet(ctx context.Context, e *env) error {
 	}
 	client := pacedClient{resumingClient{withGates(e, e.client), s}, p}
 	c := replicaset.NewReplicaSetController(ctx, pacedSource{sets, p}, withoutSurplus(e), client, replicaset.BurstReplicas)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 // isProgress tells whether all that is new in the status of set is that it is nearer to having its pods ready, and not there.

@@ -11,10 +11,14 @@ import (
 	"time"
 
 	"github.com/go-logr/logr"
+	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/informers"
 	"k8s.io/client-go/kubernetes"
+	"k8s.io/client-go/kubernetes/scheme"
+	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/cache"
+	"k8s.io/client-go/tools/record"
 	"k8s.io/klog/v2"
 
 	"github.com/rundigitalplatform/rookery/backoff"
@@ -161,4 +165,11 @@ func live(ctx context.Context, cfg Config, c controller, logger *slog.Logger, be
 		return err
 	}
 	return errors.New("it ended before the term did")
+}
+
+// newRecorder returns a recorder of a component's events, and the function that ends it.
+func newRecorder(client kubernetes.Interface, component string) (_ record.EventRecorder, stop func()) {
+	events := record.NewBroadcaster()
+	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
+	return events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: component}), events.Shutdown
 }

@@ -15,8 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/kubernetes"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	storagelisters "k8s.io/client-go/listers/storage/v1"
 	"k8s.io/client-go/tools/record"
@@ -74,12 +72,11 @@ func runShareProvisioner(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, claims.Informer(), volumes.Informer(), classes.Informer()); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(client, "nas-provisioner")
+	defer stopEvents()
 	p := &shareProvisioner{
 		env: e, client: client, claims: claims.Lister(), volumes: volumes.Lister(), classes: classes.Lister(), wake: w,
-		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "nas-provisioner"}),
+		events: events,
 		tasks:  map[types.UID]*shareTask{},
 		mounter: &nas.Mounter{Secrets: func(ctx context.Context, namespace, name string) (*corev1.Secret, error) {
 			return client.CoreV1().Secrets(namespace).Get(ctx, name, metav1.GetOptions{})

@@ -17,8 +17,6 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/record"
@@ -96,12 +94,11 @@ func runSnapshots(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, kinds.VolumeSnapshots().Informer(), kinds.VolumeSnapshotContents().Informer(), claims.Informer(), volumes.Informer(), nodes.Informer()); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(client, volume.Driver)
+	defer stopEvents()
 	s := &snapshotter{
 		env: e, api: api, snapshots: kinds.VolumeSnapshots().Lister(), contents: kinds.VolumeSnapshotContents().Lister(),
-		claims: claims.Lister(), volumes: volumes.Lister(), nodes: nodes.Lister(), events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: volume.Driver}),
+		claims: claims.Lister(), volumes: volumes.Lister(), nodes: nodes.Lister(), events: events,
 	}
 	e.loop(ctx, w, nil, rareTick, s.reconcile)
 	return nil

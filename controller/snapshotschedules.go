@@ -15,8 +15,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	storagelisters "k8s.io/client-go/listers/storage/v1"
 	"k8s.io/client-go/tools/cache"
@@ -71,12 +69,11 @@ func runSchedules(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, claims.Informer(), volumes.Informer(), classes.Informer()); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(client, volume.Driver)
+	defer stopEvents()
 	s := &schedules{
 		api: api, claims: claims.Lister(), volumes: volumes.Lister(), classes: classes.Lister(), told: map[types.UID]string{},
-		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: volume.Driver}),
+		events: events,
 	}
 	e.loop(ctx, w, nil, scheduleTick, s.reconcile)
 	return nil

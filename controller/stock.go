@@ -65,23 +65,26 @@ func stock() []controller {
 	}
 }
 
+// runWorkers starts the informers that a stock controller has asked for, and runs it until ctx ends.
+func (e *env) runWorkers(ctx context.Context, run func(context.Context, int), workers int) error {
+	e.Start(ctx.Done())
+	run(ctx, workers)
+	return nil
+}
+
 func runDaemonSet(ctx context.Context, e *env) error {
 	c, err := daemon.NewDaemonSetsController(ctx, e.Apps().V1().DaemonSets(), e.Apps().V1().ControllerRevisions(), e.Core().V1().Pods(),
 		e.Core().V1().Nodes(), withGates(e, e.client), flowcontrol.NewBackOff(time.Second, 15*time.Minute))
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 func runStatefulSet(ctx context.Context, e *env) error {
 	c := statefulset.NewStatefulSetController(ctx, e.Core().V1().Pods(), e.Apps().V1().StatefulSets(), e.Core().V1().PersistentVolumeClaims(),
 		e.Apps().V1().ControllerRevisions(), withGates(e, armingStatefulSets(e)))
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 func runJob(ctx context.Context, e *env) error {
@@ -90,9 +93,7 @@ func runJob(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 func runCronJob(ctx context.Context, e *env) error {
@@ -100,24 +101,18 @@ func runCronJob(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 func runTTLAfterFinished(ctx context.Context, e *env) error {
 	c := ttlafterfinished.New(ctx, e.Batch().V1().Jobs(), e.client)
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runEndpointSlice(ctx context.Context, e *env) error {
 	c := endpointslice.NewController(ctx, e.Core().V1().Pods(), e.Core().V1().Services(), e.Core().V1().Nodes(), e.Discovery().V1().EndpointSlices(),
 		endpointsPerSlice, seenSlices{e.client, e.Discovery().V1().EndpointSlices().Lister()}, endpointBatch)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }
 
 func runServiceAccount(ctx context.Context, e *env) error {
@@ -126,9 +121,7 @@ func runServiceAccount(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runRootCA(ctx context.Context, e *env) error {
@@ -136,16 +129,12 @@ func runRootCA(ctx context.Context, e *env) error {
 	if err != nil {
 		return fmt.Errorf("make controller: %w", err)
 	}
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runRoleAggregation(ctx context.Context, e *env) error {
 	c := clusterroleaggregation.NewClusterRoleAggregation(e.Rbac().V1().ClusterRoles(), e.client.RbacV1())
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func runTaintEviction(ctx context.Context, e *env) error {
@@ -164,7 +153,5 @@ func runTaintEviction(ctx context.Context, e *env) error {
 
 func runReplicationController(ctx context.Context, e *env) error {
 	c := replication.NewReplicationManager(ctx, e.Core().V1().Pods(), e.Core().V1().ReplicationControllers(), e.client, replicaset.BurstReplicas)
-	e.Start(ctx.Done())
-	c.Run(ctx, workers)
-	return nil
+	return e.runWorkers(ctx, c.Run, workers)
 }

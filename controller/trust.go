@@ -36,9 +36,7 @@ func runTrustBundle(ctx context.Context, e *env) error {
 // runPodRequestCleaner removes requests that nobody can be waiting for any more.
 func runPodRequestCleaner(ctx context.Context, e *env) error {
 	c := cleaner.NewPCRCleanerController(e.client, e.Certificates().V1().PodCertificateRequests(), clock.RealClock{}, podRequestLife, podRequestSweep)
-	e.Start(ctx.Done())
-	c.Run(ctx, 1)
-	return nil
+	return e.runWorkers(ctx, c.Run, 1)
 }
 
 func podRequestsOf(f informers.SharedInformerFactory) cache.SharedIndexInformer {

@@ -12,8 +12,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/client-go/informers"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	corelisters "k8s.io/client-go/listers/core/v1"
 	discoverylisters "k8s.io/client-go/listers/discovery/v1"
 	"k8s.io/client-go/tools/cache"
@@ -72,12 +70,11 @@ func runUpdates(ctx context.Context, e *env) error {
 	if err := e.synced(ctx, deployments.Informer(), sets.Informer(), pods.Informer(), claims.Informer(), services.Informer(), slices.Informer()); err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: e.client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(e.client, "rollout")
+	defer stopEvents()
 	u := &updater{
 		env: e, updates: newUpdates(e), pods: pods.Lister(), services: services.Lister(), slices: slices.Lister(), told: map[string]string{},
-		events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "rollout"}),
+		events: events,
 		timer:  time.AfterFunc(time.Hour, w.wake), data: newCheckpointAccess(e),
 	}
 	defer u.timer.Stop()
