@@ -14,6 +14,7 @@ import (
 	"github.com/rundigitalplatform/rookery/alert"
 	"github.com/rundigitalplatform/rookery/alert/notify"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 const noAlerts = "no receiver is set. Write the settings as docs/guides/alerts.md shows, then: " +
@@ -40,18 +41,7 @@ func alertsCommand() *cobra.Command {
 		Use: "alerts", Short: "Who is told of problems, and whether that works",
 		Example: "  rookery alerts\n  rookery alerts test",
 	}
-	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
-		s, err := client.Alerts(c.Context())
-		if err != nil {
-			return fmt.Errorf("ask for the alerts: %w", err)
-		}
-		return output.Print(c.OutOrStdout(), s, func() error { return printAlerts(c.OutOrStdout(), s) })
-	}
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "ask for the alerts", (*admin.Client).Alerts, printAlerts)
 	cli.AddList(c)
 	c.AddCommand(alertsTestCommand())
 	return c
@@ -63,11 +53,7 @@ func alertsTestCommand() *cobra.Command {
 		Example: "  rookery alerts test",
 	}
 	output := cli.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 		results, err := client.TestAlerts(c.Context())
 		if err != nil {
 			return fmt.Errorf("test the alerts: %w", err)
@@ -76,7 +62,7 @@ func alertsTestCommand() *cobra.Command {
 			return printAlertResults(c.OutOrStdout(), results)
 		}
 		return errors.Join(output.Print(c.OutOrStdout(), results, nil), printAlertResults(io.Discard, results))
-	}
+	})
 	return c
 }
 

@@ -2,8 +2,10 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -11,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"k8s.io/client-go/kubernetes"
 	"k8s.io/client-go/rest"
@@ -18,6 +21,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster"
 	"github.com/rundigitalplatform/rookery/cluster/identity"
+	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
@@ -143,6 +147,32 @@ func dial() (*admin.Client, error) {
 		return nil, err
 	}
 	return adminClient(cfg)
+}
+
+// runFunc is the RunE of a verb.
+type runFunc = func(c *cobra.Command, args []string) error
+
+// withClient is a verb that begins with [dial].
+func withClient(run func(c *cobra.Command, client *admin.Client, args []string) error) runFunc {
+	return func(c *cobra.Command, args []string) error {
+		client, err := dial()
+		if err != nil {
+			return err
+		}
+		return run(c, client, args)
+	}
+}
+
+// showing is a verb that prints the answer to one request. doing begins its error.
+func showing[T any](output *cli.Output, doing string, ask func(*admin.Client, context.Context) (T, error),
+	table func(io.Writer, T) error) runFunc {
+	return withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
+		answer, err := ask(client, c.Context())
+		if err != nil {
+			return fmt.Errorf("%s: %w", doing, err)
+		}
+		return output.Print(c.OutOrStdout(), answer, func() error { return table(c.OutOrStdout(), answer) })
+	})
 }
 
 func adminClient(cfg *rest.Config) (*admin.Client, error) {

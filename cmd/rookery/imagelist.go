@@ -21,18 +21,7 @@ func imageListCommand() *cobra.Command {
 		Use: "list", Short: "Show which images are on which peers, where they are missing, and who uses them",
 		Example: "  rookery image list\n  # With digests\n  rookery image list -o yaml",
 	}
-	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
-		list, err := client.Images(c.Context())
-		if err != nil {
-			return fmt.Errorf("list images: %w", err)
-		}
-		return output.Print(c.OutOrStdout(), list, func() error { return printImages(c.OutOrStdout(), list) })
-	}
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "list images", (*admin.Client).Images, printImages)
 	return c
 }
 

@@ -57,11 +57,7 @@ func netCheckCommand() *cobra.Command {
 		Example: "  rookery net check",
 	}
 	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 		probes, err := client.NetCheck(c.Context())
 		if err != nil {
 			return fmt.Errorf("check the network: %w", err)
@@ -71,7 +67,7 @@ func netCheckCommand() *cobra.Command {
 			return errors.Join(err, errors.New("some network checks failed"))
 		}
 		return err
-	}
+	})
 	return c
 }
 
@@ -86,11 +82,7 @@ connections outlive that. A peer that is away follows when it is back.`,
 		Example: "  rookery net use vxlan", ValidArgs: []string{"wireguard", "vxlan", "direct"},
 	}
 	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = func(c *cobra.Command, args []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 		if err := client.SetBackend(c.Context(), args[0]); err != nil {
 			return fmt.Errorf("change the network backend: %w", err)
 		}
@@ -99,7 +91,7 @@ connections outlive that. A peer that is away follows when it is back.`,
 				"each peer changes to %s as soon as it hears of it; `rookery status` on it says when it has\n", args[0])
 			return err
 		})
-	}
+	})
 	return c
 }
 

@@ -18,18 +18,7 @@ func peersCommand() *cobra.Command {
 		Use: "peers", Short: "Who belongs to the cluster and how they are",
 		Example: "  rookery peers\n  rookery peers add pi@192.168.1.12\n  rookery peers remove pi3",
 	}
-	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
-		peers, err := client.Peers(c.Context())
-		if err != nil {
-			return fmt.Errorf("list peers: %w", err)
-		}
-		return output.Print(c.OutOrStdout(), peers, func() error { return printPeers(c.OutOrStdout(), peers) })
-	}
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "list peers", (*admin.Client).Peers, printPeers)
 	cli.AddList(c)
 	c.AddCommand(peersAddCommand(), peersRemoveCommand())
 	return c

@@ -26,18 +26,7 @@ func poolsCommand() *cobra.Command {
 			`and DATA counts its volumes, copies, snapshots and kept data. The pool "default" is in the data directory.`,
 		Example: `  rookery pools
   rookery pools add big pi1 /mnt/big`}
-	output := cli.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
-		all, err := client.Pools(c.Context())
-		if err != nil {
-			return fmt.Errorf("list pools: %w", err)
-		}
-		return output.Print(c.OutOrStdout(), all, func() error { return printPools(c.OutOrStdout(), all) })
-	}
+	c.RunE = showing(cli.OutputFlag(c), "list pools", (*admin.Client).Pools, printPools)
 	cli.AddList(c)
 	c.AddCommand(poolsAddCommand(), poolsRenameCommand(), poolsRemoveCommand())
 	return c
@@ -89,11 +78,7 @@ func poolsAddCommand() *cobra.Command {
 			`same name on each peer that is to have its volumes or their copies. A directory that has been a pool of that ` +
 			`name is taken over with its volumes. For a pool that is being removed, this ends the removal.`,
 		Example: `  rookery pools add big pi1 /mnt/big`,
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 			name, peer := args[0], peerArgument(args[1])
 			if args[2] == "" {
 				return errors.New("the directory is empty: write its absolute path")
@@ -101,9 +86,9 @@ func poolsAddCommand() *cobra.Command {
 			if err := changePool(c.Context(), client, peer, name, admin.PoolChange{Dir: args[2]}); err != nil {
 				return fmt.Errorf("add pool %s to %s: %w", name, peer, err)
 			}
-			_, err = fmt.Fprintf(c.OutOrStdout(), "%s has the pool %s.\n", peer, name)
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s has the pool %s.\n", peer, name)
 			return err
-		}}
+		})}
 }
 
 func poolsRenameCommand() *cobra.Command {
@@ -111,13 +96,10 @@ func poolsRenameCommand() *cobra.Command {
 		Long: `Renames a pool, as after its disk has taken the place of another. No data moves and no pod restarts. ` +
 			`Volumes and StorageClasses still ask for the names that they asked for.`,
 		Example: `  rookery pools rename new pi1 big`,
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 			name, peer := args[0], peerArgument(args[1])
-			if err = volume.ValidPool(args[2]); err == nil {
+			err := volume.ValidPool(args[2])
+			if err == nil {
 				err = changePool(c.Context(), client, peer, name, admin.PoolChange{Name: args[2]})
 			}
 			if err != nil {
@@ -125,7 +107,7 @@ func poolsRenameCommand() *cobra.Command {
 			}
 			_, err = fmt.Fprintf(c.OutOrStdout(), "%s has the pool %s.\n", peer, args[2])
 			return err
-		}}
+		})}
 }
 
 // changePool first finds out whether the peer knows of pools.
@@ -169,11 +151,7 @@ func poolsRemoveCommand() *cobra.Command {
 	c.Flags().BoolVar(&how.Force, "force", false, "give up the data of a pool whose disk is missing or has failed")
 	yes := c.Flags().BoolP("yes", "y", false, "with --force: do not ask")
 	c.MarkFlagsMutuallyExclusive("to", "force")
-	c.RunE = func(c *cobra.Command, args []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 		name, peer := args[0], peerArgument(args[1])
 		if how.Force {
 			if err := confirmLoss(c, client, peer, name, *yes); err != nil {
@@ -183,7 +161,7 @@ func poolsRemoveCommand() *cobra.Command {
 		if err := changePool(c.Context(), client, peer, name, how); err != nil {
 			return fmt.Errorf("remove pool %s from %s: %w", name, peer, err)
 		}
-		err = followMoves(c, client, func(all []inventory.Pool) (left []inventory.Pool, done bool, err error) {
+		err := followMoves(c, client, func(all []inventory.Pool) (left []inventory.Pool, done bool, err error) {
 			p, err := poolOf(all, peer, name)
 			if errors.Is(err, errNoPool) {
 				return nil, true, nil
@@ -198,7 +176,7 @@ func poolsRemoveCommand() *cobra.Command {
 			_, err = fmt.Fprintf(c.OutOrStdout(), "Pool %s is removed from %s.\n", name, peer)
 		}
 		return err
-	}
+	})
 	return c
 }
 

@@ -19,18 +19,7 @@ func problemsCommand() *cobra.Command {
 		Use: "problems", Short: "What was wrong in the last six weeks, the oldest first",
 		Example: "  rookery problems\n  rookery problems -o yaml",
 	}
-	output := cli.OutputFlag(c).WithJSONFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
-		all, err := client.ProblemHistory(c.Context())
-		if err != nil {
-			return fmt.Errorf("ask for the problems: %w", err)
-		}
-		return output.Print(c.OutOrStdout(), all, func() error { return printHistory(c.OutOrStdout(), all) })
-	}
+	c.RunE = showing(cli.OutputFlag(c).WithJSONFlag(c), "ask for the problems", (*admin.Client).ProblemHistory, printHistory)
 	cli.AddList(c)
 	return c
 }

@@ -20,15 +20,11 @@ func rotateCommand() *cobra.Command {
 minutes later. Backups that do not have the keys in them, and were made before, need a copy of
 the file of keys from before.`,
 		Example: "  rookery rotate secrets",
-		RunE: func(c *cobra.Command, _ []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), rotationPatience)
 			defer cancel()
 			return rotateSecrets(ctx, client, c.OutOrStdout())
-		}}, rotateCACommand(), rotateLANCACommand(), rotateGossipCommand())
+		})}, rotateCACommand(), rotateLANCACommand(), rotateGossipCommand())
 	return root
 }
 

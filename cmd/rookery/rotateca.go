@@ -13,6 +13,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/cluster/rotation"
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 )
 
 func rotateCACommand() *cobra.Command {
@@ -30,11 +31,7 @@ If a machine was stolen, take it out first: rookery peers remove NAME.`,
 		Example: `  rookery rotate ca
   rookery rotate ca --keep-old 30d
   rookery rotate ca --finish`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 			out := c.OutOrStdout()
 			now, err := client.CA(c.Context())
 			if err != nil {
@@ -62,7 +59,7 @@ If a machine was stolen, take it out first: rookery peers remove NAME.`,
 			ctx, cancel := context.WithTimeout(c.Context(), rotationPatience)
 			defer cancel()
 			return followCA(ctx, now, out)
-		}}
+		})}
 	f := c.Flags()
 	f.Var(cli.Duration(&keep, 0), "keep-old",
 		"how long the old CA is accepted, such as 30d (default: until every peer has the new one)")

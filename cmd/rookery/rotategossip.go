@@ -22,18 +22,14 @@ no peer loses sight of another. A peer that is off gets the key when it is back.
 If a machine was stolen, do this last, or it gets the new key, too: first
 ` + "`rookery peers remove NAME`, then `rookery rotate ca`.",
 		Example: "  rookery rotate gossip",
-		RunE: func(c *cobra.Command, _ []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), rotationPatience)
 			defer cancel()
 			if err := client.RotateGossipKey(ctx); err != nil {
 				return fmt.Errorf("rotate the gossip key: %w", err)
 			}
 			return followGossipKey(ctx, client, c.OutOrStdout())
-		}}
+		})}
 }
 
 // followGossipKey waits until every living peer has dropped the old key.

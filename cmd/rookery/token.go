@@ -59,18 +59,7 @@ func tokenCreateCommand() *cobra.Command {
 
 func tokenListCommand() *cobra.Command {
 	c := &cobra.Command{Use: "list", Short: "List the tokens, without their secrets", Example: "  rookery token list"}
-	output := cli.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
-		tokens, err := client.Tokens(c.Context())
-		if err != nil {
-			return fmt.Errorf("list tokens: %w", err)
-		}
-		return output.Print(c.OutOrStdout(), tokens, func() error { return printTokens(c.OutOrStdout(), tokens) })
-	}
+	c.RunE = showing(cli.OutputFlag(c), "list tokens", (*admin.Client).Tokens, printTokens)
 	return c
 }
 
@@ -91,11 +80,7 @@ func tokenRevokeCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "revoke ID", Short: "Make a token useless", Args: cobra.ExactArgs(1),
 		Aliases: []string{"rm", "remove", "delete"}, Example: "  rookery token revoke k3x9ab",
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 			id := args[0]
 			if token, err := cluster.ParseToken(id); err == nil { // its secret belongs in no URL and no log
 				id = token.ID
@@ -105,6 +90,6 @@ func tokenRevokeCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "token %s is revoked\n", id)
 			return nil
-		},
+		}),
 	}
 }

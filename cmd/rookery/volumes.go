@@ -26,11 +26,7 @@ Data of deleted claims, and data that a volume went on without, is listed below 
   rookery volumes list -n shop -o json
   rookery volumes move shop/data pi3`}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 		all, err := client.Volumes(c.Context())
 		if err != nil {
 			return fmt.Errorf("list volumes: %w", err)
@@ -44,7 +40,7 @@ Data of deleted claims, and data that a volume went on without, is listed below 
 			}
 			return printKeptBelow(c, client, namespaces)
 		})
-	}
+	})
 	cli.AddList(c)
 	c.AddCommand(volumesMoveCommand(), volumesExportCommand(), volumesImportCommand(), volumesMountCommand(),
 		volumesPromoteCommand(), volumesPointsCommand(), volumesKeptCommand(), volumesRestoreCommand(), volumesDiscardCommand(),

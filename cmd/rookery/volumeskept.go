@@ -26,11 +26,7 @@ discard ID" deletes it.`,
 		Example: `  rookery volumes kept
   rookery volumes kept -n shop -o yaml`}
 	output, namespaces := cli.OutputFlag(c).WithJSONFlag(c), cli.NamespaceFilter(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 		all, err := listKept(c, client)
 		if err != nil {
 			return err
@@ -43,7 +39,7 @@ discard ID" deletes it.`,
 			}
 			return printKept(c.OutOrStdout(), all)
 		})
-	}
+	})
 	cli.AddList(c)
 	return c
 }
@@ -90,11 +86,7 @@ func volumesDiscardCommand() *cobra.Command {
 	c := &cobra.Command{Use: "discard ID", Short: "Delete kept data for good", Args: cobra.ExactArgs(1),
 		Long:    `Deletes data that "rookery volumes kept" lists, on all peers that live. It shows the data, and asks.`,
 		Example: `  rookery volumes discard 3f9a1c07be`,
-		RunE: func(c *cobra.Command, args []string) error {
-			client, err := dial()
-			if err != nil {
-				return err
-			}
+		RunE: withClient(func(c *cobra.Command, client *admin.Client, args []string) error {
 			args[0] = strings.TrimPrefix(args[0], restorepoint.Kept+"/")
 			all, err := listKept(c, client)
 			if err != nil {
@@ -115,7 +107,7 @@ func volumesDiscardCommand() *cobra.Command {
 			}
 			fmt.Fprintf(c.OutOrStdout(), "It is deleted on %s.\n", strings.Join(items[0].Peers, " and "))
 			return nil
-		}}
+		})}
 	c.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
 	return c
 }

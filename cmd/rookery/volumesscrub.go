@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/rundigitalplatform/rookery/cmd/rookery/cli"
+	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
 )
 
@@ -18,11 +19,7 @@ func volumesScrubCommand() *cobra.Command {
 			`The peers go on if it is interrupted. They do the same by themselves once a week, slowly.`,
 		Example: `  rookery volumes scrub`}
 	output := cli.OutputFlag(c)
-	c.RunE = func(c *cobra.Command, _ []string) error {
-		client, err := dial()
-		if err != nil {
-			return err
-		}
+	c.RunE = withClient(func(c *cobra.Command, client *admin.Client, _ []string) error {
 		all, err := client.Scrub(c.Context())
 		if err != nil {
 			return fmt.Errorf("scrub volumes: %w", err)
@@ -32,7 +29,7 @@ func volumesScrubCommand() *cobra.Command {
 			_, err := io.WriteString(c.OutOrStdout(), text)
 			return err
 		}))
-	}
+	})
 	return c
 }
 
