@@ -80,8 +80,8 @@ var annexes = map[string][]string{
 	"internal/compose/folders": {"cluster", "follow", "internal/apiserver/reply"},                           // follows claims; a mount may ask any peer
 	"internal/copies/mounts":   {"internal/apiserver/reply"},                                                // serves the files of volumes
 
-	"internal/operation/requests": {"checkpoint", "drain", "raftstore", "rebalance", "volume"}, // what an operation can be
-	"internal/operation/runner":   {"raftstore"},                                               // its record is in the store
+	"internal/operation/executor": {"volume"},              // writes its orders
+	"internal/operation/runner":   {"raftstore", "volume"}, // stores records, and calls the executor
 }
 
 // layers are the folders of internal/ that belong to no room, the lowest first. Every room may import them.

@@ -4,11 +4,6 @@ import (
 	"context"
 	"slices"
 
-	corev1 "k8s.io/api/core/v1"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
-	"k8s.io/client-go/tools/record"
-
 	"github.com/rundigitalplatform/rookery/checkpoint"
 	"github.com/rundigitalplatform/rookery/checkpoint/reconcile"
 	"github.com/rundigitalplatform/rookery/internal/operation"
@@ -33,12 +28,11 @@ func runCheckpoints(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	events := record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: client.CoreV1().Events("")})
-	defer events.Shutdown()
+	events, stopEvents := newRecorder(client, "checkpoints")
+	defer stopEvents()
 	cfg := reconcile.Config{
 		Checkpoints: checkpoints, API: client, Snapshots: snapshots, Peers: e.cfg.Captures, Alive: e.livingPeers,
-		Events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "checkpoints"}), Log: e.logger,
+		Events: events, Log: e.logger,
 		Operations: e.cfg.Operations,
 	}
 	undo := func(request operation.Request) executor.Plan { return reconcile.Undo(cfg, request) }

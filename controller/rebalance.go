@@ -10,10 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/scheme"
-	typedcorev1 "k8s.io/client-go/kubernetes/typed/core/v1"
 	"k8s.io/client-go/tools/cache"
-	"k8s.io/client-go/tools/record"
 
 	"github.com/rundigitalplatform/rookery/internal/operation"
 	"github.com/rundigitalplatform/rookery/internal/rebalance/driver"
@@ -31,14 +28,14 @@ func runRebalance(ctx context.Context, e *env) error {
 	if err != nil {
 		return err
 	}
-	w, events := newWaker(), record.NewBroadcaster()
-	events.StartRecordingToSink(&typedcorev1.EventSinkImpl{Interface: writer.CoreV1().Events("")})
-	defer events.Shutdown()
+	w := newWaker()
+	events, stopEvents := newRecorder(writer, "rebalance")
+	defer stopEvents()
 	r, core := &rebalancer{env: e}, e.Core().V1()
 	r.driver = &driver.Driver{
 		Leader: rebalance.NewLeader(e.cfg.RebalanceAfter), Creator: e.client, Writer: writer, Operations: e.cfg.Operations,
 		Facts: r.facts, Stored: r.stored, Timer: time.AfterFunc(never, w.wake), Log: e.logger,
-		Events: events.NewRecorder(scheme.Scheme, corev1.EventSource{Component: "rebalance"}),
+		Events: events,
 	}
 	defer r.driver.Timer.Stop()
 	watched := []cache.SharedIndexInformer{
