@@ -202,8 +202,8 @@
 #max-parallel-pulls: 3
 # When the disk with Podman's storage is fuller than the first, images that no container and no
 # pod of this peer uses are removed until it is less full than the second, the least recently
-# used first. Only what was pulled for pods: never what was loaded or named by hand, has the
-# label io.rookery.pinned, or is named here as in a pod, with * for any characters.
+# used first. Only what was pulled for pods: never what was loaded or named by hand,
+# or is named here as in a pod, with * for any characters.
 #image-gc-high: 85         # percent; 100 turns it off
 #image-gc-low: 80
 #image-min-age: 2m         # it stays at least so long after it was pulled or used

@@ -113,10 +113,10 @@ func TestCollectOnPodman(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"a", "b", "c", "d"} {
-		push("team/"+name+":1", nil)
+		push("team/"+name+":1", map[string]string{images.LabelPinned: ""}) // which does not count
 	}
 	push("pinned/name:1", nil)
-	push("team/label:1", map[string]string{images.LabelPinned: ""})
+	push("pinned/other:1", nil)
 	server := httptest.NewServer(reg)
 	defer server.Close()
 	at := server.Listener.Addr().String()
@@ -151,7 +151,7 @@ func TestCollectOnPodman(t *testing.T) {
 		t.Fatal(err)
 	}
 	// Those that are pinned would have to go first.
-	for _, name := range []string{"pinned/name:1", "team/label:1", "team/a:1", "team/b:1", "team/c:1", "team/d:1"} {
+	for _, name := range []string{"pinned/name:1", "pinned/other:1", "team/a:1", "team/b:1", "team/c:1", "team/d:1"} {
 		if _, err := manager.Pull(ctx, at+"/"+name, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -188,14 +188,14 @@ func TestCollectOnPodman(t *testing.T) {
 	stop()
 	<-done
 	left := func() (out []string) {
-		for _, name := range []string{at + "/pinned/name:1", at + "/team/label:1", at + "/team/a:1", at + "/team/b:1", at + "/team/d:1", "localhost/hand:1"} {
+		for _, name := range []string{at + "/pinned/name:1", at + "/pinned/other:1", at + "/team/a:1", at + "/team/b:1", at + "/team/d:1", "localhost/hand:1"} {
 			if here(name) {
 				out = append(out, name)
 			}
 		}
 		return out
 	}
-	if got, want := left(), []string{at + "/pinned/name:1", at + "/team/label:1", at + "/team/a:1", at + "/team/b:1", at + "/team/d:1", "localhost/hand:1"}; !slices.Equal(got, want) {
+	if got, want := left(), []string{at + "/pinned/name:1", at + "/pinned/other:1", at + "/team/a:1", at + "/team/b:1", at + "/team/d:1", "localhost/hand:1"}; !slices.Equal(got, want) {
 		t.Errorf("left are %q, want %q", got, want)
 	}
 	before, err := measure()
@@ -206,7 +206,7 @@ func TestCollectOnPodman(t *testing.T) {
 	if err != nil || freed < 6<<20 {
 		t.Errorf("reclaimed %d %v", freed, err)
 	}
-	if got, want := left(), []string{at + "/pinned/name:1", at + "/team/label:1", at + "/team/a:1", at + "/team/b:1", "localhost/hand:1"}; !slices.Equal(got, want) {
+	if got, want := left(), []string{at + "/pinned/name:1", at + "/pinned/other:1", at + "/team/a:1", at + "/team/b:1", "localhost/hand:1"}; !slices.Equal(got, want) {
 		t.Errorf("left are %q, want %q", got, want)
 	}
 	if after, err := measure(); err != nil || after.Free-before.Free < 5<<20 {

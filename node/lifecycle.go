@@ -87,6 +87,7 @@ func (w *worker) lifecycle(name string) podoptions.Lifecycle {
 
 // labelHealthcheck notes on a container that is about to be created how it is checked, if it is.
 func (w *worker) labelHealthcheck(name string, created *runtime.ContainerSpec, image runtime.Image) {
+	created.Labels[labelCheck] = "" // or it would be the image's
 	if check := probe.CheckOf(w.lifecycle(name).Healthcheck, image); check != nil {
 		text, _ := json.Marshal(check) // strings and numbers always encode
 		created.Labels[labelCheck] = string(text)

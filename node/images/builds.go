@@ -17,7 +17,8 @@ const keptBuilds = 3
 // removeOldBuilds frees the space of builds that later ones have replaced. They count as loaded by hand, so nothing
 // else would remove them.
 func (m *Manager) removeOldBuilds(ctx context.Context) error {
-	all := m.List()
+	// A pulled image may have any label, and would push the builds of that series out.
+	all := slices.DeleteFunc(slices.Clone(m.List()), func(image runtime.Image) bool { return m.Pulled(image.ID) })
 	if len(m.cfg.Policy.oldBuilds(all, nil)) == 0 {
 		return nil
 	}
@@ -35,7 +36,7 @@ func (p Policy) oldBuilds(all []runtime.Image, named []string) (old []candidate)
 		series := image.Labels[LabelBuild]
 		newer[series]++
 		unused := len(image.Names) == 0 && image.Containers == 0 && !names(named, &image) && !p.pins(&image)
-		if newer[series] > keptBuilds && unused {
+		if _, pinned := image.Labels[LabelPinned]; newer[series] > keptBuilds && unused && !pinned {
 			old = append(old, candidate{image, image.Created})
 		}
 	}

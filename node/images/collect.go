@@ -12,7 +12,8 @@ import (
 	"github.com/rundigitalplatform/rookery/runtime"
 )
 
-// LabelPinned on an image keeps it from being removed, whatever its value.
+// LabelPinned keeps an old build from being removed, whatever its value. On a pulled image it does nothing: whoever
+// may run a pod could fill the disk for good.
 const LabelPinned = "io.rookery.pinned"
 
 const (
@@ -206,9 +207,6 @@ func (m *Manager) candidates(all []runtime.Image, named []string, now time.Time)
 }
 
 func (p Policy) pins(image *runtime.Image) bool {
-	if _, ok := image.Labels[LabelPinned]; ok {
-		return true
-	}
 	for _, pattern := range p.Pinned {
 		for _, name := range append(slices.Clone(image.Names), image.Digests...) {
 			if matches(pattern, name) || is(pattern, name) {

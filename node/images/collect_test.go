@@ -163,8 +163,8 @@ func TestPins(t *testing.T) {
 			t.Errorf("%q: %t", pattern, got)
 		}
 	}
-	if !(Policy{}).pins(&runtime.Image{Labels: map[string]string{LabelPinned: "true"}}) {
-		t.Error("the label does not pin")
+	if (Policy{}).pins(&runtime.Image{Labels: map[string]string{LabelPinned: "true"}}) {
+		t.Error("an image pins itself")
 	}
 }
 
@@ -177,4 +177,20 @@ func TestPolicyRefuses(t *testing.T) {
 	if p, err := (Policy{High: 50}).WithDefaults(); err != nil || p.Low != 50 || p.MaxPulls != 3 {
 		t.Errorf("%+v %v", p, err)
 	}
+}
+
+func TestAPulledImageIsNoBuild(t *testing.T) {
+	bubble(t, func(t *testing.T, file string) {
+		d, labels := newDesk(t, file, Policy{}), map[string]string{LabelBuild: "other/web"}
+		d.machine.AddImage(runtime.Image{ID: "sha256:built", Labels: labels})
+		for _, name := range []string{"a", "b", "c"} {
+			image := runtime.Image{ID: "sha256:" + name, Labels: labels, Created: time.Now()}
+			d.machine.AddImage(image)
+			d.book.pulled("reg.test/"+name+":1", image, nil, time.Now())
+		}
+		d.Reread(t.Context())
+		if err := d.removeOldBuilds(t.Context()); err != nil || len(d.List()) != 4 {
+			t.Errorf("left are %v: %v", d.List(), err)
+		}
+	})
 }

@@ -54,7 +54,7 @@ func (r *Runtime) HoldLayer(ctx context.Context, from runtime.Container, more ma
 		return false, err
 	}
 	g := holderSpec(r.owner, home{}, image)
-	g.Name, g.Labels, g.NetNS.NSMode = "layer."+from.Name, labels(r.owner, "", more), specgen.NoNetwork
+	g.Name, g.Labels, g.NetNS.NSMode = "layer."+from.Name, containerLabels(r.owner, "", more), specgen.NoNetwork
 	g.Labels[labelHolder] = r.owner
 	_, err = r.create(ctx, r.engine, g.Name, func(ctx context.Context) (string, error) {
 		report, err := containers.CreateWithSpec(ctx, g, nil)

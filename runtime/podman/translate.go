@@ -80,6 +80,14 @@ func labels(owner, sandbox string, more map[string]string) map[string]string {
 	return out
 }
 
+// containerLabels overrides those that a container must not inherit from its image. By the last, root's
+// `podman auto-update` would restart any systemd unit that the image names.
+func containerLabels(owner, sandbox string, more map[string]string) map[string]string {
+	out := labels(owner, sandbox, more)
+	out[labelContainer], out[labelStdinOnce], out["io.containers.autoupdate"] = "", "", "disabled"
+	return out
+}
+
 // podSpec is the pod for a sandbox. Every namespace is given, so that
 // containers.conf cannot change what a sandbox is.
 func podSpec(owner string, s runtime.SandboxSpec) *entities.PodSpec {
@@ -143,7 +151,7 @@ func containerSpec(owner string, in home, image string, c runtime.ContainerSpec,
 	g := &specgen.SpecGenerator{}
 	g.Name, g.Pod, g.OCIRuntime = c.Name, in.id, in.handler
 	g.Image, g.RawImageName = image, c.Image
-	g.Labels = labels(owner, in.name, c.Labels)
+	g.Labels = containerLabels(owner, in.name, c.Labels)
 	g.Labels[labelContainer] = c.Name
 	g.Annotations = c.Annotations
 	g.Entrypoint, g.Command = c.Command, c.Args
@@ -198,7 +206,7 @@ func holderSpec(owner string, in home, image string) *specgen.SpecGenerator {
 	image = strings.TrimPrefix(image, "sha256:")
 	g := &specgen.SpecGenerator{}
 	g.Name, g.Pod, g.Image = in.name+"-image-"+image[:min(12, len(image))], in.id, image
-	g.Labels = labels(owner, in.name, nil)
+	g.Labels = containerLabels(owner, in.name, nil)
 	g.Entrypoint, g.Command = []string{"/"}, nil // an image of files only has none
 	g.RestartPolicy = "no"
 	g.UseImageResolvConf, g.UseImageHosts = true, true

@@ -71,7 +71,7 @@ func TestContainerSpec(t *testing.T) {
 			`entrypoint=["/a"] command=["b","c"] work_dir="/w" stdin=true terminal=true`},
 		{"what Kubernetes has otherwise than Podman", runtime.ContainerSpec{}, home{}, machine{}, "create_working_dir healthconfig", `create_working_dir=true healthconfig={"Test":["NONE"]}`},
 		{"labels", runtime.ContainerSpec{Name: "c", Labels: map[string]string{"x": "y"}}, home{}, machine{}, "labels",
-			`labels={"io.rookery.container":"c","io.rookery.owner":"me","io.rookery.sandbox":"sandbox","x":"y"}`},
+			`labels={"io.containers.autoupdate":"disabled","io.rookery.container":"c","io.rookery.owner":"me","io.rookery.sandbox":"sandbox","io.rookery.stdin-once":"","x":"y"}`},
 		{"env: the last wins", runtime.ContainerSpec{Env: []runtime.EnvVar{{Name: "A", Value: "1"}, {Name: "A", Value: "2"}}}, home{}, machine{}, "env", `env={"A":"2"}`},
 		{"mounts", runtime.ContainerSpec{Mounts: []runtime.Mount{{Source: "/s", Target: "/t"}, {Source: "/s2", Target: "/t2", ReadOnly: true, Propagation: "rslave"}}}, home{}, machine{}, "mounts",
 			`mounts=[{"destination":"/t","type":"bind","source":"/s","options":["rbind","rw"]},{"destination":"/t2","type":"bind","source":"/s2","options":["rbind","ro","rslave"]}]`},
@@ -155,6 +155,21 @@ func TestTranslateEvent(t *testing.T) {
 		got, ok = translateEvent(e)
 		if ok != (want != "") || ok && got != (runtime.Event{Type: want, Sandbox: "s"}) {
 			t.Errorf("%s of an infra container: %+v, %v", action, got, ok)
+		}
+	}
+}
+
+// Podman gives a container each label of its image that the spec does not set.
+func TestAnImageSetsNoLabelThatIsActedOn(t *testing.T) {
+	container, err := containerSpec("me", home{}, "image", runtime.ContainerSpec{Name: "c"}, machine{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, labels := range []map[string]string{container.Labels, holderSpec("me", home{}, "image").Labels} {
+		for _, name := range []string{labelContainer, labelStdinOnce, "io.containers.autoupdate"} {
+			if _, set := labels[name]; !set {
+				t.Errorf("%s is not among %v", name, labels)
+			}
 		}
 	}
 }
