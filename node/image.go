@@ -33,7 +33,7 @@ func (w *worker) ensureImage(ctx context.Context, pod *v1.Pod, container, ref st
 	image, fault := w.findImage(ctx, pod, container, ref, policy)
 	if fault == nil && (policy != v1.PullAlways || onlyLocal(ref)) && w.a.images.Outdated(w.a.useOf(pod, ref), image) {
 		logins, _ := w.logins(ctx, pod, ref)
-		image, fault = w.replaceOutdated(ctx, w.newRequest(pod, container, ref, image, logins), policy)
+		image, fault = w.replaceOutdated(ctx, pod, w.newRequest(pod, container, ref, image, logins), policy)
 	}
 	if fault == nil {
 		w.mu.Lock()

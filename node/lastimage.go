@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/kubernetes/pkg/credentialprovider"
 
 	"github.com/rundigitalplatform/rookery/node/images"
@@ -61,8 +62,9 @@ func (w *worker) lastImage(ctx context.Context, r request) (runtime.Image, bool)
 }
 
 // replaceOutdated is the image for a container whose tag here is [images.Manager.Outdated]: the one that its workload
-// last ran, or else its registry's. Without either, only a new revision starts, since a person has asked for that.
-func (w *worker) replaceOutdated(ctx context.Context, r request, policy v1.PullPolicy) (runtime.Image, *waiting) {
+// last ran, or else its registry's. Without either, a pod waits if it takes over from another peer's.
+// That of a new revision, of a DaemonSet or without a controller does not.
+func (w *worker) replaceOutdated(ctx context.Context, pod *v1.Pod, r request, policy v1.PullPolicy) (runtime.Image, *waiting) {
 	if r.own == r.present.ID {
 		return r.present, nil // it only restarts
 	}
@@ -87,12 +89,12 @@ func (w *worker) replaceOutdated(ctx context.Context, r request, policy v1.PullP
 		return runtime.Image{}, &waiting{"ErrImagePull", ctx.Err().Error(), 0}
 	}
 	message := fmt.Sprintf("the image %q on this peer may be older than the workload's data: %v", r.Ref, err)
-	if !r.hurry {
+	if owner := metav1.GetControllerOf(pod); !r.hurry || owner == nil || owner.Kind == "DaemonSet" {
 		w.containerEvent(r.container, v1.EventTypeWarning, "ImageOutdated", "The pod starts, although %s", message)
 		return r.present, nil
 	}
 	message += ". Bring its last peer back, or load the right image with `rookery image load FILE`; " +
-		"`rookery rollout restart` accepts this one"
+		"`rookery rollout restart` accepts this one, as does creating a Job again"
 	return runtime.Image{}, w.pullFailed(r.container, r.Ref, message, w.pullRetry(r.container))
 }
 

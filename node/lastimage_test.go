@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -89,6 +90,7 @@ func TestAFailoverStartsNoOlderImage(t *testing.T) {
 	for name, tt := range map[string]struct {
 		tag, retag int // what has the tag here before that, and after
 		copied     bool
+		kind       string
 		revision   string
 		want       int // 0: the pod waits
 	}{
@@ -97,6 +99,12 @@ func TestAFailoverStartsNoOlderImage(t *testing.T) {
 		"no copy":                {tag: 3, revision: "1"},
 		"no copy, and a restart": {tag: 3, revision: "2", want: 3},
 		"the tag is newer":       {tag: 7, copied: true, revision: "1", want: 7},
+		"a Job":                  {kind: "Job", tag: 3, copied: true, revision: "1", want: 5},
+		"a Job, no copy":         {kind: "Job", tag: 3, revision: "1"},
+		"a DaemonSet":            {kind: "DaemonSet", tag: 3, copied: true, revision: "1", want: 5},
+		"a DaemonSet, no copy":   {kind: "DaemonSet", tag: 3, revision: "1", want: 3},
+		"a pod":                  {kind: "Pod", tag: 3, copied: true, want: 5},
+		"a pod, no copy":         {kind: "Pod", tag: 3, want: 3},
 		"a person goes back":     {tag: 3, retag: 2, copied: true, revision: "1", want: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -108,16 +116,20 @@ func TestAFailoverStartsNoOlderImage(t *testing.T) {
 				if w.machine.AddImage(built(tt.tag, ref)); tt.copied {
 					w.machine.AddImage(built(5))
 				}
-				use := images.Use{Workload: "default/replicaset/app", Ref: ref}
+				kind, ran := cmp.Or(tt.kind, "ReplicaSet"), images.Run{Image: built(5).ID, Revision: "1"}
+				owner := fmt.Sprintf("metadata: {ownerReferences: [{kind: %s, name: p, uid: %q, controller: true}], ", kind, tt.revision)
+				if kind == "Pod" {
+					owner, ran.Revision = "metadata: {", ""
+				}
+				use := images.Use{Workload: "default/" + strings.ToLower(kind) + "/p", Ref: ref}
 				w.agent.images.Reread(w.t.Context())
-				w.agent.images.NoteRuns(map[images.Use]images.Run{use: {Image: built(5).ID, Revision: "1"}}, false, nil)
+				w.agent.images.NoteRuns(map[images.Use]images.Run{use: ran}, false, nil)
 				if _, here := w.agent.images.Here(use, false, nil); here != tt.copied {
 					t.Errorf("it would survive: %t", here)
 				}
 				if tt.retag > 0 {
 					w.machine.AddImage(built(tt.retag, ref))
 				}
-				owner := fmt.Sprintf("metadata: {ownerReferences: [{kind: ReplicaSet, name: app, uid: %q, controller: true}], ", tt.revision)
 				w.create(strings.Replace(app("p", "IfNotPresent"), "metadata: {", owner, 1))
 				w.sleep(20 * time.Second)
 				got := must(w.client.CoreV1().Pods("default").Get(w.t.Context(), "p", metav1.GetOptions{}))(t).Status.ContainerStatuses[0]

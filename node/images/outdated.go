@@ -28,12 +28,8 @@ func (m *Manager) outdated(use Use, image runtime.Image) bool {
 }
 
 // Follows says whether the image follows the workload from peer to peer: its name is a tag, which may stand for another
-// one on each, and its pods replace each other.
-func (u Use) Follows() bool {
-	_, owner, _ := strings.Cut(u.Workload, "/")
-	kind, _, _ := strings.Cut(owner, "/")
-	return !strings.Contains(u.Ref, "@") && kind != "pod" && kind != "job" && kind != "daemonset"
-}
+// one on each.
+func (u Use) Follows() bool { return !strings.Contains(u.Ref, "@") }
 
 // inherit notes that an image has got its name from another peer. Unlike a pull or a load, that makes it newer than no run.
 func (b *book) inherit(name, id string) {

@@ -138,7 +138,7 @@ func (c *Copier) plan(ctx context.Context, _ bool) error {
 // them unseen.
 func (c *Copier) rereadFor(ctx context.Context, runs map[images.Use]images.Run) {
 	for use, run := range runs {
-		if last, _ := c.cfg.Images.LastRun(use); c.cfg.Reread != nil && use.Follows() && last.Image != run.Image {
+		if last, _ := c.cfg.Images.LastRun(use); c.cfg.Reread != nil && use.Follows() && lasts(use) && last.Image != run.Image {
 			c.cfg.Reread(ctx)
 			return
 		}

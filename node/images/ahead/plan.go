@@ -179,12 +179,11 @@ func (s Site) runs(self string, seen map[string]bool) (out map[images.Use]images
 				continue
 			}
 			use := images.Use{Workload: s.workload(pod), Ref: image.Ref}
-			kind := kindOf(use.Workload)
-			if kind != "cronjob" { // each of its Jobs would be a write on every peer
+			if kindOf(use.Workload) != "cronjob" { // each of its Jobs would be a write on every peer
 				run.Revision = Revision(pod)
 			}
 			run.Foreign = arch[pod.Spec.NodeName] != arch[self]
-			run.Durable = kind != "pod" && kind != "job" && image.Always() || use.Follows() && image.container != ""
+			run.Durable = lasts(use) && (image.Always() || use.Follows() && image.container != "")
 			if old, ok := out[use]; !ok || cmp.Or(run.At.Compare(old.At), cmp.Compare(run.Image, old.Image)) > 0 {
 				out[use] = run
 			}

@@ -38,6 +38,11 @@ func Revision(pod *v1.Pod) string {
 
 func kindOf(workload string) string { return strings.Split(workload, "/")[1] }
 
+// lasts is false for pods and Jobs, which come and go too often for a write or a call of the engine on every peer.
+func lasts(use images.Use) bool {
+	return kindOf(use.Workload) != "pod" && kindOf(use.Workload) != "job"
+}
+
 // Image is one that a pod needs to start.
 type Image struct {
 	Ref    string
