@@ -20,6 +20,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -31,6 +32,7 @@ import (
 	"github.com/rundigitalplatform/rookery/apiserver"
 	"github.com/rundigitalplatform/rookery/apiserver/authentication"
 	"github.com/rundigitalplatform/rookery/controller"
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 	"github.com/rundigitalplatform/rookery/raftstore"
 	"github.com/rundigitalplatform/rookery/rollout"
 	"github.com/rundigitalplatform/rookery/scheduler"
@@ -245,11 +247,25 @@ func TestCluster(t *testing.T) {
 		_, err := c.admin.AppsV1().Deployments("shop").Get(ctx, "web", metav1.GetOptions{})
 		return apierrors.IsNotFound(err) && c.spread("shop", "web") == "0 0 0"
 	})
+	grants := c.admin.RbacV1().ClusterRoleBindings()
+	accounts := []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: "shop", Name: "a"}, {Kind: "ServiceAccount", Namespace: "default", Name: "a"}}
+	for name, subjects := range map[string][]rbacv1.Subject{"own": accounts[:1], "shared": accounts} {
+		_, err := grants.Create(ctx, &rbacv1.ClusterRoleBinding{
+			ObjectMeta: metav1.ObjectMeta{Name: name}, Subjects: subjects, RoleRef: rbacv1.RoleRef{Kind: "ClusterRole", Name: carried.SocketRole},
+		}, metav1.CreateOptions{})
+		must(t, err)
+	}
 	must(t, c.admin.CoreV1().Namespaces().Delete(ctx, "shop", metav1.DeleteOptions{}))
 	c.eventually("namespace is gone", func() bool {
 		_, err := c.admin.CoreV1().Namespaces().Get(ctx, "shop", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	})
+	if _, err := grants.Get(ctx, "own", metav1.GetOptions{}); !apierrors.IsNotFound(err) {
+		t.Errorf("its grant of docker.sock is left: %v", err)
+	}
+	if shared, err := grants.Get(ctx, "shared", metav1.GetOptions{}); err != nil || !slices.Equal(shared.Subjects, accounts[1:]) {
+		t.Errorf("a shared grant is %v: %v", shared, err)
+	}
 }
 
 // TestTermsLeakNothing runs three terms in one process.

@@ -3,14 +3,18 @@ package controller
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/metadata"
 	"k8s.io/kubernetes/pkg/controller/namespace"
+
+	"github.com/rundigitalplatform/rookery/internal/objects/carried"
 )
 
 // These are upstream's defaults. The workers mostly wait for the quorum, and share its round trips.
@@ -32,7 +36,12 @@ func runNamespace(ctx context.Context, e *env) error {
 	discover := func() ([]*metav1.APIResourceList, error) { return served, err }
 	c := namespace.NewNamespaceController(ctx, e.client, objects, func() ([]*metav1.APIResourceList, error) { return discover() },
 		e.Core().V1().Namespaces(), namespaceResync, corev1.FinalizerKubernetes)
-	discover = e.usedKinds
+	discover = func() ([]*metav1.APIResourceList, error) { // before each namespace is emptied; an error keeps that
+		if err := e.revokeSocketGrants(ctx); err != nil {
+			return nil, fmt.Errorf("revoke the grants of docker.sock: %w", err)
+		}
+		return e.usedKinds()
+	}
 	return e.runWorkers(ctx, c.Run, namespaceWorkers)
 }
 
@@ -44,4 +53,37 @@ func (e *env) usedKinds() ([]*metav1.APIResourceList, error) {
 		gv, err := schema.ParseGroupVersion(groupVersion)
 		return err != nil || !e.cfg.Kinds.Unused(gv.WithResource(r.Name).GroupResource())
 	}), served), err
+}
+
+// revokeSocketGrants takes the ServiceAccounts of terminating namespaces out of the ClusterRoleBindings of docker.sock.
+// A later namespace of the same name would inherit them.
+func (e *env) revokeSocketGrants(ctx context.Context) error {
+	client, err := e.adminClient()
+	if err != nil {
+		return err
+	}
+	bindings := client.RbacV1().ClusterRoleBindings()
+	all, err := bindings.List(ctx, metav1.ListOptions{})
+	if err != nil {
+		return err
+	}
+	terminating := func(s rbacv1.Subject) bool {
+		of, err := e.Core().V1().Namespaces().Lister().Get(s.Namespace)
+		return err == nil && of.DeletionTimestamp != nil
+	}
+	for _, b := range all.Items {
+		ofSocket := b.RoleRef.Name == carried.SocketRole || b.RoleRef.Name == carried.SocketRestartRole
+		if !ofSocket || !slices.ContainsFunc(b.Subjects, terminating) {
+			continue
+		}
+		if b.Subjects = slices.DeleteFunc(b.Subjects, terminating); len(b.Subjects) == 0 {
+			err = bindings.Delete(ctx, b.Name, *metav1.NewRVDeletionPrecondition(b.ResourceVersion))
+		} else {
+			_, err = bindings.Update(ctx, &b, metav1.UpdateOptions{})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
