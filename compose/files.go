@@ -6,11 +6,21 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 )
 
 // RecordName is the ConfigMap that says whose a namespace is: RecordProjectKey has the project's name. It outlasts `down`, as
 // the claims do.
 const RecordName, RecordProjectKey = "compose-project", "project"
+
+// RecordedName is the project's name in the data of a [RecordName], fit for a command that is suggested to root. A tenant
+// can write anything there, so it is the namespace unless it differs from that only by underscores.
+func RecordedName(namespace string, data map[string]string) string {
+	if name := data[RecordProjectKey]; strings.ReplaceAll(name, "_", "-") == namespace {
+		return name
+	}
+	return namespace
+}
 
 // FilesName is the Secret, in a project's namespace, that has the [Files] of the last `up`. It outlasts `down`.
 const FilesName = "compose-files"

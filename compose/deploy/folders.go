@@ -160,7 +160,7 @@ func (u *upgrade) checkRenamed(ctx context.Context, entries []folder.Entry) erro
 		}
 		if _, err := os.Stat(other.Data[recordDirectory]); errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("project %s is up with %s, and its directory was renamed: go on with `rookery compose -p %[1]s up -d`. "+
-				"After that and `-p %[1]s down`, it can have another name", other.Data[recordProject], e.Path)
+				"After that and `-p %[1]s down`, it can have another name", compose.RecordedName(e.Namespace, other.Data), e.Path)
 		}
 	}
 	return nil

@@ -48,5 +48,5 @@ func (r *Reader) unfinishedProject(ctx context.Context, namespace string) (strin
 	if _, open := files.Data[compose.UnfinishedKey]; !open {
 		return "", nil
 	}
-	return record.Data[compose.RecordProjectKey], nil
+	return compose.RecordedName(namespace, record.Data), nil
 }
