@@ -67,7 +67,7 @@ func (c Client) Survey(ctx context.Context, model *types.Project, progress io.Wr
 	}
 	o := survey.Options{
 		Config: c.Config, Namespace: translate.Namespace(model.Name), Needs: translate.Needs(model),
-		Local: c.LocalPeer, Podman: c.Podman, Progress: progress, Files: dirs.Files(),
+		Local: c.LocalPeer, Podman: c.Podman, Progress: progress, Files: dirs.Files(), WithPath: dirs.With,
 	}
 	if u := c.Unattended; u != nil {
 		o.Peers, o.Unasked, o.Files, o.Login = u.Admin, u.Admin == nil, unpackedFiles{os.DirFS("/")}, u.Login

@@ -15,6 +15,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 )
 
 // BuildOptions are the flags of `build`.
@@ -111,7 +112,7 @@ func (b builds) buildPlatforms(ctx context.Context, g group, contexts map[string
 		contexts: contexts, options: b.options, scratch: scratch, overSocket: b.Builder.remote() != "",
 	}
 	for _, r.platform = range platforms {
-		if err := b.run(ctx, r); err != nil {
+		if err := thread.Run(func() error { return b.run(ctx, r) }); err != nil {
 			return err
 		}
 		if err := b.distribute(ctx, g, r, len(platforms) > 1); err != nil {
@@ -127,7 +128,13 @@ func (b builds) buildPlatforms(ctx context.Context, g group, contexts map[string
 	return nil
 }
 
+// run may change its thread.
 func (b builds) run(ctx context.Context, r recipe) error {
+	if b.WithPath != nil && os.Geteuid() == 0 {
+		if err := r.stage(b.WithPath); err != nil {
+			return err
+		}
+	}
 	args, err := r.arguments()
 	if err != nil {
 		return err

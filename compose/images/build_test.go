@@ -1,6 +1,7 @@
 package images
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +11,8 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose/facts"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
+	"github.com/rundigitalplatform/rookery/internal/leaf/thread"
 )
 
 func TestArgumentsOfABuild(t *testing.T) {
@@ -120,5 +123,36 @@ func TestBuilderIsThePodmanOfThePeer(t *testing.T) {
 		if b := (Builder{Peer: "h1", Socket: c.socket}); b.remote() != c.remote || b.sharesStorage() != c.shares {
 			t.Errorf("%+v: builds at %q, shares: %v", c, b.remote(), b.sharesStorage())
 		}
+	}
+}
+
+func TestABuildReadsWhatWasChecked(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("mounting needs root")
+	}
+	top := t.TempDir()
+	app := top + "/app"
+	r := recipe{
+		scratch: t.TempDir(), contexts: map[string]string{"more": app},
+		project: &types.Project{Secrets: types.Secrets{"key": {File: app + "/Dockerfile"}}},
+	}
+	r.service.Build = &types.BuildConfig{Context: app, Secrets: []types.ServiceSecretConfig{{Source: "key"}}}
+	err := thread.Run(func() error {
+		err := errors.Join(os.Mkdir(app, 0o700), os.WriteFile(app+"/Dockerfile", nil, 0o600),
+			os.WriteFile(app+"/Dockerfile.dockerignore", nil, 0o600), r.stage(exposed.Dirs{{Path: top}}.With),
+			os.Rename(app, top+"/old"), os.Symlink(t.TempDir(), app))
+		b := r.service.Build
+		for _, path := range []string{
+			b.Context + "/Dockerfile", b.Dockerfile, b.Dockerfile + ".dockerignore", r.contexts["more"] + "/Dockerfile",
+			r.project.Secrets["key"].File,
+		} {
+			_, missing := os.Stat(path)
+			err = errors.Join(err, missing)
+		}
+		return err
+	})
+	// Tidying up must not reach the context.
+	if err := errors.Join(err, os.RemoveAll(r.scratch), os.Remove(top+"/old/Dockerfile")); err != nil {
+		t.Error(err)
 	}
 }

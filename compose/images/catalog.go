@@ -37,6 +37,8 @@ type Catalog struct {
 	// Choices are by image: at first those of the last `up`. The methods change them. It must not be nil.
 	Choices map[string]Choice
 	Builder Builder
+	// WithPath, if not nil, calls use with a name for a build's path that no container can redirect: that path, if it is one.
+	WithPath func(path string, use func(name string) error) error
 	// Login returns this machine's login for a repository as an imagePullSecret has it; nil if there is none.
 	Login func(repository string) ([]byte, error)
 	// LoginAdvice is [compose.Site.LoginAdvice].

@@ -39,6 +39,8 @@ type Options struct {
 	// Files and Login, if not nil, replace this machine's.
 	Files fs.FS
 	Login func(repository string) ([]byte, error)
+	// WithPath is [images.Catalog.WithPath].
+	WithPath func(path string, use func(name string) error) error
 	// LoginAdvice is [compose.Site.LoginAdvice].
 	LoginAdvice string
 }
@@ -101,7 +103,7 @@ func take(ctx context.Context, project *types.Project, o Options, api kubernetes
 	}
 	s := &Survey{Site: compose.Site{Files: o.Files}, options: o, catalog: &images.Catalog{
 		Project: project, Namespace: o.Namespace, Peers: peers, Login: o.Login, Progress: o.Progress,
-		Builder: images.Builder{Peer: o.Local, Socket: o.Podman}, Choices: map[string]images.Choice{},
+		Builder: images.Builder{Peer: o.Local, Socket: o.Podman}, Choices: map[string]images.Choice{}, WithPath: o.WithPath,
 	}}
 	s.Site.LoginAdvice, s.catalog.LoginAdvice = o.LoginAdvice, o.LoginAdvice
 	s.Findings = s.catalog.Findings()
