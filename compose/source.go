@@ -9,6 +9,10 @@ const RelativeSource = "x-rookery-relative"
 // map[string]types.Mapping: those variables, by the key that uses them, such as "services.db.command".
 const SecretVariables = "x-rookery-secret-variables"
 
+// LinkTargets is an extension that load puts on a project whose own files containers can write. Its value is a []string:
+// where the project's paths led when they were reviewed.
+const LinkTargets = "x-rookery-link-targets"
+
 // ThisMachine is an extension that `run --volume` puts on a bind mount. Its source is that of the machine where the
 // command is typed, and has no [Home].
 const ThisMachine = "x-rookery-this-machine"

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"regexp"
 	"strings"
 
@@ -26,15 +25,6 @@ const (
 	// the rest of the line again.
 	maxLineWork = 4 << 20
 )
-
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return readEnough(f)
-}
 
 // readEnough stops when it has what checkSize refuses.
 func readEnough(r io.Reader) ([]byte, error) { return io.ReadAll(io.LimitReader(r, maxFile+1)) }

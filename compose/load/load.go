@@ -22,6 +22,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"github.com/rundigitalplatform/rookery/compose"
+	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 )
 
 // ErrNoFile says that no Compose file was named, and that none was found.
@@ -48,6 +49,9 @@ type Options struct {
 	// DataDir is that of the peer on this machine, for root. It tells which symlinks may be a container's. A project
 	// that needs one to leave that container's directory is refused, except with NoEnvFiles.
 	DataDir string
+	// Accept, if not nil, is for a project that will be applied, and needs DataDir. It may refuse the paths and privileges
+	// of the machine that the project has never had, if containers can write a file that it is made from.
+	Accept func(file string, gains []string) error
 	// DefaultName stands in for the directory's name, where neither the files nor a variable name the project.
 	DefaultName string
 	// ReadFile, if not nil, reads Files and the env files. What they include and extend is read by the library.
@@ -67,26 +71,30 @@ type Options struct {
 type reading struct {
 	Options
 	*budget
+	inputs  *inputs
+	exposed exposed.Dirs // those that the peer knows
 }
 
 // Project reads the project. The warnings are for the user, and are also returned with an error.
 // Calls take turns, because the library logs its warnings through a global logger.
 func Project(ctx context.Context, o Options) (project *types.Project, warnings []string, err error) {
 	warnings = collectWarnings(func() {
-		defer func() {
-			// The library asserts the types of some values before it has validated them.
-			if cause := recover(); cause != nil {
-				project, err = nil, fmt.Errorf("a value in the Compose files has the wrong type: %v", cause)
-			}
-		}()
-		project, err = read(ctx, reading{o, &budget{ctx: ctx}})
+		defer wrongType(&err)
+		project, err = read(ctx, reading{Options: o, budget: &budget{ctx: ctx}, inputs: &inputs{}})
 	})
 	return project, warnings, err
 }
 
+// wrongType is deferred, because the library asserts the types of some values before it has validated them.
+func wrongType(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("a value in the Compose files has the wrong type: %v", cause)
+	}
+}
+
 func read(ctx context.Context, o reading) (*types.Project, error) {
 	if o.ReadFile == nil {
-		o.ReadFile = readFile
+		o.ReadFile = o.inputs.read
 	}
 	if o.Substitute == nil {
 		o.Substitute = template.Substitute
@@ -102,35 +110,54 @@ func read(ctx context.Context, o reading) (*types.Project, error) {
 	if details.ConfigFiles, err = o.readFiles(found.ConfigPaths); err != nil {
 		return nil, err
 	}
-	secrets, included, err := o.scan(details)
+	secrets, err := o.scan(details)
 	if err != nil {
 		return nil, err
 	}
 	for i, file := range details.ConfigFiles {
 		details.ConfigFiles[i].Content = quoteScalars(file.Content, findMisfits(file.Content).scalars)
 	}
-	model, options, err := merge(ctx, o, details)
-	if err != nil {
-		return nil, err
-	}
-	if options.Profiles, err = profiles(o.Options, model, details.Environment); err != nil {
-		return nil, err
-	}
-	project, err := toProject(model, options, details)
+	project, err := o.parse(ctx, details)
 	if err != nil {
 		return nil, err
 	}
 	if len(secrets) > 0 {
-		if project.Extensions == nil {
-			project.Extensions = types.Extensions{}
-		}
-		project.Extensions[compose.SecretVariables] = secrets
+		extend(project, compose.SecretVariables, secrets)
 	}
-	return o.complete(project, details.ConfigFiles, included)
+	return o.complete(project, details.ConfigFiles)
+}
+
+// parse is the library's part.
+func (o *reading) parse(ctx context.Context, details types.ConfigDetails) (project *types.Project, err error) {
+	if !o.NoEnvFiles {
+		if o.exposed, err = exposed.Read(o.DataDir); err != nil {
+			return nil, err
+		}
+	}
+	err = o.frozen(func() (err error) {
+		defer wrongType(&err)
+		model, options, err := merge(ctx, *o, details)
+		if err != nil {
+			return err
+		}
+		if options.Profiles, err = profiles(o.Options, model, details.Environment); err != nil {
+			return err
+		}
+		project, err = toProject(model, options, details)
+		return err
+	})
+	return project, err
+}
+
+func extend(project *types.Project, key string, value any) {
+	if project.Extensions == nil {
+		project.Extensions = types.Extensions{}
+	}
+	project.Extensions[key] = value
 }
 
 // complete does what the library leaves to its caller.
-func (o reading) complete(project *types.Project, files []types.ConfigFile, included []string) (*types.Project, error) {
+func (o reading) complete(project *types.Project, files []types.ConfigFile) (*types.Project, error) {
 	for _, file := range files {
 		project.ComposeFiles = append(project.ComposeFiles, file.Filename)
 	}
@@ -143,7 +170,7 @@ func (o reading) complete(project *types.Project, files []types.ConfigFile, incl
 	if o.NoEnvFiles {
 		return project, nil
 	}
-	if err := o.confine(project, included); err != nil {
+	if err := o.confine(project); err != nil {
 		return nil, err
 	}
 	return o.withEnvFiles(project)

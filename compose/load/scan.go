@@ -28,7 +28,6 @@ type scanner struct {
 	includes int
 	ports    int
 	refused  error                    // the first of Refer
-	read     []string                 // the files that the library opens itself
 	secrets  map[string]types.Mapping // see compose.SecretVariables
 }
 
@@ -45,8 +44,8 @@ type scope struct {
 	chain       []string // the files or services on the way to it
 }
 
-// scan checks the limits, and returns the value of compose.SecretVariables, and the files that those given lead to.
-func (o reading) scan(details types.ConfigDetails) (map[string]types.Mapping, []string, error) {
+// scan checks the limits, and returns the value of compose.SecretVariables.
+func (o reading) scan(details types.ConfigDetails) (map[string]types.Mapping, error) {
 	defer logrus.SetLevel(logrus.GetLevel())
 	logrus.SetLevel(logrus.PanicLevel) // the library warns again
 	o.budget = &budget{ctx: o.ctx}     // and expands again
@@ -54,19 +53,19 @@ func (o reading) scan(details types.ConfigDetails) (map[string]types.Mapping, []
 	for _, file := range details.ConfigFiles {
 		err := s.file(file.Filename, file.Content, scope{dir: details.WorkingDir, environment: details.Environment})
 		if err := cmp.Or(s.refused, err); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
-	return s.secrets, slices.Compact(slices.Sorted(slices.Values(s.read))), nil
+	return s.secrets, nil
 }
 
 // peek returns nothing of a file that cannot be read, or of a pipe, which gives its text once.
 func (s *scanner) peek(path string) []byte {
+	s.inputs.referred = append(s.inputs.referred, path)
 	if info, err := os.Stat(path); err != nil || info.Mode()&fs.ModeNamedPipe != 0 {
 		return nil
 	}
-	s.read = append(s.read, path)
-	content, _ := readFile(path)
+	content, _ := s.inputs.read(path)
 	return content
 }
 
@@ -120,6 +119,7 @@ func (s *scanner) include(entry *yaml.Node, in scope) error {
 		return nil
 	}
 	in.dir = append(s.refer("project_directory", keys["project_directory"], in), filepath.Dir(files[0]))[0]
+	s.inputs.referred = append(s.inputs.referred, in.dir+"/")
 	if len(envFiles) == 0 {
 		envFiles = s.refer("env_file", yaml.Node{Kind: yaml.ScalarNode, Value: dotEnv}, in)
 	}

@@ -97,6 +97,7 @@ func configCommand(s *session) *cobra.Command {
 // render writes a project so that it can be read again. It changes the model.
 func render(model *types.Project, format string, keepsVariables, keepsEnvFiles bool) (text []byte, err error) {
 	delete(model.Extensions, compose.SecretVariables)
+	delete(model.Extensions, compose.LinkTargets)
 	for name, service := range model.Services {
 		for _, mount := range service.Volumes {
 			delete(mount.Extensions, compose.RelativeSource)

@@ -1,18 +1,14 @@
 package compose
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
-	"golang.org/x/term"
 
 	"github.com/rundigitalplatform/rookery/compose"
-	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/peer/admin"
 	"github.com/rundigitalplatform/rookery/volume"
 	"github.com/rundigitalplatform/rookery/volume/inventory"
@@ -22,33 +18,6 @@ func foldersFlag(f *pflag.FlagSet, mode *string) {
 	f.Var(choice{mode, []string{compose.LiveFolders, compose.CopiedFolders, compose.ImportedFolders, compose.RemoteFolders}}, "folders",
 		"live: replicate the bind mounts in place, here, absolute paths too; copy: give a new project copies of them; "+
 			"import: move a project here, with the files that are here; remote: use its data where that is")
-}
-
-// asker returns [deploy.UpOptions.Agrees]. One answer holds for all paths that follow if it is "all".
-func (s *session) asker(ctx context.Context, yes bool) func(string) bool {
-	in, _ := s.In.(*os.File)
-	if !yes && (s.dryRun || in == nil || !term.IsTerminal(int(in.Fd()))) {
-		return nil
-	}
-	return func(path string) bool {
-		if yes || ctx.Err() != nil {
-			return yes
-		}
-		fmt.Fprintf(s.ErrOut, "Replicate %s, so that its service survives this machine? Its files are copied into a volume, "+
-			"which is mounted on it until `down`. [y/N/all] ", printable.Text(path))
-		answers := make(chan string, 1)
-		go func() {
-			line, _ := bufio.NewReader(in).ReadString('\n') // no answer is no
-			answers <- strings.ToLower(strings.TrimSpace(line))
-		}()
-		select {
-		case <-ctx.Done():
-			return false
-		case answer := <-answers:
-			yes = answer == "all" || answer == "a"
-			return yes || answer == "y" || answer == "yes"
-		}
-	}
 }
 
 // tellSurvival is the last line of `up`. A user who may not list the peers gets none.

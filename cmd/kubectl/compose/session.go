@@ -30,7 +30,7 @@ type session struct {
 	genericiooptions.IOStreams
 	files          load.Options
 	cluster        *genericclioptions.ConfigFlags
-	dryRun         bool
+	dryRun, yes    bool
 	ansi, progress string
 	// shared are the flags that may also stand behind the verb.
 	shared  pflag.FlagSet
@@ -112,6 +112,9 @@ func (s *session) collect(model *types.Project) *compose.Files {
 
 // loadAndOpen is for the verbs that need the files.
 func (s *session) loadAndOpen(ctx context.Context, services []string) (*types.Project, *deploy.Project, error) {
+	if !s.dryRun {
+		s.files.Accept = func(file string, gains []string) error { return s.accept(ctx, file, gains) }
+	}
 	model, err := s.load(ctx, services)
 	if err != nil {
 		return nil, nil, err

@@ -53,6 +53,7 @@ logs, and Ctrl-C stops the containers.`,
 		); err != nil {
 			return err
 		}
+		s.yes = u.yes
 		model, project, err := s.loadAndOpen(c.Context(), args)
 		if err != nil {
 			return err
@@ -96,7 +97,7 @@ func (u *upFlags) addFlags(f *pflag.FlagSet) {
 	u.logs.addFlags(f)
 	f.BoolVar(&u.logs.timestamps, "timestamps", false, "print the time of each line")
 	foldersFlag(f, &u.Folders)
-	f.BoolVarP(&u.yes, "yes", "y", false, "replicate the absolute paths that are new to the project without asking")
+	f.BoolVarP(&u.yes, "yes", "y", false, "do not ask before replicating new absolute paths, or giving more of the machine")
 	missingFlags(f, "run `up -d --build` after a change", "watch,w")
 	missingFlags(f, "leave it out", "menu")
 }

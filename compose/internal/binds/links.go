@@ -12,12 +12,14 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 	"github.com/moby/sys/mountinfo"
 
+	"github.com/rundigitalplatform/rookery/compose"
 	"github.com/rundigitalplatform/rookery/internal/host/exposed"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 )
 
 // Exposed returns the directories out of which no link may lead a project. Without the peer's data directory, only
-// mounted volumes are known. One that has the Compose file is left out: whoever writes there needs no link.
+// mounted volumes are known. In one that has the Compose file, the user makes links too: those may lead to the
+// [compose.LinkTargets], or without these anywhere.
 func Exposed(project *types.Project, dataDir string) (exposed.Dirs, error) {
 	dirs, err := exposed.Read(dataDir)
 	if err != nil {
@@ -33,18 +35,26 @@ func Exposed(project *types.Project, dataDir string) (exposed.Dirs, error) {
 	// The project's own may have been written under Docker, under another name, or on another machine.
 	for _, s := range Sources(project, func(string) bool { return dataDir == "" }) {
 		if s.Written && !filepath.IsAbs(s.Key) {
-			dirs = append(dirs, exposed.Dir{Path: followed(s.Path)})
+			dirs = append(dirs, exposed.Dir{Path: Followed(s.Path)})
 		}
 	}
 	if len(project.ComposeFiles) > 0 && filepath.IsAbs(project.ComposeFiles[0]) {
-		home := followed(filepath.Dir(project.ComposeFiles[0]))
-		dirs = slices.DeleteFunc(dirs, func(d exposed.Dir) bool { return folder.Contains(d.Path, home) })
+		home := Followed(filepath.Dir(project.ComposeFiles[0]))
+		targets, reviewed := project.Extensions[compose.LinkTargets].([]string)
+		dirs = slices.DeleteFunc(dirs, func(d exposed.Dir) bool {
+			return folder.Contains(d.Path, home) && (!reviewed || d.Since.IsZero())
+		})
+		for i := range dirs {
+			if folder.Contains(dirs[i].Path, home) {
+				dirs[i].Targets = targets
+			}
+		}
 	}
 	return dirs, nil
 }
 
-// followed is a path without any of its links. A loop stays as it is, and fails where it is used.
-func followed(path string) string {
+// Followed is a path without any of its links. A loop stays as it is, and fails where it is used.
+func Followed(path string) string {
 	if resolved, _, err := exposed.Dirs(nil).Resolve(path); err == nil {
 		return resolved
 	}
@@ -81,6 +91,11 @@ func pathsOf(project *types.Project, s types.ServiceConfig) map[string][]string 
 	}
 	for _, file := range s.EnvFiles {
 		add("env_file", file.Path)
+	}
+	for _, hook := range s.PreStart {
+		for _, file := range hook.EnvFiles {
+			add("pre_start", file.Path)
+		}
 	}
 	for _, use := range s.Secrets {
 		add("secrets", project.Secrets[use.Source].File)

@@ -24,6 +24,8 @@ type Dir struct {
 	Path string // absolute, without symlinks
 	// Since is when a container first got it; zero: that is not known. An older link is the user's.
 	Since time.Time
+	// Targets are paths outside, without symlinks, to or below which its links may lead all the same.
+	Targets []string
 }
 
 // Dirs are those of one machine. Without any, paths resolve as usual.
@@ -32,8 +34,8 @@ type Dirs []Dir
 // ledger, in a peer's data directory, has a file for each Dir. That outlasts the pod, as its links do.
 const ledger = "exposed"
 
-// Note durably records that a container gets a directory for writing. It is idempotent, and does nothing without a
-// data directory.
+// Note durably records that a container gets a directory or a file for writing. It is idempotent, and does nothing
+// without a data directory.
 func Note(dataDir, path string) error {
 	file := filepath.Join(dataDir, ledger, fmt.Sprintf("%.16x.path", sha256.Sum256([]byte(path))))
 	if _, err := os.Stat(file); err == nil || dataDir == "" || isSystem(path) {
@@ -59,7 +61,7 @@ func Read(dataDir string) (all Dirs, _ error) {
 		return nil, nil
 	}
 	noted := eachFile(filepath.Join(dataDir, ledger), ".path", func(text []byte, written time.Time) {
-		all = append(all, Dir{string(text), written})
+		all = append(all, Dir{Path: string(text), Since: written})
 	})
 	live := eachFile(folder.Machine(dataDir).RecordsDir(), ".json", func(text []byte, _ time.Time) {
 		if e := (folder.Entry{}); json.Unmarshal(text, &e) == nil && !e.File { // `status` reports a damaged record

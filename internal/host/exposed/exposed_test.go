@@ -27,7 +27,7 @@ func TestNoLinkLeadsOut(t *testing.T) {
 	} {
 		must(t, os.Symlink(target, link))
 	}
-	dirs := Dirs{{Path: top + "/data"}, {Path: top + "/data/part"}, {top + "/srv", time.Now().Add(time.Hour)}}
+	dirs := Dirs{{Path: top + "/data"}, {Path: top + "/data/part"}, {Path: top + "/srv", Since: time.Now().Add(time.Hour)}}
 	for path, want := range map[string]string{
 		"mine/a": "private/a", "alias/in/a": "data/part/a", "srv/older": "private",
 		"data/out": "", "alias/out/a": "", "chain": "", "data/up": "", "data/new": "", "data/part/up": "", "data/loop": "",

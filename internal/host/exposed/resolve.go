@@ -19,11 +19,14 @@ import (
 const maxLinks = 40
 
 // LinkError says that a symlink leads out of a directory in which a container may have made it.
-type LinkError struct{ link, target, dir string }
+type LinkError struct {
+	link, target string
+	dir          Dir
+}
 
 func (e *LinkError) Error() string {
 	return printable.Line(fmt.Sprintf("%s is a link to %s, outside %s, where a container may have made it: delete the "+
-		"link, or if it is yours, name its target instead", e.link, e.target, e.dir))
+		"link, or if it is yours, name its target instead", e.link, e.target, e.dir.Path))
 }
 
 // Resolve returns an absolute path without its symlinks, or a [*LinkError]. What is missing or cannot be read counts as
@@ -31,7 +34,24 @@ func (e *LinkError) Error() string {
 func (d Dirs) Resolve(path string) (resolved string, unstable bool, err error) {
 	w := walk{dirs: d}
 	resolved, err = w.follow("/", path)
+	for _, left := range w.left {
+		if !slices.ContainsFunc(left.dir.Targets, func(target string) bool { return folder.Contains(target, resolved) }) {
+			return "", true, left
+		}
+	}
 	return resolved, w.unstable, err
+}
+
+// Writable tells whether containers can write what is at a path whose directory has no symlinks, and whether that has
+// changed since they can.
+func (d Dirs) Writable(path string) (can, changed bool) {
+	for _, dir := range d {
+		if stat := (unix.Stat_t{}); folder.Contains(dir.Path, path) {
+			can = true
+			changed = changed || unix.Lstat(path, &stat) != nil || !time.Unix(stat.Ctim.Unix()).Before(dir.Since)
+		}
+	}
+	return can, changed
 }
 
 // With calls use with a name for the file at an absolute path. No container can redirect that name, which is path
@@ -86,6 +106,7 @@ type walk struct {
 	dirs     Dirs
 	links    int
 	unstable bool
+	left     []*LinkError // the links that have led out of a directory
 }
 
 // follow resolves a path from the directory at.
@@ -111,7 +132,7 @@ func (w *walk) follow(at, path string) (string, error) {
 		}
 		for _, d := range within {
 			if !folder.Contains(d.Path, at) && !changed.Before(d.Since) {
-				return "", &LinkError{link, at, d.Path}
+				w.left = append(w.left, &LinkError{link, at, d})
 			}
 		}
 	}

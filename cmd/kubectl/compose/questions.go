@@ -1,0 +1,68 @@
+package compose
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"golang.org/x/term"
+
+	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
+)
+
+func (s *session) canAsk() bool {
+	in, _ := s.In.(*os.File)
+	return !s.dryRun && in != nil && term.IsTerminal(int(in.Fd()))
+}
+
+// ask returns the answer in lower case; "" if there is none.
+func (s *session) ask(ctx context.Context, question string) string {
+	fmt.Fprint(s.ErrOut, question)
+	answers := make(chan string, 1)
+	go func() {
+		line, _ := bufio.NewReader(s.In).ReadString('\n')
+		answers <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case <-ctx.Done():
+		return ""
+	case answer := <-answers:
+		return answer
+	}
+}
+
+func isYes(answer string) bool { return answer == "y" || answer == "yes" }
+
+// asker returns [deploy.UpOptions.Agrees]. One answer holds for all paths that follow if it is "all".
+func (s *session) asker(ctx context.Context, yes bool) func(string) bool {
+	if !yes && !s.canAsk() {
+		return nil
+	}
+	return func(path string) bool {
+		if yes || ctx.Err() != nil {
+			return yes
+		}
+		answer := s.ask(ctx, fmt.Sprintf("Replicate %s, so that its service survives this machine? Its files are copied "+
+			"into a volume, which is mounted on it until `down`. [y/N/all] ", printable.Text(path)))
+		yes = answer == "all" || answer == "a"
+		return yes || isYes(answer)
+	}
+}
+
+// accept is [load.Options.Accept].
+func (s *session) accept(ctx context.Context, file string, gains []string) error {
+	what := printable.Line(fmt.Sprintf("a container may have written %s, and the project now asks for more of this machine: %s",
+		file, strings.Join(gains, "; ")))
+	switch {
+	case s.yes:
+		s.report().line("Warning: " + what)
+	case !s.canAsk():
+		return fmt.Errorf("%s. If that change is yours, run this in a terminal, or run `rookery compose up -d --yes`", what)
+	case !isYes(s.ask(ctx, "Warning: "+what+"\nIs that change yours? [y/N] ")):
+		return errors.New("nothing was changed: restore the project's files, and mount them with :ro")
+	}
+	return nil
+}
