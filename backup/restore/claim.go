@@ -17,6 +17,7 @@ import (
 
 	"github.com/rundigitalplatform/rookery/backup"
 	"github.com/rundigitalplatform/rookery/internal/host/nas"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 	"github.com/rundigitalplatform/rookery/internal/objects/folder"
 	"github.com/rundigitalplatform/rookery/volume"
 )
@@ -38,6 +39,9 @@ type volumeStep struct {
 func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstructured) error {
 	was, _ := field(s.old, "spec", "volumeName").(string)
 	old := p.from.volumes[was]
+	if old != nil && old.Spec.ClaimRef != nil && !claimref.Binds(old, s.old) { // it only named another claim's
+		old, was = nil, ""
+	}
 	if old == nil { // it had no volume yet
 		if was != "" && live == nil {
 			return p.withoutFiles(s, "its PersistentVolume was gone")
@@ -74,7 +78,8 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 				"detached: run `rookery compose up -d --folders=live` in its project afterwards", s.Name, at.Path, at.Peer))
 		}
 		return p.newVolume(s, old, saved, name)
-	case now != nil && now.Annotations[volume.AwaitsAnnotation] != "" && (now.Name == was || filledFrom(now, saved)):
+	case now != nil && claimref.Binds(now, live) && now.Annotations[volume.AwaitsAnnotation] != "" &&
+		(now.Name == was || filledFrom(now, saved)):
 		s.Action, s.Note, s.volume = Resume, size(saved)+" of files", &volumeStep{name: name, files: was}
 	case now != nil && filledFrom(now, saved):
 		s.Note = "it was restored from this backup already"

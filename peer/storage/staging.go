@@ -253,9 +253,10 @@ func (s staging) clear(ctx context.Context, spec restoreSpec) (failed error) {
 		claim, err := core.PersistentVolumeClaims(namespace).Get(ctx, name, metav1.GetOptions{})
 		if err == nil && claim.Spec.VolumeName != "" {
 			var pv *v1.PersistentVolume
-			pv, err = core.PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+			pv, err = claims.VolumeOf(ctx, s.restorer.API, claim)
 			unfilled := err == nil && pv.Annotations[restore.ArchiveAnnotation] != "" && volume.RecordOf(pv, nil).Awaiting
-			if item.Volume != "" || unfilled || apierrors.IsNotFound(err) && claim.Status.Phase == v1.ClaimPending {
+			missing := apierrors.IsNotFound(err)
+			if item.Volume != "" && (err == nil || missing) || unfilled || missing && claim.Status.Phase == v1.ClaimPending {
 				unkept := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"0"}}}`, volume.KeepDeletedAnnotation)
 				_, err = core.PersistentVolumeClaims(namespace).Patch(ctx, name, types.MergePatchType, unkept, metav1.PatchOptions{})
 				time.Sleep(claims.Poll)

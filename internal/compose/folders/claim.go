@@ -141,7 +141,7 @@ func (m *Manager) volumeOf(ctx context.Context, claim *v1.PersistentVolumeClaim)
 	if claim.Spec.VolumeName == "" {
 		return nil, nil
 	}
-	return m.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	return claims.VolumeOf(ctx, m.cfg.Client, claim)
 }
 
 // unlink takes a folder off a claim, unless another peer has taken that over.

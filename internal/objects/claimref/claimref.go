@@ -91,3 +91,11 @@ func Uses(pod *v1.Pod, from string, refs ...string) bool {
 func Borrowers(claim metav1.Object) []string {
 	return strings.Fields(strings.ReplaceAll(claim.GetAnnotations()[LentAnnotation], ",", " "))
 }
+
+// Binds tells whether a volume is that of a claim. Whoever creates a claim can name any volume in it, also one of
+// another namespace, so its volumeName counts only if the volume names it back or its phase is Bound.
+func Binds(pv *v1.PersistentVolume, claim metav1.Object) bool {
+	ref := pv.Spec.ClaimRef
+	return ref != nil && ref.Namespace == claim.GetNamespace() && ref.Name == claim.GetName() &&
+		(ref.UID == "" || ref.UID == claim.GetUID())
+}

@@ -16,6 +16,7 @@ import (
 	"k8s.io/client-go/kubernetes"
 
 	"github.com/rundigitalplatform/rookery/backoff"
+	"github.com/rundigitalplatform/rookery/internal/objects/claimref"
 )
 
 // StagingPrefix begins the name of a claim that a restore unpacks a backup into, for another claim.
@@ -39,7 +40,17 @@ func Volume(ctx context.Context, client kubernetes.Interface, namespace, name st
 		return nil, fmt.Errorf("claim %s has no volume yet: `rookery -n %s describe pvc %s` says what it waits for",
 			name, namespace, name)
 	}
-	return client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	return VolumeOf(ctx, client, claim)
+}
+
+// VolumeOf is the volume that a claim names, or an error if that is not its own.
+func VolumeOf(ctx context.Context, client kubernetes.Interface, claim *v1.PersistentVolumeClaim) (*v1.PersistentVolume, error) {
+	pv, err := client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
+	if err == nil && !claimref.Binds(pv, claim) {
+		return nil, fmt.Errorf("claim %s is not bound to volume %s, which it names: see `rookery -n %s describe pvc %[1]s`",
+			claim.Name, pv.Name, claim.Namespace)
+	}
+	return pv, err
 }
 
 // Bound tells whether a restored claim has its volume. The binder would look at the claim again only after 15 s, so it
