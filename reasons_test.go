@@ -27,7 +27,6 @@ var readsMessages = map[string][]string{
 		"alert/notify/message.go", "compose/deploy/wait.go", "delivery/fetch/checkout.go", "internal/objects/health/verdict.go",
 		"node/register.go", "peer/status/incident.go", "prefetch/prefetch.go",
 	},
-	"a drain reports its progress as text": {"internal/operation/requests/drain.go"},
 }
 
 var (
