@@ -60,7 +60,9 @@ func (r *rationed) Read(b []byte) (int, error) {
 }
 
 // receiveWithin has the store receive a snapshot, within the room that copies may take.
-func (rc *receiver) receiveWithin(ctx context.Context, store volume.Snapshotter, name string, r io.Reader) (volume.Snapshot, error) {
+func (rc *receiver) receiveWithin(
+	ctx context.Context, store volume.Snapshotter, name string, r io.Reader,
+) (volume.Snapshot, error) {
 	rc.mu.Lock()
 	began, until := rc.now(), rc.noRoom[name]
 	rc.mu.Unlock()

@@ -94,7 +94,9 @@ func common(ours, theirs []volume.Snapshot, upTo string) (id string) {
 
 // shareOrigin gives a new volume, here and at a peer, a snapshot that both have of its origin, and returns that. Then only
 // the difference is sent.
-func (s *sender) shareOrigin(ctx context.Context, to route, store volume.Snapshotter, origin, id string) ([]volume.Snapshot, error) {
+func (s *sender) shareOrigin(
+	ctx context.Context, to route, store volume.Snapshotter, origin, id string,
+) ([]volume.Snapshot, error) {
 	theirs, err := s.remote.snapshots(ctx, to.peer, origin)
 	if err != nil {
 		return nil, err
@@ -126,7 +128,9 @@ func (s *sender) shareOrigin(ctx context.Context, to route, store volume.Snapsho
 }
 
 // sendRest completes what a peer has of a snapshot that was cut off, and returns what it has got.
-func (s *sender) sendRest(ctx context.Context, t *transfer, to route, store volume.Snapshotter, ours []volume.Snapshot) ([]volume.Snapshot, error) {
+func (s *sender) sendRest(
+	ctx context.Context, t *transfer, to route, store volume.Snapshotter, ours []volume.Snapshot,
+) ([]volume.Snapshot, error) {
 	part, err := s.remote.part(ctx, to)
 	if err != nil || part == nil {
 		return nil, err
@@ -159,7 +163,10 @@ func (s *sender) sendRest(ctx context.Context, t *transfer, to route, store volu
 
 // post sends what write writes, and makes sure that the peer has the snapshot then. Before write begins to write
 // it may take as long as it likes, and calls skipped for what it reads.
-func (s *sender) post(ctx context.Context, t *transfer, to route, id string, write func(ctx context.Context, w io.Writer, skipped func(bytes int)) error) error {
+func (s *sender) post(
+	ctx context.Context, t *transfer, to route, id string,
+	write func(ctx context.Context, w io.Writer, skipped func(bytes int)) error,
+) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	out, in := io.Pipe()

@@ -52,7 +52,9 @@ func (reg *registry) watchContents(ctx context.Context) error {
 }
 
 // writeContent writes the record of a snapshot that was taken, and then its status: that it can be used.
-func (reg *registry) writeContent(ctx context.Context, content *snapshotv1.VolumeSnapshotContent, r lifecycle.Record) (metav1.Object, error) {
+func (reg *registry) writeContent(
+	ctx context.Context, content *snapshotv1.VolumeSnapshotContent, r lifecycle.Record,
+) (metav1.Object, error) {
 	taken, err := volume.ParseSnapshot(r.Epoch().From.Snapshot)
 	if err != nil {
 		return nil, fmt.Errorf("annotation %s: %w", volume.FromAnnotation, err)
