@@ -23,7 +23,7 @@ PREFIX     ?= /usr/local
 # Where goroutines meet, tests run with the race detector; what else there is runs without. The longest come first.
 RACE       := ./node/... ./raftstore/... ./alert ./apiserver/internal/fanout ./cluster/... ./copies ./dnsserver ./fence/... ./follow ./ingress ./ingress/acme ./ingress/relay ./internal/operation/runner ./keyring/exchange ./network/announce ./network/routes ./network/overlay/userwg ./network/refused ./internal/copies/mounts ./peer/monitor ./runtime/...
 # The two that take longest come first.
-UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/registry
+UNIT        = ./network ./apiserver $(filter-out $(shell go list $(RACE) ./network ./apiserver),$(shell go list ./... | grep -v '/rookery/test/')) ./test/bench ./test/image ./test/lab ./test/lab/labtest ./test/registry
 # Each has a lab of its own, so they run beside each other.
 # The longest come first, and those that mostly wait beside others that work.
 SHORT_LABS := compose faults e2e volumes delivery release engine pools halfdead restore manual witness restarts baddays hidden families pressure problems

@@ -42,7 +42,7 @@ func TestMajorityIsLost(t *testing.T) {
 	t.Logf("the lost peers vote again %.0f s after their start", time.Since(began).Seconds())
 	defer labtest.NoRetry(t)
 	for _, h := range shared.Peers() {
-		has(t, shared.Sh(t, h.Name, "rookery get secret before -o jsonpath={.metadata.labels}{.data}"), `{"recovered":"yes"}{"a":"Yg=="}`)
+		labtest.HasData(t, shared.Sh(t, h.Name, "rookery get secret before -o jsonpath={.metadata.labels}{.data}"), `{"recovered":"yes"}{"a":"Yg=="}`)
 	}
 	shared.Scale(t, "h1", 3)
 	shows(t, "h2", shared.Bin+"/hello get http://hello.hello.svc.cluster.local/", "Hello from pod")

@@ -43,13 +43,13 @@ func TestSharedFolder(t *testing.T) {
 	defer labtest.NoRetry(t)
 	contains(t, owner.must("down", "-v"), "stays mounted from its volume")
 	borrower.sh("app", "echo two >>/films/new")
-	contains(t, onHost(), "mounted\none\ntwo")
+	labtest.HasData(t, onHost(), "mounted\none\ntwo")
 	borrower.must("down")
-	contains(t, onHost(), "ordinary\none\ntwo")
+	labtest.HasData(t, onHost(), "ordinary\none\ntwo")
 
 	owner.write("library/new", "edited\n")
 	borrower.must("up", "-d", "app")
-	contains(t, borrower.sh("app", "cat /films/new; stat -c %h /films/new"), "edited\n2")
+	labtest.HasData(t, borrower.sh("app", "cat /films/new; stat -c %h /films/new"), "edited\n2")
 
 	borrower.sh("app", "ln -s .. /films/all")
 	borrower.write("compose.yaml", fmt.Sprintf(`services: {app: {image: "localhost/busybox:1", volumes: ["%s/films/all:/all"]}}`, library))

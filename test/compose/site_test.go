@@ -36,7 +36,7 @@ volumes: {data: }
 	contains(t, p.must("up", "--dry-run"), "volumes.data", "rookery compose adopt")
 	p.must(adopt...)
 	defer labtest.NoRetry(t)
-	contains(t, p.sh("app", "cat /version /data/f /cache/f; stat -c %u:%g /data/f; echo later >/data/f"),
+	labtest.HasData(t, p.sh("app", "cat /version /data/f /cache/f; stat -c %u:%g /data/f; echo later >/data/f"),
 		"old\nnamed\nanonymous\n999:998")
 
 	pods := func() string { return cluster.Must(t, "h1", "rookery", "-n", p.name, "get", "pods", "-o", "name") }
@@ -46,13 +46,13 @@ volumes: {data: }
 	if after := pods(); after != before {
 		t.Errorf("the pods were %s and are %s", before, after)
 	}
-	contains(t, p.sh("app", "cat /version /data/f"), "old\nlater")
-	contains(t, podman("run --rm --network none -v moved_data:/data localhost/moved:old cat /data/f"), "named")
+	labtest.HasData(t, p.sh("app", "cat /version /data/f"), "old\nlater")
+	labtest.HasData(t, podman("run --rm --network none -v moved_data:/data localhost/moved:old cat /data/f"), "named")
 
 	back := []string{"hand-back", "--to", socket}
 	p.refused(back, "uses the claim data")
 	p.must("down", "-t", "1")
 	kept := regexp.MustCompile(`moved_data-before-[\w-]+`).FindString(p.must(back...))
-	contains(t, podman("run --rm --network none -v moved_data:/data -v "+kept+":/kept localhost/moved:old "+
+	labtest.HasData(t, podman("run --rm --network none -v moved_data:/data -v "+kept+":/kept localhost/moved:old "+
 		"sh -c 'cat /data/f /kept/f; stat -c %u:%g /data/f'"), "later\nnamed\n999:998")
 }

@@ -65,7 +65,7 @@ func TestDataOutlastsEditsAndDownWithVolumes(t *testing.T) {
 	p.write("compose.yaml", strings.Replace(chain, `"./data:/data", `, "", 1)) // ./data/sub loses its parent
 	p.write("data/sub/first", "changed\n")
 	contains(t, p.must("up", "-d"), "has changed since it was copied")
-	contains(t, p.sh("middle", "cat /sub/first /sub/new /named/new"), "from the directory\nwritten\nwritten")
+	labtest.HasData(t, p.sh("middle", "cat /sub/first /sub/new /named/new"), "from the directory\nwritten\nwritten")
 }
 
 func TestAChainOfVolumesMovesAndFailsOverAsOne(t *testing.T) {

@@ -156,11 +156,11 @@ func (c *counters) release() {
 		out := c.sh(namespace, "cat /found; find /data /log -name ruined")
 		n, err := strconv.Atoi(out)
 		if found = append(found, n); err != nil || n <= 5 {
-			c.t.Errorf("the pod of %s finds %q", namespace, out)
+			labtest.Lost(c.t, "the pod of %s finds %q", namespace, out)
 		}
 	}
 	if slices.Max(found)-slices.Min(found) > 1 {
-		c.t.Errorf("the counters are %v, which they never were at one moment", found)
+		labtest.Lost(c.t, "the counters are %v, which they never were at one moment", found)
 	}
 }
 

@@ -73,7 +73,7 @@ func nine(t *testing.T, where string, r labtest.Report) {
 // With trafficDistribution PreferClose connections stay in the zone of the peer that they come
 // from, as long as it has an endpoint.
 func TestTrafficStaysInItsZone(t *testing.T) {
-	labtest.Soak(t) // with -short: network/services
+	labtest.Soak(t) // with -short: the Services of network
 	all := shared.Scale(t, "h1", 9)
 	here := map[string]map[string]bool{}
 	for _, h := range shared.Peers() {

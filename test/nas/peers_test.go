@@ -142,7 +142,7 @@ func (s site) once() {
 	s.has(1, "export/default-db-pvc-*/on-h[12]")
 	// Only the pod of web, which may run twice, is left there.
 	if left := s.sh("h3", "busybox pidof sleep || true"); len(strings.Fields(left)) > 2 {
-		s.t.Errorf("the pods still run on h3: %s", left)
+		labtest.Lost(s.t, "the pods still run on h3: %s", left)
 	}
 	if err := s.Heal(s.t.Context(), "h3"); err != nil {
 		s.t.Fatal(err)
@@ -150,7 +150,7 @@ func (s site) once() {
 	s.sh("h1", "rookery rollout status deployment/db")
 	nodes := strings.Fields(s.sh("h1", "rookery get pods -l app=db -o jsonpath='{.items[*].spec.nodeName}'"))
 	if len(slices.Compact(nodes)) != 1 {
-		s.t.Errorf("the pods are on %v", nodes)
+		labtest.Lost(s.t, "the pods are on %v", nodes)
 	}
 }
 

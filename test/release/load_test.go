@@ -52,7 +52,7 @@ func write(t *testing.T, c *labtest.Cluster, host string) func(readers ...string
 		<-ended
 		t.Logf("by %s: %d writes, %d failed, the slowest took %s", host, len(made)+len(failed), len(failed), slowest)
 		if len(failed) > 0 {
-			defer t.Errorf("writes by %s failed: %v", host, failed) // after NoRetry: these were not acknowledged
+			t.Errorf("writes by %s failed: %v", host, failed)
 		}
 		defer labtest.NoRetry(t)
 		for _, reader := range readers {

@@ -57,6 +57,7 @@ type operations struct {
 	c                *labtest.Cluster
 	leader, from, to string
 	gate             string
+	before           map[string]string // each workload's log when they began
 	begun            []listedOperation
 }
 
@@ -93,6 +94,10 @@ func (o *operations) deploy(t *testing.T, peer string, names ...string) {
 
 // begin returns when each operation waits for its pod to end, and no command is left that could finish it.
 func (o *operations) begin(t *testing.T) {
+	o.before = map[string]string{}
+	for _, name := range kinds {
+		o.before[name] = strings.Join(strings.Fields(o.rookery(t, "exec "+name+"-0 -- cat /data/log")), " ")
+	}
 	o.rookery(t, "volumes restore data-restore-0 --from snapshot/early --yes --detach")
 	o.rookery(t, "volumes move data-move-0 "+o.to+" --detach")
 	o.c.Must(t, o.leader, "timeout", "150", "sh", "-ec", `rookery drain "$1" --pod-selector app=drain &
@@ -144,8 +149,8 @@ func (o *operations) finish(t *testing.T) {
 // checkData wants each pod's last write in its volume; after the restore, only in what was kept.
 func (o *operations) checkData(t *testing.T) {
 	defer labtest.NoRetry(t)
-	o.logs(t, "move", "start end start")
-	o.logs(t, "drain", "start end start")
+	o.logs(t, "move", o.before["move"]+" end start")
+	o.logs(t, "drain", o.before["drain"]+" end start")
 	o.logs(t, "restore", "start start")
 	var kept []labtest.Kept
 	labtest.Eventually(t, patience, func() (err error) {
@@ -155,7 +160,7 @@ func (o *operations) checkData(t *testing.T) {
 		return err
 	})
 	o.rookery(t, "volumes restore "+kept[0].ID+" --yes")
-	o.logs(t, "restore", "start end start")
+	o.logs(t, "restore", o.before["restore"]+" end start")
 }
 
 // logs waits until a workload's log has just these words.

@@ -178,7 +178,7 @@ func TestNamespaceComesBack(t *testing.T) {
 
 	has(t, c.Sh(t, "h1", restore+" --claim shop/data-db-0 --as monday --peer h2 --yes"), "on h2", "Claim shop/monday is restored")
 	defer labtest.NoRetry(t)
-	has(t, c.Must(t, "h1", "sh", "-c", "rookery volumes export monday - -n shop | tar xO noise | md5sum"), strings.Fields(before)[0])
+	labtest.HasData(t, c.Must(t, "h1", "sh", "-c", "rookery volumes export monday - -n shop | tar xO noise | md5sum"), strings.Fields(before)[0])
 }
 
 func written(t *testing.T, text string) string {

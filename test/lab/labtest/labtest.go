@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -97,10 +98,21 @@ func Lost(t *testing.T, format string, args ...any) {
 	t.Errorf(format, args...)
 }
 
-// NoRetry is deferred by a function that checks data, and whose failure may mean [Lost] without proving it: a read that
-// is polled in vain, or a script that fails. If the test has failed by then, it is not tried again.
+// HasData reports [Lost] unless what was read contains all that is wanted.
+func HasData(t *testing.T, read string, want ...string) {
+	t.Helper()
+	for _, text := range want {
+		if !strings.Contains(read, text) {
+			Lost(t, "%q is missing in %q", text, read)
+		}
+	}
+}
+
+// NoRetry is deferred by a function that checks data, and whose t.Fatal may mean [Lost] without proving it: a read that
+// is polled in vain, or a script that fails. The test is then not tried again. An earlier t.Error does not count.
 func NoRetry(t *testing.T) {
-	if t.Failed() {
+	// Only the stack tells a function that t.Fatal ends from one that returns.
+	if t.Failed() && strings.Contains(string(debug.Stack()), "runtime.Goexit") {
 		fmt.Printf("panic: %s may have lost data, and is not tried again\n", t.Name())
 	}
 }
