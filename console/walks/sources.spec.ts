@@ -119,3 +119,18 @@ test("an undo asks for the source's name if fewer replicas would delete volumes"
   await admin.getByLabel("Type shop to confirm").fill("shop");
   await expect(button(admin, "Undo")).toBeEnabled();
 });
+
+test("an undone revision leads to the application that crashed", { tag: "@soak" }, async ({ admin, namespace, git }) => {
+  const web = (verb: string) => ({
+    "web.yaml": `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {selector: {matchLabels: {app: web}},
+  template: {metadata: {labels: {app: web}}, spec: {containers: [{name: c, image: "localhost/hello:1", args: [${verb}]}]}}}}`,
+  });
+  await git.commit(web("serve"));
+  await follow(namespace, git.url);
+  await admin.goto(`#/source/${namespace}/shop`);
+  await expect(admin.getByRole("main")).toContainText("Up to date");
+  await git.commit(web("no-such-verb"));
+  await button(admin, "Sync now").click();
+  await expect(admin.getByRole("main")).toContainText("was undone", { timeout: 120_000 });
+  await expect(admin.getByRole("link", { name: "Show crashes" })).toHaveAttribute("href", `#/app/${namespace}/Deployment/web`);
+});
