@@ -82,6 +82,16 @@ function numbers(object: Workload): [ready: number, wanted: number] {
   }
 }
 
+/** Why a workload's pods are refused, and why its controller has given up. It passes the cases of the Go package health. */
+export function verdictOn(object: api.Deployment | api.ReplicaSet | api.Job): { refused?: string; failure?: string } {
+  const why = (type: string, status = "True") => {
+    const found = object.status?.conditions?.find((c) => c.type === type && c.status === status);
+    return found && (found.message ?? found.reason ?? type);
+  };
+  const observed = object.kind === "Deployment" && (object.status?.observedGeneration ?? 0) >= (object.metadata.generation ?? 0);
+  return { refused: why("ReplicaFailure"), failure: observed ? why("Progressing", "False") : why("Failed") ?? why("FailureTarget") };
+}
+
 function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State {
   if (object.metadata.deletionTimestamp) return { text: "Deleting", tone: "busy" };
   const broken = pods.filter((pod) => !isFinished(pod)).map(podState).find((state) => state.tone === "bad");
@@ -94,8 +104,8 @@ function stateOf(object: Workload, pods: api.Pod[], children: Workload[]): State
   }
   const [ready, wanted] = numbers(object);
   if (broken) return { ...broken, tone: ready > 0 ? "warn" : "bad" };
-  const refused = object.kind === "Deployment" && condition(object, "ReplicaFailure");
-  if (refused && refused.status === "True") return { text: "Pods refused", tone: ready > 0 ? "warn" : "bad", detail: refused.message };
+  const refused = (object.kind === "Deployment" || object.kind === "ReplicaSet") && verdictOn(object).refused;
+  if (refused) return { text: "Pods refused", tone: ready > 0 ? "warn" : "bad", detail: refused };
   if (wanted === 0) return { text: "Stopped", tone: "idle", is: "stopped" };
   if (pods.length >= wanted && pods.every(isDone)) return completed;
   const update = updateState(object);
@@ -112,10 +122,10 @@ function updateState(object: Workload): State | undefined {
   const updating: State = { text: "Updating", tone: "busy" };
   switch (object.kind) {
     case "Deployment": {
-      const progress = condition(object, "Progressing");
+      const progress = condition(object, "Progressing"), { failure } = verdictOn(object);
       if (object.spec?.paused) return { text: "Paused", tone: "warn" };
       const text = takenBack[condition(object, "Stalled")?.reason ?? ""] ?? "Update failed";
-      if (progress?.status === "False") return { text, tone: "warn", is: "update-ended", detail: progress.message };
+      if (failure) return { text, tone: "warn", is: "update-ended", detail: failure };
       const { replicas = 0, updatedReplicas = 0 } = object.status ?? {};
       return updatedReplicas < replicas ? { ...updating, detail: progress?.message } : undefined;
     }
@@ -134,8 +144,8 @@ function updateState(object: Workload): State | undefined {
 }
 
 export function jobState(job: api.Job): State {
-  const failed = condition(job, "Failed");
-  if (failed?.status === "True") return { text: "Failed", tone: "bad", detail: failed.message };
+  const { failure } = verdictOn(job);
+  if (failure) return { text: "Failed", tone: "bad", detail: failure };
   if (condition(job, "Complete")?.status === "True") return completed;
   return job.spec?.suspend ? { text: "Suspended", tone: "idle", is: "stopped" } : { text: "Running", tone: "busy" };
 }

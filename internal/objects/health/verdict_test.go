@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"sigs.k8s.io/yaml"
 )
 
@@ -67,6 +70,24 @@ func TestCasesSharedWithTheConsole(t *testing.T) {
 		pod := &corev1.Pod{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c"}}}, Status: want.Status}
 		if v := (Patience{}).OfPod(pod); (v.Grade == Healthy) != want.Healthy || Obstacle(pod).Reason != want.Reason {
 			t.Errorf("%s: %+v, with the obstacle %+v", name, v, Obstacle(pod))
+		}
+	}
+}
+
+func TestWorkloadsThatTheConsoleJudgesToo(t *testing.T) {
+	var cases map[string]struct {
+		Object           map[string]any
+		Refused, Failure string
+	}
+	text, err := os.ReadFile("testdata/workloads.yaml")
+	if err = errors.Join(err, yaml.UnmarshalStrict(text, &cases)); err != nil {
+		t.Fatal(err)
+	}
+	for name, want := range cases {
+		object := map[any]any{"Deployment": &appsv1.Deployment{}, "ReplicaSet": &appsv1.ReplicaSet{}, "Job": &batchv1.Job{}}[want.Object["kind"]]
+		err := runtime.DefaultUnstructuredConverter.FromUnstructured(want.Object, object)
+		if w := WorkloadOf(object); err != nil || w.Refused != want.Refused || w.Failure != want.Failure {
+			t.Errorf("%s: refused %q, failure %q (%v)", name, w.Refused, w.Failure, err)
 		}
 	}
 }

@@ -1,6 +1,6 @@
 // Package health is the one view of a workload, and the one verdict on its pods. Both are pure. Automatic rollback,
 // Sources, Compose and `status` read them, and differ only in their [Patience] and in what they do about a verdict.
-// The console, which judges the pods that it watches in the browser, passes the same cases: testdata/pods.yaml.
+// The console, which judges what it watches in the browser, passes the same cases: see testdata.
 package health
 
 import (
