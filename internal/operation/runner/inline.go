@@ -2,10 +2,10 @@ package runner
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"time"
 
 	"github.com/rundigitalplatform/rookery/backoff"
@@ -17,14 +17,12 @@ import (
 const storeTime = 10 * time.Second
 
 // Do executes the plan of an inline operation under its locks, and returns the result. It is refused with an
-// [*operation.Busy] after [operation.Patience]. Only taking the locks needs a quorum: see [operation.ErrNoLock].
-// The plan is cancelled when ctx ends, when a person asks for that, and when the leader takes this peer for dead.
+// [*operation.Busy] after [operation.Patience], and with [operation.ErrNoLock] without a quorum. The steps need none, but
+// it succeeds only if its end is stored. The plan is cancelled when ctx ends, when a person asks for that, and when the
+// leader takes this peer for dead.
 func (s *Store) Do(ctx context.Context, log *slog.Logger, op operation.Operation, plan executor.Plan) error {
-	op.ID = operation.Digest(append([]string{string(op.Kind), s.self}, op.Claims...)...) // a retry replaces the last try
-	op.Pinned, op.Seen = true, true                                                      // the caller reports the result
-	if _, twice := s.inline.LoadOrStore(op.ID, true); twice {
-		return &operation.Busy{Lock: "claim " + strings.Join(op.Claims, ", "), Holder: op.Status}
-	}
+	op.ID, op.Pinned, op.Seen = operation.Digest(rand.Text()), true, true // the caller reports the result
+	s.inline.Store(op.ID, true)
 	defer s.inline.Delete(op.ID)
 	op = s.fresh(op)
 	if err := s.lockInline(ctx, op); errors.As(err, new(*operation.Busy)) {
@@ -36,12 +34,14 @@ func (s *Store) Do(ctx context.Context, log *slog.Logger, op operation.Operation
 	defer run.suspend()
 	defer context.AfterFunc(ctx, run.cancel)()
 	result := run.call(func(ctx context.Context, run *Run) error { return executor.Execute(ctx, inlineJournal{run}, plan) }, log)
-	if run.Suspended() && result != nil {
-		return fmt.Errorf("the leader has lost contact with %s, and has ended the operation: try again", s.self)
-	}
+	lost := run.Suspended()
 	defer time.AfterFunc(storeTime, run.suspend).Stop()
 	if err := run.end(result); err != nil {
-		log.Warn("the end of an operation is not stored yet", "operation", op.ID, "err", err) // abandon ends it
+		log.Warn("the end of an operation is not stored", "operation", op.ID, "err", err) // abandon ends it
+		if lost || result == nil {
+			return fmt.Errorf("%s has lost contact with the leader meanwhile, so the volume may have failed over without "+
+				"this change: check it when `rookery status` shows a quorum", s.self)
+		}
 	}
 	return result
 }
