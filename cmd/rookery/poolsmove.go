@@ -83,7 +83,7 @@ func moveToPool(c *cobra.Command, namespace, claim, pool string, wait bool) erro
 		if pv, err = claims.Volume(ctx, client.api, namespace, claim); err != nil {
 			return nil, false, err
 		} else if volume.Pool(pv) != pool {
-			return nil, true, fmt.Errorf("somebody has asked for pool %s meanwhile", volume.Pool(pv))
+			return nil, true, fmt.Errorf("the move was cancelled, or somebody has asked for pool %s meanwhile", volume.Pool(pv))
 		}
 		for _, p := range all {
 			p.Moves = slices.DeleteFunc(p.Moves, func(m inventory.PoolMove) bool { return m.Name != volume.Name(pv) || m.To != pool })

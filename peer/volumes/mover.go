@@ -1,7 +1,6 @@
 package volumes
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	v1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/follow"
@@ -26,8 +24,6 @@ import (
 const (
 	// A move that has failed may have restarted pods and copied for hours, so it is tried less and less often.
 	firstRetry, lastRetry = 5 * time.Second, time.Hour
-	// evictFor is how long a PodDisruptionBudget may refuse.
-	evictFor = time.Minute
 )
 
 // mover moves data between the pools of this peer, one volume at a time.
@@ -83,8 +79,6 @@ func (m *mover) apply(ctx context.Context) error {
 		pause := firstRetry
 		if last.err = m.move(ctx, move); last.err == nil {
 			m.p.v.log.Info("data has moved to another pool", "volume", move.Name, "from", move.From, "to", move.To)
-		} else if errors.Is(last.err, executor.ErrInterrupted) {
-			pause, last.err = lastRetry, errors.New("its operation was cancelled, and begins again in an hour")
 		} else if !passing(last.err) && ctx.Err() == nil {
 			pause = backoff.Delay(last.count, firstRetry, lastRetry)
 			last.count++
@@ -150,77 +144,33 @@ func (m *mover) move(ctx context.Context, move pools.Move) error {
 	if u.locked = m.p.isPrimary(move.Name); u.locked && u.claim != "" {
 		op.Claims = []string{u.claim}
 	}
-	return m.p.v.execute(ctx, op, plan)
+	if m.p.Removing(move.From) {
+		op.Irrevocable = fmt.Sprintf("the pool %s is being removed, which `rookery pools add` ends", move.From)
+	}
+	if err = m.p.v.execute(ctx, op, plan); errors.Is(err, executor.ErrInterrupted) && ctx.Err() == nil {
+		return errors.Join(err, m.withdraw(ctx, move))
+	}
+	return err
+}
+
+// withdraw has a volume ask for the pool that it is in, after a person has cancelled its move.
+func (m *mover) withdraw(ctx context.Context, move pools.Move) error {
+	pv := m.p.volume(move.Name)
+	if pv == nil {
+		return nil
+	}
+	_, err := claims.Annotate(ctx, m.p.v.Client, pv.Name, func(now *v1.PersistentVolume) (claims.Annotations, error) {
+		if volume.Pool(now) != move.To {
+			return nil, nil
+		}
+		return claims.Annotations{volume.PoolAnnotation: &move.From}, nil
+	})
+	return err
 }
 
 func (p *pooling) isPrimary(name string) bool {
 	pv := p.volume(name)
 	return pv != nil && volume.Home(pv) == p.v.cfg.Self
-}
-
-// users are those who have the files of a volume that moves.
-type users struct {
-	p           *pooling
-	name, claim string
-	locked      bool     // the move has begun on the primary. That of a copy interrupts nothing, and takes no lock
-	old         []v1.Pod // had the files when the copy was ready; nil until then
-}
-
-func (u *users) hold(ctx context.Context, do func() error) error {
-	return u.p.v.Copier.Hold(ctx, u.name, do)
-}
-
-// evictable are the pods that have to end for a move, or why they must not.
-func (u *users) evictable() ([]*v1.Pod, error) {
-	pods, known := u.p.users(u.claim)
-	if !known {
-		return nil, errors.New("the peer does not know all its pods yet")
-	}
-	if !u.p.HasFiles(u.name) {
-		return nil, nil
-	}
-	for _, pod := range pods {
-		if metav1.GetControllerOf(pod) == nil && pod.DeletionTimestamp == nil {
-			return nil, fmt.Errorf("pod %s has no controller to recreate it, so delete it", pod.Name)
-		}
-	}
-	return pods, nil
-}
-
-// stop evicts the pods, and waits until they have ended. Their successors wait for the files.
-func (u *users) stop(ctx context.Context, run *executor.Run) error {
-	if u.old == nil {
-		pods, err := u.evictable()
-		if len(pods) > 0 && !u.locked && u.p.isPrimary(u.name) {
-			return fmt.Errorf("%w: its copy has become the primary meanwhile", pools.ErrBusy)
-		}
-		u.old = []v1.Pod{}
-		for _, pod := range pods {
-			u.old = append(u.old, *pod)
-		}
-		if err := cmp.Or(err, claims.EvictableTogether(ctx, u.p.v.Client, u.old)); err != nil {
-			return err
-		}
-	}
-	left, known := u.p.users(u.claim)
-	left = slices.DeleteFunc(left, func(now *v1.Pod) bool {
-		return !slices.ContainsFunc(u.old, func(was v1.Pod) bool { return was.UID == now.UID })
-	})
-	for _, pod := range left {
-		if pod.DeletionTimestamp != nil {
-			continue
-		}
-		if err := run.Evict(ctx, pod); err != nil && run.Lasted("refused", true, evictFor) {
-			return executor.Gone("%v", err)
-		} else if err != nil {
-			return err
-		}
-		run.Say("Pod %s ends.", pod.Name)
-	}
-	if len(left) > 0 || !known {
-		return executor.ErrPending
-	}
-	return nil
 }
 
 // Describe implements copies.Pools.

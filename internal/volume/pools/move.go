@@ -57,6 +57,9 @@ func (s *Set) Unsettled() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(s.current().Pools)), func(e entry) bool { return e.Successor != "" })
 }
 
+// Removing tells whether a pool is being emptied for its removal.
+func (s *Set) Removing(pool string) bool { return s.current().Pools[pool].Successor != "" }
+
 // HasFiles tells whether this peer may have files of a volume, and not only snapshots.
 func (s *Set) HasFiles(name string) bool {
 	d := s.home(name)
