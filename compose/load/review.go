@@ -70,19 +70,20 @@ func (o reading) review(project *types.Project) error {
 	return nil
 }
 
-// writableInput returns an input that containers can write, if any, and whether it has changed since they can.
-func (o reading) writableInput() (path string, changed bool) {
+// writableInput names the inputs that containers can write: those that have changed since they can, or else one.
+func (o reading) writableInput() (names string, anyChanged bool) {
+	var changed []string
 	for _, in := range o.inputs.files {
 		dir, name := filepath.Split(in.path)
 		for _, at := range []string{in.resolved, filepath.Join(binds.Followed(dir), name)} {
-			if can, changed := o.exposed.Writable(at); changed {
-				return in.path, true
+			if can, since := o.exposed.Writable(at); since && !slices.Contains(changed, in.path) {
+				changed = append(changed, in.path)
 			} else if can {
-				path = in.path
+				names = in.path
 			}
 		}
 	}
-	return path, false
+	return cmp.Or(strings.Join(changed, " or "), names), len(changed) > 0
 }
 
 // wanted returns what a project asks of the machine, and where its paths lead.

@@ -188,7 +188,7 @@ type Busy struct {
 func (b *Busy) Error() string {
 	text := fmt.Sprintf("%s is locked by the operation %q: `rookery operations wait %s` waits for that",
 		b.Lock, b.Holder.Title, b.Holder.ID)
-	if b.Holder.Irrevocable == "" {
+	if b.Holder.Irrevocable == "" && !b.Holder.Cancelled {
 		text += fmt.Sprintf(", and `rookery operations cancel %s` ends it", b.Holder.ID)
 	}
 	return text

@@ -125,7 +125,9 @@ func (s *Server) Problems() (found []admin.Problem) {
 		switch {
 		case op.Ended == nil && op.Waiting != "" && op.Irrevocable == "":
 			p.What, p.Patience = fmt.Sprintf("the operation %q waits: %s", op.Title, op.Waiting), time.Minute
-			p.Do = "it continues as soon as it can; to give up, run `rookery operations cancel " + op.ID + "`"
+			if p.Do = "it continues as soon as it can"; !op.Cancelled {
+				p.Do += "; to give up, run `rookery operations cancel " + op.ID + "`"
+			}
 		case op.Error != "" && op.User != "" && !op.Cancelled && !op.Seen:
 			p.ID, p.What = p.ID+"/failed", fmt.Sprintf("the operation %q has failed: %s", op.Title, printable.Short(op.Error, 300))
 			p.Do = "`rookery operations wait " + op.ID + "` shows its steps, and ends this warning"

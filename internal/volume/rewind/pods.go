@@ -62,7 +62,8 @@ func (w *replacement) awaitStopped(ctx context.Context, run *executor.Run) error
 	for _, pod := range pods {
 		grace := time.Duration(min(ptr.Deref(pod.DeletionGracePeriodSeconds, 0), math.MaxInt32)) * time.Second
 		if pod.DeletionTimestamp != nil && started(&pod) && w.Alive(pod.Spec.NodeName) && !run.Lasted("release", true, grace+patience) {
-			return executor.NotNow("the restore is cancelled, and pod %s has to end before its replacement starts", pod.Name)
+			return executor.NotNow("the restore is cancelled, and pod %s has to end before its replacement starts; "+
+				"`rookery -n %s delete pod %[1]s --now` kills it", pod.Name, pod.Namespace)
 		}
 	}
 	return err
