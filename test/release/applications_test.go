@@ -95,6 +95,8 @@ func (a *applications) restore(t *testing.T) {
 	a.sh(t, "h1", "rookery sync now followed --retry")
 	a.has(t, "followed", a.version)
 	a.update(t, "h1")
+	// A live folder was released with its namespace, and differs from the restored volume. Status asks for this.
+	a.sh(t, "h1", "rm -rf typed/folder.rookery-kept-*")
 	kept, err := a.c.Kept(t.Context(), "h1", "typed") // status reports the data of the deleted claims
 	if err != nil {
 		t.Fatal(err)
