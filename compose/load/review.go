@@ -95,7 +95,8 @@ func (o reading) wanted(project *types.Project, paths map[string]bool) (all, tar
 	}
 	add := func(path, how string) {
 		targets = append(targets, path)
-		if theirs, _ := o.exposed.Writable(path); !theirs || !folder.Contains(home, path) {
+		timeZone := how == "" && (path == "/etc/localtime" || path == "/etc/timezone")
+		if theirs, _ := o.exposed.Writable(path); !timeZone && (!theirs || !folder.Contains(home, path)) {
 			all = append(all, path+how)
 		}
 	}

@@ -47,6 +47,8 @@ func TestAContainersEditGainsNothingUnseen(t *testing.T) {
 		"devices: [/dev/x], profiles: [p]}":                  "devices: /dev/x",
 		"volumes: ['/srv/a:/a']}":                            "/srv/a for writing",
 		"volumes: ['./link:/a:ro']}":                         private,
+		"volumes: ['/etc/localtime:/t:ro']}":                 "",
+		"volumes: ['/etc/localtime:/t']}":                    "/etc/localtime for writing",
 		"env_file: link/f}":                                  private + "/f",
 		"}\ninclude: [{path: empty.yaml, env_file: link/f}]": private + "/f",
 		"networks: [n]}\nnetworks: {n: {name: host}}":        "network_mode: host",

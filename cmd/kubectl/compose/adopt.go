@@ -49,6 +49,7 @@ ends as 'up -d' does. The originals are only read. After an interruption, run it
 			"which keeps the volumes), or those with `restart: always` start again with their engine.")
 		return nil
 	}
+	s.yesFlag(c.Flags())
 	return c
 }
 
@@ -77,6 +78,7 @@ new volume, NAME-before-TIME. The claims stay in the cluster.`,
 			"`rookery compose down --volumes`.")
 		return nil
 	}
+	s.yesFlag(c.Flags())
 	return c
 }
 

@@ -44,6 +44,7 @@ func pullCommand(s *session) *cobra.Command {
 		},
 	}
 	f := c.Flags()
+	s.yesFlag(f)
 	f.BoolVarP(&quiet, "quiet", "q", false, "print no progress")
 	f.BoolVar(&dependencies, "include-deps", false, "also those of the services that these depend on")
 	f.BoolVar(&o.IgnoreBuildable, "ignore-buildable", false, "leave out the images that can be built")
@@ -67,6 +68,7 @@ func buildCommand(s *session) *cobra.Command {
 		},
 	}
 	f := c.Flags()
+	s.yesFlag(f)
 	f.StringArrayVar(&o.Args, "build-arg", nil, "set an ARG, as `NAME=VALUE`, or NAME for its value here")
 	f.StringArrayVar(&o.SSH, "ssh", nil, "give the build an SSH agent or `key`; default is this user's agent")
 	f.BoolVar(&o.NoCache, "no-cache", false, "use no layers of earlier builds")

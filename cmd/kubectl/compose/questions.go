@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
@@ -52,6 +53,10 @@ func (s *session) asker(ctx context.Context, yes bool) func(string) bool {
 	}
 }
 
+func (s *session) yesFlag(f *pflag.FlagSet) {
+	f.BoolVarP(&s.yes, "yes", "y", false, "do not ask before giving the project more of the machine")
+}
+
 // accept is [load.Options.Accept].
 func (s *session) accept(ctx context.Context, file string, gains []string) error {
 	what := printable.Line(fmt.Sprintf("a container may have written %s, and the project now asks for more of this machine: %s",
@@ -60,7 +65,7 @@ func (s *session) accept(ctx context.Context, file string, gains []string) error
 	case s.yes:
 		s.report().line("Warning: " + what)
 	case !s.canAsk():
-		return fmt.Errorf("%s. If that change is yours, run this in a terminal, or run `rookery compose up -d --yes`", what)
+		return fmt.Errorf("%s. If that change is yours, run this in a terminal, or add --yes", what)
 	case !isYes(s.ask(ctx, "Warning: "+what+"\nIs that change yours? [y/N] ")):
 		return errors.New("nothing was changed: restore the project's files, and mount them with :ro")
 	}

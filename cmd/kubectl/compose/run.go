@@ -51,6 +51,7 @@ this machine's, and the container runs here, unless the files mount that path to
 	f.BoolVar(&o.NoDeps, "no-deps", false, "do not start, nor wait for, the services that it depends on")
 	f.BoolVar(&o.RemoveOrphans, "remove-orphans", false, "remove the services that the files no longer have")
 	f.BoolVarP(&quiet, "quiet", "q", false, "print no progress")
+	s.yesFlag(f)
 	t.addFlags(f)
 	images.addFlags(f)
 	changes.addFlags(f)

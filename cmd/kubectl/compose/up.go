@@ -20,7 +20,7 @@ type upFlags struct {
 	deploy.UpOptions
 	images      imageFlags
 	logs        logPrinter
-	detach, yes bool
+	detach      bool
 	waitSeconds uint
 	scale       []string
 
@@ -53,7 +53,6 @@ logs, and Ctrl-C stops the containers.`,
 		); err != nil {
 			return err
 		}
-		s.yes = u.yes
 		model, project, err := s.loadAndOpen(c.Context(), args)
 		if err != nil {
 			return err
@@ -64,13 +63,14 @@ logs, and Ctrl-C stops the containers.`,
 		u.Services, u.Images, u.Wait.Timeout = args, u.images.options(s), time.Duration(u.waitSeconds)*time.Second
 		u.RemoveOrphans = u.RemoveOrphans || !f.Changed("remove-orphans") && isSet(model, "COMPOSE_REMOVE_ORPHANS")
 		u.IgnoreOrphans = isSet(model, "COMPOSE_IGNORE_ORPHANS")
-		u.Files, u.Agrees = s.collect(model), s.asker(c.Context(), u.yes)
+		u.Files, u.Agrees = s.collect(model), s.asker(c.Context(), s.yes)
 		u.Started = func(plan *compose.Plan) { s.tellSurvival(c.Context(), plan) }
 		if u.detach || u.Wait.Healthy || u.NoStart || s.dryRun {
 			return project.Up(c.Context(), model, u.UpOptions)
 		}
 		return u.attached(c.Context(), s, model, project)
 	}
+	c.Flags().BoolVarP(&s.yes, "yes", "y", false, "do not ask before replicating new absolute paths, or giving more of the machine")
 	return c
 }
 
@@ -97,7 +97,6 @@ func (u *upFlags) addFlags(f *pflag.FlagSet) {
 	u.logs.addFlags(f)
 	f.BoolVar(&u.logs.timestamps, "timestamps", false, "print the time of each line")
 	foldersFlag(f, &u.Folders)
-	f.BoolVarP(&u.yes, "yes", "y", false, "do not ask before replicating new absolute paths, or giving more of the machine")
 	missingFlags(f, "run `up -d --build` after a change", "watch,w")
 	missingFlags(f, "leave it out", "menu")
 }
