@@ -37,7 +37,7 @@ func inSource(t *testing.T) map[string]string {
 		switch {
 		case err != nil:
 			return err
-		case d.IsDir() && slices.Contains([]string{".git", "bin", "test", "third_party"}, d.Name()):
+		case d.IsDir() && slices.Contains([]string{".git", "bin", "test", "testdata", "third_party"}, d.Name()):
 			return filepath.SkipDir
 		case strings.HasSuffix(path, "cmd/rookery/cli"): // its annotations are of commands and flags
 			return filepath.SkipDir
