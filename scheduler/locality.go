@@ -126,7 +126,7 @@ func (l *locality) locate(namespace, name string) (location, bool) {
 		class, err := l.classes.Get(storagehelpers.GetPersistentVolumeClaimClass(claim))
 		return location{}, err == nil && class.Provisioner == volume.Driver && class.Parameters["kind"] == volume.KindReplicated
 	}
-	if volume.Kind(pv) != volume.KindReplicated || !claimref.Binds(pv, claim) {
+	if volume.Kind(pv) != volume.KindReplicated || claimref.Taken(pv, claim) {
 		return location{}, false
 	}
 	r := volume.RecordOf(pv, nil)

@@ -121,7 +121,7 @@ func UsedBy(pod *v1.Pod, claims corelisters.PersistentVolumeClaimLister, volumes
 		if err != nil {
 			continue
 		}
-		if pv, err := volumes.Get(claim.Spec.VolumeName); err == nil && Name(pv) != "" && claimref.Binds(pv, claim) {
+		if pv, err := volumes.Get(claim.Spec.VolumeName); err == nil && Name(pv) != "" && !claimref.Taken(pv, claim) {
 			all = append(all, pv)
 		}
 	}

@@ -39,7 +39,7 @@ type volumeStep struct {
 func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstructured) error {
 	was, _ := field(s.old, "spec", "volumeName").(string)
 	old := p.from.volumes[was]
-	if old != nil && old.Spec.ClaimRef != nil && !claimref.Binds(old, s.old) { // it only named another claim's
+	if old != nil && claimref.Taken(old, s.old) { // it only named another claim's
 		old, was = nil, ""
 	}
 	if old == nil { // it had no volume yet
@@ -78,7 +78,7 @@ func (p *planner) claim(ctx context.Context, s *Step, live *unstructured.Unstruc
 				"detached: run `rookery compose up -d --folders=live` in its project afterwards", s.Name, at.Path, at.Peer))
 		}
 		return p.newVolume(s, old, saved, name)
-	case now != nil && claimref.Binds(now, live) && now.Annotations[volume.AwaitsAnnotation] != "" &&
+	case now != nil && !claimref.Taken(now, live) && now.Annotations[volume.AwaitsAnnotation] != "" &&
 		(now.Name == was || filledFrom(now, saved)):
 		s.Action, s.Note, s.volume = Resume, size(saved)+" of files", &volumeStep{name: name, files: was}
 	case now != nil && filledFrom(now, saved):

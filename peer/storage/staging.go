@@ -256,7 +256,7 @@ func (s staging) clear(ctx context.Context, spec restoreSpec) (failed error) {
 			pv, err = claims.VolumeOf(ctx, s.restorer.API, claim)
 			unfilled := err == nil && pv.Annotations[restore.ArchiveAnnotation] != "" && volume.RecordOf(pv, nil).Awaiting
 			missing := apierrors.IsNotFound(err)
-			if item.Volume != "" && (err == nil || missing) || unfilled || missing && claim.Status.Phase == v1.ClaimPending {
+			if item.Volume != "" && (err == nil && pv.Spec.ClaimRef != nil || missing) || unfilled || missing && claim.Status.Phase == v1.ClaimPending {
 				unkept := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:"0"}}}`, volume.KeepDeletedAnnotation)
 				_, err = core.PersistentVolumeClaims(namespace).Patch(ctx, name, types.MergePatchType, unkept, metav1.PatchOptions{})
 				time.Sleep(claims.Poll)

@@ -16,7 +16,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/rundigitalplatform/rookery/backoff"
-	"github.com/rundigitalplatform/rookery/internal/volume/claims"
 	"github.com/rundigitalplatform/rookery/volume"
 )
 
@@ -58,12 +57,14 @@ func (s *Server) findClaim(ctx context.Context, namespace, name string) (*v1.Per
 	if claim.Spec.VolumeName == "" {
 		return nil, fmt.Errorf("claim %s has no volume yet", name)
 	}
-	pv, err := claims.VolumeOf(ctx, s.cfg.Client, claim)
+	pv, err := s.cfg.Client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	switch {
 	case err != nil:
 		return nil, err
 	case volume.Home(pv) == "":
 		return nil, errForeign
+	case pv.Spec.ClaimRef == nil || pv.Spec.ClaimRef.UID != claim.UID:
+		return nil, fmt.Errorf("claim %s is not bound to volume %s", name, pv.Name)
 	}
 	return pv, nil
 }

@@ -92,10 +92,10 @@ func Borrowers(claim metav1.Object) []string {
 	return strings.Fields(strings.ReplaceAll(claim.GetAnnotations()[LentAnnotation], ",", " "))
 }
 
-// Binds tells whether a volume is that of a claim. Whoever creates a claim can name any volume in it, also one of
-// another namespace, so its volumeName counts only if the volume names it back or its phase is Bound.
-func Binds(pv *v1.PersistentVolume, claim metav1.Object) bool {
+// Taken tells whether a volume belongs to another claim than this one. Whoever creates a claim can name any volume in
+// it, also one of another namespace, so ask this before you follow the volumeName of a claim that may not be Bound.
+func Taken(pv *v1.PersistentVolume, claim metav1.Object) bool {
 	ref := pv.Spec.ClaimRef
-	return ref != nil && ref.Namespace == claim.GetNamespace() && ref.Name == claim.GetName() &&
-		(ref.UID == "" || ref.UID == claim.GetUID())
+	return ref != nil && ref.Name != "" &&
+		(ref.Namespace != claim.GetNamespace() || ref.Name != claim.GetName() || ref.UID != "" && ref.UID != claim.GetUID())
 }

@@ -43,11 +43,11 @@ func Volume(ctx context.Context, client kubernetes.Interface, namespace, name st
 	return VolumeOf(ctx, client, claim)
 }
 
-// VolumeOf is the volume that a claim names, or an error if that is not its own.
+// VolumeOf is the volume that a claim names, or an error if that is another claim's.
 func VolumeOf(ctx context.Context, client kubernetes.Interface, claim *v1.PersistentVolumeClaim) (*v1.PersistentVolume, error) {
 	pv, err := client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
-	if err == nil && !claimref.Binds(pv, claim) {
-		return nil, fmt.Errorf("claim %s is not bound to volume %s, which it names: see `rookery -n %s describe pvc %[1]s`",
+	if err == nil && claimref.Taken(pv, claim) {
+		return nil, fmt.Errorf("claim %s names volume %s, which belongs to another claim: see `rookery -n %s describe pvc %[1]s`",
 			claim.Name, pv.Name, claim.Namespace)
 	}
 	return pv, err

@@ -77,7 +77,7 @@ func (g *Group) add(ctx context.Context, client kubernetes.Interface, from, ref 
 	pv, err := client.CoreV1().PersistentVolumes().Get(ctx, claim.Spec.VolumeName, metav1.GetOptions{})
 	if err != nil {
 		return false, fmt.Errorf("read the volume of claim %s: %w", ref, err)
-	} else if !claimref.Binds(pv, claim) {
+	} else if claimref.Taken(pv, claim) {
 		return false, nil
 	}
 	if claim.DeletionTimestamp != nil {
