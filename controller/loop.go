@@ -142,7 +142,8 @@ func podsOn(pods cache.Indexer, node string) ([]*corev1.Pod, error) {
 
 // serving runs a controller that submits operations of a kind, and has the executor carry these out meanwhile. Such a
 // controller is not rare: an operation may outlive the object that has asked for it.
-func (e *env) serving(ctx context.Context, kind operation.Kind, planner executor.Planner, run func(context.Context) error) error {
+func (e *env) serving(ctx context.Context, kind operation.Kind, planner executor.Planner,
+	run func(context.Context) error) error {
 	if e.cfg.Operations == nil {
 		return run(ctx)
 	}

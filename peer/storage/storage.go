@@ -1,6 +1,6 @@
 // Package storage answers the routes under /rookery/v1 with which commands and the console move, promote and restore
 // volumes, list restore points, and make and restore backups. A route plans, and submits an operation
-// (internal/operation). The functions that run these are here too.
+// (internal/operation). The functions that hand their plans to the executor are here too.
 package storage
 
 import (

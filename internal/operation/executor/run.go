@@ -13,7 +13,8 @@ import (
 )
 
 // A step that waits is called again after minPoll, and less often the longer it has waited for the same thing.
-const minPoll, maxPoll = 150 * time.Millisecond, 5 * time.Second
+// maxPoll is less than a request waits for a lock.
+const minPoll, maxPoll = 150 * time.Millisecond, operation.Patience / 2
 
 // releaseTime bounds one call of a release, which no cancellation ends. It may wait a minute for a peer.
 const releaseTime = 5 * time.Minute

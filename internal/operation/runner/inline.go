@@ -30,18 +30,16 @@ func (s *Store) Do(ctx context.Context, log *slog.Logger, op operation.Operation
 	} else if err != nil {
 		return fmt.Errorf("%w: %w", operation.ErrNoLock, err)
 	}
+	log = log.With("operation", op.ID, "title", op.Title)
 	run := newRun(context.WithoutCancel(ctx), s, op)
 	defer run.suspend()
 	defer context.AfterFunc(ctx, run.cancel)()
 	result := run.call(func(ctx context.Context, run *Run) error { return executor.Execute(ctx, inlineJournal{run}, plan) }, log)
 	lost := run.Suspended()
 	defer time.AfterFunc(storeTime, run.suspend).Stop()
-	if err := run.end(result); err != nil {
-		log.Warn("the end of an operation is not stored", "operation", op.ID, "err", err) // abandon ends it
-		if lost || result == nil {
-			return fmt.Errorf("%s has lost contact with the leader meanwhile, so the volume may have failed over without "+
-				"this change: check it when `rookery status` shows a quorum", s.self)
-		}
+	if !run.end(result, log) && (lost || result == nil) { // abandon ends it
+		return fmt.Errorf("%s has lost contact with the leader meanwhile, so the volume may have failed over without "+
+			"this change: check it when `rookery status` shows a quorum", s.self)
 	}
 	return result
 }

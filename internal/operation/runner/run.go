@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/rundigitalplatform/rookery/backoff"
 	"github.com/rundigitalplatform/rookery/internal/leaf/printable"
 	"github.com/rundigitalplatform/rookery/internal/operation"
 )
@@ -217,7 +218,20 @@ func (r *Run) report(done <-chan struct{}, log *slog.Logger) {
 	}
 }
 
-func (r *Run) end(result error) error {
+// end stores the result, and tells whether it could before the run was suspended.
+func (r *Run) end(result error, log *slog.Logger) bool {
+	for ; !r.Suspended(); backoff.Sleep(r.turn, recheck) {
+		if err := r.saveResult(result); err == nil {
+			log.Info("operation ended", "user", r.Operation.User, "err", result)
+			return true
+		} else if !r.Suspended() {
+			log.Warn("the end of an operation is not stored yet", "err", err)
+		}
+	}
+	return false
+}
+
+func (r *Run) saveResult(result error) error {
 	return r.save(false, func(op *operation.Operation) {
 		if op.Ended, op.Reading, op.Waiting, op.Failure = new(time.Now()), nil, "", ""; result != nil {
 			op.Error = printable.Cut(result.Error(), 4*maxLine)

@@ -128,14 +128,5 @@ func (r Runner) execute(run *Run, f Func, leads bool) {
 		log.Warn("an operation does not go on yet", "err", err)
 		return
 	}
-	result := run.call(f, log)
-	for ; run.turn.Err() == nil; backoff.Sleep(run.turn, recheck) {
-		err := run.end(result)
-		if err == nil {
-			log.Info("operation ended", "user", run.Operation.User, "err", result)
-			return
-		} else if run.turn.Err() == nil {
-			log.Warn("the end of an operation is not stored yet", "err", err)
-		}
-	}
+	run.end(run.call(f, log), log)
 }

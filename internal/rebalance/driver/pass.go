@@ -82,7 +82,8 @@ func (d *Driver) carryOut(ctx context.Context, run *executor.Run, step rebalance
 			return nil // the cache is behind, and wakes when it has caught up
 		}
 	}
-	err := errors.Join(setTargets(ctx, run, step.Targets, facts), d.changePods(ctx, run, step), d.deletePod(ctx, run, step.Delete, facts))
+	err := errors.Join(setTargets(ctx, run, step.Targets, facts), d.changePods(ctx, run, step),
+		d.deletePod(ctx, run, step.Delete, facts))
 	switch {
 	case err != nil || step.State == nil:
 	case stored == nil:

@@ -92,13 +92,11 @@ func (w *replacement) quiesce(ctx context.Context, run *executor.Run) (err error
 
 // commit orders the volumes back, and then creates the new claims. A pod may have slipped past the reservation.
 func (w *replacement) commit(ctx context.Context, run *executor.Run) error {
-	if len(w.targets) > 0 {
-		if err := w.quiesce(ctx, run); err != nil {
-			return err
-		}
-		if err := w.finish(ctx, run, w.states); err != nil {
-			return err
-		}
+	if err := w.quiesce(ctx, run); err != nil {
+		return err
+	}
+	if err := w.finish(ctx, run, w.states); err != nil {
+		return err
 	}
 	for _, item := range w.plan.Items {
 		if item.Volume == "" {
