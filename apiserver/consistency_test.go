@@ -236,6 +236,9 @@ func (f *flock) work(ctx context.Context, id int, h *history) {
 			continue
 		}
 		h.add(id, s, o, begin, time.Now())
+		if o.result == "unknown" { // each of these widens the search for an order
+			time.Sleep(200 * time.Millisecond)
+		}
 		switch {
 		case o.result == "ok" && obj != nil && s.verb != "delete":
 			known[s.key] = copy{obj.Data["v"], obj.ResourceVersion}
@@ -291,7 +294,8 @@ func model() porcupine.Model {
 			}
 			var out [][]porcupine.Operation
 			for _, ops := range byKey {
-				out = append(out, ops)
+				last := porcupine.Operation{Input: step{verb: ended}, Output: outcome{}, Call: math.MaxInt64 - 2, Return: math.MaxInt64 - 1}
+				out = append(out, append(ops, last))
 			}
 			return out
 		},
@@ -305,7 +309,14 @@ func model() porcupine.Model {
 	}
 }
 
+// ended is a step after all that were answered, and the state from then on. Writes without an answer or an effect are put
+// behind it. If they could stand anywhere, the search would double with each.
+const ended = "ended"
+
 func apply(now string, s step, o outcome) (bool, any) {
+	if s.verb == ended || now == ended {
+		return true, ended
+	}
 	next, result := now, "ok"
 	switch s.verb {
 	case "get":
@@ -335,7 +346,7 @@ func apply(now string, s step, o outcome) (bool, any) {
 		}
 	}
 	if o.result == "unknown" {
-		return true, next
+		return next != now, next
 	}
 	// An update of what was deleted and made anew is a conflict, too: the rv is another's.
 	return o.result == result || s.verb == "update" && result == "absent" && o.result == "conflict", next
