@@ -50,8 +50,8 @@ spec: {source: {persistentVolumeClaimName: data-restore-0}}`
 // kinds are those of the operations, and the names of their workloads.
 var kinds = []string{"restore", "move", "drain"}
 
-// operations are a restore, a move and a drain that the earlier leader begins and its successor finishes. The restored
-// volume is on that leader. The others are not, because a move is called off when one of its peers stops.
+// operations are a restore, a move and a drain that the earlier leader begins and its successor finishes. No volume
+// is on that leader: a move is called off when one of its peers stops, and that version kills pods at a slow restart.
 // Only commands are used, so the test holds whatever carries them out.
 type operations struct {
 	c                *labtest.Cluster
@@ -66,7 +66,7 @@ type listedOperation struct{ ID, Kind, Ended string }
 
 func prepareOperations(t *testing.T, c *labtest.Cluster, leader, from, to string) *operations {
 	o := &operations{c: c, leader: leader, from: from, to: to, gate: t.TempDir()}
-	o.deploy(t, leader, "restore")
+	o.deploy(t, to, "restore")
 	o.deploy(t, from, "move", "drain")
 	for _, name := range kinds {
 		labtest.Shows(t, c.Lab, patience, leader, "rookery exec "+name+"-0 -- cat /data/log", "start")
